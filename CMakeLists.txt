@@ -164,7 +164,7 @@ endif()
 
 sd_folder(runtime_catalog runtime/catalog core_base core_client runtime PkgConfig::SQLITE)
 sd_folder(runtime_nfs runtime/nfs core_base core_client core_nfs runtime runtime_catalog)
-sd_folder(runtime_http runtime/http core_base core_http core_s3 core_swift runtime runtime_catalog)
+sd_folder(runtime_http runtime/http core_base core_http core_s3 core_swift runtime runtime_catalog secure)
 sd_folder(runtime_monitor runtime/monitor core_base core_client core_http core_monitor runtime runtime_http secure)
 
 # The monitor's page is a part of the program.

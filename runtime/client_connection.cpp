@@ -72,7 +72,8 @@ struct ClientConnection::Secured {
 
 std::expected<ClientConnection, std::string> ClientConnection::open(const std::string& host, std::uint16_t port,
                                                                     int timeout_ms,
-                                                                    std::shared_ptr<const secure::Keys> keys) {
+                                                                    std::shared_ptr<const secure::Keys> keys,
+                                                                    std::string_view greeting) {
   const std::string peer = fmt::format("{}:{}", host, port);
   if (!keys) {
     auto named = keys_of_environment();
@@ -98,9 +99,10 @@ std::expected<ClientConnection, std::string> ClientConnection::open(const std::s
       ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
       ::freeaddrinfo(found);
       ClientConnection connection(fd, peer, timeout_ms);
-      if (keys)
-        if (auto proved = connection.secure_with(std::move(keys)); !proved)
-          return std::unexpected(std::move(proved.error()));
+      if (!keys) return connection;
+      auto proved = connection.send_plainly(greeting, true);
+      if (proved) proved = connection.secure_with(std::move(keys));
+      if (!proved) return std::unexpected(std::move(proved.error()));
       return connection;
     }
     ::close(fd);
@@ -284,6 +286,19 @@ std::expected<std::string, std::string> ClientConnection::exchange(std::string_v
     const std::size_t before = answer.size(), step = std::min<std::size_t>(length - before, 1u << 20);
     answer.resize(before + step);
     if (auto got = receive_all(answer.data() + before, step); !got) return std::unexpected(std::move(got.error()));
+  }
+  return answer;
+}
+
+std::expected<std::string, std::string> ClientConnection::exchange_unframed(std::string_view bytes) {
+  if (auto sent = send_all(bytes, false); !sent) return std::unexpected(std::move(sent.error()));
+  std::string answer;
+  char piece[4096];
+  while (answer.size() + sizeof piece <= limits::max_client_frame) {
+    const auto got = secured_ ? receive_secure(piece, sizeof piece) : receive_plainly(piece, sizeof piece);
+    if (!got && answer.empty()) return std::unexpected(got.error());
+    if (!got) break;
+    answer.append(piece, *got);
   }
   return answer;
 }

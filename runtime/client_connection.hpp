@@ -28,8 +28,10 @@ class ClientConnection {
   // Resolves `host` (a name or an address), connects, and with keys proves who this process is to a node that proves to
   // be one. `timeout_ms` bounds the connecting and, later, every wait of a
   // call for the other side to take or send a byte. The error is a sentence for the user that names host and port.
+  // `greeting` is sent before a handshake, to ports that serve others too.
   static std::expected<ClientConnection, std::string> open(const std::string& host, std::uint16_t port, int timeout_ms,
-                                                           std::shared_ptr<const secure::Keys> keys = nullptr);
+                                                           std::shared_ptr<const secure::Keys> keys = nullptr,
+                                                           std::string_view greeting = {});
   static std::expected<ClientConnection, std::string> open(const Endpoint& node, int timeout_ms);
 
   ClientConnection(ClientConnection&& other) noexcept;
@@ -42,6 +44,10 @@ class ClientConnection {
   // Sends `body` as one frame and returns the body of the answering frame, at most limits::max_client_frame bytes.
   // After an error the connection is of no further use.
   std::expected<std::string, std::string> exchange(std::string_view body);
+
+  // For other protocols: sends the bytes as they are, and returns what comes until the connection ends, at most
+  // limits::max_client_frame bytes. The error says why nothing came.
+  std::expected<std::string, std::string> exchange_unframed(std::string_view bytes);
 
   // For requests that take longer than connecting may.
   void set_timeout(int timeout_ms) { timeout_ms_ = timeout_ms; }

@@ -6,8 +6,16 @@
 #include <utility>
 
 #include "core/node/metrics.hpp"
+#include "runtime/secure/keys.hpp"
 
 namespace sd::runtime {
+
+// Whom the node believes now.
+struct Trust {
+  std::shared_ptr<const secure::Keys> keys{};  // null: it has none
+  bool takes_plain = true;                     // from other nodes and operators
+  bool secure = false;                         // the cluster is: no port takes anything in plain
+};
 
 // Copies ask the same node, and may outlive it.
 class Inspector {
@@ -24,6 +32,15 @@ class Inspector {
     const std::lock_guard lock(gate_->mutex);
     if (gate_->post) gate_->post(std::move(answer));
   }
+  Trust trust() const {
+    const std::lock_guard lock(gate_->mutex);
+    return gate_->trust;
+  }
+  // For the loop.
+  void set_trust(Trust trust) const {
+    const std::lock_guard lock(gate_->mutex);
+    gate_->trust = std::move(trust);
+  }
   // Nobody is asked from now on.
   void close() const {
     const std::lock_guard lock(gate_->mutex);
@@ -34,6 +51,7 @@ class Inspector {
   struct Gate {
     std::mutex mutex;
     std::function<void(Answer)> post;
+    Trust trust;
   };
   std::shared_ptr<Gate> gate_;
 };

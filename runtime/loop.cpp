@@ -86,6 +86,7 @@ struct Loop::Impl {
   void update_space();
   void watch_joining();
   void watch_keys();
+  void tell_trust();
   void tell_manager();
   void answer(const Inspector::Answer& answer);
 
@@ -109,6 +110,7 @@ struct Loop::Impl {
   bool starved_armed = false;
   asio::signal_set signals{io, SIGTERM, SIGINT}, harmless_signals{io, SIGHUP, SIGUSR1, SIGUSR2};
   bool stopping = false;
+  bool told_secure = false;                // to the inspector
   int joining_told_in = joining_patience;  // seconds
   std::time_t keys_looked_at = 0;          // for what expires
   bool work_left = false;                  // settle gave others a turn before it was through
@@ -171,6 +173,7 @@ int Loop::Impl::run() {
     datagrams->start();
     log.info("data plane: " + options.data_port->description());
   }
+  tell_trust();
   if (options.started) options.started(log, inspector);
   settle();
   while (exit_code < 0) {
@@ -290,6 +293,7 @@ void Loop::Impl::perform() {
   if (empty(effects)) return;
   std::swap(effects, performing);  // what the node adds meanwhile is for the next round
   log.set_level(node.log_level());
+  if (node.state().secure != told_secure) tell_trust();
   for (const LogLine& line : performing.log) log.write(line.level, line.text);
   for (DiskOp& op : performing.disk)
     if (const auto at = disks.find(op.file.disk); at != disks.end()) at->second->driver->start(std::move(op));
@@ -399,6 +403,7 @@ void Loop::Impl::watch_keys() {
     log.info("the keys have changed; they were loaded anew");
     options.keys = std::move(*loaded);
     streams.use_keys(options.keys);
+    tell_trust();
     keys_looked_at = 0;
   }
   constexpr std::time_t look = 3600;
@@ -408,6 +413,11 @@ void Loop::Impl::watch_keys() {
   auto findings = options.keys->expiring(now, warn_days);
   for (const std::string& finding : findings) log.warning(finding);
   node.set_key_findings(std::move(findings));
+}
+
+void Loop::Impl::tell_trust() {
+  told_secure = node.state().secure;
+  inspector.set_trust({options.keys, node.takes_plain(), told_secure});
 }
 
 // A seed that takes connections and says nothing looks like one that is busy.

@@ -31,7 +31,21 @@ check "only its owner can read it" eval '[[ $(stat -c %a cluster.key) == 600 ]]'
 export SHEEPDOG_CLUSTER_KEY=$SD_STATE/cluster.key
 helper capture "$SD_STATE/stop-capture" marked-plaintext "$SD_BASE_PORT" >capture.out 2>&1 &
 capture=$!
-check "three nodes with the key find each other" start_cluster --cluster-key cluster.key --journal-size 32 --data-plane udp || exit 1
+http_port() { echo $(( SD_BASE_PORT + 56 + $1 )); }
+new_http_certificate() {
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=buckets -addext "subjectAltName=IP:$address" \
+    -keyout http.key -out http.pem
+}
+start_three() {
+  local i
+  for i in 0 1 2; do
+    start_node $i --cluster-key cluster.key --journal-size 32 --data-plane udp \
+      --http-port "$(http_port $i)" --http-cert http.pem --http-key http.key --http-tls allow || return 1
+  done
+  for i in 0 1 2; do wait_until "$SD_HEALTH_TIMEOUT" "node $i to see all" sees_nodes $i 3 || return 1; done
+}
+check "a certificate for the object store" new_http_certificate
+check "three nodes with the key find each other" start_three || exit 1
 check "they are formatted, and take nothing without a key from then on" eval 'dog_on 0 cluster format --secure -c 3 && wait_healthy 0'
 check_exit 0 'is secure.*You are the cluster key' "dog cluster secure says so" eval 'dog_on 1 cluster secure | xargs'
 check "a disk" dog_on 0 vdi create disk 64M
@@ -49,6 +63,28 @@ check "nbdinfo and nbdcopy read it back" eval 'nbdinfo --size "$uri" && nbdcopy 
 check "dog reads it through another node" eval 'dog_on 2 vdi read disk 0 1M | cmp marked -'
 check "what was written is on the disks" eval 'grep -lr marked-plaintext "$SD_STATE"/node*/ >/dev/null'
 check "nodes carried it by datagrams" eval 'grep -q "the data plane to .* is up" "$SD_STATE"/node*.log'
+
+phase "The object store"
+https() { local i=$1 path=$2; shift 2; curl -sS --fail -m 30 --cacert http.pem "https://$address:$(http_port "$i")$path" "$@"; }
+aws_on() {
+  local i=$1; shift
+  HOME=$work AWS_ACCESS_KEY_ID=ALICE AWS_SECRET_ACCESS_KEY=marked-plaintext AWS_DEFAULT_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true \
+    aws --ca-bundle http.pem --endpoint-url "https://$address:$(http_port "$i")" "$@"
+}
+for i in 0 1 2; do check "node $i serves by TLS" wait_until 60 "the object store" https $i /; done
+check "dog makes a user with a marked secret, and a bucket" eval '
+  dog_on 0 http user add alice --access-key ALICE --secret-key marked-plaintext && dog_on 1 bucket create safe --owner alice'
+check "aws-cli writes marked data through one node, and reads them through another" eval '
+  aws_on 0 s3 cp --quiet marked s3://safe/marked && aws_on 1 s3 cp --quiet s3://safe/marked copy && cmp marked copy'
+check "a policy lets everybody read who comes by TLS" aws_on 2 s3api put-bucket-policy --bucket safe --policy '{"Statement": {"Effect": "Allow",
+  "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::safe/*", "Condition": {"Bool": {"aws:SecureTransport": "true"}}}}'
+for i in 0 1 2; do check "it holds at node $i" eval 'https $i /safe/marked | cmp marked -'; done
+check_exit 0 'storage-url: https://' "clients of Swift are sent on by TLS" https 1 /auth/v1.0 -i -H 'X-Auth-User: alice' -H 'X-Auth-Key: marked-plaintext'
+check_exit 0 'by TLS only' "a secure cluster refuses plain HTTP, whatever the node allows" curl -s "http://$address:$(http_port 0)/safe/marked"
+check "the node says so too" is_logged 'object store refused a connection.*no TLS'
+check "a new certificate is used without a restart" eval 'new_http_certificate && wait_until 30 "the new certificate" https 0 /'
+check_exit 2 'need a certificate' "a node with a key does not serve plain HTTP unasked" \
+  "$sheep" --check -b "$address" --cluster-key cluster.key --http-port 8000 "$SD_STATE/node9"
 
 phase "Who is refused"
 check_exit 1 'TLS|require' "an NBD client without TLS" nbdinfo "$(nbd_uri 0 disk)"
@@ -101,12 +137,13 @@ check "and nothing has changed" eval 'state | diff before.txt -'
 cat guest.out
 check "all nodes live, and serve" eval 'wait_healthy 0 10 && dog_on 2 vdi read disk 0 1M | cmp marked -'
 ulimit -n "$(ulimit -Hn)" 2>/dev/null
-"$SD_PYTHON" "$SD_ROOT/scripts/security-client.py" trickle "$address" 25 6000 "$(node_port 0)" "$(( $(node_port 0) + 1 ))" "$(node_nbd_port 0)" \
-  >trickle.out 2>&1 &
+"$SD_PYTHON" "$SD_ROOT/scripts/security-client.py" trickle "$address" 25 8000 "$(node_port 0)" "$(( $(node_port 0) + 1 ))" "$(node_nbd_port 0)" \
+  "$(http_port 0)" >trickle.out 2>&1 &
 crowd=$!
 check "a crowd that says little or nothing fills all ports of a node" is_logged 'too many connections for (nodes|clients|NBD)'
 check "dog is answered meanwhile" dog_on 0 --timeout 5 vdi list
 check "so is a client of a disk" eval 'dog_on 0 vdi acl disk allow vm1 && qemu_io "$psk" 0 disk "read -P 0xab 8M 1M" && dog_on 0 vdi acl disk deny vm1'
+check "and one of the object store" wait_until 8 "an answer" eval 'https 0 /safe/marked | cmp marked -'
 check "and another node that was stopped is let in" eval 'stop_node 2 && start_node 2 --cluster-key cluster.key --journal-size 32 && wait_healthy 0 15'
 check "the node stops cleanly in the middle of the crowd, and returns" eval '
   stop_node 0 && start_node 0 --cluster-key cluster.key --journal-size 32 --seed "$address:$(node_port 1)" && wait_healthy 0 15'

@@ -74,14 +74,17 @@ void Client::try_another() {
   if (!endpoints_.empty()) at_ = (at_ + 1) % endpoints_.size();
 }
 
+std::shared_ptr<const secure::Keys> keys_of(const Options& options) {
+  const secure::KeyPaths paths{options.cluster_key, options.certificates};
+  if (paths.empty()) return nullptr;
+  auto loaded = secure::Keys::load(paths);
+  if (!loaded) throw CommandError(exit_code::system, loaded.error());
+  return std::move(*loaded);
+}
+
 void Client::connect() {
   if (endpoints_.empty()) endpoints_ = endpoints_of(options_);
-  std::shared_ptr<const secure::Keys> keys;
-  if (const secure::KeyPaths paths{options_.cluster_key, options_.certificates}; !paths.empty()) {
-    auto loaded = secure::Keys::load(paths);
-    if (!loaded) throw CommandError(exit_code::system, loaded.error());
-    keys = std::move(*loaded);
-  }
+  const auto keys = keys_of(options_);
   std::string problems;
   for (std::size_t tries = 0; tries < endpoints_.size(); ++tries) {
     auto opened = runtime::ClientConnection::open(endpoints_[at_].host, endpoints_[at_].port,

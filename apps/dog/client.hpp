@@ -45,6 +45,9 @@ struct Options {
   int timeout_s = 30;
 };
 
+// Null: the options name none. Throws CommandError.
+std::shared_ptr<const secure::Keys> keys_of(const Options& options);
+
 class Client {
  public:
   explicit Client(const Options& options) : options_(options) {}

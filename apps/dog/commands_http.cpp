@@ -2,7 +2,6 @@
 // disk of the cluster.
 #include <fmt/format.h>
 
-#include <boost/asio/ip/tcp.hpp>
 #include <memory>
 #include <nlohmann/json.hpp>
 
@@ -11,6 +10,8 @@
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/http/disks.hpp"
+#include "core/http/relay.hpp"
+#include "core/http/text.hpp"
 #include "runtime/address.hpp"
 #include "runtime/catalog/seat.hpp"
 
@@ -46,20 +47,19 @@ json ask(const Options& options, Client& client, const json& request) {
   const auto holder = find_holder(client);
   const auto address = runtime::split_address(holder.address, std::nullopt);
   if (!address) throw CommandError(exit_code::system, address.error());
-  boost::asio::ip::tcp::iostream stream;
-  stream.expires_after(std::chrono::seconds(options.timeout_s));
-  stream.connect(address->host, std::to_string(address->port));
+  const auto keys = keys_of(options);
+  const http::RelayLine relay{holder.secret, "dog", keys ? http::Via::admin : http::Via::http};
   const std::string body = request.dump(-1, ' ', false, json::error_handler_t::replace);
-  stream << "POST /_admin HTTP/1.1\r\nHost: " << holder.address << "\r\nAuthorization: Bearer " << holder.secret
-         << "\r\nContent-Length: " << body.size() << "\r\nConnection: close\r\n\r\n"
-         << body << std::flush;
-  std::string version, line;
-  int status = 0;
-  stream >> version >> status;
-  while (std::getline(stream, line) && line != "\r") {
-  }
-  const std::string text(std::istreambuf_iterator<char>(stream), {});
-  const json answer = json::parse(text, nullptr, false);
+  const std::string question = fmt::format(
+      "{}POST /_admin HTTP/1.1\r\nHost: {}\r\nAuthorization: Bearer {}\r\nContent-Length: {}\r\n"
+      "Connection: close\r\n\r\n{}",
+      relay.text(), holder.address, holder.secret, body.size(), body);
+  auto connection = runtime::ClientConnection::open(address->host, address->port, options.timeout_s * 1000, keys,
+                                                    {&http::keyed_greeting, 1});
+  const std::string said = connection ? connection->exchange_unframed(question).value_or("") : "";
+  constexpr std::string_view version = "HTTP/1.1 ";
+  const auto status = said.starts_with(version) ? http::parse_number(said.substr(version.size(), 3)).value_or(0) : 0;
+  const json answer = json::parse(said.substr(std::min(said.find("\r\n\r\n"), said.size())), nullptr, false);
   if (status == 0 || status == 503 || answer.is_discarded())
     throw CommandError(exit_code::system,
                        fmt::format("{}, which served the object store last, does not answer; another node takes over "

@@ -1,5 +1,6 @@
 // sheep: the storage daemon. Reads the command line, opens the data directory, runs one loop.
 #include <fmt/format.h>
+#include <sys/prctl.h>
 
 #include <charconv>
 #include <chrono>
@@ -25,7 +26,7 @@ namespace {
 
 struct Arguments : sd::daemon::Arguments {
   std::string bind_address = "0.0.0.0", io_engine = "auto", cluster_driver = "sdcluster", nbd_socket;
-  std::string http_domain, http_log;
+  std::string http_domain, http_log, http_tls, http_certificate, http_key;
   std::string nbd_tls;
   std::string guessed_from;  // the interface whose address is advertised; empty: nothing was guessed
   std::string metrics_bind = "127.0.0.1";
@@ -138,6 +139,13 @@ void define(CLI::App& app, Arguments& a) {
       ->check(CLI::Range(0, 65535));
   app.add_option("--http-domain", a.http_domain, "Hosts BUCKET.DOMAIN name a bucket");
   app.add_option("--http-log", a.http_log, "Write a line for each HTTP request there");
+  app.add_option("--http-tls", a.http_tls,
+                 "TLS for HTTP clients: require, allow or off (default: require with keys or --http-cert, off without)")
+      ->check(CLI::IsMember({"require", "allow", "off"}));
+  app.add_option("--http-cert", a.http_certificate,
+                 "Certificate chain that HTTP clients are shown, PEM (default: that of --tls-certificates)")
+      ->type_name("FILE");
+  app.add_option("--http-key", a.http_key, "Its private key, PEM")->type_name("FILE");
   app.add_flag("--nfs", a.nfs, "Serve file systems (dog fs) by NFS, version 3");
   app.add_option("--nfs-port", a.nfs_port, "Port for NFS")->capture_default_str()->check(CLI::Range(1, 65535));
   app.add_option("--nfs-mount-port", a.nfs_mount_port, "Port for its MOUNT protocol")
@@ -187,6 +195,10 @@ void check(const CLI::App& app, const Arguments& a) {
   needs("--nbd-socket-mode", "--nbd-socket", !a.nbd_socket.empty());
   needs("--http-domain", "--http-port", a.http_port != 0);
   needs("--http-log", "--http-port", a.http_port != 0);
+  needs("--http-tls", "--http-port", a.http_port != 0);
+  needs("--http-cert", "--http-port", a.http_port != 0);
+  needs("--http-cert", "--http-key", !a.http_key.empty());
+  needs("--http-key", "--http-cert", !a.http_certificate.empty());
   needs("--nfs-port", "--nfs", a.nfs);
   needs("--nfs-mount-port", "--nfs", a.nfs);
   needs("--metrics-bind", "--metrics-port", a.metrics_port != 0);
@@ -277,9 +289,29 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   return o;
 }
 
+std::expected<void, std::string> add_http_tls(const Arguments& a, const sd::Security& security,
+                                              sd::http::ObjectServerOptions& http) {
+  const bool own = !a.http_certificate.empty();
+  http.plain_clients = a.http_tls.empty() ? security.takes_plain && (!own || a.allow_plain) : a.http_tls != "require";
+  if (a.http_tls == "off") return {};
+  if (!own && a.certificates.empty()) {
+    if (a.http_tls.empty() && http.plain_clients) return {};
+    return std::unexpected(
+        "clients of the object store need a certificate to believe this node: give --http-cert and --http-key, or "
+        "--tls-certificates; --http-tls off serves them in plain, unless the cluster is secure");
+  }
+  http.certificate_file = own ? a.http_certificate : a.certificates + "/server-cert.pem";
+  http.key_file = own ? a.http_key : a.certificates + "/server-key.pem";
+  auto loaded = sd::secure::Keys::load_open(http.certificate_file, http.key_file);
+  if (!loaded) return std::unexpected(std::move(loaded.error()));
+  http.certificate = std::move(*loaded);
+  ::prctl(PR_SET_DUMPABLE, 0);  // the key must not be in a core dump
+  return {};
+}
+
 // Object storage uses this node's disks like any other client, through a socket that nobody else may use.
-void add_object_storage(const Arguments& a, sd::runtime::LoopOptions& o,
-                        std::unique_ptr<sd::http::ObjectServer>& server) {
+std::expected<void, std::string> add_object_storage(const Arguments& a, sd::runtime::LoopOptions& o,
+                                                    std::unique_ptr<sd::http::ObjectServer>& server) {
   if (o.nbd_socket.empty()) o.nbd_socket = a.directory + "/nbd.sock";
   sd::http::ObjectServerOptions http;
   http.listen = o.client;
@@ -290,13 +322,15 @@ void add_object_storage(const Arguments& a, sd::runtime::LoopOptions& o,
   http.gateways = {o.nbd_socket};
   http.s3.domain = a.http_domain;
   http.access_log = a.http_log;
-  o.started = [&server, http](const sd::runtime::Log& log, const sd::runtime::Inspector&) {
-    auto started = sd::http::ObjectServer::start(http, log);
+  if (auto ok = add_http_tls(a, o.node.security, http); !ok) return ok;
+  o.started = [&server, http](const sd::runtime::Log& log, const sd::runtime::Inspector& node) {
+    auto started = sd::http::ObjectServer::start(http, log, node);
     if (started)
       server = std::move(*started);
     else
       log.error(started.error());
   };
+  return {};
 }
 
 // Like object storage, the file systems use this node's disks as any client does.
@@ -356,7 +390,9 @@ int main(int argc, char** argv) {
   split_directory(a);
   auto options = loop_options(a);
   std::unique_ptr<sd::http::ObjectServer> object_server;  // ends after the node
-  if (options && a.http_port != 0) add_object_storage(a, *options, object_server);
+  if (options && a.http_port != 0)
+    if (auto added = add_object_storage(a, *options, object_server); !added)
+      options = std::unexpected(std::move(added.error()));
   std::unique_ptr<sd::nfs::Server> nfs;  // ends after the node
   if (options && a.nfs) add_file_systems(a, *options, nfs);
   sd::monitor::NodeServer metrics;

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "core/http/headers.hpp"
+#include "core/http/relay.hpp"
 
 namespace sd::http {
 
@@ -29,6 +30,12 @@ struct Request {
   bool chunked = false;
   std::string peer;  // the client's address, without its port
   std::string id;    // of this request, in the log and in errors
+  Via via = Via::http;
+
+  // Where the client has found this server: "https://host:port".
+  std::string base_url() const {
+    return (via == Via::http ? "http://" : "https://") + std::string(headers.get("host"));
+  }
 };
 
 class Exchange {

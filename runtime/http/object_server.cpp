@@ -38,11 +38,17 @@ store::FreedList remove_expired(catalog::Database& db) {
 }  // namespace
 
 struct ObjectServer::Impl final : Application {
-  Impl(ObjectServerOptions o, runtime::Log l) : options(std::move(o)), log(std::move(l)) {}
+  Impl(ObjectServerOptions o, runtime::Log l, runtime::Inspector n)
+      : options(std::move(o)), log(std::move(l)), node(std::move(n)) {}
 
   Place place() override;
   void look_again() override { seat->look_again(); }
+  Door door() override;
+  void on_refused(const std::string& peer, std::string_view why) override {
+    log.warning(fmt::format("the object store refused a connection from {}: {}", peer, why));
+  }
   void handle(Exchange& exchange) override;
+  void renew_certificate();
   void attach(const std::shared_ptr<catalog::Catalog>& catalog);
   void attach_disks(const std::shared_ptr<catalog::Catalog>& catalog, const std::vector<store::DiskInUse>& uses);
   std::shared_ptr<DataDisk> open_disk(const std::shared_ptr<catalog::Catalog>& catalog, const std::string& name,
@@ -51,6 +57,7 @@ struct ObjectServer::Impl final : Application {
 
   ObjectServerOptions options;
   runtime::Log log;
+  runtime::Inspector node;
   std::optional<runtime::Log> access_log;
   BufferPool pool{32u << 20};
   asio::io_context io{1};
@@ -68,6 +75,21 @@ Application::Place ObjectServer::Impl::place() {
   if (store && store->catalog() != role.catalog) store.reset();
   if (role.catalog && !store && !attaching) attach(role.catalog);
   return {role.catalog && store, role.holder, role.secret};
+}
+
+Application::Door ObjectServer::Impl::door() {
+  runtime::Trust trust = node.trust();
+  return {options.certificate, std::move(trust.keys), options.plain_clients && !trust.secure, trust.takes_plain};
+}
+
+void ObjectServer::Impl::renew_certificate() {
+  if (!options.certificate || !options.certificate->files_changed()) return;
+  auto loaded = secure::Keys::load_open(options.certificate_file, options.key_file);
+  if (!loaded)
+    return log.warning(
+        fmt::format("the keys have changed, and cannot be used: {}; the old ones are used on", loaded.error()));
+  log.info("the certificate of the object store has changed; it was loaded anew");
+  options.certificate = std::move(*loaded);
 }
 
 // The catalog is here; its data disks have to be, too, before anything is served.
@@ -133,6 +155,7 @@ void ObjectServer::Impl::expire_later() {
   expiry.async_wait([this](const boost::system::error_code& error) {
     if (error) return;
     expire_later();
+    renew_certificate();
     if (!store) return;
     auto freed = std::make_shared<store::FreedList>();
     store->catalog()->submit([freed](catalog::Database& db) { *freed = remove_expired(db); },
@@ -152,7 +175,9 @@ void ObjectServer::Impl::handle(Exchange& exchange) {
                      "The object store is not served by any node right now; `dog cluster check` says more.\n");
   } else if (request.path == admin_path) {
     const std::string secret = seat->role().secret;
-    if (secret.empty() || !equal_secrets(request.headers.get("authorization"), "Bearer " + secret))
+    // The secret alone will not do where there are keys: an admin whose key was revoked may remember it.
+    const bool proved = request.via == Via::admin || node.trust().takes_plain;
+    if (!proved || secret.empty() || !equal_secrets(request.headers.get("authorization"), "Bearer " + secret))
       exchange.respond(403, {}, {});
     else
       administrate(exchange, *serving);
@@ -184,8 +209,9 @@ ObjectServer::~ObjectServer() {
 }
 
 std::expected<std::unique_ptr<ObjectServer>, std::string> ObjectServer::start(ObjectServerOptions options,
-                                                                              runtime::Log log) {
-  auto impl = std::make_unique<Impl>(std::move(options), std::move(log));
+                                                                              runtime::Log log,
+                                                                              runtime::Inspector node) {
+  auto impl = std::make_unique<Impl>(std::move(options), std::move(log), std::move(node));
   if (!impl->options.access_log.empty()) {
     auto opened = runtime::Log::open(runtime::Log::Level::debug, impl->options.access_log);
     if (!opened) return std::unexpected(std::move(opened.error()));

@@ -8,6 +8,7 @@
 
 #include "core/base/ids.hpp"
 #include "runtime/http/s3.hpp"
+#include "runtime/inspector.hpp"
 #include "runtime/log.hpp"
 
 namespace sd::http {
@@ -18,13 +19,17 @@ struct ObjectServerOptions {
   Endpoint client{};                    // this node's client port
   std::vector<std::string> gateways{};  // serve NBD, as runtime::parse_gateway has them; this node first
   S3Options s3{};
-  std::string access_log{};  // a file, with a line for each request; empty: none
+  std::string access_log{};                           // a file, with a line for each request; empty: none
+  std::string certificate_file{}, key_file{};         // for clients with TLS; they are looked at again and again ...
+  std::shared_ptr<const secure::Keys> certificate{};  // ... and what was in them; null: clients get no TLS
+  bool plain_clients = true;                          // they need no TLS, unless the cluster is secure
 };
 
 class ObjectServer {
  public:
   // Listens, and serves as soon as the cluster does. The error is a sentence for the user.
-  static std::expected<std::unique_ptr<ObjectServer>, std::string> start(ObjectServerOptions options, runtime::Log log);
+  static std::expected<std::unique_ptr<ObjectServer>, std::string> start(ObjectServerOptions options, runtime::Log log,
+                                                                         runtime::Inspector node);
   ~ObjectServer();
 
  private:

@@ -61,7 +61,7 @@ std::optional<std::string> S3::condition_value(std::string_view name, const Wish
     return view ? std::optional(std::string(*view)) : std::nullopt;
   };
   if (lower == "aws:sourceip") return request_.peer;
-  if (lower == "aws:securetransport") return "false";
+  if (lower == "aws:securetransport") return request_.via == Via::http ? "false" : "true";
   if (lower == "aws:useragent") return text(request_.headers.find("user-agent"));
   if (lower == "aws:referer") return text(request_.headers.find("referer"));
   if (lower == "aws:currenttime") return iso_date(wall_clock());

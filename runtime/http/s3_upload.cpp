@@ -194,7 +194,7 @@ void S3::complete_upload() {
   });
   const auto answer_done = [&](const std::string& etag, Headers headers) {
     s3::XmlWriter out("CompleteMultipartUploadResult");
-    out.text("Location", "http://" + std::string(request_.headers.get("host")) + request_.path);
+    out.text("Location", request_.base_url() + request_.path);
     out.text("Bucket", bucket.name).text("Key", key_).text("ETag", "\"" + etag + "\"");
     for (const auto& [name, value] : headers)
       if (const auto algorithm = s3::algorithm_of_header(name))

@@ -15,8 +15,10 @@
 
 #include "core/http/chunks.hpp"
 #include "core/http/date.hpp"
+#include "core/http/digest.hpp"
 #include "core/http/text.hpp"
 #include "runtime/address.hpp"
+#include "runtime/http/stream.hpp"
 
 namespace sd::http {
 
@@ -28,9 +30,11 @@ using Clock = std::chrono::steady_clock;
 namespace {
 
 constexpr std::size_t stack_size = 256u << 10, read_size = 64u << 10;
+constexpr auto dial_patience = std::chrono::seconds(2);  // a machine that is off refuses nothing
 constexpr std::uint64_t drained = 1u << 20;  // of a body that nobody wanted; a longer one ends the connection
-// Before the bytes of a client that a node passes on: "RELAY <secret> <the client's address>\r\n".
-constexpr std::string_view relay_mark = "RELAY ";
+
+using Parser = beast::http::request_parser<beast::http::empty_body>;
+using Side = secure::Channel::Side;
 
 Moment wall_now() {
   return std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch())
@@ -52,14 +56,37 @@ void start_fiber(asio::io_context& io, F&& f) {
               [](const std::exception_ptr&) {});
 }
 
+tcp::endpoint endpoint_of(const Endpoint& at) {
+  sockaddr_storage raw{};
+  const socklen_t size = runtime::to_socket_address(at, raw);
+  tcp::endpoint endpoint;
+  endpoint.resize(size);
+  std::memcpy(endpoint.data(), &raw, size);
+  return endpoint;
+}
+
 struct Connection {
-  explicit Connection(tcp::socket s) : socket(std::move(s)) {}
-  tcp::socket socket;
+  Connection(tcp::socket socket, BufferPool& pool) : stream(std::move(socket), pool) {}
+  Stream stream;
   beast::flat_buffer input;
   Clock::time_point deadline{};
   std::string peer;
-  bool relayed = false;
+  Via via = Via::http;
+  bool keyed = false;    // a node or an admin has proved to be at the other end
+  bool relayed = false;  // it began with a RelayLine
+  bool waiting = true;   // for the head of a request
 
+  bool let_in_by(const Application::Door& door) const {
+    if (keyed) return true;
+    return relayed ? door.plain_nodes : stream.channel() || door.plain_clients;
+  }
+  // Some bytes more; false at the end.
+  bool receive(const asio::yield_context& yield) {
+    const auto room = input.prepare(16u << 10);
+    const std::size_t n = stream.read({static_cast<std::byte*>(room.data()), room.size()}, yield);
+    input.commit(n);
+    return n > 0;
+  }
   std::string_view buffered() const {
     const auto data = input.data();
     return {static_cast<const char*>(data.data()), data.size()};
@@ -73,10 +100,14 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
       : io(i), application(a), limits(l), acceptor(i), timer(i) {}
 
   void accept();
-  void close_idle();
+  bool make_room();
+  void close_unwanted();
   void serve(Connection& connection, const asio::yield_context& yield);
-  bool receive(Connection& connection, const asio::yield_context& yield);
+  bool shake_hands(Connection& connection, const asio::yield_context& yield);
   bool serve_one(Connection& connection, const asio::yield_context& yield);
+  Request request_of(const Parser& parser, const Connection& connection);
+  void refuse(Connection& connection, int status, const std::string& text, const asio::yield_context& yield);
+  std::shared_ptr<Stream> dial(const std::string& holder, const asio::yield_context& yield);
   bool take_relay_mark(Connection& connection, const asio::yield_context& yield);
   Application::Place find_place(const Connection& connection, const asio::yield_context& yield);
   bool pass_on(Connection& connection, const Application::Place& place, const asio::yield_context& yield);
@@ -87,7 +118,9 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
   ServerLimits limits;
   tcp::acceptor acceptor;
   asio::steady_timer timer;
-  std::list<std::shared_ptr<Connection>> connections;
+  BufferPool pool{2u << 20};
+  std::list<Connection> connections;
+  std::shared_ptr<const secure::Keys> checked_keys;  // they believe every connection that is keyed
   std::uint64_t requests = 0;
   bool stopped = false;
 };
@@ -107,7 +140,7 @@ class FiberExchange final : public Exchange {
   void await(std::move_only_function<void(Resume)> start) override {
     asio::yield_context token = yield_;
     asio::async_initiate<asio::yield_context, void()>(
-        [&start, executor = connection_.socket.get_executor()](auto handler) {
+        [&start, executor = yield_.get_executor()](auto handler) {
           auto shared = std::make_shared<decltype(handler)>(std::move(handler));
           start([shared, executor] { asio::post(executor, [shared] { std::move (*shared)(); }); });
         },
@@ -168,17 +201,14 @@ class FiberExchange final : public Exchange {
 
   template <typename Buffers>
   void write(const Buffers& buffers) {
-    boost::system::error_code error;
-    asio::async_write(connection_.socket, buffers, yield_[error]);
+    if (!connection_.stream.write(buffers, yield_)) throw Disconnected();
     touch_();
-    if (error) throw Disconnected();
   }
 
   std::size_t receive(std::span<std::byte> to) {
-    boost::system::error_code error;
-    const std::size_t n = connection_.socket.async_read_some(asio::buffer(to.data(), to.size()), yield_[error]);
+    const std::size_t n = connection_.stream.read(to, yield_);
+    if (n == 0) throw Disconnected();
     touch_();
-    if (error) throw Disconnected();
     return n;
   }
 
@@ -228,13 +258,16 @@ class FiberExchange final : public Exchange {
 void Server::Impl::accept() {
   acceptor.async_accept([self = shared_from_this()](const boost::system::error_code& error, tcp::socket socket) {
     if (self->stopped) return;
-    if (!error && self->connections.size() < self->limits.connections) {
-      auto connection = std::make_shared<Connection>(std::move(socket));
-      self->touch(*connection);
-      const auto at = self->connections.insert(self->connections.end(), connection);
-      start_fiber(self->io, [self, connection, at](const asio::yield_context& yield) {
+    if (!error && self->make_room()) {
+      boost::system::error_code ignored;
+      socket.set_option(tcp::no_delay(true), ignored);
+      std::string peer = socket.remote_endpoint(ignored).address().to_string();
+      const auto at = self->connections.emplace(self->connections.end(), std::move(socket), self->pool);
+      at->peer = std::move(peer);
+      at->deadline = Clock::now() + std::chrono::seconds(self->limits.greeting_s);
+      start_fiber(self->io, [self, at](const asio::yield_context& yield) {
         try {
-          self->serve(*connection, yield);
+          self->serve(*at, yield);
         } catch (const std::exception&) {
           // the client is gone, or was told already
         }
@@ -245,55 +278,70 @@ void Server::Impl::accept() {
   });
 }
 
-void Server::Impl::close_idle() {
+// Who says nothing, or says it slowly, keeps nobody out: the one whose time would be over next goes at once.
+bool Server::Impl::make_room() {
+  if (connections.size() < limits.connections) return true;
+  Connection* next = nullptr;
+  for (Connection& each : connections)
+    if (each.waiting && each.stream.is_open() && (!next || each.deadline < next->deadline)) next = &each;
+  if (next) next->stream.close();
+  return next != nullptr;
+}
+
+void Server::Impl::close_unwanted() {
   timer.expires_after(std::chrono::seconds(1));
   timer.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
     if (error || self->stopped) return;
     const auto now = Clock::now();
-    for (const auto& connection : self->connections)
-      if (connection->deadline < now) {
-        boost::system::error_code ignored;
-        connection->socket.close(ignored);
-      }
-    self->close_idle();
+    const Application::Door door = self->application.door();
+    const bool new_keys = std::exchange(self->checked_keys, door.keys) != door.keys;
+    for (Connection& each : self->connections)
+      if (each.deadline < now || (!each.waiting && !each.let_in_by(door)) ||
+          (new_keys && each.keyed && !each.stream.channel()->believed_by(*door.keys)))
+        each.stream.close();
+    self->close_unwanted();
   });
 }
 
-// Some bytes more; false at the end.
-bool Server::Impl::receive(Connection& connection, const asio::yield_context& yield) {
-  boost::system::error_code error;
-  const std::size_t n = connection.socket.async_read_some(connection.input.prepare(16u << 10), yield[error]);
-  connection.input.commit(n);
-  touch(connection);
-  return !error;
+void Server::Impl::serve(Connection& connection, const asio::yield_context& yield) {
+  if (!shake_hands(connection, yield) || !take_relay_mark(connection, yield)) return;
+  while (serve_one(connection, yield)) connection.waiting = true;
+  connection.stream.end(yield);
 }
 
-void Server::Impl::serve(Connection& connection, const asio::yield_context& yield) {
-  boost::system::error_code error;
-  connection.socket.set_option(tcp::no_delay(true), error);
-  connection.peer = connection.socket.remote_endpoint(error).address().to_string();
-  if (!take_relay_mark(connection, yield)) return;
-  do {
-    if (connection.buffered().empty() && !receive(connection, yield)) return;
-    Application::Place place = find_place(connection, yield);
-    while (!place.here && !place.holder.empty()) {
-      if (pass_on(connection, place, yield)) return;
-      place = find_place(connection, yield);
-    }
-  } while (serve_one(connection, yield));
-  connection.socket.shutdown(tcp::socket::shutdown_both, error);
+// If the other side begins with TLS.
+bool Server::Impl::shake_hands(Connection& connection, const asio::yield_context& yield) {
+  const auto first = connection.stream.peek(yield);
+  if (!first || stopped) return false;
+  const bool keyed = first == keyed_greeting;
+  if (!keyed && first != tls_handshake) return true;
+  const auto refused = [&](std::string_view why) {
+    if (!why.empty() && !stopped) application.on_refused(connection.peer, why);
+    return false;
+  };
+  const auto keys = keyed ? application.door().keys : application.door().certificate;
+  if (!keys) return refused("it wants TLS, and this node has no key for that");
+  if (std::byte greeting[1]; keyed) connection.stream.read(greeting, yield);
+  if (!connection.stream.secure(keys, keyed ? Side::server : Side::open_server, yield))
+    return refused(connection.stream.channel()->reason());
+  if (keyed && connection.stream.channel()->other_end().role < access::Role::admin)
+    return refused("its key is neither a node's nor an admin's");
+  connection.keyed = keyed;
+  connection.via = Via::https;
+  return true;
 }
 
 bool Server::Impl::take_relay_mark(Connection& connection, const asio::yield_context& yield) {
-  while (connection.buffered().size() < relay_mark.size())
-    if (!receive(connection, yield)) return false;
-  if (!connection.buffered().starts_with(relay_mark)) return true;
+  while (connection.buffered().size() < RelayLine::mark.size())
+    if (!connection.receive(yield)) return false;
+  if (!connection.buffered().starts_with(RelayLine::mark)) return true;
   std::size_t end;
   while ((end = connection.buffered().find("\r\n")) == std::string_view::npos)
-    if (connection.buffered().size() > 512 || !receive(connection, yield)) return false;
-  const auto words = split(connection.buffered().substr(0, end), ' ');
-  if (words.size() != 3 || words[1].empty() || words[1] != application.place().secret) return false;
-  connection.peer = words[2];
+    if (connection.buffered().size() > RelayLine::max_size || !connection.receive(yield)) return false;
+  const auto line = RelayLine::parse(connection.buffered().substr(0, end));
+  if (!line || stopped || !equal_secrets(line->secret, application.place().secret)) return false;
+  connection.peer = line->peer;
+  connection.via = line->via;
   connection.relayed = true;
   connection.input.consume(end + 2);
   return true;
@@ -314,25 +362,53 @@ Application::Place Server::Impl::find_place(const Connection& connection, const 
   }
 }
 
+// Serves the next request, or passes the connection on. True if another request may follow.
 bool Server::Impl::serve_one(Connection& connection, const asio::yield_context& yield) {
-  beast::http::request_parser<beast::http::empty_body> parser;
+  Parser parser;
   parser.header_limit(static_cast<std::uint32_t>(limits.head));
   parser.body_limit(boost::none);
   parser.eager(false);
-  boost::system::error_code error;
-  while (!parser.is_header_done()) {
-    if (connection.buffered().empty() && !receive(connection, yield)) return false;
-    const std::size_t before = connection.buffered().size();
-    connection.input.consume(parser.put(connection.input.data(), error));
-    if (error == beast::http::error::need_more) {
-      error = {};
-      if (connection.buffered().size() == before && !receive(connection, yield)) return false;
+  std::size_t parsed = 0;  // the bytes stay, since they may be passed on
+  for (bool more = connection.buffered().empty(); !parser.is_header_done(); more = true) {
+    if (more && !connection.receive(yield)) return false;
+    boost::system::error_code error;
+    parsed += parser.put(connection.input.data() + parsed, error);
+    if (parsed > limits.head) error = beast::http::error::header_limit;
+    if (error && error != beast::http::error::need_more) {
+      refuse(connection, 400, "The request cannot be read: " + error.message() + "\n", yield);
+      return false;
     }
-    if (error) break;
   }
+  if (stopped) return false;
+  if (!connection.let_in_by(application.door())) {
+    application.on_refused(connection.peer, "it has no TLS");
+    refuse(connection, 403, "This port takes requests by TLS only: use https://\n", yield);
+    return false;
+  }
+  connection.waiting = false;
+  touch(connection);
+  for (auto place = find_place(connection, yield); !place.here && !place.holder.empty();
+       place = find_place(connection, yield))
+    if (pass_on(connection, place, yield)) return false;
+  connection.input.consume(parsed);
+  FiberExchange exchange(request_of(parser, connection), connection, yield, [&] { touch(connection); });
+  application.handle(exchange);
+  return exchange.finish();
+}
+
+// The last words on a connection.
+void Server::Impl::refuse(Connection& connection, int status, const std::string& text,
+                          const asio::yield_context& yield) {
+  Request request;
+  request.headers.set("connection", "close");
+  FiberExchange(std::move(request), connection, yield, [] {}).respond(status, {{"content-type", "text/plain"}}, text);
+}
+
+Request Server::Impl::request_of(const Parser& parser, const Connection& connection) {
   Request request;
   request.id = fmt::format("{:016x}", ++requests ^ static_cast<std::uint64_t>(wall_now()) << 20);
   request.peer = connection.peer;
+  request.via = connection.via;
   const auto& head = parser.get();
   request.method = std::string(head.method_string());
   const std::string target(head.target());
@@ -348,60 +424,55 @@ bool Server::Impl::serve_one(Connection& connection, const asio::yield_context& 
                         std::string_view(field.value().data(), field.value().size()));
   request.chunked = parser.chunked();
   if (const auto length = parser.content_length(); length && !request.chunked) request.length = *length;
-  if (error) {
-    // What follows cannot be told from what went wrong.
-    request.headers.set("connection", "close");
-    request.chunked = false;
-    request.length.reset();
-    FiberExchange exchange(std::move(request), connection, yield, [&] { touch(connection); });
-    exchange.respond(400, {{"content-type", "text/plain"}}, "The request cannot be read: " + error.message() + "\n");
-    return false;
-  }
-  FiberExchange exchange(std::move(request), connection, yield, [&] { touch(connection); });
-  application.handle(exchange);
-  return exchange.finish();
+  return request;
+}
+
+// Null: it cannot be reached soon, or is no node.
+std::shared_ptr<Stream> Server::Impl::dial(const std::string& holder, const asio::yield_context& yield) {
+  const auto address = runtime::parse_address(holder, std::nullopt);
+  if (!address) return nullptr;
+  const Application::Door door = application.door();
+  auto stream = std::make_shared<Stream>(tcp::socket(io), pool);
+  asio::steady_timer patience(io, dial_patience);
+  patience.async_wait([stream](const boost::system::error_code& cancelled) {
+    if (!cancelled) stream->close();
+  });
+  if (!stream->connect(endpoint_of(*address), yield)) return nullptr;
+  if (!door.plain_nodes && !(door.keys && stream->write(asio::buffer(&keyed_greeting, 1), yield) &&
+                             stream->secure(door.keys, Side::client, yield)))
+    return nullptr;
+  return patience.cancel() > 0 ? stream : nullptr;
 }
 
 // Copies bytes both ways until one side ends. False: the holder cannot be reached, and nothing is lost.
 bool Server::Impl::pass_on(Connection& connection, const Application::Place& place, const asio::yield_context& yield) {
-  const auto address = runtime::parse_address(place.holder, std::nullopt);
-  if (!address) return true;
-  sockaddr_storage raw{};
-  const socklen_t size = runtime::to_socket_address(*address, raw);
-  asio::generic::stream_protocol::socket holder(io);
+  const auto holder = dial(place.holder, yield);
   boost::system::error_code error;
-  holder.async_connect(asio::generic::stream_protocol::endpoint(&raw, size), yield[error]);
-  if (error) {
-    application.look_again();
+  if (!holder) {
+    if (!stopped) application.look_again();
     asio::steady_timer pause(io, std::chrono::milliseconds(50));
     pause.async_wait(yield[error]);
-    return !connection.socket.is_open();
+    return !connection.stream.is_open();
   }
-  holder.set_option(tcp::no_delay(true), error);
-  const std::string mark = fmt::format("{}{} {}\r\n", relay_mark, place.secret, connection.peer);
-  asio::async_write(holder, std::array<asio::const_buffer, 2>{asio::buffer(mark), connection.input.data()},
-                    yield[error]);
-  if (error) return true;
-  const auto copy = [this, &connection](auto& from, auto& to, const asio::yield_context& own) {
+  const std::string line = RelayLine{place.secret, connection.peer, connection.via}.text();
+  if (!holder->write(std::array<asio::const_buffer, 2>{asio::buffer(line), connection.input.data()}, yield))
+    return true;
+  const auto copy = [this, &connection](Stream& from, Stream& to, const asio::yield_context& own) {
     std::vector<std::byte> buffer(read_size);
-    boost::system::error_code failed;
-    while (!failed) {
-      const std::size_t n = from.async_read_some(asio::buffer(buffer), own[failed]);
-      if (n > 0) asio::async_write(to, asio::buffer(buffer.data(), n), own[failed]);
+    for (std::size_t n; (n = from.read(buffer, own)) > 0 && to.write(asio::buffer(buffer.data(), n), own);)
       touch(connection);
-    }
-    from.close(failed);
-    to.close(failed);
+    to.end(own);
+    from.close();
   };
   // Both directions end together: whoever ends first closes both sockets.
   asio::steady_timer other_done(io, Clock::time_point::max());
   bool done = false;
   start_fiber(io, [&](const asio::yield_context& own) {
-    copy(holder, connection.socket, own);
+    copy(*holder, connection.stream, own);
     done = true;
     other_done.cancel();
   });
-  copy(connection.socket, holder, yield);
+  copy(connection.stream, *holder, yield);
   if (!done) other_done.async_wait(yield[error]);
   return true;
 }
@@ -413,17 +484,13 @@ Server::~Server() {
   boost::system::error_code ignored;
   impl_->acceptor.close(ignored);
   impl_->timer.cancel();
-  for (const auto& connection : impl_->connections) connection->socket.close(ignored);
+  for (Connection& connection : impl_->connections) connection.stream.close();
 }
 
 std::expected<std::unique_ptr<Server>, std::string> Server::listen(asio::io_context& io, const Endpoint& at,
                                                                    Application& application, ServerLimits limits) {
   auto impl = std::make_shared<Impl>(io, application, limits);
-  sockaddr_storage raw{};
-  const socklen_t size = runtime::to_socket_address(at, raw);
-  tcp::endpoint endpoint;
-  endpoint.resize(size);
-  std::memcpy(endpoint.data(), &raw, size);
+  const tcp::endpoint endpoint = endpoint_of(at);
   boost::system::error_code error;
   impl->acceptor.open(endpoint.protocol(), error);
   if (!error) impl->acceptor.set_option(tcp::acceptor::reuse_address(true), error);
@@ -431,7 +498,7 @@ std::expected<std::unique_ptr<Server>, std::string> Server::listen(asio::io_cont
   if (!error) impl->acceptor.listen(asio::socket_base::max_listen_connections, error);
   if (error) return std::unexpected(fmt::format("cannot listen for HTTP on {}: {}", to_string(at), error.message()));
   impl->accept();
-  impl->close_idle();
+  impl->close_unwanted();
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
 

@@ -1,5 +1,6 @@
 // HTTP/1.1 on a loop of its own: connections, their requests one after the other, each served in a fiber. A request
-// that another node has to serve is passed on as it is, connection and all.
+// that another node has to serve is passed on as it is, connection and all (core/http/relay.hpp). The first byte
+// of a connection says whether it has TLS.
 #pragma once
 #include <cstdint>
 #include <expected>
@@ -8,6 +9,7 @@
 
 #include "core/base/ids.hpp"
 #include "runtime/http/exchange.hpp"
+#include "runtime/secure/keys.hpp"
 
 namespace boost::asio {
 class io_context;
@@ -28,13 +30,23 @@ class Application {
   virtual Place place() = 0;
   virtual void look_again() = 0;  // the holder does not answer
 
+  // Who is let in. Asked for each request, and each second for the connections that there are.
+  struct Door {
+    std::shared_ptr<const secure::Keys> certificate{};  // shown to clients (Keys::load_open); null: they get no TLS
+    std::shared_ptr<const secure::Keys> keys{};         // of the cluster, for nodes and `dog`; null: there are none
+    bool plain_clients = true, plain_nodes = true;      // they need no TLS
+  };
+  virtual Door door() { return {}; }
+  virtual void on_refused(const std::string& /*peer*/, std::string_view /*why*/) {}
+
   // Answers the request. What it throws ends the connection.
   virtual void handle(Exchange& exchange) = 0;
 };
 
 struct ServerLimits {
-  std::size_t connections = 1000;  // more are closed at once
+  std::size_t connections = 1000;  // one more takes the place of one that has no request under way, or is closed
   std::size_t head = 64u << 10;    // bytes of a request's line and headers
+  std::uint32_t greeting_s = 10;   // for the handshake and the head of the first request
   std::uint32_t idle_s = 75;       // a connection on which nothing moves for so long is closed
   std::uint32_t takeover_s = 15;   // how long a request waits for somebody to serve it
 };

@@ -115,12 +115,12 @@ void Swift::log_in() {
   for (const std::string& secret : secrets) right |= equal_secrets(secret, key);
   if (!user || !right) throw Refusal{401, "Unauthorized"};
   const std::string token = swift::make_token(token_secret(exchange_, *store_), id, wall_clock() / 1000 + token_life_s);
-  answer(200, {{"x-storage-url", "http://" + std::string(request_.headers.get("host")) + "/v1/" +
-                                     std::string(account_prefix) + percent_encode(user->account)},
-               {"x-auth-token", token},
-               {"x-storage-token", token},
-               {"x-auth-token-expires", std::to_string(token_life_s)},
-               {"content-type", "text/plain"}});
+  answer(200,
+         {{"x-storage-url", request_.base_url() + "/v1/" + std::string(account_prefix) + percent_encode(user->account)},
+          {"x-auth-token", token},
+          {"x-storage-token", token},
+          {"x-auth-token-expires", std::to_string(token_life_s)},
+          {"content-type", "text/plain"}});
 }
 
 // "/v1/AUTH_account/container/object"

@@ -86,7 +86,7 @@ int Channel::put(BIO* bio, const char* from, std::size_t size, std::size_t* put)
 
 Channel::Channel(std::shared_ptr<const Keys> keys, Side side, BufferPool& pool)
     : keys_(std::move(keys)), pool_(pool), side_(side) {
-  ssl_ = SSL_new(side == Side::server ? keys_->server_context() : keys_->client_context());
+  ssl_ = SSL_new(side != Side::client ? keys_->server_context() : keys_->client_context());
   BIO* bio = ssl_ ? BIO_new(memory()) : nullptr;
   if (!bio) {
     fail_because("there is no memory for TLS");
@@ -95,7 +95,7 @@ Channel::Channel(std::shared_ptr<const Keys> keys, Side side, BufferPool& pool)
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);
   SSL_set_bio(ssl_, bio, bio);
-  if (side == Side::server)
+  if (side != Side::client)
     SSL_set_accept_state(ssl_);
   else
     SSL_set_connect_state(ssl_);
@@ -135,6 +135,7 @@ Channel::State Channel::advance() {
     if (SSL_get_error(ssl_, result) != SSL_ERROR_WANT_READ) fail(result);
     return state_;
   }
+  if (side_ == Side::open_server) return state_ = State::open;
   const auto who = Keys::other_end(ssl_);
   std::array<std::byte, 16> secret{};
   static constexpr std::string_view label = "EXPORTER-sheepdog-channel";
@@ -199,13 +200,18 @@ void Channel::write(OutQueue& from) {
       });
       piece = {gathered.data(), size};
     }
-    piece = piece.first(std::min(piece.size(), max_record));
-    std::size_t n = 0;
-    ERR_clear_error();
-    const int result = SSL_write_ex(ssl_, piece.data(), piece.size(), &n);
-    if (result != 1) return fail(result);
-    from.consume(n);
+    from.consume(write(piece));
   }
+}
+
+std::size_t Channel::write(std::span<const std::byte> from) {
+  if (state_ != State::open || out_size - out_end_ < record_room) return 0;
+  std::size_t n = 0;
+  ERR_clear_error();
+  const int result = SSL_write_ex(ssl_, from.data(), std::min(from.size(), max_record), &n);
+  if (result == 1) return n;
+  fail(result);
+  return 0;
 }
 
 void Channel::say_goodbye() {

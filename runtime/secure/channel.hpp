@@ -25,7 +25,7 @@ namespace sd::secure {
 
 class Channel {
  public:
-  enum class Side : std::uint8_t { server, client };
+  enum class Side : std::uint8_t { server, client, open_server /* its clients prove nothing */ };
   enum class State : std::uint8_t { shaking, open, ended /* by the other side */, failed };
 
   // The pool must outlive the channel.
@@ -48,6 +48,8 @@ class Channel {
 
   // Takes from the queue what fits into the output.
   void write(OutQueue& from);
+  // Makes one record of the beginning of `from`; returns how much that took. 0: the output is full, or as `state` says.
+  std::size_t write(std::span<const std::byte> from);
   // Says that nothing more comes, so that the other side can tell the end from a cut.
   void say_goodbye();
   std::span<const std::byte> output() const { return {out_.data() + out_begin_, out_end_ - out_begin_}; }

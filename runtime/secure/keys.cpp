@@ -9,6 +9,8 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
+#include <cstring>
 #include <map>
 
 #include "runtime/secure/key_file.hpp"
@@ -87,6 +89,7 @@ std::string day_of(const ASN1_TIME* time) {
 struct Keys::Impl {
   std::expected<void, std::string> load();
   std::expected<void, std::string> load_certificates();
+  std::expected<void, std::string> load_own();
   std::expected<Owned<SSL_CTX>, std::string> context(bool server, bool proves_clients) const;
   std::optional<Secret> secret_of(std::string_view name) const;
 
@@ -199,6 +202,17 @@ std::expected<void, std::string> Keys::Impl::load_certificates() {
           "cannot read {}: a directory of certificates is made by `dog security issue`, and belongs to who uses it",
           file));
   }
+  if (auto ok = load_own(); !ok) return ok;
+  const auto holder = holder_of(own.get());
+  if (!holder)
+    return std::unexpected(fmt::format(
+        "the certificate {} names no role and holder as `dog security issue` writes them, so nobody would believe it",
+        certificate));
+  self = *holder;
+  return {};
+}
+
+std::expected<void, std::string> Keys::Impl::load_own() {
   struct stat about{};
   if (::stat(private_key.c_str(), &about) == 0 && (about.st_mode & S_IRWXO) != 0)
     return std::unexpected(fmt::format("everybody may read or write the private key {}: chmod 600 it", private_key));
@@ -206,15 +220,9 @@ std::expected<void, std::string> Keys::Impl::load_certificates() {
   own.reset(file ? PEM_read_bio_X509(file, nullptr, nullptr, nullptr) : nullptr);
   BIO_free(file);
   if (!own) return std::unexpected(fmt::format("there is no certificate in {}: {}", certificate, library_error()));
-  const auto holder = holder_of(own.get());
-  if (!holder)
-    return std::unexpected(fmt::format(
-        "the certificate {} names no role and holder as `dog security issue` writes them, so nobody would believe it",
-        certificate));
   if (X509_cmp_current_time(X509_get0_notAfter(own.get())) < 0)
     return std::unexpected(fmt::format("the certificate {} has expired on {}: issue a new one", certificate,
                                        day_of(X509_get0_notAfter(own.get()))));
-  self = *holder;
   return {};
 }
 
@@ -236,7 +244,7 @@ std::expected<Owned<SSL_CTX>, std::string> Keys::Impl::context(bool serves, bool
   if (SSL_CTX_set_ciphersuites(c, suites_13) != 1 || SSL_CTX_set_cipher_list(c, suites_12) != 1)
     return failed("the ciphers cannot be used");
   if (serves) SSL_CTX_set_dh_auto(c, 1);
-  if (!shared.empty() && proves_clients) {
+  if (!shared.empty()) {
     if (serves) {
       SSL_CTX_set_psk_find_session_callback(c, find_session);
       SSL_CTX_set_psk_server_callback(c, find_secret);
@@ -248,7 +256,7 @@ std::expected<Owned<SSL_CTX>, std::string> Keys::Impl::context(bool serves, bool
     if (SSL_CTX_use_certificate_chain_file(c, certificate.c_str()) != 1) return failed(certificate);
     if (SSL_CTX_use_PrivateKey_file(c, private_key.c_str(), SSL_FILETYPE_PEM) != 1) return failed(private_key);
     if (SSL_CTX_check_private_key(c) != 1) return failed(private_key + " does not fit " + certificate);
-    if (SSL_CTX_load_verify_file(c, roots.c_str()) != 1) return failed(roots);
+    if (proves_clients && SSL_CTX_load_verify_file(c, roots.c_str()) != 1) return failed(roots);
     if (serves && proves_clients) SSL_CTX_set_client_CA_list(c, SSL_load_client_CA_file(roots.c_str()));
   }
   if (own && !revoked.empty()) {
@@ -273,20 +281,28 @@ std::expected<std::shared_ptr<const Keys>, std::string> Keys::load(const KeyPath
   return std::make_shared<const Keys>(std::move(impl));
 }
 
+std::expected<std::shared_ptr<const Keys>, std::string> Keys::load_open(const std::string& chain,
+                                                                        const std::string& private_key) {
+  auto impl = std::make_unique<Impl>();
+  impl->certificate = chain;
+  impl->private_key = private_key;
+  for (const std::string& file : {chain, private_key}) {
+    impl->stamps[file] = stamp_of(file);
+    if (::access(file.c_str(), R_OK) != 0)
+      return std::unexpected(fmt::format("cannot read {}: {}", file, std::strerror(errno)));
+  }
+  if (auto loaded = impl->load_own(); !loaded) return std::unexpected(std::move(loaded.error()));
+  auto made = impl->context(true, false);
+  if (!made) return std::unexpected(std::move(made.error()));
+  impl->server = std::move(*made);
+  return std::make_shared<const Keys>(std::move(impl));
+}
+
 // --- Use
 
 const access::Principal& Keys::self() const { return impl_->self; }
 SSL_CTX* Keys::server_context() const { return impl_->server.get(); }
 SSL_CTX* Keys::client_context() const { return impl_->client.get(); }
-
-std::expected<SSL_CTX*, std::string> Keys::new_open_server_context() const {
-  if (!impl_->own)
-    return std::unexpected(
-        "clients that have no key of the cluster need a certificate to believe this node: give --tls-certificates");
-  auto made = impl_->context(true, false);
-  if (!made) return std::unexpected(std::move(made.error()));
-  return made->release();
-}
 
 std::optional<access::Principal> Keys::other_end(SSL* ssl) {
   std::string_view name;

@@ -32,6 +32,10 @@ class Keys {
  public:
   // Reads and checks all files. The error is a sentence for the user.
   static std::expected<std::shared_ptr<const Keys>, std::string> load(const KeyPaths& paths);
+  // For a server whose clients prove themselves in another way, or not at all, such as HTTP. It shows the certificates
+  // of the file `chain` (PEM), which anybody may have issued, and asks for none. For Channel::Side::open_server only.
+  static std::expected<std::shared_ptr<const Keys>, std::string> load_open(const std::string& chain,
+                                                                           const std::string& private_key);
   ~Keys();
   Keys(const Keys&) = delete;
   Keys& operator=(const Keys&) = delete;
@@ -39,18 +43,12 @@ class Keys {
   // Whom this process proves to be.
   const access::Principal& self() const;
 
-  // For connections that others make: whoever makes them must prove who they are. For use with OpenSSL, or with Asio's
-  // `ssl::context` (which takes a reference: SSL_CTX_up_ref). It must not outlive these keys.
+  // For connections that others make: whoever makes them must prove who they are. It must not outlive these keys.
   SSL_CTX* server_context() const;
   // For connections that this process makes to nodes; TLS 1.3.
   SSL_CTX* client_context() const;
-  // For a server whose clients prove themselves in another way, or not at all, such as HTTP: it shows this process's
-  // certificate and asks for none. The caller frees it (SSL_CTX_free). The error is a sentence for the user: there is
-  // no certificate.
-  std::expected<SSL_CTX*, std::string> new_open_server_context() const;
 
-  // Who is at the other end of a connection whose handshake is done, made with one of the first two contexts. Nothing:
-  // its certificate names nobody.
+  // Who is at the other end of a connection whose handshake is done. Nothing: its certificate names nobody.
   static std::optional<access::Principal> other_end(SSL* ssl);
   // Whether they would be believed if they came now. For connections that were made with earlier keys.
   bool believes(SSL* ssl) const;

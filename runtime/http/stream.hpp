@@ -1,0 +1,46 @@
+// A TCP connection as fibers use it, plain or with TLS. One fiber may read while another writes.
+#pragma once
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/spawn.hpp>
+#include <memory>
+#include <optional>
+#include <span>
+
+#include "runtime/secure/channel.hpp"
+
+namespace sd::http {
+
+class Stream {
+ public:
+  using Yield = boost::asio::yield_context;
+
+  // The pool must outlive the stream.
+  Stream(boost::asio::ip::tcp::socket socket, BufferPool& pool) : socket_(std::move(socket)), pool_(pool) {}
+
+  bool connect(const boost::asio::ip::tcp::endpoint& to, const Yield& yield);
+  // The next byte of a plain stream, which stays unread. Nothing: the stream has ended.
+  std::optional<char> peek(const Yield& yield);
+  // TLS from here on. False: the handshake failed; if the channel has a reason, the other side was told.
+  bool secure(std::shared_ptr<const secure::Keys> keys, secure::Channel::Side side, const Yield& yield);
+  const secure::Channel* channel() const { return channel_ ? &*channel_ : nullptr; }  // null: plain
+
+  // Fills some of `to`; 0: the stream has ended.
+  std::size_t read(std::span<std::byte> to, const Yield& yield);
+  // False: the stream has ended.
+  bool write(std::span<const boost::asio::const_buffer> pieces, const Yield& yield);
+  bool write(boost::asio::const_buffer bytes, const Yield& yield) { return write(std::span(&bytes, 1), yield); }
+  // Tells the other side that nothing was cut off, and closes. For the fiber that writes.
+  void end(const Yield& yield);
+  void close();  // whoever waits is told that the stream has ended
+  bool is_open() const { return socket_.is_open(); }
+
+ private:
+  bool receive_ciphertext(const Yield& yield);
+  bool send_ciphertext(const Yield& yield);
+
+  boost::asio::ip::tcp::socket socket_;
+  BufferPool& pool_;
+  std::optional<secure::Channel> channel_;
+};
+
+}  // namespace sd::http
