@@ -53,6 +53,9 @@ if what == "fill":
     if done < int(rest[0]): sys.exit("full too soon")
 elif what == "refused":
     sys.exit(0 if not write(1000, 2) else "a write that needs space went through")
+elif what == "overwrite":
+    if not all(write(block, 4) for block in range(100)): sys.exit("a write that needs no space was refused")
+    h.flush()
 elif what == "trim":
     for block in sorted(known)[int(rest[0])::2]:
         h.trim(MB, block * MB)
@@ -87,6 +90,8 @@ step "$(used_mb) MB of $size are in use"
 check "all of it can be read" guest verify
 check_exit 4 'no space.*add a node or free space' "dog is refused too, and told what to do" eval "head -c 64M /dev/urandom | dog_on 0 vdi write disk 1500M"
 check_exit 6 'error: the disk of node .* is full' "dog cluster check says that the disk is full" wait_says_full
+check "so does the log, and names it" grep -q "the disk $mounted has .* it is full" "$(node_log 0)"
+check "what is there can be written over, more of it than the journal holds" guest overwrite
 
 phase "The node starts while it is full"
 check "it stops" stop_node 0

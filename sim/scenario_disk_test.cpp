@@ -272,6 +272,39 @@ TEST(FullDisk, RefusesWritesAndServesReadsAndTrims) {
   }
 }
 
+TEST(FullDisk, TakesWritesOverWhatIsThere) {
+  for (const Shape& shape : {Shape{.nodes = 3, .copies = 3}, Shape{.nodes = 3, .copies = 2, .data_strips = 2}}) {
+    Scenario s(shape);
+    ASSERT_EQ(s.write(0, 0, 256), Answer::ok);
+    s.run(seconds(10));
+    for (std::uint32_t who = 0; who < 3; ++who) s.fill_disk_to_reserve(who);
+    EXPECT_EQ(s.write(0, 1024, 8), Answer::error);
+    EXPECT_EQ(s.write(0, 8, 8), Answer::ok);
+    EXPECT_EQ(s.write(1, 3, 253), Answer::ok);
+    EXPECT_EQ(s.write(1, 248, 16), Answer::error) << "its end is new";
+    EXPECT_EQ(s.flush(0), Answer::ok);
+    for (std::uint32_t who = 0; who < 3; ++who) s.empty_disk(who);
+    EXPECT_EQ(s.write(0, 1024, 8), Answer::ok) << "the first write finds out that there is room again";
+    EXPECT_EQ(s.settle(), "");
+  }
+}
+
+TEST(FullDisk, IsNotWhatRecoveryLeavesBehind) {
+  Scenario s({.nodes = 3, .copies = 3, .objects = 32});
+  ASSERT_TRUE(s.write_all(0, 1));
+  s.stop({2});
+  for (std::uint32_t i = 1; i < 32; ++i) ASSERT_EQ(s.write(0, i * Scenario::object, 512), Answer::ok);
+  s.disk(2).config.capacity = s.disk(2).used() + (5u << 20);  // for two thirds of that
+  s.start({2});
+  s.run(seconds(20));
+  EXPECT_FALSE(s.redundant());
+  EXPECT_FALSE(s.status(2).full);
+  EXPECT_EQ(s.write(0, 1024, 64), Answer::ok);
+  EXPECT_EQ(s.write(0, 31 * Scenario::object, 8), Answer::ok) << "what a guest needs is copied";
+  s.empty_disk(2);
+  EXPECT_EQ(s.settle(), "");
+}
+
 // The same of an object of which an owner finds nothing while one member is away: that it is empty is written down, for
 // which there is room.
 TEST(FullDisk, ShowsZerosWhereAFirstWriteWasLost) {

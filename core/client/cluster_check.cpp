@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/client/cluster_view.hpp"
+#include "core/client/fullness.hpp"
 
 namespace sd::client {
 
@@ -171,14 +172,20 @@ void Check::own_disk() {
         "the disk of node " + self_ + " has not answered for " + std::to_string(status_.disk_silent_for / seconds(1)) +
             " s, and what is written waits for it; look at the machine",
         self_);
+  const Fullness step = fullness(status_.space_free, status_.space_total, 0);
   if (status_.full)
     add(Severity::error, "DISK_FULL",
         "the disk of node " + self_ +
             " is full, and writes that need space on it are refused; add a node or free some space",
         self_);
-  else if (status_.space_total > 0 && status_.space_free < status_.space_total / 20)
+  else if (step >= Fullness::nearly_full)
     add(Severity::warning, "DISK_NEARLY_FULL",
-        "less than 5% of the disk of node " + self_ + " is free; add a node or free some space", self_);
+        "less than 5% of the disk of node " + self_ +
+            " is free; that is kept for guests, and recovery brings no more to it; add a node or free some space",
+        self_);
+  else if (step == Fullness::filling)
+    add(Severity::note, "DISK_FILLING",
+        "more than 85% of the disk of node " + self_ + " is used; add a disk or a node before it is full", self_);
 }
 
 void Check::access() {

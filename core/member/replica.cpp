@@ -157,6 +157,12 @@ void Replica::start_copying(NodeId from, Request&& request) {
   if (joins_other(from, request)) return;
   const bool pull = request.op == Request::Op::pull;
   const Oid oid = request.oid;
+  // The last space is the guests'. The owner asks again, and says so if one of them needs the object.
+  if (pull && request.background && !context_.store.holds(oid) &&
+      context_.store.space_left() < kept_free_ + context_.copying.size() * limits::object_size) {
+    context_.answer(from, context_.reply_to(request, Status::busy, std::nullopt));
+    return;
+  }
   const std::uint64_t id = context_.jobs.insert(std::unique_ptr<Copying>{});
   std::unique_ptr<Copying> made;
   if (pull && request.strip != 0)

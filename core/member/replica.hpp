@@ -44,6 +44,8 @@ class Replica {
   void tick(Time now, ReplicaEffects& out);
   Time next_deadline() const;
   void set_full(bool full) { context_.full = full; }
+  // Copies that nobody waits for leave so many bytes free.
+  void keep_free(std::uint64_t bytes) { kept_free_ = bytes; }
   std::size_t under_way() const { return context_.jobs.size(); }
   std::size_t pulling() const { return context_.copying.size(); }
   const ReplicaStats& stats() const { return context_.stats; }
@@ -86,6 +88,7 @@ class Replica {
   member_detail::Context context_;
   member_detail::Server server_;
   Parked parked_;
+  std::uint64_t kept_free_ = 0;
   bool member_ = false;  // as it was said last
   std::uint64_t moved_objects_ = 0;
   bool moved_ = false;  // an object has just moved, and requests may wait for it

@@ -218,6 +218,26 @@ void Node::Impl::note_lost_disks(Time now, Effects& fx) {
   housekeeping_at = std::min(housekeeping_at, now);
 }
 
+void Node::Impl::watch_space(Effects& fx) {
+  if (options.vnodes == 0) return;
+  Disks::Info roomiest;
+  for (const Disks::Info& disk : store->infos()) {
+    if (!disk.emptying && disk.free >= roomiest.free) roomiest = disk;
+    const Fullness step = fullness(disk.free, disk.total, options.reserve_bytes);
+    if (std::exchange(spaces[disk.number].told, step) == step) continue;
+    const FurtherDisks::Entry* entry = further.find(disk.number);
+    const std::string left = "the disk " + (entry ? entry->path : options.directory) + " has " +
+                             std::to_string(disk.free >> 20) + " of " + std::to_string(disk.total >> 20) + " MB left";
+    if (step == Fullness::full)
+      log(fx, LogLine::Level::warning, left + ": it is full, and takes only writes that need no space");
+    else if (step == Fullness::nearly_full)
+      log(fx, LogLine::Level::warning, left + ": that is kept for guests, and recovery brings no more to it");
+    else
+      log(fx, LogLine::Level::info, left);
+  }
+  replica->keep_free(kept_for_guests(roomiest.total, options.reserve_bytes));
+}
+
 void Node::Impl::look_after_disks(Time now, Effects& fx) {
   for (FurtherDisks::Entry& disk : further.entries()) {
     if (!disk.leaving || disk.state != FurtherDisks::State::used || !store->is_empty(disk.number)) continue;
@@ -331,6 +351,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   clients.tick(now, fx);
   peers.drop_stuck(now, fx);
   control.tell_refusals(now);
+  watch_space(fx);
   look_after_disks(now, fx);
   work_in_background(now);
 }
@@ -479,7 +500,8 @@ void Node::on_disk(Time now, DiskDone&& done, Effects& effects) {
 }
 
 void Node::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk) {
-  impl_->spaces[disk] = {free_bytes, total_bytes};
+  impl_->spaces[disk].free = free_bytes;
+  impl_->spaces[disk].total = total_bytes;
   if (impl_->store) impl_->store->set_space(disk, free_bytes, total_bytes);
 }
 

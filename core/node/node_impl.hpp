@@ -12,6 +12,7 @@
 #include "core/background/scrub.hpp"
 #include "core/base/random.hpp"
 #include "core/base/slot_table.hpp"
+#include "core/client/fullness.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/control/control_plane.hpp"
 #include "core/disks/disks.hpp"
@@ -61,6 +62,7 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   void on_noted(Time now, Effects& fx);
   void on_further_disk(Time now, DiskDone&& done, Effects& fx);
   void look_after_disks(Time now, Effects& fx);
+  void watch_space(Effects& fx);
   void note_lost_disks(Time now, Effects& fx);
   bool has_only_copies() const;
   bool can_do_without_a_disk() const;
@@ -181,6 +183,7 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   std::uint64_t seen_epoch_index = 0;
   struct Space {
     std::uint64_t free = UINT64_MAX, total = 0;
+    Fullness told = Fullness::roomy;  // in the log
   };
   std::map<std::uint8_t, Space> spaces;  // by disk
   std::vector<Effects::Attach> attach_wanted, attaching;

@@ -333,25 +333,16 @@ bool conflict(const Op& op, const Op& under_way) {
          down(under_way.offset, block_size) < up(end_of(op), block_size);
 }
 
-Slice assemble(const Context& context, const Object& object, const Op& op) {
+Payload assemble(const Context& context, const Object& object, const Op& op) {
   const CodedIo& io = *op.coded;
   const ec::Geometry geometry(object.redundancy);
-  const auto ranges = geometry.ranges(op.offset, op.length);
-  const bool in_one_unit =
-      ranges.size() == 1 && ranges[0].offset / geometry.unit() == (ranges[0].end() - 1) / geometry.unit();
-  if (in_one_unit && !io.decodes) return io.parts.front().bytes;
-  Slice out = context.pool.allocate(op.length);
-  for (const ec::StripRange& range : ranges) {
-    Slice bytes;
-    std::uint32_t base = range.offset;
-    if (io.decodes) {
-      bytes = rows_of(context, io, range.strip);
-      base = io.row_begin;
-    } else {
-      bytes = std::ranges::find(io.parts, range.strip, [](const CodedIo::Part& p) { return p.range.strip; })->bytes;
-    }
+  const std::uint32_t first_unit = op.offset / geometry.unit();
+  Payload out((end_of(op) - 1) / geometry.unit() - first_unit + 1);
+  for (const ec::StripRange& range : geometry.ranges(op.offset, op.length)) {
+    const Slice bytes = rows_of(context, io, range.strip);
+    const std::uint32_t base = io.decodes ? io.row_begin : range.offset;
     geometry.pieces(range, [&](std::uint32_t place, std::uint32_t at, std::uint32_t length) {
-      std::memcpy(out.mutable_data() + (place - op.offset), bytes.data() + (at - base), length);
+      out[place / geometry.unit() - first_unit] = bytes.part(at - base, length);
     });
   }
   return out;

@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "core/base/ids.hpp"
-#include "core/base/slice.hpp"
+#include "core/base/payload.hpp"
 #include "core/ec/geometry.hpp"
 #include "core/ring/ring.hpp"
 
@@ -65,8 +65,8 @@ std::unique_ptr<CodedIo> plan(const Object& object, const Op& op, bool empty);
 // Whether an operation that is about to begin has to wait for the end of one that is under way; of the same object.
 bool conflict(const Op& op, const Op& under_way);
 
-// Of a read whose parts are all here: the range that was asked for.
-Slice assemble(const Context& context, const Object& object, const Op& op);
+// Of a read whose parts are all here: the range that was asked for, as slices of the parts.
+Payload assemble(const Context& context, const Object& object, const Op& op);
 
 // Of a write whose parts are all here: what each strip is sent.
 void make_fragments(const Context& context, const Object& object, Op& op);

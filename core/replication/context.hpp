@@ -36,6 +36,7 @@ struct Op {
     flush,
     check,
     clear,
+    room,  // see room.hpp
   };
   // Why it was begun; means something to whoever did, and is told when it ends.
   struct Cause {
@@ -71,7 +72,8 @@ struct Op {
   Cause cause;
   Object* object = nullptr;
   std::uint32_t offset = 0, length = 0;
-  bool blocks = false;  // read: which blocks are allocated; `length` is that of the answer
+  bool blocks = false;          // read: which blocks are allocated; `length` is that of the answer
+  bool asked_for_room = false;  // write: full members were asked since it came
   Payload payload;
   Origin origin;
   Version version, previous;  // read, check: `version` is the least that its answer must be of

@@ -32,10 +32,6 @@ std::vector<std::uint8_t> strips_of_new(const Context& context, const Object& ob
   return assign_strips(question, {});
 }
 
-std::uint8_t strip_of(const Object& object, NodeId member) {
-  return object.strips[static_cast<std::size_t>(std::ranges::find(object.acting, member) - object.acting.begin())];
-}
-
 bool is_whole_zero(const Op& op) { return op.kind == Op::Kind::zero && op.length == limits::object_size; }
 
 bool has_row_work(const Object& object) {
@@ -144,10 +140,13 @@ void ObjectLog::pump_ready(Object& object) {
     }
     if (object.writes.size() + object.preparing.size() >= context_.limits.writes_per_object) return;
     if (object.redundancy.coded() && (too_much_unsettled(object) || conflicts(object, op))) return;
+    const Room::Verdict room = object.room.judge(context_, object, op);
+    if (room == Room::Verdict::wait) return;
     object.waiting.pop_front();
-    const bool of_client = op.kind != Op::Kind::verify;
-    if (of_client && (answered_without_members(object, id, op) || refused_for_space(object, id, op))) continue;
-    if (object.redundancy.coded())
+    if (op.kind != Op::Kind::verify && answered_without_members(object, id, op)) continue;
+    if (room == Room::Verdict::refuse)
+      context_.finish(id, Status::no_space);
+    else if (object.redundancy.coded())
       prepare_write(object, id);
     else
       start_write(object, id);
@@ -198,17 +197,6 @@ bool ObjectLog::answered_without_members(Object& object, std::uint64_t id, const
   return true;
 }
 
-// Refused here, before any member changed: a member that is really full could only be left behind. Ask whether space
-// came back.
-bool ObjectLog::refused_for_space(const Object& object, std::uint64_t id, const Op& op) {
-  const auto full = [&](NodeId member) { return contains(context_.full, member); };
-  if (op.kind != Op::Kind::write || std::ranges::none_of(object.acting, full)) return false;
-  for (const NodeId member : object.acting)
-    if (full(member)) context_.send(member, context_.make(Request::Op::query, 0, object.oid));
-  context_.finish(id, Status::no_space);
-  return true;
-}
-
 void ObjectLog::on_reply(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
   Object& object = *op.object;
   switch (op.kind) {
@@ -222,6 +210,9 @@ void ObjectLog::on_reply(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
         on_write_reply(id, op, from, reply);
       return;
     case Op::Kind::settle: on_settle_reply(id, op, from, reply); return;
+    case Op::Kind::room:
+      if (object.room.on_reply(context_, op, from, reply)) pump(object);
+      return;
     default: act(object, object.peering->on_reply(op, from, std::move(reply)));
   }
 }
@@ -360,7 +351,7 @@ void ObjectLog::ask_to_repair(const Object& object, NodeId member, const Op& op)
   request.offset = op.offset;
   request.length = op.length;
   if (object.redundancy.coded()) {
-    request.strip = strip_of(object, member);
+    request.strip = object.strip_of(member);
     request.redundancy = object.redundancy;
     request.offset = op.coded->row_begin;
     request.length = op.coded->row_end - op.coded->row_begin;
@@ -410,7 +401,7 @@ void ObjectLog::send_write(const Object& object, std::uint64_t id, const Op& op,
 }
 
 void ObjectLog::fill_fragment(const Object& object, const Op& op, NodeId member, Request& request) const {
-  request.strip = strip_of(object, member);
+  request.strip = object.strip_of(member);
   request.settled = object.settled;
   if (!op.coded) {  // all of it becomes zeros
     request.offset = 0;
@@ -581,9 +572,7 @@ void ObjectLog::on_part(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
   if (std::ranges::none_of(op.coded->parts, awaits)) take(op.waiting_for, from);
   if (!op.coded->complete()) return;
   if (op.kind == Op::Kind::read) {
-    Payload whole;
-    whole.push_back(coded::assemble(context_, object, op));
-    on_read_data(id, op, std::move(whole));
+    on_read_data(id, op, coded::assemble(context_, object, op));
     pump(object);  // writes may have waited for it
     return;
   }
@@ -632,6 +621,7 @@ void ObjectLog::retry_parts(std::uint64_t id, Op& op) {
 // What was being read for writes, or from whole rows, is read again when the object is ready.
 void ObjectLog::unprepare(Object& object) {
   context_.ops.erase(std::exchange(object.settling, 0));
+  object.room.forget(context_);
   const std::vector<std::uint64_t> reads = std::exchange(object.row_reads, {});
   for (const std::uint64_t id : reads) put_back(id, *context_.ops.find(id));
   const std::deque<std::uint64_t> unsent = std::exchange(object.preparing, {});
@@ -732,7 +722,7 @@ void ObjectLog::repeat_settling(Op& op) {
 
 void ObjectLog::send_settling(const Object& object, NodeId member) {
   Request request = context_.make(Request::Op::settle, object.settling, object.oid);
-  request.strip = strip_of(object, member);
+  request.strip = object.strip_of(member);
   request.version = object.settled;
   context_.send(member, std::move(request));
 }

@@ -27,6 +27,7 @@
 
 #include "core/replication/context.hpp"
 #include "core/replication/peering.hpp"
+#include "core/replication/room.hpp"
 
 namespace sd::replication {
 
@@ -50,6 +51,7 @@ struct Object {
   std::vector<std::uint8_t> strips;  // of an erasure-coded one: which each acting member holds, or is to hold
   std::unique_ptr<Peering> peering;
   Doubts doubts;
+  Room room;
   ActingSet damaged;  // members whose damaged blocks are to be replaced by the next peering
 
   // The versions that were given out.
@@ -83,6 +85,10 @@ struct Object {
     const bool all_settled = !ready || !redundancy.coded() || settled == version;
     return !has_work() && doubts.retry_at == never && damaged.empty() && known.empty() && forgotten.empty() &&
            all_settled && settling == 0;
+  }
+  // Of an acting member of an erasure-coded one.
+  std::uint8_t strip_of(NodeId member) const {
+    return strips[static_cast<std::size_t>(std::ranges::find(acting, member) - acting.begin())];
   }
   // Who may be asked for data.
   const ActingSet& readers() const { return ready ? acting : doubts.readable; }
@@ -148,7 +154,6 @@ class ObjectLog {
   void pump_reads(Object& object);
   bool overlaps_write(const Object& object, const Op& op) const;
   bool answered_without_members(Object& object, std::uint64_t id, const Op& op);
-  bool refused_for_space(const Object& object, std::uint64_t id, const Op& op);
   void start_read(Object& object, std::uint64_t id);
   NodeId reader_for(const Object& object, const Op& op) const;
   void read_failed(Object& object, std::uint64_t id, Op& op);

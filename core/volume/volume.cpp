@@ -524,6 +524,7 @@ void Volume::repeat_operations() {
       case Op::Kind::query:
       case Op::Kind::establish: op.object->peering->repeat(op); return;
       case Op::Kind::settle: objects_.repeat_settling(op); return;
+      case Op::Kind::room: op.object->room.repeat(context_, op); return;
       case Op::Kind::flush: flushes_.send(id, op); return;
       case Op::Kind::clear: index_.repeat_clear(id, op); return;
       case Op::Kind::check: check_.repeat(id, op); return;
