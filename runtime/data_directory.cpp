@@ -131,7 +131,7 @@ bool opened_by_this_process(const std::string& path) {
 std::optional<std::string> first_foreign(const std::string& directory, const std::string& journal_directory) {
   std::optional<std::string> first;
   each_name(directory, [&](const std::string& name) {
-    for (const char* own : {"node", "lock", "key", "key.new", "raft", "journal", "obj", "meta", "lost+found"})
+    for (const char* own : {"node", "lock", "key", "key.new", "raft", "journal", "obj", "meta", "tree", "lost+found"})
       if (name == own) return false;
     if ((journal_directory + "/").starts_with(directory + "/" + name + "/")) return false;
     if (!name.starts_with('.') && (!first || name < *first) && !opened_by_this_process(directory + "/" + name))
@@ -253,13 +253,15 @@ std::expected<DataDirectory, std::string> DataDirectory::open(const std::string&
 }
 
 std::expected<FurtherDirectory, std::string> open_further(const std::string& path, const std::string& disk_key,
-                                                          const Log& log, std::chrono::milliseconds patience) {
+                                                          std::optional<StoreLayout> layout, const Log& log,
+                                                          std::chrono::milliseconds patience) {
   auto directory = DataDirectory::open(path, "", log, patience);
   if (!directory) return std::unexpected(std::move(directory.error()));
   if (auto ok = check_identity(directory->path(), directory->journal_path()); !ok)
     return std::unexpected(std::move(ok.error()));
   auto key = open_data_key(directory->path(), directory->journal_path(), disk_key);
   if (!key) return std::unexpected(std::move(key.error()));
+  if (auto ok = arrange(directory->path(), layout); !ok) return std::unexpected(std::move(ok.error()));
   return FurtherDirectory{std::make_shared<DataDirectory>(std::move(*directory)), std::move(*key)};
 }
 

@@ -8,6 +8,7 @@
 
 #include "runtime/log.hpp"
 #include "runtime/secure/data_cipher.hpp"
+#include "runtime/store_layout.hpp"
 
 namespace sd::runtime {
 
@@ -70,9 +71,10 @@ struct FurtherDirectory {
   std::shared_ptr<DataDirectory> directory;
   std::shared_ptr<const secure::DataKey> key;
 };
-// Takes it, as DataDirectory::open, check_identity and open_data_key do for the first.
+// Takes it, as DataDirectory::open, check_identity, open_data_key and arrange do for the first.
 std::expected<FurtherDirectory, std::string> open_further(const std::string& path, const std::string& disk_key,
-                                                          const Log& log, std::chrono::milliseconds patience);
+                                                          std::optional<StoreLayout> layout, const Log& log,
+                                                          std::chrono::milliseconds patience);
 
 // With fewer open files no node can work: see raise_open_file_limit.
 inline constexpr std::size_t least_open_files = 128;

@@ -84,7 +84,8 @@ DiskDriver::DiskDriver(DiskDriverOptions options, BufferPool& pool, Log log, std
     : options_(std::move(options)),
       pool_(pool),
       log_(std::move(log)),
-      files_(options_.directory, options_.journal_directory, options_.direct, options_.max_open_files),
+      files_(options_.directory, options_.journal_directory, layout_of(options_.directory), options_.direct,
+             options_.max_open_files),
       engine_(std::move(engine)) {
   if (options_.key) cipher_.emplace(*options_.key);
 }
@@ -179,11 +180,9 @@ void DiskDriver::begin(DiskOp&& op, std::vector<DiskDone>& done) {
     return to_engine(task);
   }
   if (task->op.kind == Kind::sync_directory) {
-    const auto fd = files_.directory_fd(id.kind);
-    if (!fd) return is_out_of_descriptors(fd.error()) ? starve(task, fd.error()) : finish(task, fd.error(), done);
     task->call = DiskTask::Call::fsync;
-    task->fd = *fd;
-    return to_engine(task);
+    task->branches = files_.changed_branches(id.kind);
+    return sync_next_directory(task, done);
   }
   const bool create = task->op.kind == Kind::write || task->op.kind == Kind::truncate;
   auto file = files_.open(id, create);
@@ -202,6 +201,25 @@ void DiskDriver::begin(DiskOp&& op, std::vector<DiskDone>& done) {
       return to_engine(task);
     default: return begin_transfer(task, done);
   }
+}
+
+void DiskDriver::sync_next_directory(DiskTask* task, std::vector<DiskDone>& done) {
+  const auto failed = [&](int error) {
+    is_out_of_descriptors(error) ? starve(task, error) : finish(task, error, done);
+  };
+  const FileKind kind = task->op.file.kind;
+  if (task->branches.empty()) {
+    const auto fd = files_.directory_fd(kind);
+    if (!fd) return failed(fd.error());
+    task->fd = *fd;
+  } else {
+    auto branch = files_.open_directory(kind, task->branches.back().vid);
+    if (!branch) return failed(branch.error());
+    task->file = std::move(*branch);
+    task->fd = task->file->fd;
+  }
+  task->began = 0;  // many of them are no disk that hangs
+  to_engine(task);
 }
 
 void DiskDriver::begin_transfer(DiskTask* task, std::vector<DiskDone>& done) {
@@ -324,6 +342,12 @@ void DiskDriver::on_ended(DiskTask* task, std::vector<DiskDone>& done) {
   if (task->result < 0 && task->call == DiskTask::Call::unlink && replace_by_file(task->op.file))
     return to_engine(task);
   if (task->result < 0) return finish(task, -task->result, done);
+  if (task->call == DiskTask::Call::unlink) files_.note_change(task->op.file);
+  if (task->call == DiskTask::Call::fsync && !task->branches.empty()) {
+    files_.note_synced(task->branches.back());
+    task->branches.pop_back();
+    return sync_next_directory(task, done);
+  }
   const bool transfer = task->call == DiskTask::Call::readv || task->call == DiskTask::Call::writev;
   if (transfer && advance(*task)) return to_engine(task);
   finish(task, transfer && task->call == DiskTask::Call::writev && task->remaining > 0 ? EIO : 0, done);

@@ -77,6 +77,7 @@ class DiskDriver {
   DiskTask* new_task(DiskOp&& op);
   void recycle(DiskTask* task);
   void begin(DiskOp&& op, std::vector<DiskDone>& done);
+  void sync_next_directory(DiskTask* task, std::vector<DiskDone>& done);
   void begin_transfer(DiskTask* task, std::vector<DiskDone>& done);
   Slice encrypted(const DiskOp& write);
   bool transfer_in_place(DiskTask& task);

@@ -570,6 +570,78 @@ TEST_F(SickDisk, ADiskWithManyFilesThatCannotBeWrittenHasFailed) {
   EXPECT_EQ(lost, 16u);
 }
 
+class TreeDisk : public SickDisk {
+ protected:
+  void open(std::optional<StoreLayout> wanted) {
+    std::filesystem::create_directories(path_ + "/meta");
+    const auto layout = arrange(path_, wanted);
+    ASSERT_TRUE(layout) << layout.error();
+    const auto note = [this](const DiskTask& task) {
+      if (task.call != DiskTask::Call::fsync) return 0;
+      synced_ += std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(task.fd)).filename().native() + " ";
+      return std::exchange(sync_error_, 0);
+    };
+    disk_ = std::make_unique<DiskDriver>(DiskDriverOptions{path_, path_ + "/journal", false, {}, 512, false}, pool_,
+                                         Log::none(), std::make_unique<SickEngine>(note));
+  }
+  std::string sync() {
+    run(Kind::sync_directory, {FileKind::object, 0, 0});
+    return std::exchange(synced_, {});
+  }
+  std::vector<FileId> listed() {
+    std::vector<DiskDone> done;
+    disk_->start({Kind::list, {FileKind::object, 0, 0}, 1, 0, 0, {}});
+    disk_->poll(done, SIZE_MAX);
+    return done.at(0).files;
+  }
+
+  const FileId one_{FileKind::object, 0, Oid::data(0xab, 1).value},
+      strip_{FileKind::object, 2, Oid::data(0xcd, 1).value};
+  std::string synced_;
+  int sync_error_ = 0;
+};
+
+TEST_F(TreeDisk, SyncsEachDirectoryThatHasChanged) {
+  open(StoreLayout::tree);
+  for (const FileId& file : {one_, strip_}) ASSERT_EQ(run(Kind::write, file), Status::ok);
+  EXPECT_EQ(sync(), "0000cd 0000ab obj ");
+  ASSERT_EQ(run(Kind::write, one_), Status::ok);
+  EXPECT_EQ(sync(), "obj ");
+  ASSERT_EQ(run(Kind::remove, one_), Status::ok);
+  sync_error_ = ENOSPC;
+  EXPECT_EQ(sync(), "0000ab ");
+  EXPECT_EQ(sync(), "0000ab obj ") << "what failed is still to be done";
+}
+
+TEST_F(TreeDisk, AChangeDuringASyncNeedsAnother) {
+  FileCache files(path_, path_ + "/journal", StoreLayout::tree, false, 8);
+  files.note_change(one_);
+  const ChangedBranch begun = files.changed_branches(FileKind::object).at(0);
+  files.note_change(one_);
+  files.note_synced(begun);
+  EXPECT_EQ(files.changed_branches(FileKind::object).size(), 1u);
+}
+
+TEST_F(TreeDisk, AConversionThatWasCutOffIsFinishedAndCanBeUndone) {
+  for (const FileId& file : {one_, strip_}) ASSERT_EQ(run(Kind::write, file), Status::ok);
+  open(StoreLayout::tree);
+  std::filesystem::rename(path_ + "/obj/0000cd/000000cd00000001_02", path_ + "/obj/000000cd00000001_02");
+  for (const auto wanted : {std::optional<StoreLayout>(), std::optional(StoreLayout::plain)}) {
+    open(wanted);
+    EXPECT_EQ(listed(), (std::vector{one_, strip_}));
+    EXPECT_EQ(run(Kind::read, strip_), Status::ok);
+    EXPECT_EQ(std::filesystem::exists(path_ + "/obj/0000cd"), !wanted);
+  }
+}
+
+TEST_F(TreeDisk, NoObjectIsMovedOverAnother) {
+  open(StoreLayout::tree);
+  ASSERT_EQ(run(Kind::write, one_), Status::ok);
+  std::ofstream(path_ + "/obj/000000ab00000001") << "older";
+  EXPECT_FALSE(arrange(path_, {}));
+  EXPECT_EQ(std::filesystem::file_size(path_ + "/obj/0000ab/000000ab00000001"), 4096u);
+}
+
 constexpr Setup plain[] = {
     {"uring", DiskEngineKind::uring, false, true},           {"uring_only", DiskEngineKind::uring, false, false},
     {"uring_direct", DiskEngineKind::uring, true, true},     {"threads", DiskEngineKind::threads, false, true},

@@ -18,7 +18,8 @@ struct DiskTask {
   enum class Call : std::uint8_t { readv, writev, fdatasync, fsync, punch, unlink } call{};
   DiskOp op;
   std::shared_ptr<OpenFile> file;
-  std::string path;  // unlink only
+  std::string path;                     // unlink only
+  std::vector<ChangedBranch> branches;  // fsync only: left to do, from the back; then the directory above them
   int fd = -1;
   std::uint64_t offset = 0;  // of the next byte
   std::size_t remaining = 0, transferred = 0;

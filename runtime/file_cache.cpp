@@ -8,32 +8,9 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
-#include <optional>
 #include <utility>
 
 namespace sd::runtime {
-
-namespace {
-
-bool parse_hex(std::string_view text, std::uint64_t& value) {
-  for (const char c : text)
-    if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'))) return false;
-  return std::from_chars(text.data(), text.data() + text.size(), value, 16).ec == std::errc();
-}
-
-// "00ab000000000001" or "00ab000000000001_02".
-std::optional<FileId> parse_object_name(FileKind kind, std::string_view name) {
-  FileId file{kind, 0, 0};
-  std::uint64_t strip = 0;
-  if (name.size() != 16 && name.size() != 19) return std::nullopt;
-  if (!parse_hex(name.substr(0, 16), file.id)) return std::nullopt;
-  if (name.size() == 19 && (name[16] != '_' || !parse_hex(name.substr(17), strip) || strip == 0)) return std::nullopt;
-  file.strip = static_cast<std::uint8_t>(strip);
-  return file;
-}
-
-}  // namespace
 
 bool is_out_of_descriptors(int error) { return error == EMFILE || error == ENFILE; }
 
@@ -42,9 +19,11 @@ OpenFile::~OpenFile() {
   if (direct_fd >= 0) ::close(direct_fd);
 }
 
-FileCache::FileCache(std::string directory, std::string journal_directory, bool direct, std::size_t max_open)
+FileCache::FileCache(std::string directory, std::string journal_directory, StoreLayout layout, bool direct,
+                     std::size_t max_open)
     : directory_(std::move(directory)),
       journal_directory_(std::move(journal_directory)),
+      layout_(layout),
       direct_(direct),
       max_open_(std::max<std::size_t>(max_open, 8)) {}
 
@@ -71,8 +50,39 @@ std::string FileCache::path(const FileId& file) const {
     case FileKind::journal: return journal_directory_ + "/journal";
     default: break;
   }
-  return file.strip == 0 ? fmt::format("{}/{:016x}", directory(file.kind), file.id)
-                         : fmt::format("{}/{:016x}_{:02x}", directory(file.kind), file.id, file.strip);
+  return directory(file.kind) + "/" + object_path(layout_, file);
+}
+
+bool FileCache::has_branches(FileKind kind) const {
+  return layout_ == StoreLayout::tree && (kind == FileKind::object || kind == FileKind::object_meta);
+}
+
+std::string FileCache::directory(FileKind kind, Vid vid) const {
+  return has_branches(kind) ? directory(kind) + "/" + branch_name(vid) : directory(kind);
+}
+
+std::vector<ChangedBranch> FileCache::changed_branches(FileKind kind) const {
+  std::vector<ChangedBranch> branches;
+  for (const auto& [branch, change] : changed_)
+    if (branch.first == kind) branches.push_back({kind, branch.second, change});
+  return branches;
+}
+
+void FileCache::note_change(const FileId& file) {
+  if (has_branches(file.kind)) changed_[{file.kind, Oid{file.id}.vid()}] = ++changes_;
+}
+
+void FileCache::note_synced(const ChangedBranch& branch) {
+  const auto at = changed_.find({branch.kind, branch.vid});
+  if (at != changed_.end() && at->second == branch.change) changed_.erase(at);
+}
+
+std::expected<std::shared_ptr<OpenFile>, int> FileCache::open_directory(FileKind kind, Vid vid) {
+  const int fd = open_path(directory(kind, vid), O_RDONLY | O_DIRECTORY);
+  if (fd < 0) return std::unexpected(errno);
+  auto opened = std::make_shared<OpenFile>();
+  opened->fd = fd;
+  return opened;
 }
 
 void FileCache::close_oldest() {
@@ -95,7 +105,14 @@ std::expected<std::shared_ptr<OpenFile>, int> FileCache::open(const FileId& file
     return found->second.file;
   }
   // The data of guests are nobody else's, and are where this says, not where a link leads.
-  const int fd = open_path(path(file), O_RDWR | O_NOFOLLOW | (create ? O_CREAT : 0));
+  const bool branched = has_branches(file.kind);
+  int fd = open_path(path(file), O_RDWR | O_NOFOLLOW | (create && !branched ? O_CREAT : 0));
+  if (fd < 0 && errno == ENOENT && create && branched) {
+    if (::mkdir(directory(file.kind, Oid{file.id}.vid()).c_str(), 0700) != 0 && errno != EEXIST)
+      return std::unexpected(errno);
+    note_change(file);
+    fd = open_path(path(file), O_RDWR | O_NOFOLLOW | O_CREAT);
+  }
   if (fd < 0) return std::unexpected(errno);
   auto opened = std::make_shared<OpenFile>();
   opened->fd = fd;
@@ -120,7 +137,7 @@ bool FileCache::is_not_a_file(const FileId& file) const {
 }
 
 std::expected<std::string, int> FileCache::set_aside(const FileId& file) {
-  const auto parent = directory_fd(file.kind);
+  const auto parent = open_directory(file.kind, Oid{file.id}.vid());
   if (!parent) return std::unexpected(parent.error());
   const std::string from = path(file);
   std::string to = from + ".damaged";
@@ -136,7 +153,7 @@ std::expected<std::string, int> FileCache::set_aside(const FileId& file) {
     ::unlink(to.c_str());
     return std::unexpected(error);
   }
-  if (::fsync(*parent) != 0) return std::unexpected(errno);
+  if (::fsync((*parent)->fd) != 0) return std::unexpected(errno);
   return to;
 }
 
@@ -167,25 +184,35 @@ std::expected<std::vector<FileId>, int> FileCache::list(FileKind kind) {
     }
     return files;
   }
-  const int fd = open_path(directory(kind), O_RDONLY | O_DIRECTORY);
-  if (fd < 0) return std::unexpected(errno);
+  if (const int error = list_into(directory(kind), kind, has_branches(kind), files); error != 0)
+    return std::unexpected(error);
+  std::sort(files.begin(), files.end());
+  return files;
+}
+
+// Returns 0 or an errno value.
+int FileCache::list_into(const std::string& path, FileKind kind, bool branches, std::vector<FileId>& files) {
+  const int fd = open_path(path, O_RDONLY | O_DIRECTORY);
+  if (fd < 0) return errno;
   DIR* dir = ::fdopendir(fd);
   if (!dir) {
     const int error = errno;
     ::close(fd);
-    return std::unexpected(error);
+    return error;
   }
-  for (;;) {
+  int error = 0;
+  while (error == 0) {
     errno = 0;
     const dirent* entry = ::readdir(dir);
-    if (!entry) break;
-    if (const auto file = parse_object_name(kind, entry->d_name)) files.push_back(*file);
+    if (!entry) {
+      error = errno;
+      break;
+    }
+    if (branches && is_branch_name(entry->d_name)) error = list_into(path + "/" + entry->d_name, kind, false, files);
+    if (const auto file = parse_object_name(kind, entry->d_name); file && !branches) files.push_back(*file);
   }
-  const int error = errno;
   ::closedir(dir);
-  if (error != 0) return std::unexpected(error);
-  std::sort(files.begin(), files.end());
-  return files;
+  return error;
 }
 
 }  // namespace sd::runtime

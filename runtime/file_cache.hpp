@@ -3,12 +3,14 @@
 #pragma once
 #include <expected>
 #include <list>
+#include <map>
 #include <memory>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
 #include "core/disk/disk.hpp"
+#include "runtime/store_layout.hpp"
 
 namespace sd::runtime {
 
@@ -25,9 +27,17 @@ struct OpenFile {
   bool direct_tried = false;
 };
 
+// A directory of a tree in which a file was made or removed.
+struct ChangedBranch {
+  FileKind kind{};
+  Vid vid = 0;
+  std::uint64_t change = 0;  // the last one, counted
+};
+
 class FileCache {
  public:
-  FileCache(std::string directory, std::string journal_directory, bool direct, std::size_t max_open);
+  FileCache(std::string directory, std::string journal_directory, StoreLayout layout, bool direct,
+            std::size_t max_open);
   ~FileCache();
   FileCache(const FileCache&) = delete;
   FileCache& operator=(const FileCache&) = delete;
@@ -50,6 +60,11 @@ class FileCache {
   void forget(const FileId& file);
   // Descriptor of the directory itself, for fsync; stays open.
   std::expected<int, int> directory_fd(FileKind kind);
+  // In a tree these have to be synced with it. Each counts as changed until a sync has ended that began after the change.
+  std::vector<ChangedBranch> changed_branches(FileKind kind) const;
+  void note_change(const FileId& file);
+  void note_synced(const ChangedBranch& branch);
+  std::expected<std::shared_ptr<OpenFile>, int> open_directory(FileKind kind, Vid vid);  // that holds its files
   // Every file of the kind, ordered; names that are not of the layout are passed over.
   std::expected<std::vector<FileId>, int> list(FileKind kind);
 
@@ -65,8 +80,14 @@ class FileCache {
   };
   void close_oldest();
   int open_path(const std::string& path, int flags);
+  bool has_branches(FileKind kind) const;
+  std::string directory(FileKind kind, Vid vid) const;
+  int list_into(const std::string& path, FileKind kind, bool branches, std::vector<FileId>& files);
 
   std::string directory_, journal_directory_;
+  StoreLayout layout_;
+  std::map<std::pair<FileKind, Vid>, std::uint64_t> changed_;
+  std::uint64_t changes_ = 0;
   bool direct_;
   std::size_t max_open_;
   std::list<FileId> order_;  // most recently used first

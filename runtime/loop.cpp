@@ -130,6 +130,7 @@ std::expected<void, std::string> Loop::Impl::open() {
         fmt::format("this process may open {} files only, and a node needs {}: raise the limit (LimitNOFILE= in a "
                     "systemd unit, ulimit -Hn in a shell)",
                     files, least_open_files));
+  if (auto ok = arrange(options.disk.directory, options.layout); !ok) return ok;
   auto made = DiskDriver::create(options.disk, pool, log);
   if (!made) return std::unexpected(std::move(made.error()));
   disk = made->get();
@@ -261,7 +262,7 @@ void Loop::Impl::attach(const Effects::Attach& wanted) {
   if (trouble.empty() && ::stat(wanted.path.c_str(), &there) != 0)
     trouble = wanted.path + " does not exist: mount the disk, and make the directory on it";
   if (trouble.empty()) {
-    auto found = open_further(wanted.path, options.disk_key, log, std::chrono::milliseconds(0));
+    auto found = open_further(wanted.path, options.disk_key, options.layout, log, std::chrono::milliseconds(0));
     if (!found)
       trouble = std::move(found.error());
     else if (auto ok = open_disk(wanted.number, std::move(*found)); !ok)

@@ -32,7 +32,8 @@ check_disk() { dog_on "$1" vdi check disk; }
 
 phase "Three nodes with two disks each"
 SD_NODES=3
-for i in 0 1 2; do check "node $i starts" start_with_disks "$i"; done
+check "node 0 starts" start_with_disks 0
+for i in 1 2; do check "node $i starts, with its objects in a tree" start_with_disks "$i" --store tree; done
 check "all three join" wait_until 30 "three members" sees_nodes 0 3
 check "the cluster is formatted" dog_on 0 cluster format -c 2
 check "a disk is written" eval "dog_on 0 vdi create disk 512M && dog_on 0 vdi write disk <'$work/data'"
@@ -104,6 +105,13 @@ check "node 1 finds the disk of another node" eval "stop_node 1 && stop_node 2 &
 check "and does not use it" disks 1 "s['disk1']['state'] == 'refused' and 'belongs to node' in s['disk1']['reason']"
 check "all copies are made again" wait_healthy 0
 check "what was written is still there" reads_back 1
+
+phase "Another layout"
+depths() { find "$(node_dir "$1")/obj" -type f -printf '%d\n' | sort -u | xargs; }
+check "a disk keeps its layout unless it is told" eval '[[ $(depths 0) == 1 && $(depths 2) == 2 ]]'
+check "a node that was killed starts as a tree" eval 'kill_node 0 && start_node 0 --store tree && wait_healthy 0 && [[ $(depths 0) == 2 ]]'
+check "and a tree becomes plain" eval 'stop_node 2 && start_with_disks 2 --store plain && wait_healthy 0 && [[ $(depths 2) == 1 ]]'
+check "what was written is still there" reads_back 0
 
 phase "The end"
 check "the disk is whole" check_disk 0

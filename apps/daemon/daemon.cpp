@@ -229,7 +229,7 @@ static void open_disks(const std::vector<std::string>& paths, const std::string&
     for (const std::string& other : others)
       if (disk.trouble.empty()) disk.trouble = runtime::overlap_of(path, other);
     if (!disk.trouble.empty()) continue;
-    auto found = runtime::open_further(path, o.disk_key, log, std::chrono::seconds(5));
+    auto found = runtime::open_further(path, o.disk_key, o.layout, log, std::chrono::seconds(5));
     if (found) {
       disk.path = found->directory->path();
       others.push_back(disk.path);

@@ -12,7 +12,7 @@ struct Absent {
 };
 
 constexpr std::string_view by_name = "a snapshot is named as NAME@TAG, wherever a VDI is";
-constexpr std::string_view one_store = "there is one kind of store, and nothing to choose";
+constexpr std::string_view one_store = "each node chooses for its own disks: sheep --store plain|tree";
 constexpr std::array absent = {
     Absent{"dog vdi create", "-P", "space is taken when it is written, and cannot be taken before"},
     Absent{"dog vdi create", "--prealloc", "space is taken when it is written, and cannot be taken before"},

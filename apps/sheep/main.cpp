@@ -27,7 +27,7 @@ namespace {
 struct Arguments : sd::daemon::Arguments {
   std::string bind_address = "0.0.0.0", io_engine = "auto", cluster_driver = "sdcluster", nbd_socket;
   std::string http_domain, http_log, http_tls, http_certificate, http_key;
-  std::string nbd_tls;
+  std::string nbd_tls, store;
   std::string guessed_from;  // the interface whose address is advertised; empty: nothing was guessed
   std::string metrics_bind = "127.0.0.1";
   std::uint16_t port = 7000, nbd_port = 10809, vnodes = 128, http_port = 0, metrics_port = 0;
@@ -109,6 +109,11 @@ void define(CLI::App& app, Arguments& a) {
   app.add_option("-l,--log-level", a.log_level, "debug, info, warning or error")
       ->capture_default_str()
       ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
+  app.add_option(
+         "--store", a.store,
+         "How objects lie on this node's disks: plain (obj/OID) or tree (obj/VID/OID); disks are converted at the "
+         "start (default: as each is; a new one is plain)")
+      ->check(CLI::IsMember({"plain", "tree"}));
   app.add_flag("--directio", a.direct, "Bypass the page cache for objects and journal");
   app.add_option("--io-engine", a.io_engine, "auto, uring or threads")
       ->capture_default_str()
@@ -274,6 +279,8 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->node.boot = boot_of_machine();
   if (a.next_release) o->node.levels.newest = sd::next_level;
   o->disk.direct = a.direct;
+  using sd::runtime::StoreLayout;
+  if (!a.store.empty()) o->layout = a.store == "tree" ? StoreLayout::tree : StoreLayout::plain;
   using sd::runtime::DiskEngineKind;
   o->disk.engine = a.io_engine == "uring"     ? DiskEngineKind::uring
                    : a.io_engine == "threads" ? DiskEngineKind::threads

@@ -110,6 +110,7 @@ int main(int argc, char** argv) {
   if (!directory) return fail(directory.error());
   auto key = runtime::open_data_key(directory->path(), directory->journal_path(), disk_key);
   if (!key) return fail(key.error());
+  if (auto ok = runtime::arrange(directory->path(), {}); !ok) return fail(ok.error());
   BufferPool pool;
   runtime::DiskDriverOptions options{directory->path(), directory->journal_path()};
   options.key = std::move(*key);

@@ -1,0 +1,33 @@
+// Where the files of objects lie on one disk, below `obj/` and `meta/` alike:
+//
+//   plain   OID            16 hexadecimal digits; a strip has _NN behind
+//   tree    VID/OID        a directory for each virtual disk, 6 digits
+//
+// A disk is a tree if it has a file `tree` beside `obj/`. That file is changed first, and each start moves what is not
+// where it says. So a conversion that is cut off needs no state of its own.
+#pragma once
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "core/disk/disk.hpp"
+
+namespace sd::runtime {
+
+enum class StoreLayout : std::uint8_t { plain, tree };
+
+// Below `obj/` or `meta/`.
+std::string object_path(StoreLayout layout, const FileId& file);
+std::string branch_name(Vid vid);
+bool is_branch_name(std::string_view name);
+// Of the last part of such a path; nothing if it is no object's.
+std::optional<FileId> parse_object_name(FileKind kind, std::string_view name);
+
+StoreLayout layout_of(const std::string& directory);
+// Gives the disk at `directory` that layout, or keeps its own. Then every object is in its place, and
+// the directories of a tree are durable. Only for who holds the lock. The error is a sentence for the user.
+std::expected<void, std::string> arrange(const std::string& directory, std::optional<StoreLayout> wanted);
+
+}  // namespace sd::runtime
