@@ -143,6 +143,44 @@ std::string lose_the_only_copy() {
   return s.trouble();
 }
 
+// Likewise of a disk with one parity and two nodes gone: there the loss ends stripe by stripe.
+std::string lose_too_many_strips(std::uint32_t data) {
+  Scenario s({.nodes = data + 3, .copies = 2, .data_strips = data, .objects = 24});
+  EXPECT_TRUE(s.write_all(0, 24));
+  EXPECT_EQ(s.flush(0), Answer::ok);
+  s.run(seconds(5));
+  Scenario::Nodes lost;
+  std::uint32_t other = 0;
+  for (std::uint32_t node = 0; node < data + 3; ++node)
+    if (s.holds_index(node))
+      other = node;
+    else if (lost.size() < 2)
+      lost.push_back(node);
+  std::vector<std::uint64_t> gone;
+  for (std::uint32_t i = 0; i < 24; ++i)
+    if (s.holds(lost[0], i) && s.holds(lost[1], i)) gone.push_back(i * Scenario::object);
+  if (gone.size() < 3) return "too few objects were on both";
+  s.kill(lost);
+  s.run(seconds(5));
+  EXPECT_EQ(s.order(client::RecoverForce{}, other), "");
+  if (s.read(other, gone[0], 8) != Answer::error) return "what nobody has is read" + s.trouble();
+  EXPECT_EQ(s.write(other, gone[0], Scenario::object), Answer::ok);
+  EXPECT_EQ(s.read(other, gone[0], Scenario::object), Answer::ok);
+  EXPECT_TRUE(s.until([&] { return s.state(other).epochs.size() == 1; })) << s.troubles();
+  EXPECT_EQ(s.read(other, gone[1], 8), Answer::error) << "also when nobody remembers who was given up";
+  EXPECT_GT(s.check_disk(0, other).lost, 0u);
+  for (std::size_t i = 1; i < gone.size(); ++i) EXPECT_EQ(s.trim(other, gone[i], Scenario::object), Answer::ok);
+  EXPECT_TRUE(s.read_all(other));
+  s.run(seconds(5));
+  EXPECT_EQ(s.check_disk(0, other).lost, 0u);
+  return s.trouble();
+}
+
+TEST(PlantedBugs, StripsThatWereGivenUpReadAsZeros) {
+  for (const std::uint32_t data : {2u, 3u})
+    expect_caught(SimBug::lost_is_unwritten, [data] { return lose_too_many_strips(data); });
+}
+
 // A node is drained, and switched off for good as soon as it says that it is empty.
 std::string switch_off_when_drained() {
   Scenario s({.nodes = 4, .copies = 1, .objects = 24});

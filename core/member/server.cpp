@@ -6,6 +6,7 @@
 #include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/ec/geometry.hpp"
 #include "core/member/copying.hpp"
 #include "core/member/delta.hpp"
 
@@ -22,6 +23,13 @@ constexpr std::size_t max_fences = 65536;  // swept beyond this
 bool is_numbered_by_owner(const Request& request) {
   return request.version.log_index() == request.generation &&
          request.version.sequence == request.previous.sequence + 1 && request.previous < request.version;
+}
+
+// Of a copy or strip, without padding. A parity has as many as the first strip.
+std::uint32_t blocks_of(Redundancy redundancy, std::uint8_t strip) {
+  if (strip == 0 || !redundancy.coded()) return limits::blocks_per_object;
+  const auto ranges = ec::Geometry(redundancy).ranges(0, limits::object_size);
+  return ranges[strip <= ranges.size() ? strip - 1u : 0].length / limits::block_size;
 }
 
 bool changes(const Request& request) { return request.op == Request::Op::write || request.op == Request::Op::zero; }
@@ -140,6 +148,12 @@ void Server::write(std::uint64_t id, Served& served) {
   Request& r = served.request;
   StoreEffects& out = context_.out->store;
   served.step = r.fua ? Step::then_flush : Step::done;
+  if (r.op == Request::Op::write && r.damaged && r.previous == Version{}) {
+    const std::uint32_t blocks = blocks_of(context_.redundancy(r.oid), r.strip);
+    if (context_.note_unreadable(r.oid)) context_.stats.lost_blocks += blocks;  // it may be repeated
+    context_.store.lose(context_.now, id, {r.oid, r.strip}, r.version, blocks, out);
+    return;
+  }
   if (r.strip != 0) {
     prepare(id, r);
     return;
@@ -147,11 +161,6 @@ void Server::write(std::uint64_t id, Served& served) {
   if (r.op == Request::Op::zero) {
     const std::uint32_t length = SD_BUG(trim_keeps_data) ? 0 : r.length;
     context_.store.zero(context_.now, id, r.oid, r.version, r.previous, r.offset, length, out, r.origin);
-    return;
-  }
-  if (r.damaged && r.previous == Version{}) {
-    if (context_.note_unreadable(r.oid)) context_.stats.lost_blocks += limits::blocks_per_object;  // it may be repeated
-    context_.store.lose(context_.now, id, r.oid, r.version, out);
     return;
   }
   SD_ASSERT(r.payload.size() <= 1, "a write carries one slice");

@@ -16,6 +16,8 @@ using Reply = peer::ObjectReply;
 using Next = Peering::Next;
 
 namespace {
+// Below it a member takes the write that makes a strip lost for an empty one, and shows zeros.
+constexpr Level lost_strips_level = 2;
 constexpr Time pull_patience = seconds(6);
 constexpr Time patience = seconds(30);  // for members that are away and may hold what those that restarted have lost
 
@@ -128,7 +130,7 @@ Next Peering::decide() {
     case Verdict::Outcome::waits_for_members:
       SD_SOMETIMES(true, peering_waits_for_members);
       return wait_for_members(": waits for members that may hold newer data");
-    case Verdict::Outcome::given_up: return object_.oid.is_data() && !object_.redundancy.coded() ? lose() : fail_lost();
+    case Verdict::Outcome::given_up: return object_.oid.is_data() ? lose() : fail_lost();
     case Verdict::Outcome::decided: break;
   }
   final_ = verdict.final;
@@ -152,13 +154,17 @@ Next Peering::decide() {
 // with all its blocks lost: reads of them fail until they are written. So the loss is kept where all can see it, and
 // does not hang on the memory of who was given up.
 Next Peering::lose() {
+  if (object_.redundancy.coded()) {
+    if (context_.state.level < lost_strips_level) return fail_lost();
+    strips_ = assign_strips(question(), {});
+  }
   context_.notice("object " + to_string(object_.oid) +
                   ": every copy was on nodes that were given up; reads fail where it is not written again");
   lost_ = !SD_BUG(lost_is_unwritten);
   return establish();
 }
 
-// Nobody could say what an index names that is lost; nor which strips are to be made of nothing.
+// Nobody could say what an index names that is lost.
 Next Peering::fail_lost() {
   context_.notice("object " + to_string(object_.oid) +
                   ": every copy was on nodes that were given up; requests for it fail");

@@ -157,6 +157,21 @@ bool all_heard(const Question& q) {
   return true;
 }
 
+// The object cannot be made of what has answered. A few strips are as lost as none, but only if an operator has given
+// up the others, and everybody else who may hold one has answered.
+Verdict too_few_left(const Question& q) {
+  bool given_up = false;
+  for (const Period& period : q.periods) {
+    given_up = given_up || too_many_given_up(period, q.redundancy);
+    for (const NodeId member : period.acting)
+      if (!contains(period.given_up, member) && std::ranges::find(q.answers, member, &Answer::from) == q.answers.end())
+        return {};
+  }
+  Verdict verdict;
+  if (given_up && q.redundancy.coded()) verdict.outcome = Verdict::Outcome::given_up;
+  return verdict;
+}
+
 void choose_source(const Question& q, Verdict& verdict) {
   NodeId any = 0;
   for (const Answer& answer : q.answers) {
@@ -239,12 +254,12 @@ Verdict judge(const Question& q) {
   Verdict verdict;
   const bool coded = q.redundancy.coded();
   const auto newest_of_all = newest(q, true);
-  if (!newest_of_all) return verdict;
+  if (!newest_of_all) return too_few_left(q);
   // What some strips were made for good by a peering that did not get any further cannot be dropped any more.
   const auto acknowledged = newest(q, false);
   verdict.winner = acknowledged && !(coded && behind_settled(q, *acknowledged)) ? *acknowledged : *newest_of_all;
   verdict.dropped = verdict.winner < versions_of(q).front();
-  if (coded && behind_settled(q, verdict.winner)) return verdict;
+  if (coded && behind_settled(q, verdict.winner)) return too_few_left(q);
   if ((!all_covered(q) || (coded && !may_drop_newer(q, verdict.winner))) && !SD_BUG(skip_peering)) {
     verdict.outcome = Verdict::Outcome::waits_for_members;
     return verdict;

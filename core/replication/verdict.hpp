@@ -68,7 +68,7 @@ struct Verdict {
     decided,
     no_whole_copy,      // too few members have what the object can be made from
     waits_for_members,  // some that are away may hold newer data
-    given_up,           // everybody who held it in some epoch was given up, so "never written" is not to be believed
+    given_up,           // too many who held it in some epoch were given up, so "never written" is not to be believed
   };
   Outcome outcome = Outcome::no_whole_copy;
   // The rest counts if it is decided. {0, 0}: the object was never written.

@@ -164,7 +164,7 @@ void Changes::absorb_write(Object& o, const journal::Record& record, std::span<c
                            std::span<const Slice> slices) {
   o.meta.recent.remember(record.origin, context_.options.remembered_writes);
   set_version(o, record);
-  if (record.loses_all()) lose_all(o);
+  if (record.loses_all()) lose_all(o, record.blocks_lost());
   std::uint32_t at = 0;
   for (const Slice& slice : slices) {
     const auto count = static_cast<std::uint32_t>(slice.size() / block_size);
@@ -203,12 +203,12 @@ void Changes::absorb_placed(Object& o, const journal::Record& record, const Slic
 }
 
 // As below, but nobody knows what the blocks held: no checksum is that of zeros, which is what a hole reads as.
-void Changes::lose_all(Object& o) {
+void Changes::lose_all(Object& o, std::uint32_t blocks) {
   constexpr std::uint32_t unknown = 0;
   o.current.punch(0, limits::blocks_per_object);
   note_unapplied(o);
-  for (std::uint32_t block = 0; block < limits::blocks_per_object; ++block) o.meta.set_block(block, unknown);
-  o.meta.touch_chunks(0, limits::blocks_per_object, o.meta.version);
+  for (std::uint32_t block = 0; block < blocks; ++block) o.meta.set_block(block, unknown);
+  o.meta.touch_chunks(0, blocks, o.meta.version);
   o.meta.lossy = true;
 }
 

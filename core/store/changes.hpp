@@ -67,7 +67,7 @@ class Changes {
   void absorb_chunk(Object& o, const journal::Record& record, std::span<const std::uint32_t> crcs,
                     std::span<const Slice> slices);
   void absorb_placed(Object& o, const journal::Record& record, const Slice& checksums) const;
-  void lose_all(Object& o);
+  void lose_all(Object& o, std::uint32_t blocks);
   void absorb_lost(Object& o, const journal::Record& record, const Slice& wanted);
   void absorb_end_of_copy(Object& o, const Slice& slot) const;
   void absorb_settle(Object& o, const journal::Record& record);

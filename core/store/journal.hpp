@@ -87,6 +87,8 @@ struct Record {
 
   bool is_part_of_copy() const { return kind == Kind::chunk || kind == Kind::lose; }
   bool loses_all() const { return kind == Kind::write && count == 0 && mask != 0; }
+  // Of such a record: mask - 1 blocks at the end are no part of the object, which is a strip then.
+  std::uint32_t blocks_lost() const { return limits::blocks_per_object - (mask - 1u) % limits::blocks_per_object; }
   // These did not exist when this object was created, and may since have got files before any record of theirs. See
   // fresh_writes.hpp.
   Followers followers() const {

@@ -284,8 +284,10 @@ void Store::write(Time now, std::uint64_t ticket, ObjectKey key, Version version
   });
 }
 
-void Store::lose(Time now, std::uint64_t ticket, ObjectKey key, Version version, StoreEffects& effects) {
-  impl_->enter(now, effects, [&] { impl_->submit({OpKind::write, ticket, key, version, {}, 0, 0, 1, {}}); });
+void Store::lose(Time now, std::uint64_t ticket, ObjectKey key, Version version, std::uint32_t blocks,
+                 StoreEffects& effects) {
+  const auto mask = static_cast<std::uint16_t>(1 + limits::blocks_per_object - blocks);
+  impl_->enter(now, effects, [&] { impl_->submit({OpKind::write, ticket, key, version, {}, 0, 0, mask, {}}); });
 }
 
 void Store::zero(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,

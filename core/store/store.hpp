@@ -218,8 +218,9 @@ class Store {
   // `origin`: whose write it is; remembered with the object.
   void write(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
              Slice data, StoreEffects& effects, Origin origin = {});
-  // As a write that creates the object, but nobody knows what is in it: every block is lost (see LostBlocks).
-  void lose(Time now, std::uint64_t ticket, ObjectKey key, Version version, StoreEffects& effects);
+  // As a write that creates the object, but nobody knows what is in it: its `blocks`, at least one, are lost (see LostBlocks).
+  void lose(Time now, std::uint64_t ticket, ObjectKey key, Version version, std::uint32_t blocks,
+            StoreEffects& effects);
   // Makes a range read as zeros; whole blocks give their space back.
   void zero(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
             std::uint32_t length, StoreEffects& effects, Origin origin = {});

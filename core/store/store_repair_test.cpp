@@ -103,7 +103,7 @@ TEST(StoreRepair, OfALostObjectOnlyWhatIsWrittenAgainIsThere) {
   t.write(b, {1, 1}, {}, 0, t.pattern(block, 1));
   for (const Oid oid : {a, b}) {
     t.store->remove(t.now, ++t.ticket, oid, t.fx);
-    t.store->lose(t.now, ++t.ticket, oid, {2, 1}, t.fx);
+    t.store->lose(t.now, ++t.ticket, oid, {2, 1}, limits::blocks_per_object, t.fx);
     EXPECT_EQ(t.wait(t.ticket).info.version, (Version{2, 1}));
     EXPECT_EQ(t.write(oid, {2, 2}, {2, 1}, 5 * block, t.pattern(block, 3)).status, Status::ok);
   }
