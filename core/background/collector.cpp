@@ -167,39 +167,40 @@ NodeId Collector::asked(const Candidate& candidate) const {
                                                                                                 : self_;
 }
 
-void Collector::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, Requests& out) {
-  if (!running_ || !still_valid()) return;
-  if (reply.id == page_.id) {
-    if (page_.loaded || page_.left.empty() || page_.left.back() != from ||
-        reply.generation != state_.generation(page_.vid))
-      return;
-    const cluster::Vdi* vdi = state_.find(page_.vid);
-    // The index of a deleted disk that had the same number, from a member that was away then, names nothing.
-    const bool former = reply.status == Status::ok && vdi && reply.newest().log_index() < vdi->created_index;
-    if (reply.status == Status::ok && !former && total_size(reply.payload) == limits::block_size) {
-      std::string bytes;
-      for (const Slice& slice : reply.payload) bytes.append(slice.text());
-      Reader entries(bytes);
-      for (auto& entry : page_.set) {
-        entry = static_cast<std::uint8_t>(entry | (entries.u32() != 0));
-        entries.u32();  // what it lacks
-      }
-    } else if (reply.status == Status::damaged && page_.damaged++ < max_repairs) {
-      repair_page(out);
-      return;  // asked again
-    } else if (reply.status == Status::damaged) {
-      std::ranges::fill(page_.set, std::uint8_t{1});  // what it named nobody knows
-    } else if (!former && reply.status != Status::not_found) {
-      return;
+void Collector::on_page(Time now, NodeId from, const peer::ObjectReply& reply, Requests& out) {
+  if (page_.loaded || page_.left.empty() || page_.left.back() != from ||
+      reply.generation != state_.generation(page_.vid))
+    return;
+  const cluster::Vdi* vdi = state_.find(page_.vid);
+  // The index of a deleted disk that had the same number, from a member that was away then, names nothing.
+  const bool former = reply.status == Status::ok && vdi && reply.newest().log_index() < vdi->created_index;
+  if (reply.status == Status::ok && !former && total_size(reply.payload) == limits::block_size) {
+    std::string bytes;
+    for (const Slice& slice : reply.payload) bytes.append(slice.text());
+    Reader entries(bytes);
+    for (auto& entry : page_.set) {
+      entry = static_cast<std::uint8_t>(entry | (entries.u32() != 0));
+      entries.u32();  // what it lacks
     }
-    page_.left.pop_back();
-    if (page_.left.empty())
-      page_.loaded = true;
-    else
-      ask_page(now, out);
-    advance(now, out);
+  } else if (reply.status == Status::damaged && page_.damaged++ < max_repairs) {
+    repair_page(out);
+    return;  // asked again
+  } else if (reply.status == Status::damaged) {
+    std::ranges::fill(page_.set, std::uint8_t{1});  // what it named nobody knows
+  } else if (!former && reply.status != Status::not_found) {
     return;
   }
+  page_.left.pop_back();
+  if (page_.left.empty())
+    page_.loaded = true;
+  else
+    ask_page(now, out);
+  advance(now, out);
+}
+
+void Collector::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, Requests& out) {
+  if (!running_ || !still_valid()) return;
+  if (reply.id == page_.id) return on_page(now, from, reply, out);
   const auto at = candidates_.find(reply.id);
   if (at == candidates_.end()) return;
   Candidate candidate = std::move(at->second);
@@ -212,6 +213,12 @@ void Collector::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, Reque
     return;
   }
   candidates_.erase(at);
+  take_step(now, std::move(candidate), reply, out);
+  advance(now, out);
+}
+
+void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply& reply, Requests& out) {
+  const Oid oid = candidate.oid;
   const auto proceed = [&](Candidate::Step step) {
     candidate.step = step;
     const std::uint64_t id = ++last_number_;
@@ -265,7 +272,6 @@ void Collector::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, Reque
                                           : stats_.orphans);
       break;
   }
-  advance(now, out);
 }
 
 std::string Collector::check_state() const {

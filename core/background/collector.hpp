@@ -84,6 +84,8 @@ class Collector {
   ActingSet index_members(Oid oid) const;
   peer::ObjectRequest page_request(peer::ObjectRequest::Op op) const;
   void ask_page(Time now, Requests& out);
+  void on_page(Time now, NodeId from, const peer::ObjectReply& reply, Requests& out);
+  void take_step(Time now, Candidate candidate, const peer::ObjectReply& reply, Requests& out);
   void repair_page(Requests& out);
   bool still_valid() const;
 

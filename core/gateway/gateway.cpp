@@ -180,41 +180,7 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
       waiting_.insert(id);
       return;
     }
-    if (vdi->owner == self_) {
-      if (p.first_index == 0) p.first_index = state_.applied;
-      if (may_be_carried_out_twice(p, *vdi)) {
-        out.volume.notices.push_back("VDI " + vdi->name +
-                                     ": a write came too late to know whether it was carried out before; it fails");
-        finish(now, id, Status::io_error, {}, out);
-        return;
-      }
-      if (!earlier_changes_are_over(*vdi)) {
-        waiting_.insert(id);
-        return;
-      }
-      if (vdi->successor != 0 && r.kind == IoRequest::Kind::fill) {
-        finish(now, id, Status::busy, {}, out);
-        return;
-      }
-      p.where = Pending::Where::volume;
-      p.converted = false;
-      waiting_.erase(id);
-      IoRequest copy = r;
-      copy.first_index = p.first_index;
-      if (vdi->successor == 0 || r.kind == IoRequest::Kind::owners) {
-        volume(now, r.vid, out).submit(now, id, std::move(copy), out.volume);
-        return;
-      }
-      if (r.kind == IoRequest::Kind::blocks) {  // part of it may be elsewhere
-        finish(now, id, Status::ok, {pool_.copy_of(std::string(block_map_bytes, '\xff'))}, out);
-        return;
-      }
-      p.converted = true;
-      Conversion& through = conversion(now, *vdi);
-      through.submit(now, id, std::move(copy), p.first_index < state_.generation(vdi->vid), conversion_fx_);
-      carry(now, through, out);
-      return;
-    }
+    if (vdi->owner == self_) return serve_here(now, id, *vdi, out);
     if (owner && owner->up) {
       waiting_.erase(id);
       if (p.first_index == 0) p.first_index = state_.applied;
@@ -224,6 +190,43 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
     ask_for_ownership(now, *vdi, out);
   }
   waiting_.insert(id);
+}
+
+void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, GatewayEffects& out) {
+  Pending& p = *pending_.find(id);
+  const IoRequest& r = p.request;
+  if (p.first_index == 0) p.first_index = state_.applied;
+  if (may_be_carried_out_twice(p, vdi)) {
+    out.volume.notices.push_back("VDI " + vdi.name +
+                                 ": a write came too late to know whether it was carried out before; it fails");
+    finish(now, id, Status::io_error, {}, out);
+    return;
+  }
+  if (!earlier_changes_are_over(vdi)) {
+    waiting_.insert(id);
+    return;
+  }
+  if (vdi.successor != 0 && r.kind == IoRequest::Kind::fill) {
+    finish(now, id, Status::busy, {}, out);
+    return;
+  }
+  p.where = Pending::Where::volume;
+  p.converted = false;
+  waiting_.erase(id);
+  IoRequest copy = r;
+  copy.first_index = p.first_index;
+  if (vdi.successor == 0 || r.kind == IoRequest::Kind::owners) {
+    volume(now, r.vid, out).submit(now, id, std::move(copy), out.volume);
+    return;
+  }
+  if (r.kind == IoRequest::Kind::blocks) {  // part of it may be elsewhere
+    finish(now, id, Status::ok, {pool_.copy_of(std::string(block_map_bytes, '\xff'))}, out);
+    return;
+  }
+  p.converted = true;
+  Conversion& through = conversion(now, vdi);
+  through.submit(now, id, std::move(copy), p.first_index < state_.generation(vdi.vid), conversion_fx_);
+  carry(now, through, out);
 }
 
 void Gateway::ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffects& out) {

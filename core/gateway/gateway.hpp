@@ -120,6 +120,7 @@ class Gateway {
   void answer(Time now, IoDone&& done, GatewayEffects& out);
   void answer(Time now, AncestorAnswer&& answer, GatewayEffects& out);
   void ask_ancestor(Time now, AncestorRequest&& asked, GatewayEffects& out);
+  void serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, GatewayEffects& out);
   void ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffects& out);
   bool held_by_cut(Time now, const Pending& pending, const cluster::Vdi& vdi, GatewayEffects& out);
   bool advance_cuts(Time now, GatewayEffects& out);
