@@ -181,6 +181,17 @@ endforeach()
 # Protocols of texts: their time goes into the database, the disks and the hashes.
 target_compile_options(runtime_http PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
 
+# Under sanitizers these take far longer to optimise than their tests take to run.
+if(SD_FUZZ)
+  foreach(folder access background base client cluster front http monitor nbd nfs node peer replication s3 volume)
+    target_compile_options(core_${folder}_test PRIVATE -O0 -fno-sanitize=fuzzer-no-link)
+  endforeach()
+  foreach(target core_monitor secure secure_test runtime runtime_test runtime_http runtime_monitor runtime_monitor_test
+                 runtime_nfs runtime_nfs_test)
+    target_compile_options(${target} PRIVATE -O0 -fno-sanitize=fuzzer-no-link)
+  endforeach()
+endif()
+
 # apps/NAME/ is the program NAME; apps/daemon/ is what the programs that run a node share.
 add_custom_target(programs)
 sd_folder(daemon apps/daemon runtime CLI11::CLI11)
