@@ -313,6 +313,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
   reply.chunks = done.chunks;
   if (status == Status::ok && r.op == Op::query) {
     reply.exists = Context::is_here(done);
+    if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }
   if (status == Status::ok && (r.op == Op::query || r.op == Op::fetch_info)) reply.recent = done.recent;

@@ -260,8 +260,9 @@ struct ObjectReply {
   RecentWrites recent;           // query, fetch_info; of pending writes too
   BlocksRead read;               // repair
   // repair of a whole copy: equal for copies with equal contents, and hardly ever for others; 0: not known, since
-  // blocks were damaged, or the copy changed meanwhile
+  // blocks were damaged, or the copy changed meanwhile. A query tells it of a copy without any block.
   std::uint64_t digest = 0;
+  static constexpr std::uint64_t digest_of_zeros = 1;
   Payload payload;
 
   // Pending or not.

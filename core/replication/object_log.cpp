@@ -828,6 +828,7 @@ void ObjectLog::act(Object& object, Peering::Next next) {
 void ObjectLog::ready(Object& object) {
   const Version winner = object.peering->winner(), adopted = object.peering->adopted();
   object.version = winner;
+  object.blank = object.peering->blank() ? winner : Version{};
   if (object.redundancy.coded()) {
     object.strips = object.peering->strips();
     object.settled = object.peering->settled();

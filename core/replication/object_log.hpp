@@ -56,6 +56,7 @@ struct Object {
 
   // The versions that were given out.
   Version version;          // the newest
+  Version blank;            // one at which it held nothing but zeros
   std::uint32_t round = 0;  // of peering in this generation ...
   // ... in which writes were sent: the next peering needs a new one, or a late write could slip in
   bool round_used = false;
@@ -80,6 +81,8 @@ struct Object {
   // Nothing keeps it from being peered now.
   bool may_be_peered(Time now) const { return unpeered() && (doubts.retry_at == never || now >= doubts.retry_at); }
   bool has_work() const { return !writes.empty() || !waiting.empty() || !preparing.empty() || reads > 0 || peering; }
+  // Nothing was written to it, but perhaps the decision that this is so.
+  bool holds_nothing() const { return ready && version == blank && !has_work(); }
   // Forgetting it loses nothing but time: it is peered again when touched.
   bool forgettable() const {
     const bool all_settled = !ready || !redundancy.coded() || settled == version;

@@ -142,6 +142,8 @@ Next Peering::decide() {
     object_.doubts.bad_sources.clear();
   }
   source_ = verdict.source;
+  const auto source = std::ranges::find(answers_, source_, &Answer::from);  // strips have none
+  blank_ = winner_ == Version{} || (source != answers_.end() && source->reply.digest == Reply::digest_of_zeros);
   laggards_ = verdict.laggards;
   holders_ = verdict.holders;
   strips_ = verdict.strips;

@@ -56,6 +56,7 @@ class Peering {
   std::uint64_t op() const { return op_; }
   // What the members were made equal to, or the version that this was given.
   Version winner() const { return winner_; }
+  bool blank() const { return blank_; }  // the winner is known to hold nothing but zeros
   // The version that it had: tells which writes it includes.
   Version adopted() const { return adopted_; }
   // Of an erasure-coded object: which strip each acting member holds now, and the version behind which none can go.
@@ -108,7 +109,8 @@ class Peering {
   Version decided_;  // the winner, before the decision was written down as a version of its own
   Version adopted_;
   bool final_ = false;  // the decision need not be written down
-  bool lost_ = false;   // the object was written, and nobody has it any more
+  bool blank_ = false;
+  bool lost_ = false;  // the object was written, and nobody has it any more
   ActingSet laggards_;
   ActingSet holders_;                 // of strips
   std::vector<std::uint8_t> strips_;  // of object.acting

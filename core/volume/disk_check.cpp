@@ -28,7 +28,7 @@ constexpr unsigned max_rounds = 3;
 // How many objects from this one on are known not to exist; its page is loaded. A large disk is mostly that.
 std::uint64_t missing_from(std::uint32_t first, replication::ObjectLog& objects, const Index& index, Vid vid) {
   const replication::Object* entries = objects.find(Oid::index_object(vid, first / limits::index_entries_per_object));
-  if (entries && entries->ready && entries->version == Version{} && !entries->has_work())
+  if (entries && entries->holds_nothing())
     return limits::index_entries_per_object - first % limits::index_entries_per_object;
   const bool empty = index.map().empty(ObjectMap::page_of(first));
   return empty ? ObjectMap::page_entries - first % ObjectMap::page_entries : 0;

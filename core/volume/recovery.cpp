@@ -23,10 +23,13 @@ bool DiskRecovery::read_index(std::uint32_t index) {
   waits_ = true;
   if (first) {
     replication::Object& entries = objects_.get(oid);
-    objects_.touch(entries);
+    // The next ones are asked for meanwhile: a large disk has thousands.
+    const std::uint64_t last = (context_.state.find(context_.vid)->objects() - 1) / limits::index_entries_per_object;
+    for (std::uint32_t next = oid.index(); next <= last && next <= oid.index() + budget_; ++next)
+      objects_.touch(objects_.get(Oid::index_object(context_.vid, next)));
     if (entries.readers().empty()) return false;
     // Where nothing was ever written there is no index either. A large disk is mostly that.
-    if (entries.ready && entries.version == Version{} && !entries.has_work()) {
+    if (entries.holds_nothing()) {
       sweep_.advance(limits::index_entries_per_object);
       waits_ = false;
       return true;

@@ -42,6 +42,12 @@ class SparseDisk {
     ASSERT_EQ(out_.done.size(), 1u);
     ASSERT_EQ(std::exchange(out_.done, {}).front().status, Status::ok);
   }
+  // As peering leaves one of which it finds nothing while a member is away.
+  void make_empty_index(std::uint32_t number) {
+    for (const NodeId member : {1u, 2u, 3u})
+      stored_[{member, Oid::index_object(vid_, number)}].first = {Version::generation_of(state_.generation(vid_), 0),
+                                                                  1};
+  }
   // Returns whether that took no longer than `most`, for a node that looks ten times a second.
   bool recovers_within(Time most) {
     queried.clear();
@@ -53,11 +59,12 @@ class SparseDisk {
   }
 
   std::set<Oid> queried;  // data objects whose members were asked
+  std::size_t round_trips = 0;
 
  private:
   void apply(cluster::CommandBody body) { state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)}); }
   void answer_all() {
-    while (!out_.requests.empty())
+    for (; !out_.requests.empty(); ++round_trips)
       for (const auto& [to, asked] : std::exchange(out_.requests, {})) answer(to, asked);
   }
   void answer(NodeId member, const peer::ObjectRequest& asked) {
@@ -85,6 +92,7 @@ class SparseDisk {
     }
     reply.version = version;
     reply.exists = version != Version{};
+    if (reply.exists && bytes.empty()) reply.digest = reply.digest_of_zeros;
     volume_->on_reply(now_, member, std::move(reply), out_);
   }
 
@@ -104,9 +112,11 @@ TEST(VolumeSweep, PassesOverWhatWasNeverWritten) {
   disk.write(0);
   disk.write(5000 * limits::object_size);
   disk.write(limits::max_vdi_size - limits::object_size);
+  for (std::uint32_t number = 1; number <= 8; ++number) disk.make_empty_index(number);
   disk.restart();
   EXPECT_TRUE(disk.recovers_within(seconds(5)));
   EXPECT_EQ(disk.queried.size(), 3u);
+  EXPECT_LT(disk.round_trips, 4096u) << "half as many as the index has objects";
 }
 
 }  // namespace

@@ -20,7 +20,8 @@
 
 namespace sd::catalog {
 
-inline constexpr std::uint64_t data_disk_size = 16ull << 50;  // of the disks that a catalog speaks of
+// Of the disks that a catalog speaks of. Recovery looks at each 2 TB of a disk, written or not.
+inline constexpr std::uint64_t data_disk_size = 1ull << 50;
 
 struct SeatOptions {
   std::string disk{};                   // the catalog's; created if there is none
