@@ -4,6 +4,7 @@
 nfs-check.py HOST:PORT[,HOST:PORT...] FILESYSTEM COMMAND
   model OPERATIONS SEED   random operations on one file and on bytes in memory
   bad                     forged handles, broken streams, names of every kind
+  moved WRITES            a file grows while other clients give it names and take them away
   many FILES              a directory of so many files, listed
   load SECONDS DIRECTORY  creates, writes, commits and removes files; then checks all that was acknowledged. Servers may
                           be killed meanwhile
@@ -14,6 +15,7 @@ import random
 import socket
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import nfs_client as nfs  # noqa: E402
@@ -95,6 +97,30 @@ def bad(client, root):
             assert reply[24:28] == nfs.u32(expected), f"program {program} version {version} procedure {procedure}"
 
 
+def moved(client, root, count):
+    file, step, done = client.create(root, "moved"), 64 << 10, False
+
+    def link(name):
+        other = nfs.Client(client.servers)
+        while not done:
+            other.link(file, root, name)
+            other.remove(root, name)
+
+    with ThreadPoolExecutor() as pool:
+        others = [pool.submit(link, f"moved{i}") for i in range(3)]
+        try:
+            for i in range(count):
+                client.write(file, i * step, nfs.u64(i + 1))
+                time.sleep(i % 4 / 1000)
+        finally:
+            done = True
+    for other in others:
+        other.result()
+    lost = [i for i in range(count) if client.read(file, i * step, 8) != nfs.u64(i + 1)]
+    assert not lost, f"{len(lost)} writes are lost"
+    client.remove(root, "moved")
+
+
 def many(client, root, count):
     directory = client.mkdir(root, "many")
     for i in range(count):
@@ -154,7 +180,7 @@ def main():
     servers, filesystem, command, *rest = sys.argv[1:]
     client = nfs.Client(nfs.servers_of(servers))
     root = client.mount("/" + filesystem)
-    work = {"model": model, "bad": bad, "many": many, "load": load, "small": small}[command]
+    work = {"model": model, "bad": bad, "moved": moved, "many": many, "load": load, "small": small}[command]
     work(client, root, *(int(word) if word.isdigit() else word for word in rest))
 
 

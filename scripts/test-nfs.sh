@@ -40,6 +40,7 @@ check_exit '[1-9][0-9]*' '' "a file that is not there is not there" nfs-cat "$(u
 phase "Contents, names, and bad input"
 check "random operations do what they do to bytes in memory" client "$(servers 0)" home model 300 1
 check "... also through a node that passes them on" client "$(servers 2)" home model 150 2
+check "a file keeps what is written while its names change" client "$(servers 0)" home moved 300
 check "forged, broken and strange requests are refused" client "$(servers 0)" home bad
 check "a directory of 3000 files is listed" client "$(servers 1)" home many 3000
 check_exit 1 'status 30' "what is read-only stays as it is" client "$(servers 0)" fixed many 1

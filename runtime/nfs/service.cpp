@@ -217,12 +217,12 @@ void Service::apply(const std::vector<Inode>& changed, const std::set<std::uint6
     const auto at = files_.find(inode.id);
     if (at == files_.end()) continue;
     File& file = *at->second;
-    if (file.busy) {
+    if (file.inode.id == 0) {  // it is being loaded
       forget(inode.id);
       continue;
     }
     const Inode before = std::exchange(file.inode, inode);
-    if (!file.dirty) continue;
+    if (!file.dirty && file.saving == 0) continue;
     file.inode.size = before.size;
     file.inode.used = before.used;
     file.inode.modified = before.modified;
