@@ -319,8 +319,9 @@ Error Service::give_objects(const FilePtr& file, std::uint64_t offset, std::uint
     for (const Extent& extent : *extents)
       for (std::uint64_t i = 0; left_over && status == Status::ok && i < extent.count; ++i)
         status = on->disk->trim((extent.object + i) * piece_size, piece_size, yield);
+    // Durably: these bytes may be committed, and the catalog drops them with its next change.
     if (status == Status::ok && file->small && !file->small->empty())
-      status = on->disk->write(*file->object(0) * piece_size, pool_.copy_of(*file->small), yield);
+      status = on->disk->write(*file->object(0) * piece_size, pool_.copy_of(*file->small), yield, true);
     if (status == Status::ok && file->small) {
       file->zeros_from = file->small->size();
       small_bytes_ -= std::min(small_bytes_, file->small->size());

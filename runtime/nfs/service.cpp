@@ -130,6 +130,9 @@ void Service::collect_garbage(asio::yield_context yield) {
       status = on->disk->trim((run.object + i) * piece_size, piece_size, yield);
     if (status == Status::ok) trimmed.push_back(run);
   }
+  // Else a loss of power could show the old contents in the next file.
+  for (const auto& [number, on] : volumes_)
+    if (std::ranges::count(trimmed, number, &Garbage::filesystem) > 0 && on->disk->flush(yield) != Status::ok) return;
   if (trimmed.empty()) return;
   run(
       [trimmed](DatabaseStore& store) {
