@@ -86,4 +86,15 @@ kill_node 0
 check "fio goes on, and finds what it wrote" wait $load
 check "the list of disks is there" eval 'ls "$mnt/vdi" | grep -qx busy'
 check "it is unmounted" umount "$mnt"
+
+if (( EUID == 0 )); then
+  phase "fstab"
+  # mount looks for the program in the system's directories only; PROGRAM#SOURCE names one that is not installed.
+  echo "$SD_BIN/sheepfs#$SD_BIND:$(node_port 0),$SD_BIND:$(node_port 1) $mnt fuse" \
+    "defaults,ro,allow_other,_netdev,nofail,noatime,nbd=$SD_BIND:$(node_nbd_port 1) 0 0" >"$work/fstab"
+  check "a line is mounted, though its first node is dead" mount --fstab "$work/fstab" "$mnt"
+  check "files are read" cmp "$work/data" "$mnt/vdi/holes@before"
+  check_exit 1 'Read-only' "its options count" touch "$mnt/vdi/new"
+  check "it is unmounted" umount "$mnt"
+fi
 summary

@@ -44,7 +44,9 @@ void define(CLI::App& app, Arguments& a) {
       "--nbd", a.gateways,
       "Where disks are read and written: HOST[:PORT] or the path of a socket; repeatable (default: port 10809 "
       "of each node)");
-  app.add_option("-o", a.mount_options, "Options of the mount, as in fstab: ro, allow_other, ...")->delimiter(',');
+  app.add_option("-o", a.mount_options,
+                 "Options of the mount, as in fstab: ro, allow_other, nbd=HOST:PORT, write_back, ...")
+      ->delimiter(',');
   app.add_flag("-f,--foreground", a.foreground, "Stay in the foreground");
   app.add_flag("--write-back", a.write_back,
                "Let the kernel collect small writes. They are faster, and lost up to the last fsync when this machine "
@@ -77,6 +79,16 @@ int main(int argc, char** argv) {
       if (end == std::string::npos) break;
     }
   }
+  // fstab has no other place for these two.
+  std::erase_if(a.mount_options, [&a](const std::string& option) {
+    if (option.starts_with("nbd="))
+      a.gateways.push_back(option.substr(4));
+    else if (option == "write_back")
+      a.write_back = true;
+    else
+      return false;
+    return true;
+  });
   if (a.nodes.empty()) a.nodes.push_back("127.0.0.1");
 
   sd::sheepfs::FilesystemOptions options;
