@@ -8,6 +8,10 @@ nfs-check.py HOST:PORT[,HOST:PORT...] FILESYSTEM COMMAND
   many FILES              a directory of so many files, listed
   load SECONDS DIRECTORY  creates, writes, commits and removes files; then checks all that was acknowledged. Servers may
                           be killed meanwhile
+  count STOPFILE          counts in a large file, a small file and a name, in this order, until STOPFILE exists
+  counted                 of a snapshot of that: the three show one moment, and cannot be changed. Prints the count
+  once XID                makes, renames and removes a directory, by calls with these numbers. Prints its handle
+  full STATUS             writes until that is refused with STATUS, and makes room again
   small FILES             seconds for creating, writing, committing and removing so many small files
 """
 import os
@@ -75,6 +79,7 @@ def bad(client, root):
     client.create(client.lookup(root, "directory"), "inside")
     fails(nfs.NOTEMPTY, lambda: client.rmdir(root, "directory"))
     fails(21, lambda: client.remove(root, "directory"))
+    fails(10003, lambda: client.nfs(nfs.READDIR, nfs.opaque(root) + nfs.u64(5) + b"stranger" + nfs.u32(4096)))
     client.remove(client.lookup(root, "directory"), "inside")
     client.rmdir(root, "directory")
     # Streams that break off, or are no RPC: the connection ends, the server goes on.
@@ -84,6 +89,11 @@ def bad(client, root):
             other.shutdown(socket.SHUT_WR)
             while other.recv(4096):
                 pass
+    # AUTH_SYS with 17 groups is denied.
+    call = nfs.u32(76, 0, 2, nfs.NFS, 3, 0, 1) + nfs.opaque(nfs.u32(0, 0, 0, 0, 17, *range(17))) + nfs.u32(0, 0)
+    with socket.create_connection(client.servers[0], timeout=10) as other:
+        other.sendall(nfs.u32(1 << 31 | len(call)) + call)
+        assert other.recv(64)[4:20] == nfs.u32(76, 1, 1, 1)
     # A call in fragments of one byte.
     call = nfs.u32(77, 0, 2, nfs.NFS, 3, 0, 0, 0, 0, 0)
     with socket.create_connection(client.servers[0], timeout=10) as other:
@@ -176,11 +186,64 @@ def small(client, root, count):
     print(f"{count} small files in {time.monotonic() - begin:.2f} s")
 
 
+def counting(client, root, stop):
+    files = [(client.create(root, "large"), 1 << 20), (client.create(root, "small"), 0)]
+    directory, n = client.mkdir(root, "count"), 0
+    client.create(directory, "0")
+    while not os.path.exists(stop):
+        n += 1
+        for file, at in files:
+            client.write(file, at, nfs.u64(n))
+        client.rename(directory, str(n - 1), directory, str(n))
+        print(n, flush=True)
+
+
+def counted(client, root):
+    files = [(client.lookup(root, "large"), 1 << 20), (client.lookup(root, "small"), 0)]
+    first, second = (nfs.Reader(client.read(file, at, 8)).u64() for file, at in files)
+    (third,) = map(int, client.list(client.lookup(root, "count")))
+    assert first >= second >= third >= first - 1, (first, second, third)
+    fails(30, lambda: client.write(files[0][0], 0, b"x"))
+    fails(30, lambda: client.truncate(files[0][0], 2 << 20))
+    fails(30, lambda: client.remove(root, "small"))
+    print(first)
+
+
+def once(client, root, xid):
+    client.xid = xid
+    print(client.mkdir(root, "once").hex())
+    client.rename(root, "once", root, "twice")
+    client.rmdir(root, "twice")
+
+
+def full(client, root, status):
+    file, data, written = client.create(root, "full"), random.randbytes(1 << 20), []
+
+    def fill():
+        for at in range(0, 1 << 30, len(data)):
+            client.write(file, at, data)
+            written.append(at)
+
+    fails(status, fill)
+    client.commit(file)
+    assert client.getattr(file)["size"] == written[-1] + len(data), "the refused write has changed the size"
+    assert all(client.read(file, at, len(data)) == data for at in written)
+    client.remove(root, "full")
+    end = time.monotonic() + 60
+    while True:
+        try:
+            return client.write(client.create(root, "after"), 0, data, 2)
+        except nfs.NfsError:
+            assert time.monotonic() < end, "the space does not come back"
+            time.sleep(0.1)
+
+
 def main():
     servers, filesystem, command, *rest = sys.argv[1:]
     client = nfs.Client(nfs.servers_of(servers))
     root = client.mount("/" + filesystem)
-    work = {"model": model, "bad": bad, "moved": moved, "many": many, "load": load, "small": small}[command]
+    work = {"model": model, "bad": bad, "moved": moved, "many": many, "load": load, "small": small,
+            "count": counting, "counted": counted, "once": once, "full": full}[command]
     work(client, root, *(int(word) if word.isdigit() else word for word in rest))
 
 

@@ -27,6 +27,8 @@ check_exit 3 'exist|taken|in use' "its name is taken" dog_on 0 fs create home
 check_exit 64 'letters' "a name with a slash is refused" dog_on 0 fs create a/b
 check "another one is read-only" dog_on 0 fs create fixed --access ro
 check "both are listed" eval '[[ $(dog_on 1 --json fs list | grep -c "\"name\"") == 2 ]]'
+check "a third one is erasure-coded, and has a quota" dog_on 0 fs create coded --copy-policy 2:1 --quota 3M
+check "... as its data disk says" eval 'dog_on 0 vdi info .fs..data.coded | grep -q "2:1"'
 check "it is served by every node" wait_until 30 "all nodes" served_by_all
 
 phase "libnfs"
@@ -46,6 +48,22 @@ check "a directory of 3000 files is listed" client "$(servers 1)" home many 3000
 check_exit 1 'status 30' "what is read-only stays as it is" client "$(servers 0)" fixed many 1
 check "1000 small files come and go" client "$(servers 0)" home small 1000
 
+check "a write beyond the quota changes nothing" client "$(servers 0)" coded full 69
+
+phase "Snapshots"
+client "$(servers 1)" home count "$work/stop" >"$work/count" & counter=$!
+wait_until 60 "the writer" test -s "$work/count"
+before=$(tail -n 1 "$work/count")
+check "one is taken while a client writes" dog_on 2 --timeout 120 fs snapshot home -s then
+touch "$work/stop"
+check "the client has seen no error" wait $counter
+check "it shows one moment, and cannot be changed" eval 'moment=$(client "$(servers 0)" home@then counted)'
+check "... between the command and its answer" eval '(( before <= moment && moment < $(tail -n 1 "$work/count") ))'
+check_exit 0 'home@then .*read-only' "it is listed" dog_on 0 fs list
+check_exit 3 'exists' "its tag is taken" dog_on 0 fs snapshot home -s then
+check_exit 5 'no file system' "what is not there has none" dog_on 0 fs snapshot nothing -s then
+check_exit 9 'has snapshots' "its file system cannot be deleted" dog_on 0 fs delete --yes home
+
 phase "The node that serves is killed"
 # The node that serves: the last one that said so.
 holder() { grep -H 'NFS: this node serves' "$SD_STATE"/node?.log | sed 's/.*node\(.\)\.log:/\1 /' | sort -k 2 | tail -n 1 | cut -c 1; }
@@ -54,12 +72,19 @@ others=$(all_nodes | grep -vx "$holder")
 # shellcheck disable=SC2086
 client "$(servers $others)" home load 12 crash >"$work/load" 2>&1 & load=$!
 sleep 4
+other=$(servers "${others:0:1}")
+made=$(client "$(servers "$holder")" home once 1000)
 kill_node "$holder"
+check "calls that are repeated get their first answers" eval '[[ $made && $(client "$other" home once 1000) == "$made" ]]'
 check "a client of other nodes finds all that was acknowledged" wait $load
 step "$(tail -n 1 "$work/load")"
 check "it waited less than 5 s" eval '(( $(sed -n "s/.*longest wait \([0-9]*\)\..*/\1/p" "$work/load") < 5 ))'
 check "the node comes back" start_serving "$holder"
 check "and serves too" wait_until 30 "node $holder" nfs-ls "$(url "$holder" /)"
+check "the snapshot is as it was" eval '[[ $(client "$other" home@then counted) == "$moment" ]]'
+check "... also to libnfs" eval 'nfs-cat "$(url 1 @then/data)" | cmp - "$work/data"'
+check "the file system is consistent" dog_on 0 --timeout 120 fs check home
+check "and so is its snapshot" dog_on 0 --timeout 120 fs check home@then
 
 # ---- Linux's client ------------------------------------------------------------------------------------------------------------
 
@@ -89,6 +114,10 @@ verify() {
   umount /mnt && attach && cd /mnt/tree && md5sum -c /sums >/tmp/result 2>&1
   cd / && echo "guest: $(grep -c OK /tmp/result) right, $(grep -vc OK /tmp/result) wrong"
 }
+past() {
+  mount -t nfs -o ro,vers=3,proto=tcp,nolock,port=2049,mountport=2049,mountproto=tcp,addr=10.0.2.100 10.0.2.100:/home@tree /disk &&
+    (cd /disk/tree && md5sum -s -c /sums) && echo "guest: $(find /disk/tree -type f | wc -l) kept" && umount /disk
+}
 remove() { rm -r /mnt/tree && echo "guest: removed"; }
 attach && echo "guest: mounted"
 while read -r line; do eval "$line"; done
@@ -113,17 +142,38 @@ if (( long )); then
       check "it goes on after the death of the node that it talks to" saw "guest: unpacked" 300
       type_line verify
       check "all files are right when it has mounted anew" saw "guest: $(wc -l <"$work/initrd/sums") right, 0 wrong" 300
+      check "a snapshot is taken" dog_on $(( (holder + 1) % SD_NODES )) --timeout 120 fs snapshot home -s tree
       type_line remove
       check "it removes them" saw "guest: removed" 300
+      type_line past
+      check "it finds them in the snapshot" saw "guest: $(wc -l <"$work/initrd/sums") kept" 300
       type_line 'umount /mnt; poweroff -f'
       check "it ends" wait $vm
       check "the node comes back" start_serving "$holder"
+      check "the snapshot is deleted" dog_on $(( (holder + 1) % SD_NODES )) fs delete --yes home@tree
     fi
   fi
 fi
 
 phase "The end"
+check "a snapshot is deleted" dog_on 0 fs delete --yes home@then
+check "and is not served any more" wait_until 20 "its end" eval '! nfs-ls "$(url 0 @then/)"'
+check "its file system keeps what they shared" eval 'nfs-cat "$(url 1 /data)" | cmp - "$work/data"'
 check "a file system is deleted" dog_on 0 fs delete --yes home
 check "and is not served any more" wait_until 20 "its end" eval '! nfs-ls "$(url 0 /)"'
 check "all nodes stop" stop_all
+
+# A cluster of one node, in the place of the first.
+if mount -t tmpfs -o size=600M sheepdog-full "$(node_dir 0)" 2>/dev/null; then
+  phase "A node with a key and little space"
+  before_end() { kill_all; umount -l "$(node_dir 0)"; }
+  "$dog" security key "$work/key" >/dev/null
+  export SHEEPDOG_CLUSTER_KEY=$work/key
+  SD_NODES=1 SD_SHEEP_ARGS+=" --cluster-key $work/key"
+  check "it starts" eval 'SHEEPDOG_CLUSTER_KEY= start_serving 0 && wait_until 60 "the node" sees_nodes 0 1'
+  check "it gets a file system" eval 'dog_on 0 cluster format -c 1 --secure && dog_on 0 fs create home'
+  check "which is served without a key" wait_until 60 "the node" served_by_all
+  check "a write without space changes nothing, and removing makes room" client "$(servers 0)" home full 28
+  check "it stops" stop_all
+fi
 summary

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 #include <sys/random.h>
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -9,6 +10,7 @@
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/table.hpp"
+#include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/nfs/label.hpp"
 
@@ -19,35 +21,69 @@ namespace {
 using nlohmann::json;
 
 struct Arguments {
-  std::string name, quota, policy;
+  std::string name, tag, quota, policy;
   unsigned copies = 0;
   std::vector<std::string> clients;
   std::string access, root;  // "ro" or "rw"; "squash" or "trust"
   bool yes = false;
 };
 
-struct Found {
+constexpr std::chrono::milliseconds answer_interval{50};
+
+struct Found : nfs::Blocks {
   std::string name;
-  nfs::Label label;
-  nfs::Used used;
+  // A snapshot that is taken has a root at least.
+  bool ready() const { return !nfs::is_snapshot(name) || (answer.request > 0 && used.files > 0); }
 };
 
+std::optional<nfs::Blocks> read_blocks(Client& client, const std::string& name) try {
+  const std::string bytes =
+      client.bytes(client.call_until_done(client::VdiRead{nfs::disk_of(name), 0, nfs::blocks_size}));
+  return nfs::decode_blocks(std::as_bytes(std::span(bytes)));
+} catch (const CommandError& error) {
+  if (error.code != exit_code::missing) throw;
+  throw CommandError(error.code, fmt::format("there is no file system '{}': see `dog fs list`", name));
+}
+
 Found read(Client& client, const std::string& name) {
-  const std::string disk = nfs::disk_of(name);
-  const std::string blocks = client.bytes(client.call(client::VdiRead{disk, 0, 2 * nfs::label_size}));
-  const auto bytes = std::as_bytes(std::span(blocks));
-  const auto label =
-      bytes.size() == 2 * nfs::label_size ? nfs::decode_label(bytes.first(nfs::label_size)) : std::nullopt;
-  if (!label) throw CommandError(exit_code::failed, fmt::format("the disk {} holds no file system", disk));
-  return {name, *label, nfs::decode_used(bytes.subspan(nfs::label_size)).value_or(nfs::Used{})};
+  auto blocks = read_blocks(client, name);
+  if (!blocks)
+    throw CommandError(exit_code::failed, fmt::format("the disk {} holds no file system", nfs::disk_of(name)));
+  if (nfs::is_snapshot(name))
+    blocks->label = nfs::snapshot_label(read(client, nfs::origin_of(name)).label, blocks->label.id);
+  return {*blocks, name};
+}
+
+// Each file system, and behind it its snapshots.
+std::vector<std::string> all_names(Client& client) {
+  std::vector<std::string> names;
+  for (const client::VdiEntry& vdi : all_vdis(client))
+    if (const auto name = nfs::filesystem_on(vdi.name)) names.push_back(*name);
+  std::ranges::sort(names, {}, [](const std::string& name) { return std::pair(nfs::origin_of(name), name); });
+  return names;
 }
 
 std::vector<Found> read_all(Client& client) {
   std::vector<Found> all;
-  for (const client::VdiEntry& vdi : all_vdis(client))
-    if (vdi.name.starts_with(nfs::disk_prefix) && vdi.name[nfs::disk_prefix.size()] != '.')
-      all.push_back(read(client, vdi.name.substr(nfs::disk_prefix.size())));
+  for (const std::string& name : all_names(client))
+    if (read_blocks(client, name)) all.push_back(read(client, name));  // else it is just being made
   return all;
+}
+
+std::size_t count_snapshots(Client& client, const std::string& name) {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(all_names(client), [&](const std::string& one) { return one.starts_with(name + "@"); }));
+}
+
+std::uint64_t drawn_id() {
+  std::uint64_t id = 0;
+  if (::getrandom(&id, sizeof id, 0) != sizeof id)
+    throw CommandError(exit_code::system, "the system gives no random numbers");
+  return id;
+}
+
+std::string access_text(const Found& found) {
+  return !found.ready() ? "not taken" : found.label.read_only ? "read-only" : "read, write";
 }
 
 std::string clients_text(const nfs::Label& label) {
@@ -60,6 +96,8 @@ json as_json(const Found& found) {
   json clients = json::array();
   for (const nfs::Network& network : found.label.clients) clients.push_back(to_string(network));
   return {{"name", found.name},
+          {"snapshot", nfs::is_snapshot(found.name)},
+          {"ready", found.ready()},
           {"used", found.used.bytes},
           {"files", found.used.files},
           {"quota", found.label.quota == 0 ? json() : json(found.label.quota)},
@@ -99,13 +137,13 @@ void create(const Options& options, Client& client, const Arguments& arguments) 
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   nfs::Label label;
   apply(arguments, label);
-  if (::getrandom(&label.id, sizeof label.id, 0) != sizeof label.id)
-    throw CommandError(exit_code::system, "the system gives no random numbers");
-  client.call(client::VdiCreate{nfs::disk_of(arguments.name), nfs::label_disk_size, 0, 0});
+  label.id = drawn_id();
+  // The data disk first: its redundancy may be refused, and then nothing is left behind.
   client.call(client::VdiCreate{nfs::data_disk_of(arguments.name), nfs::data_disk_size, wish.copies, wish.policy});
+  client.call(client::VdiCreate{nfs::disk_of(arguments.name), nfs::label_disk_size, 0, 0});
   write(client, arguments.name, label);
   if (options.json)
-    fmt::print("{}\n", as_json({arguments.name, label, {}}).dump(2));
+    fmt::print("{}\n", as_json({{label, {}, 0, {}}, arguments.name}).dump(2));
   else
     fmt::print(
         "Created file system '{0}'. Nodes that run with --nfs serve it within seconds:\n"
@@ -114,6 +152,8 @@ void create(const Options& options, Client& client, const Arguments& arguments) 
 }
 
 void set(const Options& options, Client& client, const Arguments& arguments) {
+  if (nfs::is_snapshot(arguments.name))
+    throw CommandError(exit_code::usage, "a snapshot has the settings of its file system: change those");
   Found found = read(client, arguments.name);
   apply(arguments, found.label);
   write(client, arguments.name, found.label);
@@ -140,7 +180,7 @@ void list(const Options& options, Client& client) {
                {client::format_size(found.used.bytes)},
                {std::to_string(found.used.files)},
                {found.label.quota == 0 ? "-" : client::format_size(found.label.quota)},
-               {found.label.read_only ? "read-only" : "read, write"},
+               {access_text(found)},
                {clients_text(found.label)}});
   fmt::print("{}", table.text());
 }
@@ -158,26 +198,95 @@ void info(const Options& options, Client& client, const Arguments& arguments) {
   line("Used",
        fmt::format("{} in {}", client::format_size(found.used.bytes), counted(found.used.files, "file", "files")));
   line("Quota", found.label.quota == 0 ? "none" : client::format_size(found.label.quota));
-  line("Access", found.label.read_only ? "read-only" : "read, write");
+  line("Access", access_text(found));
   line("Root", found.label.squash_root ? "counts as nobody" : "is trusted");
   line("Clients", clients_text(found.label));
   line("Disk", nfs::data_disk_of(found.name));
 }
 
-void remove(const Options& options, Client& client, const Arguments& arguments) {
-  const Found found = read(client, arguments.name);
-  confirm_loss(fmt::format("All {} of the file system '{}' will be lost.", counted(found.used.files, "file", "files"),
-                           arguments.name),
-               arguments.yes);
-  client.call(client::VdiDelete{nfs::disk_of(arguments.name)});
+void delete_disks(const Options& options, Client& client, const std::string& name) {
+  client.call(client::VdiDelete{nfs::disk_of(name)});
   // A server lets go of the data when it sees that the label is gone.
   for (int second = 0;; ++second) try {
-      client.call(client::VdiDelete{nfs::data_disk_of(arguments.name)});
-      break;
-    } catch (const CommandError&) {
+      client.call(client::VdiDelete{nfs::data_disk_of(name)});
+      return;
+    } catch (const CommandError& error) {
+      if (error.code == exit_code::missing) return;  // a snapshot that was never taken
       if (second == options.timeout_s) throw;
       std::this_thread::sleep_for(std::chrono::seconds(1));
     }
+}
+
+// Asks the node that serves NFS, and returns the file system with the answer.
+Found ask_server(const Options& options, Client& client, const std::string& name, std::uint64_t request) {
+  client.call_until_done(client::VdiWrite{nfs::disk_of(name), nfs::request_offset, true, {}},
+                         nfs::encode_request(request));
+  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(options.timeout_s);
+  do {
+    std::this_thread::sleep_for(answer_interval);
+    if (Found found = read(client, name); found.answer.request >= request) return found;
+  } while (std::chrono::steady_clock::now() < end);
+  throw CommandError(exit_code::not_now, fmt::format("no NFS server has answered for '{}' yet, and the request stays. "
+                                                     "Does a node run with --nfs? Many files need a longer --timeout",
+                                                     name));
+}
+
+void snapshot(const Options& options, Client& client, const Arguments& arguments) {
+  for (const std::string& part : {arguments.name, arguments.tag})
+    if (const auto problem = nfs::filesystem_name_problem(part); !problem.empty())
+      throw CommandError(exit_code::usage, problem);
+  const Found origin = read(client, arguments.name);
+  const std::string name = arguments.name + "@" + arguments.tag;
+  if (std::ranges::count(all_vdis(client), nfs::data_disk_of(name), &client::VdiEntry::name) > 0)
+    throw CommandError(exit_code::exists, fmt::format("the snapshot '{}' exists: choose another tag", name));
+  if (count_snapshots(client, arguments.name) >= nfs::max_snapshots)
+    throw CommandError(exit_code::full,
+                       fmt::format("a file system has {} snapshots at most: delete one", nfs::max_snapshots));
+  client.call(client::VdiCreate{nfs::disk_of(name), nfs::label_disk_size, 0, 0});
+  write(client, name, nfs::snapshot_label(origin.label, drawn_id()));
+  const Found taken = ask_server(options, client, name, nfs::snapshot_request);
+  if (taken.answer.request == nfs::snapshot_request && !taken.answer.problems.empty()) {
+    delete_disks(options, client, name);
+    throw CommandError(exit_code::failed, fmt::format("the snapshot of the file system has failed: {}",
+                                                      client::printable(taken.answer.problems.front())));
+  }
+  if (options.json)
+    fmt::print("{}\n", as_json(taken).dump(2));
+  else
+    fmt::print("Took snapshot '{0}':\n  mount -t nfs -o vers=3,tcp,nolock,ro NODE:/{0} /mnt\n", name);
+}
+
+void check(const Options& options, Client& client, const Arguments& arguments) {
+  Found found = read(client, arguments.name);
+  if (!found.ready())
+    throw CommandError(exit_code::not_now,
+                       fmt::format("the snapshot '{}' is not taken: wait, or delete it", found.name));
+  found = ask_server(options, client, found.name, std::max(found.request, found.answer.request) + 1);
+  const auto& problems = found.answer.problems;
+  if (options.json) {
+    const json out = {
+        {"name", found.name}, {"good", problems.empty()}, {"files", found.used.files}, {"problems", problems}};
+    fmt::print("{}\n", out.dump(2));
+  } else if (problems.empty()) {
+    fmt::print("Names, links and objects of {} are consistent.\n`dog vdi check {}` reads every copy of the contents.\n",
+               counted(found.used.files, "file", "files"), nfs::data_disk_of(found.name));
+  } else {
+    for (const std::string& problem : problems)
+      fmt::print("{}: {}\n", toned(Tone::bad, "error"), client::printable(problem));
+    fmt::print("Nothing was changed. Copy the files to a new file system, and report this as a bug.\n");
+  }
+  if (!problems.empty()) throw CommandError(exit_code::unhealthy, "");
+}
+
+void remove(const Options& options, Client& client, const Arguments& arguments) {
+  const nfs::Blocks found = read_blocks(client, arguments.name).value_or(nfs::Blocks{});
+  if (count_snapshots(client, arguments.name) > 0)
+    throw CommandError(exit_code::in_use,
+                       fmt::format("the file system '{}' has snapshots: delete them first", arguments.name));
+  confirm_loss(fmt::format("All {} of the file system '{}' will be lost.", counted(found.used.files, "file", "files"),
+                           arguments.name),
+               arguments.yes);
+  delete_disks(options, client, arguments.name);
   if (options.json)
     fmt::print("{}\n", json({{"name", arguments.name}, {"deleted", true}}).dump(2));
   else
@@ -210,7 +319,7 @@ void add_fs_commands(CLI::App& app, const Options& options, Client& client) {
   sub->footer(
       examples({{"dog fs create home --quota 100G", "to be mounted by everybody"},
                 {"dog fs create backup --copy-policy 4:2 --client 10.0.0.0/8 --root trust", "by these alone"}}));
-  sub = fs->add_subcommand("list", "List all file systems");
+  sub = fs->add_subcommand("list", "List all file systems, and their snapshots");
   sub->callback([&options, &client] { list(options, client); });
   sub->footer(examples({{"dog fs list", "what there is, and how much it takes"}}));
   sub = add("info", "Show details of one", info);
@@ -221,10 +330,18 @@ void add_fs_commands(CLI::App& app, const Options& options, Client& client) {
   add_settings(sub, *arguments);
   sub->footer(examples(
       {{"dog fs set home --quota 200G", "a larger quota"}, {"dog fs set home --access ro", "nobody writes any more"}}));
-  sub = add("delete", "Delete one, with all its files", remove);
+  sub = add("snapshot", "Keep one as it is now, to be mounted read-only; its writers wait meanwhile", snapshot);
   sub->add_option("NAME", arguments->name, "A file system")->required();
+  sub->add_option("-s,--snapshot", arguments->tag, "Tag of the snapshot")->required()->type_name("TAG");
+  sub->footer(examples({{"dog fs snapshot home -s monday", "clients mount NODE:/home@monday"}}));
+  sub = add("check", "Check that names, links and objects of one are consistent; exit code 6 if not", check);
+  sub->add_option("NAME", arguments->name, "A file system, or NAME@TAG")->required();
+  sub->footer(examples({{"dog fs check home", "it may be mounted meanwhile"}}));
+  sub = add("delete", "Delete one, with all its files, or a snapshot", remove);
+  sub->add_option("NAME", arguments->name, "A file system, or NAME@TAG")->required();
   sub->add_flag("-y,--yes", arguments->yes, "Do not ask");
-  sub->footer(examples({{"dog fs delete home", "asks before it does it"}}));
+  sub->footer(examples(
+      {{"dog fs delete home", "asks before it does it"}, {"dog fs delete home@monday", "only this snapshot"}}));
 }
 
 }  // namespace sd::dog

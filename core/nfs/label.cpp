@@ -10,6 +10,10 @@ namespace sd::nfs {
 namespace {
 
 constexpr std::uint64_t label_magic = 0x31306c6162656c66, used_magic = 0x3130646573756c66;
+constexpr std::uint64_t request_magic = 0x3130736b73616c66, answer_magic = 0x3130737961736c66;
+constexpr std::string_view snapshot_prefix = ".fs..snapshot.";
+constexpr std::size_t max_problems = 12, max_problem = 320;
+static_assert(24 + max_problems * (8 + max_problem) <= label_size);
 
 std::string finished(std::string block) {
   Writer(block).u32(crc32c(block.data(), block.size()));
@@ -20,6 +24,22 @@ std::string finished(std::string block) {
 bool is_whole(std::span<const std::byte> block, Reader& in) {
   const std::size_t end = in.position();
   return in.u32() == crc32c(block.data(), end) && !in.failed();
+}
+
+std::uint64_t decode_request(std::span<const std::byte> block) {
+  Reader in(block);
+  if (in.u64() != request_magic) return 0;
+  const std::uint64_t number = in.u64();
+  return is_whole(block, in) ? number : 0;
+}
+
+Answer decode_answer(std::span<const std::byte> block) {
+  Reader in(block);
+  if (in.u64() != answer_magic) return {};
+  Answer answer{in.u64(), {}};
+  for (std::uint32_t n = in.count(max_problems); n > 0 && !in.failed(); --n)
+    answer.problems.push_back(in.string(max_problem));
+  return is_whole(block, in) ? answer : Answer{};
 }
 
 }  // namespace
@@ -74,6 +94,55 @@ std::optional<Used> decode_used(std::span<const std::byte> block) {
   used.bytes = in.u64();
   used.files = in.u64();
   return is_whole(block, in) ? std::optional(used) : std::nullopt;
+}
+
+std::string encode_request(std::uint64_t number) {
+  std::string block;
+  Writer out(block);
+  out.u64(request_magic);
+  out.u64(number);
+  return finished(std::move(block));
+}
+
+std::string encode(const Answer& answer) {
+  std::string block;
+  Writer out(block);
+  out.u64(answer_magic);
+  out.u64(answer.request);
+  const auto kept = std::span(answer.problems).first(std::min(answer.problems.size(), max_problems));
+  out.u32(static_cast<std::uint32_t>(kept.size()));
+  for (const std::string& problem : kept) out.string(std::string_view(problem).substr(0, max_problem));
+  return finished(std::move(block));
+}
+
+std::optional<Blocks> decode_blocks(std::span<const std::byte> bytes) {
+  if (bytes.size() != blocks_size) return std::nullopt;
+  const auto block = [&](std::size_t offset) { return bytes.subspan(offset, label_size); };
+  const auto label = decode_label(block(0));
+  if (!label) return std::nullopt;
+  return Blocks{*label, decode_used(block(used_offset)).value_or(Used{}), decode_request(block(request_offset)),
+                decode_answer(block(answer_offset))};
+}
+
+Label snapshot_label(Label origin, std::uint64_t id) {
+  origin.id = id;
+  origin.quota = 0;
+  origin.read_only = true;
+  return origin;
+}
+
+std::string disk_of(std::string_view name) {
+  std::string disk = std::string(is_snapshot(name) ? snapshot_prefix : disk_prefix) + std::string(name);
+  std::ranges::replace(disk, '@', '+');
+  return disk;
+}
+
+std::optional<std::string> filesystem_on(std::string_view disk) {
+  if (!disk.starts_with(disk_prefix)) return std::nullopt;
+  std::string name(disk.substr(disk.starts_with(snapshot_prefix) ? snapshot_prefix.size() : disk_prefix.size()));
+  std::ranges::replace(name, '+', '@');
+  if (!filesystem_name_problem(origin_of(name)).empty() || disk_of(name) != disk) return std::nullopt;
+  return name;
 }
 
 std::string filesystem_name_problem(std::string_view name) {

@@ -45,6 +45,18 @@ bool is_change(Procedure procedure) {
   }
 }
 
+std::string refusal(const Call& call, Error error) {
+  std::string reply;
+  put_reply(reply, call.xid, Accepted::success);
+  XdrWriter out(reply);
+  put_error(out, error);
+  const auto procedure = static_cast<Procedure>(call.procedure);
+  if (procedure == Procedure::link) put_optional(out, std::nullopt);
+  if (procedure == Procedure::rename) put_changes(out, std::nullopt, std::nullopt);
+  put_changes(out, std::nullopt, std::nullopt);
+  return reply;
+}
+
 const Export* Exports::find(std::uint32_t filesystem) const {
   const auto at = std::ranges::find(all, filesystem, &Export::filesystem);
   return at == all.end() ? nullptr : &*at;

@@ -79,6 +79,8 @@ Tree::Made Tree::create(Inode directory, std::string_view name, const Inode& lik
   if (const Error error = may_change(directory, name); error != Error::ok) return std::unexpected(error);
   if (store_.find(directory.id, name)) return std::unexpected(Error::exist);
   if (is_directory(like) && directory.links >= max_links) return std::unexpected(Error::mlink);
+  if (const Usage usage = store_.usage(directory.filesystem); usage.total != 0 && usage.free == 0)
+    return std::unexpected(Error::nospc);
   const std::uint64_t size = like.type == Type::regular ? wanted.size.value_or(0) : 0;
   if (size > max_file_size) return std::unexpected(Error::fbig);
   Inode made = like;

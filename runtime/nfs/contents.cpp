@@ -158,6 +158,11 @@ Error Service::read_contents(File& file, std::uint64_t offset, std::uint32_t siz
   }
   const Volume* on = volume(file.inode.filesystem);
   if (!on) return Error::stale;
+  // A snapshot may be deleted while it is read. That is no reason to stop serving.
+  const auto failure = [this, &file, snapshot = is_snapshot(on->filesystem.name)](Status status) {
+    return !volume(file.inode.filesystem) || (snapshot && status == Status::not_found) ? Error::stale
+                                                                                       : error_of(status);
+  };
   for (std::uint32_t done = 0; done < size;) {
     const std::uint64_t at = offset + done;
     const auto n = static_cast<std::uint32_t>(std::min<std::uint64_t>(size - done, piece_size - at % piece_size));
@@ -168,14 +173,14 @@ Error Service::read_contents(File& file, std::uint64_t offset, std::uint32_t siz
         return Error::ok;
       }
       auto read = on->disk->read(*object * piece_size + at % piece_size, n, yield);
-      if (!read) return error_of(read.error());
+      if (!read) return failure(read.error());
       data = std::move(*read);
       return Error::ok;
     }
     if (data.empty()) data = pool_.zeros(size);
     if (object) {
       const auto read = on->disk->read(*object * piece_size + at % piece_size, n, yield);
-      if (!read) return error_of(read.error());
+      if (!read) return failure(read.error());
       std::memcpy(data.mutable_data() + done, read->data(), n);
       if (!(on = volume(file.inode.filesystem))) return Error::stale;
     }
@@ -246,6 +251,10 @@ Error Service::write_contents(const FilePtr& file, std::uint64_t offset, const S
   const std::uint64_t end = offset + data.size();
   Volume* on = volume(file->inode.filesystem);
   if (!on) return Error::stale;
+  if (cluster_.total != 0) {                                               // else this node stores nothing
+    cluster_.free -= std::min<std::uint64_t>(cluster_.free, data.size());  // until the node says how much it is
+    if (cluster_.free == 0) return Error::nospc;
+  }
   if (end > file->inode.size && on->filesystem.label.quota != 0) {
     const std::uint64_t more = end - std::max(offset, file->inode.size);
     if (on->filesystem.used.bytes + more > on->filesystem.label.quota) return Error::dquot;
@@ -354,9 +363,9 @@ Error Service::zero_behind_end(File& file, std::uint64_t until, asio::yield_cont
   return Error::ok;
 }
 
-void Service::before_resize(const Call& call, const Slice& record, asio::yield_context yield) {
+void Service::before_resize(const Call& call, const Slice& record, const Endpoint& client, asio::yield_context yield) {
   XdrReader in(record.bytes().subspan(call.arguments_at));
-  const auto handle = decode_handle(in.opaque(max_handle), exports_->key);
+  const auto handle = permitted(in.opaque(max_handle), client, true);
   const Wanted wanted = read_wanted(in);
   if (in.failed() || !handle || !wanted.size) return;
   const auto file = hot(handle->inode, yield);

@@ -10,7 +10,6 @@ namespace sd::nfs {
 namespace {
 
 constexpr std::int64_t kept_replies = 4096;
-constexpr std::uint64_t first_object = 1;  // 0 means none to people who read the tables
 
 std::int64_t packed(FileTime time) {
   return static_cast<std::int64_t>(std::uint64_t{time.seconds} << 32 | time.nanoseconds);
@@ -46,6 +45,7 @@ void DatabaseStore::make_schema(catalog::Database& db) {
     CREATE TABLE IF NOT EXISTS garbage (
       id INTEGER PRIMARY KEY, filesystem INTEGER, object INTEGER, count INTEGER);
     CREATE TABLE IF NOT EXISTS free (id INTEGER PRIMARY KEY, filesystem INTEGER, object INTEGER, count INTEGER);
+    CREATE TABLE IF NOT EXISTS dropped (filesystem INTEGER PRIMARY KEY, walk_table INTEGER, walk_after INTEGER);
     CREATE TABLE IF NOT EXISTS replies (
       id INTEGER PRIMARY KEY, call INTEGER UNIQUE NOT NULL, at INTEGER NOT NULL, bytes BLOB NOT NULL);
   )");
@@ -220,6 +220,7 @@ void DatabaseStore::keep(const Written& w) {
 }
 
 void DatabaseStore::allocate(const Inode& file, std::uint64_t piece, std::uint64_t count) {
+  if (!load(file.id)) return;  // removed meanwhile: nobody would release the objects
   std::vector<Extent> there;
   for (auto row =
            db_.query("SELECT piece, count, object FROM extents WHERE inode = ? AND piece < ? AND piece + count > ?",
@@ -299,13 +300,7 @@ std::vector<Filesystem> DatabaseStore::know(const std::vector<Filesystem>& wante
   std::erase_if(known, [&](const Filesystem& old) {
     const auto at = std::ranges::find(wanted, old.name, &Filesystem::name);
     if (at != wanted.end() && at->label.id == old.label.id) return false;
-    db_.run("DELETE FROM small WHERE inode IN (SELECT id FROM inodes WHERE filesystem = ?)", old.number);
-    db_.run("DELETE FROM extents WHERE inode IN (SELECT id FROM inodes WHERE filesystem = ?)", old.number);
-    db_.run("DELETE FROM entries WHERE directory IN (SELECT id FROM inodes WHERE filesystem = ?)", old.number);
-    db_.run("DELETE FROM inodes WHERE filesystem = ?", old.number);
-    db_.run("DELETE FROM garbage WHERE filesystem = ?", old.number);
-    db_.run("DELETE FROM free WHERE filesystem = ?", old.number);
-    db_.run("DELETE FROM filesystems WHERE number = ?", old.number);
+    drop(old.number);
     return true;
   });
   for (const Filesystem& one : wanted) {
@@ -316,6 +311,7 @@ std::vector<Filesystem> DatabaseStore::know(const std::vector<Filesystem>& wante
       at->label = one.label;
       continue;
     }
+    if (is_snapshot(one.name)) continue;
     db_.run("INSERT INTO filesystems (name, label, id, root, next_object, used, files) VALUES (?, ?, ?, 0, ?, 0, 0)",
             one.name, blob(label), one.label.id, first_object);
     Filesystem made = one;
@@ -357,6 +353,7 @@ Usage DatabaseStore::usage(std::uint32_t filesystem) {
   const auto used = static_cast<std::uint64_t>(row.integer(1));
   usage.files = static_cast<std::uint64_t>(row.integer(2));
   if (label && label->quota != 0) {
+    if (usage.total == 0) usage.free = label->quota;  // this node stores nothing
     usage.total = label->quota;
     usage.free = std::min(usage.free, label->quota - std::min(label->quota, used));
   }

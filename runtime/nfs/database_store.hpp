@@ -6,6 +6,7 @@
 // last object may hold anything: whoever makes the file longer writes zeros there first.
 #pragma once
 #include <cstdint>
+#include <limits>
 #include <optional>
 #include <set>
 #include <string>
@@ -20,6 +21,7 @@ namespace sd::nfs {
 
 inline constexpr std::uint32_t piece_size = 4u << 20;
 inline constexpr std::size_t small_file = 32u << 10;  // up to this size contents are in the database
+inline constexpr std::uint64_t first_object = 1;      // 0 means none to people who read the tables
 
 struct Extent {  // `count` pieces of a file from `piece` on, in as many objects
   std::uint64_t piece = 0, count = 0, object = 0;
@@ -43,6 +45,11 @@ struct Filesystem {
 struct Garbage {
   std::uint64_t row = 0, object = 0, count = 0;
   std::uint32_t filesystem = 0;
+};
+struct Walk {  // how far work on all rows of a file system has come
+  static constexpr std::int64_t start = std::numeric_limits<std::int64_t>::min();
+  enum Table : std::uint8_t { entries, inodes, done } table = entries;
+  std::int64_t after = start;  // the key of a row
 };
 
 class DatabaseStore final : public Store {
@@ -72,13 +79,25 @@ class DatabaseStore final : public Store {
 
   // The key of the handles, drawn by the first who asks.
   SipKey key(const SipKey& drawn);
-  // Makes the database know these file systems and no others; returns them.
+  // Makes the database know these file systems and no others; returns them. Snapshots are kept, but not made.
   std::vector<Filesystem> know(const std::vector<Filesystem>& wanted, FileTime now);
   std::vector<Export> exports();
   std::vector<Garbage> garbage(std::size_t most);
   void recycle(const Garbage& garbage);  // it was trimmed
 
+  // A snapshot is made in steps of bounded size: begin, which gives its number; copy until the walk is done; finish.
+  // Until then it counts as dropped. So the origin must not change meanwhile, and nothing may be purged.
+  std::uint32_t begin_snapshot();
+  Walk copy_some(std::uint32_t origin, std::uint32_t snapshot, Walk walk);
+  void finish_snapshot(std::uint32_t origin, const Filesystem& snapshot);
+  // Deletes some rows of file systems that were dropped. False: there were none.
+  bool purge_some();
+  // Where the rows of a file system contradict each other, for people. Changes nothing.
+  std::vector<std::string> check(const Filesystem& filesystem);
+
  private:
+  void drop(std::uint32_t filesystem);
+  std::optional<std::int64_t> step_end(std::uint32_t filesystem, Walk& walk);
   void set_size(std::uint64_t inode, std::uint64_t size);
   void release(std::uint64_t inode, std::uint32_t filesystem, std::uint64_t first_piece);
 

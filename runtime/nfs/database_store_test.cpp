@@ -1,6 +1,7 @@
 // The store of files in a database does what the store in memory does, and gives each object to one file at a time.
 #include "runtime/nfs/database_store.hpp"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <map>
@@ -16,13 +17,14 @@ namespace {
 struct Kept {
   Kept() {
     DatabaseStore::make_schema(*db);
-    store.know({{0, "home", {.id = 5, .quota = 0, .read_only = false, .squash_root = true, .clients = {}}, {}}}, {});
+    home = store.know({{0, "home", {}, {}}}, {}).at(0);
     root = store.exports().at(0).root;
   }
   catalog::CrashDisk disk{{}, catalog::CrashDisk::never, 1};
   std::unique_ptr<catalog::Vfs> vfs = std::move(*catalog::Vfs::open(disk));
   std::unique_ptr<catalog::Database> db = std::move(*catalog::Database::open(*vfs, 1u << 20));
   DatabaseStore store{*db, {}};
+  Filesystem home;
   std::uint64_t root = 0;
 };
 
@@ -86,6 +88,7 @@ TEST(DatabaseStore, DoesWhatTheStoreInMemoryDoes) {
     for (std::size_t i = 0; i < listed.size(); ++i) EXPECT_EQ(listed[i].name, wanted[i].name) << id;
   }
   EXPECT_EQ(kept.store.usage(1).files, memory.inodes.size());
+  EXPECT_THAT(kept.store.check(kept.home), testing::IsEmpty());
 }
 
 TEST(DatabaseStore, EachObjectBelongsToOnePieceOrNone) {
@@ -133,6 +136,83 @@ TEST(DatabaseStore, EachObjectBelongsToOnePieceOrNone) {
     if (testing::Test::HasFailure()) return;
   }
   EXPECT_FALSE(kept.db->failed()) << kept.db->failure_text();
+}
+
+// The directory "d" with files "0", "1", ...; each holds its name, and has an object.
+struct Filled : Kept {
+  explicit Filled(int files) {
+    db->run("BEGIN");
+    Inode like;
+    like.type = Type::directory;
+    directory = tree.create(*store.load(root), "d", like, {})->id;
+    for (int i = 0; i < files; ++i) {
+      const std::string name = std::to_string(i);
+      const Inode file = *tree.create(*store.load(directory), name, {}, {});
+      store.keep({file.id, name.size(), {}, name, false});
+      store.allocate(file, 0, 1);
+    }
+  }
+  Filesystem copy() {
+    const Filesystem snapshot{store.begin_snapshot(), "home@then", {}, {}};
+    for (Walk walk; walk.table != Walk::done;) walk = store.copy_some(home.number, snapshot.number, walk);
+    return snapshot;
+  }
+  std::int64_t rows_after_purge() {
+    while (store.purge_some()) {
+    }
+    auto row = db->query(
+        "SELECT (SELECT count(*) FROM inodes) + (SELECT count(*) FROM entries) + "
+        "(SELECT count(*) FROM small) + (SELECT count(*) FROM extents)");
+    return row.next() ? row.integer(0) : -1;
+  }
+  const Caller caller{0, 0, {}};
+  Tree tree{store, caller, {}};
+  std::uint64_t directory = 0;
+};
+
+TEST(DatabaseStore, ASnapshotKeepsWhatItsOriginLoses) {
+  Filled kept(600);  // several steps
+  const std::int64_t rows = kept.rows_after_purge();
+  const Filesystem snapshot = kept.copy();
+  kept.store.finish_snapshot(kept.home.number, snapshot);
+  EXPECT_EQ(kept.tree.create(*kept.store.load(kept.root), "new", {}, {})->id, 603u);
+  kept.store.know({snapshot}, {});
+  EXPECT_EQ(kept.rows_after_purge(), rows);
+  EXPECT_THAT(kept.store.check(snapshot), testing::IsEmpty());
+  const auto entries = kept.store.list(kept.store.find(kept.store.exports().at(0).root, "d").value(), 0, 1000);
+  ASSERT_EQ(entries.size(), 600u);
+  for (std::size_t i = 0; i < entries.size(); ++i) {
+    const Contents contents = kept.store.contents(entries[i].inode);
+    EXPECT_EQ(contents.small, entries[i].name);
+    EXPECT_EQ(contents.extents.at(0).object, first_object + i);
+  }
+  kept.store.know({}, {});
+  EXPECT_EQ(kept.rows_after_purge(), 0);
+}
+
+TEST(DatabaseStore, AnUnfinishedSnapshotIsNotServedAndLeavesNothing) {
+  Filled kept(3);
+  const std::int64_t rows = kept.rows_after_purge();
+  EXPECT_EQ(kept.store.know({kept.home, kept.copy()}, {}).size(), 1u);
+  EXPECT_EQ(kept.rows_after_purge(), rows);
+  EXPECT_THAT(kept.store.check(kept.home), testing::IsEmpty());
+}
+
+TEST(DatabaseStore, ACheckFindsEachKindOfDamage) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"DELETE FROM inodes WHERE id = 3", "lead to no file: 1"},
+      {"UPDATE entries SET directory = 2 WHERE inode = 2", "no path leads to: 4"},
+      {"UPDATE inodes SET links = 2 WHERE id = 4", "links: 1, one at inode 4"},
+      {"UPDATE inodes SET parent = 2 WHERE id = 2", "subdirectories: 1"},
+      {"UPDATE filesystems SET used = 1", "sums"},
+      {"INSERT INTO free VALUES (1, 1, 2, 1)", "twice: 1"},
+      {"UPDATE filesystems SET next_object = 2", "twice: 2"},
+      {"DELETE FROM extents WHERE inode = 5", "neither used nor free: 1"}};
+  for (const auto& [damage, said] : cases) {
+    Filled kept(3);
+    kept.db->run(damage);
+    EXPECT_THAT(kept.store.check(kept.home), testing::Contains(testing::HasSubstr(said))) << damage;
+  }
 }
 
 }  // namespace

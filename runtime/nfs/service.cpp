@@ -15,7 +15,11 @@ namespace sd::nfs {
 namespace {
 
 constexpr std::size_t garbage_at_once = 64;
-constexpr unsigned used_rounds = 5;  // how often `used` is written to the disks, in calls of refresh
+// Files leave this much of the node's space free: the catalog needs some even to remove a file. It covers the store's
+// own reserve, and writes that are still in its journal.
+constexpr std::uint64_t headroom = 256u << 20;
+constexpr unsigned purge_steps = 32;  // in one call of refresh
+constexpr unsigned used_rounds = 5;   // how often `used` is written to the disks, in calls of refresh
 
 FileTime time_of_day() {
   timespec t;
@@ -70,6 +74,7 @@ bool Service::refresh(asio::yield_context yield) {
     return false;
   }
   cluster_ = found->space;
+  cluster_.free -= std::min(cluster_.free, headroom);
   const SipKey key{drawn(), drawn()};
   struct Known {
     std::vector<Filesystem> filesystems;
@@ -91,9 +96,11 @@ bool Service::refresh(asio::yield_context yield) {
   for (const Filesystem& one : known->filesystems) {
     auto& volume = volumes_[one.number];
     if (!volume) {
+      const bool fixed = is_snapshot(one.name);
+      const std::string name = data_disk_of(one.name);
       auto disk = std::make_unique<runtime::DiskClient>(
           io_.get_executor(), pool_,
-          runtime::DiskClientOptions{.export_name = catalog::exclusive_export(data_disk_of(one.name)),
+          runtime::DiskClientOptions{.export_name = fixed ? name : catalog::exclusive_export(name),
                                      .gateways = options_.gateways,
                                      .reconnect = false,
                                      .max_in_flight = 128});
@@ -112,6 +119,11 @@ bool Service::refresh(asio::yield_context yield) {
   std::erase_if(known->exports.all, [&](const Export& one) { return !volumes_.contains(one.filesystem); });
   exports_ = std::make_shared<const Exports>(std::move(known->exports));
   collect_garbage(yield);
+  if (rounds_ > 0) {  // clients wait for the end of the first round
+    for (const Request& request : found->requests) carry_out(request, known->filesystems, yield);
+    for (unsigned step = 0; step < purge_steps; ++step)
+      if (!run([](DatabaseStore& store) { return store.purge_some(); }, yield, When::stored).value_or(false)) break;
+  }
   if (rounds_++ % used_rounds == 0) write_used(yield);
   evict(yield);
   return true;
@@ -162,6 +174,21 @@ void Service::write_used(asio::yield_context yield) {
 
 std::optional<Reply> Service::answer(const Call& call, const Slice& record, const Endpoint& client,
                                      asio::yield_context yield) {
+  const auto procedure = static_cast<Procedure>(call.procedure);
+  const bool changes = call.program == nfs_program && (procedure == Procedure::write || is_change(procedure));
+  XdrReader in(record.bytes().subspan(call.arguments_at));
+  const auto handle = changes ? decode_handle(in.opaque(max_handle), exports_->key) : std::nullopt;
+  if (!handle) return dispatch(call, record, client, yield);
+  const std::uint32_t filesystem = handle->filesystem;
+  for (boost::system::error_code ignored; frozen_ == filesystem;) thawed_.async_wait(yield[ignored]);
+  ++changing_[filesystem];
+  auto reply = dispatch(call, record, client, yield);
+  if (--changing_[filesystem] == 0) changing_.erase(filesystem);
+  return reply;
+}
+
+std::optional<Reply> Service::dispatch(const Call& call, const Slice& record, const Endpoint& client,
+                                       asio::yield_context yield) {
   const XdrReader in(record.bytes().subspan(call.arguments_at));
   if (call.program == nfs_program) {
     switch (static_cast<Procedure>(call.procedure)) {
@@ -172,7 +199,7 @@ std::optional<Reply> Service::answer(const Call& call, const Slice& record, cons
       case Procedure::access:
         if (auto known = attributes(call, in, client)) return Reply{std::move(*known), {}};
         break;
-      case Procedure::setattr: before_resize(call, record, yield); break;
+      case Procedure::setattr: before_resize(call, record, client, yield); break;
       default: break;
     }
   }
@@ -187,20 +214,23 @@ std::optional<Reply> Service::names(const Call& call, const Slice& record, const
     std::set<std::uint64_t> cut;
   };
   const bool changes = call.program == nfs_program && is_change(static_cast<Procedure>(call.procedure));
-  auto done = run_and_save(
-      [call, record, client, exports = exports_, mounts = mounts_, now = time_of_day()](DatabaseStore& store) {
-        Done all;
-        if (call.program == mount_program) {
-          all.reply = mounts->answer(call, record.bytes(), store, *exports, client);
-        } else {
-          Procedures procedures(store, *exports, client, now);
-          all.reply = procedures.answer(call, record.bytes());
-          all.changed = procedures.take_changed();
-          all.cut = store.cut();
-        }
-        return all;
-      },
-      yield, changes ? When::durable : When::stored);
+  const auto work = [call, record, client, exports = exports_, mounts = mounts_,
+                     now = time_of_day()](DatabaseStore& store) {
+    Done all;
+    if (call.program == mount_program) {
+      all.reply = mounts->answer(call, record.bytes(), store, *exports, client);
+    } else {
+      Procedures procedures(store, *exports, client, now);
+      all.reply = procedures.answer(call, record.bytes());
+      all.changed = procedures.take_changed();
+      all.cut = store.cut();
+    }
+    return all;
+  };
+  auto done = run_and_save(work, yield, changes ? When::durable : When::stored);
+  // What was written before may lack space. Looking needs none.
+  if (!done && !changes && done.error() == Error::nospc) done = run(work, yield, When::stored);
+  if (!done && changes && done.error() == Error::nospc) return Reply{refusal(call, Error::nospc), {}};
   if (!done) return std::nullopt;
   apply(done->changed, done->cut);
   return Reply{std::move(done->reply), {}};

@@ -25,6 +25,7 @@
 #include "runtime/catalog/catalog.hpp"
 #include "runtime/disk_client.hpp"
 #include "runtime/nfs/database_store.hpp"
+#include "runtime/nfs/filesystems.hpp"
 #include "runtime/worker.hpp"
 
 namespace sd::nfs {
@@ -74,6 +75,8 @@ class Service {
   void apply(const std::vector<Inode>& changed, const std::set<std::uint64_t>& cut);
   void forget(std::uint64_t inode);
 
+  std::optional<Reply> dispatch(const Call& call, const Slice& record, const Endpoint& client,
+                                asio::yield_context yield);
   std::optional<Reply> names(const Call& call, const Slice& record, const Endpoint& client, asio::yield_context yield);
   std::optional<std::string> attributes(const Call& call, XdrReader in, const Endpoint& client);
   std::optional<Reply> read(const Call& call, XdrReader in, const Endpoint& client, asio::yield_context yield);
@@ -91,7 +94,7 @@ class Service {
   Error give_objects(const FilePtr& file, std::uint64_t offset, std::uint64_t end, asio::yield_context yield);
   Error zero_behind_end(File& file, std::uint64_t until, asio::yield_context yield);
   Error make_durable(const FilePtr& file, asio::yield_context yield);
-  void before_resize(const Call& call, const Slice& record, asio::yield_context yield);
+  void before_resize(const Call& call, const Slice& record, const Endpoint& client, asio::yield_context yield);
   void mark_dirty(const FilePtr& file);
   void evict(asio::yield_context yield);
   Volume* volume(std::uint32_t filesystem);
@@ -99,6 +102,10 @@ class Service {
 
   void collect_garbage(asio::yield_context yield);
   void write_used(asio::yield_context yield);
+
+  const Filesystem* served(std::string_view name);
+  void carry_out(const Request& request, const std::vector<Filesystem>& known, asio::yield_context yield);
+  std::expected<void, std::string> take_snapshot(std::uint32_t origin, Filesystem snapshot, asio::yield_context yield);
 
   asio::io_context& io_;
   BufferPool& pool_;
@@ -112,8 +119,11 @@ class Service {
   std::uint64_t verifier_ = 0;  // changes when what was written and not committed may be lost
   std::map<std::uint64_t, FilePtr> files_;
   std::vector<FilePtr> dirty_;
-  bool stored_ = false;          // the catalog has changes that are not durable yet
-  std::size_t small_bytes_ = 0;  // of the hot files, about
+  bool stored_ = false;                         // the catalog has changes that are not durable yet
+  std::size_t small_bytes_ = 0;                 // of the hot files, about
+  std::map<std::uint32_t, unsigned> changing_;  // calls under way that change a file system, by its number
+  std::optional<std::uint32_t> frozen_;         // new changes of this file system wait: a snapshot is taken
+  asio::steady_timer thawed_{io_, asio::steady_timer::time_point::max()};  // cancelled when they may go on
   bool lost_ = false;
   unsigned rounds_ = 0;
 };

@@ -48,8 +48,8 @@ struct Service::Volume {
 template <typename F>
 auto Service::run(F work, asio::yield_context yield, When when) {
   using Result = decltype(work(std::declval<DatabaseStore&>()));
-  using Answer = std::expected<Result, Error>;
-  return asio::async_initiate<asio::yield_context, void(Answer)>(
+  using Outcome = std::expected<Result, Error>;
+  return asio::async_initiate<asio::yield_context, void(Outcome)>(
       [this, when](auto handler, F job) {
         auto result = std::make_shared<std::optional<Result>>();
         auto back = asio::make_work_guard(handler, io_);
@@ -60,8 +60,8 @@ auto Service::run(F work, asio::yield_context yield, When when) {
             },
             [this, result, handler = std::move(handler), back = std::move(back)](Status status) mutable {
               asio::post(back.get_executor(), [this, status, result, handler = std::move(handler)]() mutable {
-                std::move(handler)(status == Status::ok && *result ? Answer(std::move(**result))
-                                                                   : Answer(std::unexpected(error_of(status))));
+                std::move(handler)(status == Status::ok && *result ? Outcome(std::move(**result))
+                                                                   : Outcome(std::unexpected(error_of(status))));
               });
             },
             when);
