@@ -60,7 +60,7 @@ class FileCache {
   void forget(const FileId& file);
   // Descriptor of the directory itself, for fsync; stays open.
   std::expected<int, int> directory_fd(FileKind kind);
-  // In a tree these have to be synced with it. Each counts as changed until a sync has ended that began after the change.
+  // In a tree these have to be synced with it. Each counts as changed until the end of a sync that began later.
   std::vector<ChangedBranch> changed_branches(FileKind kind) const;
   void note_change(const FileId& file);
   void note_synced(const ChangedBranch& branch);

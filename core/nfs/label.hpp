@@ -24,7 +24,8 @@ namespace sd::nfs {
 inline constexpr std::string_view disk_prefix = ".fs.", catalog_disk = ".fs..catalog";
 inline constexpr std::size_t label_size = 4096;
 inline constexpr std::uint64_t label_disk_size = 4u << 20;
-inline constexpr std::uint64_t data_disk_size = 1ull << 54;  // 16 PiB; what is not written takes no space
+// 1 PiB. What is not written takes no space, but a recovery goes through the index of the disk and of each snapshot.
+inline constexpr std::uint64_t data_disk_size = 1ull << 50;
 inline constexpr std::size_t max_filesystem_name = 64, max_networks = 64;
 inline constexpr std::size_t max_snapshots = 64;  // of one file system: the server reads each label every second
 inline constexpr std::size_t used_offset = label_size, request_offset = 2 * label_size, answer_offset = 3 * label_size,

@@ -218,7 +218,7 @@ class Store {
   // `origin`: whose write it is; remembered with the object.
   void write(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
              Slice data, StoreEffects& effects, Origin origin = {});
-  // As a write that creates the object, but nobody knows what is in it: its `blocks`, at least one, are lost (see LostBlocks).
+  // As a write that creates the object, but nobody knows what is in it: its `blocks` are lost (see LostBlocks).
   void lose(Time now, std::uint64_t ticket, ObjectKey key, Version version, std::uint32_t blocks,
             StoreEffects& effects);
   // Makes a range read as zeros; whole blocks give their space back.
