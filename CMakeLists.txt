@@ -67,7 +67,7 @@ include(GoogleTest)
 file(WRITE ${CMAKE_BINARY_DIR}/empty.cpp.new "")
 file(COPY_FILE ${CMAKE_BINARY_DIR}/empty.cpp.new ${CMAKE_BINARY_DIR}/empty.cpp ONLY_IF_DIFFERENT)
 set(SD_TEST_OPTIONS $<$<CONFIG:RelWithDebInfo>:-O0>)
-set(SD_APP_OPTIONS $<$<CONFIG:RelWithDebInfo>:-O1>)
+set(SD_APP_OPTIONS $<IF:$<CONFIG:RelWithDebInfo>,-O1,-O0>)
 function(sd_common_headers name)
   cmake_parse_arguments(arg "" "" "OPTIONS;LIBRARIES;HEADERS" ${ARGN})
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cpp)
@@ -183,13 +183,17 @@ target_compile_options(runtime_http PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
 
 # Under sanitizers these take far longer to optimise than their tests take to run.
 if(SD_FUZZ)
-  foreach(folder access background base client cluster front http monitor nbd nfs node peer replication s3 volume)
+  foreach(folder access background base client cluster disks front http member monitor nbd nfs node peer replication s3 volume)
     target_compile_options(core_${folder}_test PRIVATE -O0 -fno-sanitize=fuzzer-no-link)
   endforeach()
-  foreach(target core_monitor secure secure_test runtime runtime_test runtime_http runtime_monitor runtime_monitor_test
-                 runtime_nfs runtime_nfs_test)
+  foreach(target core_monitor sim_test secure secure_test runtime runtime_test runtime_catalog runtime_http runtime_monitor
+                 runtime_monitor_test runtime_nfs runtime_nfs_test)
     target_compile_options(${target} PRIVATE -O0 -fno-sanitize=fuzzer-no-link)
   endforeach()
+  foreach(target core_client core_s3 core_swift)
+    target_compile_options(${target} PRIVATE -O0)
+  endforeach()
+  target_compile_options(sim PRIVATE -fno-sanitize=fuzzer-no-link)
 endif()
 
 # apps/NAME/ is the program NAME; apps/daemon/ is what the programs that run a node share.
