@@ -167,7 +167,7 @@ e = json.load(sys.stdin)[\"exports\"][0]
 wanted = [\"can_cache\", \"can_df\", \"can_fast_zero\", \"can_flush\", \"can_fua\", \"can_multi_conn\", \"can_trim\", \"can_zero\"]
 missing = [w for w in wanted if e[w] is not True]
 assert not missing, missing
-assert e[\"contexts\"] == [\"base:allocation\"], e
+assert e[\"contexts\"] == [\"base:allocation\", \"qemu:allocation-depth\"], e
 assert e[\"is_read_only\"] is False and e[\"export-size\"] == 128 << 20, e
 assert e[\"block_size_minimum\"] == 512 and e[\"block_size_preferred\"] >= 4096 and e[\"block_size_maximum\"] == 32 << 20, e'"
 check "nbdinfo lists the disks, over a Unix socket" eval "nbdinfo --list 'nbd+unix:///?socket=$(node_socket 1)' | grep -c 'export=\"protocol\"'"

@@ -12,9 +12,10 @@ namespace {
 
 constexpr std::uint32_t zero_piece = limits::object_size;
 static_assert(zero_piece <= nbd::zeroing_window);
-constexpr std::size_t names_at_once = 200;     // each up to 255 bytes: about as much as a session has waiting
-constexpr Time look_interval = seconds(1);     // at those that keep memory from others
-constexpr Time export_patience = seconds(15);  // a client that connects while the cluster cannot serve waits so long
+constexpr std::uint32_t trim_piece = 1u << 30;  // one at a time
+constexpr std::size_t names_at_once = 200;      // each up to 255 bytes: about as much as a session has waiting
+constexpr Time look_interval = seconds(1);      // at those that keep memory from others
+constexpr Time export_patience = seconds(15);   // a client that connects while the cluster cannot serve waits so long
 // ... and so long for whoever holds the disk: longer than it takes to remove a node that died, and with it the leader
 constexpr Time lock_patience = seconds(10);
 constexpr Time ask_for_lock_again = milliseconds(500);
@@ -53,6 +54,19 @@ bool is_set(const Payload& bits, std::uint64_t bit) {
 
 std::uint64_t objects_of(std::uint64_t offset, std::uint32_t length) {
   return (offset + length - 1) / limits::object_size - offset / limits::object_size + 1;
+}
+
+// As qemu:allocation-depth counts. A source that is no ancestor any more has left its data to the disk.
+std::map<Vid, std::uint32_t> depths_of(const cluster::State& state, const cluster::Vdi& disk,
+                                       std::span<const Vid> sources) {
+  std::map<Vid, std::uint32_t> depths;
+  for (const Vid source : sources) depths[source] = source == 0 ? 0 : 1;
+  std::uint32_t depth = 1;
+  for (const cluster::Vdi* each = &disk; each && each->parent != 0; each = state.find(each->parent)) {
+    ++depth;
+    if (const auto at = depths.find(each->parent); at != depths.end()) at->second = depth;
+  }
+  return depths;
 }
 
 }  // namespace
@@ -469,9 +483,10 @@ void NbdFront::submit(Connection& connection, nbd::Request&& request, nbd::Effec
     session.reply(request.id, Status::not_found, nfx);
     return;
   }
-  if (request.changes) {
-    connection.comparisons[request.id];
-    return ask_sources(connection, request.id, request.offset, request.length, *disk_of_export(request.export_id));
+  const auto length = static_cast<std::uint32_t>(request.length);  // longer ones are cut into pieces below
+  if (request.changes || request.depths) {
+    connection.comparisons[request.id].with_snapshot = request.changes;
+    return ask_sources(connection, request.id, request.offset, length, *disk_of_export(request.export_id));
   }
   io.offset = request.offset;
   io.length = request.length;
@@ -492,18 +507,18 @@ void NbdFront::submit(Connection& connection, nbd::Request&& request, nbd::Effec
     case nbd::Command::block_status: {
       io.kind = IoRequest::Kind::map;
       io.offset = request.offset / limits::object_size * limits::object_size;
-      io.length = objects_of(request.offset, request.length);
+      io.length = objects_of(request.offset, length);
       break;
     }
     case nbd::Command::cache:
     case nbd::Command::disconnect: break;
   }
-  if (io.keep_allocated && io.length > zero_piece) {
+  if (request.length > (io.keep_allocated ? zero_piece : UINT32_MAX)) {
     connection.zeroings.emplace(request.id, Zeroing{std::move(io), request.length});
     return zero_on(connection, request.id);
   }
   ++connection.submitted;
-  const Ticket ticket{this, connection.stream, request.id, io.kind, request.offset, request.length};
+  const Ticket ticket{this, connection.stream, request.id, io.kind, request.offset, length};
   host_.submit(ticket, std::move(io));
 }
 
@@ -572,12 +587,13 @@ void NbdFront::ask_sources(Connection& connection, std::uint64_t id, std::uint64
 }
 
 void NbdFront::on_sources(Connection& connection, const Ticket& ticket, const IoDone& done, nbd::Effects& nfx) {
-  std::vector<Vid>& now = connection.comparisons.at(ticket.id);
+  Connection::Comparison& comparison = connection.comparisons.at(ticket.id);
+  std::vector<Vid>& now = comparison.sources;
   const cluster::State& state = host_.state();
   const std::uint64_t first = ticket.offset / limits::object_size;
   const cluster::Vdi* disk = disk_of_export(connection.session.export_info().export_id);
   const cluster::Vdi* snapshot = state.disk(connection.compared.vid, connection.compared.created_index);
-  if (done.status != Status::ok || !disk || !snapshot) {
+  if (done.status != Status::ok || !disk || (comparison.with_snapshot && !snapshot)) {
     connection.comparisons.erase(ticket.id);
     connection.session.reply(ticket.id, done.status == Status::ok ? Status::not_found : done.status, nfx);
     return;
@@ -587,15 +603,20 @@ void NbdFront::on_sources(Connection& connection, const Ticket& ticket, const Io
   cluster::correct_sources(state, of_disk ? disk->vid : snapshot->vid, first, sources);
   if (of_disk) {
     now = std::move(sources);
-    if (first < snapshot->objects()) return ask_sources(connection, ticket.id, ticket.offset, ticket.length, *snapshot);
+    if (comparison.with_snapshot && first < snapshot->objects())
+      return ask_sources(connection, ticket.id, ticket.offset, ticket.length, *snapshot);
   } else {
     before = std::move(sources);
   }
-  before.resize(now.size());  // behind its end there is nothing
+  // Behind the end there is nothing. The disk may have shrunk since the client was told its size.
+  now.resize(objects_of(ticket.offset, ticket.length));
+  before.resize(now.size());
   const auto data = extents(ticket, [&](std::uint64_t i) { return now[i] != 0 ? 0 : nothing_there; });
   const auto changes = extents(ticket, [&](std::uint64_t i) { return now[i] != before[i] ? nbd::state_changed : 0; });
+  const auto depth_of = depths_of(state, *disk, now);
+  const auto depths = extents(ticket, [&](std::uint64_t i) { return depth_of.at(now[i]); });
   connection.comparisons.erase(ticket.id);
-  connection.session.reply_extents(ticket.id, data, nfx, changes);
+  connection.session.reply_extents(ticket.id, data, nfx, changes, depths);
 }
 
 // --- Zeroing
@@ -603,10 +624,11 @@ void NbdFront::on_sources(Connection& connection, const Ticket& ticket, const Io
 // Pieces end at the borders of objects.
 void NbdFront::zero_on(Connection& connection, std::uint64_t id) {
   Zeroing& zeroing = connection.zeroings.at(id);
+  const std::uint32_t most = zeroing.rest.keep_allocated ? zero_piece : trim_piece;
   while (zeroing.rest_length > 0 && zeroing.status == Status::ok) {
-    const auto length = static_cast<std::uint32_t>(
-        std::min<std::uint64_t>(zeroing.rest_length, zero_piece - zeroing.rest.offset % zero_piece));
-    if (zeroing.in_flight + length > nbd::zeroing_window) return;
+    const auto length =
+        static_cast<std::uint32_t>(std::min<std::uint64_t>(zeroing.rest_length, most - zeroing.rest.offset % most));
+    if (zeroing.in_flight + length > std::max(most, nbd::zeroing_window)) return;
     IoRequest piece = zeroing.rest;
     piece.length = length;
     const Ticket ticket{this, connection.stream, id, piece.kind, piece.offset, length};

@@ -10,6 +10,7 @@
 // and to read anew what it knew.
 //
 // The context sheepdog:changed-since:TAG tells which objects may hold something else than the snapshot TAG of the disk.
+// qemu:allocation-depth tells which ancestor is the nearest that has written to each object.
 //
 // Whom a disk's list does not name does not see it (core/access/rules.hpp). Who may only read has a read-only export. A
 // change of the lists holds for connections that are there, too.
@@ -60,8 +61,7 @@ class NbdFront final : public Front {
   bool waits() const { return !resolving_.empty(); }  // somebody does, for what the node knows
 
  private:
-  // A WRITE_ZEROES that keeps space allocated is as much work as a write, and as large as 4 GB: it is carried out piece
-  // by piece, a few at a time, and ends with the first failure.
+  // A WRITE_ZEROES that keeps space allocated is as much work as a write, and may be as large as the disk: it is carried out piece by piece, a few at a time, and ends with the first failure. So is any other zeroing or trim of 4 GB or more.
   struct Zeroing {
     IoRequest rest;
     std::uint64_t rest_length = 0;
@@ -88,9 +88,12 @@ class NbdFront final : public Front {
       std::size_t open = 0;  // objects that are still asked
     };
     std::map<std::uint64_t, Allocation> allocations;
-    // Questions for what has changed, by request: where the disk's data come from, once that is known; the snapshot is
-    // asked after it.
-    std::map<std::uint64_t, std::vector<Vid>> comparisons;
+    // Questions for what has changed, or for depths, by request.
+    struct Comparison {
+      bool with_snapshot = false;  // it is asked after the disk
+      std::vector<Vid> sources;    // where the disk's data come from, once that is known
+    };
+    std::map<std::uint64_t, Comparison> comparisons;
     std::deque<std::pair<Time, std::uint64_t>> waiting;  // requests, and since when, if there is a limit
     std::size_t submitted = 0;                           // requests that the host works on
     client::Patience patience;                           // with what it holds

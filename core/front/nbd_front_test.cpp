@@ -119,6 +119,30 @@ class NbdFrontTest : public ::testing::Test {
     done.payload = std::move(payload);
     front_.on_io(0, host_.requests[request].first, std::move(done), fx_);
   }
+  // Bytes to and from stream 1.
+  void say(std::string bytes) {
+    while (!bytes.empty()) {
+      const auto to = front_.receive_buffer(1);
+      ASSERT_FALSE(to.empty());
+      const std::size_t n = std::min(to.size(), bytes.size());
+      std::memcpy(to.data(), bytes.data(), n);
+      front_.on_received(0, 1, n, fx_);
+      bytes.erase(0, n);
+    }
+  }
+  std::string heard() {
+    std::string out;
+    OutQueue& queue = *front_.output(1);
+    queue.peek(SIZE_MAX,
+               [&](std::span<const std::byte> b) { out.append(reinterpret_cast<const char*>(b.data()), b.size()); });
+    queue.consume(out.size());
+    return out;
+  }
+  Payload sources(std::initializer_list<Vid> vids) {
+    std::vector<ObjectMap::Object> objects;
+    for (const Vid vid : vids) objects.push_back({vid, 0, 0, 0});
+    return Payload{pool_.copy_of(ObjectMap::encode_answer(objects))};
+  }
 
   BufferPool pool_;
   FakeHost host_;
@@ -131,29 +155,6 @@ TEST_F(NbdFrontTest, AClientMayAskWhatHasChangedSinceASnapshot) {
   using namespace nbd::test;
   host_.apply(cluster::SnapshotVdi{host_.state().find("a")->disk(), "monday"});
   front_.open(1, fx_);
-  const auto say = [&](std::string bytes) {
-    while (!bytes.empty()) {
-      const auto to = front_.receive_buffer(1);
-      ASSERT_FALSE(to.empty());
-      const std::size_t n = std::min(to.size(), bytes.size());
-      std::memcpy(to.data(), bytes.data(), n);
-      front_.on_received(0, 1, n, fx_);
-      bytes.erase(0, n);
-    }
-  };
-  const auto heard = [&] {
-    std::string out;
-    OutQueue& queue = *front_.output(1);
-    queue.peek(SIZE_MAX,
-               [&](std::span<const std::byte> b) { out.append(reinterpret_cast<const char*>(b.data()), b.size()); });
-    queue.consume(out.size());
-    return out;
-  };
-  const auto sources = [&](std::initializer_list<Vid> vids) {
-    std::vector<ObjectMap::Object> objects;
-    for (const Vid vid : vids) objects.push_back({vid, 0, 0, 0});
-    return Payload{pool_.copy_of(ObjectMap::encode_answer(objects))};
-  };
   say(std::string(client_flags_bytes) + option(nbd::Option::structured_reply));
   say(option(nbd::Option::set_meta_context, context_data("a", {"sheepdog:changed-since:monday"})));
   say(option(nbd::Option::go, go_data("a")));
@@ -176,6 +177,41 @@ TEST_F(NbdFrontTest, AClientMayAskWhatHasChangedSinceASnapshot) {
   say(command(nbd::Command::block_status, 8, 0, object));
   answer(2, {}, Status::io_error);
   EXPECT_EQ(heard().substr(0, 8), chunk(nbd::Chunk::error, true, 8, "").substr(0, 8));
+}
+
+TEST_F(NbdFrontTest, DepthsCountAncestors) {
+  using namespace nbd::test;
+  for (const char* tag : {"1", "2"}) host_.apply(cluster::SnapshotVdi{host_.state().find("a")->disk(), tag});
+  front_.open(1, fx_);
+  say(std::string(client_flags_bytes) + option(nbd::Option::structured_reply));
+  say(option(nbd::Option::set_meta_context, context_data("a", {"qemu:allocation-depth"})));
+  say(option(nbd::Option::go, go_data("a")));
+  heard();
+  say(command(nbd::Command::block_status, 7, 0, 16u << 20));
+  ASSERT_EQ(host_.requests.size(), 1u);
+  // Three of four, as from a disk that has shrunk.
+  answer(0, sources({host_.state().find("a@1")->vid, host_.state().find("a")->vid, host_.state().find("a@2")->vid}));
+  EXPECT_EQ(heard(), chunk(nbd::Chunk::block_status, true, 7,
+                           hex("00000003 00400000 00000003 00400000 00000001 00400000 00000002 00400000 00000000")));
+}
+
+TEST_F(NbdFrontTest, ALongTrimGoesPieceByPiece) {
+  using namespace nbd::test;
+  host_.apply(cluster::ResizeVdi{host_.state().find("a")->disk(), 1ull << 40});
+  front_.open(1, fx_);
+  say(std::string(client_flags_bytes) + option(nbd::Option::extended_headers) + option(nbd::Option::go, go_data("a")));
+  heard();
+  say(hex("21e41c71 0000 0004 0000000000000007 0000000000000200 0000000100000000"));
+  std::uint64_t at = 0x200;
+  for (std::size_t i = 0; i < 5; ++i) {
+    EXPECT_EQ(heard(), "");
+    ASSERT_EQ(host_.requests.size(), i + 1);
+    EXPECT_EQ(host_.requests[i].second.offset, at);
+    at += host_.requests[i].second.length;
+    answer(i);
+  }
+  EXPECT_EQ(at, 0x100000200u);
+  EXPECT_EQ(heard(), hex("6e8a278c 0001 0000 0000000000000007 0000000000000200 0000000000000000"));
 }
 
 TEST_F(NbdFrontTest, ADiskIsAnExport) {

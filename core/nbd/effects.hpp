@@ -24,12 +24,13 @@ struct Request {
   Command command = Command::read;
   std::uint64_t export_id = 0;
   std::uint64_t offset = 0;
-  // at most max_nbd_payload for reads and writes, up to 2^32 - 1 for the others; 0 for a flush only
-  std::uint32_t length = 0;
+  // at most max_nbd_payload for reads and writes, below 2^32 for a block_status; 0 for a flush only
+  std::uint64_t length = 0;
   bool fua = false;        // durable before the reply; only with write, trim and write_zeroes
   bool no_hole = false;    // write_zeroes: keep the space allocated
   bool fast_zero = false;  // write_zeroes: only a hint here, since zeroing is always fast
   bool changes = false;    // block_status: also what has changed since the snapshot that was named
+  bool depths = false;     // block_status: also which ancestor has the data
   Slice data;              // write: `length` bytes, starting on a 4 KB boundary in memory when that long
 };
 

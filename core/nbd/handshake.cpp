@@ -118,8 +118,18 @@ bool Handshake::on_option(Effects& effects) {
     case Option::structured_reply:
       if (!data.empty()) {
         refuse_option(OptionReply::error_invalid, "STRUCTURED_REPLY takes no data");
+      } else if (agreed_.extended) {
+        refuse_option(OptionReply::error_extended_headers_required, "extended headers are on already");
       } else {
         agreed_.structured = true;
+        send_option_reply(OptionReply::ack, {});
+      }
+      break;
+    case Option::extended_headers:
+      if (!data.empty()) {
+        refuse_option(OptionReply::error_invalid, "EXTENDED_HEADERS takes no data");
+      } else {
+        agreed_.structured = agreed_.extended = true;
         send_option_reply(OptionReply::ack, {});
       }
       break;
@@ -146,7 +156,7 @@ void Handshake::on_start_tls(std::span<const std::byte> data, Effects& effects) 
 void Handshake::on_tls() {
   if (state_ != State::await_tls) return;
   tls_ = true;
-  agreed_.structured = false;
+  agreed_ = {};
   context_export_.reset();
   state_ = State::option;
 }
@@ -177,10 +187,12 @@ void Handshake::on_meta_context(std::span<const std::byte> data, Effects& effect
   BigEndianReader in(data);
   std::string name = in.string(max_string);
   const auto count = in.u32();
-  queried_ = {.allocation = listing && count == 0, .since = {}};
+  const bool all = listing && count == 0;
+  queried_ = {.allocation = all, .depth = all, .since = {}};
   for (std::uint32_t i = 0; i < count && !in.failed(); ++i) {
     const auto query = text_of(in.bytes(in.count(max_string)));
     if (query == allocation_context || (listing && query == "base:")) queried_.allocation = true;
+    if (query == depth_context || (listing && query == "qemu:")) queried_.depth = true;
     // One snapshot at a time.
     if (query.starts_with(changes_context) && queried_.since.empty())
       queried_.since = query.substr(changes_context.size());
@@ -297,7 +309,8 @@ void Handshake::answer_meta_context(const ExportInfo& info) {
   if (!info.has_since) queried_.since.clear();
   if (queried_.allocation) tell(allocation_context_id, allocation_context);
   if (!queried_.since.empty()) tell(changes_context_id, std::string(changes_context) + queried_.since);
-  if (!listing && (queried_.allocation || !queried_.since.empty())) {
+  if (queried_.depth) tell(depth_context_id, std::string(depth_context));
+  if (!listing && (queried_.allocation || queried_.depth || !queried_.since.empty())) {
     context_export_ = pending_name_;
     selected_ = queried_;
   }
@@ -310,6 +323,7 @@ void Handshake::begin_transmission(const ExportInfo& info, Effects& effects) {
   agreed_.minimum_block = agreed_.block_size_told ? minimum_block_for(info) : 1;
   const bool selected = context_export_ == pending_name_;
   agreed_.tells_allocation = selected && selected_.allocation;
+  agreed_.tells_depth = selected && selected_.depth;
   agreed_.tells_changes = selected && !selected_.since.empty() && info.has_since;
   state_ = State::agreed;
   effects.opened = info.export_id;

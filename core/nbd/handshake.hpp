@@ -78,7 +78,7 @@ class Handshake {
   std::string pending_name_;
   std::uint32_t wanted_infos_ = 0;  // bit per Info
   struct Contexts {
-    bool allocation = false;
+    bool allocation = false, depth = false;
     std::string since;  // a tag; empty: changes are not asked for
   };
   Contexts queried_;                           // by the pending meta context option

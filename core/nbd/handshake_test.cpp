@@ -78,7 +78,7 @@ TEST_F(HandshakeTest, list_with_data_is_invalid) {
 }
 
 TEST_F(HandshakeTest, unknown_options_and_tls_are_unsupported_and_their_data_is_skipped) {
-  for (const std::uint32_t number : {0u, 4u, 5u, 11u, 12u, 0xffffffffu}) {
+  for (const std::uint32_t number : {0u, 4u, 5u, 12u, 0xffffffffu}) {
     EXPECT_BYTES(ask(option(number, "some data")), option_reply(number, OptionReply::error_unsupported));
   }
   EXPECT_BYTES(ask(option(Option::structured_reply)), option_reply(8, OptionReply::ack));
@@ -187,6 +187,7 @@ TEST_F(HandshakeTest, contexts_are_selected_by_exact_name_and_listed_by_namespac
     Option number;
     std::initializer_list<std::string_view> queries;
     bool found;
+    bool depth = false;
   };
   const Case table[] = {
       {Option::set_meta_context, {"base:allocation"}, true},
@@ -194,12 +195,12 @@ TEST_F(HandshakeTest, contexts_are_selected_by_exact_name_and_listed_by_namespac
       {Option::set_meta_context, {}, false},
       {Option::set_meta_context, {"base:"}, false},
       {Option::set_meta_context, {"qemu:dirty-bitmap:x"}, false},
-      {Option::list_meta_context, {}, true},
+      {Option::list_meta_context, {}, true, true},
       {Option::list_meta_context, {"base:"}, true},
       {Option::list_meta_context, {"base:allocation"}, true},
-      {Option::list_meta_context, {"base:other", "qemu:"}, false},
+      {Option::list_meta_context, {"base:other", "qemu:"}, false, true},
   };
-  for (const auto& [number, queries, found] : table) {
+  for (const auto& [number, queries, found, depth] : table) {
     server.feed(option(number, context_data("disk", queries)));
     ASSERT_EQ(server.effects.open_export, "disk");
     EXPECT_FALSE(server.effects.will_serve);
@@ -209,6 +210,7 @@ TEST_F(HandshakeTest, contexts_are_selected_by_exact_name_and_listed_by_namespac
     if (found)
       expected = option_reply(n, OptionReply::meta_context,
                               hex(number == Option::set_meta_context ? "00000001" : "00000000") + "base:allocation");
+    if (depth) expected += option_reply(n, OptionReply::meta_context, hex("00000000") + "qemu:allocation-depth");
     EXPECT_BYTES(server.sent(), expected + option_reply(n, OptionReply::ack));
   }
 }
@@ -298,7 +300,7 @@ TEST(Tls, begins_when_the_client_asks_and_nothing_agreed_before_holds) {
     Server s(options);
     s.feed(client_flags_bytes);
     s.sent();
-    if (!options.demands_tls) s.feed(option(Option::structured_reply));
+    if (!options.demands_tls) s.feed(option(Option::structured_reply) + option(Option::extended_headers));
     s.sent();
     EXPECT_EQ(s.feed(option(Option::starttls)), option_header_size);
     EXPECT_BYTES(s.sent(), option_reply(5, OptionReply::ack));
@@ -309,6 +311,8 @@ TEST(Tls, begins_when_the_client_asks_and_nothing_agreed_before_holds) {
     EXPECT_BYTES(s.sent(), option_reply(5, OptionReply::error_invalid, "TLS is on already"));
     s.feed(option(Option::set_meta_context, context_data("disk", {"base:allocation"})));
     EXPECT_NE(s.sent().find("negotiate structured replies first"), std::string::npos);
+    s.feed(option(Option::structured_reply));
+    EXPECT_BYTES(s.sent(), option_reply(8, OptionReply::ack));
     s.feed(option(Option::go, go_data("disk")));
     s.session.on_export(disk(), s.effects);
     EXPECT_TRUE(s.session.in_transmission());

@@ -1,5 +1,6 @@
 // Numbers of the NBD protocol (https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md). Everything on the
-// wire is big-endian. Names follow the standard, without the NBD_ prefix.
+// wire is big-endian. Names follow the standard, without the NBD_ prefix. Extended headers are described in the branch
+// extension-ext-header there.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -16,6 +17,8 @@ inline constexpr std::uint64_t option_reply_magic = 0x0003e889045565a9;
 inline constexpr std::uint32_t request_magic = 0x25609513;
 inline constexpr std::uint32_t simple_reply_magic = 0x67446698;
 inline constexpr std::uint32_t structured_reply_magic = 0x668e33ef;
+inline constexpr std::uint32_t extended_request_magic = 0x21e41c71;
+inline constexpr std::uint32_t extended_reply_magic = 0x6e8a278c;
 
 inline constexpr std::size_t greeting_size = 18;
 inline constexpr std::size_t option_header_size = 16;
@@ -23,6 +26,7 @@ inline constexpr std::size_t option_reply_header_size = 20;
 inline constexpr std::size_t request_header_size = 28;
 inline constexpr std::size_t simple_reply_size = 16;
 inline constexpr std::size_t chunk_header_size = 20;
+inline constexpr std::size_t extended_header_size = 32;  // of requests and of replies
 
 // Bounds of our own, all at least what the standard asks for.
 inline constexpr std::size_t max_string = 4096;           // the standard's bound for names and messages
@@ -34,6 +38,8 @@ inline constexpr std::size_t max_handshake_output = 64u << 10;
 // Of a WRITE_ZEROES that is carried out as writes (NO_HOLE): what may be under way at once.
 inline constexpr std::uint32_t zeroing_window = 16u << 20;
 inline constexpr std::size_t max_extents_per_reply = 4096;  // a client asks again for what a reply did not cover
+// What is looked at of a BLOCK_STATUS of 4 GB or more. A multiple of every block size.
+inline constexpr std::uint32_t long_status_length = 0xffff0000;
 inline constexpr std::size_t staging_size = 64u << 10;
 inline constexpr std::size_t handshake_staging_size = 512;  // to begin with
 // shorter rests are cheaper to copy than to receive on their own
@@ -60,6 +66,7 @@ enum class Option : std::uint32_t {
   structured_reply = 8,
   list_meta_context = 9,
   set_meta_context = 10,
+  extended_headers = 11,
 };
 
 enum class OptionReply : std::uint32_t {
@@ -74,6 +81,7 @@ enum class OptionReply : std::uint32_t {
   error_unknown = 0x80000006,
   error_shutdown = 0x80000007,
   error_too_big = 0x80000009,
+  error_extended_headers_required = 0x8000000a,
 };
 
 enum class Info : std::uint16_t { export_ = 0, name = 1, description = 2, block_size = 3 };
@@ -91,7 +99,8 @@ enum class Command : std::uint8_t {
 };
 
 namespace command_flag {
-inline constexpr std::uint16_t fua = 1 << 0, no_hole = 1 << 1, df = 1 << 2, req_one = 1 << 3, fast_zero = 1 << 4;
+inline constexpr std::uint16_t fua = 1 << 0, no_hole = 1 << 1, df = 1 << 2, req_one = 1 << 3, fast_zero = 1 << 4,
+                               payload_length = 1 << 5;
 }
 
 enum class Chunk : std::uint16_t {
@@ -99,6 +108,7 @@ enum class Chunk : std::uint16_t {
   offset_data = 1,
   offset_hole = 2,
   block_status = 5,
+  block_status_extended = 6,
   error = 0x8001,
   error_offset = 0x8002
 };
@@ -154,9 +164,13 @@ inline constexpr std::string_view changes_context = "sheepdog:changed-since:";
 inline constexpr std::uint32_t changes_context_id = 2;
 inline constexpr std::uint32_t state_changed = 1;
 
+// QEMU's (docs/interop/nbd.rst there). The flags are a number: 0 nobody has data, 1 the export, 2 its parent, and so on.
+inline constexpr std::string_view depth_context = "qemu:allocation-depth";
+inline constexpr std::uint32_t depth_context_id = 3;
+
 struct Extent {
   std::uint32_t length = 0;
-  std::uint32_t flags = 0;  // state_hole | state_zero; or state_changed
+  std::uint32_t flags = 0;  // state_hole | state_zero; or state_changed; or a depth
   friend bool operator==(const Extent&, const Extent&) = default;
 };
 

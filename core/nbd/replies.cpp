@@ -17,25 +17,30 @@ void Replies::flush_scratch() {
 }
 
 // Leaves the header in scratch_, for the caller to go on with.
-void Replies::chunk_header(std::uint64_t cookie, Chunk type, std::uint16_t flags, std::uint32_t length) {
+void Replies::chunk_header(const Slot& slot, Chunk type, std::uint16_t flags, std::uint32_t length) {
   BigEndianWriter out(scratch_);
-  out.u32(structured_reply_magic);
+  out.u32(agreed_.extended ? extended_reply_magic : structured_reply_magic);
   out.u16(flags);
   out.u16(static_cast<std::uint16_t>(type));
-  out.u64(cookie);
-  out.u32(length);
+  out.u64(slot.cookie);
+  if (agreed_.extended) {
+    out.u64(slot.offset);
+    out.u64(length);
+  } else {
+    out.u32(length);
+  }
 }
 
-void Replies::status(std::uint64_t cookie, Error error, std::string_view message) {
+void Replies::status(const Slot& slot, Error error, std::string_view message) {
   BigEndianWriter out(scratch_);
   if (!agreed_.structured) {
     out.u32(simple_reply_magic);
     out.u32(static_cast<std::uint32_t>(error));
-    out.u64(cookie);
+    out.u64(slot.cookie);
   } else if (error == Error::ok) {
-    chunk_header(cookie, Chunk::none, chunk_done, 0);
+    chunk_header(slot, Chunk::none, chunk_done, 0);
   } else {
-    chunk_header(cookie, Chunk::error, chunk_done, static_cast<std::uint32_t>(6 + message.size()));
+    chunk_header(slot, Chunk::error, chunk_done, static_cast<std::uint32_t>(6 + message.size()));
     out.u32(static_cast<std::uint32_t>(error));
     out.u16(static_cast<std::uint16_t>(message.size()));
     out.raw(message);
@@ -55,7 +60,7 @@ void Replies::put_zeros(std::uint64_t size) {
 void Replies::data_header(const Slot& slot, std::uint64_t offset, std::uint32_t length, bool last) {
   BigEndianWriter out(scratch_);
   if (agreed_.structured) {
-    chunk_header(slot.cookie, Chunk::offset_data, last ? chunk_done : 0, 8 + length);
+    chunk_header(slot, Chunk::offset_data, last ? chunk_done : 0, 8 + length);
     out.u64(offset);
   } else {
     out.u32(simple_reply_magic);
@@ -66,7 +71,7 @@ void Replies::data_header(const Slot& slot, std::uint64_t offset, std::uint32_t 
 }
 
 void Replies::hole_chunk(const Slot& slot, std::uint64_t offset, std::uint32_t length, bool last) {
-  chunk_header(slot.cookie, Chunk::offset_hole, last ? chunk_done : 0, 12);
+  chunk_header(slot, Chunk::offset_hole, last ? chunk_done : 0, 12);
   BigEndianWriter out(scratch_);
   out.u64(offset);
   out.u32(length);
@@ -121,25 +126,32 @@ void Replies::read(const Slot& slot, std::span<const ReadPart> parts) {
 }
 
 // A chunk for each context that the client has selected.
-void Replies::blocks(const Slot& slot, std::span<const Extent> extents, std::span<const Extent> changes) {
+void Replies::blocks(const Slot& slot, std::span<const Extent> extents, std::span<const Extent> changes,
+                     std::span<const Extent> depths) {
   const Extent allocated{.length = slot.length, .flags = 0}, changed{.length = slot.length, .flags = state_changed};
+  const Extent own{.length = slot.length, .flags = 1};
   if (extents.empty()) extents = std::span(&allocated, 1);
   if (changes.empty()) changes = std::span(&changed, 1);
-  if (agreed_.tells_allocation) extents_chunk(slot, allocation_context_id, extents, !agreed_.tells_changes);
-  if (agreed_.tells_changes) extents_chunk(slot, changes_context_id, changes, true);
+  if (depths.empty()) depths = std::span(&own, 1);
+  unsigned left = agreed_.contexts();
+  if (agreed_.tells_allocation) extents_chunk(slot, allocation_context_id, extents, --left == 0);
+  if (agreed_.tells_changes) extents_chunk(slot, changes_context_id, changes, --left == 0);
+  if (agreed_.tells_depth) extents_chunk(slot, depth_context_id, depths, --left == 0);
 }
 
 void Replies::extents_chunk(const Slot& slot, std::uint32_t context, std::span<const Extent> extents, bool last) {
   // Descriptors are written in place into a pooled buffer, large enough for all of them unmerged.
   const std::size_t most = slot.one_chunk ? 1 : max_extents_per_reply;
-  Slice body = pool_.allocate(std::min(most, extents.size()) * 8);
+  const std::size_t size = agreed_.extent_size();
+  Slice body = pool_.allocate(std::min(most, extents.size()) * size);
   std::size_t count = 0;
   std::uint32_t left = slot.length;
   Extent current;
   const auto put = [&] {
     const std::uint32_t words[2] = {swap_unless(current.length, std::endian::big),
                                     swap_unless(current.flags, std::endian::big)};
-    std::memcpy(body.mutable_data() + count++ * 8, words, 8);
+    const std::uint32_t wide[4] = {0, words[0], 0, words[1]};
+    std::memcpy(body.mutable_data() + count++ * size, agreed_.extended ? &wide[0] : &words[0], size);
   };
   for (const auto& extent : extents) {
     if (extent.length == 0 || left == 0) continue;
@@ -157,10 +169,13 @@ void Replies::extents_chunk(const Slot& slot, std::uint32_t context, std::span<c
   }
   SD_ASSERT(current.length > 0, "the answer to a block status request covers something");
   put();
-  body.shrink(count * 8);
+  body.shrink(count * size);
 
-  chunk_header(slot.cookie, Chunk::block_status, last ? chunk_done : 0, static_cast<std::uint32_t>(4 + body.size()));
-  BigEndianWriter(scratch_).u32(context);
+  chunk_header(slot, agreed_.extended ? Chunk::block_status_extended : Chunk::block_status, last ? chunk_done : 0,
+               static_cast<std::uint32_t>((agreed_.extended ? 8 : 4) + body.size()));
+  BigEndianWriter out(scratch_);
+  out.u32(context);
+  if (agreed_.extended) out.u32(static_cast<std::uint32_t>(count));
   flush_scratch();
   output_.append(std::move(body));
 }

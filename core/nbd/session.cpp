@@ -26,12 +26,13 @@ bool changes_data(Command command) {
 }
 
 // What a request may add to the memory that is held for the client.
-std::size_t cost_of(Command command, std::uint16_t flags, std::uint32_t length) {
+std::size_t cost_of(Command command, std::uint16_t flags, std::uint64_t length, const Agreement& agreed) {
   switch (command) {
     case Command::read: return length;
     case Command::write: return std::bit_ceil(length);  // as buffers are made
-    case Command::write_zeroes: return (flags & command_flag::no_hole) ? std::min(length, zeroing_window) : 0;
-    case Command::block_status: return max_extents_per_reply * 8 * 2;  // for two contexts
+    case Command::write_zeroes:
+      return (flags & command_flag::no_hole) ? std::min<std::uint64_t>(length, zeroing_window) : 0;
+    case Command::block_status: return max_extents_per_reply * agreed.extent_size() * agreed.contexts();
     default: return 0;
   }
 }
@@ -130,7 +131,7 @@ bool Session::step(Effects& effects) {
       drain_left_ -= n;
       if (drain_left_ > 0) return false;
       state_ = State::request;
-      replies_.status(drain_cookie_, drain_error_, explanation(drain_error_));
+      replies_.status(pending_slot_, drain_error_, explanation(drain_error_));
       return true;
     }
     case State::disconnecting:
@@ -169,26 +170,30 @@ void Session::on_export(const std::expected<ExportInfo, Status>& info, Effects& 
 }
 
 bool Session::on_request_header(Effects& effects) {
-  if (staging_.size() < request_header_size) return false;
-  BigEndianReader in(staging_.readable().first(request_header_size));
+  const Agreement& agreed = handshake_.agreement();
+  const std::size_t header_size = agreed.extended ? extended_header_size : request_header_size;
+  if (staging_.size() < header_size) return false;
+  BigEndianReader in(staging_.readable().first(header_size));
   const auto magic = in.u32();
   const auto flags = in.u16();
   const auto type = in.u16();
   const auto cookie = in.u64();
   const auto offset = in.u64();
-  const auto length = in.u32();
-  if (magic != request_magic) {
+  const std::uint64_t length = agreed.extended ? in.u64() : in.u32();
+  if (magic != (agreed.extended ? extended_request_magic : request_magic)) {
     close_misbehaved("a request with a wrong magic number", effects);
     return false;
   }
   const auto command = static_cast<Command>(std::min<std::uint16_t>(type, 0xff));
   if (command == Command::disconnect) {
-    staging_.consume(request_header_size);
+    staging_.consume(header_size);
     state_ = State::disconnecting;
     after_reply(effects);
     return false;
   }
-  if (command == Command::write && length > limits::max_nbd_payload) {
+  // The standard wants the flag with every extended WRITE. QEMU 10 sends none.
+  const bool has_payload = command == Command::write || (agreed.extended && (flags & command_flag::payload_length));
+  if (has_payload && length > limits::max_nbd_payload) {
     close_misbehaved("a write of " + std::to_string(length) + " bytes, and " + std::to_string(limits::max_nbd_payload) +
                          " are the maximum",
                      effects);
@@ -198,48 +203,48 @@ bool Session::on_request_header(Effects& effects) {
     paused_ = true;
     return false;
   }
+  Slot slot{.command = command,
+            .one_chunk = (flags & (command_flag::df | command_flag::req_one)) != 0,
+            .cookie = cookie,
+            .offset = offset,
+            .length = length > UINT32_MAX ? long_status_length : static_cast<std::uint32_t>(length)};
   const Error error = check(flags, type, offset, length);
   const bool nothing_to_do = length == 0 && command != Command::flush;
   if (error != Error::ok || nothing_to_do) {
-    staging_.consume(request_header_size);
+    staging_.consume(header_size);
     if (error == Error::ok) {
-      replies_.success({.command = command, .cookie = cookie});
-    } else if (command == Command::write && length > 0) {
+      replies_.success(slot);
+    } else if (has_payload && length > 0) {
       state_ = State::drain;
       drain_left_ = length;
-      drain_cookie_ = cookie;
+      pending_slot_ = slot;
       drain_error_ = error;
     } else {
-      replies_.status(cookie, error, explanation(error));
+      replies_.status(slot, error, explanation(error));
     }
     return true;
   }
-  const std::size_t cost = cost_of(command, flags, length);
-  if (slots_.size() >= options_.max_in_flight_requests || !has_room_for(cost)) {
+  slot.cost = cost_of(command, flags, length, agreed);
+  if (slots_.size() >= options_.max_in_flight_requests || !has_room_for(slot.cost)) {
     paused_ = true;
     return false;
   }
-  if (cost > 0 && allowance_ && !allowance_->take(cost)) {
+  if (slot.cost > 0 && allowance_ && !allowance_->take(slot.cost)) {
     paused_ = true;
     return false;
   }
-  staging_.consume(request_header_size);
+  staging_.consume(header_size);
 
   Request request;
   request.command = command;
   request.export_id = export_.export_id;
   request.offset = offset;
-  request.length = length;
+  request.length = command == Command::block_status ? slot.length : length;
   request.fua = (flags & command_flag::fua) && changes_data(command);
   request.no_hole = flags & command_flag::no_hole;
   request.fast_zero = flags & command_flag::fast_zero;
-  request.changes = command == Command::block_status && handshake_.agreement().tells_changes;
-  const Slot slot{.command = command,
-                  .one_chunk = (flags & (command_flag::df | command_flag::req_one)) != 0,
-                  .cookie = cookie,
-                  .offset = offset,
-                  .length = length,
-                  .cost = cost};
+  request.changes = command == Command::block_status && agreed.tells_changes;
+  request.depths = command == Command::block_status && agreed.tells_depth;
   if (command == Command::write) {
     pending_write_ = std::move(request);
     pending_write_.data = pool_.allocate(length);
@@ -254,19 +259,19 @@ bool Session::on_request_header(Effects& effects) {
 
 // The standard's chapters "Request types" and "Error values". FUA is accepted with every command, as the standard
 // demands.
-Error Session::check(std::uint16_t flags, std::uint16_t type, std::uint64_t offset, std::uint32_t length) const {
+Error Session::check(std::uint16_t flags, std::uint16_t type, std::uint64_t offset, std::uint64_t length) const {
   if (type > static_cast<std::uint16_t>(Command::block_status)) return Error::einval;
   const Agreement& agreed = handshake_.agreement();
   const auto command = static_cast<Command>(type);
   std::uint16_t allowed = command_flag::fua;
   if (command == Command::read && agreed.structured) allowed |= command_flag::df;
+  if (command == Command::write && agreed.extended) allowed |= command_flag::payload_length;
   if (command == Command::write_zeroes) allowed |= command_flag::no_hole | command_flag::fast_zero;
   if (command == Command::block_status) allowed |= command_flag::req_one;
   if (flags & ~allowed) return Error::einval;
   if (changes_data(command) && export_.read_only) return Error::eperm;
   if (command == Command::flush) return offset == 0 && length == 0 ? Error::ok : Error::einval;
-  if (command == Command::block_status && ((!agreed.tells_allocation && !agreed.tells_changes) || length == 0))
-    return Error::einval;
+  if (command == Command::block_status && (agreed.contexts() == 0 || length == 0)) return Error::einval;
   if (offset > export_.size || length > export_.size - offset)
     return command == Command::write || command == Command::write_zeroes ? Error::enospc : Error::einval;
   if ((offset | length) & (agreed.minimum_block - 1)) return Error::einval;
@@ -329,11 +334,11 @@ void Session::after_reply(Effects& effects) {
 void Session::reply(std::uint64_t id, Status status, std::span<const Slice> data, Effects& effects) {
   if (const auto slot = finish(id)) {
     if (status != Status::ok)
-      replies_.status(slot->cookie, to_error(status), to_string(status));
+      replies_.status(*slot, to_error(status), to_string(status));
     else if (slot->command == Command::read)
       replies_.read(*slot, data);
     else if (slot->command == Command::block_status)
-      replies_.blocks(*slot, {}, {});
+      replies_.blocks(*slot, {}, {}, {});
     else
       replies_.success(*slot);
   }
@@ -349,10 +354,10 @@ void Session::reply_parts(std::uint64_t id, std::span<const ReadPart> parts, Eff
 }
 
 void Session::reply_extents(std::uint64_t id, std::span<const Extent> extents, Effects& effects,
-                            std::span<const Extent> changes) {
+                            std::span<const Extent> changes, std::span<const Extent> depths) {
   if (const auto slot = finish(id)) {
     SD_ASSERT(slot->command == Command::block_status, "only block status requests are answered with extents");
-    replies_.blocks(*slot, extents, changes);
+    replies_.blocks(*slot, extents, changes, depths);
   }
   after_reply(effects);
 }

@@ -104,8 +104,9 @@ class Session {
   // Answers a block_status successfully: consecutive extents from the request's offset on. May cover less than was
   // asked for, but not nothing (no extents count as one of allocated data); what goes beyond is cut off, equal
   // neighbours are merged. `changes`: likewise, if the request wants them; none count as one that has changed.
+  // `depths`: likewise; none count as the export's own.
   void reply_extents(std::uint64_t id, std::span<const Extent> extents, Effects& effects,
-                     std::span<const Extent> changes = {});
+                     std::span<const Extent> changes = {}, std::span<const Extent> depths = {});
 
   // New requests are checked against the new size. Clients learn it when they connect again; the standard has no
   // message for it.
@@ -129,7 +130,7 @@ class Session {
     handshake,      // options are agreed on
     request,        // a request header is awaited
     payload,        // the rest of a WRITE's payload is awaited
-    drain,          // the rest of a refused WRITE's payload is awaited, to be dropped
+    drain,          // the rest of a refused request's payload is awaited, to be dropped
     disconnecting,  // the client said DISC, or the server stops; requests in flight are finished
     closed,
   };
@@ -137,7 +138,7 @@ class Session {
   void parse(Effects& effects);
   bool step(Effects& effects);
   bool on_request_header(Effects& effects);
-  Error check(std::uint16_t flags, std::uint16_t type, std::uint64_t offset, std::uint32_t length) const;
+  Error check(std::uint16_t flags, std::uint16_t type, std::uint64_t offset, std::uint64_t length) const;
   bool has_room_for(std::size_t cost) const;
   void dispatch(Request request, Slot slot, Effects& effects);
   void close(std::string_view reason, Effects& effects);
@@ -165,10 +166,9 @@ class Session {
   SlotTable<Slot> slots_;
   std::size_t in_flight_bytes_ = 0;
   Request pending_write_;  // in state payload
-  Slot pending_slot_;
+  Slot pending_slot_;      // in states payload and drain
   std::size_t payload_filled_ = 0;
   std::size_t drain_left_ = 0;  // in state drain
-  std::uint64_t drain_cookie_ = 0;
   Error drain_error_{};
 };
 

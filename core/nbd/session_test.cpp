@@ -211,6 +211,58 @@ TEST(BlockStatus, without_the_snapshot_there_is_no_such_context) {
   EXPECT_FALSE(other.effects.requests.at(0).changes);
 }
 
+class ExtendedHeaders : public ::testing::Test {
+ protected:
+  ExtendedHeaders() {
+    s.feed(client_flags_bytes);
+    s.feed(option(Option::extended_headers) +
+           option(Option::set_meta_context, context_data("disk", {"base:allocation", "qemu:allocation-depth"})));
+    s.session.on_export(disk(1ull << 40), s.effects);
+    s.feed(option(Option::go, go_data("disk")));
+    s.session.on_export(disk(1ull << 40), s.effects);
+    s.sent();
+  }
+  Server s;
+};
+
+TEST_F(ExtendedHeaders, a_reply_names_the_offset_of_its_request) {
+  s.feed(hex("21e41c71 0020 0001 1122334455667788 0000000000000200 0000000000000004") + "data", 1);
+  EXPECT_EQ(s.effects.requests.at(0).data.size(), 4u);
+  s.session.reply(s.effects.requests[0].id, Status::ok, s.effects);
+  EXPECT_BYTES(s.sent(), hex("6e8a278c 0001 0000 1122334455667788 0000000000000200 0000000000000000"));
+}
+
+TEST_F(ExtendedHeaders, a_long_block_status_is_answered_in_part_with_wide_extents) {
+  s.feed(hex("21e41c71 0000 0007 1122334455667788 0000000000000000 0000010000000000"));
+  const Extent depths[] = {{0x1000, 2}};
+  s.session.reply_extents(s.effects.requests.at(0).id, {}, s.effects, {}, depths);
+  EXPECT_BYTES(s.sent(), hex("6e8a278c 0000 0006 1122334455667788 0000000000000000 0000000000000018"
+                             "00000001 00000001 00000000ffff0000 0000000000000000"
+                             "6e8a278c 0001 0006 1122334455667788 0000000000000000 0000000000000018"
+                             "00000003 00000001 0000000000001000 0000000000000002"));
+}
+
+TEST_F(ExtendedHeaders, refusals_leave_the_stream_in_step) {
+  s.feed(hex("21e41c71 0020 0004 1122334455667788 0000000000000000 0000000000000004") + "data");
+  EXPECT_BYTES(s.sent().substr(extended_header_size, 4), hex("00000016")) << "a trim takes no payload";
+  s.feed(hex("21e41c71 0000 0000 1122334455667788 0000000000000000 0000000100000200"));
+  EXPECT_BYTES(s.sent().substr(extended_header_size, 4), hex("0000004b")) << "a read is not that long";
+  s.feed(hex("21e41c71 0000 0004 1122334455667788 0000000000000200 ffffffffffffff00"));
+  EXPECT_BYTES(s.sent().substr(extended_header_size, 4), hex("00000016")) << "a range does not wrap";
+  s.feed(hex("21e41c71 0000 0004 1122334455667788 0000000000000000 0000000100000200"));
+  EXPECT_EQ(s.effects.requests.at(0).length, 0x100000200u);
+}
+
+TEST_F(ExtendedHeaders, a_write_need_not_announce_its_payload) {
+  s.feed(hex("21e41c71 0000 0001 1122334455667788 0000000000000000 0000000000000004") + "data");
+  EXPECT_EQ(s.effects.requests.at(0).data.size(), 4u);
+}
+
+TEST_F(ExtendedHeaders, a_payload_is_bounded) {
+  s.feed(hex("21e41c71 0020 0001 1122334455667788 0000000000000000 0000000100000004"));
+  EXPECT_TRUE(s.effects.misbehaved);
+}
+
 // Each refused request is answered with the right error, reaches no driver, and leaves the stream in step.
 TEST(Refusals, follow_the_standard) {
   struct Case {
