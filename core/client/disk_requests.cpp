@@ -4,14 +4,23 @@
 #include <utility>
 
 #include "core/client/cluster_view.hpp"
+#include "core/client/snapshot_requests.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::client {
 
 void DiskRequests::on(NewVdi& request) {
-  if (request.base_vid != 0 || request.snap_id > live_snap_id) return call_.unsupported("clones and snapshots");
-  create(request.name, request.vdi_size, request.copies, request.copy_policy);
+  if (!live_version(request.snap_id)) return;
+  if (request.base_vid == 0) return create(request.name, request.vdi_size, request.copies, request.copy_policy);
+  if (!call_.usable()) return;
+  const cluster::Vdi* base = call_.backend.state().find(Vid{request.base_vid});
+  if (!base || (!base->is_disk() && !base->is_snapshot()))
+    return call_.fail(SdError::no_base_vdi, "no VDI has number " + std::to_string(request.base_vid));
+  if (request.vdi_size != base->size)
+    return call_.fail(SdError::invalid_parms, "a clone is as large as its base; resize it afterwards");
+  VdiClone clone{base->full_name(), request.name};
+  SnapshotRequests(call_).on(clone);
 }
 
 void DiskRequests::on(VdiCreate& request) { create(request.name, request.size, request.copies, request.policy); }
@@ -124,7 +133,7 @@ void DiskRequests::on(ReadVdis&) {
   if (!call_.usable()) return;
   std::vector<Vid> in_use;
   for (const auto& [vid, vdi] : call_.backend.state().vdis)
-    if (vdi.is_disk()) in_use.push_back(vid);
+    if (vdi.is_disk() || vdi.is_snapshot()) in_use.push_back(vid);
   call_.done_data({call_.pool().copy_of(vdi_bitmap(in_use))});
 }
 

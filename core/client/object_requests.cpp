@@ -6,9 +6,19 @@
 
 namespace sd::client {
 
+namespace {
+
+// A disk or a snapshot; else the call has failed.
+const cluster::Vdi* readable(Call& call, Vid vid) {
+  const cluster::Vdi* vdi = call.backend.state().find(vid);
+  return vdi && vdi->is_snapshot() ? vdi : call.live(vid);
+}
+
+}  // namespace
+
+// The object gets the redundancy of its disk, whatever the request says.
 void ObjectRequests::on(CreateAndWriteObj& request) {
   if (request.cow_oid != 0) return call_.unsupported("copy on write");
-  if (request.copy_policy != 0) return call_.unsupported("erasure coding");
   write_object(request.oid, request.offset, std::move(request.data));
 }
 
@@ -17,7 +27,7 @@ void ObjectRequests::on(ReadObj& request) {
   if (!call_.usable()) return;
   if ((oid.value & Oid::type_bits) == Oid::inode_bit) return read_inode(oid, request.offset, request.length);
   if (!oid.is_data()) return call_.fail(SdError::no_obj, "no such object");
-  const cluster::Vdi* vdi = call_.live(oid.vid());
+  const cluster::Vdi* vdi = readable(call_, oid.vid());
   if (!vdi) return;
   const std::uint64_t base = std::uint64_t{oid.index()} * limits::object_size;
   if (base >= vdi->size) return call_.fail(SdError::no_obj, "the object lies behind the end of the VDI");
@@ -93,13 +103,19 @@ void ObjectRequests::zero_object(std::uint64_t value, std::uint32_t offset, std:
 }
 
 void ObjectRequests::read_inode(Oid oid, std::uint32_t offset, std::uint32_t length) {
-  const cluster::Vdi* vdi = call_.live(oid.vid());
+  const cluster::Vdi* vdi = readable(call_, oid.vid());
   if (!vdi) return;
   ReferenceInode inode;
   inode.name = vdi->name;
+  inode.tag = vdi->tag;
+  inode.snap_ctime = vdi->frozen;  // no time is kept; clients take any but 0 for a snapshot
+  if (const cluster::Vdi* parent = call_.backend.state().find(vdi->parent); parent && parent->is_snapshot())
+    inode.parent_vdi_id = parent->vid;
+  inode.copy_policy = vdi->policy;
   inode.vdi_size = vdi->size;
   inode.nr_copies = vdi->copies;
-  inode.snap_id = live_snap_id;
+  // A DelVdi with the number of a snapshot must not delete its disk.
+  inode.snap_id = vdi->is_disk() ? live_snap_id : live_snap_id + 1;
   inode.vdi_id = vdi->vid;
   inode.mapped = std::min(vdi->objects(), max_inline_objects);
   const std::string bytes = encode(inode);

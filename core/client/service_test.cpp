@@ -328,6 +328,21 @@ TEST_F(ServiceTest, InodesAreMadeFromTheState) {
   EXPECT_EQ(error_of(ReadObj{Oid::vmstate_bit, 0, 1}, reference_version), SdError::no_obj);
 }
 
+TEST_F(ServiceTest, ClientsOfTheReferenceSeeAndCloneSnapshots) {
+  format();
+  create("a", mb);
+  ask(Snapshot{"a", "monday"}, reference_version);
+  const Vid base = std::get<VdiId>(ask(GetVdiInfo{"a", "monday", 0}, reference_version)).vdi_id;
+  EXPECT_TRUE(data_of(ReadVdis{}, reference_version) ==
+              vdi_bitmap(std::vector<Vid>{base, backend.state().find("a")->vid}));
+  EXPECT_EQ(data_of(ReadObj{Oid::inode(base).value, 17, 6}, reference_version), "monday");
+  EXPECT_EQ(error_of(WriteObj{Oid::data(base, 0).value, 0, {}}, reference_version, "x"), SdError::no_vdi);
+  EXPECT_EQ(error_of(NewVdi{"b", mb, base + 100}, reference_version), SdError::no_base_vdi);
+  EXPECT_EQ(error_of(NewVdi{"b", 2 * mb, base}, reference_version), SdError::invalid_parms);
+  const Vid clone = std::get<VdiId>(ask(NewVdi{"b", mb, base}, reference_version)).vdi_id;
+  EXPECT_EQ(backend.state().find(clone)->parent, base);
+}
+
 TEST_F(ServiceTest, LocksExcludeUntilReleased) {
   format();
   create("a", mb);
