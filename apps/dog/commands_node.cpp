@@ -13,6 +13,7 @@
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
+#include "core/client/writable_space.hpp"
 
 namespace sd::dog {
 
@@ -264,6 +265,7 @@ void df(const Options& options, Client& client) {
   const auto report = cluster_report(client);
   const auto details = details_of_all(options, report);
   std::uint64_t size = 0, free = 0;
+  std::vector<client::NodeRoom> rooms;
   json nodes = json::array();
   using Align = Table::Align;
   Table table(
@@ -287,15 +289,25 @@ void df(const Options& options, Client& client) {
     size += n.space_total;
     free += left;
     nodes.push_back({{"address", node.address}, {"size", n.space_total}, {"free", left}, {"full", n.full}});
+    if (!node.draining) rooms.push_back({node.zone, node.vnodes, n.full ? 0 : left});
     add(node.address, n.space_total, left, n.full);
   }
+  const Redundancy redundancy = redundancy_of(report.copies, report.policy);
+  const std::uint64_t writable = client::writable_space(rooms, redundancy);
   if (options.json) {
-    fmt::print("{}\n",
-               json({{"size", size}, {"free", free}, {"provisioned", report.vdi_bytes}, {"nodes", nodes}}).dump(2));
+    fmt::print("{}\n", json({{"size", size},
+                             {"free", free},
+                             {"writable", report.formatted ? json(writable) : json()},
+                             {"provisioned", report.vdi_bytes},
+                             {"nodes", nodes}})
+                           .dump(2));
     return;
   }
   if (report.nodes.size() > 1) add("all", size, free, false);
   print(options, table);
+  if (options.output == "plain" || !report.formatted) return;
+  fmt::print("Guests can write about {} more with {}, until the first node is full.\n", format_size(writable),
+             to_string(redundancy));
   fmt::print("VDIs could grow to {}, times their copies; `dog vdi du` shows what they take.\n",
              format_size(report.vdi_bytes));
 }
@@ -366,7 +378,7 @@ void add_node_commands(CLI::App& app, const Options& options, Client& client) {
   sub->callback([&options, &client, name] { kill(options, client, *name); });
 
   sub = cluster->add_subcommand("df", "Space on the nodes");
-  sub->footer(examples({{"dog cluster df", "size and free space of each node's disk"}}));
+  sub->footer(examples({{"dog cluster df", "size and free space of each node, and how much guests can still write"}}));
   sub->callback([&] { df(options, client); });
 }
 
