@@ -21,6 +21,7 @@ constexpr std::string_view magic = "sheepdog backup 1\n";
 constexpr std::string_view no_backup = "it is no backup that dog has made";
 constexpr std::size_t record_bytes = 13;
 constexpr std::size_t longest_about = 64u << 10;
+constexpr std::uint64_t frame_bytes = 16u << 20;  // twice the window of the highest level
 enum Kind : std::uint8_t { end = 0, data_follow = 1, zeros_only = 2 };
 
 CommandError damaged(std::string_view why) {
@@ -36,17 +37,20 @@ struct BackupWriter::Zstd {
   ~Zstd() { ZSTD_freeCCtx(context); }
 };
 
-BackupWriter::BackupWriter(int fd, int level, std::string_view about) : fd_(fd), zstd_(std::make_unique<Zstd>()) {
+BackupWriter::BackupWriter(int fd, int level, std::string_view about, const BackupPlace& from)
+    : fd_(fd), zstd_(std::make_unique<Zstd>()), records_(from.records), written_(from.bytes) {
   ZSTD_CCtx_setParameter(zstd_->context, ZSTD_c_compressionLevel, level);
   ZSTD_CCtx_setParameter(zstd_->context, ZSTD_c_checksumFlag, 1);
+  if (from.bytes > 0) return;
   put(magic);
   put(about);
-  put("\n");
+  put("\n", true);
 }
 
 BackupWriter::~BackupWriter() = default;
 
 void BackupWriter::put(std::string_view bytes, bool last) {
+  in_frame_ = last ? 0 : in_frame_ + bytes.size();
   ZSTD_inBuffer in{bytes.data(), bytes.size(), 0};
   for (std::size_t left = 1; in.pos < in.size || (last && left > 0);) {
     ZSTD_outBuffer out{zstd_->out.data(), zstd_->out.size(), 0};
@@ -77,6 +81,10 @@ void BackupWriter::zeros(std::uint64_t offset, std::uint64_t length) {
     record(offset, static_cast<std::uint32_t>(step(offset, end)), zeros_only);
 }
 
+void BackupWriter::end_of_object() {
+  if (in_frame_ >= frame_bytes) put({}, true);
+}
+
 void BackupWriter::finish() {
   record(records_, 0, Kind::end);
   put({}, true);
@@ -98,9 +106,8 @@ BackupReader::BackupReader(int fd) : fd_(fd), zstd_(std::make_unique<Zstd>()) {
 
 BackupReader::~BackupReader() = default;
 
-// More bytes into `ready_`; false: there are none.
-bool BackupReader::fill() {
-  if (over_) return false;
+// More bytes into `ready_`, up to the end of a frame at most.
+void BackupReader::fill() {
   ready_.erase(0, std::exchange(used_, 0));
   ZSTD_inBuffer& in = zstd_->in;
   if (in.pos == in.size) {
@@ -108,20 +115,20 @@ bool BackupReader::fill() {
     in.pos = 0;
     if (in.size == 0) throw damaged("it ends too early");
   }
-  const std::size_t have = ready_.size();
+  const std::size_t have = ready_.size(), before = in.pos;
   ready_.resize(have + ZSTD_DStreamOutSize());
   ZSTD_outBuffer out{ready_.data() + have, ready_.size() - have, 0};
   const std::size_t left = ZSTD_decompressStream(zstd_->context, &out, &in);
   ready_.resize(have + out.pos);
   if (ZSTD_isError(left) != 0)
-    throw damaged(ZSTD_getErrorCode(left) == ZSTD_error_prefix_unknown ? no_backup : ZSTD_getErrorName(left));
+    throw damaged(ZSTD_getErrorCode(left) == ZSTD_error_prefix_unknown && consumed_ == 0 ? no_backup
+                                                                                         : ZSTD_getErrorName(left));
   over_ = left == 0;
-  return true;
+  consumed_ += in.pos - before;
 }
 
 std::string BackupReader::take(std::size_t bytes) {
-  while (ready_.size() - used_ < bytes)
-    if (!fill()) throw damaged("it ends in the middle of a record");
+  while (ready_.size() - used_ < bytes) fill();
   std::string taken = ready_.substr(used_, bytes);
   used_ += bytes;
   return taken;
@@ -137,6 +144,9 @@ std::string BackupReader::line() {
 }
 
 std::optional<BackupRecord> BackupReader::next() {
+  constexpr std::uint64_t object = limits::object_size;
+  for (; used_ == ready_.size(); fill())
+    if (over_) verified_ = {consumed_, records_, (end_ + object - 1) / object * object};
   const std::string head = take(record_bytes);
   Reader reader(head);
   BackupRecord record;
@@ -144,7 +154,7 @@ std::optional<BackupRecord> BackupReader::next() {
   record.length = reader.u32();
   const std::uint8_t kind = reader.u8();
   if (kind == Kind::end) {
-    while (!over_) fill();  // the checksum comes last
+    while (!over_ && used_ == ready_.size()) fill();  // the checksum comes last
     if (record.offset != records_ || used_ != ready_.size()) throw damaged("records are missing");
     return std::nullopt;
   }

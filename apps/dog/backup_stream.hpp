@@ -1,4 +1,4 @@
-// The bytes of a backup: one zstd frame with a checksum (RFC 8878): `zstd -t` can test it and `zstd -d` show it.
+// The bytes of a backup: zstd frames, each with a checksum (RFC 8878): `zstd -t` can test it and `zstd -d` show it.
 // Inside:
 //
 //   "sheepdog backup 1\n"   a line of JSON about the disk   records   an end record
@@ -6,6 +6,9 @@
 //   end:    u64 number of records, u32 0, u8 0
 //
 // A full backup leaves out what is zeros; one of changes names zeros.
+//
+// The first frame ends behind the line of JSON. The others end behind the last record of an object. So a backup that was
+// cut off is good up to the end of some frame, and can be continued there.
 #pragma once
 #include <cstdint>
 #include <memory>
@@ -21,13 +24,20 @@ struct BackupRecord {
   std::string data;          // empty: zeros
 };
 
+// The end of a frame.
+struct BackupPlace {
+  std::uint64_t bytes = 0, records = 0;  // of the backup before it
+  std::uint64_t offset = 0;              // of the first object of the disk that may be missing
+};
+
 class BackupWriter {
  public:
-  // `about`: one line.
-  BackupWriter(int fd, int level, std::string_view about);
+  // `about`: one line. `from`: the file holds that much already.
+  BackupWriter(int fd, int level, std::string_view about, const BackupPlace& from);
   ~BackupWriter();
   void data(std::uint64_t offset, std::string_view data);
   void zeros(std::uint64_t offset, std::uint64_t length);
+  void end_of_object();
   void finish();
   std::uint64_t written() const { return written_; }  // bytes, compressed
 
@@ -38,6 +48,7 @@ class BackupWriter {
   int fd_;
   std::unique_ptr<Zstd> zstd_;
   std::uint64_t records_ = 0, written_ = 0;
+  std::uint64_t in_frame_ = 0;  // bytes, not compressed
 };
 
 // Throws CommandError when the stream is damaged, cut off or no backup.
@@ -47,18 +58,21 @@ class BackupReader {
   ~BackupReader();
   const std::string& about() const { return about_; }
   std::optional<BackupRecord> next();  // nothing: that was all, and all of it was whole
+  // All records before it were handed out, and their checksums were right.
+  const BackupPlace& verified() const { return verified_; }
 
  private:
   struct Zstd;
   std::string take(std::size_t bytes);
   std::string line();
-  bool fill();
+  void fill();
   int fd_;
   std::unique_ptr<Zstd> zstd_;
   std::string ready_;  // decompressed ...
   std::size_t used_ = 0;
   std::string about_;
-  std::uint64_t records_ = 0, end_ = 0;
+  std::uint64_t records_ = 0, end_ = 0, consumed_ = 0;
+  BackupPlace verified_;
   bool over_ = false;  // the frame is complete, and its checksum right
 };
 

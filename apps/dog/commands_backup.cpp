@@ -1,13 +1,18 @@
 // dog vdi backup, restore.
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <charconv>
+#include <chrono>
 #include <cstring>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <random>
 
 #include "apps/dog/backup_stream.hpp"
 #include "apps/dog/commands.hpp"
@@ -29,14 +34,14 @@ struct Arguments {
   int level = 1;
   unsigned copies = 0;
   std::string policy;
-  bool check = false;
+  bool check = false, resume = false;
 };
 
 // Standard input or output, or a file that is closed in the end.
 class File {
  public:
   File(const std::string& path, int flags) : owned_(path != "-") {
-    const bool writes = (flags & O_WRONLY) != 0;
+    const bool writes = (flags & O_ACCMODE) != O_RDONLY;
     fd_ = owned_ ? ::open(path.c_str(), flags | O_CLOEXEC, 0600) : writes ? STDOUT_FILENO : STDIN_FILENO;
     if (fd_ < 0)
       throw CommandError(errno == EEXIST ? exit_code::exists : exit_code::system,
@@ -104,6 +109,42 @@ std::uint64_t save(BackupWriter& writer, const DiskReader::Piece& piece, bool on
   return piece.length;
 }
 
+std::uint64_t save_from(const Options& options, BackupWriter& writer, const client::VdiEntry& vdi, std::uint64_t begin,
+                        const Baseline& since) {
+  Progress progress("Saving", vdi.size - begin);
+  DiskReader reader(options, vdi.name, begin, vdi.size, since);
+  std::uint64_t bytes = 0;
+  while (const auto piece = reader.next()) {
+    bytes += save(writer, *piece, !since.disk.empty());
+    writer.end_of_object();
+    progress.add(piece->length);
+  }
+  writer.finish();
+  return bytes;
+}
+
+// Cuts a backup that was begun back to what is good of it. Nothing: it is complete. Any other file is left alone.
+std::optional<BackupPlace> cut_back(const File& file, const std::string& path, const std::string& about) {
+  struct stat status{};
+  if (::fstat(file.fd(), &status) != 0 || !S_ISREG(status.st_mode))
+    throw CommandError(exit_code::usage, fmt::format("--resume needs a regular file, and {} is none", path));
+  if (status.st_size == 0) return BackupPlace{};
+  BackupReader reader(file.fd());
+  if (reader.about() != about)
+    throw CommandError(exit_code::exists, fmt::format("{} is a backup of something else; name another file", path));
+  try {
+    while (reader.next()) {
+    }
+    return std::nullopt;
+  } catch (const CommandError& error) {
+    if (error.code != exit_code::failed) throw;  // a file that cannot be read need not be damaged
+  }
+  const auto good = static_cast<off_t>(reader.verified().bytes);
+  if (::ftruncate(file.fd(), good) != 0 || ::lseek(file.fd(), good, SEEK_SET) < 0)
+    throw CommandError(exit_code::system, fmt::format("cannot write {}: {}", path, std::strerror(errno)));
+  return reader.verified();
+}
+
 void backup(const Options& options, Client& client, const Arguments& arguments) {
   const auto vdi = find_vdi(client, arguments.name + (arguments.tag.empty() ? "" : "@" + arguments.tag));
   const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
@@ -120,21 +161,25 @@ void backup(const Options& options, Client& client, const Arguments& arguments) 
     since = {before.name, before.size};
   }
   const bool only_changes = !since.disk.empty();
-  const File file(arguments.file, O_WRONLY | O_CREAT | O_EXCL);
+  if (arguments.resume && (!vdi.snapshot || arguments.file == "-"))
+    throw CommandError(exit_code::usage, "--resume needs a snapshot and a file: dog vdi backup NAME@TAG FILE --resume");
+  const File file(arguments.file, O_CREAT | (arguments.resume ? O_RDWR : O_WRONLY | O_EXCL));
+  if (arguments.file != "-" && ::flock(file.fd(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    throw CommandError(exit_code::in_use, fmt::format("another dog writes {}; wait until it ends", arguments.file));
+  const auto from = arguments.resume ? cut_back(file, arguments.file, about.dump()) : BackupPlace{};
   const Interruptible interruptible;
-  std::uint64_t bytes = 0;
-  BackupWriter writer(file.fd(), arguments.level, about.dump());
+  std::uint64_t bytes = 0, written = 0;
   try {
-    Progress progress("Saving", vdi.size);
-    DiskReader reader(options, vdi.name, 0, vdi.size, since);
-    while (const auto piece = reader.next()) {
-      bytes += save(writer, *piece, only_changes);
-      progress.add(piece->length);
+    if (from) {
+      BackupWriter writer(file.fd(), arguments.level, about.dump(), *from);
+      bytes = save_from(options, writer, vdi, std::min(from->offset, vdi.size), since);
+      written = writer.written() - from->bytes;
     }
-    writer.finish();
     if (arguments.file != "-" && ::fsync(file.fd()) != 0)
       throw CommandError(exit_code::system, fmt::format("cannot write {}: {}", arguments.file, std::strerror(errno)));
-  } catch (const CommandError&) {
+  } catch (const CommandError& error) {
+    if (arguments.resume)
+      throw CommandError(error.code, fmt::format("{}; the same command goes on from there", error.what()));
     if (arguments.file != "-") ::unlink(arguments.file.c_str());
     throw;
   }
@@ -143,9 +188,12 @@ void backup(const Options& options, Client& client, const Arguments& arguments) 
        {"since", only_changes ? json(since.disk) : json()},
        {"size", vdi.size},
        {"data", bytes},
-       {"compressed", writer.written()}},
-      fmt::format("Saved {} '{}': {} of data in {}.", only_changes ? "what has changed until" : "VDI",
-                  client::printable(vdi.name), client::format_size(bytes), client::format_size(writer.written())));
+       {"compressed", written}},
+      fmt::format("Saved {} '{}': {} of data in {}.",
+                  !from || from->records > 0 ? "the rest of"
+                  : only_changes             ? "what has changed until"
+                                             : "VDI",
+                  client::printable(vdi.name), client::format_size(bytes), client::format_size(written)));
 }
 
 // --- Restoring
@@ -224,11 +272,15 @@ std::uint64_t write_records(const Options& options, BackupReader& reader, const 
   return bytes;
 }
 
-std::uint64_t restore_whole(const Options& options, Client& client, BackupReader& reader, const About& about,
-                            const std::string& name, const Arguments& arguments) {
+void create_for(Client& client, const About& about, const std::string& name, const Arguments& arguments) {
   RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   if (wish.copies == 0 && wish.policy == 0) wish = {about.policy == 0 ? about.copies : std::uint8_t{0}, about.policy};
   client.call(client::VdiCreate{name, about.size, wish.copies, wish.policy});
+}
+
+std::uint64_t restore_whole(const Options& options, Client& client, BackupReader& reader, const About& about,
+                            const std::string& name, const Arguments& arguments) {
+  create_for(client, about, name, arguments);
   try {
     const std::uint64_t bytes = write_records(options, reader, about, name);
     if (about.snapshot) keep_as_snapshot(client, name, *about.snapshot);
@@ -237,6 +289,84 @@ std::uint64_t restore_whole(const Options& options, Client& client, BackupReader
     client.call(client::VdiDelete{name, true});
     throw CommandError(error.code, fmt::format("{}; nothing was restored", error.what()));
   }
+}
+
+// A restore that can be resumed fills the disk .restore-XXXXXXXX-NAME, so that nobody takes half of it for the whole.
+// Each run gives it other digits: an earlier run that still lives loses the disk. The attribute says "ID until OFFSET".
+struct Unfinished {
+  std::string disk;
+  std::uint64_t offset = 0;  // what lies before it is right and durable
+};
+std::string unfinished_text(const About& about) { return about.snapshot->id + " until "; }
+
+Unfinished take_unfinished(Client& client, const About& about, const std::string& name, const Arguments& arguments) {
+  Unfinished taken{fmt::format(".restore-{:08x}-{}", std::random_device()(), name)};
+  std::optional<client::VdiEntry> earlier;
+  for (const auto& vdi : all_vdis(client)) {
+    if (vdi.deleting) continue;
+    if (vdi.name == name || vdi.name == name + "@" + about.snapshot->tag)
+      throw CommandError(exit_code::exists, fmt::format("a VDI called '{}' exists already", vdi.name));
+    if (vdi.name.size() == taken.disk.size() && vdi.name.starts_with(".restore-") && vdi.name.ends_with(name))
+      earlier = vdi;
+  }
+  if (!earlier) {
+    create_for(client, about, taken.disk, arguments);
+    return taken;
+  }
+  const std::string note = attributes_of(client, earlier->name)[restored_key], ours = unfinished_text(about);
+  if (earlier->size != about.size || (!note.empty() && !note.starts_with(ours)))
+    throw CommandError(exit_code::exists,
+                       fmt::format("another backup is half restored as '{}'; to give that up: dog vdi delete {}", name,
+                                   earlier->name));
+  if (!note.empty()) std::from_chars(note.data() + ours.size(), note.data() + note.size(), taken.offset);
+  client.call(client::VdiRename{earlier->name, taken.disk});
+  return taken;
+}
+
+std::uint64_t write_rest(const Options& options, Client& client, BackupReader& reader, const About& about,
+                         const Unfinished& from) {
+  using Clock = std::chrono::steady_clock;
+  constexpr auto note_interval = std::chrono::seconds(10);
+  DiskWriter writer(options, from.disk);
+  // What lies behind may have come from a damaged frame.
+  Contents contents(options, from.disk, about.size);
+  for (std::uint64_t at = from.offset; at < about.size; at += step(at, about.size))
+    if (contents.of(at / limits::object_size) == Contents::Kind::data) writer.zeros(at, step(at, about.size));
+  writer.finish();
+  std::uint64_t bytes = 0, noted = from.offset;
+  auto next_note = Clock::now();
+  read_records(reader, about, "Restoring", [&](BackupRecord&& record) {
+    if (reader.verified().offset > noted && Clock::now() >= next_note) {
+      noted = reader.verified().offset;
+      writer.finish();
+      client.call_until_done(client::VdiSetAttribute{from.disk, restored_key,
+                                                     unfinished_text(about) + std::to_string(noted), false, false});
+      next_note = Clock::now() + note_interval;
+    }
+    if (record.offset < from.offset) return;
+    bytes += record.data.size();
+    writer.write(record.offset, std::move(record.data));
+  });
+  writer.finish();
+  return bytes;
+}
+
+std::uint64_t restore_rest(const Options& options, Client& client, BackupReader& reader, const About& about,
+                           const std::string& name, const Arguments& arguments) {
+  if (!about.snapshot)
+    throw CommandError(exit_code::usage, "--resume needs the backup of a snapshot; restore this one without");
+  const Unfinished unfinished = take_unfinished(client, about, name, arguments);
+  std::uint64_t bytes = 0;
+  try {
+    bytes = write_rest(options, client, reader, about, unfinished);
+  } catch (const CommandError& error) {
+    throw CommandError(error.code,
+                       fmt::format("{}; what was restored is kept for --resume. To give it up: dog vdi delete {}",
+                                   error.what(), unfinished.disk));
+  }
+  client.call(client::VdiRename{unfinished.disk, name});
+  keep_as_snapshot(client, name, *about.snapshot);
+  return bytes;
 }
 
 // The disk must be what the changes begin with; and is that again if anything goes wrong.
@@ -306,8 +436,9 @@ void restore(const Options& options, Client& client, const Arguments& arguments)
   const std::string name = arguments.name.empty() ? about.name : arguments.name;
   expect_name(name);
   const Interruptible interruptible;
-  const std::uint64_t bytes = about.since ? restore_changes(options, client, reader, about, name)
-                                          : restore_whole(options, client, reader, about, name, arguments);
+  const std::uint64_t bytes = about.since        ? restore_changes(options, client, reader, about, name)
+                              : arguments.resume ? restore_rest(options, client, reader, about, name, arguments)
+                                                 : restore_whole(options, client, reader, about, name, arguments);
   say(options, false, {{"name", name}, {"size", about.size}, {"data", bytes}},
       fmt::format("Restored VDI '{}' ({}): {} of data.", client::printable(name), client::format_size(about.size),
                   client::format_size(bytes)));
@@ -327,6 +458,7 @@ void add_backup_commands(CLI::App& app, const Options& options, Client& client) 
   sub->add_option("file", arguments->file, "A new file; default: standard output")->type_name("FILE");
   sub->add_option("-s,--snapshot", arguments->tag, "The same as NAME@TAG")->type_name("TAG");
   sub->add_option("-F,--since", arguments->since, "Only what has changed since this snapshot")->type_name("TAG");
+  sub->add_flag("--resume", arguments->resume, "Go on with a file that was begun; keep it if this fails");
   sub->add_option("--level", arguments->level, "Of zstd: 1 is quick, 19 small")
       ->capture_default_str()
       ->check(CLI::Range(1, 19))
@@ -342,6 +474,7 @@ void add_backup_commands(CLI::App& app, const Options& options, Client& client) 
   sub->add_option("file", arguments->file, "The backup; - is standard input")->required()->type_name("FILE");
   sub->add_option("name", arguments->name, "Name of the VDI to make; default: that of the backup")->type_name("NAME");
   sub->add_flag("--check", arguments->check, "Change nothing, and say whether the backup is whole");
+  sub->add_flag("--resume", arguments->resume, "Of a full backup: keep what is done if this fails; go on with that");
   add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as it was");
   sub->callback([&options, &client, arguments] { restore(options, client, *arguments); });
 }
