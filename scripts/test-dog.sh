@@ -123,6 +123,7 @@ phase "What commands say"
 check "the cluster runs" json 0 'cluster info' "d['code'] == 'RUNNING' and d['nodes_up'] == 3 and d['recovery_enabled'] and d['trouble'] is None"
 check "nodes have details, whichever is asked" json 0 "node info $SD_BIND:$(node_port 2)" "d['address'].endswith(':$(node_port 2)') and d['nbd_port'] == $(node_nbd_port 2)"
 check "space is counted" json 0 'cluster df' "d['size'] > 0 and len(d['nodes']) == 3"
+check "three copies fill every node" json 0 'cluster df' "0 <= min(n['free'] for n in d['nodes']) - d['writable'] < 4096"
 check "recovery that is switched off is told" eval "dog_on 0 cluster recover disable && dog_on 0 cluster info | grep 'switched off'"
 check_exit 6 'switched off' "and no good health" dog_on 1 cluster check
 check "with a code" eval "[[ \$(dog_on 1 --json cluster check) == *RECOVERY_OFF* ]]"
@@ -130,6 +131,7 @@ check "until it is on" eval "dog_on 0 cluster recover enable && dog_on 0 cluster
 for name in vm-10 vm-9 .hidden; do dog_on 0 vdi create "$name" 1.5M >/dev/null; done
 check "disks are listed in their order, without the system's" eval "[[ \$(dog_on 0 vdi ls -q | xargs) == 'disk vm-9 vm-10' ]]"
 check "or with them" eval "dog_on 0 vdi list --all -q | grep -x .hidden"
+check_exit 0 '^vm-9 vm-10$' "or those that fit a pattern" eval "dog_on 0 vdi ls -q 'vm-*' | xargs"
 check "plain lists have no titles, and exact sizes" eval "dog_on 0 -o plain vdi list | grep \$'^vm-9\t1572864\t'"
 check "a disk grows by so much" eval "dog_on 0 vdi resize vm-9 +512K && dog_on 0 --json vdi info vm-9 | grep 2097152"
 check_exit 0 'nothing to do' "and not twice to the same size" dog_on 0 vdi resize vm-9 2M
@@ -183,8 +185,11 @@ check_exit 64 'space' "a name that ends with a space" dog_on 0 vdi create 'disk 
 check_exit 64 'longer than 255' "a name that is too long" dog_on 0 vdi create "$(head -c 5000 /dev/zero | tr '\0' x)" 1M
 check_exit 64 'multiple of 512' "a size that no disk can have" dog_on 0 vdi create odd 1000
 check_exit 64 "'soon' is no number" "a word for a number" dog_on 0 cluster wait healthy --for soon
+check_exit 64 "'x' is no number" "also where there is a range" dog_on 0 vdi create odd 1M -c x
+check_exit 64 'expected: --colour red' "what is too much is told in its order" dog_on 0 vdi create odd 1M --colour red
 check_exit 64 'from SHEEPDOG_DOG_PORT.*dog --help' "a bad environment" env SHEEPDOG_DOG_PORT=abc "$dog" vdi list
 check_exit 1 'never changes' "nothing is written to a snapshot" eval "dog_on 0 vdi snapshot disk -s kept && dog_on 0 vdi write disk@kept </dev/null"
+check_exit 64 '' "an empty tag does not mean the disk" dog_on 0 vdi delete vm-9 -s ''
 check_exit 5 "'nothing'" "of several disks none is deleted if one is not there" dog_on 0 vdi delete disk@kept nothing
 check "all that are there are" eval "dog_on 0 vdi create disk2 1M && dog_on 0 vdi delete disk@kept disk2"
 check_exit 64 'say how many copies' "a format without a number" dog_on 0 cluster format
@@ -242,6 +247,40 @@ echo one | dog_on 0 vdi write still >/dev/null
 check "nor when the same was written again" eval "dog_on 1 vdi snapshot still -s b -R | grep 'Nothing has changed'"
 echo two | dog_on 0 vdi write still >/dev/null
 check "after a change it is" eval "dog_on 1 vdi snapshot still -s b -R | grep Took"
+
+phase "Dry runs, and tags as options"
+check_exit 0 'would delete' "a deletion is only told" dog_on 0 vdi delete still --dry-run
+check_exit 0 'would lose' "a rollback too" dog_on 0 vdi rollback still -s a --dry-run
+check_exit 0 'would hold 1' "and a cut" dog_on 0 vdi resize still 1M --allow-shrink --dry-run
+check "nothing has changed" eval "dog_on 0 vdi read still | cmp - <(dog_on 0 vdi read still@b)"
+check_exit 0 '^one$' "-s says what is cloned" eval "dog_on 0 vdi clone -s a still first && dog_on 0 vdi read first 0 4"
+check "and what is deleted" eval "dog_on 0 vdi delete -s a still && dog_on 0 vdi info still && ! dog_on 0 vdi info still@a"
+check "one long name does not widen all rows" eval "dog_on 0 vdi mv first $(printf %0200d 0) &&
+  (( \$(dog_on 0 vdi list | grep -cE '.{200}') == 1 ))"
+check_exit 0 $'\e' "colours can be forced" eval "NO_COLOR= CLICOLOR_FORCE=1 dog_on 0 vdi list"
+
+phase "Backups that are resumed"
+# A frame of 16 MB, and one of 6.
+head -c 22M /dev/urandom >"$work/long"
+truncate -s 32M "$work/long"
+{ dog_on 0 vdi import "$work/long" long && dog_on 0 vdi snapshot long -s a; } >/dev/null
+save="vdi backup long@a $work/long.backup --resume"
+check_exit 2 'goes on from there' "a backup runs out of room" eval "(trap '' XFSZ; ulimit -f 21504; dog_on 0 $save)"
+cp "$work/long.backup" "$work/long.cut"
+check_exit 3 'something else' "no other one goes on there" dog_on 0 vdi backup still@b "$work/long.backup" --resume
+check_exit 1 'no backup' "nor any in another kind of file" dog_on 0 vdi backup long@a "$work/long" --resume
+check_exit 64 'needs a snapshot' "nor that of a disk that changes" dog_on 0 vdi backup long "$work/long.backup" --resume
+check "only the rest is read" json 1 "$save" "d['data'] == 8 << 20"
+check "and then nothing" json 1 "$save" "d['data'] == 0"
+printf 'xxxx' | dd of="$work/long.backup" bs=1 seek=18000000 conv=notrunc status=none
+check "what is damaged is saved again" json 1 "$save" "d['data'] == 8 << 20"
+check_exit 1 'kept for --resume' "a restore breaks off" dog_on 0 vdi restore "$work/long.cut" resumed --resume
+check_exit 5 '' "half a disk does not have the name" dog_on 0 vdi info resumed
+check_exit 3 'another backup' "no other backup completes it" \
+  eval "dog_on 0 vdi backup still@b | dog_on 0 vdi restore - resumed --resume"
+check "it holds stray data" eval 'dog_on 0 vdi write "$(dog_on 0 vdi ls -Aq | grep ^.restore-)" 30M <<<stray'
+check "only the rest is written" json 2 "vdi restore $work/long.backup resumed --resume" "d['data'] == 8 << 20"
+check "and all is right" eval "dog_on 2 vdi read resumed@a | cmp - '$work/long' && ! dog_on 2 vdi ls -Aq | grep ^.restore-"
 
 phase "A chain of backups"
 # A disk as five days left it, and what each day's snapshot held.

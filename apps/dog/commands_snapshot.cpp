@@ -18,11 +18,11 @@ namespace sd::dog {
 namespace {
 
 using client::VdiTreeNode;
-using nlohmann::json;
+using json = nlohmann::ordered_json;
 
 struct Arguments {
   std::string name, other, tag;
-  bool force = false;
+  bool force = false, dry_run = false;
   bool only_if_changed = false;
 };
 
@@ -61,16 +61,18 @@ void snapshot(const Options& options, Client& client, const Arguments& arguments
 
 void clone(const Options& options, Client& client, const Arguments& arguments) {
   expect_name(arguments.other);
-  client.call(client::VdiClone{arguments.name, arguments.other});
-  print_made(options, client, arguments.other,
-             fmt::format("Created VDI '{}' from '{}'.", arguments.other, arguments.name));
+  const std::string source = arguments.name + (arguments.tag.empty() ? "" : "@" + arguments.tag);
+  client.call(client::VdiClone{source, arguments.other});
+  print_made(options, client, arguments.other, fmt::format("Created VDI '{}' from '{}'.", arguments.other, source));
 }
 
 void rollback(const Options& options, Client& client, const Arguments& arguments) {
-  if (!arguments.force) {
-    find_vdi(client, arguments.name + "@" + arguments.tag);
-    expect_unused(options, client, arguments.name);
-  }
+  find_vdi(client, arguments.name + "@" + arguments.tag);
+  if (!arguments.force) expect_unused(options, client, arguments.name);
+  if (arguments.dry_run)
+    return print_made(options, client, arguments.name,
+                      fmt::format("VDI '{}' would lose what was written since '{}'.",
+                                  find_vdi(client, arguments.name).name, arguments.tag));
   client.call(client::VdiRollback{arguments.name, arguments.tag});
   print_made(options, client, arguments.name,
              fmt::format("VDI '{}' is what '{}@{}' is. Whoever used it has to connect anew.", arguments.name,
@@ -221,6 +223,7 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
   clone_command->footer(examples({{"dog vdi clone debian@clean web1", "shares the snapshot's data until it is written"},
                                   {"dog vdi clone disk copy", "of the VDI as it is now"}}));
   clone_command->add_option("new", arguments->other, "Name of the new VDI")->required()->type_name("NEW");
+  clone_command->add_option("-s,--snapshot", arguments->tag, "The same as NAME@TAG")->type_name("TAG");
   clone_command->callback([&options, &client, arguments] { clone(options, client, *arguments); });
 
   auto* rollback_command = command("rollback", "Give a VDI the contents of one of its snapshots");
@@ -228,9 +231,10 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
       examples({{"dog vdi rollback disk -s monday", "what was written since then is lost, the snapshots stay"}}));
   tag(rollback_command);
   rollback_command->add_flag("-f,--force", arguments->force, "Although clients use it, who then get errors");
+  rollback_command->add_flag("-n,--dry-run", arguments->dry_run, "Only say what would be done");
   rollback_command->callback([&options, &client, arguments] { rollback(options, client, *arguments); });
 
-  auto* rename_command = command("rename", "Give a VDI and its snapshots another name, while it is used");
+  auto* rename_command = command("rename", "Give a VDI and its snapshots another name, while it is used")->alias("mv");
   rename_command->footer(examples({{"dog vdi rename disk archive", "clients that are connected notice nothing"}}));
   rename_command->add_option("new", arguments->other, "Its new name")->required()->type_name("NEW");
   rename_command->callback([&options, &client, arguments] { rename(options, client, *arguments); });
@@ -242,7 +246,8 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
   auto* graph_command = vdi->add_subcommand("graph", "The same, for Graphviz");
   graph_command->footer(examples({{"dog vdi graph | dot -Tsvg > vdis.svg", "a picture of it"}}));
   graph_command->add_option("name", arguments->name, "Only what has to do with this VDI")->type_name("NAME");
-  graph_command->callback([&client, arguments] { graph(client, *arguments); });
+  graph_command->callback(
+      [&options, &client, arguments] { options.json ? tree(options, client, *arguments) : graph(client, *arguments); });
 }
 
 }  // namespace sd::dog

@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <fnmatch.h>
 
 #include <algorithm>
 #include <chrono>
@@ -7,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -28,12 +30,13 @@ using json = nlohmann::ordered_json;
 struct Arguments {
   std::string name;
   std::vector<std::string> names;
+  std::optional<std::string> tag;
   std::string size;
   unsigned copies = 0;
   std::string policy;
   bool no_wait = false;
   bool allow_shrink = false;
-  bool force = false;
+  bool force = false, dry_run = false;
   bool all = false, names_only = false;
   std::string sort = "name";
 };
@@ -89,15 +92,21 @@ void create(const Options& options, Client& client, const Arguments& arguments) 
 
 // All of them, or none if one is not there or in use.
 void remove(const Options& options, Client& client, const Arguments& arguments) {
-  for (const std::string& name : arguments.names) {
-    if (!arguments.force || arguments.names.size() > 1) find_vdi(client, name);
+  std::vector<std::string> names = arguments.names;
+  if (arguments.tag) {
+    expect_name(*arguments.tag);  // an empty one must not come to mean the disk
+    for (std::string& name : names) name += "@" + *arguments.tag;
+  }
+  for (const std::string& name : names) {
+    if (!arguments.force || arguments.dry_run || names.size() > 1) find_vdi(client, name);
     if (!arguments.force) expect_unused(options, client, name);
   }
   json out = json::array();
-  for (const std::string& name : arguments.names) {
-    client.call(client::VdiDelete{name, arguments.force});
-    out.push_back({{"name", name}, {"deleted", true}});
-    if (!options.json) fmt::print("Deleted VDI '{}'.\n", client::printable(name));
+  for (const std::string& name : names) {
+    if (!arguments.dry_run) client.call(client::VdiDelete{name, arguments.force});
+    out.push_back({{"name", name}, {"deleted", !arguments.dry_run}});
+    if (!options.json)
+      fmt::print("{} VDI '{}'.\n", arguments.dry_run ? "Would delete" : "Deleted", client::printable(name));
   }
   if (options.json) fmt::print("{}\n", (out.size() == 1 ? out.front() : out).dump(2));
 }
@@ -118,12 +127,15 @@ void resize(const Options& options, Client& client, const Arguments& arguments) 
                                                         "may: --allow-shrink",
                                                         arguments.name, client::format_size(before), arguments.size));
     if (!arguments.force) expect_unused(options, client, arguments.name);
-    client.call(client::VdiShrink{arguments.name, size});
-  } else {
+    if (!arguments.dry_run) client.call(client::VdiShrink{arguments.name, size});
+  } else if (!arguments.dry_run) {
     client.call(client::VdiResize{arguments.name, size});
   }
   if (options.json)
     fmt::print("{}\n", json({{"name", arguments.name}, {"size", size}}).dump(2));
+  else if (arguments.dry_run)
+    fmt::print("VDI '{}' would hold {} in place of {}.\n", arguments.name, client::format_size(size),
+               client::format_size(before));
   else
     fmt::print("VDI '{}' holds {} now. Whoever uses it sees that after connecting anew.\n", arguments.name,
                client::format_size(size));
@@ -158,14 +170,21 @@ void alter_copy(const Options& options, Client& client, const Arguments& argumen
 
 void list(const Options& options, Client& client, const Arguments& arguments) {
   auto vdis = all_vdis(client, arguments.all);
+  if (const std::string& wanted = arguments.name; !wanted.empty())
+    std::erase_if(vdis, [&](const auto& vdi) {
+      const auto fits = [&](const std::string& name) {
+        return name == wanted || ::fnmatch(wanted.c_str(), name.c_str(), 0) == 0;
+      };
+      return !fits(vdi.name) && !fits(vdi.name.substr(0, vdi.name.find('@')));
+    });
+  const auto used = arguments.names_only && arguments.sort != "used" ? SpaceUse{} : used_space(options, client);
+  if (arguments.sort == "size") std::ranges::stable_sort(vdis, std::greater(), &client::VdiEntry::size);
+  if (arguments.sort == "used")
+    std::ranges::stable_sort(vdis, std::greater(), [&](const auto& vdi) { return used.of(vdi).data; });
   if (arguments.names_only) {
     for (const auto& vdi : vdis) fmt::print("{}\n", client::printable(vdi.name));
     return;
   }
-  const auto used = used_space(options, client);
-  if (arguments.sort == "size") std::ranges::stable_sort(vdis, std::greater(), &client::VdiEntry::size);
-  if (arguments.sort == "used")
-    std::ranges::stable_sort(vdis, std::greater(), [&](const auto& vdi) { return used.of(vdi).data; });
   const bool wide = options.output == "wide";
   std::map<std::string, std::string> users;
   if (wide || options.json)
@@ -347,6 +366,7 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
                 {"dog vdi resize disk 10G --allow-shrink", "what lies behind the first 10 GB is lost"}}));
   resize_command->add_flag("--allow-shrink", arguments->allow_shrink, "Lose what lies behind the new end");
   resize_command->add_flag("--force", arguments->force, "Make it smaller although clients use it");
+  resize_command->add_flag("-n,--dry-run", arguments->dry_run, "Only say what would be done");
   resize_command->add_option("size", arguments->size, "In bytes, or with K, M, G, T or P; +10G: so much more")
       ->required()
       ->type_name("SIZE");
@@ -366,11 +386,18 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
                                    {"dog vdi delete disk --force", "although somebody uses it, who then gets errors"},
                                    {"dog vdi delete disk@monday", "a snapshot; what others share with it stays"}}));
   delete_command->add_flag("--force", arguments->force, "Also if clients use it, or hold it exclusively");
+  delete_command
+      ->add_option_function<std::string>(
+          "-s,--snapshot", [arguments](const std::string& tag) { arguments->tag = tag; }, "The same as NAME@TAG")
+      ->type_name("TAG");
+  delete_command->add_flag("-n,--dry-run", arguments->dry_run, "Only say what would be done");
   delete_command->callback([&options, &client, arguments] { remove(options, client, *arguments); });
   auto* list_command = vdi->add_subcommand("list", "List all VDIs")->alias("ls");
   list_command->footer(examples({{"dog vdi list", "names, sizes, what they take, and which node serves each"},
                                  {"dog -o wide vdi list --sort used", "the largest first, and who uses them"},
                                  {"dog vdi list -q", "the names alone"}}));
+  list_command->add_option("name", arguments->name, "Only this VDI and its snapshots; or a pattern: 'vm-*'")
+      ->type_name("NAME");
   list_command->add_flag("-A,--all", arguments->all, "Also those that belong to the system: .http..., .fs...");
   list_command->add_flag("-q,--quiet", arguments->names_only, "Names only, one a line");
   list_command->add_option("--sort", arguments->sort, "name, size or used")

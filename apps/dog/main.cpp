@@ -120,17 +120,27 @@ std::string usage_problem(const CLI::App& app, const CLI::ParseError& error) {
     if (const std::string meant = similar_command(*innermost, unknown.front()); !meant.empty())
       problem += fmt::format("; did you mean '{} {}'?", command, meant);
   }
+  if (!wants_command && dynamic_cast<const CLI::ExtrasError*>(&error)) {  // the parser names them backwards
+    problem = "not expected:";
+    for (const std::string& word : unknown) problem += " " + word;
+  }
   // The parser's words for a text where a number has to be.
   constexpr std::string_view no_number = "Could not convert: ";
   if (const std::size_t equals = problem.find(" = "); problem.starts_with(no_number) && equals != problem.npos)
     problem = fmt::format("{}: '{}' is no number", problem.substr(no_number.size(), equals - no_number.size()),
                           problem.substr(equals + 3));
+  constexpr std::string_view before_value = ": Value ", before_range = " not in range ";
+  if (const std::size_t at = problem.find(before_value), end = problem.rfind(before_range);
+      at < end && end != problem.npos) {
+    problem.replace(end, before_range.size(), "' is no number from ");
+    problem.replace(at, before_value.size(), ": '");
+  }
   // An option of all commands is not in the help of one. It may come from the environment.
   const std::string option = problem.substr(0, problem.find(':'));
   if (const CLI::Option* common = app.get_option_no_throw(option); common && !innermost->get_option_no_throw(option)) {
     command = app.get_name();
     const char* value = common->get_envname().empty() ? nullptr : std::getenv(common->get_envname().c_str());
-    if (value && problem.contains(fmt::format(" {} ", value))) problem += " (from " + common->get_envname() + ")";
+    if (value && problem.contains(fmt::format("'{}'", value))) problem += " (from " + common->get_envname() + ")";
   }
   return fmt::format("{}; see {} --help", problem, command);
 }

@@ -19,7 +19,10 @@ bool colours() {
   static const bool result = [] {
     const char* term = std::getenv("TERM");
     const char* no_color = std::getenv("NO_COLOR");
-    return isatty(STDOUT_FILENO) == 1 && !(no_color && *no_color) && !(term && std::string_view(term) == "dumb");
+    const char* force = std::getenv("CLICOLOR_FORCE");
+    if (no_color && *no_color) return false;
+    if (force && *force && std::string_view(force) != "0") return true;
+    return isatty(STDOUT_FILENO) == 1 && !(term && std::string_view(term) == "dumb");
   }();
   return result;
 }
@@ -39,6 +42,8 @@ std::string toned(Tone tone, std::string_view raw) {
 }
 
 namespace {
+
+constexpr std::size_t widest_column = 64;  // a longer cell shifts its own row, and not all others
 
 // Columns on a terminal. The C library knows which characters take two, or none, once it is told that this is UTF-8.
 std::size_t width(std::string_view text) {
@@ -77,11 +82,12 @@ std::string Table::text() const {
   std::vector<std::size_t> widths;
   for (const Column& column : columns_) widths.push_back(width(column.title));
   for (const auto& row : rows_)
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i].text));
+    for (std::size_t i = 0; i < row.size(); ++i)
+      if (const std::size_t cell = width(row[i].text); cell <= widest_column) widths[i] = std::max(widths[i], cell);
 
   std::string out;
   const auto put = [&](std::size_t i, std::string_view cell, Tone tone) {
-    const std::string space(widths[i] - width(cell), ' ');
+    const std::string space(widths[i] - std::min(widths[i], width(cell)), ' ');
     const bool last = i + 1 == columns_.size();
     if (columns_[i].align == Align::right)
       out += space + toned(tone, cell);
