@@ -20,6 +20,7 @@ io() {
 # both NODE DISK MODEL COMMAND...: the same on a disk and on the file that says what it must hold.
 both() { local node=$1 disk=$2 model=$3; shift 3; io "$(nbd_uri "$node" "$disk")" "$@" && io "$work/$model" "$@"; }
 same() { qemu-img compare -f raw -F raw "$(nbd_uri "$1" "$2")" "$work/$3"; }  # node, disk, model
+depths() { nbdinfo --map=qemu:allocation-depth "$(nbd_uri "$1" "$2")" | awk '{ print $3 }' | xargs; }  # node, disk
 keep_model() { cp --sparse=always "$work/$1" "$work/$2"; }
 # What all nodes store of data, in MB.
 stored() { local i sum=0; for i in $(all_nodes); do sum=$(( sum + $(du -s --block-size=1M "$(node_dir "$i")/obj" | cut -f1) )); done; echo "$sum"; }
@@ -44,6 +45,7 @@ for node in 0 1 2; do
   check "node $node shows the snapshot as it was" same $node disk@clean base
   check "and the disk as it is" same $node disk disk
 done
+check_exit 0 '^1 2 0 1 2 1 0 2 0 2$' "NBD clients see who has which objects" depths 1 disk
 check_exit 1 '' "a snapshot cannot be written" io "$(nbd_uri 0 disk@clean)" "write 0 4k"
 check_exit 1 'never changes' "dog says why" eval 'dog_on 0 vdi write disk@clean <<<x'
 check_exit 3 'already' "a tag is given once" dog_on 0 vdi snapshot disk -s clean
@@ -81,9 +83,15 @@ kill_node 1
 check "written on without a node" eval '
   both 0 clone clone "write -P 13 63M 4k" "discard 0 4M" && both 2 copy copy "write -P 14 5M 1M" && both 0 disk disk "write -P 15 9M 4k"'
 for disk in clone copy disk; do check "$disk is as its model" same 2 $disk $disk; done
+check "a disk is made meanwhile" dog_on 2 vdi create meanwhile 8M
 check "the node comes back" start_node 1
+check "and one while it joins" dog_on 0 vdi create joining 8M
 check "everything is redundant again" wait_healthy 0
 for disk in clone copy disk; do check "$disk through the node that was away" same 1 $disk $disk; done
+for disk in meanwhile joining; do
+  check "it serves $disk" io "$(nbd_uri 1 $disk)" "write -P 1 0 4k" "read -P 1 0 4k" "read -P 0 4k 1M"
+done
+check "both are deleted" dog_on 1 vdi delete --force meanwhile joining
 check "the snapshot is as it was" same 1 disk@clean base
 check "the tree shows who comes from whom" eval 'dog_on 0 vdi tree disk | tee "$work/tree" | grep -c "clone\|copy\|disk" | grep -qx 4 || { cat "$work/tree"; false; }'
 
@@ -107,9 +115,46 @@ check "space comes back" wait_until 90 "fewer bytes on the disks" stores_at_most
 check "what the clone shares with the deleted stays" same 1 clone clone
 check "all nodes are killed and started again" eval 'kill_all; start_cluster && wait_healthy 0'
 check "it is still there" same 0 clone clone
+for node in 0 1 2; do check "node $node lists it" eval "dog_on $node vdi list -q | grep -x clone"; done
 check "a check of it finds nothing" dog_on 0 vdi check clone
 check "the rest is deleted" dog_on 0 vdi delete clone
 check "and nothing is left" wait_until 30 "empty disks" stores_at_most 3
+
+phase "A disk that changes in part between its snapshots"
+truncate -s 12M "$work/often"
+check "it is filled" eval 'dog_on 0 vdi create often 12M && both 0 often often "write -P 9 0 12M"'
+for tag in 1 2 3; do
+  check "snapshot $tag, and a change" eval \
+    'dog_on 0 vdi snapshot often -s $tag && both 0 often often "write -P $tag 0 4M" "write -P $tag $(( 4 + tag ))M 4k"'
+done
+check "the snapshots are deleted, the middle one first" dog_on 0 vdi delete often@2 often@1 often@3
+check "no more stays than it holds" wait_until 90 "fewer bytes on the disks" stores_at_most $(( 3 * 12 + 6 ))
+check "which is right" same 1 often often
+check "it is deleted" dog_on 0 vdi delete --force often
+
+phase "The last number"
+last=last-zciadn  # its hash is the highest
+check_exit 0 '00ffffff' "a disk has it" eval 'dog_on 0 vdi create $last 4M && first_object $last'
+check "it is written" io "$(nbd_uri 0 $last)" "write -P 1 0 8k"
+check_exit 0 '/00000001' "after a snapshot it has the first" eval 'dog_on 0 vdi snapshot $last -s a && first_object $last'
+check "and shares as any other" io "$(nbd_uri 1 $last)" "write -P 2 0 4k" "read -P 2 0 4k" "read -P 1 4k 4k"
+check "both are deleted" dog_on 0 vdi delete --force $last $last@a
+has_last() { dog_on 0 vdi delete $last; sleep 0.5; dog_on 0 vdi create $last 4M && [[ $(first_object $last) == */00ffffff* ]]; }
+check "the number is given again" wait_until 90 "the number" has_last
+check "with nothing of the old disk" eval 'io "$(nbd_uri 2 $last)" "read -P 0 0 4M" && dog_on 0 vdi delete --force $last'
+
+phase "A repair with fewer nodes than copies"
+check "a disk has one block" eval 'dog_on 0 vdi create few 4M && io "$(nbd_uri 0 few)" "write -P 7 0 4k" flush'
+object=$(first_object few)
+check "two nodes stop" eval 'stop_node 2 && wait_until 60 "two nodes" sees_nodes 0 2 && stop_node 1'
+check "one copy is lost" rm "$(node_dir 1)/$object"
+check "its node returns" eval 'start_node 1 && wait_until 60 "two nodes" sees_nodes 0 2'
+has_copy() { dog_on 0 vdi check few; [[ -e $(node_dir 1)/$object ]]; }
+check "it is back after a check" wait_until 60 "the copy" has_copy
+check "the third node returns" eval 'start_node 2 && wait_healthy 0'
+check "all copies are good" eval 'dog_on 0 vdi check few && io "$(nbd_uri 1 few)" "read -P 7 0 4k"'
+check "it is deleted" dog_on 0 vdi delete --force few
+check "and nothing is left again" wait_until 60 "empty disks" stores_at_most 3
 
 phase "All disks in a directory"
 archive=$work/archive

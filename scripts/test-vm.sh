@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A virtual machine lives on a disk of the cluster: Linux boots from it under QEMU, and writes checksummed files to its ext4 while a node
-# is killed, while the node that QEMU talks to is killed, and until everything is killed at once. Not part of test.sh: it installs QEMU's
+# is killed, while the node that QEMU talks to is killed, while it migrates, and until everything is killed at once.
+# Not part of test.sh: it installs QEMU's
 # system emulator and downloads a kernel (some 30 MB, kept in build/vm), and emulates the processor in software.
 #
 #   scripts/test-vm.sh [--keep] [--preset NAME]
@@ -46,9 +47,18 @@ END
 }
 
 boot() {  # node
-  local options=()
+  local options=(-monitor "pipe:$work/monitor")
   guest_disk "$1" vm
   boot_guest "guest: up" "${options[@]}"
+}
+mkfifo "$work"/monitor.{in,out}
+# migrate NODE: the running machine moves to another QEMU, whose disk that node serves.
+migrate() {
+  local source=$vm options=(-incoming "unix:$work/migration")
+  guest_disk "$1" vm
+  mv "$work/console" "$work/console.before"
+  { wait_until 60 "the other QEMU" test -S "$work/migration" && echo "migrate -d unix:$work/migration" >"$work/monitor.in"; } &
+  boot_guest "guest: wrote" "${options[@]}" && kill "$source" && ! grep FAILED "$work/console.before"
 }
 kill_vm() { { kill -KILL "$vm"; wait "$vm"; } 2>/dev/null; return 0; }
 
@@ -76,6 +86,10 @@ check "node 0 is killed" kill_node 0
 check "node 0 returns" start_node 0
 check "the machine goes on writing" goes_on / 10
 check "the cluster becomes healthy" wait_healthy 1
+
+phase "The machine moves while it writes"
+check "it migrates to a QEMU at node 1" migrate 1
+check "and goes on writing" goes_on / 10
 type_line end
 check "the machine pauses" saw "guest: ended"
 check "every file is as it was written" all_right /
