@@ -45,6 +45,7 @@ for (( round = 1; round <= rounds; round++ )); do
     "$before" "$before_p99" "$before_max" "$after" "$after_p99" "$after_max" "$(awk -v a="$after" -v b="$before" 'BEGIN { print a / b }')"
 done
 ( sleep 2; dog_on 0 vdi snapshot bench -s during >/dev/null ) &
+taker=$!
 read -r during during_p99 during_max < <(writes)
-wait
+wait $taker || die "no snapshot"
 printf 'a snapshot meanwhile: %d IOPS, longest pause %s ms\n' "$during" "$during_max"
