@@ -7,8 +7,8 @@
 //
 // A full backup leaves out what is zeros; one of changes names zeros.
 //
-// The first frame ends behind the line of JSON. The others end behind the last record of an object. So a backup that was
-// cut off is good up to the end of some frame, and can be continued there.
+// The first frame ends behind the line of JSON. The others end behind the last record of an object. So a backup that
+// was cut off is good up to the end of some frame, and can be continued there.
 #pragma once
 #include <cstdint>
 #include <memory>

@@ -13,7 +13,7 @@ struct NodeRoom {
   std::uint64_t free = 0;    // bytes
 };
 
-// Bytes, an estimate for people. It takes nodes to fill by their vnodes, and a zone to get at most one part of an object.
+// Bytes, an estimate. It takes nodes to fill by their vnodes, and a zone to get at most one part of an object.
 std::uint64_t writable_space(std::span<const NodeRoom> nodes, Redundancy redundancy);
 
 }  // namespace sd::client

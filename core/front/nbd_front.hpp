@@ -61,7 +61,9 @@ class NbdFront final : public Front {
   bool waits() const { return !resolving_.empty(); }  // somebody does, for what the node knows
 
  private:
-  // A WRITE_ZEROES that keeps space allocated is as much work as a write, and may be as large as the disk: it is carried out piece by piece, a few at a time, and ends with the first failure. So is any other zeroing or trim of 4 GB or more.
+  // A WRITE_ZEROES that keeps space allocated is as much work as a write, and may be as large as the disk: it is
+  // carried out piece by piece, a few at a time, and ends with the first failure. So is any other zeroing or trim of
+  // 4 GB or more.
   struct Zeroing {
     IoRequest rest;
     std::uint64_t rest_length = 0;

@@ -164,7 +164,7 @@ inline constexpr std::string_view changes_context = "sheepdog:changed-since:";
 inline constexpr std::uint32_t changes_context_id = 2;
 inline constexpr std::uint32_t state_changed = 1;
 
-// QEMU's (docs/interop/nbd.rst there). The flags are a number: 0 nobody has data, 1 the export, 2 its parent, and so on.
+// QEMU's (docs/interop/nbd.rst there). Flags are a number: 0 nobody has data, 1 the export, 2 its parent, and so on.
 inline constexpr std::string_view depth_context = "qemu:allocation-depth";
 inline constexpr std::uint32_t depth_context_id = 3;
 
