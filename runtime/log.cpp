@@ -13,6 +13,7 @@
 #include <iterator>
 #include <memory>
 #include <mutex>
+#include <nlohmann/json.hpp>
 
 #include "runtime/log_limit.hpp"
 
@@ -31,20 +32,36 @@ spdlog::level::level_enum spdlog_level(Log::Level level) {
 }
 
 // The library has no level for what is neither good nor bad, and always written.
+std::string_view level_of(const spdlog::details::log_msg& message) {
+  const auto name = spdlog::level::to_string_view(message.level);
+  return message.level == spdlog::level::critical ? "audit" : std::string_view(name.data(), name.size());
+}
+
 class LevelName final : public spdlog::custom_flag_formatter {
  public:
   void format(const spdlog::details::log_msg& message, const std::tm&, spdlog::memory_buf_t& out) override {
-    const auto name = spdlog::level::to_string_view(message.level);
-    const bool audit = message.level == spdlog::level::critical;
-    fmt::format_to(std::back_inserter(out), "{:<7}",
-                   audit ? std::string_view("audit") : std::string_view(name.data(), name.size()));
+    fmt::format_to(std::back_inserter(out), "{:<7}", level_of(message));
   }
   std::unique_ptr<custom_flag_formatter> clone() const override { return std::make_unique<LevelName>(); }
 };
 
-std::unique_ptr<spdlog::formatter> line_formatter() {
+// A message may quote any bytes that a client sent.
+class JsonFields final : public spdlog::custom_flag_formatter {
+ public:
+  void format(const spdlog::details::log_msg& message, const std::tm&, spdlog::memory_buf_t& out) override {
+    const nlohmann::json text = std::string(message.payload.data(), message.payload.size());
+    fmt::format_to(std::back_inserter(out), "\"level\":\"{}\",\"message\":{}", level_of(message),
+                   text.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  }
+  std::unique_ptr<custom_flag_formatter> clone() const override { return std::make_unique<JsonFields>(); }
+};
+
+std::unique_ptr<spdlog::formatter> line_formatter(Log::Format format) {
   auto formatter = std::make_unique<spdlog::pattern_formatter>();
-  formatter->add_flag<LevelName>('*').set_pattern("%Y-%m-%d %H:%M:%S.%e %* %v");
+  if (format == Log::Format::json)
+    formatter->add_flag<JsonFields>('*').set_pattern("{\"time\":\"%Y-%m-%dT%H:%M:%S.%e%z\",%*}");
+  else
+    formatter->add_flag<LevelName>('*').set_pattern("%Y-%m-%d %H:%M:%S.%e%z %* %v");
   return formatter;
 }
 }  // namespace
@@ -88,7 +105,7 @@ struct Log::Limited {
 Log::Log(std::shared_ptr<spdlog::logger> logger, std::shared_ptr<FileSink> file)
     : logger_(std::move(logger)), file_(std::move(file)), limited_(std::make_shared<Limited>()) {}
 
-std::expected<Log, std::string> Log::open(Level level, const std::string& file) {
+std::expected<Log, std::string> Log::open(Level level, const std::string& file, Format format) {
   spdlog::sink_ptr sink;
   std::shared_ptr<FileSink> file_sink;
   if (file.empty()) {
@@ -98,7 +115,7 @@ std::expected<Log, std::string> Log::open(Level level, const std::string& file) 
     if (auto opened = file_sink->open(); !opened) return std::unexpected(std::move(opened.error()));
   }
   auto logger = std::make_shared<spdlog::logger>("sheep", std::move(sink));
-  logger->set_formatter(line_formatter());
+  logger->set_formatter(line_formatter(format));
   logger->set_level(spdlog_level(level));
   logger->flush_on(spdlog::level::info);
   return Log(std::move(logger), std::move(file_sink));
@@ -107,6 +124,14 @@ std::expected<Log, std::string> Log::open(Level level, const std::string& file) 
 std::expected<void, std::string> Log::reopen() const {
   if (!file_) return {};
   return file_->open();
+}
+
+void Log::on_sighup() const {
+  if (const auto opened = reopen(); !opened)
+    write(Level::error, fmt::format("received SIGHUP: {}; the log goes on in the old file", opened.error()));
+  else
+    info(to_file() ? "received SIGHUP: the log file was opened anew"
+                   : "received SIGHUP: the log goes to the terminal, there is no file to open anew");
 }
 
 Log Log::terminal() { return std::move(*open(Level::info, "")); }

@@ -18,9 +18,10 @@ namespace sd::runtime {
 class Log {
  public:
   using Level = LogLine::Level;
+  enum class Format { text, json };  // json: an object in each line, with `time` (RFC 3339), `level` and `message`
 
   // An empty `file` means standard error; else lines are appended to it. The error is a sentence for the user.
-  static std::expected<Log, std::string> open(Level level, const std::string& file);
+  static std::expected<Log, std::string> open(Level level, const std::string& file, Format format = Format::text);
   // Standard error, for what happens before the log that was asked for is at hand.
   static Log terminal();
   // For tests: swallows everything.
@@ -40,6 +41,8 @@ class Log {
   // After the file was renamed: what follows goes to a new one of the old name. The error is a sentence for the user;
   // the log then goes on where it was. Nothing happens without a file.
   std::expected<void, std::string> reopen() const;
+  // Reopens, and writes how that went.
+  void on_sighup() const;
 
  private:
   class FileSink;

@@ -1,5 +1,6 @@
 #include "runtime/log.hpp"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <stdlib.h>
 
@@ -39,6 +40,18 @@ TEST_F(LogFile, IsAppendedTo) {
   EXPECT_NE(text.find("info    one\n"), text.npos) << text;
   EXPECT_NE(text.find("warning two\n"), text.npos) << text;
   EXPECT_EQ(text.find("less"), text.npos) << text;
+}
+
+TEST_F(LogFile, TimesHaveTheirZone) {
+  Log::open(Log::Level::info, path_)->info("one");
+  EXPECT_THAT(text_of(path_), testing::MatchesRegex("[0-9-]{10} [0-9:.]{12}[+-][0-9:]{5} info    one\n"));
+}
+
+TEST_F(LogFile, InJsonAnyMessageIsOneValidLine) {
+  Log::open(Log::Level::info, path_, Log::Format::json)->write(Log::Level::audit, "a \"b\"\n\xff");
+  const std::string text = text_of(path_);
+  EXPECT_THAT(text, testing::ContainsRegex("^[{]\"time\":\"[0-9-]{10}T[0-9:.]{12}[+-][0-9:]{5}\",\"level\""));
+  EXPECT_THAT(text, testing::EndsWith("\"level\":\"audit\",\"message\":\"a \\\"b\\\"\\n\uFFFD\"}\n"));
 }
 
 TEST_F(LogFile, GoesOnInANewOneOfItsNameWhenOpenedAnew) {

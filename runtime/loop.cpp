@@ -82,7 +82,6 @@ struct Loop::Impl {
   void watch_space();
   void watch_signals();
   void watch_harmless_signals();
-  void reopen_log();
   void update_space();
   void watch_joining();
   void watch_keys();
@@ -436,6 +435,7 @@ void Loop::Impl::watch_joining() {
 
 void Loop::Impl::tell_manager() {
   if (!manager.listens()) return;
+  manager.alive();
   const NodeStatus status = node.status(steady_now());
   if (!status.open || stopping) return;
   manager.ready(status.trouble.empty() ? "serving" : "not serving: " + status.trouble);
@@ -478,20 +478,12 @@ void Loop::Impl::watch_harmless_signals() {
   harmless_signals.async_wait([this](boost::system::error_code error, int signal) {
     if (error) return;
     if (signal == SIGHUP)
-      reopen_log();
+      log.on_sighup();
     else
       log.info(
           fmt::format("received {}, which means nothing to this program", signal == SIGUSR1 ? "SIGUSR1" : "SIGUSR2"));
     watch_harmless_signals();
   });
-}
-
-void Loop::Impl::reopen_log() {
-  if (const auto opened = log.reopen(); !opened)
-    log.error(fmt::format("received SIGHUP: {}; the log goes on in the old file", opened.error()));
-  else
-    log.info(log.to_file() ? "received SIGHUP: the log file was opened anew"
-                           : "received SIGHUP: the log goes to the terminal, there is no file to open anew");
 }
 
 void ignore_harmless_signals() {

@@ -10,7 +10,7 @@
 
 namespace sd::runtime {
 
-ServiceManager::ServiceManager() {
+ServiceManager::ServiceManager() : watched_(std::getenv("WATCHDOG_USEC") != nullptr) {
   const char* path = std::getenv("NOTIFY_SOCKET");
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -32,6 +32,10 @@ void ServiceManager::ready(const std::string& status) {
   if (status == told_) return;
   told_ = status;
   send("READY=1\nSTATUS=" + status);
+}
+
+void ServiceManager::alive() const {
+  if (watched_) send("WATCHDOG=1");
 }
 
 void ServiceManager::stopping() { send("STOPPING=1\nSTATUS=stopping"); }

@@ -16,12 +16,15 @@ class ServiceManager {
   bool listens() const { return fd_ >= 0; }
   // The service is up, and this is how it is; says only what is new.
   void ready(const std::string& status);
+  // To be called every second or so. If the unit has WatchdogSec=, the manager restarts a service that falls silent.
+  void alive() const;
   void stopping();
 
  private:
   void send(std::string_view text) const;
 
   int fd_ = -1;
+  bool watched_ = false;
   std::string told_;
 };
 

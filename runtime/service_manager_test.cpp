@@ -51,6 +51,15 @@ TEST_F(ServiceManagerTest, HearsOnceThatTheServiceIsUpAndEachChangeOfItsStatus) 
   EXPECT_EQ(heard(), "STOPPING=1\nSTATUS=stopping");
 }
 
+TEST_F(ServiceManagerTest, HearsSignsOfLifeOnlyIfItAskedForThem) {
+  ::setenv("WATCHDOG_USEC", "180000000", 1);
+  ServiceManager().alive();
+  EXPECT_EQ(heard(), "WATCHDOG=1");
+  ::unsetenv("WATCHDOG_USEC");
+  ServiceManager().alive();
+  EXPECT_EQ(heard(), "");
+}
+
 TEST_F(ServiceManagerTest, IsNotNeeded) {
   ::unsetenv("NOTIFY_SOCKET");
   ServiceManager manager;

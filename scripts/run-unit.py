@@ -29,13 +29,14 @@ for setting, place in (("StateDirectory", "/var/lib"), ("LogsDirectory", "/var/l
     os.makedirs(path, exist_ok=True)
     os.chown(path, user.pw_uid, user.pw_gid)
 
-address = "/run/notify"
+address = f"/run/notify-{os.getpid()}"
 listener = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 listener.bind(address)
 os.chmod(address, 0o666)
 listener.settimeout(0.1)
+environment = {"NOTIFY_SOCKET": address, "WATCHDOG_USEC": settings["WatchdogSec"] + "000000", "PATH": "/usr/bin:/bin"}
 service = subprocess.Popen(settings["ExecStart"].split(), user=user.pw_uid, group=user.pw_gid, extra_groups=[],
-                           umask=int(settings["UMask"], 8), env={"NOTIFY_SOCKET": address, "PATH": "/usr/bin:/bin"})
+                           umask=int(settings["UMask"], 8), env=environment)
 for number in (signal.SIGHUP, signal.SIGTERM):
     signal.signal(number, lambda got, _: service.send_signal(got))
 

@@ -17,6 +17,15 @@ logged() { grep -Eq -- "$1" "$log"; }
 starts() { timeout 20 "$sheep" -b "$SD_BIND" -p "$(node_port 0)" "$@"; }
 signal() { kill "-$1" "$(node_pid 0)"; }
 
+phase "Options from the environment"
+printf 'port = 1111\nnbd = true\n' >"$work/conf"
+with() { env "SHEEPDOG_SHEEP_$1" "$sheep" --config "$work/conf" "${@:2}" "$dir"; }
+check_exit 0 '^port = 2222' "a variable counts more than the file" with PORT=2222 --print-config
+check_exit 0 '^port = 3333' "and less than the command line" with PORT=2222 -p 3333 --print-config
+check_exit 0 '^seed = ."a:1", "b:2"' "it may name several seeds" with SEED=a:1,b:2 --print-config
+check_exit 64 'nbd-port.*--nbd' "it may switch a flag off" with NBD=false --nbd-port 4444 --check
+check_exit 64 'SHEEPDOG_SHEEP_PORT' "a wrong one is named" with PORT=abc --check
+
 phase "Signals"
 check "a node starts" start_cluster --journal-size 32 --log-file "$log" || exit 1
 check "it is formatted" format_cluster 1

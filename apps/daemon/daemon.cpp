@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cctype>
 #include <csignal>
 #include <cstdlib>
 #include <ctime>
@@ -49,10 +50,45 @@ std::string configuration(const CLI::App& app) {
   return out;
 }
 
+bool is_in_environment(const CLI::Option& option) {
+  const char* value = std::getenv(option.get_envname().c_str());
+  return value && *value;
+}
+
+// The library prefers the file to the environment. But a package brings a file, and a variable is set to change it.
+class FileBelowEnvironment final : public CLI::ConfigTOML {
+ public:
+  explicit FileBelowEnvironment(const CLI::App& app) : app_(app) {}
+  std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
+    auto lines = CLI::ConfigTOML::from_config(input);
+    std::erase_if(lines, [this](const CLI::ConfigItem& item) {
+      const CLI::Option* option = app_.get_option_no_throw("--" + item.name);
+      return option && is_in_environment(*option);
+    });
+    return lines;
+  }
+
+ private:
+  const CLI::App& app_;
+};
+
+std::string variable_of(const CLI::App& app, const std::string& option) {
+  std::string name = "sheepdog-" + app.get_name() + "-" + option;
+  for (char& c : name) c = c == '-' ? '_' : static_cast<char>(std::toupper(c));
+  return name;
+}
+
+LogLine::Level log_level(const Arguments& a) {
+  using enum LogLine::Level;
+  return a.log_level == "debug" ? debug : a.log_level == "warning" ? warning : a.log_level == "error" ? error : info;
+}
+
 void define_configuration(CLI::App& app, Arguments& a) {
   app.set_config("--config", "",
-                 "Read options from this file, one in a line: NAME = VALUE; the command line counts more")
+                 "Read options from this file, one in a line: NAME = VALUE. Variables such as " +
+                     variable_of(app, "log-level") + " count more, and the command line most")
       ->type_name("FILE");
+  app.config_formatter(std::make_shared<FileBelowEnvironment>(app));
   app.allow_config_extras(CLI::config_extras_mode::error);
   app.add_flag_callback(
          "--print-config", [&app] { throw CLI::CallForVersion(configuration(app), 0); },
@@ -64,7 +100,7 @@ void define_configuration(CLI::App& app, Arguments& a) {
 
 }  // namespace
 
-CLI::Option* define(CLI::App& app, Arguments& a) {
+CLI::Option* define(CLI::App& app, Arguments& a, const std::string& interval_option) {
   define_configuration(app, a);
   app.add_option(
       "-y,--advertise", a.advertise,
@@ -75,10 +111,13 @@ CLI::Option* define(CLI::App& app, Arguments& a) {
   app.add_option("--heartbeat-timeout", a.heartbeat_timeout_ms, "A node silent for this long is taken out, ms")
       ->capture_default_str()
       ->check(CLI::Range(300, 600000));
-  app.add_option("--heartbeat-interval", a.heartbeat_interval_ms, "Time between heartbeats, ms")
+  app.add_option(interval_option, a.heartbeat_interval_ms, "Time between heartbeats, ms")
       ->capture_default_str()
       ->check(CLI::Range(10, 60000));
   app.add_option("--log-file", a.log_file, "Write the log there instead of the terminal");
+  app.add_option("--log-format", a.log_format, "text, or json: an object in each line")
+      ->capture_default_str()
+      ->check(CLI::IsMember({"text", "json"}));
   app.add_option("--cluster-key", a.cluster_key,
                  "File with the key that all nodes share (`dog security key` makes one); nobody is let in without it");
   app.add_option("--tls-certificates", a.certificates,
@@ -92,10 +131,13 @@ CLI::Option* define(CLI::App& app, Arguments& a) {
       "--allow-plain", a.allow_plain,
       "With keys: take connections without one too, until `dog cluster secure on`, while all nodes get theirs");
   return app.add_option("--seed", a.seeds, "HOST:PORT of a node of the cluster to join; may be repeated")
+      ->delimiter(',')
       ->allow_extra_args(false);
 }
 
 std::optional<int> parse(CLI::App& app, int argc, char** argv, const Arguments& a, const std::function<void()>& check) {
+  for (CLI::Option* option : app.get_options())
+    if (option->get_configurable()) option->envname(variable_of(app, option->get_single_name()));
   try {
     app.parse(argc, argv);
     if (a.heartbeat_timeout_ms < 10 * a.heartbeat_interval_ms)
@@ -103,8 +145,13 @@ std::optional<int> parse(CLI::App& app, int argc, char** argv, const Arguments& 
                                                                     10 * a.heartbeat_interval_ms));
     if (check) check();
   } catch (const CLI::ParseError& error) {
-    if (error.get_exit_code() == 0) return app.exit(error);  // --help, --version
     std::string problem = error.what();
+    for (CLI::Option* option : app.get_options()) {
+      if (is_in_environment(*option) && problem.contains(option->get_name()))
+        problem += " (" + option->get_envname() + " is set)";
+      option->envname("");  // --help states the rule once
+    }
+    if (error.get_exit_code() == 0) return app.exit(error);  // --help, --version
     constexpr std::string_view of_file = "INI was not able to parse ";
     if (problem.starts_with(of_file))
       problem.replace(0, of_file.size(), "the configuration file names an option that there is not: ");
@@ -240,28 +287,32 @@ static void open_disks(const std::vector<std::string>& paths, const std::string&
   }
 }
 
+std::expected<runtime::Log, std::string> open_log(const Arguments& a) {
+  using runtime::Log;
+  return Log::open(log_level(a), a.log_file, a.log_format == "json" ? Log::Format::json : Log::Format::text);
+}
+
+int refuse_start(const std::string& program, const std::string& why) {
+  fmt::print(stderr, "{}: {}\n", program, why);
+  return exit_cannot_start;
+}
+
+int report_checked(const std::string& program) {
+  fmt::print("{}: the options are right; nothing was started\n", program);
+  return 0;
+}
+
 int run(const std::string& program, const Arguments& a, std::expected<runtime::LoopOptions, std::string> options,
         const std::function<std::string(const NodeOptions& node, const std::string& directory)>& describe) {
-  const auto cannot_start = [&](const std::string& why) {
-    fmt::print(stderr, "{}: {}\n", program, why);
-    return exit_cannot_start;
-  };
+  const auto cannot_start = [&](const std::string& why) { return refuse_start(program, why); };
   if (!options) return cannot_start(options.error());
-  if (a.check_only) {
-    fmt::print("{}: the options are right; nothing was started\n", program);
-    return 0;
-  }
+  if (a.check_only) return report_checked(program);
   std::signal(SIGPIPE, SIG_IGN);
   take_little_address_space();
-  using runtime::Log;
-  const Log::Level level = a.log_level == "debug"     ? Log::Level::debug
-                           : a.log_level == "warning" ? Log::Level::warning
-                           : a.log_level == "error"   ? Log::Level::error
-                                                      : Log::Level::info;
-  options->node.log_level = level;
-  auto log = Log::open(level, a.log_file);
+  options->node.log_level = log_level(a);
+  auto log = open_log(a);
   if (!log) return cannot_start(log.error());
-  auto directory = runtime::DataDirectory::open(a.directory, a.journal);
+  auto directory = runtime::DataDirectory::open(a.directory, a.journal, *log);
   if (!directory) return cannot_start(directory.error());
   options->disk.directory = directory->path();
   options->disk.journal_directory = directory->journal_path();

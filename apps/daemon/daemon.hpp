@@ -21,7 +21,7 @@ inline constexpr std::string_view exit_codes =
     "than what the cluster knows, or the cluster went on without it); 64 wrong usage.";
 
 struct Arguments {
-  std::string directory, journal, advertise, log_level = "info", log_file;
+  std::string directory, journal, advertise, log_level = "info", log_format = "text", log_file;
   std::vector<std::string> seeds;
   std::vector<std::string> disks;  // besides that of the directory
   std::string cluster_key, certificates, disk_key;
@@ -32,11 +32,12 @@ struct Arguments {
 };
 
 // Adds the options that fill `arguments`, except for the directory and the journal, and those that read and show
-// configuration files. Returns the one named --seed.
-CLI::Option* define(CLI::App& app, Arguments& arguments);
+// configuration files. Returns the one named --seed. `interval_option` names the time between a node's heartbeats.
+CLI::Option* define(CLI::App& app, Arguments& arguments, const std::string& interval_option = "--heartbeat-interval");
 
 // Parses. Returns nothing if the program is to go on, else its exit code: 0 after --help, exit_usage after a complaint.
 // `check` throws a CLI::ValidationError about options that do not go together.
+// The command line counts most, then the environment (SHEEPDOG_PROGRAM_OPTION), then the configuration file.
 std::optional<int> parse(CLI::App& app, int argc, char** argv, const Arguments& arguments,
                          const std::function<void()>& check = {});
 
@@ -58,6 +59,13 @@ void share_memory(runtime::LoopOptions& options, std::size_t bytes);
 
 // A random number from the operating system.
 std::uint64_t fresh_seed();
+
+// The error is a sentence for the user.
+std::expected<runtime::Log, std::string> open_log(const Arguments& arguments);
+
+// Print under the name `program` why it ends before it has started, and return the exit code.
+int refuse_start(const std::string& program, const std::string& why);
+int report_checked(const std::string& program);
 
 // Takes the data directory, shares out this process's open files, runs the loop until it ends; returns the exit code.
 // `describe` gives the log's first line. Prints under the name `program` why it cannot start. Does not return when
