@@ -145,7 +145,7 @@ sd_folder(core_monitor core/monitor core_base core_client core_node nlohmann_jso
 
 sd_folder(sim sim core_access core_base core_client core_cluster core_datagram core_disk core_disks core_ec core_gateway core_member core_nbd core_node core_peer core_raft core_store core_volume)
 sd_folder(secure runtime/secure core_access core_base core_datagram OpenSSL::SSL fmt::fmt)
-sd_folder(runtime runtime core_base core_client core_datagram core_disk core_nbd core_node secure PkgConfig::URING Boost::headers Boost::context spdlog::spdlog fmt::fmt Threads::Threads)
+sd_folder(runtime runtime core_base core_client core_datagram core_disk core_nbd core_node secure PkgConfig::URING Boost::headers Boost::context spdlog::spdlog fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 if(TARGET runtime)
   target_compile_definitions(runtime PUBLIC BOOST_ASIO_DISABLE_BOOST_COROUTINE=1 BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_SEPARATE_COMPILATION)
   target_precompile_headers(runtime PRIVATE <boost/asio.hpp> <spdlog/spdlog.h>)
@@ -165,7 +165,7 @@ endif()
 sd_folder(runtime_catalog runtime/catalog core_base core_client runtime PkgConfig::SQLITE)
 sd_folder(runtime_nfs runtime/nfs core_base core_client core_nfs runtime runtime_catalog)
 sd_folder(runtime_http runtime/http core_base core_http core_s3 core_swift runtime runtime_catalog secure)
-sd_folder(runtime_monitor runtime/monitor core_base core_client core_http core_monitor runtime runtime_http secure)
+sd_folder(runtime_monitor runtime/monitor core_base core_client core_http core_monitor runtime runtime_catalog runtime_http secure)
 
 # The monitor's page is a part of the program.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS runtime/monitor/page.html)

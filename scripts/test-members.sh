@@ -16,7 +16,8 @@ head -c 1M /dev/urandom >"$work/data"
 start_witness() {
   local i=$1
   mkdir -p "$(node_dir "$i")"
-  setsid "$shepherd" -l "$SD_BIND:$(node_port "$i")" --seed "$SD_BIND:$(node_port 0)" --seed "$SD_BIND:$(node_port 1)" "$(node_dir "$i")" \
+  setsid "$shepherd" --witness --heartbeat-interval 1 -p $(( SD_BASE_PORT + 30 )) -l "$SD_BIND:$(node_port "$i")" \
+    --seed "$SD_BIND:$(node_port 0)" --seed "$SD_BIND:$(node_port 1)" "$(node_dir "$i")" \
     </dev/null >>"$(node_log "$i")" 2>&1 &
   echo $! >"$SD_STATE/node$i.pid"
   wait_until "$SD_START_TIMEOUT" "the witness to answer" port_open "$(node_port "$i")"
@@ -48,12 +49,15 @@ check "node 1 is down, and keeps its share" wait_until 20 "its grace time" node_
 check_exit 6 'is down' "dog cluster check says so" dog_on 0 cluster check
 check "node 1 returns" start_node 1
 check "the cluster becomes healthy" wait_healthy 0
+check "the witness is a monitor too" wait_until 30 "its /healthz" curl -sf --max-time 10 "http://127.0.0.1:$(( SD_BASE_PORT + 30 ))/healthz"
 check "node 0 is killed" kill_node 0
 check "input and output go on through node 1" reads_back 1 disk
 check "the witness holds no data" stores_nothing 2
 
 phase "No majority"
 check "the witness is killed too" kill_node 2
+check_exit 64 'add --witness' "its directory does not become a mere monitor's" timeout 20 "$shepherd" -p 0 "$(node_dir 2)"
+check_exit 64 'needs --witness' "nor are a witness's options ignored" timeout 20 "$shepherd" -p 0 -l "$SD_BIND" "$work/new"
 check "node 1 sees that it is alone" wait_until 20 "no majority" no_leader 1
 check "and stops serving when its lease ends" wait_until 20 "its lease to end" grep -q 'not serving: no lease' "$(node_log 1)"
 check_exit 0 'no lease' "dog node info answers, and says why it does not serve" dog_on 1 node info

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The monitor's page in a real browser, of a real cluster: healthy, with a node killed while it watches, and recovering.
+# Its alerts, and its history.
 #
 #   scripts/test-monitor.sh [--keep] [--shots DIRECTORY] [--busy SECONDS] [--preset NAME]
 #
@@ -23,12 +24,27 @@ check "three nodes start" start_cluster
 check "they are formatted" format_cluster 3
 check "disks are made" eval 'for i in 1 2 10; do dog_on 0 vdi create vm-$i 64M || exit 1; done'
 check "a name that is HTML is a name" dog_on 0 vdi create '<img src=x onerror=fail()>' 4M
-witness=3
-setsid "$SD_BIN/shepherd" -l "$SD_BIND:$(node_port $witness)" --seed "$SD_BIND:$(node_port 0)" --http-port "$http" "$(node_dir $witness)" \
-  </dev/null >>"$(node_log $witness)" 2>&1 &
-monitor=$!
+"$SD_PYTHON" "$SD_ROOT/scripts/webhook.py" $(( http + 1 )) >"$work/webhook" 2>"$SD_STATE/webhook.log" &
+log=$SD_STATE/monitor.log
+cat >"$work/conf" <<END
+alert-webhook = "http://127.0.0.1:$(( http + 1 ))/secret"
+alert-command = 'cat >>$work/command; echo "text, too: \$SHEEPDOG_ALERT" >>$work/command'
+END
+# start_monitor SEED
+start_monitor() {
+  no_proxy=127.0.0.1 "$SD_BIN/shepherd" -b 127.0.0.1 -p "$http" --heartbeat-interval 1 --failure-timeout 1 --config "$work/conf" \
+    --seed "$SD_BIND:$(node_port "$1")" --log-format json "$SD_STATE/monitor" </dev/null >>"$log" 2>&1 &
+  monitor=$!
+}
+told() { wait_until 90 "the $1 to be told '$2'" grep -q "$2" "$work/$1"; }
+start_monitor 2  # the node that will be killed
 check "the monitor says that all is well" wait_until 30 "a healthy cluster" answers healthz 200
 check_exit 0 '^sheepdog_cluster_node_up.* 1$' "it has metrics of the cluster" get metrics
+check "it has not joined" sees_nodes 0 3
+qemu-io -f raw -c 'sleep 100000' "$(nbd_uri 1 vm-10)" >/dev/null 2>&1 &
+client=$!
+check "it counts the clients of a disk" wait_until 60 "one" eval 'get "api/disks?search=vm-10" | grep "\"clients\":1"'
+kill $client
 check_exit 0 'vm-10' "it lists disks" get 'api/disks?search=vm-1'
 check_exit 0 'Only GET' "it changes nothing" curl -sS -X POST "http://127.0.0.1:$http/"
 
@@ -64,9 +80,15 @@ check "the page says so by itself" page wait "Something is wrong"
 check "which node, and what to do" page wait "node $SD_BIND:$(node_port 2) (is down|has just gone)"
 check "a picture is taken of that" page shot "$shots/node-down.png" 1200 light
 check "/healthz says so too" answers healthz 503
+check "the command is told, in JSON" told command '"status":"firing","code":"NODE_DOWN"'
+check "and in words" told command '^text, too: [ew]'
+check "the webhook is told, though it refuses at first" told webhook "firing NODE_DOWN $SD_BIND:$(node_port 2)"
+check "the log says why it had to try again" eval 'grep "did not reach the webhook.*503" "$log" && grep -i "did not reach.*redirect" "$log"'
+check_exit 1 '' "and does not give its URL away" grep secret "$log"
 check "the node returns" start_node 2
 check "the page says that all is well again" page wait 'All is well'
 check "and what happened" page wait 'over: NODE_DOWN'
+check "the webhook is told that it is over" told webhook "resolved NODE_DOWN"
 check "it loses its disk, and comes back empty" eval '
   kill_node 2 && rm -r "$(node_dir 2)" && dog_on 0 node recovery set-throttle --busy 2M --idle 2M && start_node 2'
 check "the page shows how far recovery is" page wait '[1-9][0-9]* of [1-9][0-9]* objects have all their copies; [1-9]'
@@ -78,6 +100,25 @@ kill -TERM $monitor
 check "the monitor stops cleanly" wait $monitor
 check "the page says that it is gone" page wait 'The monitor does not answer'
 close_page
+
+phase "The monitor starts anew"
+dog_on 0 cluster recover disable >/dev/null
+start_monitor 0
+check "a warning causes an alert too" told webhook "firing RECOVERY_OFF"
+check "the history is still there" eval 'get api/history | grep "over: NODE_DOWN"'
+{ kill -KILL $monitor; wait $monitor; } 2>/dev/null
+dog_on 0 cluster recover enable >/dev/null
+start_monitor 0
+check "what ended while it was dead is resolved" told webhook "resolved RECOVERY_OFF"
+kill -TERM $monitor; wait $monitor
+head -c 8192 /dev/urandom >"$SD_STATE/monitor/history.db"
+start_monitor 0
+check "with a damaged history it works" wait_until 30 "a healthy cluster" answers healthz 200
+check "and says so" grep 'no history is kept' "$log"
+kill_all
+check "a cluster that is gone causes an alert" told webhook "firing NO_ANSWER"
+kill -TERM $monitor; wait $monitor
+check "each line of its log is JSON" "$SD_PYTHON" -m json.tool --json-lines "$log"
 
 phase "200 nodes and 10,000 disks, made up"
 setsid "$SD_PYTHON" "$SD_ROOT/scripts/monitor-model.py" "$http" 200 10000 >"$SD_STATE/model.log" 2>&1 &

@@ -72,6 +72,20 @@ check "a disk is made" "$dog" -p "$port" vdi create disk 64M
 check "it says that it serves" wait_until 10 "its status" said '^STATUS=serving'
 check_exit 0 '^ok$' "/healthz says so too" metrics healthz
 check_exit 0 '^sheepdog_disks 1$' "/metrics has the disk" metrics metrics
+check "it gives the watchdog signs of life" wait_until 30 "two of them" eval '(( $(grep -c ^WATCHDOG=1 "$SD_STATE/unit.log") > 1 ))'
+"${inside[@]}" tee -a /etc/sheepdog/shepherd.conf >/dev/null <<END
+seed = ["127.0.0.1:$port"]
+port = $(( port + 21 ))
+END
+"${inside[@]}" python3 /run-unit.py /lib/systemd/system/shepherd.service >"$SD_STATE/monitor.log" 2>&1 &
+monitor=$!
+check "the monitor's service says how the cluster is" wait_until 30 "its status" grep -q '^STATUS=the cluster has no error' "$SD_STATE/monitor.log"
+check "and gives signs of life" wait_until 30 "one" grep -q '^WATCHDOG=1' "$SD_STATE/monitor.log"
+check "its configuration can be checked while it runs" "${inside[@]}" shepherd --check --config /etc/sheepdog/shepherd.conf
+kill -HUP $monitor
+check "it takes a reload" wait_until 30 "a line" grep -q 'received SIGHUP' "$SD_STATE/monitor.log"
+kill -TERM $monitor
+check "the monitor stops cleanly" wait $monitor
 log=/var/log/sheepdog/sheep.log
 "${inside[@]}" mv $log $log.1
 kill -HUP $unit

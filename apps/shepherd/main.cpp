@@ -1,89 +1,210 @@
-// shepherd: a witness. Holds a vote in the cluster log and nothing else, so that two storing nodes survive the loss of
-// one. Joins a cluster like any sheep; `dog` may be pointed at it. It also shows the cluster to people and programs.
+// shepherd: the monitor. It follows a cluster as a client that only asks, shows it to people and programs, and sends
+// alerts. With --witness it also joins, and holds a vote in the cluster log: then two storing nodes survive the loss of
+// one.
 #include <fmt/format.h>
+
+#include <cmath>
+#include <csignal>
 
 #include "apps/daemon/daemon.hpp"
 #include "core/base/program_version.hpp"
 #include "runtime/address.hpp"
+#include "runtime/data_directory.hpp"
 #include "runtime/monitor/cluster_server.hpp"
+#include "runtime/service_manager.hpp"
 
 namespace {
 
+using sd::monitor::ClusterServer;
+using sd::monitor::MonitorOptions;
+
+constexpr std::uint16_t witness_port = 7102;
+constexpr const char* default_directory = "/var/lib/shepherd";
+constexpr const char* witness_only[] = {
+    "--listen", "--advertise", "--zone", "--heartbeat-timeout", "--witness-heartbeat", "--disk-key", "--allow-plain"};
+
 struct Arguments : sd::daemon::Arguments {
-  std::string listen = "0.0.0.0:7100", http_bind = "127.0.0.1";
-  std::uint16_t http_port = 0;
+  std::string bind, listen, webhook, command;
+  std::uint16_t port = 7100;
+  double interval_s = 5;
+  std::uint32_t failure_timeout_s = 30;
+  bool witness = false;
 };
 
 void define(CLI::App& app, Arguments& a) {
-  a.directory = "/var/lib/shepherd";
+  a.directory = default_directory;
   app.set_version_flag("--version", "shepherd " + sd::program_version());
   app.footer(
-      "Example, two sheep on 10.0.0.1 and 10.0.0.2, and a witness on a third machine:\n"
-      "  shepherd -l 10.0.0.3:7100 --seed 10.0.0.1:7000 --seed 10.0.0.2:7000 /var/lib/shepherd\n"
-      "With --http-port 7180 it also shows how the cluster is: http://127.0.0.1:7180/\n"
-      "It needs some megabytes of disk for its copy of the cluster log, and little else. It never holds data of "
-      "disks.\n" +
+      "Examples:\n"
+      "  shepherd --seed 10.0.0.1:7000      # the page is at http://127.0.0.1:7100/\n"
+      "  shepherd --seed 10.0.0.1:7000 --alert-command 'logger -p daemon.crit \"$SHEEPDOG_ALERT\"'\n"
+      "  shepherd --witness -l 10.0.0.3 --seed 10.0.0.1:7000 --seed 10.0.0.2:7000      # a third vote for two sheep\n"
+      "It needs some megabytes of disk, and little else. It never holds data of disks.\n" +
       std::string(sd::daemon::exit_codes));
-  app.add_option("DIR,--directory", a.directory, "Directory for its copy of the cluster log; created if missing")
+  app.add_option("DIR,--directory", a.directory,
+                 "Directory for the history, and a witness's copy of the cluster log; created if missing")
       ->capture_default_str();
-  app.add_option("-l,--listen", a.listen, "ADDR:PORT for clients (dog); other nodes connect to the next port")
-      ->capture_default_str();
-  app.add_option("--http-port", a.http_port,
-                 "Serve a page that shows how the cluster is, and /metrics and /healthz, on this port; 0: do not")
+  app.add_option("-b,--bind-addr,--http-bind", a.bind,
+                 "Address of the page; whoever reaches it may read it (default: 127.0.0.1)");
+  app.add_option("-p,--port,--http-port", a.port, "Port of the page, /metrics and /healthz; 0: none")
       ->capture_default_str()
       ->check(CLI::Range(0, 65535));
-  app.add_option("--http-bind", a.http_bind, "Address for that port; whoever reaches it may read the page")
-      ->capture_default_str();
+  app.add_option("--heartbeat-interval", a.interval_s, "Seconds between two looks at all nodes")
+      ->capture_default_str()
+      ->check(CLI::Range(0.1, 60.0));
+  app.add_option("--failure-timeout", a.failure_timeout_s, "What is wrong for so many seconds causes an alert")
+      ->capture_default_str()
+      ->check(CLI::Range(0, 86400));
+  app.add_option("--alert-webhook", a.webhook, "POST alerts there, as JSON; needs curl")->type_name("URL");
+  app.add_option("--alert-command", a.command,
+                 "Run this shell command for alerts: JSON is on its input, the text in $SHEEPDOG_ALERT");
+  app.add_flag("--witness", a.witness, "Also join the cluster, and vote");
+  app.add_option("-l,--listen", a.listen,
+                 "ADDR[:PORT] for clients (dog); other nodes connect to the next port (default: the address of -b if "
+                 "given, else all; port 7102)");
   app.add_option("--log-level", a.log_level, "debug, info, warning or error")
       ->capture_default_str()
       ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
-  sd::daemon::define(app, a)->required();
+  sd::daemon::define(app, a, "--witness-heartbeat")
+      ->description("HOST:PORT of a node of the cluster; may be repeated (default without --witness: 127.0.0.1:7000)");
+  app.get_option("--cluster-key")
+      ->description("File with a monitor's key (`dog security issue monitor`); a witness needs the cluster's");
+  app.get_option("--tls-certificates")
+      ->description("Directory with a monitor's certificate and the roots to believe; a witness needs a node's");
+  for (const char* name : witness_only) app.get_option(name)->group("With --witness");
 }
 
-std::expected<sd::runtime::LoopOptions, std::string> loop_options(const Arguments& a) {
-  auto listen = sd::runtime::parse_address(a.listen, 7100);
-  if (!listen) return std::unexpected(listen.error());
-  auto o = sd::daemon::loop_options(a, *listen);
-  if (!o) return o;
-  if (auto ok = sd::daemon::use_keys(a, "", *o); !ok) return std::unexpected(ok.error());
+void check(const CLI::App& app, const Arguments& a) {
+  if (std::isnan(a.interval_s)) throw CLI::ValidationError("--heartbeat-interval must be a number");
+  if (!a.webhook.empty() && !a.webhook.starts_with("http://") && !a.webhook.starts_with("https://"))
+    throw CLI::ValidationError("--alert-webhook must begin with http:// or https://");
+  if (a.witness) {
+    if (a.seeds.empty()) throw CLI::ValidationError("--witness needs --seed");
+    return;
+  }
+  // The cluster counts on that vote. A monitor in its place would run, and look well.
+  if (sd::runtime::has_identity(a.directory))
+    throw CLI::ValidationError(a.directory +
+                               " holds a member of a cluster, or cannot be read: add --witness to let a witness go on "
+                               "voting, or give the monitor another directory");
+  for (const char* name : witness_only)
+    if (app.count(name) > 0) throw CLI::ValidationError(std::string(name) + " needs --witness");
+}
+
+std::expected<MonitorOptions, std::string> monitor_options(const Arguments& a) {
+  using Kind = sd::monitor::Receiver::Kind;
+  MonitorOptions o;
+  for (const std::string& text : a.seeds) {
+    const auto seed = sd::runtime::parse_address(text, 7000);
+    if (!seed) return std::unexpected(seed.error());
+    o.first.push_back(*seed);
+  }
+  if (o.first.empty()) o.first.push_back(sd::Endpoint::v4(127, 0, 0, 1, 7000));
+  o.keys = {a.cluster_key, a.certificates};
+  if (!o.keys.empty())
+    if (const auto keys = sd::secure::Keys::load(o.keys); !keys) return std::unexpected(keys.error());
+  o.interval = std::chrono::milliseconds(std::lround(a.interval_s * 1000));
+  o.failure_timeout = std::chrono::seconds(a.failure_timeout_s);
+  o.history_path = a.directory + "/history.db";
+  if (!a.webhook.empty()) o.receivers.push_back({Kind::webhook, a.webhook});
+  if (!a.command.empty()) o.receivers.push_back({Kind::command, a.command});
+  return o;
+}
+
+int cannot_start(const std::string& why) { return sd::daemon::refuse_start("shepherd", why); }
+
+// Options are also checked beside a service that runs, and has the port.
+std::expected<void, std::string> listen(const Arguments& a, const sd::Endpoint& page, ClusterServer& server) {
+  if (page.port == 0 || a.check_only) return {};
+  return server.listen(page);
+}
+
+std::string describe_page(const sd::Endpoint& page) {
+  return page.port == 0 ? "it serves no page" : fmt::format("its page is at http://{}/", sd::to_string(page));
+}
+
+int run_witness(const Arguments& a, const sd::Endpoint& page, MonitorOptions monitor) {
+  const auto at = sd::runtime::parse_address(!a.listen.empty() ? a.listen
+                                             : !a.bind.empty() ? a.bind
+                                                               : "0.0.0.0",
+                                             witness_port);
+  if (!at) return cannot_start(at.error());
+  if (page.port == at->port || page.port == at->port + 1)
+    return cannot_start(fmt::format("the witness takes the ports {} and {}: give the page another one with --port",
+                                    at->port, at->port + 1));
+  auto o = sd::daemon::loop_options(a, *at);
+  if (!o) return cannot_start(o.error());
+  if (const auto ok = sd::daemon::use_keys(a, "", *o); !ok) return cannot_start(ok.error());
   o->node.vnodes = 0;
   o->node.witness = true;
   o->node.journal_bytes = 4u << 20;
   o->node.apply_bytes = 1u << 20;
   o->node.max_dirty_bytes = 2u << 20;
-  return o;
+
+  ClusterServer server;
+  if (const auto ok = listen(a, page, server); !ok) return cannot_start(ok.error());
+  monitor.first.insert(monitor.first.begin(), o->node.address);
+  o->started = [&](const sd::runtime::Log& log, const auto&) { server.follow(monitor, log); };
+  return sd::daemon::run("shepherd", a, std::move(o), [&](const sd::NodeOptions& node, const std::string& directory) {
+    return fmt::format("shepherd {} is a witness, and keeps the cluster log in {} (zone {}); {}",
+                       sd::to_string(node.address), directory, node.zone, describe_page(page));
+  });
 }
 
-// The monitor is a client of the cluster: it asks the witness, and the seeds while that is not let in.
-std::expected<void, std::string> add_monitor(const Arguments& a, sd::runtime::LoopOptions& o,
-                                             sd::monitor::ClusterServer& server) {
-  auto at = sd::runtime::parse_address(a.http_bind, a.http_port);
-  if (!at) return std::unexpected(at.error());
-  at->port = a.http_port;
-  if (auto listens = server.listen(*at); !listens) return listens;
-  std::vector<sd::Endpoint> first = {o.node.address};
-  first.insert(first.end(), o.node.seeds.begin(), o.node.seeds.end());
-  o.started = [&server, first = std::move(first), keys = o.key_paths](const auto&, const auto&) {
-    server.follow(first, keys);
-  };
-  return {};
+// Until SIGTERM or SIGINT.
+void follow(ClusterServer& server, const MonitorOptions& options, const sd::runtime::Log& log) {
+  sigset_t signals;
+  ::sigemptyset(&signals);
+  for (const int signal : {SIGTERM, SIGINT, SIGHUP}) ::sigaddset(&signals, signal);
+  ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);  // before there are threads: they inherit it
+  for (const int signal : {SIGTERM, SIGINT, SIGHUP}) std::signal(signal, SIG_DFL);  // an ignored one may get lost
+  server.follow(options, log);
+  sd::runtime::ServiceManager manager;
+  for (int signal = 0; signal != SIGTERM && signal != SIGINT;) {
+    manager.ready(server.status());
+    manager.alive();
+    log.tell_left_out();
+    constexpr timespec second{1, 0};
+    signal = ::sigtimedwait(&signals, nullptr, &second);
+    if (signal == SIGHUP) log.on_sighup();
+  }
+  manager.stopping();
+  log.info("the monitor stops");
+  log.tell_left_out(true);
 }
 
-std::string describe(const sd::NodeOptions& node, const std::string& directory) {
-  return fmt::format("shepherd {} keeps the cluster log in {} (zone {})", sd::to_string(node.address), directory,
-                     node.zone);
+int run_monitor(const Arguments& a, const sd::Endpoint& page, MonitorOptions options) {
+  if (a.check_only) return sd::daemon::report_checked("shepherd");
+  std::signal(SIGPIPE, SIG_IGN);
+  const auto log = sd::daemon::open_log(a);
+  if (!log) return cannot_start(log.error());
+  const auto directory = sd::runtime::DataDirectory::open(a.directory, "", *log);
+  if (!directory) {
+    // Any user may have a look at a cluster, without making a place for that first.
+    if (a.directory != default_directory) return cannot_start(directory.error());
+    log->warning("no history is kept: " + directory.error());
+    options.history_path.clear();
+  }
+  ClusterServer server;
+  if (const auto ok = listen(a, page, server); !ok) return cannot_start(ok.error());
+  log->info(fmt::format("shepherd follows the cluster of {}, and does not vote; {}", sd::to_string(options.first[0]),
+                        describe_page(page)));
+  follow(server, options, *log);
+  return 0;
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app("shepherd: a witness of a Sheepdog cluster. Votes, and holds no data.", "shepherd");
+  CLI::App app("shepherd: the monitor of a Sheepdog cluster. Shows how it is, sends alerts, and may be a witness.",
+               "shepherd");
   Arguments a;
   define(app, a);
-  if (const auto code = sd::daemon::parse(app, argc, argv, a)) return *code;
-  auto options = loop_options(a);
-  sd::monitor::ClusterServer monitor;
-  if (options && a.http_port != 0)
-    if (auto added = add_monitor(a, *options, monitor); !added) options = std::unexpected(std::move(added.error()));
-  return sd::daemon::run("shepherd", a, std::move(options), describe);
+  if (const auto code = sd::daemon::parse(app, argc, argv, a, [&] { check(app, a); })) return *code;
+  sd::runtime::ignore_harmless_signals();
+  auto options = monitor_options(a);
+  if (!options) return cannot_start(options.error());
+  const auto page = sd::runtime::parse_address(a.bind.empty() ? "127.0.0.1" : a.bind, a.port);
+  if (!page) return cannot_start(page.error());
+  return (a.witness ? run_witness : run_monitor)(a, *page, std::move(*options));
 }

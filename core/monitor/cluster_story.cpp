@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <utility>
 
 #include "core/base/redundancy.hpp"
@@ -17,7 +18,20 @@ constexpr std::string_view severity_names[] = {"note", "warning", "error"};
 
 std::string_view text_of(Severity severity) { return severity_names[static_cast<std::size_t>(severity)]; }
 
-std::string key_of(const client::Finding& finding) { return finding.code + " " + finding.node; }
+constexpr std::string_view no_answer = "NO_ANSWER";
+
+// A look without the finding proves its end only if those who would know have answered.
+bool would_show(const Look& look, const client::Finding& finding) {
+  if (finding.code == no_answer) return true;
+  if (!look.trouble.empty() || look.cluster.leader == 0) return false;
+  bool listed = false;
+  for (const Look::Node& node : look.nodes) {
+    if (node.entry.address != finding.node) continue;
+    if (node.report || (node.entry.witness && node.entry.up)) return true;
+    listed = true;
+  }
+  return !listed;
+}
 
 // Of counters, which begin anew with their node. `ms` is not 0.
 std::uint64_t rate(std::uint64_t now, std::uint64_t before, std::int64_t ms) {
@@ -65,29 +79,73 @@ Space space_of(const Look& look) {
 
 }  // namespace
 
-void ClusterStory::tell(const Look& at, Severity severity, std::string text) {
-  events_.push_back({at.time_ms, severity, std::move(text)});
-  if (events_.size() > events) events_.pop_front();
+std::string key_of(const client::Finding& finding) {
+  return finding.node.empty() ? finding.code : finding.code + " " + finding.node;
 }
 
-void ClusterStory::note_changes(const Look& next) {
-  std::map<std::string, std::int64_t> since;
+std::string to_string(const Alert& alert) {
+  if (alert.resolved) return "over: " + key_of(alert.finding);
+  return std::string(text_of(alert.finding.severity)) + " " + alert.finding.code + ": " + alert.finding.text;
+}
+
+json alert_message(std::span<const Alert> alerts, std::int64_t time_ms) {
+  std::string text;
+  json list = json::array();
+  for (const Alert& alert : alerts) {
+    if (!text.empty()) text += '\n';
+    text += to_string(alert);
+    list.push_back({{"status", alert.resolved ? "resolved" : "firing"},
+                    {"code", alert.finding.code},
+                    {"node", alert.finding.node},
+                    {"severity", text_of(alert.finding.severity)},
+                    {"text", alert.finding.text},
+                    {"since", alert.since_ms}});
+  }
+  return {{"text", text}, {"time", time_ms}, {"alerts", std::move(list)}};
+}
+
+void ClusterStory::tell(const Look& at, Severity severity, std::string text) {
+  past_.events.push_back({at.time_ms, severity, std::move(text)});
+  if (past_.events.size() > events) past_.events.pop_front();
+}
+
+void ClusterStory::open_findings(const Look& next, std::vector<Alert>& alerts) {
   for (const client::Finding& finding : next.findings.findings) {
     const std::string key = key_of(finding);
-    const auto known = since_.find(key);
-    since[key] = known == since_.end() ? next.time_ms : known->second;
-    if (known == since_.end()) tell(next, finding.severity, finding.text);
+    const auto [at, is_new] = past_.open.try_emplace(key, OpenFinding{finding, next.time_ms});
+    if (is_new) tell(next, finding.severity, finding.text);
+    OpenFinding& open = at->second;
+    open.finding = finding;
+    open.since_ms = std::min(open.since_ms, next.time_ms);  // the clock may have been set back
+    if (finding.severity == Severity::note || next.time_ms - open.since_ms < failure_timeout_ms_) continue;
+    if (const auto last = alerted_ms_.find(key); last != alerted_ms_.end() && next.time_ms - last->second < reminder_ms)
+      continue;
+    open.alerted = true;
+    alerted_ms_[key] = next.time_ms;
+    alerts.push_back({finding, open.since_ms, false});
   }
-  // What nobody can say now may be wrong still.
-  if (next.trouble.empty())
-    for (const client::Finding& finding : look_.findings.findings)
-      if (!since.contains(key_of(finding)))
-        tell(next, Severity::note, "over: " + finding.code + (finding.node.empty() ? "" : " " + finding.node));
-  if (next.trouble != look_.trouble && next.trouble.empty()) tell(next, Severity::note, "the cluster answers again");
+}
+
+void ClusterStory::close_findings(const Look& next, std::vector<Alert>& alerts) {
+  std::set<std::string> seen;
+  for (const client::Finding& finding : next.findings.findings) seen.insert(key_of(finding));
+  for (auto at = past_.open.begin(); at != past_.open.end();) {
+    const auto& [key, open] = *at;
+    if (seen.contains(key) || !would_show(next, open.finding)) {
+      ++at;
+      continue;
+    }
+    tell(next, Severity::note, open.finding.code == no_answer ? "the cluster answers again" : "over: " + key);
+    if (open.alerted) alerts.push_back({open.finding, open.since_ms, true});
+    alerted_ms_.erase(key);
+    at = past_.open.erase(at);
+  }
+}
+
+void ClusterStory::note_epoch(const Look& next) {
   if (next.trouble.empty() && look_.cluster.epoch != 0 && next.cluster.epoch != look_.cluster.epoch)
     tell(next, Severity::note,
          "epoch " + std::to_string(next.cluster.epoch) + ": the members that hold data have changed");
-  since_ = std::move(since);
 }
 
 // A node that was started anew counts from nothing.
@@ -134,8 +192,8 @@ void ClusterStory::measure(const Look& next) {
   const Space space = space_of(next);
   point.size = space.size;
   point.used = space.size - space.free;
-  points_.push_back(point);
-  if (points_.size() > points) points_.pop_front();
+  past_.points.push_back(point);
+  if (past_.points.size() > points) past_.points.pop_front();
 
   const Swept now = swept(next), old = swept(look_);
   recovery_rate_ = rate(now.bytes, old.bytes, ms);
@@ -143,11 +201,15 @@ void ClusterStory::measure(const Look& next) {
     recovery_left_s_ = (now.all - now.done) * static_cast<std::uint64_t>(ms) / (now.done - old.done) / 1000;
 }
 
-void ClusterStory::add(Look look) {
-  if (!look.trouble.empty()) look.findings.findings = {{Severity::error, "NO_ANSWER", look.trouble, {}}};
-  note_changes(look);
+std::vector<Alert> ClusterStory::add(Look look) {
+  if (!look.trouble.empty()) look.findings.findings = {{Severity::error, std::string(no_answer), look.trouble, {}}};
+  std::vector<Alert> alerts;
+  open_findings(look, alerts);
+  close_findings(look, alerts);
+  note_epoch(look);
   measure(look);
   look_ = std::move(look);
+  return alerts;
 }
 
 json ClusterStory::as_json(const Event& event) {
@@ -162,7 +224,7 @@ json ClusterStory::overview() const {
                         {"code", finding.code},
                         {"node", finding.node},
                         {"text", finding.text},
-                        {"since", since_.at(key_of(finding))}});
+                        {"since", past_.open.at(key_of(finding)).since_ms}});
   for (const Look::Node& node : look_.nodes) {
     const client::NodeEntry& entry = node.entry;
     json one = {{"address", entry.address},
@@ -203,21 +265,21 @@ json ClusterStory::overview() const {
               {"free", space.free},
               {"recovery", std::move(recovery)},
               {"nodes", std::move(nodes)}};
-  if (!points_.empty() && points_.back().time_ms == look_.time_ms) {
-    const Point& p = points_.back();
+  if (!past_.points.empty() && past_.points.back().time_ms == look_.time_ms) {
+    const Point& p = past_.points.back();
     out["point"] = {p.time_ms, p.read_rate, p.write_rate, p.requests, p.latency_us, p.used, p.size};
   }
   out["events"] = json::array();
-  for (const Event& event : events_)
+  for (const Event& event : past_.events)
     if (event.time_ms == look_.time_ms) out["events"].push_back(as_json(event));
   return out;
 }
 
 json ClusterStory::history() const {
   json past = json::array(), told = json::array();
-  for (const Point& p : points_)
+  for (const Point& p : past_.points)
     past.push_back({p.time_ms, p.read_rate, p.write_rate, p.requests, p.latency_us, p.used, p.size});
-  for (const Event& event : events_) told.push_back(as_json(event));
+  for (const Event& event : past_.events) told.push_back(as_json(event));
   return {{"time", look_.time_ms},
           {"point", {"time", "read", "written", "requests", "latency_us", "used", "size"}},
           {"points", std::move(past)},
@@ -233,6 +295,9 @@ json ClusterStory::disks(const std::string& search, std::size_t first) const {
     const auto stored = look_.stored.find(disk.vid);
     const auto rates = disk_rates_.find(disk.name);
     const Rates of = rates == disk_rates_.end() ? Rates{} : rates->second;
+    std::size_t clients = 0;
+    for (const Look::Node& node : look_.nodes)
+      if (const auto at = node.clients.find(disk.name); at != node.clients.end()) clients += at->second;
     found.push_back(
         {{"name", disk.name},
          {"size", disk.size},
@@ -240,6 +305,7 @@ json ClusterStory::disks(const std::string& search, std::size_t first) const {
          {"redundancy", to_string(redundancy)},
          {"snapshot", disk.snapshot},
          {"owner", disk.owner_address},
+         {"clients", clients},
          {"read", of.read},
          {"written", of.write},
          {"requests", of.requests}});

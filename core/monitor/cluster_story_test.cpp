@@ -14,6 +14,7 @@ Look look_at(std::int64_t time_ms, std::uint64_t read_bytes) {
   Look look;
   look.time_ms = time_ms;
   look.cluster.epoch = look.cluster.clean_epoch = 1;
+  look.cluster.leader = 1;
   Look::Node node;
   node.entry.id = 1;
   node.entry.address = "10.0.0.1:7000";
@@ -80,6 +81,58 @@ TEST(ClusterStory, AClusterThatDoesNotAnswerIsInTrouble) {
   for (const auto& event : history["events"]) EXPECT_FALSE(event["text"].get<std::string>().starts_with("over"));
 }
 
+Look full_at(std::int64_t time_ms) {
+  Look look = look_at(time_ms, 0);
+  look.findings.findings = {{Severity::error, "DISK_FULL", "full", "10.0.0.1:7000"},
+                            {Severity::note, "ONE_COPY", "a note wakes nobody", ""}};
+  return look;
+}
+std::string told(ClusterStory& story, Look look) {
+  return alert_message(story.add(std::move(look)), 0)["text"].get<std::string>();
+}
+constexpr const char *firing = "error DISK_FULL: full", *resolved = "over: DISK_FULL 10.0.0.1:7000";
+
+TEST(Alerts, WhatLastsIsToldAndRepeatedAndResolved) {
+  ClusterStory story(30'000);
+  EXPECT_EQ(told(story, full_at(1000)), "");
+  EXPECT_EQ(told(story, full_at(30'999)), "");
+  EXPECT_EQ(told(story, full_at(31'000)), firing);
+  EXPECT_EQ(told(story, full_at(30'999 + ClusterStory::reminder_ms)), "");
+  EXPECT_EQ(told(story, full_at(31'000 + ClusterStory::reminder_ms)), firing);
+  EXPECT_EQ(told(story, look_at(32'000 + ClusterStory::reminder_ms, 0)), resolved);
+}
+
+TEST(Alerts, WhatPassesWithinTheTimeoutIsNotTold) {
+  ClusterStory story(30'000);
+  for (const Look& look : {full_at(1000), look_at(20'000, 0), full_at(40'000), look_at(80'000, 0)})
+    EXPECT_EQ(told(story, look), "");
+}
+
+TEST(Alerts, SilenceResolvesNothing) {
+  ClusterStory story;
+  EXPECT_EQ(told(story, full_at(1000)), firing);
+  Look node_silent = look_at(2000, 0), all_silent = look_at(3000, 0), no_leader = look_at(4000, 0);
+  node_silent.nodes[0].report.reset();
+  all_silent.trouble = "nobody";
+  no_leader.cluster.leader = 0;
+  EXPECT_EQ(told(story, node_silent), "");
+  EXPECT_EQ(told(story, all_silent), "error NO_ANSWER: nobody");
+  EXPECT_EQ(told(story, no_leader), "over: NO_ANSWER");
+  EXPECT_EQ(told(story, full_at(5000)), "");
+  EXPECT_EQ(story.overview()["findings"][0]["since"], 1000);
+  Look node_left = look_at(6000, 0);
+  node_left.nodes.clear();
+  EXPECT_EQ(told(story, node_left), resolved);
+}
+
+TEST(Alerts, ARestartRepeatsWhatStandsAndResolvesWhatHasEnded) {
+  ClusterStory before;
+  before.add(full_at(1000));
+  ClusterStory stands(0, before.past()), ended(0, before.past());
+  EXPECT_EQ(told(stands, full_at(2000)), firing);
+  EXPECT_EQ(told(ended, look_at(2000, 0)), resolved);
+}
+
 TEST(ClusterStory, ItsMemoryIsBounded) {
   ClusterStory story;
   for (std::int64_t i = 1; i <= 1000; ++i) {
@@ -91,7 +144,7 @@ TEST(ClusterStory, ItsMemoryIsBounded) {
   EXPECT_EQ(story.history()["events"].size(), ClusterStory::events);
 }
 
-// It is sent to each page every other second.
+// It is sent to each page after each look.
 TEST(ClusterStory, TheOverviewOfALargeClusterIsSmall) {
   ClusterStory story;
   for (std::int64_t second = 1; second < 4; second += 2) {

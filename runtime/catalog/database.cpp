@@ -44,7 +44,7 @@ Blob Query::blob(int column) const {
 
 bool Query::is_null(int column) const { return sqlite3_column_type(statement_, column) == SQLITE_NULL; }
 
-Database::Database(Vfs& vfs, sqlite3* handle)
+Database::Database(Vfs* vfs, sqlite3* handle)
     : vfs_(vfs), handle_(handle), statements_(std::make_unique<Statements>()) {}
 
 Database::~Database() {
@@ -56,7 +56,7 @@ std::expected<std::unique_ptr<Database>, std::string> Database::open(Vfs& vfs, s
   sqlite3* handle = nullptr;
   const int result =
       sqlite3_open_v2("catalog", &handle, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, vfs.name());
-  std::unique_ptr<Database> database(new Database(vfs, handle));
+  std::unique_ptr<Database> database(new Database(&vfs, handle));
   if (result != SQLITE_OK)
     return std::unexpected(fmt::format("the database cannot be opened: {}", sqlite3_errstr(result)));
   // Exclusive before all else: then the index of the log is in this process's memory.
@@ -67,6 +67,16 @@ std::expected<std::unique_ptr<Database>, std::string> Database::open(Vfs& vfs, s
   database->script(fmt::format("PRAGMA cache_size = -{}", cache_bytes >> 10).c_str());
   if (database->failed())
     return std::unexpected(fmt::format("the database cannot be opened: {}", database->failure_text()));
+  return database;
+}
+
+std::expected<std::unique_ptr<Database>, std::string> Database::open_file(const std::string& path) {
+  sqlite3* handle = nullptr;
+  const int result = sqlite3_open(path.c_str(), &handle);
+  std::unique_ptr<Database> database(new Database(nullptr, handle));
+  database->note(result);
+  database->script("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 4194304");
+  if (database->failed()) return std::unexpected(database->failure_text());
   return database;
 }
 
@@ -137,7 +147,7 @@ void Database::note(int result) {
     case SQLITE_CONSTRAINT: failure_ = Status::exists; break;
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB: failure_ = Status::damaged; break;
-    case SQLITE_IOERR: failure_ = vfs_.failure() == Status::ok ? Status::io_error : vfs_.failure(); break;
+    case SQLITE_IOERR: failure_ = !vfs_ || vfs_->failure() == Status::ok ? Status::io_error : vfs_->failure(); break;
     default: failure_ = Status::not_supported;  // wrong SQL
   }
   failure_text_ = sqlite3_errmsg(handle_);

@@ -51,6 +51,8 @@ class Database {
   // Opens what the VFS holds, and rolls back what was not committed. `cache_bytes` bounds the memory for its pages.
   // The error is a sentence.
   static std::expected<std::unique_ptr<Database>, std::string> open(Vfs& vfs, std::size_t cache_bytes);
+  // Opens or creates an ordinary file. Others may read it meanwhile. A loss of power may undo its last commits.
+  static std::expected<std::unique_ptr<Database>, std::string> open_file(const std::string& path);
   ~Database();
   Database(const Database&) = delete;
   Database& operator=(const Database&) = delete;
@@ -87,7 +89,7 @@ class Database {
  private:
   friend class Query;
   struct Statements;
-  Database(Vfs& vfs, sqlite3* handle);
+  Database(Vfs* vfs, sqlite3* handle);
 
   sqlite3_stmt* prepare(const char* sql);
   void bind(sqlite3_stmt* statement, int n, std::int64_t value, bool copy);
@@ -115,7 +117,7 @@ class Database {
   void release(sqlite3_stmt* statement);
   void note(int result);
 
-  Vfs& vfs_;
+  Vfs* vfs_;  // null: an ordinary file
   sqlite3* handle_;
   std::unique_ptr<Statements> statements_;
   Status failure_ = Status::ok;

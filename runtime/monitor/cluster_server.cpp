@@ -1,7 +1,7 @@
 #include "runtime/monitor/cluster_server.hpp"
 
 #include <boost/asio/post.hpp>
-#include <chrono>
+#include <future>
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -13,7 +13,7 @@ extern const char* const page;  // page.html
 
 namespace {
 
-constexpr auto interval = std::chrono::seconds(2);
+constexpr std::size_t alerts_in_a_message = 20;
 
 // Names of disks may hold anything that is text.
 std::string text_of(const nlohmann::ordered_json& json) {
@@ -26,15 +26,40 @@ void respond_json(http::Exchange& exchange, const nlohmann::ordered_json& json) 
 
 }  // namespace
 
-void ClusterServer::follow(std::vector<Endpoint> first, secure::KeyPaths keys) {
+Past ClusterServer::read_history(const std::string& path) {
+  if (path.empty()) return {};
+  auto file = HistoryFile::open(path);
+  auto past = file ? file->read() : std::unexpected(file.error());
+  if (!past) {
+    log_.warning("no history is kept: " + path + ": " + past.error() + "; if it is damaged, remove it and restart");
+    return {};
+  }
+  history_ = std::move(*file);
+  return std::move(*past);
+}
+
+std::string ClusterServer::status() {
+  std::promise<std::string> promise;
+  auto answer = promise.get_future();
+  boost::asio::post(io_, [this, to = std::move(promise)]() mutable { to.set_value(story_.trouble()); });
+  const std::string trouble = answer.get();
+  return trouble.empty() ? "the cluster has no error" : trouble.substr(0, trouble.find('\n'));
+}
+
+void ClusterServer::follow(const MonitorOptions& options, const runtime::Log& log) {
+  log_ = log;
+  story_ = ClusterStory(options.failure_timeout.count(), read_history(options.history_path));
+  for (const Receiver& receiver : options.receivers) senders_.emplace_back(receiver, log);
   start();
-  follower_ = std::make_unique<Follower>(std::move(first), std::move(keys));
-  looking_ = std::thread([this] {
+  follower_ = std::make_unique<Follower>(options.first, options.keys);
+  looking_ = std::thread([this, interval = options.interval] {
     std::unique_lock lock(mutex_);
     while (!end_) {
       lock.unlock();
-      boost::asio::post(io_, [this, look = follower_->look()]() mutable { add(std::move(look)); });
+      Look look = follower_->look();
       lock.lock();
+      if (end_) break;  // the look was cut short, and would say that nodes are silent
+      boost::asio::post(io_, [this, seen = std::move(look)]() mutable { add(std::move(seen)); });
       ended_.wait_for(lock, interval, [this] { return end_; });
     }
   });
@@ -51,8 +76,21 @@ ClusterServer::~ClusterServer() {
   stop();
 }
 
+void ClusterServer::send_alerts(std::span<const Alert> alerts) {
+  for (const Alert& alert : alerts) log_.info("alert: " + to_string(alert));
+  while (!alerts.empty()) {
+    const auto some = alerts.first(std::min(alerts.size(), alerts_in_a_message));
+    const auto message = alert_message(some, story_.last().time_ms);
+    for (AlertSender& sender : senders_) sender.send(text_of(message), message["text"].get<std::string>());
+    alerts = alerts.subspan(some.size());
+  }
+}
+
 void ClusterServer::add(Look look) {
-  story_.add(std::move(look));
+  send_alerts(story_.add(std::move(look)));
+  if (history_)
+    if (const auto kept = history_->append(story_); !kept)
+      log_.warning("the history cannot be written: " + kept.error());
   overview_ = text_of(story_.overview());
   ++looks_;
   for (const auto& resume : std::exchange(waiting_, {})) resume();

@@ -60,7 +60,10 @@ bool Follower::ask_any(Look& look, std::string& asked) {
   for (const std::string& address : candidates) {
     auto report = ask<client::ClusterReport>(address, client::ClusterStatus{});
     if (!report || (!asked.empty() && report->leader == 0)) continue;
+    auto findings = ask<client::CheckReport>(address, client::ClusterCheck{});
+    if (!findings) continue;
     look.cluster = std::move(*report);
+    look.findings = std::move(*findings);
     asked = address;
     if (look.cluster.leader != 0) break;
   }
@@ -100,7 +103,7 @@ Look Follower::look() {
   if (ask_any(look, asked)) {
     auto nodes = std::move(look.cluster.nodes);
     client::sort_by_address(nodes);
-    for (auto& node : nodes) look.nodes.push_back({std::move(node), {}, {}, {}});
+    for (auto& node : nodes) look.nodes.push_back({std::move(node), {}, {}, {}, {}});
 
     std::vector<std::optional<client::CheckReport>> findings(look.nodes.size());
     const auto ask_one = [&](std::size_t i) {
@@ -110,6 +113,9 @@ Look Follower::look() {
       if (!node.report) return;
       node.recovery = ask<client::RecoveryReport>(address, client::NodeRecovery{});
       findings[i] = ask<client::CheckReport>(address, client::ClusterCheck{});
+      if (!findings[i]) return node.report.reset();  // what was wrong with it may be so still
+      if (const auto users = ask<client::DiskUserList>(address, client::DiskUsers{}))
+        for (const client::DiskUser& user : users->users) ++node.clients[user.disk];
       if (const auto traffic = ask<client::TrafficReport>(address, client::DiskTraffic{}))
         for (const auto& [disk, counts] : traffic->disks) node.traffic[disk] = counts;
     };
@@ -129,8 +135,12 @@ Look Follower::look() {
       if (node.up && !node.witness && node.id != look.cluster.node)
         others.push_back({node.address, std::move(findings[i])});
     }
-    look.findings = client::join_findings(
-        ask<client::CheckReport>(asked, client::ClusterCheck{}).value_or(client::CheckReport{}), others);
+    look.findings = client::join_findings(std::move(look.findings), others);
+    // A node remembers a refused connection until it has something to send there again.
+    std::erase_if(look.findings.findings, [&](const client::Finding& finding) {
+      const auto answered = [&](const Look::Node& node) { return node.report && node.entry.address == finding.node; };
+      return finding.code == "NODE_GONE" && std::ranges::any_of(look.nodes, answered);
+    });
     ask_for_disks(look, asked);
   } else {
     look.trouble = "no node answers: " + problem_;

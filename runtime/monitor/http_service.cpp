@@ -1,5 +1,6 @@
 #include "runtime/monitor/http_service.hpp"
 
+#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
 
 #include "core/base/assert.hpp"
@@ -21,7 +22,10 @@ std::expected<void, std::string> HttpService::listen(const Endpoint& at) {
 }
 
 void HttpService::start() {
-  thread_ = std::thread([this] { io_.run(); });
+  thread_ = std::thread([this] {
+    const auto until_stopped = boost::asio::make_work_guard(io_);  // also without a port
+    io_.run();
+  });
 }
 
 void HttpService::stop() {

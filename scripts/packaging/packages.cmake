@@ -34,7 +34,7 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_NODE_PACKAGE_NAME sheepdog)
 set(CPACK_DEBIAN_NODE_PACKAGE_DEPENDS adduser)
-set(CPACK_DEBIAN_NODE_PACKAGE_RECOMMENDS sheepdog-tools)
+set(CPACK_DEBIAN_NODE_PACKAGE_RECOMMENDS "sheepdog-tools, curl")
 set(CPACK_COMPONENT_NODE_DESCRIPTION "Distributed block storage for virtual machines: the daemons
 A virtual disk is kept on several nodes, each of which serves any disk over NBD.
 This package has the node, sheep, and the witness and monitor, shepherd.")
