@@ -208,7 +208,7 @@ def many_in_flight(h):
     same('and stay as they were first read', bytes(h.pread(64 * KB, 56 * MB)), got)
 
     big = nbd.Buffer(32 * MB)
-    for _ in range(10):  # on a busy machine the small ones may arrive when the large one is already answered
+    for _ in range(200):  # on a busy machine the small ones may arrive when the large one is already answered
         order = []
         h.aio_pread(big, 8 * MB, completion=lambda _e: order.append('large') or 1)
         for i in range(20):
