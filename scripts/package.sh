@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the Debian packages `sheepdog` and `sheepdog-tools` in build/packages/, and prints their paths.
+# Makes the Debian packages `sheepdog`, `sheepdog-tools` and `sheepdog-sim` in build/packages/, and prints their paths.
 #
 #   scripts/package.sh
 set -euo pipefail

@@ -41,7 +41,8 @@ fi
 check "dpkg installs them" "${inside[@]}" sh -c 'dpkg -i /*.deb'
 check "there is a user for the service" "${inside[@]}" id sheepdog
 check "dog knows its version" "${inside[@]}" dog --version
-for page in sheep shepherd dog sheepfs storedump; do
+check "sheepdog-sim has a simulator that runs" "${inside[@]}" sheepsim --seed 1
+for page in sheep shepherd dog sheepfs storedump sheepsim; do
   check_exit 0 '' "the manual page of $page is well-formed" "${inside[@]}" sh -c "test -z \"\$(MANROFFSEQ= man --warnings -E UTF-8 -l -Tutf8 /usr/share/man/man?/$page.? 2>&1 >/dev/null)\""
 done
 for unit in sheep.service sheep@0.service shepherd.service; do
@@ -94,7 +95,7 @@ kill -TERM $unit
 check "it stops cleanly" wait $unit
 check "and says so" said '^STOPPING=1'
 check "its data belong to its user" "${inside[@]}" sh -c 'test "$(stat -c %U /var/lib/sheepdog/sheep/node)" = sheepdog'
-check "the packages can be removed" "${inside[@]}" dpkg -r sheepdog sheepdog-tools
+check "the packages can be removed" "${inside[@]}" dpkg -r sheepdog sheepdog-tools sheepdog-sim
 check "data and configuration stay" "${inside[@]}" test -e /var/lib/sheepdog/sheep/node -a -e /etc/sheepdog/sheep.conf
 
 # ---- three machines ------------------------------------------------------------------------------------------------------------

@@ -8,7 +8,7 @@ mkdir -p "$out"
 
 # page PROGRAM SECTION: what --help says, as a manual page.
 page() {
-  "$bin/$1" --help | awk -v name="$1" -v section="$2" '
+  PATH=$bin:$PATH "$1" --help | awk -v name="$1" -v section="$2" '
     function text(line) { gsub(/\\/, "\\e", line); gsub(/-/, "\\-", line); return line ~ /^[.\x27]/ ? "\\&" line : line }
     NR == 1 {
       sub("^" name ": ", "")
@@ -21,6 +21,7 @@ page() {
 page sheep 8
 page shepherd 8
 page sheepfs 1
+page sheepsim 1
 page storedump 8
 "$bin/dog" manual >"$out/dog.1"
 "$bin/dog" completion bash >"$out/dog.bash"
