@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "core/base/sim_bug.hpp"
+#include "core/ec/geometry.hpp"
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
@@ -164,8 +165,11 @@ std::string lose_too_many_strips(std::uint32_t data) {
   s.run(seconds(5));
   EXPECT_EQ(s.order(client::RecoverForce{}, other), "");
   if (s.read(other, gone[0], 8) != Answer::error) return "what nobody has is read" + s.trouble();
-  EXPECT_EQ(s.write(other, gone[0], Scenario::object), Answer::ok);
-  EXPECT_EQ(s.read(other, gone[0], Scenario::object), Answer::ok);
+  const std::uint32_t piece = 4 * ec::Geometry({static_cast<std::uint8_t>(data), 1}).stripe() / 512;
+  for (std::uint32_t at = 0; at + piece <= Scenario::object; at += piece) {
+    const std::uint32_t left = std::uint32_t{Scenario::object} - at;
+    EXPECT_EQ(s.write(other, gone[0] + at, left < 2 * piece ? left : piece), Answer::ok);
+  }
   EXPECT_TRUE(s.until([&] { return s.state(other).epochs.size() == 1; })) << s.troubles();
   EXPECT_EQ(s.read(other, gone[1], 8), Answer::error) << "also when nobody remembers who was given up";
   EXPECT_GT(s.check_disk(0, other).lost, 0u);

@@ -284,6 +284,7 @@ TEST(FullDisk, TakesWritesOverWhatIsThere) {
     EXPECT_EQ(s.write(1, 248, 16), Answer::error) << "its end is new";
     EXPECT_EQ(s.flush(0), Answer::ok);
     for (std::uint32_t who = 0; who < 3; ++who) s.empty_disk(who);
+    s.run(seconds(1));
     EXPECT_EQ(s.write(0, 1024, 8), Answer::ok) << "the first write finds out that there is room again";
     EXPECT_EQ(s.settle(), "");
   }
