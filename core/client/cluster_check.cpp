@@ -87,7 +87,8 @@ void Check::down(const cluster::Member& member) {
             " is down, and a configuration was given up: if it belongs to that, empty its data directory and start "
             "it; if it is gone for good, `dog node drain` it",
         address);
-  const std::string share = !member.placed             ? "; others hold its share of the data"
+  const std::string share = member.vnodes == 0         ? ""
+                            : !member.placed           ? "; others hold its share of the data"
                             : state_.epochs.size() > 1 ? ""
                                                        : "; its share of the data is kept for it";
   add(Severity::error, "NODE_DOWN",
@@ -204,7 +205,7 @@ void Check::advice() {
   if (state_.members.size() == 2)
     add(Severity::note, "TWO_NODES",
         "two nodes are no safer than one against failures: one of them is no majority; add a third, or a witness "
-        "(`shepherd`)");
+        "(`shepherd --witness`)");
 }
 
 CheckReport Check::sorted() const {

@@ -333,7 +333,9 @@ std::vector<NodeId> ControlPlane::gone_members() const {
   std::vector<NodeId> gone;
   for (const auto& [node, member] : context_.state.members) {
     const auto address = member.up && node != context_.self() ? address_of(node) : std::nullopt;
-    if (address && context_.links.refused(*address)) gone.push_back(node);
+    // A node that has nothing to tell the member never dials again: the refusal may be that of an earlier incarnation.
+    if (address && context_.links.refused(*address) && context_.book.over(node) == member.incarnation)
+      gone.push_back(node);
   }
   return gone;
 }
