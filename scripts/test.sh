@@ -2,7 +2,7 @@
 # All tests, from nothing: installs packages, builds every preset, and runs unit tests, property tests, sanitizers, fuzz targets, the
 # simulator, and the real programs against real clients. Stops at the first step that fails and shows the end of its log.
 #
-#   scripts/test.sh                 less than an hour on two idle cores; half of it are builds, which a compiler cache saves
+#   scripts/test.sh                 one to two hours on two cores; half of it are builds, which a compiler cache saves
 #   scripts/test.sh --long          also all unit tests as users' programs are built, the planted bugs that take hundreds of seeds, Clang's
 #                                   simulator against GCC's, Linux's NFS client, longer restarts, also under a virtual machine, and packages
 #                                   on fresh systems
@@ -204,9 +204,10 @@ step 'test-dpdk' scripts/test-dpdk.sh
 
 step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test sim_test
 step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
-step 'sim 500 seeds, datagrams' $sim --seeds 1..500 --jobs "$jobs" datagrams=1
-step 'sim 500 seeds, upgrades' $sim --seeds 1..500 --jobs "$jobs" upgrade=1
-step 'sim 500 seeds, a node that lies' $sim --seeds 1..500 --jobs "$jobs" faults=evil
+some=$(( long ? 2000 : 200 ))
+step "sim $some seeds, datagrams" $sim --seeds 1..$some --jobs "$jobs" datagrams=1
+step "sim $some seeds, upgrades" $sim --seeds 1..$some --jobs "$jobs" upgrade=1
+step "sim $some seeds, a node that lies" $sim --seeds 1..$some --jobs "$jobs" faults=evil
 step 'sim regressions' regressions
 step 'sim determinism' $sim --check-determinism --seeds 1..20
 bugs=(--bugs --seeds 1..4000)
