@@ -38,12 +38,12 @@ check "all three join" wait_until 30 "three members" sees_nodes 0 3
 check "the cluster is formatted" dog_on 0 cluster format -c 2
 check "a disk is written" eval "dog_on 0 vdi create disk 512M && dog_on 0 vdi write disk <'$work/data'"
 check "dog shows both disks of a node" disks 0 "[e['state'] for e in d] == ['used', 'used']"
-check "objects lie on both" eval "wait_until 20 'write-back' holds_some '$(node_dir 0)' && wait_until 20 'write-back' holds_some '$(disk_of 0 1)'"
 load_disk() {
   exec fio --name=load --ioengine=nbd --uri="$(nbd_uri 1 disk)" --rw=randrw --bs=16k --iodepth=8 --offset=64M --size=256M --verify=crc32c \
     --verify_backlog=64 --verify_state_save=0 --time_based --runtime="$1" --rate_iops=300,300 --randseed="$RANDOM" >"$work/fio.log" 2>&1
 }
 load_disk 1000 & load=$!
+check "objects lie on both" eval "wait_until 20 'write-back' holds_some '$(node_dir 0)' && wait_until 20 'write-back' holds_some '$(disk_of 0 1)'"
 
 phase "A disk more, while clients write"
 mkdir -p "$(disk_of 1 2)"
