@@ -262,11 +262,12 @@ constexpr SimBug of_scenarios[] = {
     SimBug::full_counts_as_copy,    SimBug::drained_too_early};
 
 // These take hundreds of seeds or more: --common leaves them out.
-constexpr SimBug rare_bugs[] = {
-    SimBug::apply_before_sync, SimBug::repair_unchecked, SimBug::raft_learner_counts,     SimBug::repeat_writes,
-    SimBug::remove_one_by_one, SimBug::old_disk_joins,   SimBug::place_under_replay,      SimBug::adopt_unwritten,
-    SimBug::forget_origins,    SimBug::purge_once,       SimBug::keep_abandoned,          SimBug::lease_from_grant,
-    SimBug::ignore_generation, SimBug::move_unflushed,   SimBug::one_incarnation_for_all, SimBug::move_under_writes};
+constexpr SimBug rare_bugs[] = {SimBug::apply_before_sync,  SimBug::repair_unchecked,  SimBug::raft_learner_counts,
+                                SimBug::repeat_writes,      SimBug::remove_one_by_one, SimBug::old_disk_joins,
+                                SimBug::place_under_replay, SimBug::adopt_unwritten,   SimBug::forget_origins,
+                                SimBug::purge_once,         SimBug::keep_abandoned,    SimBug::lease_from_grant,
+                                SimBug::ignore_generation,  SimBug::move_unflushed,    SimBug::one_incarnation_for_all,
+                                SimBug::move_under_writes,  SimBug::deny_before_log,   SimBug::stale_exports};
 
 int try_bug(std::uint64_t first, std::uint64_t last, const BatchOptions& options, const SimBugInfo& bug) {
   if (try_script(bug) || try_data_plane(bug)) return 0;
