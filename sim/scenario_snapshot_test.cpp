@@ -220,23 +220,72 @@ TEST(PlantedBugs, ADeletedSnapshotKeepsEverything) {
   planted_bug = SimBug::count;
 }
 
+// Writes of a part of a block copy what is around them. Who has only the copies loses power; the index does not.
+std::string lose_power_after_copies(std::uint64_t seed) {
+  constexpr std::uint32_t objects = 12;
+  Scenario s({.nodes = 3, .copies = 1, .vdis = 2, .objects = objects, .seed = seed});
+  for (std::uint32_t i = 0; i < objects; ++i) EXPECT_EQ(s.write(0, i * Scenario::object, 64), Answer::ok);
+  EXPECT_EQ(s.snapshot_disk(0, "t", 1), "");
+  std::uint32_t node = 0;
+  while (node < 2 && s.holds_index(node)) ++node;
+  std::vector<Scenario::Asked> writes;
+  for (std::uint32_t i = 0; i < objects; ++i) writes.push_back(s.ask(OpClass::write, 0, i * Scenario::object, 1));
+  for (const Scenario::Asked& write : writes) s.wait(write);
+  s.cut_power({node});
+  s.run(seconds(3));
+  s.start({node});
+  EXPECT_TRUE(s.until([&] { return s.serves(node); }));
+  for (std::uint32_t i = 0; i < objects; ++i) s.read(0, i * Scenario::object + 8, 56);
+  return s.trouble();
+}
+
+// A gateway never hears that its write is done. Another write follows, then a snapshot, then the owner dies.
+std::string repeat_after_cut(std::uint64_t seed) {
+  Scenario s({.nodes = 4, .copies = 3, .gateways = 1, .vdis = 2, .seed = seed});
+  const std::uint32_t owner = (s.leader() + 1) % 3, other = (owner + 1) % 3, gateway = 3;
+  EXPECT_TRUE(s.write_all(owner, 1));
+  EXPECT_EQ(s.read(gateway, 0, 8), Answer::ok);
+  s.one_way({owner}, {gateway});
+  const auto unanswered = s.ask(OpClass::write, gateway, 0, 8);
+  s.run(milliseconds(100));
+  EXPECT_EQ(s.read(owner, 0, 8), Answer::ok);
+  EXPECT_EQ(s.write(owner, 0, 8), Answer::ok);
+  EXPECT_EQ(s.snapshot_disk(0, "t", 1, other), "");
+  s.cut_power({owner});
+  s.wait(unanswered);
+  s.read(other, 0, 8);
+  return s.trouble();
+}
+
+TEST(PlantedBugs, ShowJustAfterACut) {
+  for (const auto& [bug, script] : {std::pair(SimBug::copy_unflushed, &lose_power_after_copies),
+                                    std::pair(SimBug::forget_before_cut, &repeat_after_cut)}) {
+    bool caught = false;
+    for (std::uint64_t seed = 1; seed <= 10 && !caught; ++seed) {
+      EXPECT_EQ(script(seed), "");
+      planted_bug = bug;
+      caught = !script(seed).empty();
+      planted_bug = SimBug::count;
+    }
+    EXPECT_TRUE(caught) << sim_bugs[static_cast<std::size_t>(bug)].name;
+  }
+}
+
 // Each shows in some run with snapshots, and that run is well without it.
 TEST(PlantedBugs, ShowInSnapshots) {
   struct Bug {
     SimBug id;
     std::uint64_t first = 1;  // seed to begin with
-    std::vector<std::string> words = {"snapshots=1"};
   };
-  const std::vector<std::string> power = {"faults=power_all", "snapshots=1"}, kills = {"faults=kill", "snapshots=1"};
-  for (const Bug& bug : {Bug{SimBug::cut_early}, Bug{SimBug::copy_unflushed, 110, power}, Bug{SimBug::copy_partly},
-                         Bug{SimBug::forget_before_cut, 120, kills}, Bug{SimBug::release_shared},
-                         Bug{SimBug::write_frozen}, Bug{SimBug::collect_copies, 40}}) {
+  const std::vector<std::string> words = {"snapshots=1"};
+  for (const Bug& bug : {Bug{SimBug::cut_early, 158}, Bug{SimBug::copy_partly, 17}, Bug{SimBug::release_shared, 17},
+                         Bug{SimBug::write_frozen, 17}, Bug{SimBug::collect_copies, 134}}) {
     bool caught = false;
     for (std::uint64_t seed = bug.first; seed <= bug.first + 500 && !caught; ++seed) {
       planted_bug = bug.id;
-      const bool fails = run_seed(seed, bug.words).outcome != Outcome::ok;
+      const bool fails = run_seed(seed, words).outcome != Outcome::ok;
       planted_bug = SimBug::count;
-      caught = fails && run_seed(seed, bug.words).outcome == Outcome::ok;
+      caught = fails && run_seed(seed, words).outcome == Outcome::ok;
     }
     EXPECT_TRUE(caught) << sim_bugs[static_cast<std::size_t>(bug.id)].name;
   }
