@@ -129,12 +129,10 @@ bool Client::on_option_reply(ClientEffects& effects) {
                                                          : Option::go;
   if (magic != option_reply_magic || option != asked)
     return fail("a reply to another option than the one sent", effects);
-  if (length > max_option_reply_data || ++option_replies_ > max_option_replies)
+  if (length > max_option_reply_data || option_replies_ >= max_option_replies)
     return fail("an option's reply is too long", effects);
-  if (staging_.size() < option_reply_header_size + length) {
-    --option_replies_;
-    return false;
-  }
+  if (staging_.size() < option_reply_header_size + length) return false;
+  ++option_replies_;
   const auto data = in.bytes(length);
   staging_.consume(option_reply_header_size + length);
   const bool ack = type == OptionReply::ack;

@@ -91,7 +91,11 @@ bool Handshake::on_option(Effects& effects) {
                     "this server wants TLS first: give the client a key or certificate");
     return true;
   }
+  carry_out(option, data, effects);
+  return true;
+}
 
+void Handshake::carry_out(Option option, std::span<const std::byte> data, Effects& effects) {
   switch (option) {
     case Option::export_name:
       if (is_name(text_of(data))) {
@@ -138,7 +142,6 @@ bool Handshake::on_option(Effects& effects) {
     case Option::starttls: on_start_tls(data, effects); break;
     default: refuse_option(OptionReply::error_unsupported, {}); break;
   }
-  return true;
 }
 
 // What the client sent behind this option, before it has the answer, is not under TLS: somebody else may have put it

@@ -48,6 +48,7 @@ class Handshake {
  private:
   bool on_client_flags(Effects& effects);
   bool on_option(Effects& effects);
+  void carry_out(Option option, std::span<const std::byte> data, Effects& effects);
   void on_start_tls(std::span<const std::byte> data, Effects& effects);
   void on_go(std::span<const std::byte> data, Effects& effects);
   void on_meta_context(std::span<const std::byte> data, Effects& effects);

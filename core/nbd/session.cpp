@@ -212,16 +212,7 @@ bool Session::on_request_header(Effects& effects) {
   const bool nothing_to_do = length == 0 && command != Command::flush;
   if (error != Error::ok || nothing_to_do) {
     staging_.consume(header_size);
-    if (error == Error::ok) {
-      replies_.success(slot);
-    } else if (has_payload && length > 0) {
-      state_ = State::drain;
-      drain_left_ = length;
-      pending_slot_ = slot;
-      drain_error_ = error;
-    } else {
-      replies_.status(slot, error, explanation(error));
-    }
+    answer_at_once(slot, error, has_payload ? length : 0);
     return true;
   }
   slot.cost = cost_of(command, flags, length, agreed);
@@ -234,11 +225,31 @@ bool Session::on_request_header(Effects& effects) {
     return false;
   }
   staging_.consume(header_size);
+  admit(slot, flags, length, effects);
+  return true;
+}
 
+// A request that is refused, or asks for nothing. Its payload is dropped first.
+void Session::answer_at_once(const Slot& slot, Error error, std::size_t payload) {
+  if (error == Error::ok) {
+    replies_.success(slot);
+  } else if (payload > 0) {
+    state_ = State::drain;
+    drain_left_ = payload;
+    pending_slot_ = slot;
+    drain_error_ = error;
+  } else {
+    replies_.status(slot, error, explanation(error));
+  }
+}
+
+void Session::admit(const Slot& slot, std::uint16_t flags, std::uint64_t length, Effects& effects) {
+  const Agreement& agreed = handshake_.agreement();
+  const Command command = slot.command;
   Request request;
   request.command = command;
   request.export_id = export_.export_id;
-  request.offset = offset;
+  request.offset = slot.offset;
   request.length = command == Command::block_status ? slot.length : length;
   request.fua = (flags & command_flag::fua) && changes_data(command);
   request.no_hole = flags & command_flag::no_hole;
@@ -254,7 +265,6 @@ bool Session::on_request_header(Effects& effects) {
   } else {
     dispatch(std::move(request), slot, effects);
   }
-  return true;
 }
 
 // The standard's chapters "Request types" and "Error values". FUA is accepted with every command, as the standard

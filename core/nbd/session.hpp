@@ -138,6 +138,8 @@ class Session {
   void parse(Effects& effects);
   bool step(Effects& effects);
   bool on_request_header(Effects& effects);
+  void answer_at_once(const Slot& slot, Error error, std::size_t payload);
+  void admit(const Slot& slot, std::uint16_t flags, std::uint64_t length, Effects& effects);
   Error check(std::uint16_t flags, std::uint16_t type, std::uint64_t offset, std::uint64_t length) const;
   bool has_room_for(std::size_t cost) const;
   void dispatch(Request request, Slot slot, Effects& effects);
