@@ -3,29 +3,23 @@
 //   node_route.cpp  carries effects from machine to machine, and messages to whom they concern
 //   node_status.cpp what operators, checkers and fronts ask
 #pragma once
-#include <map>
 #include <memory>
 #include <set>
 
-#include "core/background/collector.hpp"
-#include "core/background/purge.hpp"
-#include "core/background/scrub.hpp"
 #include "core/base/random.hpp"
 #include "core/base/slot_table.hpp"
-#include "core/client/fullness.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/control/control_plane.hpp"
-#include "core/disks/disks.hpp"
 #include "core/front/client_front.hpp"
 #include "core/front/nbd_front.hpp"
 #include "core/gateway/gateway.hpp"
 #include "core/member/replica.hpp"
-#include "core/node/disk_watch.hpp"
-#include "core/node/further_disks.hpp"
-#include "core/node/metrics.hpp"
+#include "core/node/chores.hpp"
+#include "core/node/io_counters.hpp"
 #include "core/node/node.hpp"
 #include "core/node/peers.hpp"
 #include "core/node/places.hpp"
+#include "core/node/storage.hpp"
 
 namespace sd {
 
@@ -41,11 +35,6 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
     stopped,
   };
 
-  struct Counters {
-    std::uint64_t reads = 0, writes = 0, flushes = 0, read_bytes = 0, write_bytes = 0;
-    void count(const IoRequest& io);
-  };
-
   // What is being carried from one machine to another; kept for its memory.
   struct Carried {
     std::vector<std::pair<NodeId, peer::ObjectRequest>> requests;
@@ -58,24 +47,13 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   // --- node.cpp
   void on_identity_disk(Time now, DiskDone&& done, Effects& fx);
   void open_machines(Time now, Effects& fx);
-  void use_further_disks(Time now);
   void on_noted(Time now, Effects& fx);
-  void on_further_disk(Time now, DiskDone&& done, Effects& fx);
-  void look_after_disks(Time now, Effects& fx);
-  void watch_space(Effects& fx);
-  void note_lost_disks(Time now, Effects& fx);
-  bool has_only_copies() const;
-  bool can_do_without_a_disk() const;
   void maybe_run(Time now);
   void on_disk(Time now, DiskDone&& done, Effects& fx);
   void tick(Time now, Effects& fx);
   void close_strangers(Time now, Effects& fx);
   void tell_missing_leader(Time now, Effects& fx);
   void work_in_background(Time now);
-  void scrub(Time now);
-  void on_scrubbed(const peer::ObjectReply& reply);
-  void on_compared(const IoDone& done);
-  void purge_deleted(Time now);
   Time next_deadline() const;
   void stop(Time now, Effects& fx);
   void begin_flush(Time now);
@@ -94,7 +72,6 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   bool carry_requests(Time now);
   bool carry_replies(Time now);
   bool carry_answers(Time now, Effects& fx);
-  void count_answer(Time now, const front::Ticket& ticket, Status status);
   void send_object_requests(Time now);
   void on_reply(Time now, NodeId from, peer::ObjectReply&& reply);
   void hand_out(Time now, Effects& fx);
@@ -115,11 +92,10 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   std::uint64_t io(client::IoRequest request) override;
   std::vector<client::DiskUser> disk_users() const override;
   client::UsageReport stored_objects() const override;
-  client::TrafficReport traffic() const override;
+  client::TrafficReport traffic() const override { return counters.by_disk(now_, state()); }
   NodeMetrics metrics_at(Time now) const;
   void stop_node() override { told_to_stop = true; }
   std::string change_disk(const std::string& path, client::DiskChange change) override;
-  std::vector<DiskStatus> disks_at() const;
   LogLine::Level log_level() const override { return options.log_level; }
   void set_log_level(LogLine::Level level) override { options.log_level = level; }
   Random& random() override { return rng; }
@@ -146,33 +122,30 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   std::string fatal;
   Time now_ = 0;  // of the call under way, for the backend's calls
 
+  // --- Between machines
+  ReplicaEffects replica_fx;
+  GatewayEffects gateway_fx;
+  Carried carried;
+  SlotTable<front::Ticket> tickets;  // without a front: the scrub's
+
   // --- Machines
   control::Identity identity;
-  FurtherDisks further;
   Purge purge;
   peer::Outbox outbox;
   StreamTable streams;
   Places places;
   Peers peers;
   control::ControlPlane control;
-  std::unique_ptr<Disks> store;
+  Storage storage;
+  Disks* store = nullptr;  // the storage's, once that is open
   std::unique_ptr<Replica> replica;
   std::unique_ptr<BlockCache> cache;
   std::unique_ptr<Gateway> gateway;
-  std::unique_ptr<Collector> collector;
+  std::optional<Chores> chores;
   cluster::Placement placement;
   front::NbdFront nbd;
   front::ClientFront clients;
-  Scrub scrubbing;
-  DiskWatch disk_watch;
-
-  // --- Between machines
-  ReplicaEffects replica_fx;
-  GatewayEffects gateway_fx;
-  Collector::Requests collector_fx;
-  Carried carried;
-  SlotTable<front::Ticket> tickets;  // without a front: the scrub's ...
-  std::optional<Oid> comparing;      // ... one at most, for a check of this object
+  IoCounters counters;
 
   // --- What it remembers itself
   bool serving = false;
@@ -181,29 +154,10 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   Time leave_deadline = never;
   Epoch seen_epoch = 0;
   std::uint64_t seen_epoch_index = 0;
-  struct Space {
-    std::uint64_t free = UINT64_MAX, total = 0;
-    Fullness told = Fullness::roomy;  // in the log
-  };
-  std::map<std::uint8_t, Space> spaces;  // by disk
-  std::vector<Effects::Attach> attach_wanted, attaching;
-  std::vector<std::uint8_t> detach_wanted;
-  std::uint8_t last_disk = 0;  // number given out
-  // The cluster is to be told of a lost disk: until an epoch has begun after this log index; 0: it knows.
-  std::uint64_t tell_loss_after = 0;
-  Time told_loss_at = 0;
-  std::uint64_t copies_seen_at = 0;  // log index up to which the identity knows whether there are only copies
-  std::set<StreamId> proved;         // whose other end has proved who it is
-  bool secure = false;               // as the cluster state said last
-  Level seen_level = first_level;    // likewise
+  std::set<StreamId> proved;       // whose other end has proved who it is
+  bool secure = false;             // as the cluster state said last
+  Level seen_level = first_level;  // likewise
   std::vector<std::string> key_findings;
-  Counters counters;
-  NodeMetrics::Requests latencies;  // by how long it took
-  struct DiskCounters {
-    Vid vid = 0;
-    client::Traffic traffic;
-  };
-  std::map<std::uint64_t, DiskCounters> disk_counters;  // by cluster::Vdi::known_as
   bool told_to_stop = false;
 };
 

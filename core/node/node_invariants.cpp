@@ -47,7 +47,7 @@ void NodeInvariants::check(const Node& node) {
   past_->raft = seen;
   past_->stores_seen(n);
   for (const std::string& broken :
-       {n.store->check_state(), n.replica->check_state(), n.gateway->check_state(), n.collector->check_state(),
+       {n.store->check_state(), n.replica->check_state(), n.gateway->check_state(), n.chores->check_state(),
         n.peers.check_state(), n.control.check_state(), n.places.check_state()})
     SD_ASSERT(broken.empty(), broken.c_str());
   n.clients.check_invariants();

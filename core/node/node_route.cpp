@@ -116,7 +116,7 @@ void Node::Impl::send_object_requests(Time now) {
 
 bool Node::Impl::carry_requests(Time now) {
   bool busy = false;
-  for (auto* from : {&gateway_fx.volume.requests, &collector_fx}) {
+  for (auto* from : {&gateway_fx.volume.requests, &chores->requests()}) {
     if (from->empty()) continue;
     busy = true;
     carried.requests.swap(*from);
@@ -155,11 +155,11 @@ bool Node::Impl::carry_answers(Time now, Effects& fx) {
     SD_ASSERT(found, "a request is answered once");
     const front::Ticket ticket = *found;
     tickets.erase(done.ticket);
-    count_answer(now, ticket, done.status);
+    counters.on_answer(now, ticket, done.status);
     if (ticket.front)
       ticket.front->on_io(now, ticket, std::move(done), fx);
     else
-      on_compared(done);
+      chores->on_compared(done);
   }
   carried.done.clear();
   carried.commands.swap(gateway_fx.proposals);
@@ -186,14 +186,7 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
   replica->set_full(store->space_left() < options.reserve_bytes);
   peers.flush_outbox(now, fx);
   advance_stop(now);
-  note_lost_disks(now, fx);
-  for (Effects::Attach& disk : attach_wanted) {
-    fx.attach.push_back(disk);
-    attaching.push_back(std::move(disk));
-  }
-  attach_wanted.clear();
-  fx.detach.insert(fx.detach.end(), detach_wanted.begin(), detach_wanted.end());
-  detach_wanted.clear();
+  if (storage.end_step(phase >= Phase::running, fx)) housekeeping_at = std::min(housekeeping_at, now);
   if (!peers.fatal().empty()) fail(peers.fatal(), fx);
   if (control.raft().corrupt()) fail("the cluster log cannot be used: " + control.raft().reason(), fx);
   if (store->failed())
@@ -238,18 +231,16 @@ void Node::Impl::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
   switch (reply.asker) {
     case Asker::owner: return gateway->on_object_reply(now, from, std::move(reply), gateway_fx);
     case Asker::member: return replica->on_reply(now, from, std::move(reply), replica_fx);
-    case Asker::collector: return collector->on_reply(now, from, std::move(reply), collector_fx);
+    case Asker::collector:
     case Asker::purge:
     case Asker::scrub:
-    case Asker::stop: break;
+      if (auto check = chores->on_reply(now, from, std::move(reply)))
+        submit({nullptr, 0, 0, check->kind, check->offset, 1}, std::move(*check));
+      return;
+    case Asker::stop:
+      if (from == identity.id()) phase = Phase::stopped;
+      return;
   }
-  if (from != identity.id()) return;  // only of its own replica are these asked
-  if (reply.asker == Asker::purge)
-    purge.on_removed(reply.vid);
-  else if (reply.asker == Asker::scrub)
-    on_scrubbed(reply);
-  else
-    phase = Phase::stopped;
 }
 
 }  // namespace sd

@@ -48,50 +48,6 @@ client::UsageReport Node::Impl::stored_objects() const {
   return report;
 }
 
-void Node::Impl::count_answer(Time now, const front::Ticket& ticket, Status status) {
-  const auto at = disk_counters.find(ticket.disk);
-  if (at == disk_counters.end()) return;
-  client::Traffic& t = at->second.traffic;
-  const auto taken = static_cast<std::uint64_t>((now - ticket.began) / microseconds(1));
-  t.errors += status != Status::ok;
-  latencies.errors += status != Status::ok;
-  switch (ticket.kind) {
-    case IoRequest::Kind::read:
-      latencies.read.add(taken);
-      ++t.reads;
-      t.read_bytes += ticket.length;
-      t.read_us += taken;
-      return;
-    case IoRequest::Kind::write:
-      latencies.write.add(taken);
-      ++t.writes;
-      t.write_bytes += ticket.length;
-      t.write_us += taken;
-      return;
-    case IoRequest::Kind::flush:
-      latencies.flush.add(taken);
-      ++t.flushes;
-      t.flush_us += taken;
-      return;
-    case IoRequest::Kind::zero:
-      latencies.trim.add(taken);
-      ++t.trims;
-      return;
-    default: return;
-  }
-}
-
-client::TrafficReport Node::Impl::traffic() const {
-  client::TrafficReport report;
-  report.now_us = static_cast<std::uint64_t>(now_ / microseconds(1));
-  for (const auto& [known_as, counted] : disk_counters) {
-    if (report.disks.size() == client::bincode::max_elements) break;
-    if (const cluster::Vdi* vdi = state().disk(counted.vid, known_as))
-      report.disks.push_back({vdi->name, counted.traffic});
-  }
-  return report;
-}
-
 bool Node::Impl::is_current(Time since) {
   if (!control.running() || SD_BUG(stale_exports)) return true;
   if (control.is_current(now_, since)) return true;
@@ -105,11 +61,10 @@ bool Node::Impl::knows_disks(Time since) {
 }
 
 std::uint64_t Node::Impl::submit(const front::Ticket& ticket, IoRequest&& io) {
-  counters.count(io);
   front::Ticket mine = ticket;
   mine.began = now_;
   mine.disk = io.created_index;
-  if (mine.front) disk_counters[mine.disk].vid = io.vid;
+  counters.on_request(mine, io);
   const std::uint64_t number = tickets.insert(std::move(mine));
   gateway->submit(now_, number, std::move(io), gateway_fx);
   return number;
@@ -123,19 +78,11 @@ void Node::Impl::abandon(const front::Front& front, StreamId stream) {
   for (const std::uint64_t number : orphans) gateway->abandon(number, gateway_fx);
 }
 
-void Node::Impl::Counters::count(const IoRequest& io) {
-  if (io.kind == IoRequest::Kind::read) {
-    ++reads;
-    read_bytes += io.length;
-  } else if (io.kind == IoRequest::Kind::write) {
-    ++writes;
-    write_bytes += io.length;
-  } else if (io.kind == IoRequest::Kind::flush) {
-    ++flushes;
-  }
-}
-
 // --- What operators ask
+
+std::string Node::Impl::change_disk(const std::string& path, client::DiskChange change) {
+  return phase == Phase::running ? storage.change(now_, path, change) : "the node is starting or stopping";
+}
 
 RecoveryStatus Node::Impl::recovery_at(Time now) const {
   const cluster::State& state = control.state();
@@ -153,16 +100,9 @@ RecoveryStatus Node::Impl::recovery_at(Time now) const {
   r.pulled_bytes = stats.pulled_bytes;
   r.repaired_blocks = stats.repaired_blocks;
   r.lost_blocks = stats.lost_blocks;
-  r.collected = collector->done() && gateway->reclaimed();
-  const CollectorStats& collected = collector->stats();
-  r.removed = collected.removed;
-  r.leftovers = collected.leftovers;
-  r.orphans = collected.orphans;
-  r.kept = collected.kept;
-  r.scrub_passes = scrubbing.passes();
-  r.scrubbed_objects = scrubbing.objects();
+  chores->describe(r);
+  r.collected = r.collected && gateway->reclaimed();
   r.scrubbed_bytes = stats.scanned_bytes;
-  r.scrub_left = scrubbing.left();
   r.unreadable_objects = replica->unreadable();
   r.rates = state.recovery_rates;
   r.busy = replica->throttle().busy(now);
@@ -180,58 +120,17 @@ std::string Node::Impl::trouble_at(Time now) const {
   return {};
 }
 
-std::vector<DiskStatus> Node::Impl::disks_at() const {
-  using State = DiskStatus::State;
-  std::vector<DiskStatus> disks;
-  const std::vector<Disks::Info> stores = store ? store->infos() : std::vector<Disks::Info>{};
-  const auto add = [&](std::uint8_t number, const std::string& path) -> DiskStatus& {
-    DiskStatus& disk = disks.emplace_back();
-    disk.number = number;
-    disk.path = path;
-    disk.state = State::starting;
-    if (const auto space = spaces.find(number); space != spaces.end() && space->second.total > 0) {
-      disk.free = space->second.free;
-      disk.total = space->second.total;
-    }
-    const auto at = std::ranges::find(stores, number, &Disks::Info::number);
-    if (at == stores.end()) return disk;
-    disk.objects = at->objects;
-    disk.state = at->opening ? State::starting : at->emptying ? State::emptying : State::used;
-    return disk;
-  };
-  if (options.vnodes == 0) return disks;
-  add(0, options.directory);
-  for (const FurtherDisks::Entry& entry : further.entries()) {
-    DiskStatus& disk = add(entry.number, entry.path);
-    disk.why = entry.why;
-    if (entry.state == FurtherDisks::State::refused) disk.state = State::refused;
-    if (entry.state == FurtherDisks::State::gone) disk.state = State::gone;
-    if (entry.leaving && entry.state == FurtherDisks::State::used) disk.state = State::leaving;
-  }
-  return disks;
-}
-
 NodeStatus Node::Impl::status_at(Time now) const {
   NodeStatus s;
   s.id = identity.id();
   s.incarnation = identity.incarnation();
   s.open = phase >= Phase::running;
   s.starting = !s.open || control.awaits_leader(now);
-  for (const auto& [number, space] : spaces) {
-    const FurtherDisks::Entry* disk = further.find(number);
-    if (space.total == 0 || (number != 0 && (!disk || disk->state != FurtherDisks::State::used))) continue;
-    s.space_free += space.free;
-    s.space_total += space.total;
-  }
-  s.disks = disks_at();
+  storage.describe(s);
   s.nbd_connections = static_cast<std::uint32_t>(nbd.connections());
   s.client_connections = static_cast<std::uint32_t>(clients.connections());
   s.peer_links = static_cast<std::uint32_t>(peers.connected());
-  s.reads = counters.reads;
-  s.writes = counters.writes;
-  s.flushes = counters.flushes;
-  s.read_bytes = counters.read_bytes;
-  s.write_bytes = counters.write_bytes;
+  counters.describe(s);
   s.buffers = pool.outstanding();
   s.has_data_plane = peers.has_data_plane();
   s.data_plane_nodes = static_cast<std::uint32_t>(peers.reached_by_datagrams());
@@ -241,7 +140,6 @@ NodeStatus Node::Impl::status_at(Time now) const {
     s.cache_hit = cache->stats().hit;
     s.cache_missed = cache->stats().missed;
   }
-  s.disk_silent_for = disk_watch.silent_for();
   s.trouble = trouble_at(now);
   s.nbd_port = options.nbd_port;
   s.levels = options.levels;
@@ -289,7 +187,7 @@ NodeMetrics Node::Impl::metrics_at(Time now) const {
     m.disk_bytes += vdi.size;
   }
   m.findings = client::check_cluster(cluster, m.status, control.gone_members());
-  m.requests = latencies;
+  m.requests = counters.latencies();
   m.traffic = traffic();
   if (store) m.store = store->stats();
   m.payload_bytes = pool.outstanding_bytes();

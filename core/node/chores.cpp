@@ -1,0 +1,93 @@
+#include "core/node/chores.hpp"
+
+#include "core/base/sim_bug.hpp"
+#include "core/replication/repair_request.hpp"
+#include "core/volume/check.hpp"
+
+namespace sd {
+
+void Chores::tick(Time now, bool member, bool serving) {
+  if (member) purge_deleted(now);
+  collector_.tick(now, serving && !node_.state.recovery_off, requests_);
+  if (serving) scrub(now);
+}
+
+std::optional<IoRequest> Chores::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
+  if (reply.asker == peer::Asker::collector) {
+    collector_.on_reply(now, from, std::move(reply), requests_);
+    return {};
+  }
+  if (from != node_.self) return {};  // the other two ask nobody else
+  if (reply.asker == peer::Asker::scrub) return on_scrubbed(reply);
+  node_.purge.on_removed(reply.vid);
+  return {};
+}
+
+void Chores::purge_deleted(Time now) {
+  std::vector<peer::ObjectRequest> requests;
+  const auto stored = [&] { return node_.store.objects(); };
+  const auto busy = [&](Vid vid) { return node_.replica.works_on(vid); };
+  node_.purge.tick(node_.state, stored, busy, requests);
+  for (peer::ObjectRequest& request : requests) {
+    request.asker = peer::Asker::purge;
+    node_.replica.on_request(now, node_.self, std::move(request), true, node_.replica_fx);
+  }
+}
+
+void Chores::scrub(Time now) {
+  const cluster::State& state = node_.state;
+  const auto wanted = [&](Oid oid) {
+    const auto* vdi = state.find(oid.vid());
+    return vdi && !vdi->deleting && !SD_BUG(scrub_nothing);
+  };
+  const auto stored = [&] { return node_.store.objects(); };
+  const auto oid = scrub_.next(now, stored, wanted, node_.replica.stats().scanned_bytes);
+  if (!oid) return;
+  peer::ObjectRequest request = whole_repair(state, node_.placement, node_.self, *oid);
+  request.asker = peer::Asker::scrub;
+  node_.replica.on_request(now, node_.self, std::move(request), true, node_.replica_fx);
+}
+
+// Only the disk's owner can see whether the strips of an object fit each other, since nothing may be written meanwhile.
+// It is asked for a check by one of the members, each time that this one has read its own strip.
+std::optional<IoRequest> Chores::on_scrubbed(const peer::ObjectReply& reply) {
+  const auto oid = scrub_.under_way();
+  const auto* vdi = oid ? node_.state.find(oid->vid()) : nullptr;
+  // Not while a disk moves to this code: what is there of it may be half of an attempt.
+  const bool settled = vdi && (vdi->is_disk() || (vdi->sealed && !vdi->deleting));
+  const bool first_strip = settled && vdi->redundancy(*oid).coded() && reply.strip == 1;
+  if (!first_strip || reply.status != Status::ok || comparing_ || SD_BUG(scrub_ignores_parity)) {
+    scrub_.on_read(reply.status, node_.replica.stats().scanned_bytes);
+    return {};
+  }
+  IoRequest check;
+  check.kind = IoRequest::Kind::check;
+  check.vid = oid->vid();
+  check.created_index = vdi->known_as;
+  check.offset = std::uint64_t{oid->index()} * limits::object_size;
+  check.length = 1;
+  comparing_ = *oid;
+  return check;
+}
+
+// All its reading counts, at whichever member: each strip was read once by itself, and once to be compared.
+void Chores::on_compared(const IoDone& done) {
+  if (std::exchange(comparing_, std::nullopt) != scrub_.under_way()) return;
+  const auto answer = decode_check_answer(joined(done.payload, node_.pool).text());
+  const std::uint64_t elsewhere = done.status == Status::ok && answer ? 2 * answer->counts.bytes : 0;
+  scrub_.on_read(done.status, node_.replica.stats().scanned_bytes + elsewhere);
+}
+
+void Chores::describe(RecoveryStatus& r) const {
+  r.collected = collector_.done();
+  const CollectorStats& collected = collector_.stats();
+  r.removed = collected.removed;
+  r.leftovers = collected.leftovers;
+  r.orphans = collected.orphans;
+  r.kept = collected.kept;
+  r.scrub_passes = scrub_.passes();
+  r.scrubbed_objects = scrub_.objects();
+  r.scrub_left = scrub_.left();
+}
+
+}  // namespace sd

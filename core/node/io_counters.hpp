@@ -1,0 +1,30 @@
+// What clients have asked of a node since its start, and how long it took: in all, and for each disk that still exists.
+#pragma once
+#include <map>
+
+#include "core/front/front.hpp"
+#include "core/node/metrics.hpp"
+
+namespace sd {
+
+class IoCounters {
+ public:
+  void on_request(const front::Ticket& ticket, const IoRequest& io);
+  void on_answer(Time now, const front::Ticket& ticket, Status status);
+  void forget_deleted(const cluster::State& state);
+
+  void describe(NodeStatus& status) const;  // fills in the sums
+  const NodeMetrics::Requests& latencies() const { return latencies_; }
+  client::TrafficReport by_disk(Time now, const cluster::State& state) const;
+
+ private:
+  struct Disk {
+    Vid vid = 0;
+    client::Traffic traffic;
+  };
+  std::uint64_t reads_ = 0, writes_ = 0, flushes_ = 0, read_bytes_ = 0, write_bytes_ = 0;
+  NodeMetrics::Requests latencies_;
+  std::map<std::uint64_t, Disk> disks_;  // by cluster::Vdi::known_as
+};
+
+}  // namespace sd

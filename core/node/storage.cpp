@@ -1,0 +1,310 @@
+#include "core/node/storage.hpp"
+
+#include <algorithm>
+
+namespace sd {
+
+namespace {
+
+StoreOptions store_options(const NodeOptions& options) {
+  StoreOptions s;
+  s.journal_bytes = options.journal_bytes;
+  s.apply_bytes = options.apply_bytes;
+  s.max_dirty_bytes = options.max_dirty_bytes;
+  s.min_placed_bytes = options.min_placed_bytes;
+  s.meta_cache = static_cast<std::uint32_t>(options.meta_cache);
+  s.reserve_bytes = options.reserve_bytes / 4;  // the owner stops at the whole of it; see Replica::set_full
+  s.remembered_writes = options.remembered_writes;
+  s.max_batch_records = options.limits.batch_records;
+  s.max_batches_in_flight = options.limits.batches_in_flight;
+  s.max_apply_ops = options.limits.disk_ops;
+  s.max_dirty_objects = options.limits.dirty_objects;
+  return s;
+}
+
+FurtherDisks::Entry entry_of(std::uint8_t number, std::string path, std::string trouble) {
+  FurtherDisks::Entry entry;
+  entry.number = number;
+  entry.path = std::move(path);
+  entry.why = std::move(trouble);
+  return entry;
+}
+
+void log(Effects& fx, LogLine::Level level, std::string text) { fx.log.push_back({level, std::move(text)}); }
+
+}  // namespace
+
+Storage::Storage(const NodeOptions& options, control::Identity& identity, const cluster::State& state, BufferPool& pool,
+                 Random& random, StoreEffects& store_fx)
+    : options_(options),
+      identity_(identity),
+      state_(state),
+      pool_(pool),
+      random_(random),
+      store_fx_(store_fx),
+      further_(identity, pool, random),
+      watch_(options.disk_patience) {}
+
+void Storage::on_noted(Effects& fx) {
+  if (last_disk_ == 0) {
+    std::vector<FurtherDisks::Entry> offered;
+    for (const OfferedDisk& disk : options_.disks) offered.push_back(entry_of(++last_disk_, disk.path, disk.trouble));
+    last_disk_ = std::max<std::uint8_t>(last_disk_, 1);
+    further_.start(std::move(offered), options_.forget_disks, fx.disk);
+  }
+  further_.on_noted(fx.disk);
+  if (!further_.fatal().empty()) fail(further_.fatal(), fx);
+}
+
+Disks& Storage::open(Time now, Effects& fx) {
+  const auto used = std::ranges::count(further_.entries(), FurtherDisks::State::used, &FurtherDisks::Entry::state);
+  store_ = std::make_unique<Disks>(store_options(options_), 1 + static_cast<std::size_t>(used), pool_, random_.next());
+  store_->add(now, 0, identity_.id(), store_fx_);
+  use_further_disks(now);
+  if (further_.misses_some()) {
+    store_->miss(0);
+    log(fx, LogLine::Level::warning, "a disk that this node had is missing; its objects are copied from other members");
+  }
+  for (const FurtherDisks::Entry& disk : further_.entries())
+    if (disk.state == FurtherDisks::State::refused)
+      log(fx, LogLine::Level::error, "the disk " + disk.path + " is not used: " + disk.why);
+  for (const auto& [number, space] : spaces_)  // told before there was a store
+    if (space.total > 0) store_->set_space(number, space.free, space.total);
+  return *store_;
+}
+
+bool Storage::use_noted(Time now) {
+  if (!store_ || identity_.noting()) return false;
+  use_further_disks(now);
+  return store_->loss_is_noted();
+}
+
+void Storage::set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t total) {
+  spaces_[disk].free = free;
+  spaces_[disk].total = total;
+  if (store_) store_->set_space(disk, free, total);
+}
+
+bool Storage::set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx) {
+  if (disk != 0) {  // only this one is given up, not the node
+    if (oldest < options_.disk_patience || !store_) return false;
+    store_->remove(now, disk, "it does not answer", store_fx_);
+    return true;
+  }
+  auto line = watch_.look(oldest);
+  if (!line) return false;
+  if (line->level == LogLine::Level::error)
+    fail(std::move(line->text), fx);
+  else
+    fx.log.push_back(std::move(*line));
+  return false;
+}
+
+void Storage::on_attached(std::uint8_t disk, std::string trouble, Effects& fx) {
+  const auto at = std::ranges::find(attaching_, disk, &Effects::Attach::number);
+  if (at == attaching_.end()) return;
+  further_.add(entry_of(disk, std::move(at->path), std::move(trouble)), fx.disk);
+  attaching_.erase(at);
+}
+
+bool Storage::end_step(bool log_applied, Effects& fx) {
+  const bool lost = note_lost_disks(log_applied, fx);
+  for (Effects::Attach& disk : attach_wanted_) {
+    fx.attach.push_back(disk);
+    attaching_.push_back(std::move(disk));
+  }
+  attach_wanted_.clear();
+  fx.detach.insert(fx.detach.end(), detach_wanted_.begin(), detach_wanted_.end());
+  detach_wanted_.clear();
+  return lost;
+}
+
+bool Storage::tells_of_loss(Time now) {
+  if (tell_loss_after_ == 0 || (told_loss_at_ != 0 && now < told_loss_at_ + seconds(1))) return false;
+  told_loss_at_ = now;
+  return true;
+}
+
+void Storage::use_further_disks(Time now) {
+  for (const FurtherDisks::Entry& disk : further_.take_ready()) {
+    store_->add(now, disk.number, disk.id, store_fx_);
+    if (const Space& space = spaces_[disk.number]; space.total > 0)
+      store_->set_space(disk.number, space.free, space.total);
+  }
+}
+
+void Storage::on_label(DiskDone&& done, Effects& fx) {
+  const std::uint8_t number = done.disk;
+  const auto refused = [&] {
+    const FurtherDisks::Entry* disk = further_.find(number);
+    return disk && disk->state == FurtherDisks::State::refused;
+  };
+  const bool before = refused();
+  further_.on_disk(std::move(done), fx.disk);
+  if (store_ && !before && refused()) {  // of those at the start the log tells when all are known
+    const FurtherDisks::Entry& disk = *further_.find(number);
+    log(fx, LogLine::Level::error, "the disk " + disk.path + " is not used: " + disk.why);
+    detach_wanted_.push_back(number);
+  }
+}
+
+bool Storage::has_only_copies() const {
+  return std::ranges::any_of(state_.vdis, [](const auto& entry) {
+    return !entry.second.deleting && entry.second.redundancy(Oid::data(entry.first, 0)).parity == 0;
+  });
+}
+
+// What is on a disk of this node is elsewhere too, as far as it knows. If not, the disk deserves another try: the node
+// gives itself up, and finds the disk as it was when it starts anew.
+bool Storage::can_do_without_a_disk(bool log_applied) const {
+  if (!log_applied) return options_.forget_disks || !identity_.has_only_copies();
+  if (has_only_copies()) return false;
+  return state_.epochs.size() == 1 && std::ranges::none_of(state_.members, [](const auto& entry) {
+           return entry.second.placed && !entry.second.up;
+         });
+}
+
+bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
+  const std::vector<std::uint8_t> failed = store_->take_failed();
+  if (failed.empty()) return false;
+  if (!can_do_without_a_disk(log_applied)) {
+    const FurtherDisks::Entry* disk = further_.find(failed.front());
+    const std::string path = disk ? disk->path : "";
+    fail("the disk " + path +
+             " has failed, and not everything on it is known to be elsewhere; this node stops, and tries it again "
+             "when it is started. To go on without it, start the node without it",
+         fx);
+    return false;
+  }
+  for (const std::uint8_t number : failed) {
+    const FurtherDisks::Entry* disk = further_.find(number);
+    const std::string path = disk ? disk->path : std::to_string(number);
+    const bool wanted = disk && disk->leaving;
+    log(fx, LogLine::Level::error,
+        "the disk " + path + " is not used any more; its objects are copied from other members");
+    further_.gone(number, true, wanted ? "it was taken out before it was empty" : "it has failed", fx.disk);
+    detach_wanted_.push_back(number);
+  }
+  tell_loss_after_ = std::max<std::uint64_t>(state_.applied, 1);
+  told_loss_at_ = 0;
+  store_->miss(tell_loss_after_);
+  return true;
+}
+
+void Storage::watch_space(Effects& fx) {
+  if (options_.vnodes == 0) return;
+  Disks::Info roomiest;
+  for (const Disks::Info& disk : store_->infos()) {
+    if (!disk.emptying && disk.free >= roomiest.free) roomiest = disk;
+    const Fullness step = fullness(disk.free, disk.total, options_.reserve_bytes);
+    if (std::exchange(spaces_[disk.number].told, step) == step) continue;
+    const FurtherDisks::Entry* entry = further_.find(disk.number);
+    const std::string left = "the disk " + (entry ? entry->path : options_.directory) + " has " +
+                             std::to_string(disk.free >> 20) + " of " + std::to_string(disk.total >> 20) + " MB left";
+    if (step == Fullness::full)
+      log(fx, LogLine::Level::warning, left + ": it is full, and takes only writes that need no space");
+    else if (step == Fullness::nearly_full)
+      log(fx, LogLine::Level::warning, left + ": that is kept for guests, and recovery brings no more to it");
+    else
+      log(fx, LogLine::Level::info, left);
+  }
+  keep_free_ = kept_for_guests(roomiest.total, options_.reserve_bytes);
+}
+
+void Storage::tick(Time now, Effects& fx) {
+  watch_space(fx);
+  for (FurtherDisks::Entry& disk : further_.entries()) {
+    if (!disk.leaving || disk.state != FurtherDisks::State::used || !store_->is_empty(disk.number)) continue;
+    store_->remove(now, disk.number, "it is empty, and was taken out", store_fx_);
+    log(fx, LogLine::Level::info, "the disk " + disk.path + " is empty, and is not used any more");
+    further_.gone(disk.number, false, "it was taken out", fx.disk);
+    detach_wanted_.push_back(disk.number);
+  }
+  if (!further_.entries().empty() && std::exchange(copies_seen_at_, state_.applied) != state_.applied)
+    identity_.note_only_copies(has_only_copies(), pool_, fx.disk);
+  if (tell_loss_after_ != 0 && !state_.epochs.empty() && state_.epochs.back().log_index > tell_loss_after_)
+    tell_loss_after_ = 0;
+  if (!store_->missing_since() && further_.misses_some()) further_.miss_nothing(fx.disk);
+}
+
+std::string Storage::change(Time now, const std::string& path, client::DiskChange change) {
+  using Change = client::DiskChange;
+  if (options_.vnodes == 0) return "this node is a gateway: it stores nothing";
+  const auto entry = std::ranges::find_if(further_.entries(), [&](const FurtherDisks::Entry& disk) {
+    return disk.path == path && disk.state < FurtherDisks::State::refused;
+  });
+  const bool first = path == options_.directory;
+  if (change == Change::plug) {
+    if (first || entry != further_.entries().end()) return "the node has that disk already";
+    if (last_disk_ == UINT8_MAX || further_.entries().size() >= control::max_disk_records)
+      return "the node has had so many disks that it has to be restarted before it takes another one";
+    attach_wanted_.push_back({++last_disk_, path});
+    return {};
+  }
+  if (!first && entry == further_.entries().end()) return "the node has no disk of that name";
+  if (first && (change == Change::unplug || change == Change::unplug_now))
+    return "that is the node's data directory, which has its identity and log: it can be emptied (drain), and stays";
+  const bool empties = change != Change::fill;
+  if (change == Change::unplug_now && !can_do_without_a_disk(true))
+    return "not every object has another copy now: see `dog cluster check`, or let it be emptied first (without --now)";
+  const std::vector<Disks::Info> all = store_->infos();
+  const auto takes = [&](const Disks::Info& disk) {
+    return !disk.emptying && !disk.opening && disk.number != (first ? 0 : entry->number);
+  };
+  if (empties && change != Change::unplug_now && std::ranges::none_of(all, takes))
+    return "no other disk of the node is left to take its objects";
+  store_->empty(first ? 0 : entry->number, empties);
+  if (first) return {};
+  entry->leaving = change == Change::unplug || change == Change::unplug_now;
+  if (change == Change::unplug_now) store_->remove(now, entry->number, "it was taken out by an operator", store_fx_);
+  return {};
+}
+
+std::vector<DiskStatus> Storage::list() const {
+  using State = DiskStatus::State;
+  std::vector<DiskStatus> disks;
+  const std::vector<Disks::Info> stores = store_ ? store_->infos() : std::vector<Disks::Info>{};
+  const auto add = [&](std::uint8_t number, const std::string& path) -> DiskStatus& {
+    DiskStatus& disk = disks.emplace_back();
+    disk.number = number;
+    disk.path = path;
+    disk.state = State::starting;
+    if (const auto space = spaces_.find(number); space != spaces_.end() && space->second.total > 0) {
+      disk.free = space->second.free;
+      disk.total = space->second.total;
+    }
+    const auto at = std::ranges::find(stores, number, &Disks::Info::number);
+    if (at == stores.end()) return disk;
+    disk.objects = at->objects;
+    disk.state = at->opening ? State::starting : at->emptying ? State::emptying : State::used;
+    return disk;
+  };
+  if (options_.vnodes == 0) return disks;
+  add(0, options_.directory);
+  for (const FurtherDisks::Entry& entry : further_.entries()) {
+    DiskStatus& disk = add(entry.number, entry.path);
+    disk.why = entry.why;
+    if (entry.state == FurtherDisks::State::refused) disk.state = State::refused;
+    if (entry.state == FurtherDisks::State::gone) disk.state = State::gone;
+    if (entry.leaving && entry.state == FurtherDisks::State::used) disk.state = State::leaving;
+  }
+  return disks;
+}
+
+void Storage::describe(NodeStatus& s) const {
+  for (const auto& [number, space] : spaces_) {
+    const FurtherDisks::Entry* disk = further_.find(number);
+    if (space.total == 0 || (number != 0 && (!disk || disk->state != FurtherDisks::State::used))) continue;
+    s.space_free += space.free;
+    s.space_total += space.total;
+  }
+  s.disks = list();
+  s.disk_silent_for = watch_.silent_for();
+}
+
+void Storage::fail(std::string reason, Effects& fx) {
+  if (fatal_.empty()) fatal_ = reason;
+  log(fx, LogLine::Level::error, std::move(reason));
+}
+
+}  // namespace sd

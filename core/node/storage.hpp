@@ -1,0 +1,90 @@
+// A node's disks from their arrival to their end: it opens their stores, carries out what operators ask, watches space
+// and silence, and decides whether the node can go on without one.
+//
+// Whose a disk is, FurtherDisks finds out. Which of them holds an object, Disks knows.
+//
+// States: the labels are read -> settled -> open.
+#pragma once
+#include <map>
+#include <memory>
+
+#include "core/client/fullness.hpp"
+#include "core/client/protocol.hpp"
+#include "core/disks/disks.hpp"
+#include "core/node/disk_watch.hpp"
+#include "core/node/further_disks.hpp"
+#include "core/node/node.hpp"
+
+namespace sd {
+
+class Storage {
+ public:
+  // All of these must outlive it. What the stores want done is appended to `store_fx`.
+  Storage(const NodeOptions& options, control::Identity& identity, const cluster::State& state, BufferPool& pool,
+          Random& random, StoreEffects& store_fx);
+
+  // The identity is ready, and an operation on it or on a label has ended.
+  void on_noted(Effects& fx);
+  void on_label(DiskDone&& done, Effects& fx);  // of FurtherDisks::disk_tag
+  bool settled() const { return further_.settled(); }
+  Disks& open(Time now, Effects& fx);  // once, when it is settled
+  // Takes into use what is written down by now. True: requests waited for a loss to be.
+  bool use_noted(Time now);
+  // Why the node has to end; empty if it need not. The log has it already.
+  const std::string& fatal() const { return fatal_; }
+
+  // What the driver says: see Node.
+  void set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t total);
+  bool set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx);  // true: a further disk was given up
+  void on_attached(std::uint8_t disk, std::string trouble, Effects& fx);
+  // Fills in what is about disks and space.
+  void describe(NodeStatus& status) const;
+
+  // --- Once it is open
+
+  // Empty, or why not.
+  std::string change(Time now, const std::string& path, client::DiskChange change);
+  // After each step of the node. `log_applied`: the cluster state can be believed. True: a disk was lost.
+  bool end_step(bool log_applied, Effects& fx);
+  void tick(Time now, Effects& fx);
+  // Bytes that recovery has to leave free, as of the last tick.
+  std::uint64_t keep_free() const { return keep_free_; }
+  // True once a second from the loss of a disk until the cluster has begun an epoch: it is to be told.
+  bool tells_of_loss(Time now);
+
+ private:
+  struct Space {
+    std::uint64_t free = UINT64_MAX, total = 0;
+    Fullness told = Fullness::roomy;  // in the log
+  };
+
+  void use_further_disks(Time now);
+  bool has_only_copies() const;
+  bool can_do_without_a_disk(bool log_applied) const;
+  bool note_lost_disks(bool log_applied, Effects& fx);
+  void watch_space(Effects& fx);
+  std::vector<DiskStatus> list() const;
+  void fail(std::string reason, Effects& fx);
+
+  const NodeOptions& options_;
+  control::Identity& identity_;
+  const cluster::State& state_;
+  BufferPool& pool_;
+  Random& random_;
+  StoreEffects& store_fx_;
+  FurtherDisks further_;
+  DiskWatch watch_;  // of the data directory's
+  std::unique_ptr<Disks> store_;
+  std::string fatal_;
+  std::map<std::uint8_t, Space> spaces_;  // by disk
+  std::uint64_t keep_free_ = 0;
+  std::vector<Effects::Attach> attach_wanted_, attaching_;
+  std::vector<std::uint8_t> detach_wanted_;
+  std::uint8_t last_disk_ = 0;  // number given out; 0: no label was read yet
+  // The cluster is to be told of a lost disk: until an epoch has begun after this log index; 0: it knows.
+  std::uint64_t tell_loss_after_ = 0;
+  Time told_loss_at_ = 0;
+  std::uint64_t copies_seen_at_ = 0;  // log index up to which the identity knows whether there are only copies
+};
+
+}  // namespace sd
