@@ -233,6 +233,10 @@ first_object() {
   printf 'obj/00%06x00000000' "$(dog_on 0 --json vdi info "$1" | "$SD_PYTHON" -c 'import json, sys; print(json.load(sys.stdin)["vid"])')"
 }
 
+# journal_is_empty NODE: to be waited for before a test touches an object's file. What the journal has may not be in the file yet, also after
+# a clean stop, and is written there again at the next start.
+journal_is_empty() { [[ $(dog_on "$1" --json node info) == *'"journal_used": 0,'* ]]; }
+
 # Healthy: `dog cluster check` says so (exit code 0), that is, all members are up and every object has all its copies.
 wait_healthy() { wait_until "${2:-$SD_HEALTH_TIMEOUT}" "a healthy cluster, by node ${1:-0}" dog_on "${1:-0}" cluster check; }
 

@@ -65,9 +65,7 @@ check "it stops" stop_node 0
 phase "A directory in place of an object"
 check "the node starts" eval "start_node 0 --journal-size 32 --log-file '$log' && wait_until 20 'it to serve' serves"
 check "a second disk has an object" eval "dog_on 0 vdi create other 4M && head -c 4M /dev/urandom >'$SD_STATE/other' && dog_on 0 vdi write other <'$SD_STATE/other'"
-# What the journal still has is written to the object's file again at the next start, whatever became of the file.
-journal_is_empty() { [[ $(dog_on 0 --json node info) == *'"journal_used": 0,'* ]]; }
-check "both are in their files" wait_until 30 "an empty journal" journal_is_empty
+check "both are in their files" wait_until 30 "an empty journal" journal_is_empty 0
 object=$dir/$(first_object disk)
 check "it stops" stop_node 0
 rm "$object" && mkdir "$object"

@@ -146,6 +146,7 @@ check "with nothing of the old disk" eval 'io "$(nbd_uri 2 $last)" "read -P 0 0 
 phase "A repair with fewer nodes than copies"
 check "a disk has one block" eval 'dog_on 0 vdi create few 4M && io "$(nbd_uri 0 few)" "write -P 7 0 4k" flush'
 object=$(first_object few)
+check "it goes from the journal to its file" wait_until 30 "an empty journal" journal_is_empty 1
 check "two nodes stop" eval 'stop_node 2 && wait_until 60 "two nodes" sees_nodes 0 2 && stop_node 1'
 check "one copy is lost" rm "$(node_dir 1)/$object"
 check "its node returns" eval 'start_node 1 && wait_until 60 "two nodes" sees_nodes 0 2'
