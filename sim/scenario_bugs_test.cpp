@@ -144,6 +144,34 @@ std::string lose_the_only_copy() {
   return s.trouble();
 }
 
+// Likewise, and the two that are gone had the index. Half of the disk was never written.
+std::string lose_the_index() {
+  Scenario s({.nodes = 5, .copies = 1, .objects = 24});
+  EXPECT_TRUE(s.write_all(0, 12));
+  EXPECT_EQ(s.flush(0), Answer::ok);
+  s.run(seconds(5));
+  Scenario::Nodes lost, left;
+  for (std::uint32_t node = 0; node < 5; ++node) (s.holds_index(node) ? lost : left).push_back(node);
+  std::vector<bool> gone;
+  for (std::uint32_t i = 0; i < 24; ++i) gone.push_back(s.holds(lost[0], i) || s.holds(lost[1], i));
+  s.power_off_all();  // no owner remembers the index
+  s.start(left);
+  s.run(seconds(15));
+  EXPECT_EQ(s.order(client::RecoverForce{}, left[0]), "");
+  if (!s.until([&] { return s.state(left[0]).epochs.size() == 1; })) return "recovery does not end" + s.troubles();
+  s.run(seconds(10));  // the collector has its turn
+  s.flush(left[0]);    // a guest from before finds that its connection is gone
+  for (std::uint32_t i = 0; i < 24; ++i)
+    if (s.read(left[0], i * Scenario::object, 8) != (gone[i] ? Answer::error : Answer::ok))
+      return "object " + std::to_string(i) + " is not as it was left" + s.trouble();
+  EXPECT_GT(s.check_disk(0, left[0]).lost, 0u);
+  EXPECT_TRUE(s.write_all(left[0], 24));
+  EXPECT_TRUE(s.read_all(left[1]));
+  return s.trouble();
+}
+
+TEST(PlantedBugs, AnIndexThatWasGivenUpNamesNothing) { expect_caught(SimBug::lost_is_unwritten, lose_the_index); }
+
 // Likewise of a disk with one parity and two nodes gone: there the loss ends stripe by stripe.
 std::string lose_too_many_strips(std::uint32_t data) {
   Scenario s({.nodes = data + 3, .copies = 2, .data_strips = data, .objects = 24});

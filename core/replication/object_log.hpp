@@ -36,8 +36,9 @@ struct Doubts {
   Time retry_at = never;  // of peering that could not go on
   // not ready in this generation, but these members hold what counts, and no other can
   ActingSet readable;
-  ActingSet bad_sources;  // a pull from them failed: they cannot read their copy
-  bool waits = false;     // said so in the log
+  ActingSet bad_sources;   // a pull from them failed: they cannot read their copy
+  bool waits = false;      // said so in the log
+  bool told_lost = false;  // likewise
   // Versions that were given to winners and not by all members taken yet, each with its `adopted`: being above the
   // writes under way does not mean including them.
   std::vector<std::pair<Version, Version>> established;

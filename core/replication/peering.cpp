@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/replication/object_log.hpp"
@@ -130,7 +131,7 @@ Next Peering::decide() {
     case Verdict::Outcome::waits_for_members:
       SD_SOMETIMES(true, peering_waits_for_members);
       return wait_for_members(": waits for members that may hold newer data");
-    case Verdict::Outcome::given_up: return object_.oid.is_data() ? lose() : fail_lost();
+    case Verdict::Outcome::given_up: return object_.oid.is_data() ? lose() : rebuild_index();
     case Verdict::Outcome::decided: break;
   }
   final_ = verdict.final;
@@ -166,10 +167,30 @@ Next Peering::lose() {
   return establish();
 }
 
-// Nobody could say what an index names that is lost.
+// A new index names every object that the disk could have, and the peering of each tells what is true: it is found, it
+// was never written, or it may have been on those who were given up and is lost. That leaves an empty object for much
+// that was never written, so it is not done for huge disks. And what a disk shared with its parent only the index knew.
+Next Peering::rebuild_index() {
+  const cluster::Vdi& vdi = *context_.state.find(context_.vid);
+  if (vdi.parent != 0 || vdi.objects() > limits::index_entries_per_object) return fail_lost();
+  context_.notice(
+      "object " + to_string(object_.oid) +
+      ": every copy was on nodes that were given up; this index is made anew from the objects that are left");
+  std::string bytes;
+  Writer entries(bytes);
+  for (std::uint64_t i = 0; i < vdi.objects() && !SD_BUG(lost_is_unwritten); ++i) {
+    entries.u32(vdi.vid);
+    entries.u32(0);  // it lacks nothing
+  }
+  if (!bytes.empty()) contents_.push_back(context_.pool.copy_of(bytes));
+  return establish();
+}
+
 Next Peering::fail_lost() {
-  context_.notice("object " + to_string(object_.oid) +
-                  ": every copy was on nodes that were given up; requests for it fail");
+  if (!std::exchange(object_.doubts.told_lost, true))
+    context_.notice("object " + to_string(object_.oid) + ": every copy was on nodes that were given up; VDI '" +
+                    context_.state.find(context_.vid)->full_name() +
+                    "' fails there, and recovery ends when it is deleted");
   return {Next::Kind::fail, Status::io_error};
 }
 
@@ -384,12 +405,14 @@ Version Peering::established_version() const {
   return {Version::generation_of(context_.generation, object_.round), winner_.sequence + 1};
 }
 
-// Changes the version and nothing else. Where nothing was found it makes an empty object.
+// Changes the version and nothing else. Where nothing was found it makes an empty object, or a new index.
 Request Peering::establishing_write(NodeId member) const {
   Request request = context_.make(Request::Op::write, op_, object_.oid);
   request.version = established_version();
   request.previous = winner_;
   request.damaged = lost_;
+  request.payload = contents_;
+  request.length = static_cast<std::uint32_t>(total_size(contents_));
   if (object_.redundancy.coded())
     request.strip =
         strips_[static_cast<std::size_t>(std::ranges::find(object_.acting, member) - object_.acting.begin())];

@@ -85,6 +85,7 @@ class Peering {
   peer::ObjectRequest settling_request(NodeId member) const;
   bool agreed() const;
   Next lose();
+  Next rebuild_index();
   Next fail_lost();
   void keep_one_back();
   Next on_pulled();
@@ -111,6 +112,7 @@ class Peering {
   bool final_ = false;  // the decision need not be written down
   bool blank_ = false;
   bool lost_ = false;  // the object was written, and nobody has it any more
+  Payload contents_;   // of an index that is made anew
   ActingSet laggards_;
   ActingSet holders_;                 // of strips
   std::vector<std::uint8_t> strips_;  // of object.acting
