@@ -22,7 +22,13 @@ constexpr Time poll = milliseconds(20);
 constexpr Time setup_limit = seconds(60);
 constexpr Time drain_limit = seconds(90);
 constexpr Time read_back_limit = seconds(90);
-constexpr Time redundancy_limit = seconds(180);
+
+// The heirs of deleted snapshots copy what they shared, holes too. On the slowest paths an object takes ten seconds.
+Time redundancy_limit(const Config& config) {
+  constexpr std::uint64_t heirs = 4;
+  const std::uint64_t objects = config.vdis * config.workload.vdi_sectors * 512 / limits::object_size;
+  return seconds(180) + (config.snapshots ? heirs * objects * seconds(10) : 0);
+}
 
 NodeOptions options_of(const Config& config, MachineId id) {
   NodeOptions options;
@@ -299,7 +305,7 @@ void World::on_phase() {
         enter(Phase::over, 0);
         break;
       }
-      enter(Phase::redundancy, redundancy_limit);
+      enter(Phase::redundancy, redundancy_limit(config));
       break;
     case Phase::redundancy:
       if (!clean() || !collected()) break;
@@ -325,7 +331,7 @@ void World::on_phase() {
       break;
     case Phase::read_again:
       if (!all_idle) break;
-      enter(Phase::redundancy, redundancy_limit);
+      enter(Phase::redundancy, redundancy_limit(config));
       break;
     case Phase::over: break;
   }

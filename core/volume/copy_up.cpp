@@ -22,6 +22,9 @@ constexpr std::uint32_t parts_at_once = 3;
 constexpr std::uint32_t max_depth = 8;
 constexpr std::size_t max_deep = 4096;  // remembered; others are met again after the next snapshot
 constexpr Time entry_pause = seconds(2);
+constexpr Time careful_for = seconds(30);
+
+bool is_large(Pieces pieces) { return static_cast<std::uint32_t>(std::popcount(pieces)) > parts_at_once; }
 
 // Of a piece, which begins with this block: without blocks that the disk has written itself, and without chunks of
 // zeros.
@@ -93,6 +96,7 @@ void CopyUps::start(std::uint32_t index, Copy& copy) {
   if (copy.made.depth > max_depth && copy.wanted != 0) copy.wanted = copy.made.missing & ~copy.zeros;
   if (copy.from == 0) copy.zeros |= std::exchange(copy.wanted, 0);  // nobody has any of it
   copy.zeros &= ~copy.wanted;
+  if (context_.now < careful_until_ && is_large(copy.wanted)) copy.wanted &= -copy.wanted;  // waiters ask for the rest
   copy.generation = context_.generation;
   copy.status = Status::ok;
   if (!copy.fresh) {
@@ -104,6 +108,14 @@ void CopyUps::start(std::uint32_t index, Copy& copy) {
   copy.stage = Stage::clearing;
   objects_.forget(Oid::data(context_.vid, index));
   host_.clear(index);
+}
+
+// A new generation has spoilt the copy. On a slow path the copy itself may be why a member fell silent, and it would
+// do so at each attempt. So for a while less is under way, and each piece counts as soon as it is copied.
+void CopyUps::begin_anew(Copy& copy) {
+  if (is_large(copy.wanted)) careful_until_ = context_.now + careful_for;
+  copy.stage = Stage::waiting;
+  look_ = true;
 }
 
 bool CopyUps::on_cleared(std::uint32_t index) {

@@ -117,10 +117,7 @@ class CopyUps {
   void store(std::uint32_t index, Copy& copy, std::uint32_t offset, Slice data);
   void enter(std::uint32_t index, Copy& copy);
   void failed(std::uint32_t index, Copy& copy, Status status);
-  void begin_anew(Copy& copy) {
-    copy.stage = Stage::waiting;
-    look_ = true;
-  }
+  void begin_anew(Copy& copy);
   bool outdated(const Copy& copy) const { return copy.generation != context_.generation; }
   Copy* find(std::uint32_t index, Stage stage);
 
@@ -130,6 +127,7 @@ class CopyUps {
   Host& host_;
   std::map<std::uint32_t, Copy> copies_;  // by data object
   bool look_ = false;                     // something may have to be started
+  Time careful_until_ = 0;                // large copies go piece by piece
   std::vector<std::uint32_t> deep_;
 };
 
