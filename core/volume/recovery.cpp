@@ -57,6 +57,8 @@ void DiskRecovery::go_on() {
     const std::uint32_t page = ObjectMap::page_of(index);
     sweep_.advance(index_.has_none_in(page) ? ObjectMap::page_entries - index % ObjectMap::page_entries : 1);
   }
+  // While clients use the disk the sweep keeps to the pace of `start`.
+  waits_ = sweep_.open_objects() >= budget_ && requests_.size() == 0;
   if (sweep_.next() < objects || sweep_.open_objects() > 0) return;
   const std::uint64_t request = requests_.insert_flush();
   sweep_.begin_flush(request);
@@ -64,7 +66,7 @@ void DiskRecovery::go_on() {
   flusher_.start_flush(request);
 }
 
-void DiskRecovery::on_index() {
+void DiskRecovery::on_reply() {
   if (waits_ && context_.now < until_) go_on();
 }
 

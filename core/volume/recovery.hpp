@@ -21,11 +21,11 @@ class DiskRecovery {
                Flusher& flusher)
       : context_(context), objects_(objects), index_(index), requests_(requests), flusher_(flusher) {}
 
-  // Sees to `budget` objects at once. If it has to wait for the index, it goes on by itself when that is there, but not
-  // after `until`.
+  // Sees to `budget` objects at once. If it has to wait for the index or for members, it goes on by itself when they
+  // have answered, but not after `until`.
   void start(std::size_t budget, Time until);
-  // Something was read, perhaps of the index.
-  void on_index();
+  // A member has answered something.
+  void on_reply();
   void on_generation() { sweep_.close_all(); }
   void on_request_ended(std::uint64_t io, bool ok) {
     if (sweep_.ends_with(io)) sweep_.on_flushed(ok);
@@ -48,7 +48,7 @@ class DiskRecovery {
   Flusher& flusher_;
   Sweep sweep_;
   std::size_t budget_ = 0;
-  bool waits_ = false;  // for the index
+  bool waits_ = false;  // for an answer
   Time until_ = 0;
 };
 

@@ -312,7 +312,7 @@ void Volume::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, VolumeEf
   enter(now, out, [&] {
     dispatch(*op, from, std::move(reply));
     run_checks();
-    recovery_.on_index();
+    recovery_.on_reply();
   });
 }
 

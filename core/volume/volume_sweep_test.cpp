@@ -119,5 +119,13 @@ TEST(VolumeSweep, PassesOverWhatWasNeverWritten) {
   EXPECT_LT(disk.round_trips, 4096u) << "half as many as the index has objects";
 }
 
+TEST(VolumeSweep, OfAnIdleDiskIsAsFastAsItsMembers) {
+  SparseDisk disk;
+  for (std::uint64_t i = 0; i < 1000; ++i) disk.write(i * limits::object_size);
+  disk.restart();
+  EXPECT_TRUE(disk.recovers_within(seconds(1))) << "16 objects for each look would take six";
+  EXPECT_EQ(disk.queried.size(), 1000u);
+}
+
 }  // namespace
 }  // namespace sd
