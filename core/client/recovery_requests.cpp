@@ -9,6 +9,17 @@ void RecoveryRequests::on(EnableRecover&) { switch_recovery(true); }
 
 void RecoveryRequests::on(DisableRecover&) { switch_recovery(false); }
 
+// Recovery ends when every object is redundant, and at nobody's word. The answer says whether it has.
+void RecoveryRequests::on(CompleteRecovery& request) {
+  if (!call_.usable()) return;
+  const cluster::State& state = call_.backend.state();
+  const std::string epoch = "epoch " + std::to_string(request.epoch);
+  if (request.epoch > state.epoch()) return call_.fail(SdError::invalid_epoch, epoch + " has not begun");
+  if (!state.epochs.empty() && request.epoch > state.epochs.front().epoch)
+    return call_.fail(SdError::incomplete, "recovery of " + epoch + " goes on, and ends by itself");
+  call_.done(Success{});
+}
+
 void RecoveryRequests::on(GetRecovery&) {
   const cluster::State& state = call_.backend.state();
   const std::uint32_t recovering = state.formatted && state.epochs.size() > 1 ? state.epoch() : 0;

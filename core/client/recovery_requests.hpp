@@ -10,6 +10,7 @@ class RecoveryRequests {
 
   void on(EnableRecover&);
   void on(DisableRecover&);
+  void on(CompleteRecovery& request);
   void on(GetRecovery&);
   void on(SetThrottle& request);
   void on(SetRecovery& request);

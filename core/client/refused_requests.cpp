@@ -8,8 +8,6 @@ void RefusedRequests::on(Unsupported& request) {
   call_.fail(SdError::no_support, "request " + std::to_string(request.variant) + ": not supported by this version");
 }
 
-void RefusedRequests::on(CompleteRecovery&) { call_.unsupported("ending recovery by hand"); }
-
 void RefusedRequests::on(Reweight&) { call_.unsupported("reweighting in one request"); }
 
 }  // namespace sd::client

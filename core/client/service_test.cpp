@@ -431,6 +431,15 @@ TEST_F(ServiceTest, WhatIsMissingIsRefusedNotIgnored) {
     EXPECT_EQ(error_of(request, reference_version), SdError::no_support) << request.index();
 }
 
+TEST_F(ServiceTest, RecoveryEndsAtNobodysWord) {
+  format();
+  const Epoch clean = backend.state().epoch();
+  EXPECT_EQ(ask(CompleteRecovery{clean}, reference_version), ResponseResult(Success{}));
+  EXPECT_EQ(error_of(CompleteRecovery{clean + 1}), SdError::invalid_epoch);
+  ASSERT_EQ(ask(SetNodeWeights{{{backend.state().members.begin()->first, 7}}}), ResponseResult(Success{}));
+  EXPECT_EQ(error_of(CompleteRecovery{clean + 1}), SdError::incomplete);
+}
+
 TEST_F(ServiceTest, TheLogLevelIsOneOfSyslog) {
   EXPECT_EQ(bincode::from_bytes<std::uint32_t>(data_of(GetLogLevel{})), 6u);
   EXPECT_EQ(ask(SetLogLevel{7}), ResponseResult(Success{}));
