@@ -46,6 +46,51 @@ TEST(GatewayDeath, InAFirstWriteNeverShowsHalfOfIt) {
   }
 }
 
+// One stripe of a 2:1 disk, which node 0 owns and has written whole.
+struct Stripe : Scenario {
+  static constexpr std::uint32_t sectors = 128;
+  Stripe() : Scenario({.nodes = 3, .copies = 2, .data_strips = 2}) {
+    EXPECT_EQ(write(0, 0, sectors), Answer::ok);
+    EXPECT_EQ(flush(0), Answer::ok);
+  }
+  // To the first block of that data strip: both change the same block of parity.
+  void write_to(std::uint32_t strip) { ask(OpClass::write, 0, strip * sectors / 2, 8); }
+  // It is read without the dead one, so from parity if that had data; at last all strips are compared.
+  std::string after_death_of(std::uint32_t dead) {
+    heal_network();
+    EXPECT_EQ(read((dead + 1) % 3, 0, sectors), Answer::ok);
+    return settle();
+  }
+};
+
+// Each of the two other members has got none, one or both of two writes when one of the three loses its power.
+TEST(WriteHole, IsNotLeftWhateverFragmentsArrived) {
+  for (std::uint32_t n = 0; n < 27; ++n) {
+    const std::uint32_t dead = n % 3, got[] = {n / 3 % 3, n / 9};
+    Stripe s;
+    for (std::uint32_t write = 0; write < 2; ++write) {
+      for (const std::uint32_t member : {1u, 2u})
+        if (got[member - 1] == write) s.one_way({0}, {member});
+      s.write_to(write);
+      s.run(milliseconds(10));
+    }
+    s.cut_power({dead});
+    EXPECT_EQ(s.after_death_of(dead), "") << "node " << dead << " dies; the others got " << got[0] << ", " << got[1];
+  }
+}
+
+TEST(WriteHole, IsNotLeftWhereverANodeDies) {
+  for (std::uint32_t dead = 0; dead < 3; ++dead)
+    for (std::uint32_t effects = 0; effects < (dead == 0 ? 20 : 8); ++effects) {
+      Stripe s;
+      s.kill_after(dead, effects);
+      s.write_to(0);
+      s.write_to(1);
+      s.run(milliseconds(60));
+      EXPECT_EQ(s.after_death_of(dead), "") << "node " << dead << " dies after " << effects << " effects";
+    }
+}
+
 TEST(Gateways, TwoThatWriteOneDiskDoNotUndoEachOther) {
   Scenario s({.nodes = 3, .copies = 3});
   for (std::uint32_t round = 0; round < 40; ++round) {
