@@ -113,6 +113,11 @@ check "a node that was killed starts as a tree" eval 'kill_node 0 && start_node 
 check "and a tree becomes plain" eval 'stop_node 2 && start_with_disks 2 --store plain && wait_healthy 0 && [[ $(depths 2) == 1 ]]'
 check "what was written is still there" reads_back 0
 
+phase "A weight by size"
+by_size=$(df -B1 --output=size "$(node_dir 2)" | awk 'NR == 2 { n = int($1 / 2 ^ 33 + 0.5); print n < 1 ? 1 : n }')
+check "a node starts with --vnodes auto" eval 'stop_node 2 && start_with_disks 2 --vnodes auto && wait_healthy 2'
+check_exit 0 "\"vnodes\": $by_size\\b" "it has one for 8 GB, and a file system counts once" dog_on 2 --json node info
+
 phase "The end"
 check "the disk is whole" check_disk 0
 for i in 0 1 2; do check "node $i stops" stop_node "$i"; done

@@ -1,7 +1,9 @@
 // sheep: the storage daemon. Reads the command line, opens the data directory, runs one loop.
 #include <fmt/format.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 
+#include <algorithm>
 #include <charconv>
 #include <chrono>
 #include <filesystem>
@@ -27,10 +29,10 @@ namespace {
 struct Arguments : sd::daemon::Arguments {
   std::string bind_address = "0.0.0.0", io_engine = "auto", cluster_driver = "sdcluster", nbd_socket;
   std::string http_domain, http_log, http_tls, http_certificate, http_key;
-  std::string nbd_tls, store;
+  std::string nbd_tls, store, vnodes = "128";
   std::string guessed_from;  // the interface whose address is advertised; empty: nothing was guessed
   std::string metrics_bind = "127.0.0.1";
-  std::uint16_t port = 7000, nbd_port = 10809, vnodes = 128, http_port = 0, metrics_port = 0;
+  std::uint16_t port = 7000, nbd_port = 10809, http_port = 0, metrics_port = 0;
   std::uint16_t nfs_port = 2049, nfs_mount_port = 2050;
   std::uint32_t disk_timeout_s = 20, nbd_timeout_s = 0;
   std::uint32_t copies = 0;
@@ -85,9 +87,10 @@ void define(CLI::App& app, Arguments& a) {
   app.add_flag("-g,--gateway", a.gateway, "Serve clients but store no data");
   app.add_option("-c,--copies", a.copies, "Copies kept of each object unless a format or disk names another number")
       ->check(CLI::Range(1, 31));
-  app.add_option("-v,--vnodes", a.vnodes, "Weight of this node: its share of the data")
+  app.add_option("-v,--vnodes", a.vnodes,
+                 "Weight of this node: its share of the data; auto: 128 for each TB of its disks")
       ->capture_default_str()
-      ->check(CLI::Range(1, 65535));
+      ->check(CLI::Range(1, 65535) | CLI::IsMember({"auto"}));
   app.add_option("-j,--journal", a.journal, "Directory for the journal (default: inside DIR)");
   app.add_option("--journal-size", a.journal_mb, "Size of the journal, MB")
       ->capture_default_str()
@@ -248,6 +251,30 @@ void split_directory(Arguments& a) {
   a.disks.insert(a.disks.begin(), names.begin() + 1, names.end());
 }
 
+// Each file system counts once. A directory that is not made yet will be on that of its parent.
+std::uint64_t space_of(const std::vector<std::string>& directories) {
+  std::map<dev_t, std::uint64_t> sizes;
+  for (const std::string& directory : directories) {
+    std::error_code error;
+    std::filesystem::path path = std::filesystem::absolute(directory, error);
+    struct stat found{};
+    while (::stat(path.c_str(), &found) != 0 && path.has_relative_path()) path = path.parent_path();
+    if (const auto space = std::filesystem::space(path, error); !error) sizes[found.st_dev] = space.capacity;
+  }
+  std::uint64_t sum = 0;
+  for (const auto& [device, size] : sizes) sum += size;
+  return sum;
+}
+
+std::uint16_t vnodes_of(const Arguments& a) {
+  if (std::uint16_t given = 0; CLI::detail::lexical_cast(a.vnodes, given)) return given;
+  constexpr std::uint64_t each = 8ull << 30;
+  std::vector<std::string> directories = a.disks;
+  directories.push_back(a.directory);
+  return static_cast<std::uint16_t>(
+      std::clamp<std::uint64_t>((space_of(directories) + each / 2) / each, 1, UINT16_MAX));
+}
+
 std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) {
   if (a.existing)
     if (auto ok = sd::runtime::check_existing(a.directory, a.journal); !ok) return std::unexpected(ok.error());
@@ -267,7 +294,7 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   if (o->node.seeds.empty() && !o->unresolved_seeds.empty()) o->node.seeds.push_back(o->node.address);
   o->node.local_only = a.cluster_driver == "local";
   o->listen_peers = !o->node.local_only;
-  o->node.vnodes = a.gateway ? 0 : a.vnodes;
+  o->node.vnodes = a.gateway ? 0 : vnodes_of(a);
   o->node.forget_disks = a.forget_disks;
   o->node.disk_patience = sd::seconds(a.disk_timeout_s);
   o->node.nbd_patience = sd::seconds(a.nbd_timeout_s);
