@@ -1,25 +1,37 @@
 #include "core/background/purge.hpp"
 
+#include <algorithm>
+
 #include "core/base/sim_bug.hpp"
 
 namespace sd {
 
-void Purge::tick(const cluster::State& state, const std::function<std::vector<Oid>()>& stored,
-                 const std::function<bool(Vid)>& busy, std::vector<peer::ObjectRequest>& out) {
+// Of too many the lowest numbers are kept: all members must be done with the same disks.
+void Purge::find_deleted(const cluster::State& state) {
   std::erase_if(disks_, [&](const auto& entry) {
     const auto* vdi = state.find(entry.first);
     return !vdi || !vdi->deleting;
   });
-  for (const auto& [vid, vdi] : state.vdis) {
-    if (!vdi.deleting) continue;
-    Disk& disk = disks_[vid];
+  auto at = state.vdis.lower_bound(next_);
+  for (std::size_t looks = 0; at != state.vdis.end() && looks < disks_per_tick; ++at, ++looks)
+    if (at->second.deleting) disks_.try_emplace(at->first);
+  next_ = at == state.vdis.end() ? 0 : at->first;
+  while (disks_.size() > disks_per_tick) disks_.erase(std::prev(disks_.end()));
+}
+
+void Purge::tick(const cluster::State& state, const std::function<std::vector<Oid>()>& stored,
+                 const std::function<bool(Vid)>& busy, std::vector<peer::ObjectRequest>& out) {
+  find_deleted(state);
+  std::vector<Vid> to_list;  // ascending
+  for (const auto& [vid, disk] : disks_)
+    if (!disk.done && disk.left.empty() && disk.under_way == 0 && (!busy(vid) || SD_BUG(purge_once)))
+      to_list.push_back(vid);
+  if (!to_list.empty())
+    for (const Oid oid : stored())
+      if (std::ranges::binary_search(to_list, oid.vid())) disks_[oid.vid()].left.push_back(oid);
+  for (auto& [vid, disk] : disks_) {
     if (disk.done) continue;
-    if (disk.left.empty() && disk.under_way == 0) {
-      if (busy(vid) && !SD_BUG(purge_once)) continue;
-      for (const Oid oid : stored())
-        if (oid.vid() == vid) disk.left.push_back(oid);
-      disk.done = disk.left.empty() || SD_BUG(purge_once);
-    }
+    disk.done = std::ranges::binary_search(to_list, vid) && (disk.left.empty() || SD_BUG(purge_once));
     while (!disk.left.empty() && disk.under_way < at_once) {
       peer::ObjectRequest& request = out.emplace_back();
       request.op = peer::ObjectRequest::Op::remove;

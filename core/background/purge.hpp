@@ -30,6 +30,8 @@ class Purge {
   std::vector<Vid> done_disks(std::size_t most) const;
 
   static constexpr std::uint32_t at_once = 64;
+  // A tick looks at so many disks and works on so many, however many the cluster has: requests wait meanwhile.
+  static constexpr std::size_t disks_per_tick = 2048;
 
  private:
   struct Disk {
@@ -37,7 +39,10 @@ class Purge {
     std::uint32_t under_way = 0;
     bool done = false;
   };
+  void find_deleted(const cluster::State& state);
+
   std::map<Vid, Disk> disks_;
+  Vid next_ = 0;  // to be looked at
 };
 
 }  // namespace sd

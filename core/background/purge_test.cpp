@@ -48,6 +48,29 @@ TEST(Purge, RemovesTheObjectsOfDeletedDisksAndOfNoOthers) {
   EXPECT_EQ(out.size(), 2u);
 }
 
+TEST(Purge, OfManyDisksTakesSomeAtATimeAndListsTheStoreOnceForAll) {
+  auto state = with_disk(true);
+  const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };
+  for (std::size_t i = 0; i < 2 * Purge::disks_per_tick; ++i) {
+    const std::string name = std::to_string(i);
+    apply(cluster::CreateVdi{name, 1u << 30, 1});
+    apply(cluster::DeleteVdi{state.find(name)->disk()});
+  }
+  Purge purge;
+  std::vector<peer::ObjectRequest> out;
+  std::size_t listings = 0;
+  const auto stored = [&] { return ++listings, std::vector<Oid>{}; };
+  for (int round = 0; round < 3; ++round) {
+    for (int tick = 0; tick < 3; ++tick) purge.tick(state, stored, idle, out);
+    const std::vector<Vid> done = purge.done_disks(SIZE_MAX);
+    ASSERT_EQ(done.size(), std::min(state.vdis.size(), Purge::disks_per_tick));
+    EXPECT_EQ(done.front(), state.vdis.begin()->first);
+    for (const Vid vid : done) apply(cluster::PurgeVdi{state.find(vid)->disk()});
+  }
+  EXPECT_TRUE(state.vdis.empty());
+  EXPECT_LE(listings, 9u);
+}
+
 // What was asked of the disk before it was deleted may store an object when those that were there are gone.
 TEST(Purge, LooksAgainUntilNothingIsThereAndNothingIsOnItsWay) {
   const auto state = with_disk(true);

@@ -294,10 +294,10 @@ void Leader::manage_voters(Time now) {
 void Leader::mark_clean(Time now) {
   const cluster::State& state = context_.state;
   // A disk that was deleted is forgotten once nobody that is up holds an object of it.
-  for (const auto& [vid, vdi] : state.vdis) {
-    if (!vdi.deleting) continue;
-    if (context_.purge.done(vid) && leadership_->purged_by_others(state, context_.self(), vid))
-      context_.propose(now, cluster::PurgeVdi{vdi.disk()});
+  for (const Vid vid : context_.purge.done_disks(Purge::disks_per_tick)) {
+    const cluster::Vdi* vdi = state.find(vid);
+    if (vdi && vdi->deleting && leadership_->purged_by_others(state, context_.self(), vid))
+      context_.propose(now, cluster::PurgeVdi{vdi->disk()});
   }
   if (state.epochs.size() >= 2 && leadership_->all_clean(state))
     context_.propose(now, cluster::MarkClean{state.epoch()});
