@@ -112,6 +112,17 @@ check "it can be written again" eval 'dog_on 0 vdi write single <"$work/single"'
 check "and is there" eval 'dog_on 0 vdi read single | cmp - "$work/single"'
 check "nothing is lost any more" dog_on 0 vdi check single
 
+phase "A node is rebuilt at the address of another"
+rebuild() { rm -rf "$(node_dir 2)" && start_node 2 && wait_until 30 "three members" sees_nodes 0 3; }
+listed() { [[ $(field 0 'node list' 'len(d)') == "$1" ]]; }
+check "a third node is there, and holds nothing alone" eval 'dog_on 0 vdi delete single && rebuild && wait_until 60 "a list of three" listed 3'
+check "recovery waits" dog_on 0 cluster recover disable
+check "the node dies" eval 'kill_node 2 && wait_until 30 "two members" sees_nodes 0 2'
+check "and comes back as a new one" rebuild
+check_exit '[06]' NODE_SUPERSEDED "dog cluster check tells the two apart" dog_on 0 --json cluster check
+check_exit 64 'by its id' "the healthy one is not drained in place of the dead" dog_on 0 node drain "127.0.0.1:$(node_port 2)"
+check "the dead one leaves the list by itself" eval 'dog_on 0 cluster recover enable && wait_until 60 "a list of three" listed 3'
+
 check_exit 5 'no node is called' "a name that is none is refused" dog_on 1 node drain nonsense
 check_exit 0 '90 seconds' "the grace time can be set" dog_on 1 cluster grace 90s
 check_exit 64 'no time' "and nonsense is refused" dog_on 1 cluster grace soon

@@ -29,6 +29,9 @@ void drain(const Options& options, Client& client, const std::string& name, bool
   auto report = cluster_report(client);
   const client::NodeEntry* node = &find_node(options, report, name);
   const std::string id = id_text(node->id);
+  // An address means the node that is up there. Whoever drains it may well think of the one before.
+  if (on && !id.starts_with(name) && std::ranges::count(report.nodes, node->address, &client::NodeEntry::address) > 1)
+    throw CommandError(exit_code::usage, fmt::format("several nodes were at {}; name one by its id", name));
   const bool nothing_to_do = node->draining == on;
   if (!nothing_to_do) client.call(client::NodeDrain{node->id, on});
   const auto look = [&] {
