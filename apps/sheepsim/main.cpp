@@ -15,6 +15,7 @@
 #include "child.hpp"
 #include "core/base/sim_probe.hpp"
 #include "epochs.hpp"
+#include "packets.hpp"
 #include "seed_hashes.hpp"
 #include "shrink.hpp"
 #include "sim/data_plane.hpp"
@@ -62,6 +63,14 @@ std::string configuration(std::uint64_t seed, const std::vector<std::string>& ov
   Config config = draw_config(decisions);
   for (const std::string& word : overrides) apply_override(config, word);
   return to_text(config);
+}
+
+// Whether it means something to the largest cluster. A misspelt word must not pass for a test of what it names.
+bool understood(const std::string& word) {
+  Config config;
+  config.nodes = 30;
+  config.gateways = 29;
+  return apply_override(config, word);
 }
 
 void print_report(std::uint64_t seed, const Report& r, double real) {
@@ -387,6 +396,7 @@ int main(int argc, char** argv) {
   bool stop_at_first = false;
   bool keep = false;
   bool epochs = false;
+  bool packets = false;
   auto* seed_option = app.add_option("--seed", seed, "run one seed");
   auto* range_option = app.add_option("--seeds", range, "run many: A..B");
   app.add_option("--jobs", options.jobs, "processes for --seeds")->check(CLI::Range(1, 64));
@@ -413,17 +423,19 @@ int main(int argc, char** argv) {
                  "judge what real clients recorded (sim/recorded_history.hpp has the format); - is standard input");
   app.add_option("--trace", page_file, "with --seed: write the run as a web page");
   app.add_flag("--epoch-costs", epochs, "measure what a change of the cluster costs a node, at 10, 50 and 200 members");
+  app.add_flag("--packet-costs", packets, "measure how many packets the machine of the data plane handles");
   app.add_flag("--log", log, "with --seed: print every event");
   app.add_option(
       "overrides", options.overrides,
       "key=value: nodes, gateways, copies, zones, vdis, guests, ops, depth, regions, chaos_ms, gap_ms, length_ms, "
-      "final_power, check_every; faults=a,b or none; mix=a,b");
+      "final_power, check_every, data_strips, disks, snapshots, datagrams, upgrade; faults=a,b or none; mix=a,b");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : 1;
   }
   if (epochs) return measure_epochs();
+  if (packets) return measure_packets();
   if (!history_file.empty()) return check_history(history_file);
   if (!replay_file.empty()) {
     std::ifstream in(replay_file);
@@ -438,9 +450,8 @@ int main(int argc, char** argv) {
         options.overrides.push_back(line);
     }
   }
-  Config scratch;
   for (const std::string& word : options.overrides)
-    if (!apply_override(scratch, word) && word.find('=') == std::string::npos) {
+    if (!understood(word)) {
       fmt::print(stderr, "not understood: {}\n", word);
       return 1;
     }
