@@ -26,7 +26,7 @@ constexpr Time read_back_limit = seconds(90);
 // The heirs of deleted snapshots copy what they shared, holes too. On the slowest paths an object takes ten seconds.
 Time redundancy_limit(const Config& config) {
   constexpr std::uint64_t heirs = 4;
-  const std::uint64_t objects = config.vdis * config.workload.vdi_sectors * 512 / limits::object_size;
+  const std::uint64_t objects = config.vdis * config.workload.regions.size();
   return seconds(180) + (config.snapshots ? heirs * objects * seconds(10) : 0);
 }
 

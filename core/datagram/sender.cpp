@@ -103,7 +103,7 @@ void Sender::on_ack(Time now, std::uint64_t limit, Time held, std::span<const Ra
   const bool was_full = in_flight_ + 2 * (room_ + header_size) > window_;
   std::size_t bytes = 0;
   for (const Range& range : arrived) {
-    if (range.last < first_) break;
+    reorders_ = reorders_ || (range.first <= last_lost_ && last_lost_ <= range.last);
     for (std::uint64_t n = range.last + 1; n-- > std::max(range.first, first_);) {
       Sent& packet = sent(n);
       if (!packet.waiting) continue;
@@ -125,16 +125,17 @@ void Sender::find_lost(Time now) {
   lost_at_ = never;
   forget_settled();
   if (!any_arrived_) return;
-  const Time patience = std::max(std::max(smoothed_, latest_) * 9 / 8, granularity);
+  const Time patience = std::max(std::max(smoothed_, latest_) * 9 / 8 + (reorders_ ? 4 * variation_ : 0), granularity);
   for (std::uint64_t n = first_; n < newest_arrived_; ++n) {
     Sent& packet = sent(n);
     if (!packet.waiting) continue;
-    if (newest_arrived_ - n < reordering && now < packet.at + patience) {
-      lost_at_ = std::min(lost_at_, packet.at + patience);
-      continue;
+    if ((reorders_ || newest_arrived_ - n < reordering) && now < packet.at + patience) {
+      lost_at_ = packet.at + patience;
+      break;  // the others are younger
     }
     settle(packet);
     ++lost_;
+    last_lost_ = n;
     shrink(n);
     if (packet.bytes.size > 0) again_.push_back(std::move(packet.bytes));
   }

@@ -90,6 +90,10 @@ class Sender {
   bool any_arrived_ = false;
   std::deque<Bytes> again_;  // lost, to be sent before anything else
   std::uint64_t lost_ = 0;
+  std::uint64_t last_lost_ = UINT64_MAX;  // a number
+  // A packet that counted as lost has arrived. From then on only time tells a loss (RFC 8985, 6.2): else a path that
+  // reorders would keep the window at its least.
+  bool reorders_ = false;
 
   Time smoothed_, variation_, latest_;  // of round trips
   Time sent_at_, heard_at_;             // heard: or began to wait

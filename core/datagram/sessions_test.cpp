@@ -143,6 +143,15 @@ TEST(Datagram, PacketsAreAsLargeAsThePathCarries) {
   }
 }
 
+TEST(Datagram, APathThatReordersIsNotTakenForCongested) {
+  World world(1);
+  world.path = {.delay = milliseconds(1), .jitter = milliseconds(4), .carries = 1500};
+  auto &from = world.add(), &to = world.add();
+  constexpr std::size_t size = 2u << 20;
+  from.write(from.dial(to.address), size);
+  EXPECT_TRUE(world.run_until([&] { return world.arrived[1] == size; }, seconds(1))) << world.arrived[1];
+}
+
 TEST(Datagram, NobodyThereIsNoticed) {
   World w(1);
   auto &a = w.add(), &b = w.add();
