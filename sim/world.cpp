@@ -20,15 +20,18 @@ namespace {
 constexpr Time poll = milliseconds(20);
 // Bounds of simulated time within which a healed cluster has to do things.
 constexpr Time setup_limit = seconds(60);
-constexpr Time drain_limit = seconds(90);
 constexpr Time read_back_limit = seconds(90);
 
-// The heirs of deleted snapshots copy what they shared, holes too. On the slowest paths an object takes ten seconds.
-Time redundancy_limit(const Config& config) {
-  constexpr std::uint64_t heirs = 4;
-  const std::uint64_t objects = config.vdis * config.workload.regions.size();
-  return seconds(180) + (config.snapshots ? heirs * objects * seconds(10) : 0);
+// For four copies of each object that guests use, holes too. On the slowest paths one takes ten seconds.
+Time copying_time(const Config& config) { return 4 * config.vdis * config.workload.regions.size() * seconds(10); }
+
+// An operator's changes of redundancy have to end.
+Time drain_limit(const Config& config) {
+  return seconds(90) + (config.operates && config.network.window <= 4096 ? copying_time(config) : 0);
 }
+
+// The heirs of deleted snapshots copy what they shared.
+Time redundancy_limit(const Config& config) { return seconds(180) + (config.snapshots ? copying_time(config) : 0); }
 
 NodeOptions options_of(const Config& config, MachineId id) {
   NodeOptions options;
@@ -283,7 +286,7 @@ void World::on_phase() {
       for (auto& guest : guests) guest->stop_new_work();
       if (op) op->finish();
       if (snapshots) snapshots->finish();
-      enter(Phase::drain, drain_limit);
+      enter(Phase::drain, drain_limit(config));
       break;
     case Phase::drain:
       if (!all_idle) break;
