@@ -143,6 +143,8 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   IoRequest& r = p.request;
   const bool by_number = SD_BUG(number_is_disk) || (SD_BUG(write_frozen) && state_.find(r.vid));
   const auto* vdi = by_number ? state_.find(r.vid) : state_.disk(r.vid, r.created_index);
+  // Each entry of a disk has another answer to this. Who asks has to know from his own log which one gives it.
+  if (vdi && vdi->vid != r.vid && p.from != 0 && r.kind == IoRequest::Kind::owners) vdi = nullptr;
   if (vdi && !vdi->deleting) r.vid = vdi->vid;
   if (!vdi || vdi->deleting) {
     // A gateway that sends a request on knows the disk. This node may have started a moment ago, and have yet to learn
@@ -569,7 +571,9 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     const Pending& p = *pending_.find(id);
     const auto* vdi = state_.find(p.request.vid);
     const auto* owner = state_.member(p.sent_to);
-    if (!vdi || vdi->owner_since != p.owner_index || !owner || !owner->up) lost.push_back(id);
+    const bool other_entry =  // see route()
+        p.request.kind == IoRequest::Kind::owners && state_.disk(p.request.vid, p.request.created_index) != vdi;
+    if (!vdi || other_entry || vdi->owner_since != p.owner_index || !owner || !owner->up) lost.push_back(id);
   }
   for (const std::uint64_t id : lost) {
     Pending& p = *pending_.find(id);

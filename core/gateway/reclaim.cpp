@@ -37,7 +37,7 @@ void Reclaim::ask(const cluster::Vdi& whom, IoRequest::Kind kind, std::uint64_t 
   request.offset = first * limits::object_size;
   request.length = count;
   const bool sees = !whom.hidden || state_.unsealed().contains(whom.vid);
-  waiting_.push_back({++last_number_, whom.vid, sees});
+  waiting_.push_back({++last_number_, whom.vid, sees, whom.known_as});
   out.requests.emplace_back(last_number_, std::move(request));
 }
 
@@ -103,12 +103,13 @@ void Reclaim::tick(Time now, Effects& out) {
 void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Payload& payload, Effects& out) {
   const auto asked = std::ranges::find(waiting_, number, &Question::number);
   if (asked == waiting_.end()) return;
-  const auto [_, whom, sees] = *asked;
+  const auto [_, whom, sees, known_as] = *asked;
   waiting_.erase(asked);
   if (!entry()) return;
-  // A disk that is gone sees nothing.
-  const bool gone = status == Status::not_found && whom != vid_;
-  failed_ = failed_ || (status != Status::ok && !gone);
+  const cluster::Vdi* heir = state_.find(whom);
+  const bool changed = !heir || heir->deleting || heir->known_as != known_as;
+  dropped_ = dropped_ || changed;  // the next pass comes soon
+  failed_ = failed_ || changed || status != Status::ok;
   if (stage_ == Stage::filling && !failed_) fill_some(out);
   if (status == Status::ok && (stage_ == Stage::listing || stage_ == Stage::asking)) {
     const std::vector<ObjectMap::Object> objects = ObjectMap::decode_answer(payload, count_);
@@ -118,11 +119,10 @@ void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Pay
     } else if (!SD_BUG(release_shared)) {
       // Whom nobody knows sees nothing himself, if the writes that he was frozen with are over. But others may see an
       // object of his that lacks something.
-      const bool known = sees && state_.find(whom);
       const auto seen = [&](std::uint32_t index) {
         const ObjectMap::Object& object = objects[index - at_];
         if (object.base == vid_ && object.owner == whom) to_fill_.emplace_back(whom, index);
-        return (object.owner == vid_ && known) || object.base == vid_;
+        return (object.owner == vid_ && sees) || object.base == vid_;
       };
       shared_ = std::erase_if(own_, seen) > 0 || shared_;
     }

@@ -7,7 +7,9 @@
 //
 // Why nothing that is shared can go: an heir that has an object of its own, or of a nearer ancestor, keeps it for good,
 // and nobody can become an heir of an entry that has no name. What an heir says is true of what its members hold in
-// memory; it is flushed before anything is dropped, so that no loss of power can make it share the object again.
+// memory; it is flushed before anything is dropped, so that no loss of power can make it share the object again. An
+// answer counts only if its heir is still what it was when it was asked: after a snapshot the disk's next entry
+// answers, and one that is gone may have left children who were not asked.
 #pragma once
 #include <string>
 #include <utility>
@@ -43,6 +45,7 @@ class Reclaim {
     std::uint64_t number = 0;
     Vid whom = 0;
     bool sees = true;  // or may still write
+    std::uint64_t known_as = 0;
   };
 
   const cluster::Vdi* entry() const;
