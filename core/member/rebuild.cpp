@@ -23,6 +23,10 @@ Rebuild::Rebuild(Context& context, std::uint64_t id, NodeId from, Request&& requ
     const bool known = std::ranges::find(sources_, at.strip, &StripAt::strip) != sources_.end();
     if (at.strip != request_.strip && at.strip <= request_.redundancy.size() && !known) sources_.push_back(at);
   }
+  // A strip that moves is still where it was. Its old holder may have the only good copy of a block.
+  if (const auto same = std::ranges::find(request_.strips, request_.strip, &StripAt::strip);
+      same != request_.strips.end())
+    sources_.push_back(*same);
 }
 
 Next Rebuild::start() {

@@ -244,6 +244,24 @@ TEST(Rebuilding, StripsOfTwoVersionsMakeNeither) {
 #endif
 }
 
+TEST(Rebuilding, AStripThatMovesTakesFromItsOldHolderWhatOthersCannotMake) {
+  Members m(4, Redundancy{2, 1}.policy());
+  for (const NodeId id : {1, 2, 3}) {
+    const ObjectKey strip{oid, static_cast<std::uint8_t>(id)};
+    m.at(id).prepare(strip, v1, {}, Prepare::put, 0, m.at(id).pattern(block, static_cast<unsigned>(id)));
+    m.at(id).settle(strip, v1);
+    m.at(id).checkpoint();
+  }
+  (*m.at(3).disk.contents({FileKind::object, 3, oid.value}))[5] ^= std::byte{1};
+  ObjectRequest pull;
+  pull.op = ObjectRequest::Op::pull;
+  pull.version = v1;
+  pull.strip = 1;
+  pull.strips = {{1, 1}, {2, 2}, {3, 3}};
+  EXPECT_EQ(m.ask(4, pull).status, Status::ok);
+  EXPECT_EQ(StoreBench::text(m.at(4).read({oid, 1}, 0, block)), m.at(4).pattern(block, 1).text());
+}
+
 TEST(Repairing, WhatNobodyHasIsLostAndNothingElse) {
   Members m(3);
   prepare(m, 3, 1);

@@ -11,7 +11,7 @@ namespace sd::member_detail {
 using limits::block_size;
 
 bool StripGather::add(const Reply& reply) {
-  if (reply.strip == 0 || reply.strip > redundancy_.size() || reply.strip == wanted_ || has(reply.strip)) return false;
+  if (reply.strip == 0 || reply.strip > redundancy_.size() || has(reply.strip)) return false;
   if (reply.chunks > 0xffff || (reply.damaged & ~reply.chunks) != 0) return false;
   Strip strip;
   strip.number = reply.strip;
@@ -38,8 +38,14 @@ std::uint16_t StripGather::allocated() const {
 std::uint16_t StripGather::missing() const {
   std::uint16_t missing = 0;
   for (std::uint32_t i = 0; i < blocks_per_chunk; ++i)
-    if (good(i).size() < redundancy_.data) missing = static_cast<std::uint16_t>(missing | 1u << i);
+    if (!original(i) && good(i).size() < redundancy_.data) missing = static_cast<std::uint16_t>(missing | 1u << i);
   return missing;
+}
+
+// The wanted strip itself, if it is here and has the block whole.
+const StripGather::Strip* StripGather::original(std::uint32_t block) const {
+  const auto same = std::ranges::find(strips_, wanted_, &Strip::number);
+  return same != strips_.end() && (same->bad >> block & 1) == 0 ? &*same : nullptr;
 }
 
 // As many as are needed, of those that have the block whole.
@@ -52,6 +58,8 @@ std::vector<const StripGather::Strip*> StripGather::good(std::uint32_t block) co
 
 Slice StripGather::make(std::uint32_t block, BufferPool& pool) const {
   static constexpr std::array<std::byte, block_size> zeros{};
+  if (const Strip* same = original(block))
+    return same->blocks[block].empty() ? pool.zeros(block_size) : same->blocks[block];
   std::vector<std::uint8_t> from;
   std::vector<const std::byte*> bytes;
   for (const Strip* strip : good(block)) {
@@ -72,7 +80,8 @@ bool StripGather::is_solid(const Strip& strip) const {
 }
 
 Slice StripGather::make_all(BufferPool& pool) const {
-  if (strips_.size() == redundancy_.data && std::ranges::all_of(strips_, [&](const Strip& s) { return is_solid(s); })) {
+  if (strips_.size() == redundancy_.data && !has(wanted_) &&
+      std::ranges::all_of(strips_, [&](const Strip& s) { return is_solid(s); })) {
     std::vector<std::uint8_t> from;
     std::vector<const std::byte*> bytes;
     for (const Strip& strip : strips_) {

@@ -1,4 +1,4 @@
-// One chunk of a strip, made from the same chunk of other strips.
+// One chunk of a strip, made from the same chunk of other strips, or taken from a former holder of the same strip.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -16,7 +16,7 @@ class StripGather {
   StripGather(const ec::Codec& code, Redundancy redundancy, std::uint8_t wanted)
       : code_(&code), redundancy_(redundancy), wanted_(wanted) {}
 
-  // The chunk as its member answered. False if that makes no sense, or the strip is here already, or the wanted one.
+  // The chunk as its member answered. False if that makes no sense, or the strip is here already.
   bool add(const Reply& reply);
   bool has(std::uint8_t strip) const;
   // Blocks that some strip has; those that none has are zeros.
@@ -37,6 +37,7 @@ class StripGather {
     std::array<Slice, blocks_per_chunk> blocks{};
   };
   std::vector<const Strip*> good(std::uint32_t block) const;
+  const Strip* original(std::uint32_t block) const;
   bool is_solid(const Strip& strip) const;
 
   const ec::Codec* code_;
