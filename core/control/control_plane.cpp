@@ -217,8 +217,10 @@ bool ControlPlane::is_current(Time now, Time since) const {
 }
 
 void ControlPlane::ask_current(Time now) {
-  constexpr Time pause = milliseconds(10);
-  if (context_.raft->is_leader() || context_.raft->leader() == 0 || now - lease_asked_ < pause) return;
+  constexpr Time patience = milliseconds(10);
+  if (context_.raft->is_leader() || context_.raft->leader() == 0) return;
+  // One question at a time: its answer wakes those who wait, and they ask again.
+  if (current_as_of_ < lease_asked_ && now - lease_asked_ < patience) return;
   send_lease_request(now);
 }
 
