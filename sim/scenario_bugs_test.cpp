@@ -377,6 +377,21 @@ TEST(PlantedBugs, AFullMemberThatLacksItsCopies) {
   });
 }
 
+TEST(FullMember, StripsThatItHasNoRoomForAreReadFromTheOthers) {
+  Scenario s({.nodes = 3, .copies = 2, .data_strips = 2});
+  ASSERT_TRUE(s.write_all(0, 1));
+  s.stop({2});
+  for (std::uint64_t i = 1; i < 4; ++i) ASSERT_EQ(s.write(0, i * Scenario::object, 128), Answer::ok);
+  s.fill_disk(2);
+  s.disk(2).config.capacity += 128u << 10;  // for the cluster's log
+  s.start({2});
+  ASSERT_TRUE(s.until([&] { return s.serves(2); }));
+  for (std::uint64_t i = 1; i < 4; ++i) EXPECT_EQ(s.read(0, i * Scenario::object, 128), Answer::ok);
+  EXPECT_TRUE(s.came_by(Probe::reads_without_full_member));
+  s.empty_disk(2);
+  EXPECT_EQ(s.settle(), "");
+}
+
 // A voter is back with a new disk, before anybody has missed it: the others tell the leader of it, which cannot reach
 // it. With a vote it would be the third of four that a majority needs, and not know of which group.
 TEST(PlantedBugs, AVoteForOneThatHoldsNothingOfTheLog) {

@@ -26,7 +26,7 @@ NodeId holder_of(const Object& object, std::uint8_t strip, const ActingSet& trie
   const auto at = std::ranges::find(object.strips, strip);
   if (at == object.strips.end()) return 0;
   const NodeId member = object.acting[static_cast<std::size_t>(at - object.strips.begin())];
-  return member_set::contains(tried, member) ? 0 : member;
+  return member_set::contains(tried, member) || !member_set::contains(object.readers(), member) ? 0 : member;
 }
 
 // Of all data strips, or parities in place of what cannot be had. False if there are too few.

@@ -234,13 +234,14 @@ NodeId ObjectLog::reader_for(const Object& object, const Op& op) const {
 void ObjectLog::start_read(Object& object, std::uint64_t id) {
   Op& op = *context_.ops.find(id);
   if (object.redundancy.coded()) {
+    if (!object.ready) op.coded = coded::plan(object, op, false);
     if (!op.coded) {
       read_failed(object, id, op);
       return;
     }
     ++object.reads;
     if (op.coded->whole_rows) object.row_reads.push_back(id);
-    op.version = settled_version(object);
+    op.version = object.ready ? settled_version(object) : object.settled;
     send_parts(object, id, op);
     return;
   }
@@ -557,6 +558,7 @@ void ObjectLog::on_part(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
     case Status::not_found:
     case Status::behind:
       requeue_part(id, op, false);
+      object.doubts.readable.clear();
       if (object.ready) demote(object);
       return;
     default: return;
@@ -614,7 +616,7 @@ void ObjectLog::retry_parts(std::uint64_t id, Op& op) {
   }
   for (const CodedIo::Part& part : op.coded->parts)
     if (!part.here && !contains(op.failures.tried, part.member)) op.failures.tried.push_back(part.member);
-  if (op.object->acting.size() < op.failures.tried.size() + op.object->redundancy.data) op.failures.tried.clear();
+  if (op.object->readers().size() < op.failures.tried.size() + op.object->redundancy.data) op.failures.tried.clear();
   requeue_part(id, op);
 }
 

@@ -366,7 +366,11 @@ Next Peering::pull_failed(Status status) {
 Next Peering::serve_reads_only() {
   ActingSet& readable = object_.doubts.readable;
   readable.clear();
-  if (final_ && !object_.redundancy.coded())
+  if (object_.redundancy.coded()) {  // its strips were settled before any was rebuilt
+    object_.strips = strips_;
+    object_.settled = winner_;
+  }
+  if (final_ && object_.acting.size() - without_room_.size() >= object_.redundancy.data)
     for (const NodeId member : object_.acting)
       if (!contains(without_room_, member)) readable.push_back(member);
   for (const NodeId member : without_room_) tell_without_room(member);
