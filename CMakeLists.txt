@@ -130,7 +130,7 @@ sd_folder(core_replication core/replication core_base core_cluster core_ec core_
 sd_folder(core_disks core/disks core_base core_ring core_store)
 sd_folder(core_member core/member core_base core_cluster core_disks core_ec core_peer core_store)
 sd_folder(core_background core/background core_base core_cluster core_disks core_peer)
-sd_folder(core_volume core/volume core_base core_cluster core_peer core_replication)
+sd_folder(core_volume core/volume core_base core_cluster core_disk core_peer core_replication)
 sd_folder(core_gateway core/gateway core_base core_cluster core_volume)
 sd_folder(core_control core/control core_background core_base core_cluster core_disk core_peer core_raft)
 sd_folder(core_nbd core/nbd core_base)
@@ -145,7 +145,7 @@ sd_folder(core_monitor core/monitor core_base core_client core_node nlohmann_jso
 
 sd_folder(sim sim core_access core_base core_client core_cluster core_datagram core_disk core_disks core_ec core_gateway core_member core_nbd core_node core_peer core_raft core_store core_volume)
 sd_folder(secure runtime/secure core_access core_base core_datagram OpenSSL::SSL fmt::fmt)
-sd_folder(runtime runtime core_base core_client core_datagram core_disk core_nbd core_node secure PkgConfig::URING Boost::headers Boost::context spdlog::spdlog fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
+sd_folder(runtime runtime core_base core_client core_datagram core_disk core_disks core_nbd core_node secure PkgConfig::URING Boost::headers Boost::context spdlog::spdlog fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 if(TARGET runtime)
   target_compile_definitions(runtime PUBLIC BOOST_ASIO_DISABLE_BOOST_COROUTINE=1 BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_SEPARATE_COMPILATION)
   target_precompile_headers(runtime PRIVATE <boost/asio.hpp> <spdlog/spdlog.h>)

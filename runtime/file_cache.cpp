@@ -10,6 +10,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "runtime/cache_directory.hpp"
+
 namespace sd::runtime {
 
 bool is_out_of_descriptors(int error) { return error == EMFILE || error == ENFILE; }
@@ -34,6 +36,7 @@ FileCache::~FileCache() {
 
 std::string FileCache::directory(FileKind kind) const {
   switch (kind) {
+    case FileKind::cache:
     case FileKind::identity: return directory_;
     case FileKind::raft: return directory_ + "/raft";
     case FileKind::journal: return journal_directory_;
@@ -46,6 +49,7 @@ std::string FileCache::directory(FileKind kind) const {
 std::string FileCache::path(const FileId& file) const {
   switch (file.kind) {
     case FileKind::identity: return directory_ + "/node";
+    case FileKind::cache: return CacheDirectory::file_in(directory_);
     case FileKind::raft: return fmt::format("{}/raft/log.{}", directory_, file.id);
     case FileKind::journal: return journal_directory_ + "/journal";
     default: break;
@@ -116,7 +120,8 @@ std::expected<std::shared_ptr<OpenFile>, int> FileCache::open(const FileId& file
   if (fd < 0) return std::unexpected(errno);
   auto opened = std::make_shared<OpenFile>();
   opened->fd = fd;
-  if (direct_ && (file.kind == FileKind::object || file.kind == FileKind::journal)) open_direct(file, *opened);
+  if (direct_ && (file.kind == FileKind::object || file.kind == FileKind::journal || file == cache_file))
+    open_direct(file, *opened);
   while (files_.size() >= max_open_) close_oldest();
   order_.push_front(file);
   files_.emplace(file, Entry{opened, order_.begin()});

@@ -13,9 +13,11 @@
 #include <optional>
 #include <utility>
 
+#include "runtime/cache_directory.hpp"
 #include "runtime/data_directory.hpp"
 #include "runtime/datagram_driver.hpp"
 #include "runtime/service_manager.hpp"
+#include "runtime/store_thread.hpp"
 #include "runtime/stream_driver.hpp"
 #include "runtime/watchdog.hpp"
 
@@ -33,9 +35,9 @@ constexpr int warn_days = 30;                              // before a certifica
 constexpr int joining_patience = 15, joining_repeat = 60;  // seconds: before the log says that it takes long, and then
 
 bool empty(const Effects& e) {
-  return e.disk.empty() && e.attach.empty() && e.detach.empty() && e.output.empty() && e.dial.empty() &&
-         e.close.empty() && e.resume.empty() && e.secure.empty() && e.keys.empty() && e.ended_keys.empty() &&
-         e.log.empty();
+  return e.disk.empty() && e.orders.empty() && e.attach.empty() && e.detach.empty() && e.output.empty() &&
+         e.dial.empty() && e.close.empty() && e.resume.empty() && e.secure.empty() && e.keys.empty() &&
+         e.ended_keys.empty() && e.log.empty();
 }
 
 // One disk of the node, and its driver.
@@ -50,6 +52,20 @@ struct OpenDisk {
   std::unique_ptr<DiskDriver> driver;
   asio::posix::stream_descriptor event;
   bool armed = false;
+  std::unique_ptr<DiskDriver> for_store;  // until a store loop takes it
+  StoreThread::Health of_store;           // as that loop told last
+};
+
+// A store loop, from this side.
+struct OtherLoop {
+  OtherLoop(asio::io_context& io, unsigned number, BufferPool& pool)
+      : thread(number, pool), event(io, thread.reports().wait_fd()) {}
+  ~OtherLoop() { event.release(); }
+  StoreThread thread;
+  asio::posix::stream_descriptor event;
+  bool armed = false;
+  bool hangs = false;
+  std::vector<LoopOrder> unsent;
 };
 
 }  // namespace
@@ -75,6 +91,13 @@ struct Loop::Impl {
   void arm_deadline();
   void arm_disks();
   std::expected<void, std::string> open_disk(std::uint8_t number, FurtherDirectory&& found);
+  std::expected<void, std::string> add_disk(std::uint8_t number, const DiskDriverOptions& driver,
+                                            std::shared_ptr<DataDirectory> directory);
+  std::expected<void, std::string> open_cache();
+  void pass_on(LoopOrder&& order);
+  bool exchange_with_loops();
+  void arm_loops();
+  void watch_disks();
   void attach(const Effects::Attach& wanted);
   void detach(std::uint8_t number);
   void drop_retired();
@@ -97,9 +120,11 @@ struct Loop::Impl {
   asio::io_context io{BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO};  // one thread runs it
   std::optional<Watchdog> watchdog;                            // until everything else is gone
   Effects effects, performing;
-  DiskDriver* disk = nullptr;                               // the first
+  std::unique_ptr<CacheDirectory> cache;
   std::map<std::uint8_t, std::shared_ptr<OpenDisk>> disks;  // by FileId::disk
   std::vector<std::shared_ptr<OpenDisk>> retired;           // not used any more, and something is still under way
+  std::map<std::uint8_t, OtherLoop> loops;                  // each from its first store on
+  std::vector<LoopReport> reports;
   Node node;
   StreamDriver streams;
   std::optional<DatagramDriver> datagrams;  // the data plane, if there is one
@@ -130,10 +155,8 @@ std::expected<void, std::string> Loop::Impl::open() {
                     "systemd unit, ulimit -Hn in a shell)",
                     files, least_open_files));
   if (auto ok = arrange(options.disk.directory, options.layout); !ok) return ok;
-  auto made = DiskDriver::create(options.disk, pool, log);
-  if (!made) return std::unexpected(std::move(made.error()));
-  disk = made->get();
-  disks[0] = std::make_shared<OpenDisk>(io, std::move(*made), options.disk.directory);
+  if (auto ok = add_disk(0, options.disk, {}); !ok) return ok;
+  if (auto ok = open_cache(); !ok) return ok;
   for (auto& [number, found] : options.further_disks)
     if (auto ok = open_disk(number, std::move(found)); !ok) return ok;
   if (auto ok = streams.listen(options.client, Service::client); !ok) return ok;
@@ -146,7 +169,7 @@ std::expected<void, std::string> Loop::Impl::open() {
     if (auto ok = streams.listen(*options.nbd, Service::nbd); !ok) return ok;
   if (!options.nbd_socket.empty())
     if (auto ok = streams.listen_unix(options.nbd_socket, Service::nbd, options.nbd_socket_mode); !ok) return ok;
-  log.debug(fmt::format("disk operations go through {}", disk->engine_name()));
+  log.debug(fmt::format("disk operations go through {}", disks.at(0)->driver->engine_name()));
   return {};
 }
 
@@ -189,6 +212,7 @@ int Loop::Impl::run() {
   // Whoever waits for a disk that hangs waits for ever, and so would everybody who is connected.
   const auto hangs = [](const std::shared_ptr<OpenDisk>& each) { return each->driver->oldest() >= hung_disk; };
   if (std::ranges::any_of(retired, hangs) ||
+      std::ranges::any_of(loops, [](const auto& each) { return each.second.hangs; }) ||
       std::ranges::any_of(disks, [&](const auto& each) { return hangs(each.second); }))
     end_at_once("", exit_code);
   return exit_code;
@@ -200,15 +224,17 @@ void Loop::Impl::settle() {
   watchdog->beat();
   work_left = false;
   const Time began = steady_now();
+  for (auto& [number, loop] : loops) loop.thread.reports().stay_awake();
   for (;;) {
     perform();
+    const bool reported = exchange_with_loops();
     if (disks_pending()) send();  // the other members write while this one does
     done.clear();
     for (const auto& [number, each] : disks) each->driver->poll(done, disk_budget);
     if (!done.empty()) {
       const Time now = steady_now();
       for (DiskDone& d : done) node.on_disk(now, std::move(d), effects);
-    } else {
+    } else if (!reported) {
       flush();
       if (empty(effects) && !disks_pending()) break;
     }
@@ -231,6 +257,44 @@ void Loop::Impl::settle() {
   }
   arm_deadline();
   arm_disks();
+  arm_loops();
+}
+
+// --- Store loops
+
+void Loop::Impl::pass_on(LoopOrder&& order) {
+  OtherLoop& loop = loops.try_emplace(order.loop, io, order.loop, pool).first->second;
+  if (std::holds_alternative<LoopOrder::Open>(order.what)) {
+    OpenDisk& disk = *disks.at(order.disk);
+    loop.thread.give(order.disk, {disk.directory, std::move(disk.for_store)});
+  }
+  loop.unsent.push_back(std::move(order));
+}
+
+// True: the node was told something.
+bool Loop::Impl::exchange_with_loops() {
+  bool reported = false;
+  for (auto& [number, loop] : loops) {
+    loop.thread.orders().send(loop.unsent);
+    if (!loop.thread.reports().take(reports)) continue;
+    node.on_reports(steady_now(), reports, effects);
+    reported = true;
+  }
+  return reported;
+}
+
+// Orders that find no room go at the next event: a loop that has so many will report.
+void Loop::Impl::arm_loops() {
+  for (auto& [number, loop] : loops) {
+    loop.thread.orders().send(loop.unsent);
+    if (!work_left) work_left = !loop.thread.reports().may_sleep();
+    if (std::exchange(loop.armed, true)) continue;
+    loop.event.async_wait(asio::posix::stream_descriptor::wait_read, [&one = loop](boost::system::error_code error) {
+      if (error) return;
+      one.armed = false;
+      one.thread.reports().on_readable();
+    });
+  }
 }
 
 // --- Disks
@@ -244,12 +308,35 @@ std::expected<void, std::string> Loop::Impl::open_disk(std::uint8_t number, Furt
   driver.directory = found.directory->path();
   driver.journal_directory = found.directory->journal_path();
   driver.key = std::move(found.key);
-  auto made = DiskDriver::create(std::move(driver), pool, log);
-  if (!made) return std::unexpected(std::move(made.error()));
-  const std::string path = found.directory->path();
-  disks[number] = std::make_shared<OpenDisk>(io, std::move(*made), path, std::move(found.directory));
+  if (auto ok = add_disk(number, driver, std::move(found.directory)); !ok) return ok;
   update_space();
   return {};
+}
+
+// Its label, and the cluster's log, stay with this loop. So a store in another one has a driver of its own.
+std::expected<void, std::string> Loop::Impl::add_disk(std::uint8_t number, const DiskDriverOptions& driver,
+                                                      std::shared_ptr<DataDirectory> directory) {
+  auto made = DiskDriver::create(driver, pool, log);
+  if (!made) return std::unexpected(std::move(made.error()));
+  auto disk = std::make_shared<OpenDisk>(io, std::move(*made), driver.directory, std::move(directory));
+  if (options.node.loops > 1 && number != cache_file.disk) {
+    made = DiskDriver::create(driver, pool, log);
+    if (!made) return std::unexpected(std::move(made.error()));
+    disk->for_store = std::move(*made);
+  }
+  disks[number] = std::move(disk);
+  return {};
+}
+
+std::expected<void, std::string> Loop::Impl::open_cache() {
+  if (!options.node.cache_in_file) return {};
+  auto opened = CacheDirectory::open(options.cache_directory);
+  if (!opened) return std::unexpected(std::move(opened.error()));
+  cache = std::move(*opened);
+  DiskDriverOptions driver = options.disk;
+  driver.directory = options.cache_directory;
+  driver.in_place = false;  // the node goes on when that disk hangs
+  return add_disk(cache_file.disk, driver, {});
 }
 
 void Loop::Impl::attach(const Effects::Attach& wanted) {
@@ -297,6 +384,7 @@ void Loop::Impl::perform() {
   for (const LogLine& line : performing.log) log.write(line.level, line.text);
   for (DiskOp& op : performing.disk)
     if (const auto at = disks.find(op.file.disk); at != disks.end()) at->second->driver->start(std::move(op));
+  for (LoopOrder& order : performing.orders) pass_on(std::move(order));
   for (const Effects::Attach& wanted : performing.attach) attach(wanted);
   for (const std::uint8_t number : performing.detach) detach(number);
   if (datagrams) {
@@ -361,6 +449,7 @@ void Loop::Impl::arm_disks() {
 void Loop::Impl::update_space() {
   std::vector<std::uint8_t> dead;  // nobody may write there for hours, so nothing else would tell
   for (const auto& [number, each] : disks) {
+    if (number == cache_file.disk) continue;
     struct statvfs s;
     if (::statvfs(each->path.c_str(), &s) != 0) {
       dead.push_back(number);
@@ -373,10 +462,23 @@ void Loop::Impl::update_space() {
     if (number != 0) node.set_disk_delay(steady_now(), options.node.disk_patience, effects, number);
 }
 
+void Loop::Impl::watch_disks() {
+  for (auto& [number, loop] : loops) {
+    loop.hangs = false;
+    for (const auto& [disk, health] : loop.thread.look()) {
+      loop.hangs = loop.hangs || std::chrono::nanoseconds(health.oldest) >= hung_disk;
+      if (const auto at = disks.find(disk); at != disks.end()) at->second->of_store = health;
+    }
+  }
+  for (const auto& [number, each] : disks) {
+    const Time oldest = std::max(static_cast<Time>(each->driver->oldest().count()), each->of_store.oldest);
+    if (number != cache_file.disk) node.set_disk_delay(steady_now(), oldest, effects, number);
+  }
+}
+
 void Loop::Impl::watch_space() {
   update_space();
-  for (const auto& [number, each] : disks)
-    node.set_disk_delay(steady_now(), static_cast<Time>(each->driver->oldest().count()), effects, number);
+  watch_disks();
   drop_retired();
   log.tell_left_out();
   watch_joining();
@@ -444,7 +546,11 @@ void Loop::Impl::tell_manager() {
 void Loop::Impl::answer(const Inspector::Answer& answer) {
   NodeMetrics metrics = node.metrics(steady_now());
   metrics.payload_limit = options.memory;
-  metrics.disk_syncs = disk->syncs();
+  for (const auto& [number, each] : disks)
+    for (const Latencies& syncs : {each->driver->syncs(), each->of_store.syncs}) {
+      std::ranges::transform(metrics.disk_syncs.counts, syncs.counts, metrics.disk_syncs.counts.begin(), std::plus());
+      metrics.disk_syncs.sum_us += syncs.sum_us;
+    }
   if (datagrams) {
     const datagram::Counters c = datagrams->counters();
     metrics.datagrams = {c.sent, c.received, c.lost, c.damaged + c.strange};

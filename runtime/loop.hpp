@@ -1,5 +1,5 @@
-// One event loop: a node with its buffers, its disks, its streams and its timer, all on the thread that calls `run`. A
-// process may have several; they share nothing.
+// The event loop of a node: its buffers, its disks, its streams and its timer, all on the thread that calls `run`. With
+// NodeOptions::loops above 1 its stores have threads of their own (store_thread.hpp).
 #pragma once
 #include <sys/types.h>
 
@@ -26,6 +26,7 @@ struct LoopOptions {
   std::uint64_t random_seed = 0;
   std::size_t memory = 1u << 30;  // of payload, all in all
   DiskDriverOptions disk;
+  std::string cache_directory;        // if node.cache_in_file
   std::optional<StoreLayout> layout;  // that all disks are given; nothing: each keeps its own
   // Of the node's further disks, by FileId::disk; those that could not be opened are in node.disks only.
   std::vector<std::pair<std::uint8_t, FurtherDirectory>> further_disks;

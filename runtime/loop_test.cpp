@@ -20,6 +20,7 @@
 #include <sstream>
 #include <thread>
 
+#include "runtime/client_connection.hpp"
 #include "runtime/data_directory.hpp"
 
 namespace sd::runtime {
@@ -93,6 +94,7 @@ class LoopTest : public testing::TestWithParam<DiskEngineKind> {
     o.node.address = o.client = Endpoint::v4(127, 0, 0, 1, port_);
     o.node.local_only = true;
     o.node.journal_bytes = 32u << 20;
+    o.node.loops = loops_;
     o.random_seed = 1;
     o.disk.directory = path_;
     o.disk.engine = GetParam();
@@ -114,7 +116,7 @@ class LoopTest : public testing::TestWithParam<DiskEngineKind> {
   }
 
   std::string path_;
-  std::uint16_t port_ = 0;
+  std::uint16_t port_ = 0, loops_ = 1;
 };
 
 TEST_P(LoopTest, GreetsNbdClientsAndStopsCleanlyTwiceInARow) {
@@ -127,6 +129,28 @@ TEST_P(LoopTest, GreetsNbdClientsAndStopsCleanlyTwiceInARow) {
               0);
   EXPECT_FALSE(std::filesystem::exists(path_ + "/nbd")) << "the socket is removed at the end";
   EXPECT_TRUE(std::filesystem::exists(path_ + "/node")) << "the node keeps its identity";
+}
+
+TEST_P(LoopTest, WritesAndReadsThroughAStoreLoop) {
+  loops_ = 2;
+  const auto use = [&] {
+    auto node = ClientConnection::open(Endpoint::v4(127, 0, 0, 1, port_), 60'000);
+    ASSERT_TRUE(node) << node.error();
+    for (int tries = 0; !node->call(client::MakeFs{1, 0, 0, "plain"}); ++tries) {  // until it has joined itself
+      ASSERT_LT(tries, 3000);
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    const auto made = node->call(client::NewVdi{"a", 64u << 20});
+    ASSERT_TRUE(made) << made.error().message;
+    for (std::uint32_t i = 0; i < 200; ++i) {
+      const Oid oid = Oid::data(std::get<client::VdiId>(*made).vdi_id, i % 16);
+      const std::string data(8192, static_cast<char>(i));
+      ASSERT_TRUE(node->call(client::WriteObj{oid.value, i * 512, {}}, data));
+      const auto read = node->call(client::ReadObj{oid.value, i * 512, 8192});
+      ASSERT_TRUE(read && std::get<client::Data>(*read).bytes == data);
+    }
+  };
+  EXPECT_EQ(run(use), 0);
 }
 
 TEST_P(LoopTest, ClosesAConnectionThatBreaksTheProtocolAndServesOthers) {

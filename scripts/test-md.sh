@@ -32,8 +32,11 @@ check_disk() { dog_on "$1" vdi check disk; }
 
 phase "Three nodes with two disks each"
 SD_NODES=3
-check "node 0 starts" start_with_disks 0
-for i in 1 2; do check "node $i starts, with its objects in a tree" start_with_disks "$i" --store tree; done
+cache=$SD_STATE/cache
+for loops in 0 257; do check_exit 64 '1 to 256' "$loops loops are refused" "$sheep" --loops $loops "$work/none"; done
+check "node 0 starts, with one loop" start_with_disks 0 --loops 1
+check "node 1 with two, its objects in a tree, and a cache in a file" start_with_disks 1 --loops 2 --store tree --cache-dir "$cache"
+check "node 2 with a loop for each disk" start_with_disks 2 --loops 8 --store tree --disk-timeout 15
 check "all three join" wait_until 30 "three members" sees_nodes 0 3
 check "the cluster is formatted" dog_on 0 cluster format -c 2
 check "a disk is written" eval "dog_on 0 vdi create disk 512M && dog_on 0 vdi write disk <'$work/data'"
@@ -44,6 +47,20 @@ load_disk() {
 }
 load_disk 1000 & load=$!
 check "objects lie on both" eval "wait_until 20 'write-back' holds_some '$(node_dir 0)' && wait_until 20 'write-back' holds_some '$(disk_of 0 1)'"
+
+check "each disk of node 2 has a thread" eval '(( $(cat /proc/$(node_pid 2)/task/*/comm | grep -c sheep-loop) == 2 ))'
+
+phase "A cache on a disk"
+coded() { qemu-io -f raw "${@/#/-c}" "$(nbd_uri 1 coded)"; }
+cache_hits() { dog_on 1 --json node info | grep -oP '"cache_hit_bytes": \K[0-9]+'; }
+found_there() { local before; before=$(cache_hits); coded "read -P $1 0 64k" && (( $(cache_hits) >= before + 65536 )); }
+check "an erasure-coded disk is written" eval "dog_on 1 vdi create coded 16M --copy-policy 2:1 && coded 'write -P 1 0 64k'"
+check "what is read again comes from the file" wait_until 20 "a hit" found_there 1
+check "it is not shown after a write" coded 'write -P 2 0 64k' 'read -P 2 0 64k'
+check "nor when the file has lost it" eval "wait_until 20 'a hit' found_there 2 && truncate -s 0 '$cache/sheep.cache' && coded 'read -P 2 0 64k'"
+check_exit 2 'another sheep has its own' "two nodes do not share one" \
+  "$sheep" -b "$SD_BIND" -p "$(node_port 3)" --cache-dir "$cache" "$work/other"
+check "that disk goes" dog_on 1 vdi delete coded --force
 
 phase "A disk more, while clients write"
 mkdir -p "$(disk_of 1 2)"
@@ -71,15 +88,23 @@ phase "A disk is lost"
 check "all copies are there" wait_healthy 0
 if truncate -s 100G "$work/image" && mkfs.ext4 -q "$work/image" 2>/dev/null && mkdir -p "$(disk_of 2 2)" &&
   mount -o loop "$work/image" "$(disk_of 2 2)" 2>/dev/null; then
-  before_end() { umount -l "$(disk_of 2 2)"; }
-  check "node 2 gets a file system of its own" md 2 plug "$(disk_of 2 2)"
-  check "and uses it" wait_until 60 "objects there" holds_some "$(disk_of 2 2)"
+  before_end() { fsfreeze -u "$(disk_of 2 2)" 2>/dev/null; umount -l "$(disk_of 2 2)"; }
+  hangs=$(disk_of 2 2)/that-hangs fails=$(disk_of 2 2)/that-fails
+  mkdir "$hangs" "$fails"
+  check "node 2 gets a file system of its own" md 2 plug "$hangs"
+  check "and uses it" wait_until 60 "objects there" holds_some "$hangs"
+  check "it hangs" fsfreeze -f "$(disk_of 2 2)"
+  check "only its loop stands still, and the node gives it up" wait_until 60 "the disk to be given up" disks 2 "s['hangs']['state'] == 'gone'"
+  fsfreeze -u "$(disk_of 2 2)"
+  check "all copies are there" wait_healthy 2
+  check "it gets another disk there" md 2 plug "$fails"
+  check "and uses it" wait_until 60 "objects there" holds_some "$fails"
   check "all copies are there" wait_healthy 0
   # EXT4_IOC_SHUTDOWN: from now on everything fails with EIO.
   check "its device fails" "$SD_PYTHON" -c "
 import fcntl, os, struct
 fcntl.ioctl(os.open('$(disk_of 2 2)', os.O_RDONLY), 0x8004587d, struct.pack('I', 2))"
-  check "the node goes on without it" wait_until 60 "the disk to be given up" disks 2 "s['disk2']['state'] == 'gone'"
+  check "the node goes on without it" wait_until 60 "the disk to be given up" disks 2 "s['fails']['state'] == 'gone'"
 else
   echo "this machine lets nobody mount a file system: the disk is taken out by force instead"
   check "node 2 gets a disk more" eval "mkdir -p '$(disk_of 2 2)' && md 2 plug '$(disk_of 2 2)'"

@@ -206,6 +206,7 @@ step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test si
 step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
 some=$(( long ? 2000 : 200 ))
 step "sim $some seeds, datagrams" $sim --seeds 1..$some --jobs "$jobs" datagrams=1
+step "sim $some seeds, loops" $sim --seeds 1..$some --jobs "$jobs" disks=3 loops=3 disk_loss=1
 step "sim $some seeds, upgrades" $sim --seeds 1..$some --jobs "$jobs" upgrade=1
 step "sim $some seeds, a node that lies" $sim --seeds 1..$some --jobs "$jobs" faults=evil
 step 'sim regressions' regressions

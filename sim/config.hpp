@@ -54,7 +54,7 @@ enum class FaultClass : std::uint8_t {
   leader_pair,  // the leader and one other node are cut off from the rest, together
   // an owner dies; when the disk has its next owner and guests have flushed it, all lose power
   dark_takeover,
-  disk_loss,  // one of several disks of a node fails for good; once a run
+  disk_loss,  // one of several disks of a node fails for good; the next when that is made up for
   evil,       // never drawn: one node has a valid key, and lies (evil.hpp)
   // Several at once, aimed at one promise:
   // a node loses its power just as another, which holds what the first had not flushed, is cut off and outlived by its
@@ -151,6 +151,9 @@ struct Config {
   bool snapshots = false;   // somebody takes snapshots and clones of the guests' disks
   bool keys = false;        // nodes prove to each other who they are
   std::uint32_t disks = 1;  // of each node that stores anything
+  std::uint32_t loops = 1;  // of each node
+  bool cache_file = false;  // every node has a cache, in a file; else some have one in memory
+  bool baselines = false;   // sweeps pass over what is known to be whole, as those of large disks do
   // Nodes that start anew may be the next release, and somebody raises the cluster's level as soon as that is possible,
   // or before; or (back) they may be the release before again, and nobody does.
   enum class Upgrade : std::uint8_t { none, ahead, back } upgrade = Upgrade::none;

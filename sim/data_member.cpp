@@ -49,7 +49,7 @@ bool StoredMember::lose_disk(Time now, std::uint64_t applied) {
   const std::size_t which = 1 + random_.below(numbers_.size() - 1);
   const std::uint8_t number = numbers_[which];
   numbers_.erase(numbers_.begin() + static_cast<std::ptrdiff_t>(which));
-  disks_->remove(now, number, "it is gone", fx_.store);
+  disks_->take_out(now, number, "it is gone", fx_.store);
   disks_->miss(applied);
   disks_->loss_is_noted();
   std::erase_if(fx_.store.disk, [&](const DiskOp& op) { return op.file.disk == number; });

@@ -52,6 +52,7 @@ enum class Site : std::uint8_t {
   upgrade,
   datagrams,
   evil,
+  loops,
   count
 };
 

@@ -23,6 +23,7 @@ enum class EventKind : std::uint8_t {
   space,         // tell the nodes how full their disks are
   phase,         // the run's own schedule
   datagram,      // a: the receiving machine, b: slot
+  loop,          // a: machine, b: store loop, incarnation
 };
 
 struct Event {

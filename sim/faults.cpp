@@ -413,6 +413,12 @@ void Faults::wipe_one() {
   keep(FaultClass::wipe, 1u << node, 0, milliseconds(60) + any_length());
 }
 
+static bool misses_a_disk(const World& world) {
+  return std::ranges::any_of(world.nodes, [](const auto& machine) {
+    return machine->running() && machine->node()->status(machine->local_time()).misses_disk;
+  });
+}
+
 void Faults::lose_disk() {
   const std::uint32_t node = any_node();
   const auto disk = static_cast<std::uint8_t>(1 + choose(world_.config.disks - 1));
@@ -507,7 +513,7 @@ bool Faults::apply(FaultClass kind) {
       wipe_one();
       return true;
     case FaultClass::disk_loss:
-      if (!may_forget() || wiped_) return false;
+      if (!may_forget() || any_active(bit(kind)) || misses_a_disk(world_)) return false;
       lose_disk();
       return true;
     case FaultClass::old_image:

@@ -19,7 +19,7 @@ constexpr std::uint32_t most_steps_at_once = 100'000;
 std::string describe(const DiskOp& op) {
   static constexpr std::string_view kinds[] = {"read",   "write", "sync",     "sync_directory",
                                                "remove", "punch", "truncate", "list"};
-  static constexpr std::string_view files[] = {"identity", "raft", "journal", "object", "object_meta"};
+  static constexpr std::string_view files[] = {"identity", "raft", "journal", "object", "object_meta", "cache"};
   std::uint64_t length = op.length;
   for (const Slice& slice : op.slices) length += slice.size();
   char text[120];
@@ -96,6 +96,7 @@ void NodeMachine::die(bool power) {
     data_plane_.reset();
     liar_.reset();
     node_.reset();
+    loops_.clear();
     effects_.clear();
     secured_.clear();
     to_secure_.clear();
@@ -223,6 +224,7 @@ void NodeMachine::on_disk_done(const Event& event) {
   DiskDone done = disk.finish(event.b);
   world_.hash.fold(done.tag);
   world_.hash.fold(static_cast<std::uint64_t>(done.status) << 32 | done.data.size());
+  if (give_to_loop(done)) return;
   if (paused_until_ > now()) {
     held_.push_back(std::move(done));
     if (tick_at_ != paused_until_) {
@@ -313,14 +315,20 @@ bool NodeMachine::doomed() {
   return true;
 }
 
-void NodeMachine::perform() {
-  for (DiskOp& op : effects_.disk) {
-    if (doomed()) return;
+bool NodeMachine::start_all(std::vector<DiskOp>& ops) {
+  for (DiskOp& op : ops) {
+    if (doomed()) return false;
     if (world_.tracing()) world_.trace(name_, "disk " + describe(op));
     world_.hash.fold(op.offset ^ op.file.id << 8 ^ static_cast<std::uint64_t>(op.kind) << 60);
     const auto started = disk.start(now(), std::move(op));
     world_.events.push({started.done_at, 0, id_, started.slot, incarnation_, EventKind::disk_done, 0});
   }
+  return true;
+}
+
+void NodeMachine::perform() {
+  if (!start_all(effects_.disk)) return;
+  for (LoopOrder& order : effects_.orders) send(std::move(order));
   if (data_plane_) {
     for (const StreamId stream : effects_.keys) data_plane_->add_key(stream, false);
     data_plane_->ended_keys.insert(data_plane_->ended_keys.end(), effects_.ended_keys.begin(),
@@ -380,10 +388,10 @@ void NodeMachine::schedule_tick() {
 }
 
 // By the kind of the call.
-static constexpr const char* step_names[] = {"",           "start",      "stop",    "a disk operation after a pause",
-                                             "tick",       "disk",       "accept",  "dialed",
-                                             "received",   "drained",    "closed",  "an operator's order",
-                                             "found anew", "disk delay", "datagram"};
+static constexpr const char* step_names[] = {"",           "start",      "stop",     "a disk operation after a pause",
+                                             "tick",       "disk",       "accept",   "dialed",
+                                             "received",   "drained",    "closed",   "an operator's order",
+                                             "found anew", "disk delay", "datagram", "a store loop's report"};
 
 void NodeMachine::after_step(unsigned kind) {
   world_.hash.fold(now());

@@ -4,11 +4,13 @@
 // A node with keys has a channel (fake_channel.hpp) on each stream to or from another node; who comes as a client is
 // taken for an admin. That part is in node_machine_keys.cpp; that of the data plane in node_machine_data.cpp.
 #pragma once
+#include <deque>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
 
+#include "core/disks/store_loop.hpp"
 #include "core/node/node.hpp"
 #include "core/node/node_invariants.hpp"
 #include "sim/disk.hpp"
@@ -57,6 +59,7 @@ class NodeMachine final : public Host {
   void on_tick(const Event& event);
   void on_disk_done(const Event& event);
   void on_datagram(const Event& event);
+  void on_loop(const Event& event);
   void tell_space();
 
   bool running() const { return node_ != nullptr; }
@@ -98,6 +101,21 @@ class NodeMachine final : public Host {
   void start_data_plane();
   void settle_data_plane();
 
+  // --- node_machine_loops.cpp
+  struct Loop {
+    explicit Loop(BufferPool& pool) : machine(pool) {}
+    StoreLoop machine;
+    std::deque<LoopOrder> orders;
+    std::vector<DiskDone> done;
+    std::deque<std::vector<LoopReport>> reports;
+    Time wanted_at = never, turn_at = never;
+  };
+  void send(LoopOrder&& order);
+  bool give_to_loop(DiskDone& done);  // false: it is for the node's own
+  void wake(std::uint8_t loop, Time from);
+  void take_turn(std::uint8_t loop);
+
+  bool start_all(std::vector<DiskOp>& ops);  // false: the process died meanwhile
   void perform();
   bool doomed();  // one more effect: does it die before this one?
   void schedule_tick();
@@ -111,6 +129,8 @@ class NodeMachine final : public Host {
   std::unique_ptr<Node> node_;
   NodeInvariants invariants_;  // of node_
   Effects effects_;
+  std::map<std::uint8_t, Loop> loops_;  // of the process
+  std::map<std::uint8_t, std::uint8_t> loop_of_disk_;
   std::unique_ptr<DataPlane> data_plane_;  // of the process, if it has one
   FakeKeys keys_{"key", {"key"}, 0};
   std::unique_ptr<Liar> liar_;  // of the process, if it is the run's bad one

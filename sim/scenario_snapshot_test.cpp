@@ -176,6 +176,7 @@ TEST(SharedObject, IsNotLostWhenItsCopyIsInterrupted) {
       }
       EXPECT_TRUE(s.read_all(other, 0)) << effects << s.trouble();
       EXPECT_TRUE(s.read_all(other, 1)) << effects << s.trouble();
+      s.machine(who).crash_if_armed();  // or it dies while it is expected to answer
       EXPECT_EQ(s.settle(), "") << effects << " " << all;
     }
 }
@@ -279,7 +280,7 @@ TEST(PlantedBugs, ShowInSnapshots) {
   };
   const std::vector<std::string> words = {"snapshots=1"};
   for (const Bug& bug : {Bug{SimBug::cut_early, 158}, Bug{SimBug::copy_partly, 17}, Bug{SimBug::release_shared, 17},
-                         Bug{SimBug::write_frozen, 17}, Bug{SimBug::collect_copies, 372}}) {
+                         Bug{SimBug::write_frozen, 17}, Bug{SimBug::collect_copies, 401}}) {
     bool caught = false;
     for (std::uint64_t seed = bug.first; seed <= bug.first + 500 && !caught; ++seed) {
       planted_bug = bug.id;

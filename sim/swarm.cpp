@@ -295,16 +295,26 @@ void draw_code(Decisions& d, Config& config) {
   config.max_dirty_bytes = std::max(config.max_dirty_bytes, config.journal_bytes / 2);
 }
 
+bool may_lose_disk(const Config& config) {
+  constexpr FaultSet others = damaging_faults | bit(FaultClass::wipe) | bit(FaultClass::old_image) |
+                              bit(FaultClass::lose_majority) | bit(FaultClass::full) | bit(FaultClass::replace);
+  return config.disks > 1 && config.nodes - config.gateways >= 3 && config.copies >= 2 && config.faults != 0 &&
+         config.faults >> simple_faults == 0 && (config.faults & others) == 0 && !config.break_plan;
+}
+
 // Nodes with several disks. From a site of its own too.
 void draw_disks(Decisions& d, Config& config) {
   if (!d.chance(Site::disks, 1, 5)) return;
   config.disks = static_cast<std::uint32_t>(2 + d.choose(Site::disks, 2));
-  constexpr FaultSet others = damaging_faults | bit(FaultClass::wipe) | bit(FaultClass::old_image) |
-                              bit(FaultClass::lose_majority) | bit(FaultClass::full) | bit(FaultClass::replace);
-  if (config.nodes - config.gateways >= 3 && config.copies >= 2 && config.faults != 0 &&
-      config.faults >> simple_faults == 0 && (config.faults & others) == 0 && !config.break_plan &&
-      d.chance(Site::disks, 1, 2))
-    config.faults |= bit(FaultClass::disk_loss);
+  if (may_lose_disk(config) && d.chance(Site::disks, 1, 2)) config.faults |= bit(FaultClass::disk_loss);
+}
+
+// What large machines do otherwise. From a site of its own too.
+void draw_large(Decisions& d, Config& config) {
+  if (d.chance(Site::loops, 1, config.disks > 1 ? 2 : 10))
+    config.loops = static_cast<std::uint32_t>(2 + d.choose(Site::loops, config.disks));
+  config.cache_file = d.chance(Site::loops, 1, 8);
+  config.baselines = d.chance(Site::loops, 1, 4);
 }
 
 // Whether nodes start anew, and none comes back as another one.
@@ -430,6 +440,8 @@ void each_number(Config& config, F field) {
   field("takes_time", config.disk.takes_time);
   field("uneven", config.uneven);
   field("disks", config.disks);
+  field("cache_file", config.cache_file);
+  field("baselines", config.baselines);
   field("latency_min", config.network.path.latency_min);
   field("latency_max", config.network.path.latency_max);
   field("ns_per_kilobyte", config.network.path.ns_per_kilobyte);
@@ -498,6 +510,7 @@ Config draw_config(Decisions& d) {
   draw_disks(d, config);
   draw_upgrade(d, config);
   draw_data_plane(d, config);
+  draw_large(d, config);
   return config;
 }
 
@@ -514,6 +527,8 @@ bool apply_override(Config& config, std::string_view word) {
     config.disk.takes_time = config.uneven = false;
     config.send_ahead = Config{}.send_ahead;
     config.limits = {};
+    config.loops = 1;
+    config.cache_file = config.baselines = false;
     if (!parse_names(value, fault_names, config.faults)) return false;
     if (config.faults & bit(FaultClass::evil)) {
       // Two that are honest are a majority, and hold what the liar holds.
@@ -594,6 +609,10 @@ bool apply_override(Config& config, std::string_view word) {
     config.upgrade = upgrades(config) ? static_cast<Config::Upgrade>(n) : Config::Upgrade::none;
   } else if (key == "datagrams") {
     config.datagrams = n != 0;
+  } else if (key == "loops" && n >= 1 && n <= 256) {
+    config.loops = n;
+  } else if (key == "disk_loss" && n == 1) {
+    if (may_lose_disk(config)) config.faults |= bit(FaultClass::disk_loss);
   } else if (key == "checks") {
     config.checks = number != 0;
   } else if (key == "check_every" && n >= 1) {
@@ -634,6 +653,7 @@ std::string shape_text(const Config& config) {
   if (config.checks) add(text, "checks", 1);
   if (config.operates) add(text, "operates", 1);
   if (config.snapshots) add(text, "snapshots", 1);
+  if (config.loops > 1) add(text, "loops", config.loops);
   if (config.keys) add(text, "keys", 1);
   if (config.datagrams) add(text, "datagrams", 1);
   if (config.upgrade != Config::Upgrade::none) add(text, "upgrade", static_cast<std::uint64_t>(config.upgrade));
@@ -645,6 +665,8 @@ std::string shape_text(const Config& config) {
 
 std::string override_text(const Config& config) {
   std::string text = shape_text(config);
+  if (config.cache_file) add(text, "cache_file", 1);
+  if (config.baselines) add(text, "baselines", 1);
   add(text, "regions", config.workload.regions.size());
   add(text, "chaos_ms", config.chaos / 1'000'000);
   add(text, "gap_ms", config.fault_gap / 1'000'000);

@@ -33,6 +33,13 @@ Time drain_limit(const Config& config) {
 // The heirs of deleted snapshots copy what they shared.
 Time redundancy_limit(const Config& config) { return seconds(180) + (config.snapshots ? copying_time(config) : 0); }
 
+// An object that is used is made whole, whatever the sweep does. So in some runs nobody touches the disks once the
+// faults are over, and the copies are compared as recovery alone has left them.
+bool leaves_it_to_recovery(const Config& config) {
+  return config.baselines && !config.final_power_loss && !config.break_plan &&
+         (config.faults & (damaging_faults | bit(FaultClass::evil))) == 0;
+}
+
 NodeOptions options_of(const Config& config, MachineId id) {
   NodeOptions options;
   options.address = NodeMachine::address_of(id);
@@ -54,7 +61,14 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.journal_bytes = config.journal_bytes;
   options.apply_bytes = config.apply_bytes;
   options.max_dirty_bytes = config.max_dirty_bytes;
-  if (id % 3 == 2) options.cache_bytes = 256u << 10;
+  options.loops = static_cast<std::uint16_t>(config.loops);
+  if (id % 3 == 2 || config.cache_file) options.cache_bytes = 256u << 10;
+  options.cache_in_file = config.cache_file;
+  // A baseline believes a disk that says it has synced; only a use or a check of the object shows a lie.
+  if (config.baselines && (config.faults & (bit(FaultClass::lying_sync) | bit(FaultClass::lost_write))) == 0) {
+    options.baseline_objects = 0;
+    options.baseline_every = seconds(1);
+  }
   // Guests write little at once.
   options.min_placed_bytes = std::max<std::uint32_t>(static_cast<std::uint32_t>(config.apply_bytes / 64), 4096);
   options.reserve_bytes = 1u << 20;
@@ -277,6 +291,8 @@ void World::on_phase() {
     case Phase::chaos:
       if (now < phase_limit_) break;
       if (evil && evil->about_log()) return enter(Phase::over, 0);
+      if (leaves_it_to_recovery(config))
+        for (auto& guest : guests) guest->stop_new_work();
       faults->heal_all();
       if (evil) evil->put_out();
       enter(Phase::settle, seconds(1));
@@ -294,7 +310,7 @@ void World::on_phase() {
         enter(Phase::restore, read_back_limit);
         break;
       }
-      read_back();
+      if (!leaves_it_to_recovery(config)) read_back();
       enter(Phase::read_back, read_back_limit);
       break;
     case Phase::restore:
@@ -349,6 +365,7 @@ void World::check_models() {
 void World::dispatch(const Event& event) {
   switch (event.kind) {
     case EventKind::node_tick: nodes[event.a]->on_tick(event); break;
+    case EventKind::loop: nodes[event.a]->on_loop(event); break;
     case EventKind::datagram: nodes[event.a]->on_datagram(event); break;
     case EventKind::disk_done: nodes[event.a]->on_disk_done(event); break;
     case EventKind::client_timer:

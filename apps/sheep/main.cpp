@@ -1,5 +1,6 @@
 // sheep: the storage daemon. Reads the command line, opens the data directory, runs one loop.
 #include <fmt/format.h>
+#include <sched.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
@@ -29,13 +30,13 @@ namespace {
 struct Arguments : sd::daemon::Arguments {
   std::string bind_address = "0.0.0.0", io_engine = "auto", cluster_driver = "sdcluster", nbd_socket;
   std::string http_domain, http_log, http_tls, http_certificate, http_key;
-  std::string nbd_tls, store, vnodes = "128";
+  std::string nbd_tls, store, cache_directory, vnodes = "128";
   std::string guessed_from;  // the interface whose address is advertised; empty: nothing was guessed
   std::string metrics_bind = "127.0.0.1";
   std::uint16_t port = 7000, nbd_port = 10809, http_port = 0, metrics_port = 0;
   std::uint16_t nfs_port = 2049, nfs_mount_port = 2050;
   std::uint32_t disk_timeout_s = 20, nbd_timeout_s = 0;
-  std::uint32_t copies = 0;
+  std::uint32_t copies = 0, loops = 0;
   std::uint64_t journal_mb = 256, random_seed = 0, cache_mb = 256, memory_mb = sd::daemon::default_memory() >> 20;
   mode_t nbd_socket_mode = 0600;
   sd::daemon::DataPlane data_plane;
@@ -105,6 +106,11 @@ void define(CLI::App& app, Arguments& a) {
   app.add_option("--cache-size", a.cache_mb, "Size of that cache, MB")
       ->capture_default_str()
       ->check(CLI::Range(1, 1 << 20));
+  app.add_option("--cache-dir", a.cache_directory, "Keep that cache in a file in this directory, on a fast disk");
+  app.add_option("--loops", a.loops,
+                 "Event loops: one serves the network, and the disks are dealt out to the others (default: 1 with one "
+                 "disk; else one more than the disks, at most the cores)")
+      ->check(CLI::Range(1, 256));
   app.add_option("--disk-timeout", a.disk_timeout_s,
                  "A disk that does not answer for so many seconds counts as failed, and the node stops")
       ->capture_default_str()
@@ -275,6 +281,14 @@ std::uint16_t vnodes_of(const Arguments& a) {
       std::clamp<std::uint64_t>((space_of(directories) + each / 2) / each, 1, UINT16_MAX));
 }
 
+// With one disk a second loop costs each single request more than it gives (docs/performance.md).
+std::uint16_t loops_of(const Arguments& a) {
+  if (a.loops != 0) return static_cast<std::uint16_t>(a.loops);
+  cpu_set_t cores;
+  if (a.disks.empty() || ::sched_getaffinity(0, sizeof cores, &cores) != 0) return 1;
+  return static_cast<std::uint16_t>(std::min({static_cast<int>(a.disks.size()) + 2, CPU_COUNT(&cores), 256}));
+}
+
 std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) {
   if (a.existing)
     if (auto ok = sd::runtime::check_existing(a.directory, a.journal); !ok) return std::unexpected(ok.error());
@@ -301,7 +315,10 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->node.default_copies = static_cast<std::uint8_t>(a.copies);
   o->node.journal_bytes = a.journal_mb << 20;
   sd::daemon::share_memory(*o, a.memory_mb << 20);
-  if (a.cache) o->node.cache_bytes = a.cache_mb << 20;
+  o->node.loops = loops_of(a);
+  o->cache_directory = a.cache_directory;
+  o->node.cache_in_file = !a.cache_directory.empty();
+  if (a.cache || o->node.cache_in_file) o->node.cache_bytes = a.cache_mb << 20;
   if (a.has_seed) o->random_seed = a.random_seed;
   o->node.boot = boot_of_machine();
   if (a.next_release) o->node.levels.newest = sd::next_level;

@@ -268,15 +268,15 @@ constexpr SimBug of_scenarios[] = {
     SimBug::believe_any_sender,     SimBug::ack_unkept,           SimBug::ignore_window,
     SimBug::old_session_begins,     SimBug::mix_sessions,         SimBug::deliver_again,
     SimBug::placed_unsynced,        SimBug::place_unannounced,    SimBug::believe_placed,
-    SimBug::full_counts_as_copy,    SimBug::drained_too_early};
+    SimBug::full_counts_as_copy,    SimBug::drained_too_early,    SimBug::stale_store_view};
 
 // These take hundreds of seeds or more: --common leaves them out.
-constexpr SimBug rare_bugs[] = {SimBug::apply_before_sync,  SimBug::repair_unchecked,  SimBug::raft_learner_counts,
-                                SimBug::repeat_writes,      SimBug::remove_one_by_one, SimBug::old_disk_joins,
-                                SimBug::place_under_replay, SimBug::adopt_unwritten,   SimBug::forget_origins,
-                                SimBug::purge_once,         SimBug::keep_abandoned,    SimBug::lease_from_grant,
-                                SimBug::ignore_generation,  SimBug::move_unflushed,    SimBug::one_incarnation_for_all,
-                                SimBug::move_under_writes,  SimBug::deny_before_log,   SimBug::stale_exports};
+constexpr SimBug rare_bugs[] = {
+    SimBug::apply_before_sync, SimBug::repair_unchecked, SimBug::raft_learner_counts,     SimBug::repeat_writes,
+    SimBug::remove_one_by_one, SimBug::old_disk_joins,   SimBug::place_under_replay,      SimBug::adopt_unwritten,
+    SimBug::forget_origins,    SimBug::purge_once,       SimBug::keep_abandoned,          SimBug::lease_from_grant,
+    SimBug::ignore_generation, SimBug::move_unflushed,   SimBug::one_incarnation_for_all, SimBug::move_under_writes,
+    SimBug::deny_before_log,   SimBug::stale_exports,    SimBug::sweep_skips_changed};
 
 int try_bug(std::uint64_t first, std::uint64_t last, const BatchOptions& options, const SimBugInfo& bug) {
   if (try_script(bug) || try_data_plane(bug)) return 0;
@@ -428,7 +428,8 @@ int main(int argc, char** argv) {
   app.add_option(
       "overrides", options.overrides,
       "key=value: nodes, gateways, copies, zones, vdis, guests, ops, depth, regions, chaos_ms, gap_ms, length_ms, "
-      "final_power, check_every, data_strips, disks, snapshots, datagrams, upgrade; faults=a,b or none; mix=a,b");
+      "final_power, check_every, data_strips, disks, loops, disk_loss, cache_file, baselines, snapshots, datagrams, "
+      "upgrade; faults=a,b or none; mix=a,b");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

@@ -102,6 +102,9 @@
   X(keep_older_double, "of an object on two disks of a node the older one stays")                                     \
   X(lost_is_unwritten, "an object whose every copy was given up reads as zeros, as if it had never been written")     \
   X(deny_lost_disk, "a node that lost a disk says that it never had what was there")                                  \
+  X(stale_store_view, "a node goes by what a store loop has reported, though it has asked for a change since")        \
+  X(cache_outlives_owner, "an owner's cache keeps what it held when somebody else had the disk in between")           \
+  X(sweep_skips_changed, "a sweep takes an object for whole that was written since the last one")                     \
   X(write_frozen, "a write that comes late is carried out on the snapshot instead of the disk")                       \
   X(collect_copies, "a member takes the copy of an ancestor's object for an orphan while it is being made")           \
   X(take_fenced_writes, "an owner carries out what a client wrote that has lost the disk since")                      \

@@ -45,6 +45,13 @@ struct BufferPool::Impl {
   std::size_t outstanding = 0;
   std::size_t outstanding_bytes = 0;
 
+  std::size_t read(const std::size_t& count) {
+    lock.lock();
+    const std::size_t value = count;
+    lock.unlock();
+    return value;
+  }
+
   detail::Block* pop(std::size_t size_class) {
     detail::Block* block = free[size_class];
     free[size_class] = block->next_free;
@@ -179,10 +186,11 @@ Slice BufferPool::zeros(std::size_t size) {
 }
 
 bool BufferPool::has_room(std::size_t size) const {
-  return impl_->outstanding_bytes <= impl_->limit && size <= impl_->limit - impl_->outstanding_bytes;
+  const std::size_t taken = outstanding_bytes();
+  return taken <= impl_->limit && size <= impl_->limit - taken;
 }
 
-std::size_t BufferPool::outstanding() const { return impl_->outstanding; }
-std::size_t BufferPool::outstanding_bytes() const { return impl_->outstanding_bytes; }
+std::size_t BufferPool::outstanding() const { return impl_->read(impl_->outstanding); }
+std::size_t BufferPool::outstanding_bytes() const { return impl_->read(impl_->outstanding_bytes); }
 
 }  // namespace sd

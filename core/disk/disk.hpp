@@ -32,6 +32,7 @@ enum class FileKind : std::uint8_t {
   journal,      // write-ahead journal of the object store; id 0
   object,       // data of object `id` (an Oid); `strip` is the erasure-coding strip, 0 for a whole copy
   object_meta,  // checksums and version of that object
+  cache,        // blocks that other nodes store; see cache_file
 };
 
 struct FileId {
@@ -41,6 +42,9 @@ struct FileId {
   std::uint8_t disk = 0;  // of the node's disks; 0 is that of its data directory
   friend constexpr auto operator<=>(const FileId&, const FileId&) = default;
 };
+
+// On a disk of its own, and only read and written.
+inline constexpr FileId cache_file{FileKind::cache, 0, 0, UINT8_MAX};
 
 struct DiskOp {
   enum class Kind : std::uint8_t {

@@ -24,8 +24,9 @@ std::uint64_t crowded_below(const StoreOptions& options, std::uint64_t total) {
 
 }  // namespace
 
-Disks::Disks(StoreOptions options, std::size_t expected, BufferPool& pool, std::uint64_t random_seed)
-    : options_(options), pool_(pool), random_(random_seed) {
+Disks::Disks(StoreOptions options, std::size_t expected, BufferPool& pool, std::uint64_t random_seed,
+             std::uint8_t store_loops)
+    : options_(options), pool_(pool), random_(random_seed), store_loops_(store_loops) {
   if (expected <= 1) return;
   const std::uint64_t share = std::max(options.max_dirty_bytes / expected, least_dirty);
   options_.max_dirty_bytes = std::min(options.max_dirty_bytes, share);
@@ -35,7 +36,7 @@ Disks::Disks(StoreOptions options, std::size_t expected, BufferPool& pool, std::
 Disks::Disks(Store& only, BufferPool& pool) : pool_(pool), random_(0) {
   Disk& disk = disks_.emplace_back();
   disk.id = 1;
-  disk.store = &only;
+  disk.store = disk.local = &only;
   disk.used = true;
 }
 
@@ -51,11 +52,26 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
   disk.id = id;
   StoreOptions options = options_;
   options.disk = number;
-  disk.owned = std::make_unique<Store>(options, pool_, random_.next());
+  if (store_loops_ == 0) {
+    auto store = std::make_unique<Store>(options, pool_, random_.next());
+    disk.local = store.get();
+    disk.owned = std::move(store);
+  } else {
+    auto store = std::make_unique<disks::RemoteStore>(idlest_loop(), options, random_.next(), orders_);
+    disk.remote = store.get();
+    disk.owned = std::move(store);
+  }
   disk.store = disk.owned.get();
   // Until there is another place it is the place of everything.
   if (disks_.size() == 1) lay_out();
   disk.store->open(now, out);
+}
+
+std::uint8_t Disks::idlest_loop() const {
+  std::vector<std::size_t> stores(store_loops_);
+  for (const Disk& disk : disks_)
+    if (disk.remote) ++stores[disk.remote->loop() - 1u];
+  return static_cast<std::uint8_t>(std::ranges::min_element(stores) - stores.begin() + 1);
 }
 
 void Disks::take_into_use(Disk& disk) {
@@ -97,7 +113,7 @@ void Disks::empty(std::uint8_t number, bool on) {
   lay_out();
 }
 
-void Disks::remove(Time now, std::uint8_t number, std::string why, StoreEffects& out) {
+void Disks::take_out(Time now, std::uint8_t number, std::string why, StoreEffects& out) {
   Disk* disk = find(number);
   if (!disk || !disk->owned || number == 0) return;
   disk->spent = is_empty(number);
@@ -108,7 +124,7 @@ void Disks::remove(Time now, std::uint8_t number, std::string why, StoreEffects&
 bool Disks::is_empty(std::uint8_t number) const {
   const auto at = std::ranges::find(disks_, number, &Disk::number);
   if (at == disks_.end()) return true;
-  if (!at->used || !at->store->keys().empty() || (move_ && move_->uses(*at->store))) return false;
+  if (!at->used || !at->store->objects().empty() || (move_ && move_->uses(*at->store))) return false;
   const StoreStats stats = at->store->stats();
   return stats.dirty_objects == 0 && stats.disk_in_flight == 0;  // their files are gone too
 }
@@ -195,22 +211,33 @@ std::vector<Oid> Disks::objects() const {
 void Disks::on_disk(Time now, DiskDone&& done, StoreEffects& out) {
   Disk* disk = find(done.disk);
   if (!disk) return;  // it was given up
-  disk->store->on_disk(now, std::move(done), out);
+  disk->local->on_disk(now, std::move(done), out);
   notice_changes();
 }
 
+void Disks::on_report(LoopReport&& report, StoreEffects& out) {
+  Disk* disk = find(report.disk);
+  if (!disk) return;  // it was given up
+  const bool is_view = std::holds_alternative<StoreView>(report.what);
+  disk->remote->on_report(std::move(report), out);
+  if (is_view) notice_changes();
+}
+
 void Disks::tick(Time now, StoreEffects& out) {
-  for (Disk& disk : disks_) disk.store->tick(now, out);
+  for (Disk& disk : disks_)
+    if (disk.local) disk.local->tick(now, out);
 }
 
 Time Disks::next_deadline() const {
   Time next = never;
-  for (const Disk& disk : disks_) next = std::min(next, disk.store->next_deadline());
+  for (const Disk& disk : disks_)
+    if (disk.local) next = std::min(next, disk.local->next_deadline());
   return next;
 }
 
 void Disks::flush_batch(Time now, StoreEffects& out) {
-  for (Disk& disk : disks_) disk.store->flush_batch(now, out);
+  for (Disk& disk : disks_)
+    if (disk.local) disk.local->flush_batch(now, out);
 }
 
 void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64_t total_bytes) {
@@ -238,7 +265,9 @@ std::uint64_t Disks::space_left() const {
   return most;
 }
 
-void Disks::flush(Time now, std::uint64_t ticket, StoreEffects& out) {
+void Disks::call(Time now, StoreCall&& call, StoreEffects& out) {
+  if (call.kind != StoreCall::Kind::flush) return of(call.key.oid).call(now, std::move(call), out);
+  const std::uint64_t ticket = call.ticket;
   std::size_t used = 0;
   for (const Disk& disk : disks_) used += disk.used;
   if (used > 1) flushes_[ticket] = {used, Status::ok};
@@ -331,7 +360,8 @@ std::vector<Disks::Info> Disks::infos() const {
 }
 
 void Disks::each(const std::function<void(std::uint8_t, const Store&)>& look) const {
-  for (const Disk& disk : disks_) look(disk.number, *disk.store);
+  for (const Disk& disk : disks_)
+    if (disk.local) look(disk.number, *disk.local);
 }
 
 std::string Disks::check_state() const {

@@ -7,7 +7,7 @@
 //
 // Disk 0 is that of the data directory, which also holds who the node is and its log. If it fails, so does the node.
 // Any other disk takes only its objects with it. What was there nobody knows, so the node says of every object that it
-// does not have: it may have had it (`may_have_lost`). That ends when the cluster has made every object redundant.
+// does not have: it may have had it (`missing_since`). That ends when the cluster has made every object redundant.
 //
 // Calls are those of Store, and answered like them, with these differences: each answer first goes through `ended`, and
 // nothing may be asked of an object that `holds_back` names.
@@ -21,14 +21,14 @@
 #include <vector>
 
 #include "core/base/random.hpp"
-#include "core/base/sim_bug.hpp"
 #include "core/disks/move.hpp"
+#include "core/disks/remote_store.hpp"
 #include "core/ring/ring.hpp"
 #include "core/store/store.hpp"
 
 namespace sd {
 
-class Disks {
+class Disks final : public StoreCalls {
  public:
   // A disk as operators see it.
   struct Info {
@@ -37,11 +37,13 @@ class Disks {
     std::uint64_t objects = 0, free = 0, total = 0;
   };
 
-  // `options` are those of each store; they share out its memory among `expected` disks.
-  Disks(StoreOptions options, std::size_t expected, BufferPool& pool, std::uint64_t random_seed);
+  // `options` are those of each store; they share out its memory among `expected` disks. The stores are dealt
+  // out to `store_loops` further loops (store_loop.hpp); 0: they run in this one.
+  Disks(StoreOptions options, std::size_t expected, BufferPool& pool, std::uint64_t random_seed,
+        std::uint8_t store_loops = 0);
   // A single store that belongs to somebody else.
   Disks(Store& only, BufferPool& pool);
-  ~Disks();
+  ~Disks() override;
 
   // Opens the store of a disk; it is used once it is ready. `id` is the disk's for life: its places on the ring hang on
   // it.
@@ -49,7 +51,7 @@ class Disks {
   // Its objects go to the other disks, and new ones too; or no longer.
   void empty(std::uint8_t number, bool on);
   // It is not used any more. Whatever is still there is lost to this node; then it is named by `take_failed`.
-  void remove(Time now, std::uint8_t number, std::string why, StoreEffects& out);
+  void take_out(Time now, std::uint8_t number, std::string why, StoreEffects& out);
   bool is_empty(std::uint8_t number) const;  // nothing is left there, not even files
   bool ready() const;                        // every disk that was added
   bool failed() const;                       // the first has
@@ -64,10 +66,10 @@ class Disks {
   // Until every object is redundant in an epoch that began later.
   std::optional<std::uint64_t> missing_since() const { return missing_since_; }
   void miss_nothing() { missing_since_.reset(); }
-  // It is not here, and was perhaps on a disk that was lost.
-  bool may_have_lost(Oid oid) const { return missing_since_ && !holds(oid) && !SD_BUG(deny_lost_disk); }
 
   void on_disk(Time now, DiskDone&& done, StoreEffects& out);
+  void on_report(LoopReport&& report, StoreEffects& out);
+  std::vector<LoopOrder>& orders() { return orders_; }  // to be sent, and emptied
   void tick(Time now, StoreEffects& out);
   Time next_deadline() const;
   void flush_batch(Time now, StoreEffects& out);
@@ -95,79 +97,15 @@ class Disks {
 
   // False: other disks have yet to answer, and the ticket stays in use.
   bool ended(StoreDone& done);
-  void flush(Time now, std::uint64_t ticket, StoreEffects& out);
-  template <typename... A>
-  void write(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).write(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void lose(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).lose(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void zero(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).zero(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void prepare(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).prepare(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void settle(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).settle(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void drop_pending(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).drop_pending(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void remove(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).remove(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void read(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).read(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void query(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).query(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void map(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).map(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void chunks_since(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).chunks_since(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void begin_sync(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).begin_sync(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void put_chunk(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).put_chunk(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void end_sync(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).end_sync(now, ticket, key, std::forward<A>(a)...);
-  }
-  void give_up_sync(ObjectKey key) { of(key.oid).give_up_sync(key); }
-  template <typename... A>
-  void read_chunk(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).read_chunk(now, ticket, key, std::forward<A>(a)...);
-  }
-  template <typename... A>
-  void repair(Time now, std::uint64_t ticket, ObjectKey key, A&&... a) {
-    of(key.oid).repair(now, ticket, key, std::forward<A>(a)...);
-  }
-  std::vector<std::uint8_t> strips(Oid oid) const { return of(oid).strips(oid); }
-  bool holds(Oid oid) const { return of(oid).holds(oid); }
-  std::vector<Oid> objects() const;  // of all disks, in ascending order
-  StoreStats stats() const;          // likewise, added up
+  void call(Time now, StoreCall&& call, StoreEffects& out) override;
+  void give_up_sync(ObjectKey key) override { of(key.oid).give_up_sync(key); }
+  std::vector<std::uint8_t> strips(Oid oid) const override { return of(oid).strips(oid); }
+  bool holds(Oid oid) const override { return of(oid).holds(oid); }
+  std::vector<Oid> objects() const override;  // of all disks
+  StoreStats stats() const;                   // likewise, added up
 
   std::vector<Info> infos() const;
-  // Each of them, for those who check or count what is inside.
+  // Each that runs in this loop, for those who check or count what is inside.
   void each(const std::function<void(std::uint8_t number, const Store& store)>& look) const;
   // Names an invariant that does not hold; empty if all do.
   std::string check_state() const;
@@ -176,8 +114,10 @@ class Disks {
   struct Disk {
     std::uint8_t number = 0;
     std::uint64_t id = 0;
-    Store* store = nullptr;
-    std::unique_ptr<Store> owned;
+    DiskStore* store = nullptr;  // one of the next two
+    Store* local = nullptr;
+    disks::RemoteStore* remote = nullptr;
+    std::unique_ptr<DiskStore> owned;
     bool used = false;   // it has opened
     bool spent = false;  // nothing was on it when it was removed
     bool emptying = false;
@@ -192,7 +132,8 @@ class Disks {
     Status status = Status::ok;
   };
 
-  Store& of(Oid oid) const { return disks_.size() == 1 ? *disks_.front().store : *disk_of(oid).store; }
+  std::uint8_t idlest_loop() const;
+  DiskStore& of(Oid oid) const { return disks_.size() == 1 ? *disks_.front().store : *disk_of(oid).store; }
   const Disk& disk_of(Oid oid) const;
   const Disk& home_of(Oid oid) const;
   // Where the object should go from this disk; null: it may stay.
@@ -208,6 +149,8 @@ class Disks {
   StoreOptions options_;
   BufferPool& pool_;
   Random random_;
+  std::uint8_t store_loops_ = 0;
+  std::vector<LoopOrder> orders_;
   std::vector<Disk> disks_;  // by number
   Ring ring_;                // of those that are used and not being emptied; of all that are used if there are none
   std::optional<std::uint64_t> missing_since_;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/sim_bug.hpp"
 #include "core/store/store_bench.hpp"
 
 namespace sd {
@@ -68,7 +69,7 @@ class Node {
     run(*disks_);
     return fx_.done.at(0).info.version;
   }
-  void remove(std::uint8_t number) { disks_->remove(now_, number, "it is gone", fx_); }
+  void remove(std::uint8_t number) { disks_->take_out(now_, number, "it is gone", fx_); }
   std::size_t holders() const {
     std::size_t holders = 0;
     disks_->each([&](std::uint8_t, const Store& store) { holders += store.holds(oid); });
@@ -138,16 +139,16 @@ TEST(Disks, WhatALostDiskHadIsNotDenied) {
   Node node;
   node.write_alone(1, 1);
   node.start(2);
-  EXPECT_FALSE(node.disks().may_have_lost(Oid::data(1, 1)));
+  EXPECT_FALSE(node.disks().missing_since());
   node.remove(1);
   EXPECT_EQ(node.disks().take_failed(), std::vector<std::uint8_t>{1});
   node.disks().miss(9);
   EXPECT_TRUE(node.disks().holds_back(oid)) << "until it is written down that the disk is lost";
   EXPECT_TRUE(node.disks().loss_is_noted());
   EXPECT_FALSE(node.disks().holds_back(oid));
-  EXPECT_TRUE(node.disks().may_have_lost(oid));
+  EXPECT_TRUE(node.disks().missing_since());
   node.disks().miss_nothing();
-  EXPECT_FALSE(node.disks().may_have_lost(oid));
+  EXPECT_FALSE(node.disks().missing_since());
 }
 
 #ifdef SD_SIM_BUGS

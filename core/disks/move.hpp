@@ -22,12 +22,12 @@ namespace sd::disks {
 class Move {
  public:
   // Both stores outlive this, unless `abort` is called.
-  Move(Oid oid, Store& from, Store& to, std::uint64_t ticket, BufferPool& pool)
+  Move(Oid oid, StoreCalls& from, StoreCalls& to, std::uint64_t ticket, BufferPool& pool)
       : oid_(oid), from_(&from), to_(&to), ticket_(ticket), pool_(pool), strips_(from.strips(oid)) {}
 
   Oid oid() const { return oid_; }
   std::uint64_t ticket() const { return ticket_; }
-  bool uses(const Store& store) const { return &store == from_ || &store == to_; }
+  bool uses(const StoreCalls& store) const { return &store == from_ || &store == to_; }
   void start(Time now, StoreEffects& out);
   // The answer that it waited for. True: it has ended.
   bool on_store(Time now, StoreDone&& done, StoreEffects& out);
@@ -66,8 +66,8 @@ class Move {
   ObjectKey key() const { return {oid_, strips_.back()}; }
 
   Oid oid_;
-  Store* from_;
-  Store* to_;
+  StoreCalls* from_;
+  StoreCalls* to_;
   std::uint64_t ticket_;
   BufferPool& pool_;
   std::vector<std::uint8_t> strips_;  // left to move; the last is under way

@@ -471,6 +471,13 @@ void Gateway::on_lost_copy(Time now, const peer::ObjectRequest& request, Gateway
   collect(now, out);
 }
 
+void Gateway::on_cached(Time now, CacheFile::Answer&& answer, GatewayEffects& out) {
+  const auto at = volumes_.find(answer.vid);
+  if (at == volumes_.end()) return;
+  at->second->on_cached(now, std::move(answer), out.volume);
+  collect(now, out);
+}
+
 // Carries what volumes answer and ask until nothing is left to carry.
 void Gateway::collect(Time now, GatewayEffects& out) {
   do {
@@ -655,6 +662,11 @@ bool Gateway::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& 
   }
   collect(now, out);
   return complete;
+}
+
+void Gateway::renew_baselines(Time now, std::size_t budget, GatewayEffects& out) {
+  for (auto& [vid, volume] : volumes_) volume->renew_baseline(now, budget, out.volume);
+  collect(now, out);
 }
 
 SweepProgress Gateway::sweep() const {

@@ -45,6 +45,7 @@ class Gateway {
   void on_reply(Time now, NodeId from, peer::GatewayReply&& reply, GatewayEffects& out);
   void on_object_reply(Time now, NodeId from, peer::ObjectReply&& reply, GatewayEffects& out);
   void on_lost_copy(Time now, const peer::ObjectRequest& request, GatewayEffects& out);
+  void on_cached(Time now, CacheFile::Answer&& answer, GatewayEffects& out);
   void on_state(Time now, GatewayEffects& out);
   void set_serving(Time now, bool serving, GatewayEffects& out);
   void tick(Time now, GatewayEffects& out);
@@ -53,6 +54,8 @@ class Gateway {
   // Sweeps the disks that this node owns, and takes those that nobody owns if `adopt`. True when all owned ones are
   // redundant in the current generation.
   bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out);
+  // Instead of that while all is redundant: see Volume.
+  void renew_baselines(Time now, std::size_t budget, GatewayEffects& out);
 
   // Of all disks that this node owns, together.
   SweepProgress sweep() const;

@@ -9,6 +9,7 @@
 #include "core/ec/geometry.hpp"
 #include "core/member/copying.hpp"
 #include "core/member/delta.hpp"
+#include "core/peer/inventory.hpp"
 
 namespace sd::member_detail {
 
@@ -34,11 +35,23 @@ std::uint32_t blocks_of(Redundancy redundancy, std::uint8_t strip) {
 
 bool changes(const Request& request) { return request.op == Request::Op::write || request.op == Request::Op::zero; }
 
+// After the loss of a disk, what is here may be what a move left behind.
+Reply inventory(const Context& context, const Request& request) {
+  Reply reply = context.reply_to(request, Status::ok, std::nullopt);
+  if (context.store.missing_since()) return reply;
+  Slice bits = context.pool.zeros(peer::inventory_objects / 8);
+  for (std::uint32_t i = 0; i < peer::inventory_objects; ++i)
+    if (context.store.holds(Oid{request.oid.value + i})) bits.mutable_data()[i / 8] |= std::byte{1} << i % 8;
+  reply.payload.push_back(std::move(bits));
+  return reply;
+}
+
 }  // namespace
 
 void Server::start(NodeId from, Request&& request, bool copying) {
   using Op = Request::Op;
   const Op op = request.op;
+  if (op == Op::query && request.blocks) return context_.answer(from, inventory(context_, request));
   if (op == Op::query && request.version.round() > 0) fence(request.oid, request.version.generation);
   if (changes(request) && !is_numbered_by_owner(request)) {
     context_.answer(from, context_.reply_to(request, Status::invalid));
@@ -233,7 +246,8 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
         done.info = {};
         done.pending.clear();
       }
-      if (done.status == Status::ok && !Context::is_here(done) && context_.store.may_have_lost(r.oid))
+      if (done.status == Status::ok && !Context::is_here(done) && context_.store.missing_since() &&
+          !SD_BUG(deny_lost_disk))
         done.info.exists = done.info.incomplete = true;
       answer(served, done.status, done);
       return true;

@@ -44,6 +44,7 @@ nbd::SessionOptions nbd_options(const NodeOptions& options) {
 
 void Effects::clear() {
   disk.clear();
+  orders.clear();
   attach.clear();
   detach.clear();
   dial.clear();
@@ -91,8 +92,11 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   const std::uint64_t log_seed = rng.next();
   store = &storage.open(now, fx);
   replica = std::make_unique<Replica>(identity.id(), pool, *store, state);
-  const replication::Limits limits{options.limits.known_objects, options.limits.writes_per_object};
-  if (options.cache_bytes > 0) cache = std::make_unique<BlockCache>(options.cache_bytes);
+  const replication::Limits limits{options.limits.known_objects, options.limits.writes_per_object,
+                                   options.baseline_objects, options.baseline_every};
+  if (options.cache_bytes > 0)
+    cache = options.cache_in_file ? std::make_unique<BlockCache>(options.cache_bytes, pool)
+                                  : std::make_unique<BlockCache>(options.cache_bytes);
   gateway =
       std::make_unique<Gateway>(identity.id(), identity.incarnation(), pool, state, placement, limits, cache.get());
   chores.emplace(Chores::Parts{identity.id(), state, placement, *store, *replica, replica_fx, purge, pool},
@@ -125,6 +129,8 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
   } else if (owner == FurtherDisks::disk_tag) {
     storage.on_label(std::move(done), fx);
     on_noted(now, fx);
+  } else if (owner == CacheFile::disk_tag) {
+    cache->file()->on_disk(std::move(done));
   } else if (store) {
     store->on_disk(now, std::move(done), replica_fx.store);
   }
@@ -163,6 +169,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   peers.drop_stuck(now, fx);
   control.tell_refusals(now);
   storage.tick(now, fx);
+  if (cache && cache->file()) cache->file()->tick(now);
   if (control.is_member() && storage.tells_of_loss(now))
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
   replica->keep_free(storage.keep_free());
@@ -190,6 +197,8 @@ void Node::Impl::work_in_background(Time now) {
   if (serving && !state.recovery_off && state.epochs.size() >= 2 &&
       gateway->recover(now, recovery_budget, control.adopts(), gateway_fx))
     control.report_clean();
+  if (serving && !state.recovery_off && state.epochs.size() == 1)
+    gateway->renew_baselines(now, recovery_budget, gateway_fx);
   chores->tick(now, control.is_member(), serving);
 }
 
@@ -251,6 +260,13 @@ Time Node::next_deadline() const { return impl_->next_deadline(); }
 void Node::on_disk(Time now, DiskDone&& done, Effects& effects) {
   impl_->begin(now, effects);
   impl_->on_disk(now, std::move(done), effects);
+  impl_->settle(now, effects);
+}
+
+void Node::on_reports(Time now, std::span<LoopReport> reports, Effects& effects) {
+  if (stopped()) return;
+  impl_->begin(now, effects);
+  for (LoopReport& report : reports) impl_->store->on_report(std::move(report), impl_->replica_fx.store);
   impl_->settle(now, effects);
 }
 

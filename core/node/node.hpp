@@ -1,5 +1,5 @@
 // One sheep: every machine composed, and the whole of what a driver sees. The simulator and the production runtime
-// drive this class and nothing else.
+// drive this class, its store loops (core/disks/store_loop.hpp), and nothing else.
 //
 // The driver owns time, byte streams and disks:
 // - Streams: the driver accepts connections on three services and dials where `Effects::dial` says; each connection is
@@ -15,6 +15,8 @@
 // - Ends: nodes tell by how a connection ends whether the process that dialled it is over. So a driver resets those
 //   that it has dialled when the node closes them; only a process that is over ends them in order.
 // - Disks: perform `Effects::disk` under the contract of core/disk/disk.hpp, hand each result to `on_disk`.
+// - Loops: with NodeOptions::loops above 1, give `Effects::orders` to the StoreLoop that each names, and their reports
+//   to `on_reports`. The operations of stores then come from those loops, and their results go there.
 // - Time: call `tick` at `next_deadline()` or soon after; earlier or spurious calls are harmless.
 // Every call appends to the Effects it is given; perform them, in the order disk, keys, dial, output, close, resume,
 // before or after the next call as you like. Calls never block and never throw; nothing is re-entrant.
@@ -33,6 +35,7 @@
 #include "core/client/node_status.hpp"
 #include "core/cluster/state.hpp"
 #include "core/disk/disk.hpp"
+#include "core/disks/loop_messages.hpp"
 #include "core/peer/message.hpp"
 
 namespace sd {
@@ -43,6 +46,7 @@ enum class Service : std::uint8_t { peer, nbd, client };
 
 struct Effects : StreamEffects {
   std::vector<DiskOp> disk;
+  std::vector<LoopOrder> orders;
   // Open this directory as that disk, and say on_attached.
   struct Attach {
     std::uint8_t number = 0;
@@ -94,6 +98,7 @@ struct NodeOptions {
   std::string directory;           // the data directory, as people call it
   std::vector<OfferedDisk> disks;  // FileId::disk counts them from 1
   bool forget_disks = false;       // one that is missing may have held the only copy of something: so be it
+  std::uint16_t loops = 1;         // 1 to 256: the node's own, and those that its stores are dealt out to
   Endpoint address;                // advertised client endpoint; the peer port is one above
   // Where this node takes datagrams; port 0: nowhere. With nodes that do so too it speaks about objects on sessions
   // there (core/datagram; each is a stream of Service::peer) while they stand, and over TCP otherwise.
@@ -116,6 +121,7 @@ struct NodeOptions {
   std::uint64_t apply_bytes = 32u << 20;        // unapplied journal data that starts a write-back
   std::uint64_t max_dirty_bytes = 96u << 20;    // bound of memory held by unapplied writes
   std::uint64_t cache_bytes = 0;                // of objects of other nodes, in memory; 0: none
+  bool cache_in_file = false;                   // in `cache_file` instead
   std::uint32_t min_placed_bytes = 128u << 10;  // see StoreOptions
   std::uint64_t reserve_bytes = 64u << 20;      // free space below which writes that allocate are refused
   std::size_t remembered_writes = max_recent;   // to each object, by whose they were
@@ -131,6 +137,10 @@ struct NodeOptions {
   Time nbd_patience = 0;                      // requests that take longer fail; 0: never
   std::uint64_t scrub_rate = 8u << 20;        // bytes per second; 0: no scrub
   Time scrub_every = seconds(7 * 24 * 3600);  // from the beginning of one pass to that of the next
+  // Of a disk with so many objects, recovery looks only at those that have changed (core/replication/baseline.hpp).
+  // Smaller ones are swept within seconds anyway, and that finds lost metadata sooner than the scrub does.
+  std::uint64_t baseline_objects = 4096;
+  Time baseline_every = seconds(600);  // from a change to the sweep that makes it part of the baseline
   // Drawn anew each time that the machine starts, and the same for all processes until it does.
   std::uint64_t boot = 0;
   Security security;
@@ -151,6 +161,7 @@ class Node {
   void tick(Time now, Effects& effects);
   Time next_deadline() const;
   void on_disk(Time now, DiskDone&& done, Effects& effects);
+  void on_reports(Time now, std::span<LoopReport> reports, Effects& effects);
   // of the file system that holds this disk; say it every second or so
   void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk = 0);
   // How long the oldest operation that is under way on this disk has been; 0: none is. Say it every second or so.

@@ -70,6 +70,7 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   void refresh(Time now, Effects& fx);
   void close_plain(Effects& fx);
   bool carry_requests(Time now);
+  bool carry_cached(Time now, Effects& fx);
   bool carry_replies(Time now);
   bool carry_answers(Time now, Effects& fx);
   void send_object_requests(Time now);

@@ -14,19 +14,15 @@ namespace sd {
 struct NodeInvariants::Past {
   std::optional<raft::Observation> raft;
   std::map<std::uint8_t, StoreObservation> stores;  // by disk
-
-  void stores_seen(const Node::Impl& n);
 };
 
-void NodeInvariants::Past::stores_seen(const Node::Impl& n) {
-  n.store->each([&](std::uint8_t disk, const Store& store) {
-    const StoreObservation seen = observe(store);
-    const auto before = stores.find(disk);
-    std::string broken = before == stores.end() ? "" : check_change(before->second, seen);
-    if (broken.empty()) broken = check_state(store);
-    SD_ASSERT(broken.empty(), broken.c_str());
-    stores[disk] = seen;
-  });
+void NodeInvariants::check(std::uint8_t disk, const Store& store) {
+  const StoreObservation seen = observe(store);
+  const auto before = past_->stores.find(disk);
+  std::string broken = before == past_->stores.end() ? "" : check_change(before->second, seen);
+  if (broken.empty()) broken = check_state(store);
+  SD_ASSERT(broken.empty(), broken.c_str());
+  past_->stores[disk] = seen;
 }
 
 NodeInvariants::NodeInvariants() : past_(std::make_unique<Past>()) {}
@@ -45,7 +41,7 @@ void NodeInvariants::check(const Node& node) {
     SD_ASSERT(broken_change.empty(), broken_change.c_str());
   }
   past_->raft = seen;
-  past_->stores_seen(n);
+  n.store->each([this](std::uint8_t disk, const Store& store) { check(disk, store); });
   for (const std::string& broken :
        {n.store->check_state(), n.replica->check_state(), n.gateway->check_state(), n.chores->check_state(),
         n.peers.check_state(), n.control.check_state(), n.places.check_state()})

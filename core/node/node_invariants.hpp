@@ -17,6 +17,8 @@ class NodeInvariants {
   NodeInvariants(NodeInvariants&&) noexcept;
   NodeInvariants& operator=(NodeInvariants&&) noexcept;
   void check(const Node& node);
+  // Of one of its stores, after each step of the loop that runs it.
+  void check(std::uint8_t disk, const Store& store);
 
  private:
   struct Past;

@@ -34,6 +34,7 @@ void Node::Impl::settle(Time now, Effects& fx) {
     busy = carry_requests(now);
     busy |= carry_replies(now);
     busy |= carry_answers(now, fx);
+    busy |= carry_cached(now, fx);
     if (busy) continue;
     store->flush_batch(now, replica_fx.store);
     busy = !replica_fx.store.done.empty();
@@ -132,6 +133,19 @@ bool Node::Impl::carry_requests(Time now) {
   return busy;
 }
 
+bool Node::Impl::carry_cached(Time now, Effects& fx) {
+  if (!cache || !cache->file()) return false;
+  CacheFile::Effects& from = cache->file()->effects();
+  const bool busy = !from.answers.empty();
+  for (CacheFile::Answer& answer : from.answers) gateway->on_cached(now, std::move(answer), gateway_fx);
+  for (DiskOp& op : from.disk) fx.disk.push_back(std::move(op));
+  for (std::string& text : from.notices) log(fx, LogLine::Level::warning, std::move(text));
+  from.answers.clear();
+  from.disk.clear();
+  from.notices.clear();
+  return busy;
+}
+
 bool Node::Impl::carry_replies(Time now) {
   const bool busy = !replica_fx.replies.empty();
   carried.replies.swap(replica_fx.replies);
@@ -187,6 +201,8 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
   peers.flush_outbox(now, fx);
   advance_stop(now);
   if (storage.end_step(phase >= Phase::running, fx)) housekeeping_at = std::min(housekeeping_at, now);
+  for (LoopOrder& order : store->orders()) fx.orders.push_back(std::move(order));
+  store->orders().clear();
   if (!peers.fatal().empty()) fail(peers.fatal(), fx);
   if (control.raft().corrupt()) fail("the cluster log cannot be used: " + control.raft().reason(), fx);
   if (store->failed())

@@ -58,7 +58,8 @@ void Storage::on_noted(Effects& fx) {
 
 Disks& Storage::open(Time now, Effects& fx) {
   const auto used = std::ranges::count(further_.entries(), FurtherDisks::State::used, &FurtherDisks::Entry::state);
-  store_ = std::make_unique<Disks>(store_options(options_), 1 + static_cast<std::size_t>(used), pool_, random_.next());
+  store_ = std::make_unique<Disks>(store_options(options_), 1 + static_cast<std::size_t>(used), pool_, random_.next(),
+                                   static_cast<std::uint8_t>(options_.loops - 1));
   store_->add(now, 0, identity_.id(), store_fx_);
   use_further_disks(now);
   if (further_.misses_some()) {
@@ -88,7 +89,7 @@ void Storage::set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t tot
 bool Storage::set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx) {
   if (disk != 0) {  // only this one is given up, not the node
     if (oldest < options_.disk_patience || !store_) return false;
-    store_->remove(now, disk, "it does not answer", store_fx_);
+    store_->take_out(now, disk, "it does not answer", store_fx_);
     return true;
   }
   auto line = watch_.look(oldest);
@@ -215,7 +216,7 @@ void Storage::tick(Time now, Effects& fx) {
   watch_space(fx);
   for (FurtherDisks::Entry& disk : further_.entries()) {
     if (!disk.leaving || disk.state != FurtherDisks::State::used || !store_->is_empty(disk.number)) continue;
-    store_->remove(now, disk.number, "it is empty, and was taken out", store_fx_);
+    store_->take_out(now, disk.number, "it is empty, and was taken out", store_fx_);
     log(fx, LogLine::Level::info, "the disk " + disk.path + " is empty, and is not used any more");
     further_.gone(disk.number, false, "it was taken out", fx.disk);
     detach_wanted_.push_back(disk.number);
@@ -236,7 +237,7 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
   const bool first = path == options_.directory;
   if (change == Change::plug) {
     if (first || entry != further_.entries().end()) return "the node has that disk already";
-    if (last_disk_ == UINT8_MAX || further_.entries().size() >= control::max_disk_records)
+    if (last_disk_ + 1 >= cache_file.disk || further_.entries().size() >= control::max_disk_records)
       return "the node has had so many disks that it has to be restarted before it takes another one";
     attach_wanted_.push_back({++last_disk_, path});
     return {};
@@ -256,7 +257,7 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
   store_->empty(first ? 0 : entry->number, empties);
   if (first) return {};
   entry->leaving = change == Change::unplug || change == Change::unplug_now;
-  if (change == Change::unplug_now) store_->remove(now, entry->number, "it was taken out by an operator", store_fx_);
+  if (change == Change::unplug_now) store_->take_out(now, entry->number, "it was taken out by an operator", store_fx_);
   return {};
 }
 

@@ -13,6 +13,7 @@
 #include "core/cluster/placement.hpp"
 #include "core/ec/geometry.hpp"
 #include "core/peer/message.hpp"
+#include "core/replication/baseline.hpp"
 #include "core/replication/coded_io.hpp"
 #include "core/replication/member_set.hpp"
 
@@ -36,7 +37,8 @@ struct Op {
     flush,
     check,
     clear,
-    room,  // see room.hpp
+    room,       // see room.hpp
+    inventory,  // see volume/inventory.hpp
   };
   // Why it was begun; means something to whoever did, and is told when it ends.
   struct Cause {
@@ -102,6 +104,8 @@ class OpOwner {
 struct Limits {
   std::size_t objects = 16384;                 // remembered; beyond it idle ones are forgotten
   std::size_t writes_per_object = max_recent;  // sent and not yet acknowledged; others wait
+  std::uint64_t baseline_objects = 4096;       // see NodeOptions
+  Time baseline_every = seconds(600);
 };
 
 struct Context {
@@ -125,7 +129,11 @@ struct Context {
     request.oid = oid;
     return request;
   }
-  void send(NodeId member, peer::ObjectRequest&& request) { requests->emplace_back(member, std::move(request)); }
+  void send(NodeId member, peer::ObjectRequest&& request) {
+    if (request.oid.is_data() && request.op != peer::ObjectRequest::Op::read && !request.blocks)
+      baseline.on_change(request.oid.index());
+    requests->emplace_back(member, std::move(request));
+  }
   void notice(std::string text) { notices->push_back(std::move(text)); }
   void finish(std::uint64_t op, Status status, Payload&& payload = {}) { owner.finish(op, status, std::move(payload)); }
   Payload zeros(std::uint32_t length) const {
@@ -165,6 +173,7 @@ struct Context {
   Redundancy data_redundancy, other_redundancy;  // of the disk's data, and of what describes them
   bool serving = true;
   SlotTable<Op> ops;
+  Baseline baseline;
   std::vector<NodeId> dirty;              // members that hold acknowledged writes which no flush covers yet, ordered
   std::vector<NodeId> full;               // members short of space, ordered
   std::vector<NodeId> told_without_room;  // in this generation, ordered

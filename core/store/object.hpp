@@ -14,48 +14,8 @@ namespace sd::store_detail {
 
 using limits::blocks_per_chunk;
 
-enum class OpKind : std::uint8_t {
-  write,
-  zero,
-  prepare,
-  settle,
-  drop,
-  remove,
-  read,
-  query,
-  map,
-  chunks_since,
-  begin_sync,
-  put_chunk,
-  end_sync,
-  read_chunk,
-  repair
-};
-
-// A call that is executed at once, or waits in its object's queue.
-struct Op {
-  OpKind kind{};
-  std::uint64_t ticket = 0;
-  ObjectKey key;
-  Version version;
-  Version prev;              // end_sync: base
-  std::uint32_t offset = 0;  // put_chunk, read_chunk: the chunk's number
-  std::uint32_t length = 0;
-  // remove: not 0: only up to `version`; settle: not 0: drop what is newer; write: not 0: all blocks are lost
-  std::uint16_t mask = 0;
-  Slice data;
-  std::uint16_t lost = 0;  // put_chunk ...
-  Slice lost_crcs{};       // ... one block, see journal::Kind::lose
-  Origin origin{};         // write, zero, prepare
-  RecentWrites recent{};   // end_sync
-  Prepare mode{};          // prepare
-
-  bool changes() const {
-    return kind == OpKind::write || kind == OpKind::zero || kind == OpKind::prepare || kind == OpKind::settle ||
-           kind == OpKind::drop || kind == OpKind::remove || kind == OpKind::begin_sync || kind == OpKind::put_chunk ||
-           kind == OpKind::end_sync || kind == OpKind::repair;
-  }
-};
+using Op = StoreCall;
+using OpKind = StoreCall::Kind;
 
 // parked: waits for room, see Operations::admit. waiting: the object is busy with the disk.
 enum class Executed : std::uint8_t { done, parked, waiting };

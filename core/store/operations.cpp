@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/base/assert.hpp"
+#include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
@@ -613,7 +614,12 @@ Executed Operations::execute_put_chunk(Object& o, Op& op) {
   if (op.lost != 0) {
     record.kind = journal::Kind::lose;
     record.mask = op.lost;
-    emit(o, record, {&op.lost_crcs, 1u});
+    std::string text;
+    Writer writer(text);
+    for (const std::uint32_t crc : op.lost_crcs) writer.u32(crc);
+    text.resize(block_size);
+    const Slice crcs = context_.pool.copy_of(text);
+    emit(o, record, {&crcs, 1u});
   }
   return acknowledge(o, op);
 }

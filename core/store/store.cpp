@@ -4,11 +4,9 @@
 
 #include <algorithm>
 #include <bit>
-#include <cstring>
 #include <optional>
 
 #include "core/base/assert.hpp"
-#include "core/base/codec.hpp"
 #include "core/store/opening.hpp"
 #include "core/store/operations.hpp"
 #include "core/store/store_invariants.hpp"
@@ -81,12 +79,7 @@ struct Store::Impl {
   bool running() const { return state == State::running; }
   Status not_now() const { return state == State::failed ? Status::io_error : Status::unavailable; }
 
-  void submit(Op&& op) {
-    if (running())
-      parts->operations.submit(std::move(op));
-    else
-      context.finish(op.ticket, not_now());
-  }
+  bool is_valid(const Op& op) const;
   // A range that the journal can take in one batch, and that lies in an object.
   bool may_be_written(std::uint64_t blocks) const {
     return !running() || blocks * block_size <= parts->journal.max_payload();
@@ -108,6 +101,24 @@ struct Store::Impl {
   std::unique_ptr<Parts> parts;
   std::optional<Opening> opening;
 };
+
+bool Store::Impl::is_valid(const Op& op) const {
+  switch (op.kind) {
+    case OpKind::write:
+    case OpKind::prepare:
+      return in_object(op.offset, op.length) && op.data.size() == (op.mode == Prepare::zero ? 0 : op.length) &&
+             may_be_written(blocks_in(op.offset, op.data.size()));
+    case OpKind::zero:
+    case OpKind::read: return in_object(op.offset, op.length);
+    case OpKind::put_chunk: {
+      const auto blocks = static_cast<std::size_t>(std::popcount(op.mask));
+      return op.offset < limits::chunks_per_object && op.data.size() == blocks * block_size && may_be_written(blocks);
+    }
+    case OpKind::read_chunk: return op.offset < limits::chunks_per_object;
+    case OpKind::repair: return op.offset < limits::blocks_per_object && op.data.size() == block_size;
+    default: return true;
+  }
+}
 
 void Store::Impl::begin_open(std::uint64_t limit) {
   const journal::Super earlier = parts->journal.super();
@@ -261,80 +272,14 @@ void Store::flush_batch(Time now, StoreEffects& effects) {
   impl_->enter(now, effects, [&] { impl_->parts->journal.submit(); });
 }
 
-void Store::write(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
-                  Slice data, StoreEffects& effects, Origin origin) {
+void Store::call(Time now, StoreCall&& op, StoreEffects& effects) {
   impl_->enter(now, effects, [&] {
-    const std::uint64_t length = data.size();
-    if (!in_object(offset, length) || !impl_->may_be_written(blocks_in(offset, length))) {
-      impl_->context.finish(ticket, Status::invalid);
-      return;
-    }
-    impl_->submit({OpKind::write,
-                   ticket,
-                   key,
-                   version,
-                   prev,
-                   length == 0 ? 0 : offset,
-                   static_cast<std::uint32_t>(length),
-                   0,
-                   std::move(data),
-                   0,
-                   {},
-                   origin});
+    if (!impl_->is_valid(op)) return impl_->context.finish(op.ticket, Status::invalid);
+    if (!ready()) return impl_->context.finish(op.ticket, impl_->not_now());
+    if (op.kind == OpKind::flush) return impl_->parts->journal.flush(op.ticket);
+    if (op.length == 0 && (op.kind == OpKind::write || op.kind == OpKind::prepare)) op.offset = 0;
+    impl_->parts->operations.submit(std::move(op));
   });
-}
-
-void Store::lose(Time now, std::uint64_t ticket, ObjectKey key, Version version, std::uint32_t blocks,
-                 StoreEffects& effects) {
-  const auto mask = static_cast<std::uint16_t>(1 + limits::blocks_per_object - blocks);
-  impl_->enter(now, effects, [&] { impl_->submit({OpKind::write, ticket, key, version, {}, 0, 0, mask, {}}); });
-}
-
-void Store::zero(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
-                 std::uint32_t length, StoreEffects& effects, Origin origin) {
-  impl_->enter(now, effects, [&] {
-    if (!in_object(offset, length))
-      impl_->context.finish(ticket, Status::invalid);
-    else
-      impl_->submit({OpKind::zero, ticket, key, version, prev, offset, length, 0, {}, 0, {}, origin});
-  });
-}
-
-void Store::prepare(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, Prepare mode,
-                    std::uint32_t offset, std::uint32_t length, Slice data, StoreEffects& effects, Origin origin) {
-  impl_->enter(now, effects, [&] {
-    const std::uint64_t blocks = blocks_in(offset, data.size());
-    if (!in_object(offset, length) || data.size() != (mode == Prepare::zero ? 0 : length) ||
-        !impl_->may_be_written(blocks)) {
-      impl_->context.finish(ticket, Status::invalid);
-      return;
-    }
-    impl_->submit({OpKind::prepare,
-                   ticket,
-                   key,
-                   version,
-                   prev,
-                   length == 0 ? 0 : offset,
-                   length,
-                   0,
-                   std::move(data),
-                   0,
-                   {},
-                   origin,
-                   {},
-                   mode});
-  });
-}
-
-void Store::settle(Time now, std::uint64_t ticket, ObjectKey key, Version to, bool drop_newer, StoreEffects& effects) {
-  impl_->enter(now, effects, [&] {
-    impl_->submit({OpKind::settle, ticket, key, to, {}, 0, 0, drop_newer ? std::uint16_t{1} : std::uint16_t{0}, {}});
-  });
-}
-
-void Store::drop_pending(Time now, std::uint64_t ticket, ObjectKey key, Version above, std::uint64_t generation,
-                         StoreEffects& effects) {
-  impl_->enter(now, effects, [&] { impl_->submit({OpKind::drop, ticket, key, above, {generation, 0}, 0, 0, 0, {}}); });
 }
 
 namespace {
@@ -360,107 +305,13 @@ bool Store::holds(Oid oid) const {
   return false;
 }
 
+bool Store::holds_strip(ObjectKey key) const {
+  const store_detail::Entry* entry = impl_->parts->cache.find(key);
+  return entry && is_there(*entry);
+}
+
 void Store::give_up(Time now, std::string why, StoreEffects& effects) {
   impl_->enter(now, effects, [&] { impl_->context.fail(std::move(why)); });
-}
-
-void Store::remove(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects, std::optional<Version> up_to) {
-  impl_->enter(now, effects, [&] {
-    impl_->submit({OpKind::remove,
-                   ticket,
-                   key,
-                   up_to.value_or(Version{}),
-                   {},
-                   0,
-                   0,
-                   up_to ? std::uint16_t{1} : std::uint16_t{0},
-                   {}});
-  });
-}
-
-void Store::flush(Time now, std::uint64_t ticket, StoreEffects& effects) {
-  impl_->enter(now, effects, [&] {
-    if (impl_->running())
-      impl_->parts->journal.flush(ticket);
-    else
-      impl_->context.finish(ticket, impl_->not_now());
-  });
-}
-
-void Store::read(Time now, std::uint64_t ticket, ObjectKey key, std::uint32_t offset, std::uint32_t length,
-                 StoreEffects& effects) {
-  impl_->enter(now, effects, [&] {
-    if (!in_object(offset, length))
-      impl_->context.finish(ticket, Status::invalid);
-    else
-      impl_->submit({OpKind::read, ticket, key, {}, {}, offset, length, 0, {}});
-  });
-}
-
-void Store::query(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects) {
-  impl_->enter(now, effects, [&] { impl_->submit({OpKind::query, ticket, key, {}, {}, 0, 0, 0, {}}); });
-}
-
-void Store::map(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects) {
-  impl_->enter(now, effects, [&] { impl_->submit({OpKind::map, ticket, key, {}, {}, 0, 0, 0, {}}); });
-}
-
-void Store::chunks_since(Time now, std::uint64_t ticket, ObjectKey key, Version since, StoreEffects& effects) {
-  impl_->enter(now, effects, [&] { impl_->submit({OpKind::chunks_since, ticket, key, since, {}, 0, 0, 0, {}}); });
-}
-
-void Store::begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects) {
-  impl_->enter(now, effects, [&] { impl_->submit({OpKind::begin_sync, ticket, key, {}, {}, 0, 0, 0, {}}); });
-}
-
-void Store::put_chunk(Time now, std::uint64_t ticket, ObjectKey key, std::uint32_t chunk, Version version,
-                      std::uint16_t allocated, Slice data, StoreEffects& effects, LostBlocks lost) {
-  impl_->enter(now, effects, [&] {
-    const std::size_t expected = std::size_t{block_size} * static_cast<std::size_t>(std::popcount(allocated));
-    if (chunk >= limits::chunks_per_object || data.size() != expected ||
-        !impl_->may_be_written(expected / block_size)) {
-      impl_->context.finish(ticket, Status::invalid);
-      return;
-    }
-    SD_ASSERT((lost.mask & allocated) == 0, "a lost block is not among those that are there");
-    Slice crcs;
-    if (lost.mask != 0) {
-      std::string text;
-      Writer w(text);
-      for (unsigned i = 0; i < lost.crc.size(); ++i)
-        if (lost.mask >> i & 1) w.u32(lost.crc[i]);
-      crcs = impl_->context.pool.zeros(block_size);
-      std::memcpy(crcs.mutable_data(), text.data(), text.size());
-    }
-    impl_->submit({OpKind::put_chunk,
-                   ticket,
-                   key,
-                   version,
-                   {},
-                   chunk,
-                   0,
-                   allocated,
-                   std::move(data),
-                   lost.mask,
-                   std::move(crcs)});
-  });
-}
-
-void Store::repair(Time now, std::uint64_t ticket, ObjectKey key, std::uint32_t block, Slice data,
-                   StoreEffects& effects) {
-  impl_->enter(now, effects, [&] {
-    if (block >= limits::blocks_per_object || data.size() != block_size)
-      impl_->context.finish(ticket, Status::invalid);
-    else
-      impl_->submit({OpKind::repair, ticket, key, {}, {}, block, 0, 0, std::move(data)});
-  });
-}
-
-void Store::end_sync(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version base,
-                     StoreEffects& effects, RecentWrites recent) {
-  impl_->enter(now, effects, [&] {
-    impl_->submit({OpKind::end_sync, ticket, key, version, base, 0, 0, 0, {}, 0, {}, {}, std::move(recent)});
-  });
 }
 
 void Store::give_up_sync(ObjectKey key) {
@@ -470,15 +321,6 @@ void Store::give_up_sync(ObjectKey key) {
   o.placing.forget();
   o.being_copied = false;
   impl_->parts->cache.settle(o);
-}
-
-void Store::read_chunk(Time now, std::uint64_t ticket, ObjectKey key, std::uint32_t chunk, StoreEffects& effects) {
-  impl_->enter(now, effects, [&] {
-    if (chunk >= limits::chunks_per_object)
-      impl_->context.finish(ticket, Status::invalid);
-    else
-      impl_->submit({OpKind::read_chunk, ticket, key, {}, {}, chunk, 0, 0, {}});
-  });
 }
 
 void Store::checkpoint(Time now, StoreEffects& effects) {
@@ -531,7 +373,7 @@ StoreStats& StoreStats::operator+=(const StoreStats& o) {
        {&StoreStats::objects, &StoreStats::dirty_bytes, &StoreStats::pending_bytes, &StoreStats::pending_updates,
         &StoreStats::journal_used, &StoreStats::journal_capacity, &StoreStats::batches, &StoreStats::records,
         &StoreStats::journal_syncs, &StoreStats::applies, &StoreStats::checkpoints, &StoreStats::placed_chunks,
-        &StoreStats::carried, &StoreStats::damaged_blocks, &StoreStats::unreadable})
+        &StoreStats::placed_writes, &StoreStats::carried, &StoreStats::damaged_blocks, &StoreStats::unreadable})
     this->*field += o.*field;
   for (const auto field :
        {&StoreStats::dirty_objects, &StoreStats::loaded_objects, &StoreStats::queued_ops, &StoreStats::disk_in_flight})

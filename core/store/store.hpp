@@ -181,29 +181,53 @@ struct StoreStats {
   StoreStats& operator+=(const StoreStats& o);
 };
 
-struct StoreObservation;
+// One of the calls below, as data: it may wait in its object's queue, or travel to another loop.
+struct StoreCall {
+  enum class Kind : std::uint8_t {
+    // These change their object ...
+    write,
+    zero,
+    prepare,
+    settle,
+    drop,
+    remove,
+    begin_sync,
+    put_chunk,
+    end_sync,
+    repair,
+    // ... and these do not.
+    read,
+    query,
+    map,
+    chunks_since,
+    read_chunk,
+    flush,
+  };
+  Kind kind{};
+  std::uint64_t ticket = 0;
+  ObjectKey key{};
+  Version version{};
+  Version prev{};            // end_sync: base
+  std::uint32_t offset = 0;  // put_chunk, read_chunk: the chunk's number; repair: the block's
+  std::uint32_t length = 0;
+  // remove: not 0: only up to `version`; settle: not 0: drop what is newer; write: not 0: all blocks are lost
+  std::uint16_t mask = 0;
+  Slice data{};
+  std::uint16_t lost = 0;                  // put_chunk ...
+  std::vector<std::uint32_t> lost_crcs{};  // ... and the checksums of those blocks, in order
+  Origin origin{};                         // write, zero, prepare
+  RecentWrites recent{};                   // end_sync
+  Prepare mode{};                          // prepare
 
-class Store {
+  bool changes() const { return kind <= Kind::repair; }
+};
+
+// What can be asked of objects: of a store, and of whatever stands for one or for several.
+class StoreCalls {
  public:
-  // `random_seed` must be another one at each start: it makes this incarnation's batches different from those of
-  // earlier incarnations. The pool must outlive the store and every slice handed out.
-  Store(StoreOptions options, BufferPool& pool, std::uint64_t random_seed);
-  ~Store();
-  Store(const Store&) = delete;
-  Store& operator=(const Store&) = delete;
-
-  void open(Time now, StoreEffects& effects);
-  bool ready() const;
-  bool failed() const;
-  void on_disk(Time now, DiskDone&& done, StoreEffects& effects);
-  void tick(Time now, StoreEffects& effects);
-  Time next_deadline() const;
-  // Sends the records gathered so far as a batch, unless enough batches are in flight (they go out when one of those
-  // completes).
-  void flush_batch(Time now, StoreEffects& effects);
-  void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes);
-  // What was last said to be free, less what the updates taken since then will need.
-  std::uint64_t space_left() const;
+  virtual ~StoreCalls() = default;
+  // Each function that takes a ticket ends here.
+  virtual void call(Time now, StoreCall&& call, StoreEffects& effects) = 0;
 
   // Updates by clients. `version` must follow `prev`, the object's current version ({0, 0} creates the object).
   //  ok          done, or a duplicate: `version` is not newer than the current one, and that update was acknowledged
@@ -286,7 +310,7 @@ class Store {
   void end_sync(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version base, StoreEffects& effects,
                 RecentWrites recent = {});
   // The copying ends here; the object stays incomplete. Not while one of these calls is under way.
-  void give_up_sync(ObjectKey key);
+  virtual void give_up_sync(ObjectKey key) = 0;
   // Also works on incomplete objects. not_found, invalid, io_error; damaged: some blocks are, the answer holds the
   // others.
   void read_chunk(Time now, std::uint64_t ticket, ObjectKey key, std::uint32_t chunk, StoreEffects& effects);
@@ -296,19 +320,61 @@ class Store {
   // something else by now; no_space, io_error, unavailable, busy.
   void repair(Time now, std::uint64_t ticket, ObjectKey key, std::uint32_t block, Slice data, StoreEffects& effects);
 
-  // It fails, as if the disk did: everything that waits is answered io_error.
-  void give_up(Time now, std::string why, StoreEffects& effects);
+  // In ascending order, each once: of which something is stored, if only pending.
+  virtual std::vector<Oid> objects() const = 0;
+  // Which strips of the object are stored, or are being changed; strip 0 is a copy.
+  virtual std::vector<std::uint8_t> strips(Oid oid) const = 0;
+  virtual bool holds(Oid oid) const = 0;  // there are some
+};
 
+// The store of one disk, in this loop or in another.
+class DiskStore : public StoreCalls {
+ public:
+  virtual void open(Time now, StoreEffects& effects) = 0;
+  virtual bool ready() const = 0;
+  virtual bool failed() const = 0;
+  // It fails, as if the disk did: everything that waits is answered io_error.
+  virtual void give_up(Time now, std::string why, StoreEffects& effects) = 0;
+  virtual void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes) = 0;
+  // What was last said to be free, less what the updates taken since then will need.
+  virtual std::uint64_t space_left() const = 0;
+  virtual StoreStats stats() const = 0;
+};
+
+struct StoreObservation;
+
+class Store final : public DiskStore {
+ public:
+  // `random_seed` must be another one at each start: it makes this incarnation's batches different from those of
+  // earlier incarnations. The pool must outlive the store and every slice handed out.
+  Store(StoreOptions options, BufferPool& pool, std::uint64_t random_seed);
+  ~Store() override;
+  Store(const Store&) = delete;
+  Store& operator=(const Store&) = delete;
+
+  void on_disk(Time now, DiskDone&& done, StoreEffects& effects);
+  void tick(Time now, StoreEffects& effects);
+  Time next_deadline() const;
+  // Sends the records gathered so far as a batch, unless enough batches are in flight (they go out when one of those
+  // completes).
+  void flush_batch(Time now, StoreEffects& effects);
   // Starts a checkpoint as soon as possible.
   void checkpoint(Time now, StoreEffects& effects);
+  std::vector<ObjectKey> keys() const;    // of objects(), in ascending order
+  bool holds_strip(ObjectKey key) const;  // it is among strips()
 
-  // In ascending order: what is stored, if only pending, and the objects that it is of, each once.
-  std::vector<ObjectKey> keys() const;
-  std::vector<Oid> objects() const;
-  // Which strips of the object are stored, or are being changed; strip 0 is a copy.
-  std::vector<std::uint8_t> strips(Oid oid) const;
-  bool holds(Oid oid) const;  // there are some
-  StoreStats stats() const;
+  void open(Time now, StoreEffects& effects) override;
+  bool ready() const override;
+  bool failed() const override;
+  void call(Time now, StoreCall&& call, StoreEffects& effects) override;
+  void give_up_sync(ObjectKey key) override;
+  void give_up(Time now, std::string why, StoreEffects& effects) override;
+  void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes) override;
+  std::uint64_t space_left() const override;
+  std::vector<Oid> objects() const override;
+  std::vector<std::uint8_t> strips(Oid oid) const override;
+  bool holds(Oid oid) const override;
+  StoreStats stats() const override;
 
  private:
   friend StoreObservation observe(const Store& store);

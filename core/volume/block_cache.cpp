@@ -13,6 +13,12 @@ BlockCache::BlockCache(std::uint64_t bytes)
   stats_.capacity = entries_.size() * block;
 }
 
+BlockCache::BlockCache(std::uint64_t bytes, BufferPool& pool)
+    : entries_(std::max<std::size_t>(bytes / block / ways, 1) * ways),
+      file_(std::make_unique<CacheFile>(entries_.size(), pool)) {
+  stats_.capacity = entries_.size() * block;
+}
+
 std::size_t BlockCache::set_of(std::uint64_t space, std::uint64_t number) const {
   const std::uint64_t mixed = (number + space * 0x9e3779b97f4a7c15ull) * 0xff51afd7ed558ccdull;
   return (mixed ^ mixed >> 32) % (entries_.size() / ways) * ways;
@@ -51,6 +57,22 @@ bool BlockCache::read(std::uint64_t space, std::uint64_t offset, std::span<std::
   return true;
 }
 
+std::uint64_t BlockCache::fetch(Vid vid, std::uint64_t space, std::uint64_t offset, std::uint64_t length) {
+  boost::container::small_vector<CacheFile::Block, 33> blocks;
+  const std::uint64_t end = offset + length;
+  for (; offset < end; offset += blocks.back().length) {
+    Entry* entry = find(space, offset / block);
+    if (!entry) break;
+    entry->expected = soon;
+    const auto skipped = static_cast<std::uint32_t>(offset % block);
+    blocks.push_back(
+        {place_of(*entry), entry->crc, skipped, static_cast<std::uint32_t>(std::min(block - skipped, end - offset))});
+  }
+  const std::uint64_t read = offset == end ? file_->read(vid, {blocks.data(), blocks.size()}) : 0;
+  (read == 0 ? stats_.missed : stats_.hit) += length;
+  return read;
+}
+
 // An empty place, or that of the block that is expected last.
 BlockCache::Entry& BlockCache::make_room(std::size_t set) {
   const auto places = std::span(entries_).subspan(set, ways);
@@ -68,13 +90,17 @@ void BlockCache::insert(std::uint64_t space, std::uint64_t offset, std::span<con
   for (; (number + 1) * block <= offset + data.size(); ++number) {
     const auto from = data.subspan(number * block - offset, block);
     Entry* entry = find(space, number);
+    if (entry && file_) continue;
     if (!entry) {
       entry = &make_room(set_of(space, number));
       *entry = {space, number, 0, late};
       stats_.used += block;
     }
     entry->crc = crc32c(from);
-    std::memcpy(data_of(*entry), from.data(), block);
+    if (!file_)
+      std::memcpy(data_of(*entry), from.data(), block);
+    else if (!file_->write(place_of(*entry), from))
+      clear(*entry);
   }
 }
 

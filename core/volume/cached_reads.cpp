@@ -6,10 +6,30 @@
 
 namespace sd::volume_detail {
 
+bool CachedReads::may_have(const IoRequest& request) const {
+  return cache_ && request.kind == IoRequest::Kind::read && request.length > 0 && request.length <= most;
+}
+
 Slice CachedReads::find(const IoRequest& request, BufferPool& pool) {
-  if (!cache_ || request.kind != IoRequest::Kind::read || request.length == 0 || request.length > most) return {};
+  if (!may_have(request) || cache_->file()) return {};
   Slice data = pool.allocate(request.length);
   return cache_->read(space_, request.offset, {data.mutable_data(), data.size()}) ? data : Slice{};
+}
+
+bool CachedReads::fetch(std::uint64_t io, const IoRequest& request) {
+  if (!may_have(request) || !cache_->file()) return false;
+  const std::uint64_t read = cache_->fetch(vid_, space_, request.offset, request.length);
+  if (read != 0) fetches_.push_back({read, io, request.offset, request.length});
+  return read != 0;
+}
+
+std::uint64_t CachedReads::on_fetched(const CacheFile::Answer& answer) {
+  const auto at = std::ranges::find(fetches_, answer.read, &Fetch::read);
+  if (at == fetches_.end()) return 0;
+  const Fetch fetch = *at;
+  fetches_.erase(at);
+  if (answer.data.empty()) cache_->remove(space_, fetch.offset, fetch.length);
+  return fetch.io;
 }
 
 void CachedReads::begin(std::uint64_t io, const IoRequest& request) {
@@ -46,7 +66,7 @@ void CachedReads::end(std::uint64_t io, const IoDone& done, bool keep) {
 
 void CachedReads::forget() {
   if (!cache_) return;
-  space_ = cache_->new_space();
+  space_ = SD_BUG(cache_outlives_owner) ? ~std::uint64_t{vid_} : cache_->new_space();
   for (UnderWay& each : under_way_) each.clean = false;
 }
 

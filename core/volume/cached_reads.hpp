@@ -17,7 +17,7 @@ namespace sd::volume_detail {
 class CachedReads {
  public:
   // `cache` may be null: then nothing is kept.
-  explicit CachedReads(BlockCache* cache) : cache_(cache) { forget(); }
+  explicit CachedReads(BlockCache* cache, Vid vid = 0) : cache_(cache), vid_(vid) { forget(); }
 
   bool enabled() const { return cache_ != nullptr; }
   // Larger reads are rarely repeated, and would only cost a copy.
@@ -25,6 +25,10 @@ class CachedReads {
 
   // The answer to a read; empty if it is not here.
   Slice find(const IoRequest& request, BufferPool& pool);
+  // True: the cache's file has it, as of now, and will answer.
+  bool fetch(std::uint64_t io, const IoRequest& request);
+  // The request that this answers; 0: none of this volume's.
+  std::uint64_t on_fetched(const CacheFile::Answer& answer);
   // A request begins that is not answered from here, and ends.
   void begin(std::uint64_t io, const IoRequest& request);
   void end(std::uint64_t io, const IoDone& done, bool keep);
@@ -39,7 +43,14 @@ class CachedReads {
     bool meets(const UnderWay& o) const { return offset < o.offset + o.length && o.offset < offset + length; }
   };
 
+  struct Fetch {
+    std::uint64_t read, io, offset, length;
+  };
+  bool may_have(const IoRequest& request) const;
+
   BlockCache* cache_;
+  Vid vid_;
+  std::vector<Fetch> fetches_;
   std::uint64_t space_ = 0;
   std::vector<UnderWay> under_way_;
 };

@@ -37,7 +37,7 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
       power_(context_, flushes_),
       shared_reads_(context_, objects_, ancestors_, index_, requests_, *this),
       recovery_(context_, objects_, index_, requests_, *this),
-      cached_(cache) {
+      cached_(cache, vid) {
   const auto* vdi = state.find(vid);
   SD_ASSERT(vdi && vdi->owner == self, "a volume is made for a disk that this node owns");
   context_.generation = state.generation(vid);
@@ -86,6 +86,24 @@ void Volume::submit(Time now, std::uint64_t ticket, IoRequest&& request, VolumeE
   io.offset = request.offset;
   io.length = request.length;
   const std::uint64_t id = requests_.insert(std::move(io));
+  if (context_.serving && cached_.fetch(id, request)) return;
+  cached_.begin(id, request);
+  enter(now, out, [&] { begin(id, std::move(request)); });
+}
+
+void Volume::on_cached(Time now, CacheFile::Answer&& answer, VolumeEffects& out) {
+  const std::uint64_t id = cached_.on_fetched(answer);
+  Io* io = requests_.find(id);
+  if (!io) return;
+  if (!answer.data.empty()) {
+    io->payload = std::move(answer.data);
+    out.done.push_back(requests_.take_answer(id));
+    return;
+  }
+  IoRequest request;
+  request.kind = IoRequest::Kind::read;
+  request.offset = io->offset;
+  request.length = io->length;
   cached_.begin(id, request);
   enter(now, out, [&] { begin(id, std::move(request)); });
 }
@@ -330,6 +348,7 @@ void Volume::dispatch(Op& op, NodeId from, peer::ObjectReply&& reply) {
       if (const auto io = flushes_.on_reply(id, op, from, reply)) finish_part(*io, 0, Status::ok, {});
       return;
     case Op::Kind::check: check_.on_reply(id, op, from, reply); return;
+    case Op::Kind::inventory: recovery_.inventory().on_reply(from, reply); return;
     case Op::Kind::clear: index_.on_clear_reply(id, op, from, reply); return;
     default: objects_.on_reply(id, op, from, std::move(reply)); return;
   }
@@ -411,6 +430,7 @@ void Volume::on_lost_copy(Time now, Oid oid, VolumeEffects& out) {
 void Volume::give_up() {
   owner_ = false;
   requests_.drop(Status::stale, *done_);
+  recovery_.on_generation();
   context_.ops = {};
   objects_.clear();
   index_.clear();
@@ -526,6 +546,7 @@ void Volume::repeat_operations() {
       case Op::Kind::settle: objects_.repeat_settling(op); return;
       case Op::Kind::room: op.object->room.repeat(context_, op); return;
       case Op::Kind::flush: flushes_.send(id, op); return;
+      case Op::Kind::inventory: recovery_.inventory().ask(); return;
       case Op::Kind::clear: index_.repeat_clear(id, op); return;
       case Op::Kind::check: check_.repeat(id, op); return;
       default: return;

@@ -53,6 +53,7 @@ class Volume final : private replication::OpOwner,
   void submit(Time now, std::uint64_t ticket, IoRequest&& request, VolumeEffects& out);
   void on_reply(Time now, NodeId from, peer::ObjectReply&& reply, VolumeEffects& out);
   void on_ancestor(Time now, std::uint64_t id, Status status, Payload&& payload, VolumeEffects& out);
+  void on_cached(Time now, CacheFile::Answer&& answer, VolumeEffects& out);
   // A member says that its copy is not whole any more, or never was.
   void on_lost_copy(Time now, Oid oid, VolumeEffects& out);
   void on_state(Time now, VolumeEffects& out);
@@ -63,6 +64,11 @@ class Volume final : private replication::OpOwner,
 
   // Makes every object redundant in the current generation, `budget` at a time; then it is `recovered`.
   void recover(Time now, std::size_t budget, VolumeEffects& out);
+  // While all members are up and all is redundant: now and then a sweep of what has changed, so that the next recovery
+  // need not look at it.
+  void renew_baseline(Time now, std::size_t budget, VolumeEffects& out) {
+    if (owner_ && recovery_.renews(now)) recover(now, budget, out);
+  }
   bool recovered() const { return recovery_.done(); }
   SweepProgress sweep() const { return recovery_.progress(); }
 

@@ -1,0 +1,57 @@
+// What a node's own loop and its store loops say to each other. They share nothing else but payload.
+//
+// A driver carries each direction in order, and loses nothing while the process lives. Both are bounded by the calls
+// that may be under way (StoreOptions::max_queued_ops).
+#pragma once
+#include <optional>
+#include <variant>
+
+#include "core/store/store.hpp"
+
+namespace sd {
+
+// From RemoteStore to StoreLoop.
+struct LoopOrder {
+  struct Open {
+    StoreOptions options;
+    std::uint64_t random_seed = 0;
+  };
+  struct Call {
+    StoreCall call;
+    std::uint64_t opened = 0;  // of the view that its sender went by
+  };
+  struct GiveUpSync {
+    ObjectKey key;
+  };
+  struct Space {
+    std::uint64_t free = 0, total = 0;
+  };
+  struct Close {};  // the last one; nothing is answered any more
+
+  std::uint8_t loop = 0;  // from 1
+  std::uint8_t disk = 0;
+  std::variant<Close, Open, Call, GiveUpSync, Space> what;
+};
+
+// A store as it was at one moment.
+struct StoreView {
+  bool ready = false, failed = false;
+  std::uint64_t opened = 0;  // how often it has become ready
+  std::uint64_t space_left = UINT64_MAX;
+  StoreStats stats;
+};
+
+// From StoreLoop to RemoteStore.
+struct LoopReport {
+  struct Answer {
+    StoreDone done;
+    std::optional<bool> stored;  // the call's object, afterwards; nothing: the store cannot tell now
+  };
+  using Contents = std::vector<ObjectKey>;  // all that it holds, just before a view says that it is ready
+  using Notice = std::string;
+
+  std::uint8_t disk = 0;
+  std::variant<StoreView, Answer, Contents, Notice> what;
+};
+
+}  // namespace sd

@@ -1,0 +1,87 @@
+#include "core/volume/cache_file.hpp"
+
+#include <gtest/gtest.h>
+
+#include <map>
+
+#include "core/volume/block_cache.hpp"
+
+namespace sd {
+namespace {
+
+constexpr std::size_t block = BlockCache::block;
+
+// Holds a block of 'a' and one of 'b'.
+struct CacheInFile : ::testing::Test {
+  CacheInFile() {
+    insert(0, 'a');
+    insert(1, 'b');
+    perform();
+  }
+  void insert(std::uint64_t number, char filler) {
+    cache.insert(space, number * block, pool.copy_of(std::string(block, filler)).bytes());
+  }
+  void perform(Status status = Status::ok) {
+    for (const DiskOp& op : std::exchange(file.effects().disk, {})) {
+      if (op.kind == DiskOp::Kind::write) stored[op.offset] = op.slices.front().text();
+      file.on_disk({op.tag, op.kind, status, op.file.disk, pool.copy_of(stored[op.offset]), {}});
+    }
+  }
+  bool fetch() { return cache.fetch(1, space, block - 2, 4) != 0; }
+  std::string answer() {
+    std::string text;
+    EXPECT_EQ(file.effects().answers.size(), 1u);
+    for (const auto& each : std::exchange(file.effects().answers, {}))
+      for (const Slice& slice : each.data) text += slice.text();
+    return text;
+  }
+
+  BufferPool pool;
+  BlockCache cache{16 * block, pool};
+  CacheFile& file = *cache.file();
+  const std::uint64_t space = cache.new_space();
+  std::map<std::uint64_t, std::string> stored;
+};
+
+TEST_F(CacheInFile, APlaceIsNeverReadAndWrittenAtOnce) {
+  ASSERT_TRUE(fetch());
+  cache.remove(space, 0, block);
+  insert(0, 'c');
+  EXPECT_EQ(file.effects().disk.size(), 2u) << "the two reads";
+  perform();
+  EXPECT_EQ(answer(), "aabb");
+  insert(0, 'c');
+  EXPECT_FALSE(fetch());
+  perform();
+  ASSERT_TRUE(fetch());
+  perform();
+  EXPECT_EQ(answer(), "ccbb");
+}
+
+TEST_F(CacheInFile, DamageIsNoAnswer) {
+  stored.begin()->second[7] ^= 1;
+  ASSERT_TRUE(fetch());
+  perform();
+  EXPECT_EQ(answer(), "");
+}
+
+TEST_F(CacheInFile, IsPassedByWhileItsDiskHangs) {
+  ASSERT_TRUE(fetch());
+  file.tick(seconds(1));
+  EXPECT_EQ(answer(), "");
+  EXPECT_FALSE(fetch());
+  perform();
+  EXPECT_TRUE(file.effects().answers.empty());
+  file.tick(seconds(2));
+  EXPECT_TRUE(fetch());
+}
+
+TEST_F(CacheInFile, EndsWithAnErrorOfItsDisk) {
+  insert(2, 'c');
+  perform(Status::no_space);
+  EXPECT_EQ(file.effects().notices.size(), 1u);
+  EXPECT_FALSE(fetch());
+}
+
+}  // namespace
+}  // namespace sd
