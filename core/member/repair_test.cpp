@@ -259,7 +259,9 @@ TEST(Rebuilding, AStripThatMovesTakesFromItsOldHolderWhatOthersCannotMake) {
   pull.strip = 1;
   pull.strips = {{1, 1}, {2, 2}, {3, 3}};
   EXPECT_EQ(m.ask(4, pull).status, Status::ok);
-  EXPECT_EQ(StoreBench::text(m.at(4).read({oid, 1}, 0, block)), m.at(4).pattern(block, 1).text());
+  StoreBench& moved = m.at(4);
+  moved.store->read(moved.now, ++moved.ticket, {oid, 1}, 0, block, moved.fx);
+  EXPECT_EQ(StoreBench::text(moved.wait(moved.ticket)), moved.pattern(block, 1).text());
 }
 
 TEST(Repairing, WhatNobodyHasIsLostAndNothingElse) {
