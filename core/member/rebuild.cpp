@@ -169,14 +169,37 @@ Next Rebuild::on_chunk(Chunk& chunk, const StripAt& source, const Reply& reply) 
   } else {
     context_.stats.pulled_bytes += total_size(reply.payload);
   }
+  put_complete();
+  return {};
+}
+
+Next Rebuild::on_look(const Look& look, StoreDone&& done) {
+  const auto chunk = std::ranges::find(chunks_, look.chunk, &Chunk::number);
+  if (chunk == chunks_.end()) return {};
+  chunk->gather.add_older(done, context_.pool);
+  chunk->own = Chunk::Own::read;
+  put_complete();
+  return {};
+}
+
+// Stores the chunks that have all their blocks, or all that can be had. For the others it goes on looking.
+void Rebuild::put_complete() {
   const auto complete = [&](Chunk& each) {
-    return each.waiting_for.empty() && (each.gather.missing() == 0 || (!ask_another(each) && !try_again(each)));
+    return each.waiting_for.empty() &&
+           (each.gather.missing() == 0 || (!ask_another(each) && !read_own(each) && !try_again(each)));
   };
   for (auto at = chunks_.begin(); (at = std::ranges::find_if(at, chunks_.end(), complete)) != chunks_.end();) {
     put(*at);
     at = chunks_.erase(at);
   }
-  return {};
+}
+
+// False if that was done.
+bool Rebuild::read_own(Chunk& chunk) {
+  if (chunk.own == Chunk::Own::read) return false;
+  if (std::exchange(chunk.own, Chunk::Own::reading) == Chunk::Own::unread)
+    context_.look({Look::Why::search, id_, chunk.number}, key());
+  return true;
 }
 
 // A member that was not asked for this chunk yet. False if there is none.
@@ -194,6 +217,7 @@ bool Rebuild::ask_another(Chunk& chunk) {
 bool Rebuild::try_again(Chunk& chunk) {
   if ((chunk.gather.missing() & chunk.gather.allocated()) == 0 || ++chunk.tries >= max_tries) return false;
   chunk.gather = StripGather(code_, request_.redundancy, request_.strip);
+  chunk.own = Chunk::Own::unread;
   for (std::size_t i = 0; i < request_.redundancy.data; ++i) chunk.waiting_for.push_back(sources_[i]);
   last_asked_ = context_.now;
   return true;

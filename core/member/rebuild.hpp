@@ -3,7 +3,7 @@
 //   looking -> asking (what changed) -> marking (the strip is no good from now on) -> copying -> ending
 //
 // As a pull (pull.hpp), but each chunk comes from as many members as the object has data strips. A block that is
-// damaged at one of them is made with the help of another; what too few have is known to be lost, but not before they
+// damaged at one of them is made with the help of another, or taken from the older strip here; what too few have is known to be lost, but not before they
 // were asked some times: a disk that cannot read now may do so later, and a block that nobody ever held here has no
 // checksum by which it could be repaired. A member that cannot be read is replaced by another.
 #pragma once
@@ -22,7 +22,7 @@ class Rebuild final : public Copying {
 
   Next start() override;
   Next on_store(StoreDone&& done) override;
-  Next on_look(const Look&, StoreDone&&) override { return {}; }
+  Next on_look(const Look& look, StoreDone&& done) override;
   Next on_reply(NodeId from, Reply&& reply) override;
   Next go_on() override { return more(); }
   std::string check_state() const override;
@@ -35,6 +35,7 @@ class Rebuild final : public Copying {
     StripGather gather;
     std::vector<peer::StripAt> waiting_for;
     unsigned tries = 0;
+    enum class Own : std::uint8_t { unread, reading, read } own = Own::unread;  // what this member held of it
   };
 
   bool waits_for_members() const override { return step_ == Step::asking || step_ == Step::copying; }
@@ -48,6 +49,8 @@ class Rebuild final : public Copying {
   Next more();
   void ask_for(Chunk& chunk, const peer::StripAt& source);
   bool ask_another(Chunk& chunk);
+  void put_complete();
+  bool read_own(Chunk& chunk);
   bool try_again(Chunk& chunk);
   void put(Chunk& chunk);
   Request ask(Request::Op op, const peer::StripAt& source) const;

@@ -264,6 +264,32 @@ TEST(Rebuilding, AStripThatMovesTakesFromItsOldHolderWhatOthersCannotMake) {
   EXPECT_EQ(StoreBench::text(moved.wait(moved.ticket)), moved.pattern(block, 1).text());
 }
 
+TEST(Rebuilding, AMemberThatWasAwayKeepsWhatOthersCannotMakeIfItIsUnchanged) {
+  Members m(3, Redundancy{2, 1}.policy());
+  ObjectRequest pull;
+  pull.op = ObjectRequest::Op::pull;
+  pull.strip = 3;
+  pull.strips = {{1, 1}, {2, 2}};
+  const auto write_data = [&](Version version, std::uint32_t length, unsigned pattern) {
+    for (const auto& [id, strip] : pull.strips) {
+      m.at(id).prepare({oid, strip}, version, pull.version, Prepare::put, 0, m.at(id).pattern(length, pattern + strip));
+      m.at(id).settle({oid, strip}, version);
+      m.at(id).checkpoint();
+    }
+    pull.version = version;
+  };
+  const auto parity = [&](std::uint32_t i) { return m.at(3).read({oid, 3}, i * block, block); };
+  write_data(v1, 2 * block, 0);
+  ASSERT_EQ(m.ask(3, pull).status, Status::ok);
+  const std::string unchanged = StoreBench::text(parity(1));
+  write_data(v2, block, 5);
+  for (const std::uint32_t at : {0u, block})
+    (*m.at(1).disk.contents({FileKind::object, 1, oid.value}))[at] ^= std::byte{1};
+  EXPECT_EQ(m.ask(3, pull, 200).status, Status::ok);
+  EXPECT_EQ(parity(0).status, Status::damaged);
+  EXPECT_EQ(StoreBench::text(parity(1)), unchanged);
+}
+
 TEST(Repairing, WhatNobodyHasIsLostAndNothingElse) {
   Members m(3);
   prepare(m, 3, 1);

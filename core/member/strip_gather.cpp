@@ -4,7 +4,7 @@
 #include <bit>
 #include <cstring>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/crc32c.hpp"
 
 namespace sd::member_detail {
 
@@ -20,9 +20,28 @@ bool StripGather::add(const Reply& reply) {
   if (!each_block(reply.chunks, reply.damaged, {reply.payload.data(), reply.payload.size()},
                   [&](std::uint32_t i, Slice&& bytes) { strip.blocks[i] = std::move(bytes); }))
     return false;
+  for (std::uint32_t i = 0, at = 0; i < blocks_per_chunk && at < reply.crcs.size(); ++i)
+    if ((strip.bad >> i & 1) != 0) strip.crcs[i] = reply.crcs[at++];
   version_ = std::max(version_, reply.base);
   strips_.push_back(std::move(strip));
   return true;
+}
+
+void StripGather::add_older(const StoreDone& chunk, BufferPool& pool) {
+  if (has(wanted_) || (chunk.status != Status::ok && chunk.status != Status::damaged)) return;
+  Strip older{.number = wanted_, .bad = 0xffff};
+  each_block(chunk.chunks, chunk.damaged_blocks, {chunk.data.data(), chunk.data.size()},
+             [&](std::uint32_t i, Slice&& bytes) { older.blocks[i] = std::move(bytes); });
+  for (std::uint32_t i = 0; i < blocks_per_chunk; ++i) {
+    std::vector<const Strip*> from = good(i);
+    from.push_back(&older);
+    const auto proves = [&](const Strip& damaged) {
+      return damaged.crcs[i] && damaged.crcs[i] == crc32c(restore(from, damaged.number, i, pool).bytes());
+    };
+    if (from.size() == redundancy_.data && std::ranges::any_of(strips_, proves))
+      older.bad &= static_cast<std::uint16_t>(~(1u << i));
+  }
+  strips_.push_back(std::move(older));
 }
 
 bool StripGather::has(std::uint8_t strip) const {
@@ -57,17 +76,22 @@ std::vector<const StripGather::Strip*> StripGather::good(std::uint32_t block) co
 }
 
 Slice StripGather::make(std::uint32_t block, BufferPool& pool) const {
-  static constexpr std::array<std::byte, block_size> zeros{};
   if (const Strip* same = original(block))
     return same->blocks[block].empty() ? pool.zeros(block_size) : same->blocks[block];
-  std::vector<std::uint8_t> from;
+  return restore(good(block), wanted_, block, pool);
+}
+
+Slice StripGather::restore(const std::vector<const Strip*>& from, std::uint8_t strip, std::uint32_t block,
+                           BufferPool& pool) const {
+  static constexpr std::array<std::byte, block_size> zeros{};
+  std::vector<std::uint8_t> numbers;
   std::vector<const std::byte*> bytes;
-  for (const Strip* strip : good(block)) {
-    from.push_back(strip->number);
-    bytes.push_back(strip->blocks[block].empty() ? zeros.data() : strip->blocks[block].data());
+  for (const Strip* each : from) {
+    numbers.push_back(each->number);
+    bytes.push_back(each->blocks[block].empty() ? zeros.data() : each->blocks[block].data());
   }
   Slice made = pool.allocate(block_size);
-  ec::restore(*code_, from, bytes, wanted_, block_size, made.mutable_data());
+  ec::restore(*code_, numbers, bytes, strip, block_size, made.mutable_data());
   return made;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "core/ec/geometry.hpp"
@@ -18,6 +19,9 @@ class StripGather {
 
   // The chunk as its member answered. False if that makes no sense, or the strip is here already.
   bool add(const Reply& reply);
+  // The chunk of an older version of the wanted strip, as the store read it. A missing block is taken from it if, with
+  // it, a damaged block of another strip comes out as that one's checksum says: then it has not changed since.
+  void add_older(const StoreDone& chunk, BufferPool& pool);
   bool has(std::uint8_t strip) const;
   // Blocks that some strip has; those that none has are zeros.
   std::uint16_t allocated() const;
@@ -35,7 +39,9 @@ class StripGather {
     std::uint8_t number = 0;
     std::uint16_t allocated = 0, bad = 0;
     std::array<Slice, blocks_per_chunk> blocks{};
+    std::array<std::optional<std::uint32_t>, blocks_per_chunk> crcs{};  // what the bad ones should have
   };
+  Slice restore(const std::vector<const Strip*>& from, std::uint8_t strip, std::uint32_t block, BufferPool& pool) const;
   std::vector<const Strip*> good(std::uint32_t block) const;
   const Strip* original(std::uint32_t block) const;
   bool is_solid(const Strip& strip) const;
