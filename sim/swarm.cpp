@@ -57,25 +57,27 @@ void draw_rare_commands(Decisions& d, Config& config) {
         d.chance(Site::config, 1, 2) ? static_cast<std::uint32_t>(1 + d.choose(Site::config, 6)) : 0;
 }
 
+// A rotten block counts as a lost copy until it is read or scrubbed; so nothing else may take the others away
+// meanwhile.
+void spare_rotten_objects(Config& config) {
+  if ((config.faults & bit(FaultClass::rot)) == 0) return;
+  config.faults &= ~(bit(FaultClass::partition) | bit(FaultClass::one_way) | bit(FaultClass::bridge) |
+                     bit(FaultClass::slow_net) | bit(FaultClass::pause) | bit(FaultClass::slow_disk) |
+                     bit(FaultClass::stall) | bit(FaultClass::full) | bit(FaultClass::flip) | bit(FaultClass::reset));
+  if (config.copies < 3)
+    config.faults &=
+        ~(bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) | bit(FaultClass::power_all));
+}
+
 void draw_faults(Decisions& d, Config& config) {
   // One seed in eight knows no faults; the others have each class with a chance that they draw once.
   if (d.chance(Site::config, 1, 8)) return;
   const std::uint64_t density = 1 + d.choose(Site::config, 6);
   for (std::size_t i = 0; i < random_faults; ++i)
     if (d.chance(Site::config, density, 10)) config.faults |= FaultSet{1} << i;
-  const FaultSet node_losses = bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop);
   if (config.copies == 1) config.faults &= ~(bit(FaultClass::power) | bit(FaultClass::rot) | bit(FaultClass::stop));
   if (config.copies == 1 && config.nodes > 1) config.faults &= ~bit(FaultClass::kill);
-  // A rotten block counts as a lost copy until it is read or scrubbed; so nothing else may take the others away
-  // meanwhile.
-  const FaultSet removals = bit(FaultClass::partition) | bit(FaultClass::one_way) | bit(FaultClass::bridge) |
-                            bit(FaultClass::slow_net) | bit(FaultClass::pause) | bit(FaultClass::slow_disk) |
-                            bit(FaultClass::stall) | bit(FaultClass::full) | bit(FaultClass::flip) |
-                            bit(FaultClass::reset);
-  if (config.faults & bit(FaultClass::rot)) {
-    config.faults &= ~removals;
-    if (config.copies < 3) config.faults &= ~(node_losses | bit(FaultClass::power_all));
-  }
+  spare_rotten_objects(config);
   config.fault_gap = milliseconds(100) << d.choose(Site::config, 5);
   config.fault_length = milliseconds(200) << d.choose(Site::config, 6);
   if (config.faults & bit(FaultClass::drift)) {
@@ -569,7 +571,7 @@ bool apply_override(Config& config, std::string_view word) {
   } else if (key == "witnesses" && n <= config.gateways) {
     config.witnesses = n;
   } else if (key == "copies" && n >= 1 && n <= config.nodes) {
-    config.copies = n;
+    if (std::exchange(config.copies, n) > n) spare_rotten_objects(config);
     config.zones = std::max(config.zones, n);
   } else if (key == "data_strips" && n >= 1 && n <= 15) {
     config.data_strips = n;
