@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::uint64_t window_bytes = 1u << 20;
 constexpr std::uint64_t probe_bytes = 16u << 20;
+constexpr unsigned max_reads = 4;  // of one place of the journal
 
 }  // namespace
 
@@ -26,6 +27,10 @@ void Opening::start() {
   listing_.answers = 3;
   context_.disk(DiskOp::Kind::list, {FileKind::object, 0, 0}, make_tag(Tag::list_objects, 0));
   context_.disk(DiskOp::Kind::list, {FileKind::object_meta, 0, 0}, make_tag(Tag::list_metas, 0));
+  read_super_blocks();
+}
+
+void Opening::read_super_blocks() {
   context_.disk(DiskOp::Kind::read, journal_file(), make_tag(Tag::read_super, 0), 0, journal::area_offset);
 }
 
@@ -56,6 +61,8 @@ void Opening::advance() {
 }
 
 void Opening::on_listing(DiskDone&& done, Tag tag) {
+  if (tag == Tag::read_super && done.status == Status::io_error && ++listing_.failed_reads < max_reads)
+    return read_super_blocks();
   if (done.status != Status::ok && done.status != Status::not_found) {
     context_.fail(tag == Tag::read_super ? "cannot read the journal" : "cannot list the objects");
     return;
@@ -188,12 +195,17 @@ bool Opening::need_window(std::uint64_t position, std::uint64_t bytes) {
     return true;
   const std::uint64_t left = super_.capacity - position % super_.capacity;
   window_ = {{}, position, std::min(left, std::max(bytes, window_bytes)), true};
-  context_.disk(DiskOp::Kind::read, journal_file(), make_tag(Tag::window, 0), journal_.physical(position),
-                static_cast<std::uint32_t>(window_.wanted));
+  read_window();
   return false;
 }
 
+void Opening::read_window() {
+  context_.disk(DiskOp::Kind::read, journal_file(), make_tag(Tag::window, 0), journal_.physical(window_.position),
+                static_cast<std::uint32_t>(window_.wanted));
+}
+
 void Opening::on_window(DiskDone&& done) {
+  if (done.status == Status::io_error && ++window_.failed_reads < max_reads) return read_window();
   window_.in_flight = false;
   if (done.status != Status::ok && done.status != Status::not_found) {
     context_.fail("cannot read the journal");

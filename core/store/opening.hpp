@@ -51,6 +51,7 @@ class Opening {
     std::vector<FileId> objects;
     std::vector<FileId> metas;
     Slice super_blocks;
+    unsigned failed_reads = 0;
   };
   struct Format {
     std::uint64_t offset = 0;
@@ -62,6 +63,7 @@ class Opening {
     std::uint64_t position = 0;
     std::uint64_t wanted = 0;
     bool in_flight = false;
+    unsigned failed_reads = 0;
   };
   struct Scan {
     std::uint64_t position = 0;
@@ -120,6 +122,8 @@ class Opening {
   void on_note(const DiskDone& done);
   bool follows(const Scan& scan, const journal::Header& header, std::uint64_t at, std::uint64_t room) const;
   bool need_window(std::uint64_t position, std::uint64_t bytes);
+  void read_super_blocks();
+  void read_window();
   void on_window(DiskDone&& done);
   bool take_batch(const journal::Header& header, std::span<const std::byte> bytes);
   bool replay_batch();
