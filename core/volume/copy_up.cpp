@@ -297,4 +297,9 @@ bool CopyUps::may_exist(std::uint32_t index) const {
          (at->second.stage == Stage::entering || at->second.stage == Stage::uncertain);
 }
 
+bool CopyUps::any_old_unnamed() const {
+  return std::ranges::any_of(copies_,
+                             [&](const auto& entry) { return outdated(entry.second) && may_exist(entry.first); });
+}
+
 }  // namespace sd::volume_detail

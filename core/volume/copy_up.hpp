@@ -17,7 +17,8 @@
 // again after a while, or when somebody wants the object.
 //
 // A new generation: others may be members now, and power may have taken what was not flushed. So copying begins anew.
-// Not while the entry is being written: then all of it is durable, and is made redundant like all others.
+// Not while the entry is being written: then all of it is durable, and is made redundant like all others. The sweep
+// does not end before that entry is set, for after it collectors remove what is old and not named by the index.
 #pragma once
 #include <map>
 #include <optional>
@@ -71,6 +72,8 @@ class CopyUps {
   const Known* entering(std::uint32_t index) const;
   // The disk has, or may have, an object of its own there, although the index does not say so yet.
   bool may_exist(std::uint32_t index) const;
+  // Some such object was made in an earlier generation.
+  bool any_old_unnamed() const;
   // Something is being done about the object.
   bool has(std::uint32_t index) const { return copies_.contains(index); }
   bool has_any(std::uint32_t first, std::uint64_t end) const {

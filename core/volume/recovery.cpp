@@ -120,7 +120,7 @@ void DiskRecovery::go_on() {
   }
   // While clients use the disk the sweep keeps to the pace of `start`.
   waits_ = sweep_.open_objects() >= budget_ && requests_.size() == 0;
-  if (sweep_.next() < objects || sweep_.open_objects() > 0) return;
+  if (sweep_.next() < objects || sweep_.open_objects() > 0 || index_.copies().any_old_unnamed()) return;
   const std::uint64_t request = requests_.insert_flush();
   sweep_.begin_flush(request);
   for (const auto& m : context_.placement.current().record.members) member_set::add_sorted(context_.dirty, m.id);
