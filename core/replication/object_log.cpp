@@ -40,8 +40,6 @@ bool has_row_work(const Object& object) {
 
 // An erasure code leaves no member room for more writes than this that are not settled.
 constexpr std::uint64_t most_unsettled = peer::max_pending - 2;
-// A fourth of what a member has room for: by the time that the flush is over there is still some.
-constexpr std::uint64_t settled_at = 8u << 20;
 
 }  // namespace
 
@@ -124,7 +122,7 @@ void ObjectLog::pump_ready(Object& object) {
     if (op.kind == Op::Kind::read) {
       if (!context_.serving && !SD_BUG(serve_without_lease)) return;
       if (overlaps_write(object, op) && !SD_BUG(read_past_write)) return;
-      const bool empty = (object.redundancy.coded() ? settled_version(object) : object.version) == Version{};
+      const bool empty = (object.redundancy.coded() ? acknowledged_version(object) : object.version) == Version{};
       if (!empty && conflicts(object, op)) return;
       object.waiting.pop_front();
       if (empty)
@@ -219,7 +217,7 @@ void ObjectLog::on_reply(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
 
 // --- Reads
 
-Version ObjectLog::settled_version(const Object& object) const {
+Version ObjectLog::acknowledged_version(const Object& object) const {
   return object.writes.empty() ? object.version : context_.ops.find(object.writes.front())->previous;
 }
 
@@ -241,7 +239,7 @@ void ObjectLog::start_read(Object& object, std::uint64_t id) {
     }
     ++object.reads;
     if (op.coded->whole_rows) object.row_reads.push_back(id);
-    op.version = object.ready ? settled_version(object) : object.settled;
+    op.version = object.ready ? acknowledged_version(object) : object.settled;
     send_parts(object, id, op);
     return;
   }
@@ -252,7 +250,7 @@ void ObjectLog::start_read(Object& object, std::uint64_t id) {
   }
   op.waiting_for.assign(1, target);
   op.sent = context_.now;
-  op.version = settled_version(object);
+  op.version = acknowledged_version(object);
   ++object.reads;
   Request request = context_.make(Request::Op::read, id, object.oid);
   request.offset = op.offset;
@@ -383,8 +381,7 @@ void ObjectLog::note_unsettled(const Op& op) {
   std::size_t most = 0;
   if (op.coded)
     for (const CodedIo::Fragment& fragment : op.coded->fragments) most = std::max(most, fragment.bytes.size());
-  unsettled_bytes_ += limits::block_size + most;
-  settling_urgent_ = settling_urgent_ || unsettled_bytes_ >= settled_at;
+  settling_.on_sent(limits::block_size + most);
 }
 
 void ObjectLog::send_write(const Object& object, std::uint64_t id, const Op& op, NodeId member) {
@@ -430,9 +427,7 @@ void ObjectLog::on_write_reply(std::uint64_t id, Op& op, NodeId from, const Repl
     case Status::no_space: on_refused_write(object, id, op, from, reply.status); return;
     case Status::busy:
       // No room for more that is not settled: sent again, when some is.
-      if (!object.redundancy.coded()) return;
-      settling_urgent_ = true;
-      refused_.insert(object.oid);
+      if (object.redundancy.coded()) settling_.on_refused(object.oid);
       return;
     default: return;  // sent again, or redone in the next generation
   }
@@ -449,7 +444,7 @@ void ObjectLog::on_acknowledged(Object& object, std::uint64_t id, NodeId from) {
   while (!object.writes.empty() && context_.ops.find(object.writes.front())->waiting_for.empty()) {
     const std::uint64_t done = object.writes.front();
     object.writes.pop_front();
-    if (object.redundancy.coded()) unsettled_.insert(object.oid);
+    if (object.redundancy.coded()) settling_.add(object.oid);
     context_.finish(done, Status::ok);
   }
   pump(object);
@@ -491,7 +486,7 @@ bool ObjectLog::conflicts(Object& object, Op& op) {
   if (!object.redundancy.coded()) return false;
   op.coded.reset();
   if (is_whole_zero(op)) return has_row_work(object);
-  op.coded = coded::plan(object, op, settled_version(object) == Version{});
+  op.coded = coded::plan(object, op, acknowledged_version(object) == Version{});
   if (!op.coded) return false;  // it fails
   const auto in_the_way = [&](std::uint64_t id) {
     const Op& other = *context_.ops.find(id);
@@ -504,7 +499,7 @@ bool ObjectLog::conflicts(Object& object, Op& op) {
 bool ObjectLog::too_much_unsettled(const Object& object) {
   const std::uint64_t next = object.version.sequence + object.preparing.size() + 1;
   if (next - object.settled.sequence < most_unsettled) return false;
-  settling_urgent_ = true;
+  settling_.hurry();
   return true;
 }
 
@@ -527,7 +522,7 @@ void ObjectLog::prepare_write(Object& object, std::uint64_t id) {
     return;
   }
   object.preparing.push_back(id);
-  op.version = settled_version(object);
+  op.version = acknowledged_version(object);
   send_parts(object, id, op);
 }
 
@@ -659,28 +654,22 @@ void ObjectLog::write_failed(Object& object, std::uint64_t id, Op& op) {
   context_.finish(id, Status::io_error);
 }
 
-bool ObjectLog::begin_settling() {
-  if (settling_ || unsettled_.empty()) return false;
-  settling_.emplace();
-  for (const Oid oid : std::exchange(unsettled_, {}))
-    if (const Object* object = find(oid); object && object->ready)
-      settling_->emplace_back(oid, settled_version(*object));
-  settling_urgent_ = false;
-  unsettled_bytes_ = 0;
-  return true;
+void ObjectLog::begin_settling(std::uint64_t flush) {
+  settling_.begin(flush, [&](Oid oid) {
+    const Object* object = find(oid);
+    return object && object->ready ? std::optional(acknowledged_version(*object)) : std::nullopt;
+  });
 }
 
-void ObjectLog::end_settling(bool ok) {
-  if (!settling_) return;
-  const auto settled = std::exchange(settling_, std::nullopt);
-  for (const auto& [oid, version] : *settled) {
+void ObjectLog::end_settling(std::uint64_t flush, bool ok) {
+  for (const auto& [oid, version] : settling_.end(flush)) {
     Object* object = find(oid);
     if (!object || !object->ready) continue;
     if (object->settled < version && ok) {
       object->settled = version;
       start_settling(*object);
     }
-    if (object->settled < settled_version(*object)) unsettled_.insert(oid);
+    if (object->settled < acknowledged_version(*object)) settling_.add(oid);
     pump(*object);
   }
 }
@@ -706,7 +695,7 @@ void ObjectLog::on_settle_reply(std::uint64_t id, Op& op, NodeId from, const Rep
 }
 
 void ObjectLog::send_refused() {
-  for (const Oid oid : std::exchange(refused_, {})) {
+  for (const Oid oid : settling_.take_refused()) {
     const Object* object = find(oid);
     if (!object || !object->ready) continue;
     for (const std::uint64_t id : object->writes) {
@@ -731,10 +720,7 @@ void ObjectLog::send_settling(const Object& object, NodeId member) {
 
 void ObjectLog::clear() {
   objects_.clear();
-  unsettled_.clear();
-  refused_.clear();
-  unsettled_bytes_ = 0;
-  settling_.reset();
+  settling_ = {};
 }
 
 void ObjectLog::repeat_writes(const Object& object) {
@@ -834,7 +820,7 @@ void ObjectLog::ready(Object& object) {
   if (object.redundancy.coded()) {
     object.strips = object.peering->strips();
     object.settled = object.peering->settled();
-    if (object.settled < winner) unsettled_.insert(object.oid);
+    if (object.settled < winner) settling_.add(object.oid);
   }
   object.peering->take_known(object.known, object.forgotten);
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
@@ -879,11 +865,7 @@ void ObjectLog::on_generation() {
   });
   for (const std::uint64_t id : reads) put_back(id, *context_.ops.find(id));
   forgotten_round_ = 0;
-  unsettled_.clear();
-  refused_.clear();
-  unsettled_bytes_ = 0;
-  settling_.reset();
-  settling_urgent_ = false;
+  settling_ = {};
   std::vector<Object*> busy;
   for (auto at = objects_.begin(); at != objects_.end();) {
     Object& object = *at->second;

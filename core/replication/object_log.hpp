@@ -21,13 +21,13 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "core/replication/context.hpp"
 #include "core/replication/peering.hpp"
 #include "core/replication/room.hpp"
+#include "core/replication/settling.hpp"
 
 namespace sd::replication {
 
@@ -127,7 +127,7 @@ class ObjectLog {
   // A new generation has begun.
   void on_generation();
   // The newest version that every acting member of a ready object holds.
-  Version settled_version(const Object& object) const;
+  Version acknowledged_version(const Object& object) const;
   // The node may serve again.
   void on_serving();
   // A read that has waited for long enough: another member may be quicker.
@@ -137,13 +137,10 @@ class ObjectLog {
   // Sends again what has not been answered, and begins what had to wait.
   void tick();
   void clear();
-  // A flush of all members begins, and ends: what was acknowledged before is settled then. One at a time; false: there
-  // is nothing to settle, or another flush does it.
-  bool begin_settling();
-  void end_settling(bool ok);
-  // Something waits until what is held is settled, or it should be before long.
-  bool wants_settling() const { return !settling_ && !unsettled_.empty(); }
-  bool waits_for_settling() const { return wants_settling() && settling_urgent_; }
+  // A flush of all members begins, and ends: what was acknowledged before may be settled then.
+  void begin_settling(std::uint64_t flush);
+  void end_settling(std::uint64_t flush, bool ok);
+  const Settling& settling() const { return settling_; }
   // When an attempt at peering that could not go on wants another tick().
   Time take_next_retry() { return std::exchange(next_retry_, never); }
   // Names an invariant that does not hold; empty if all do.
@@ -204,14 +201,7 @@ class ObjectLog {
   // one that is met again begins there.
   std::uint32_t forgotten_round_ = 0;
   Time next_retry_ = never;
-  std::set<Oid> unsettled_;       // erasure-coded objects with acknowledged writes that are not settled
-  bool settling_urgent_ = false;  // writes wait for it, or would before long
-  // What one member was sent of them at most since the last flush began: they take so much of its journal until they
-  // are settled.
-  std::uint64_t unsettled_bytes_ = 0;
-  std::set<Oid> refused_;  // a member has no room for a write of these until something is settled
-  // What the flush under way will have made durable.
-  std::optional<std::vector<std::pair<Oid, Version>>> settling_;
+  Settling settling_;
 };
 
 }  // namespace sd::replication

@@ -15,7 +15,6 @@ struct Io {
   IoRequest::Kind kind{};
   bool fua = false;       // a flush is still to follow
   bool internal = false;  // nobody to answer
-  bool settles = false;   // a flush that lets strips be settled
   std::uint32_t parts_left = 0;
   Status status = Status::ok;                  // the first that was not ok
   std::vector<Payload> parts;                  // of a read over several objects, in order

@@ -61,7 +61,7 @@ void Volume::enter(Time now, VolumeEffects& out, F&& work) {
   ancestors_.begin_input(out.asked);
   work();
   index_.copies().start_some();
-  if (objects_.waits_for_settling()) settle();
+  if (objects_.settling().urgent()) settle();
   objects_.trim();
   index_.trim();
   shared_reads_.trim();
@@ -317,7 +317,7 @@ void Volume::run_checks() {
 void Volume::start_flush(std::uint64_t io) {
   requests_.find(io)->parts_left = 1;
   requests_.find(io)->flushed_since = power_.time();
-  requests_.find(io)->settles = objects_.begin_settling();
+  objects_.begin_settling(io);
   if (flushes_.start(io)) finish_part(io, 0, Status::ok, {});
 }
 
@@ -386,7 +386,7 @@ void Volume::finish_part(std::uint64_t id, std::uint32_t part, Status status, Pa
 
 void Volume::finish_io(std::uint64_t id) {
   const Io& io = *requests_.find(id);
-  if (io.settles) objects_.end_settling(io.status == Status::ok);
+  if (io.flushed_since) objects_.end_settling(id, io.status == Status::ok);
   if (io.flushed_since && io.status == Status::ok) power_.on_flushed(*io.flushed_since);
   if (!io.internal) {
     const bool keep = worth_keeping(io);
@@ -488,7 +488,7 @@ void Volume::set_serving(Time now, bool serving, VolumeEffects& out) {
 
 Time Volume::next_deadline() const {
   const bool busy = context_.ops.size() > 0 || recovery_.open_objects() > 0 || !check_.idle() ||
-                    objects_.wants_settling() || index_.wants_entries();
+                    objects_.settling().wanted() || index_.wants_entries();
   return !busy ? never : next_tick_ == never ? 0 : next_tick_;
 }
 
@@ -498,7 +498,7 @@ void Volume::tick(Time now, VolumeEffects& out) {
   enter(now, out, [&] {
     repeat_operations();
     objects_.tick();
-    if (objects_.wants_settling()) settle();
+    if (objects_.settling().wanted()) settle();
     index_.load_wanted();
     index_.enter_again();
     fill_one();
