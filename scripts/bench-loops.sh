@@ -4,21 +4,33 @@
 # request: where each loop has a core, that is what bounds the rate.
 #
 #   scripts/bench-loops.sh [options]
-#     --loops LIST     (default 1,2)
+#     --loops LIST     (default 1,2); a number with d behind it means: with --directio
+#     --memory MB      for the node, with its page cache (needs root, and control groups of version 1)
 #     --size MB        of the disk, filled before (default 256)
 #     --rounds N       measurements per cell, of which the median counts (default 3)
 #     --seconds S      length of one measurement (default 3)
 #     --dir DIR        where the node keeps its data (default: a new directory in $TMPDIR or /tmp)
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-counts=1,2 size=256 rounds=3 seconds=3
-read_options "--loops=counts --size=size --rounds=rounds --seconds=seconds --dir=SD_TEST_DIR" "$@"
+counts=1,2 size=256 rounds=3 seconds=3 memory=''
+read_options "--loops=counts --memory=memory --size=size --rounds=rounds --seconds=seconds --dir=SD_TEST_DIR" "$@"
 need_binaries
 SD_NODES=1
 private_cluster bench-loops
 rows=(randread-4-32 randwrite-4-32 randread-1-1 randwrite-1-1)
 
-start() { start_node 0 --loops "$1" --disk="$SD_STATE"/disk{1,2,3} && wait_until 60 "the node" sees_nodes 0 1 || die "the node does not start"; }
+if [[ $memory ]]; then
+  group=/sys/fs/cgroup/memory$(awk -F: '$2 == "memory" { print $3 }' /proc/self/cgroup)/bench-loops-$$
+  mkdir "$group" || die "this machine cannot limit the memory of the node"
+  before_end() { kill_all; rmdir "$group"; }
+  echo "${memory}M" >"$group/memory.limit_in_bytes" || die "--memory wants a number"
+fi
+start() {
+  local options=(--loops "${1%d}" --disk="$SD_STATE"/disk{1,2,3})
+  [[ $1 != *d ]] || options+=(--directio)
+  start_node 0 "${options[@]}" && wait_until 60 "the node" sees_nodes 0 1 || die "the node does not start"
+  [[ -z $memory ]] || node_pid 0 >"$group/cgroup.procs"
+}
 # Prints how many requests were made, and how many in a second.
 load() {
   fio --name=bench --ioengine=nbd --uri="$(nbd_unix_uri 0 disk)" --size="${size}M" --randrepeat=0 --norandommap --thread --group_reporting \

@@ -56,6 +56,7 @@ cache_hits() { dog_on 1 --json node info | grep -oP '"cache_hit_bytes": \K[0-9]+
 found_there() { local before; before=$(cache_hits); coded "read -P $1 0 64k" && (( $(cache_hits) >= before + 65536 )); }
 check "an erasure-coded disk is written" eval "dog_on 1 vdi create coded 16M --copy-policy 2:1 && coded 'write -P 1 0 64k'"
 check "what is read again comes from the file" wait_until 20 "a hit" found_there 1
+check_exit 0 '"cache_hit_bytes": [1-9]' "the disk's counters say so" dog_on 0 --json vdi stat coded
 check "it is not shown after a write" coded 'write -P 2 0 64k' 'read -P 2 0 64k'
 check "nor when the file has lost it" eval "wait_until 20 'a hit' found_there 2 && truncate -s 0 '$cache/sheep.cache' && coded 'read -P 2 0 64k'"
 check_exit 2 'another sheep has its own' "two nodes do not share one" \
@@ -130,6 +131,21 @@ check "node 1 finds the disk of another node" eval "stop_node 1 && stop_node 2 &
 check "and does not use it" disks 1 "s['disk1']['state'] == 'refused' and 'belongs to node' in s['disk1']['reason']"
 check "all copies are made again" wait_healthy 0
 check "what was written is still there" reads_back 1
+
+phase "All nodes start before their disks are mounted"
+further=("$(disk_of 0 3)" "$(disk_of 1 2)" "$(disk_of 2 1)")
+on_all() { local i; for i in 0 1 2; do eval "$1" || return; done; }
+check "all objects are on further disks" eval 'mkdir "${further[0]}" && md 0 plug "${further[0]}" &&
+  on_all "md \$i drain \$(node_dir \$i) --wait"'
+check "the nodes are killed, and start without them" eval "on_all 'kill_node \$i' && on_all 'start_node \$i'"
+check "objects wait" wait_until 60 "a line in a log" grep -q 'waits for a member with a whole copy' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
+check "a disk that comes back is refused" eval 'kill_node 0 && start_node 0 --disk "${further[0]}"'
+check "with the advice to keep it" disks 0 "'--take-back-disks' in s['disk3']['reason']"
+check "the nodes take them back" on_all 'kill_node $i && start_node $i --disk "${further[i]}" --take-back-disks'
+check "all copies are there" wait_healthy 0
+check "nothing is lost" reads_back 0
+check "node 0 gives up its further disk" md 0 unplug "${further[0]}" --wait
+check "and node 2 fills its first again" wait_until 60 "objects there" holds_some "$(node_dir 2)"
 
 phase "Another layout"
 depths() { find "$(node_dir "$1")/obj" -type f -printf '%d\n' | sort -u | xargs; }

@@ -47,7 +47,8 @@ bool changes(const client::SdRequest& request) {
                  std::is_same_v<T, DiskUsers> || std::is_same_v<T, VdiCheck> || std::is_same_v<T, VdiMap> ||
                  std::is_same_v<T, VdiSources> || std::is_same_v<T, VdiTree> || std::is_same_v<T, VdiTrack> ||
                  std::is_same_v<T, VdiAttributes> || std::is_same_v<T, StoredObjects> ||
-                 std::is_same_v<T, DiskTraffic> || std::is_same_v<T, GetLogLevel> || std::is_same_v<T, NodeDisks>);
+                 std::is_same_v<T, DiskTraffic> || std::is_same_v<T, DiskCacheHits> || std::is_same_v<T, GetLogLevel> ||
+                 std::is_same_v<T, NodeDisks>);
       },
       request);
 }

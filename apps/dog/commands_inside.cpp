@@ -242,16 +242,31 @@ void watch_traffic(const Options& options, Client& client, const Arguments& argu
   }
 }
 
+// Nothing if the disk's owner has no cache, or nobody has read the disk there.
+std::optional<client::CacheHits> cache_hits(const Options& options, const client::ClusterReport& cluster,
+                                            const std::string& disk) {
+  for (const auto& answer : ask_all_nodes<client::CacheHitList>(options, cluster, client::DiskCacheHits{})) {
+    if (!answer.report) continue;
+    const auto at = std::ranges::find(answer.report->disks, disk, &client::CacheHits::disk);
+    if (at != answer.report->disks.end() && at->read > 0) return *at;
+  }
+  return {};
+}
+
 // Without an interval: all since the nodes have started.
 void stat(const Options& options, Client& client, const Arguments& arguments) {
   if (arguments.interval_s > 0) return watch_traffic(options, client, arguments, false);
   find_vdi(client, arguments.name);
-  const Traffic now = traffic_now(options, cluster_report(client));
+  const client::ClusterReport cluster = cluster_report(client);
+  const Traffic now = traffic_now(options, cluster);
+  const auto cache = cache_hits(options, cluster, arguments.name);
   const auto at = now.find(arguments.name);
   const client::Traffic t = at == now.end() ? client::Traffic{} : at->second;
   if (options.json) {
     json out = as_json(arguments.name, t, 0);
     out["seconds"] = nullptr;
+    out["cache_hit_bytes"] = cache ? json(cache->hit) : json();
+    out["cache_missed_bytes"] = cache ? json(cache->read - cache->hit) : json();
     fmt::print("{}\n", out.dump(2));
     return;
   }
@@ -262,6 +277,9 @@ void stat(const Options& options, Client& client, const Arguments& arguments) {
              latency(t.write_us, t.writes));
   fmt::print("  {}, {} each; {}; {}\n", counted(t.flushes, "flush", "flushes"), latency(t.flush_us, t.flushes),
              counted(t.trims, "trim", "trims"), counted(t.errors, "error", "errors"));
+  if (cache)
+    fmt::print("The cache of its owner had {} % of the last {} that were read\n", cache->hit * 100 / cache->read,
+               format_size(cache->read));
 }
 
 void clients(const Options& options, Client& client, const Arguments& arguments) {

@@ -41,7 +41,7 @@ struct Arguments : sd::daemon::Arguments {
   mode_t nbd_socket_mode = 0600;
   sd::daemon::DataPlane data_plane;
   bool gateway = false, direct = false, cache = false, nbd = false, nfs = false, has_seed = false, existing = false,
-       forget_disks = false, next_release = false;
+       forget_disks = false, take_back_disks = false, next_release = false;
 };
 
 // See sd::NodeOptions::boot. Linux draws one; where there is none, each start counts as one of the machine.
@@ -79,6 +79,8 @@ void define(CLI::App& app, Arguments& a) {
       ->allow_extra_args(false);
   app.add_flag("--forget-missing-disks", a.forget_disks,
                "Start although a disk is missing that may hold the only copy of something: that is lost then");
+  app.add_flag("--take-back-disks", a.take_back_disks,
+               "Use disks again that the node has gone on without, if the cluster still misses what is on them");
   app.add_flag("--existing", a.existing,
                "Refuse to start unless DIR holds a node already: its disk may not be mounted");
   app.add_option("-b,--bind-addr", a.bind_address, "Address to listen on")->capture_default_str();
@@ -310,6 +312,7 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->listen_peers = !o->node.local_only;
   o->node.vnodes = a.gateway ? 0 : vnodes_of(a);
   o->node.forget_disks = a.forget_disks;
+  o->node.take_back_disks = a.take_back_disks;
   o->node.disk_patience = sd::seconds(a.disk_timeout_s);
   o->node.nbd_patience = sd::seconds(a.nbd_timeout_s);
   o->node.default_copies = static_cast<std::uint8_t>(a.copies);

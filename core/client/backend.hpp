@@ -44,6 +44,7 @@ class Backend {
   virtual std::vector<DiskUser> disk_users() const { return {}; }  // NBD connections of this node
   virtual UsageReport stored_objects() const { return {}; }
   virtual TrafficReport traffic() const { return {}; }
+  virtual CacheHitList cache_hits() const { return {}; }
   virtual void stop_node() {}
   // Begins with it. Empty, or why not.
   virtual std::string change_disk(const std::string& path, DiskChange change) {

@@ -83,6 +83,8 @@ void NodeRequests::on(StoredObjects&) { call_.done(Data{bincode::to_bytes(call_.
 
 void NodeRequests::on(DiskTraffic&) { call_.done(Data{bincode::to_bytes(call_.backend.traffic())}); }
 
+void NodeRequests::on(DiskCacheHits&) { call_.done(Data{bincode::to_bytes(call_.backend.cache_hits())}); }
+
 void NodeRequests::on(NodeStop&) {
   call_.audit("stop this node");
   call_.backend.stop_node();

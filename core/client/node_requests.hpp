@@ -15,6 +15,7 @@ class NodeRequests {
   void on(DiskUsers&);
   void on(StoredObjects&);
   void on(DiskTraffic&);
+  void on(DiskCacheHits&);
   void on(NodeStop&);
   void on(KillNode&);
   void on(FlushDelCache&);

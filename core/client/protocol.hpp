@@ -508,6 +508,7 @@ struct NodeDiskChange {         // -> Success, when it has begun; NodeDisks tell
 
 using UpgradeStatus = Plain<1110>;    // -> Data(UpgradeReport)
 using UpgradeFinalize = Plain<1111>;  // -> Success; the cluster is at the highest level that all its nodes can do
+using DiskCacheHits = Plain<1120>;    // -> Data(CacheHitList): of the disks that the asked node owns
 
 using SdRequest =
     std::variant<Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi,
@@ -520,7 +521,7 @@ using SdRequest =
                  VdiAlterCopy, ClusterAlterCopy, VdiLock, VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack,
                  DiskTraffic, NodeStop, VdiSnapshot, VdiClone, VdiRollback, VdiRename, VdiTree, VdiShrink,
                  ClusterSecure, SecurityStatus, VdiGrant, VdiGrants, VdiSetAttribute, VdiAttributes, VdiSources,
-                 SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus, UpgradeFinalize>;
+                 SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus, UpgradeFinalize, DiskCacheHits>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -778,6 +779,16 @@ struct DiskTrafficEntry {
   std::string disk;
   Traffic traffic;
   static void fields(auto& s, auto&& f) { f(s.disk, s.traffic); }
+};
+// Bytes that were read of a disk since its owner took it, or since its last snapshot; and those that the cache had.
+struct CacheHits {
+  std::string disk;
+  std::uint64_t read = 0, hit = 0;
+  static void fields(auto& s, auto&& f) { f(s.disk, s.read, s.hit); }
+};
+struct CacheHitList {
+  std::vector<CacheHits> disks;  // empty without a cache
+  static void fields(auto& s, auto&& f) { f(s.disks); }
 };
 struct TrafficReport {
   std::uint64_t now_us = 0;  // of the node's clock

@@ -1050,6 +1050,7 @@ TEST_F(ServiceTest, EachRoleAsksForWhatItMay) {
     EXPECT_EQ(may(role, VdiMap{"a", 0, 1}), all || role == Role::client);
     EXPECT_EQ(may(role, VdiMap{"b", 0, 1}), all);
     EXPECT_EQ(may(role, DiskTraffic{}), sees);
+    EXPECT_EQ(may(role, DiskCacheHits{}), sees);
     EXPECT_EQ(may(role, NodeStop{}), all);
     EXPECT_EQ(may(role, VdiWrite{"a", 0, false, {}}, std::string(512, 'x')), all);
   }

@@ -669,6 +669,13 @@ void Gateway::renew_baselines(Time now, std::size_t budget, GatewayEffects& out)
   collect(now, out);
 }
 
+std::map<Vid, Volume::CacheHits> Gateway::cache_hits() const {
+  std::map<Vid, Volume::CacheHits> all;
+  for (const auto& [vid, volume] : volumes_)
+    if (volume->cache_hits().read > 0) all[vid] = volume->cache_hits();
+  return all;
+}
+
 SweepProgress Gateway::sweep() const {
   SweepProgress sum;
   for (const auto& [vid, volume] : volumes_) {

@@ -59,6 +59,8 @@ class Gateway {
 
   // Of all disks that this node owns, together.
   SweepProgress sweep() const;
+  // Of each that was read while the node has a cache.
+  std::map<Vid, Volume::CacheHits> cache_hits() const;
 
   std::size_t under_way() const { return pending_.size(); }
   std::size_t volumes() const { return volumes_.size(); }

@@ -60,7 +60,8 @@ const FurtherDisks::Entry* FurtherDisks::find(std::uint8_t number) const {
   return at == entries_.end() ? nullptr : &*at;
 }
 
-void FurtherDisks::start(std::vector<Entry> offered, bool forget, std::vector<DiskOp>& disk) {
+void FurtherDisks::start(std::vector<Entry> offered, bool forget, bool take_back, std::vector<DiskOp>& disk) {
+  take_back_ = take_back;
   forget_ = forget;
   entries_ = std::move(offered);
   starting_ = !entries_.empty() || !identity_.disks().empty();
@@ -116,8 +117,12 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
     return refuse(entry, "it is a copy of " + other->path + "; empty it, and it is a disk of its own");
   const auto known = std::ranges::find(identity_.disks(), label->id, &control::DiskRecord::id);
   if (known == identity_.disks().end() && !label->used) return make_new();  // it was being added when the node died
-  if (known == identity_.disks().end() || known->lost)
+  if (known == identity_.disks().end())
     return refuse(entry, "the node has gone on without it, so what is on it is old; empty it, and it is a new one");
+  if (known->lost && !(take_back_ && starting_))
+    return refuse(entry,
+                  "the node has gone on without it, so what is on it is old; keep it until the cluster is healthy, and "
+                  "if objects wait for a whole copy, start the node once with --take-back-disks");
   if (known->stamp != label->stamp && known->stamp != label->previous)
     return refuse(entry,
                   "it is older than what the node knows of it, as if an image had been put back; empty it, and "

@@ -44,7 +44,9 @@ class FurtherDisks {
 
   // The identity is ready. The driver has opened these disks, or could not: `why`. Numbers grow, and begin with 1.
   // `forget`: a missing disk may have held the only copy of something, and the operator knows.
-  void start(std::vector<Entry> offered, bool forget, std::vector<DiskOp>& disk);
+  // `take_back`: a disk that is lost, and still missed, is used again as it is. Only an operator may say so: it can hold
+  // writes that were under way at its loss, and that readers have not seen since.
+  void start(std::vector<Entry> offered, bool forget, bool take_back, std::vector<DiskOp>& disk);
   // Why the node must not start; empty if it may.
   const std::string& fatal() const { return fatal_; }
   void add(Entry offered, std::vector<DiskOp>& disk);
@@ -82,7 +84,7 @@ class FurtherDisks {
   std::vector<Entry> entries_;
   std::vector<Entry> ready_;
   std::string fatal_;
-  bool forget_ = false;
+  bool forget_ = false, take_back_ = false;
   bool starting_ = false;                                            // what is missing is not known yet
   std::optional<std::vector<control::DiskRecord>> pending_records_;  // to be written down with what comes next
 };

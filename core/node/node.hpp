@@ -98,6 +98,7 @@ struct NodeOptions {
   std::string directory;           // the data directory, as people call it
   std::vector<OfferedDisk> disks;  // FileId::disk counts them from 1
   bool forget_disks = false;       // one that is missing may have held the only copy of something: so be it
+  bool take_back_disks = false;    // those that the node has gone on without, if the cluster still misses them
   std::uint16_t loops = 1;         // 1 to 256: the node's own, and those that its stores are dealt out to
   Endpoint address;                // advertised client endpoint; the peer port is one above
   // Where this node takes datagrams; port 0: nowhere. With nodes that do so too it speaks about objects on sessions

@@ -93,6 +93,7 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   std::uint64_t io(client::IoRequest request) override;
   std::vector<client::DiskUser> disk_users() const override;
   client::UsageReport stored_objects() const override;
+  client::CacheHitList cache_hits() const override;
   client::TrafficReport traffic() const override { return counters.by_disk(now_, state()); }
   NodeMetrics metrics_at(Time now) const;
   void stop_node() override { told_to_stop = true; }

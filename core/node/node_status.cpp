@@ -21,6 +21,15 @@ std::uint64_t Node::Impl::io(client::IoRequest request) {
   return submit({&clients, 0, 0, io.kind, io.offset, static_cast<std::uint32_t>(io.length)}, std::move(io));
 }
 
+client::CacheHitList Node::Impl::cache_hits() const {
+  client::CacheHitList list;
+  if (!gateway) return list;
+  for (const auto& [vid, hits] : gateway->cache_hits())
+    if (const cluster::Vdi* vdi = state().find(vid); vdi && list.disks.size() < client::bincode::max_elements)
+      list.disks.push_back({vdi->full_name(), hits.read, hits.hit});
+  return list;
+}
+
 std::vector<client::DiskUser> Node::Impl::disk_users() const {
   std::vector<client::DiskUser> users;
   for (const front::NbdFront::Attachment& one : nbd.attachments()) {

@@ -50,7 +50,7 @@ void Storage::on_noted(Effects& fx) {
     std::vector<FurtherDisks::Entry> offered;
     for (const OfferedDisk& disk : options_.disks) offered.push_back(entry_of(++last_disk_, disk.path, disk.trouble));
     last_disk_ = std::max<std::uint8_t>(last_disk_, 1);
-    further_.start(std::move(offered), options_.forget_disks, fx.disk);
+    further_.start(std::move(offered), options_.forget_disks, options_.take_back_disks, fx.disk);
   }
   further_.on_noted(fx.disk);
   if (!further_.fatal().empty()) fail(further_.fatal(), fx);

@@ -11,9 +11,12 @@ bool CachedReads::may_have(const IoRequest& request) const {
 }
 
 Slice CachedReads::find(const IoRequest& request, BufferPool& pool) {
+  if (cache_ && request.kind == IoRequest::Kind::read) hits_.read += request.length;
   if (!may_have(request) || cache_->file()) return {};
   Slice data = pool.allocate(request.length);
-  return cache_->read(space_, request.offset, {data.mutable_data(), data.size()}) ? data : Slice{};
+  if (!cache_->read(space_, request.offset, {data.mutable_data(), data.size()})) return {};
+  hits_.hit += request.length;
+  return data;
 }
 
 bool CachedReads::fetch(std::uint64_t io, const IoRequest& request) {
@@ -28,7 +31,10 @@ std::uint64_t CachedReads::on_fetched(const CacheFile::Answer& answer) {
   if (at == fetches_.end()) return 0;
   const Fetch fetch = *at;
   fetches_.erase(at);
-  if (answer.data.empty()) cache_->remove(space_, fetch.offset, fetch.length);
+  if (answer.data.empty())
+    cache_->remove(space_, fetch.offset, fetch.length);
+  else
+    hits_.hit += fetch.length;
   return fetch.io;
 }
 

@@ -34,6 +34,11 @@ class CachedReads {
   void end(std::uint64_t io, const IoDone& done, bool keep);
   void forget();
 
+  struct Hits {
+    std::uint64_t read = 0, hit = 0;  // bytes that were asked for, and found here
+  };
+  Hits hits() const { return hits_; }
+
  private:
   struct UnderWay {
     std::uint64_t io;
@@ -50,6 +55,7 @@ class CachedReads {
 
   BlockCache* cache_;
   Vid vid_;
+  Hits hits_;
   std::vector<Fetch> fetches_;
   std::uint64_t space_ = 0;
   std::vector<UnderWay> under_way_;

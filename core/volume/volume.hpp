@@ -71,6 +71,8 @@ class Volume final : private replication::OpOwner,
   }
   bool recovered() const { return recovery_.done(); }
   SweepProgress sweep() const { return recovery_.progress(); }
+  using CacheHits = volume_detail::CachedReads::Hits;
+  CacheHits cache_hits() const { return cached_.hits(); }
 
   // False: the volume is to be replaced by another one, if this node still owns the disk.
   bool usable() const { return owner_; }
