@@ -106,7 +106,9 @@ struct Context {
     reply.vid = request.vid;
     reply.status = status;
     reply.strip = request.strip;
-    reply.generation = state.generation(request.vid);
+    // Only if it was asked and is answered in one generation. In the next one the asker may be a new process, which has
+    // given the same number to another question.
+    if (request.generation == state.generation(request.vid)) reply.generation = request.generation;
     return reply;
   }
   Reply reply_to(const Request& request, Status status, const std::optional<ObjectInfo>& info) const {

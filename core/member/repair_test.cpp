@@ -61,8 +61,13 @@ class Members {
   // Told of each request before it arrives.
   std::function<void(NodeId to, const ObjectRequest&)> on_request = [](NodeId, const ObjectRequest&) {};
 
+  void deliver(NodeId from, NodeId to, ObjectReply reply) {
+    members_.at(to)->replica->on_reply(now_, from, std::move(reply), members_.at(to)->fx);
+  }
+
   std::size_t unreadable(NodeId id) const { return members_.at(id)->replica->unreadable(); }
   void set_rate(std::uint64_t rate) { state_.recovery_rates = {rate, rate}; }
+  void begin_generation() { ++state_.vdis.at(1).owner_index; }
   Time now() const { return now_; }
 
   // `patience`: so many times half a second.
@@ -301,6 +306,34 @@ TEST(Repairing, WhatNobodyHasIsLostAndNothingElse) {
     EXPECT_EQ(StoreBench::text(m.at(3).read(oid, i * block, block)), expected(m, i));
   EXPECT_EQ(m.at(3).write(oid, {v2.generation, 3}, v2, block, m.at(3).pattern(block, 4)).status, Status::ok);
   EXPECT_EQ(StoreBench::text(m.at(3).read(oid, block, block)), m.at(3).pattern(block, 4).text());
+}
+
+TEST(Repairing, APullDoesNotTakeAnAnswerToAnEarlierProcess) {
+  Members m(2);
+  prepare(m, 2, 1);
+  m.on_request = [&](NodeId, const ObjectRequest& request) {
+    ObjectReply nothing_changed;
+    nothing_changed.id = request.id;
+    nothing_changed.status = Status::ok;
+    nothing_changed.generation = request.generation - 1;
+    m.deliver(1, 2, nothing_changed);
+  };
+  EXPECT_EQ(m.ask(2, pull_from(1, {})).status, Status::ok);
+  for (std::uint32_t i = 0; i < 4; ++i)
+    EXPECT_EQ(StoreBench::text(m.at(2).read(oid, i * block, block)), expected(m, i));
+}
+
+TEST(Member, AnAnswerThatOutlastsItsGenerationCountsInNone) {
+  Members m(1);
+  prepare(m, 1, 1);
+  m.at(1).disk.inject = [&](const DiskOp&) {
+    m.begin_generation();
+    return Status::ok;
+  };
+  ObjectRequest read;
+  read.op = ObjectRequest::Op::read;
+  read.length = block;
+  EXPECT_EQ(m.ask(1, read).generation, 0u);
 }
 
 // The source may be about to be removed: what its disk fails to read once is not lost.

@@ -283,7 +283,10 @@ void Replica::on_store_done(StoreDone&& done) {
 void Replica::on_reply(Time now, NodeId from, Reply&& reply, ReplicaEffects& out) {
   enter(now, out);
   const std::uint64_t id = reply.id;
-  if (Copying* copy = copying(id)) act(id, copy->on_reply(from, std::move(reply)));
+  // An earlier process of this node gave its jobs the same numbers, and answers to those may still come. Each start
+  // begins a new generation.
+  if (Copying* copy = copying(id); copy && reply.generation == copy->request().generation)
+    act(id, copy->on_reply(from, std::move(reply)));
   settle();
 }
 
