@@ -138,6 +138,7 @@ bool DiskCheck::go_on(Checked& checked) {
     return true;
   }
   if (checked.op != 0) return false;
+  if (checked.oid.is_data() && index_.drops(checked.oid.index())) return true;
   replication::Object& object = objects_.get(checked.oid);
   if (!object.ready) {
     objects_.touch(object);
@@ -178,6 +179,13 @@ bool DiskCheck::compare(Checked& checked) {
     return std::ranges::count(copies, copy.digest, &Checked::Copy::digest);
   };
   if (copies.empty() || alike(copies.front()) == std::ssize(copies) || SD_BUG(check_compares_nothing)) return false;
+  // While earlier epochs count, a member without its copy is a witness that the others' was acknowledged to nobody.
+  if (context_.placement.periods().size() > 1) {
+    ++checked.counts.misfits;
+    context_.notice("check: the copies of object " + to_string(checked.oid) +
+                    " differ, though all checksums are right; check again when recovery has ended");
+    return false;
+  }
   const auto most = std::ranges::max(copies, {}, alike);
   const bool known = 2 * alike(most) > std::ssize(copies);
   const auto own = std::ranges::find(copies, context_.self, &Checked::Copy::member);

@@ -57,6 +57,8 @@ class Index final : private CopyUps::Host {
     return map_.empty(page) &&
            !copies_.has_any(page * ObjectMap::page_entries, (page + 1) * std::uint64_t{ObjectMap::page_entries});
   }
+  // Its members are losing the object, one by one: a peering would bring it back.
+  bool drops(std::uint32_t index) const { return dropping_.contains(index); }
   CopyUps& copies() { return copies_; }
   // Entries of which nobody knows whether they were written, since that failed; or objects that should be filled.
   bool wants_entries() const { return copies_.any_uncertain() || copies_.any_deep(); }

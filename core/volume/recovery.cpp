@@ -56,6 +56,7 @@ bool DiskRecovery::is_ready(Oid oid) {
 
 // False: the sweep waits.
 bool DiskRecovery::see_to(std::uint32_t index) {
+  if (index_.drops(index)) return false;
   const Oid oid = Oid::data(context_.vid, index);
   const ActingSet acting = context_.acting(oid);
   if (acting.size() >= context_.data_redundancy.data && !objects_.find(oid) &&
