@@ -311,7 +311,9 @@ void World::on_phase() {
         break;
       }
       if (!leaves_it_to_recovery(config)) read_back();
-      enter(Phase::read_back, read_back_limit);
+      // On the slowest paths guests read beside what the heirs of deleted snapshots copy.
+      enter(Phase::read_back,
+            read_back_limit + (config.snapshots && config.network.window <= 4096 ? copying_time(config) : 0));
       break;
     case Phase::restore:
       if (!evil->restore_disks() || !all_idle) break;
