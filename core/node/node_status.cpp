@@ -58,9 +58,9 @@ client::UsageReport Node::Impl::stored_objects() const {
 }
 
 bool Node::Impl::is_current(Time since) {
-  if (!control.running() || SD_BUG(stale_exports)) return true;
+  if (!control.opened() || SD_BUG(stale_exports)) return true;
   if (control.is_current(now_, since)) return true;
-  control.ask_current(now_);
+  if (control.running()) control.ask_current(now_);
   return false;
 }
 
