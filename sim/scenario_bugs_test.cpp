@@ -52,6 +52,66 @@ TEST(PlantedBugs, ALeaseForAMemberWhoseRemovalIsOnItsWay) {
   });
 }
 
+// An owner gets the answer to its last request for a lease just before the leader takes it out.
+TEST(PlantedBugs, ALeaseCountsFromALateGrant) {
+  expect_caught(SimBug::lease_from_grant, [] {
+    Scenario s({.nodes = 3, .copies = 3});
+    const std::uint32_t leader = s.leader(), owner = (leader + 1) % 3, other = (leader + 2) % 3;
+    EXPECT_TRUE(s.write_all(owner, 1));
+    EXPECT_EQ(s.read(other, 0, 8), Answer::ok);
+    s.one_way({leader}, {owner});
+    s.run(milliseconds(300));
+    s.one_way({owner}, {leader, other});
+    s.run(milliseconds(700));
+    s.unblock({leader}, {owner});
+    s.run(milliseconds(50));
+    s.partition({owner}, {leader, other});
+    s.wait(s.ask(OpClass::write, other, 0, 8), seconds(20));
+    return s.settle();
+  });
+}
+
+// The first write of an object waits for its entry in the index, while the disk gets another redundancy.
+TEST(PlantedBugs, ADiskMovesPastAWriteThatIsUnderWay) {
+  expect_caught(SimBug::move_under_writes, [] {
+    Scenario s({.nodes = 3, .copies = 3, .lease = seconds(10)});
+    const std::uint32_t owner = (s.leader() + 1) % 3, slow = (s.leader() + 2) % 3;
+    EXPECT_TRUE(s.write_all(owner, 1));
+    s.one_way({owner}, {slow});
+    const auto asked = s.ask(OpClass::write, owner, 3 * Scenario::object, 8);
+    s.run(milliseconds(100));
+    EXPECT_EQ(s.order(client::VdiAlterCopy{"vol0", 2, 0}, owner), "");
+    s.run(seconds(3));
+    s.heal_network();
+    EXPECT_EQ(s.wait(asked), Answer::ok);
+    s.run(seconds(20));
+    return s.settle();
+  });
+}
+
+// A write is seen and overwritten, and its gateway hears nothing. It asks again when all members have started anew.
+TEST(PlantedBugs, AWriteIsCarriedOutAgainOverALaterOne) {
+  for (const SimBug bug : {SimBug::repeat_writes, SimBug::forget_origins})
+    expect_caught(bug, [] {
+      Scenario s({.nodes = 4, .copies = 3, .gateways = 1});
+      EXPECT_TRUE(s.write_all(0, 1));
+      EXPECT_EQ(s.read(3, 0, 8), Answer::ok);
+      s.one_way({0}, {3});
+      const auto asked = s.ask(OpClass::write, 3, 0, 8);
+      s.run(milliseconds(100));
+      EXPECT_EQ(s.read(0, 0, 8), Answer::ok);
+      EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
+      EXPECT_EQ(s.flush(0), Answer::ok);
+      s.cut_power({0, 1, 2});
+      s.start({0, 1, 2});
+      s.run(seconds(10));
+      s.heal_network();
+      EXPECT_EQ(s.wait(asked), Answer::ok);
+      EXPECT_TRUE(planted_bug != SimBug::count || s.came_by(Probe::repeated_write_known));
+      return s.settle();
+    });
+}
+
 // An owner that stores nothing outlives a loss of power of all members. What it knows of the index is more than they
 // have left; what is written and flushed afterwards must be there when another node owns the disk.
 TEST(PlantedBugs, AnOwnerGoesByEntriesThatAllMembersHaveLost) {

@@ -268,15 +268,16 @@ constexpr SimBug of_scenarios[] = {
     SimBug::believe_any_sender,     SimBug::ack_unkept,           SimBug::ignore_window,
     SimBug::old_session_begins,     SimBug::mix_sessions,         SimBug::deliver_again,
     SimBug::placed_unsynced,        SimBug::place_unannounced,    SimBug::believe_placed,
-    SimBug::full_counts_as_copy,    SimBug::drained_too_early,    SimBug::stale_store_view};
+    SimBug::full_counts_as_copy,    SimBug::drained_too_early,    SimBug::stale_store_view,
+    SimBug::repeat_writes,          SimBug::forget_origins,       SimBug::purge_once,
+    SimBug::move_under_writes,      SimBug::old_disk_joins,       SimBug::adopt_unwritten,
+    SimBug::place_under_replay,     SimBug::deny_before_log,      SimBug::lease_from_grant};
 
 // These take hundreds of seeds or more: --common leaves them out.
 constexpr SimBug rare_bugs[] = {
-    SimBug::apply_before_sync, SimBug::repair_unchecked, SimBug::raft_learner_counts,     SimBug::repeat_writes,
-    SimBug::remove_one_by_one, SimBug::old_disk_joins,   SimBug::place_under_replay,      SimBug::adopt_unwritten,
-    SimBug::forget_origins,    SimBug::purge_once,       SimBug::keep_abandoned,          SimBug::lease_from_grant,
-    SimBug::ignore_generation, SimBug::move_unflushed,   SimBug::one_incarnation_for_all, SimBug::move_under_writes,
-    SimBug::deny_before_log,   SimBug::stale_exports,    SimBug::sweep_skips_changed};
+    SimBug::apply_before_sync, SimBug::repair_unchecked,   SimBug::raft_learner_counts, SimBug::remove_one_by_one,
+    SimBug::keep_abandoned,    SimBug::ignore_generation,  SimBug::move_unflushed,      SimBug::one_incarnation_for_all,
+    SimBug::stale_exports,     SimBug::sweep_skips_changed};
 
 int try_bug(std::uint64_t first, std::uint64_t last, const BatchOptions& options, const SimBugInfo& bug) {
   if (try_script(bug) || try_data_plane(bug)) return 0;

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/sim_bug.hpp"
+
 namespace sd {
 namespace {
 
@@ -70,6 +72,19 @@ TEST(Purge, OfManyDisksTakesSomeAtATimeAndListsTheStoreOnceForAll) {
   EXPECT_TRUE(state.vdis.empty());
   EXPECT_LE(listings, 9u);
 }
+
+#ifdef SD_SIM_BUGS
+TEST(Purge, ThePlantedBugEndsItUnderAWrite) {
+  const auto state = with_disk(true);
+  for (const SimBug bug : {SimBug::purge_once, SimBug::count}) {
+    planted_bug = bug;
+    Purge purge;
+    std::vector<peer::ObjectRequest> out;
+    purge.tick(state, [] { return std::vector<Oid>{}; }, [](Vid) { return true; }, out);
+    EXPECT_EQ(purge.done(state.vdis.begin()->first), bug == SimBug::purge_once);
+  }
+}
+#endif
 
 // What was asked of the disk before it was deleted may store an object when those that were there are gone.
 TEST(Purge, LooksAgainUntilNothingIsThereAndNothingIsOnItsWay) {

@@ -129,6 +129,25 @@ TEST_F(GatewayTest, AnOwnerRefusesWhatWasSentWhileItOwnedTheDiskAnEarlierTime) {
 #endif
 }
 
+TEST_F(GatewayTest, ANodeThatHasNotReadItsLogDoesNotDenyADisk) {
+  state_.vdis.clear();
+  const auto answer_to = [&](std::uint64_t id) {
+    peer::GatewayRequest request;
+    request.id = request.oldest = id;
+    request.vid = vid;
+    request.created_index = 5;
+    request.length = 4096;
+    gateway_.on_request(now_, other, std::move(request), fx_);
+    return std::get<peer::GatewayReply>(std::exchange(fx_.messages, {}).at(0).second).status;
+  };
+  EXPECT_EQ(answer_to(3), Status::stale);
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::deny_before_log;
+  EXPECT_EQ(answer_to(4), Status::not_found) << "this is what the test is to notice";
+  planted_bug = SimBug::count;
+#endif
+}
+
 // --- Locks
 
 // As another gateway sends it, that knows the disk to be locked, or free, since that log index.

@@ -249,6 +249,11 @@ TEST(Rebuilding, StripsOfTwoVersionsMakeNeither) {
 #endif
 }
 
+StoreDone read_block(StoreBench& b, std::uint8_t strip, std::uint32_t i) {
+  b.store->read(b.now, ++b.ticket, {oid, strip}, i * block, block, b.fx);
+  return b.wait(b.ticket);
+}
+
 TEST(Rebuilding, AStripThatMovesTakesFromItsOldHolderWhatOthersCannotMake) {
   Members m(4, Redundancy{2, 1}.policy());
   for (const NodeId id : {1, 2, 3}) {
@@ -264,9 +269,7 @@ TEST(Rebuilding, AStripThatMovesTakesFromItsOldHolderWhatOthersCannotMake) {
   pull.strip = 1;
   pull.strips = {{1, 1}, {2, 2}, {3, 3}};
   EXPECT_EQ(m.ask(4, pull).status, Status::ok);
-  StoreBench& moved = m.at(4);
-  moved.store->read(moved.now, ++moved.ticket, {oid, 1}, 0, block, moved.fx);
-  EXPECT_EQ(StoreBench::text(moved.wait(moved.ticket)), moved.pattern(block, 1).text());
+  EXPECT_EQ(StoreBench::text(read_block(m.at(4), 1, 0)), m.at(4).pattern(block, 1).text());
 }
 
 TEST(Rebuilding, AMemberThatWasAwayKeepsWhatOthersCannotMakeIfItIsUnchanged) {
@@ -283,7 +286,7 @@ TEST(Rebuilding, AMemberThatWasAwayKeepsWhatOthersCannotMakeIfItIsUnchanged) {
     }
     pull.version = version;
   };
-  const auto parity = [&](std::uint32_t i) { return m.at(3).read({oid, 3}, i * block, block); };
+  const auto parity = [&](std::uint32_t i) { return read_block(m.at(3), 3, i); };
   write_data(v1, 2 * block, 0);
   ASSERT_EQ(m.ask(3, pull).status, Status::ok);
   const std::string unchanged = StoreBench::text(parity(1));
