@@ -3,8 +3,8 @@
 //   looking -> asking (what changed) -> marking (the strip is no good from now on) -> copying -> ending
 //
 // As a pull (pull.hpp), but each chunk comes from as many members as the object has data strips. A block that is
-// damaged at one of them is made with the help of another, or taken from the older strip here; what too few have is known to be lost, but not before they
-// were asked some times: a disk that cannot read now may do so later, and a block that nobody ever held here has no
+// damaged at one of them is made with the help of another, or taken from the older strip here. What too few have is
+// lost, but not before they were asked some times: a disk that cannot read now may do so later, and a lost block has no
 // checksum by which it could be repaired. A member that cannot be read is replaced by another.
 #pragma once
 #include <string>

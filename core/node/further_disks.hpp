@@ -44,7 +44,7 @@ class FurtherDisks {
 
   // The identity is ready. The driver has opened these disks, or could not: `why`. Numbers grow, and begin with 1.
   // `forget`: a missing disk may have held the only copy of something, and the operator knows.
-  // `take_back`: a disk that is lost, and still missed, is used again as it is. Only an operator may say so: it can hold
+  // `take_back`: a lost disk that is still missed is used again as it is. Only an operator may say so: it can hold
   // writes that were under way at its loss, and that readers have not seen since.
   void start(std::vector<Entry> offered, bool forget, bool take_back, std::vector<DiskOp>& disk);
   // Why the node must not start; empty if it may.

@@ -36,7 +36,7 @@ class Settling {
   bool wanted() const { return flush_ == 0 && !unsettled_.empty(); }
   bool urgent() const { return wanted() && (hurried_ || bytes_ >= urgent_bytes); }
 
-  // A flush of all members begins; its number is not 0. `acknowledged(oid)` gives the newest version that they all hold,
+  // A flush of all members begins; its number is not 0. `acknowledged(oid)` gives the newest version that all hold,
   // or nothing if that is not known.
   void begin(std::uint64_t flush, auto&& acknowledged) {
     if (!wanted()) return;
