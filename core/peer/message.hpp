@@ -244,7 +244,7 @@ struct ObjectReply {
   Asker asker = Asker::owner;
   Vid vid = 0;
   Status status = Status::ok;
-  std::uint64_t generation = 0;  // the answering member's, for a sender that is behind
+  std::uint64_t generation = 0;  // the request's, if it is the answering member's too; else 0
   Version version, base;
   std::uint64_t chunks = 0;
   bool exists = false;
