@@ -139,8 +139,8 @@ check "all objects are on further disks" eval 'mkdir "${further[0]}" && md 0 plu
   on_all "md \$i drain \$(node_dir \$i) --wait"'
 check "the nodes are killed, and start without them" eval "on_all 'kill_node \$i' && on_all 'start_node \$i'"
 check "objects wait" wait_until 60 "a line in a log" grep -q 'waits for a member with a whole copy' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
-check "a disk that comes back is refused" eval 'kill_node 0 && start_node 0 --disk "${further[0]}"'
-check "with the advice to keep it" disks 0 "'--take-back-disks' in s['disk3']['reason']"
+check "node 0 starts with its disk again" eval 'kill_node 0 && start_node 0 --disk "${further[0]}"'
+check "it is refused, with the advice to keep it" disks 0 "'--take-back-disks' in s['disk3']['reason']"
 check "the nodes take them back" on_all 'kill_node $i && start_node $i --disk "${further[i]}" --take-back-disks'
 check "all copies are there" wait_healthy 0
 check "nothing is lost" reads_back 0
