@@ -86,7 +86,7 @@ bool ControlPlane::settle(Time now) {
   if (context_.state.applied == before) return false;
   if (std::string why = misfit(context_.options.levels, context_.state.level, "this program"); !why.empty())
     context_.fx.fatal = std::move(why);
-  note_applied();
+  lease_.on_applied(context_.state.applied);
   // A node that is not a member in this incarnation knows the cluster only as it was.
   if (!context_.state.shut_down) exit_at_ = never;
   return true;
@@ -182,7 +182,7 @@ void ControlPlane::tell_refusals(Time now) {
 
 bool ControlPlane::may_serve(Time now) const {
   return context_.stage == Stage::running && context_.state.formatted && !context_.state.shut_down &&
-         context_.is_member() && (now < lease_until_ || SD_BUG(serve_without_lease));
+         context_.is_member() && (lease_.holds(now) || SD_BUG(serve_without_lease));
 }
 
 void ControlPlane::ask_for_lease(Time now) {
@@ -192,16 +192,16 @@ void ControlPlane::ask_for_lease(Time now) {
   if (raft.is_leader()) {
     // As long as from its last word with a majority: whoever leads next relies on that (see Leadership).
     if (leader_.may_grant(now, context_.self(), incarnation))
-      lease_until_ = std::max(lease_until_, std::min(now, raft.quorum_contact(now)) + context_.options.lease);
+      lease_.extend_from(std::min(now, raft.quorum_contact(now)));
     leader_.on_own_clean(clean_);
     return;
   }
-  if (raft.leader() == 0 || now - lease_asked_ < context_.options.lease / 6) return;
+  if (raft.leader() == 0 || !lease_.renewal_due(now)) return;
   send_lease_request(now);
 }
 
 void ControlPlane::send_lease_request(Time now) {
-  lease_asked_ = now;
+  lease_.on_asked(now);
   context_.send(context_.raft->leader(),
                 peer::LeaseRequest{context_.identity.incarnation(), now, clean_,
                                    context_.purge.done_disks(peer::max_purged), context_.state.applied});
@@ -213,19 +213,12 @@ bool ControlPlane::is_current(Time now, Time since) const {
   if (leader_.may_grant(now, context_.self(), context_.identity.incarnation()) &&
       raft.applied_index() == raft.commit_index())
     return true;
-  return current_as_of_ >= since;
+  return lease_.is_current(since);
 }
 
 void ControlPlane::ask_current(Time now) {
-  constexpr Time patience = milliseconds(10);
   if (context_.raft->is_leader() || context_.raft->leader() == 0) return;
-  // One question at a time: its answer wakes those who wait, and they ask again.
-  if (current_as_of_ < lease_asked_ && now - lease_asked_ < patience) return;
-  send_lease_request(now);
-}
-
-void ControlPlane::note_applied() {
-  if (context_.state.applied >= read_index_.committed) current_as_of_ = std::max(current_as_of_, read_index_.sent);
+  if (!lease_.answer_due(now)) send_lease_request(now);
 }
 
 void ControlPlane::on_lease_request(Time now, NodeId from, peer::LeaseRequest&& request) {
@@ -235,12 +228,8 @@ void ControlPlane::on_lease_request(Time now, NodeId from, peer::LeaseRequest&& 
 void ControlPlane::on_lease_grant(Time now, NodeId from, const peer::LeaseGrant& grant) {
   if (!opened() || from != context_.raft->leader()) return;  // nobody else gives any
   if (grant.incarnation != context_.identity.incarnation() || grant.sent > now) return;
-  lease_until_ = std::max(lease_until_, (SD_BUG(lease_from_grant) ? now : grant.sent) + context_.options.lease);
-  // One that is waited for is not replaced: under a steady stream of commands none would ever be reached.
-  if (read_index_.sent <= current_as_of_ || grant.committed <= context_.state.applied) {
-    read_index_ = {grant.sent, grant.committed};
-    note_applied();
-  }
+  lease_.extend_from(SD_BUG(lease_from_grant) ? now : grant.sent);
+  lease_.on_answer(grant.sent, grant.committed, context_.state.applied);
 }
 
 // --- Joining
@@ -294,7 +283,7 @@ void ControlPlane::on_propose(Time now, NodeId from, peer::Propose&& proposal) {
 std::string ControlPlane::force_new_configuration(Time now, Random& random) {
   if (context_.stage != Stage::running || context_.raft->empty()) return "this node is not part of a cluster";
   if (context_.raft->leader() != 0) return "the cluster has a leader, so its majority is not lost";
-  if (now < leader_.followed_since() + context_.options.lease || now < lease_until_)
+  if (now < leader_.followed_since() + context_.options.lease || lease_.holds(now))
     return "the leader was heard just now; wait until it is sure to be gone";
   context_.raft->commit_all(now, context_.fx.raft);
   while (found_group_ == 0 || found_group_ == context_.raft->group()) found_group_ = random.next();
@@ -314,7 +303,7 @@ void ControlPlane::found_anew(Time now) {
   std::string bytes;
   context_.state.encode(bytes);
   raft.found_anew(now, group, index, std::move(bytes), context_.fx.raft);
-  lease_until_ = 0;
+  lease_.give_up();
   context_.fx.introduce_anew = true;
 }
 

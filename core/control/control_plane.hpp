@@ -14,6 +14,7 @@
 #include "core/control/context.hpp"
 #include "core/control/joining.hpp"
 #include "core/control/leader.hpp"
+#include "core/control/lease.hpp"
 #include "core/control/proposals.hpp"
 
 namespace sd::control {
@@ -86,8 +87,7 @@ class ControlPlane {
   std::string name_of(NodeId node) const { return context_.name_of(node); }
   std::uint64_t group() const { return opened() ? context_.raft->group() : 0; }
   bool is_member() const { return context_.is_member(); }
-  bool has_lease(Time now) const { return now < lease_until_; }
-  Time lease_until() const { return lease_until_; }
+  const Lease& lease() const { return lease_; }
   // The state holds all that was decided before `since`.
   bool is_current(Time now, Time since) const;
   void ask_current(Time now);  // finds out
@@ -105,7 +105,6 @@ class ControlPlane {
   void note_leader(Time now);
   void ask_for_lease(Time now);
   void send_lease_request(Time now);
-  void note_applied();
   void send_proposals(Time now);
   void found_anew(Time now);
 
@@ -113,13 +112,7 @@ class ControlPlane {
   Leader leader_{context_};
   Joining joining_{context_};
   Proposals proposals_;
-  Time lease_until_ = 0, lease_asked_ = 0;
-  Time current_as_of_ = 0;  // the state holds all that was decided before
-  // When so much is applied, it does as of then.
-  struct {
-    Time sent = 0;
-    std::uint64_t committed = 0;
-  } read_index_;
+  Lease lease_{context_.options.lease};
   std::uint64_t clean_ = 0;  // log index as of which all own disks were redundant
   NodeId noted_leader_ = 0;
   Time missed_at_ = never;

@@ -32,14 +32,6 @@ control::Options control_options(const NodeOptions& options) {
   return c;
 }
 
-nbd::SessionOptions nbd_options(const NodeOptions& options) {
-  nbd::SessionOptions n;
-  n.preferred_block = options.nbd_preferred_block;
-  n.offers_tls = options.security.nbd_tls;
-  n.demands_tls = options.security.nbd_tls && !options.security.nbd_plain;
-  return n;
-}
-
 }  // namespace
 
 void Effects::clear() {
@@ -66,9 +58,7 @@ Node::Impl::Impl(NodeOptions options_, BufferPool& pool_, std::uint64_t seed)
       peers(*this, streams, identity, control, outbox, pool_, options.address, options.data_address, options.send_ahead,
             options.lease, options.security.takes_plain, options.levels),
       control(control_options(options), identity, purge, peers.links(), outbox),
-      storage(options, identity, control.state(), pool_, rng, replica_fx.store),
-      nbd(*this, pool_, nbd_options(options), options.nbd_memory, options.nbd_patience),
-      clients(*this, pool_, options.client_memory) {}
+      storage(options, identity, control.state(), pool_, rng, replica_fx.store) {}
 
 // --- Start
 
@@ -142,7 +132,7 @@ Time Node::Impl::next_deadline() const {
   if (phase < Phase::opening || phase == Phase::stopped) return never;
   Time next = std::min({control.next_deadline(), store->next_deadline(), replica->next_deadline(),
                         gateway->next_deadline(), housekeeping_at});
-  if (serving) next = std::min(next, control.lease_until());
+  if (serving) next = std::min(next, control.lease().until());
   return std::min({next, control.exit_at(), leave_deadline});
 }
 
@@ -159,13 +149,13 @@ void Node::Impl::tick(Time now, Effects& fx) {
   if (now < housekeeping_at) return;
   housekeeping_at = now + housekeeping;
   if (std::exchange(told_to_stop, false)) stop(now, fx);
-  counters.forget_deleted(control.state());
+  fronts.counters.forget_deleted(control.state());
   tell_missing_leader(now, fx);
   close_strangers(now, fx);
   control.tick(now);
   take_control_effects(now, fx);
-  nbd.tick(now, fx);
-  clients.tick(now, fx);
+  fronts.nbd.tick(now, fx);
+  fronts.clients.tick(now, fx);
   peers.drop_stuck(now, fx);
   control.tell_refusals(now);
   storage.tick(now, fx);
@@ -215,8 +205,8 @@ void Node::Impl::stop(Time now, Effects& fx) {
   phase = Phase::leaving;
   control.leave();
   leave_deadline = now + seconds(3);
-  nbd.stop(now, fx);
-  clients.stop(now, fx);
+  fronts.nbd.stop(now, fx);
+  fronts.clients.stop(now, fx);
   advance_stop(now);
 }
 
@@ -295,8 +285,8 @@ StreamId Node::on_accept(Time now, Service service, Effects& effects, const Endp
   if (n.phase == Impl::Phase::stopped) return 0;
   if (service == Service::nbd && n.phase > Impl::Phase::running) return 0;  // it stops: clients go elsewhere
   StreamHandler& handler = service == Service::peer  ? static_cast<StreamHandler&>(n.peers)
-                           : service == Service::nbd ? static_cast<StreamHandler&>(n.nbd)
-                                                     : n.clients;
+                           : service == Service::nbd ? static_cast<StreamHandler&>(n.fronts.nbd)
+                                                     : n.fronts.clients;
   StreamId evicted = 0;
   std::string why;
   const bool admitted = n.places.admit(service, from, n.streams, evicted, why);
@@ -320,7 +310,7 @@ void Node::on_secured(Time now, StreamId stream, const access::Principal& who, E
 
 const access::Principal* Node::other_end(StreamId stream) const { return impl_->peers.other_end(stream); }
 
-bool Node::takes_plain() const { return impl_->takes_plain(); }
+bool Node::takes_plain() const { return impl_->fronts.takes_plain(); }
 
 void Node::on_dialed(Time now, StreamId stream, DialResult result, Effects& effects) {
   impl_->begin(now, effects);
@@ -375,7 +365,7 @@ void Node::stop(Time now, Effects& effects) {
 bool Node::order(Time now, cluster::CommandBody body, Effects& effects) {
   if (!impl_->control.opened()) return false;
   impl_->begin(now, effects);
-  const bool taken = impl_->propose(std::move(body)) != 0;
+  const bool taken = impl_->fronts.propose(std::move(body)) != 0;
   impl_->settle(now, effects);
   return taken;
 }
@@ -383,7 +373,7 @@ bool Node::order(Time now, cluster::CommandBody body, Effects& effects) {
 std::string Node::found_anew(Time now, Effects& effects) {
   if (!impl_->control.opened()) return "not running yet";
   impl_->begin(now, effects);
-  std::string why = impl_->force_new_configuration();
+  std::string why = impl_->fronts.force_new_configuration();
   impl_->settle(now, effects);
   return why;
 }

@@ -1,7 +1,8 @@
 // The inside of Node, shared by its source files:
 //   node.cpp        life, time, and the driver's calls
 //   node_route.cpp  carries effects from machine to machine, and messages to whom they concern
-//   node_status.cpp what operators, checkers and fronts ask
+//   node_status.cpp what operators and checkers ask
+//   node_fronts.cpp the fronts, and what they ask
 #pragma once
 #include <memory>
 #include <set>
@@ -23,7 +24,7 @@
 
 namespace sd {
 
-struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
+struct Node::Impl final : Peers::Sink {
   Impl(NodeOptions options_, BufferPool& pool_, std::uint64_t seed);
 
   enum class Phase : std::uint8_t {
@@ -42,6 +43,65 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
     std::vector<IoDone> done;
     std::vector<cluster::CommandBody> commands;
     std::vector<control::Proposals::Outcome> outcomes;
+  };
+
+  // The fronts, their requests under way, and all that they may know of the node or ask of it.
+  class Fronts final : public client::Backend, public front::Host {
+    Impl& node_;
+    SlotTable<front::Ticket> tickets_;  // without a front: the scrub's
+
+   public:
+    explicit Fronts(Impl& node);
+    // The gateway's answer goes to whoever asked.
+    void on_done(Time now, IoDone&& done, Effects& fx);
+
+    // client::Backend and front::Host
+    std::string origin_of(StreamId stream) const override { return node_.origin_of(stream); }
+    const cluster::State& state() const override { return node_.control.state(); }
+    NodeStatus status() const override { return node_.status_at(node_.now_); }
+    std::uint8_t default_copies() const override { return node_.options.default_copies; }
+    std::uint64_t propose(cluster::CommandBody body) override {
+      return node_.control.propose(node_.now_, std::move(body));
+    }
+    void forget_proposal(std::uint64_t number) override { node_.control.forget_proposal(number); }
+    std::uint64_t io(client::IoRequest request) override;
+    std::vector<client::DiskUser> disk_users() const override;
+    client::UsageReport stored_objects() const override;
+    client::CacheHitList cache_hits() const override;
+    client::TrafficReport traffic() const override { return counters.by_disk(node_.now_, state()); }
+    void stop_node() override { node_.told_to_stop = true; }
+    std::string change_disk(const std::string& path, client::DiskChange change) override;
+    LogLine::Level log_level() const override { return node_.options.log_level; }
+    void set_log_level(LogLine::Level level) override { node_.options.log_level = level; }
+    Random& random() override { return node_.rng; }
+    std::vector<NodeId> voters() const override;
+    std::vector<NodeId> unreachable_voters() const override { return node_.control.unreachable_voters(); }
+    std::vector<NodeId> gone_members() const override { return node_.control.gone_members(); }
+    std::string name_of(NodeId node) const override { return node_.control.name_of(node); }
+    bool takes_plain() const override { return node_.options.security.takes_plain && !node_.control.state().secure; }
+    std::string force_new_configuration() override {
+      return node_.control.force_new_configuration(node_.now_, node_.rng);
+    }
+    bool is_current(Time since) override;
+    bool knows_disks(Time since) override;
+    std::uint64_t submit(const front::Ticket& ticket, IoRequest&& io) override;
+    cluster::DiskLock holder(StreamId stream) const override {
+      return {node_.identity.id(), node_.identity.incarnation(), stream, 0};
+    }
+    void suggest(cluster::CommandBody body) override { node_.control.propose_untracked(node_.now_, std::move(body)); }
+    void abandon(const front::Front& front, StreamId stream) override;
+
+    front::NbdFront nbd;
+    front::ClientFront clients;
+    IoCounters counters;
+  };
+
+  // What the cluster state said when it was last acted on.
+  struct Seen {
+    Epoch epoch = 0;
+    std::uint64_t epoch_index = 0;
+    bool secure = false;
+    Level level = first_level;
   };
 
   // --- node.cpp
@@ -77,44 +137,14 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   void on_reply(Time now, NodeId from, peer::ObjectReply&& reply);
   void hand_out(Time now, Effects& fx);
   // Peers::Sink
+  std::string origin_of(StreamId stream) const override { return places.name_of_origin(stream); }
   void on_message(Time now, const peer::Hello& from, peer::Message&& message, StreamEffects& fx) override;
 
   // --- node_status.cpp
   NodeStatus status_at(Time now) const;
   std::string trouble_at(Time now) const;
   RecoveryStatus recovery_at(Time now) const;
-  // client::Backend and front::Host
-  std::string origin_of(StreamId stream) const override { return places.name_of_origin(stream); }
-  const cluster::State& state() const override { return control.state(); }
-  NodeStatus status() const override { return status_at(now_); }
-  std::uint8_t default_copies() const override { return options.default_copies; }
-  std::uint64_t propose(cluster::CommandBody body) override { return control.propose(now_, std::move(body)); }
-  void forget_proposal(std::uint64_t number) override { control.forget_proposal(number); }
-  std::uint64_t io(client::IoRequest request) override;
-  std::vector<client::DiskUser> disk_users() const override;
-  client::UsageReport stored_objects() const override;
-  client::CacheHitList cache_hits() const override;
-  client::TrafficReport traffic() const override { return counters.by_disk(now_, state()); }
   NodeMetrics metrics_at(Time now) const;
-  void stop_node() override { told_to_stop = true; }
-  std::string change_disk(const std::string& path, client::DiskChange change) override;
-  LogLine::Level log_level() const override { return options.log_level; }
-  void set_log_level(LogLine::Level level) override { options.log_level = level; }
-  Random& random() override { return rng; }
-  std::vector<NodeId> voters() const override;
-  std::vector<NodeId> unreachable_voters() const override { return control.unreachable_voters(); }
-  std::vector<NodeId> gone_members() const override { return control.gone_members(); }
-  std::string name_of(NodeId node) const override { return control.name_of(node); }
-  bool takes_plain() const override { return options.security.takes_plain && !control.state().secure; }
-  std::string force_new_configuration() override { return control.force_new_configuration(now_, rng); }
-  bool is_current(Time since) override;
-  bool knows_disks(Time since) override;
-  std::uint64_t submit(const front::Ticket& ticket, IoRequest&& io) override;
-  cluster::DiskLock holder(StreamId stream) const override {
-    return {identity.id(), identity.incarnation(), stream, 0};
-  }
-  void suggest(cluster::CommandBody body) override { control.propose_untracked(now_, std::move(body)); }
-  void abandon(const front::Front& front, StreamId stream) override;
 
   // --- What it is
   NodeOptions options;
@@ -128,7 +158,6 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   ReplicaEffects replica_fx;
   GatewayEffects gateway_fx;
   Carried carried;
-  SlotTable<front::Ticket> tickets;  // without a front: the scrub's
 
   // --- Machines
   control::Identity identity;
@@ -145,20 +174,15 @@ struct Node::Impl final : client::Backend, front::Host, Peers::Sink {
   std::unique_ptr<Gateway> gateway;
   std::optional<Chores> chores;
   cluster::Placement placement;
-  front::NbdFront nbd;
-  front::ClientFront clients;
-  IoCounters counters;
+  Fronts fronts{*this};
 
   // --- What it remembers itself
   bool serving = false;
   Time housekeeping_at = 0;
   Time looked_at_places = 0;
   Time leave_deadline = never;
-  Epoch seen_epoch = 0;
-  std::uint64_t seen_epoch_index = 0;
-  std::set<StreamId> proved;       // whose other end has proved who it is
-  bool secure = false;             // as the cluster state said last
-  Level seen_level = first_level;  // likewise
+  Seen seen;
+  std::set<StreamId> proved;  // whose other end has proved who it is
   std::vector<std::string> key_findings;
   bool told_to_stop = false;
 };

@@ -46,8 +46,8 @@ void NodeInvariants::check(const Node& node) {
        {n.store->check_state(), n.replica->check_state(), n.gateway->check_state(), n.chores->check_state(),
         n.peers.check_state(), n.control.check_state(), n.places.check_state()})
     SD_ASSERT(broken.empty(), broken.c_str());
-  n.clients.check_invariants();
-  n.nbd.check_invariants();
+  n.fronts.clients.check_invariants();
+  n.fronts.nbd.check_invariants();
 }
 
 }  // namespace sd

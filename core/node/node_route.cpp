@@ -1,6 +1,5 @@
 #include <algorithm>
 
-#include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/node/node_impl.hpp"
@@ -17,7 +16,7 @@ void Node::Impl::refresh(Time now, Effects& fx) {
   if (!gateway) return;
   const bool may = control.may_serve(now);
   if (may == serving) return;
-  SD_SOMETIMES(!may && !control.has_lease(now) && phase == Phase::running, lease_lost);
+  SD_SOMETIMES(!may && !control.lease().holds(now) && phase == Phase::running, lease_lost);
   serving = may;
   log(fx, may ? LogLine::Level::info : LogLine::Level::warning, may ? "serving" : "not serving: " + trouble_at(now));
   gateway->set_serving(now, may, gateway_fx);
@@ -49,8 +48,8 @@ void Node::Impl::settle_control(Time now, Effects& fx) {
   take_control_effects(now, fx);
   if (changed) state_changed(now, fx);
   if (std::exchange(control.effects().introduce_anew, false)) peers.introduce_anew(now, fx);
-  if (nbd.waits()) nbd.tick(now, fx);
-  if (clients.waits()) clients.tick(now, fx);
+  if (fronts.nbd.waits()) fronts.nbd.tick(now, fx);
+  if (fronts.clients.waits()) fronts.clients.tick(now, fx);
 }
 
 void Node::Impl::take_control_effects(Time now, Effects& fx) {
@@ -64,20 +63,20 @@ void Node::Impl::take_control_effects(Time now, Effects& fx) {
 void Node::Impl::state_changed(Time now, Effects& fx) {
   const cluster::State& state = control.state();
   const std::uint64_t index = state.epochs.empty() ? 0 : state.epochs.back().log_index;
-  if (index != seen_epoch_index || placement.periods().size() != state.epochs.size()) {
-    seen_epoch_index = index;
+  if (index != seen.epoch_index || placement.periods().size() != state.epochs.size()) {
+    seen.epoch_index = index;
     placement.follow(state);
-    if (state.epoch() != seen_epoch) {
-      seen_epoch = state.epoch();
-      std::string text = "epoch " + std::to_string(seen_epoch) + ":";
+    if (state.epoch() != seen.epoch) {
+      seen.epoch = state.epoch();
+      std::string text = "epoch " + std::to_string(seen.epoch) + ":";
       for (const auto& m : placement.current().record.members)
         text += " " + to_string(state.member(m.id)->address) + (m.up ? "" : " (down)");
       log(fx, LogLine::Level::info, std::move(text));
     }
     peers.turn_away_old_disks(now);
   }
-  if (std::exchange(secure, state.secure) != state.secure && secure) close_plain(fx);
-  if (std::exchange(seen_level, state.level) != state.level) peers.turn_away_misfits(fx);
+  if (std::exchange(seen.secure, state.secure) != state.secure && state.secure) close_plain(fx);
+  if (std::exchange(seen.level, state.level) != state.level) peers.turn_away_misfits(fx);
   refresh(now, fx);
   gateway->on_state(now, gateway_fx);
   replica->on_state(now, control.is_member(), replica_fx);
@@ -164,23 +163,13 @@ bool Node::Impl::carry_replies(Time now) {
 bool Node::Impl::carry_answers(Time now, Effects& fx) {
   const bool busy = !gateway_fx.done.empty() || !gateway_fx.proposals.empty() || !control.outcomes().empty();
   carried.done.swap(gateway_fx.done);
-  for (IoDone& done : carried.done) {
-    const front::Ticket* found = tickets.find(done.ticket);
-    SD_ASSERT(found, "a request is answered once");
-    const front::Ticket ticket = *found;
-    tickets.erase(done.ticket);
-    counters.on_answer(now, ticket, done.status);
-    if (ticket.front)
-      ticket.front->on_io(now, ticket, std::move(done), fx);
-    else
-      chores->on_compared(done);
-  }
+  for (IoDone& done : carried.done) fronts.on_done(now, std::move(done), fx);
   carried.done.clear();
   carried.commands.swap(gateway_fx.proposals);
   for (auto& body : carried.commands) control.propose_untracked(now, std::move(body));
   carried.commands.clear();
   carried.outcomes.swap(control.outcomes());
-  for (const auto& [number, result] : carried.outcomes) clients.on_proposed(number, result, fx);
+  for (const auto& [number, result] : carried.outcomes) fronts.clients.on_proposed(number, result, fx);
   carried.outcomes.clear();
   return busy;
 }
@@ -251,7 +240,7 @@ void Node::Impl::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
     case Asker::purge:
     case Asker::scrub:
       if (auto check = chores->on_reply(now, from, std::move(reply)))
-        submit({nullptr, 0, 0, check->kind, check->offset, 1}, std::move(*check));
+        fronts.submit({nullptr, 0, 0, check->kind, check->offset, 1}, std::move(*check));
       return;
     case Asker::stop:
       if (from == identity.id()) phase = Phase::stopped;

@@ -205,7 +205,7 @@ void Peers::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffe
 Endpoint Peers::up_elsewhere(Time now, const peer::Hello& hello) const {
   const auto* member = control_.state().member(hello.node);
   const bool elsewhere = member && member->up && member->incarnation != hello.incarnation &&
-                         member->address != hello.address && control_.has_lease(now);
+                         member->address != hello.address && control_.lease().holds(now);
   return elsewhere ? member->address : Endpoint{};
 }
 
@@ -303,7 +303,7 @@ void Peers::on_known_incarnation(Time now, Incarnation incarnation, const Endpoi
     return;
   }
   // The leader gives leases to the newest incarnation alone. So whoever says this is wrong, or lies.
-  if (control_.has_lease(now)) return;
+  if (control_.lease().holds(now)) return;
   fatal_ = "this node's disk is older than what the cluster knows of it: " + to_string(from) +
            " has seen its incarnation " + std::to_string(starts_of(incarnation)) +
            ", of which this disk knows nothing. Was its data directory restored from a backup or an image? Empty it to "

@@ -7,7 +7,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/ec/geometry.hpp"
-#include "core/replication/object_log.hpp"
+#include "core/replication/object.hpp"
 
 namespace sd::replication::coded {
 

@@ -5,7 +5,7 @@
 #include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
-#include "core/replication/object_log.hpp"
+#include "core/replication/object.hpp"
 
 namespace sd::replication {
 

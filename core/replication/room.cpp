@@ -1,7 +1,7 @@
 #include "core/replication/room.hpp"
 
 #include "core/base/limits.hpp"
-#include "core/replication/object_log.hpp"
+#include "core/replication/object.hpp"
 
 namespace sd::replication {
 

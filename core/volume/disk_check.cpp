@@ -159,7 +159,7 @@ bool DiskCheck::read_copies(const replication::Object& object, Checked& checked)
   op.kind = Op::Kind::check;
   op.sent = context_.now;
   // A member reads of a strip what is settled.
-  op.version = object.redundancy.coded() ? object.settled : objects_.acknowledged_version(object);
+  op.version = object.redundancy.coded() ? object.settled : objects_.writes().acknowledged_version(object);
   for (const NodeId member : object.acting)
     if (!contains(checked.read, member) && !(SD_BUG(check_skips_copies) && member != object.acting.front()))
       op.waiting_for.push_back(member);

@@ -317,7 +317,7 @@ void Volume::run_checks() {
 void Volume::start_flush(std::uint64_t io) {
   requests_.find(io)->parts_left = 1;
   requests_.find(io)->flushed_since = power_.time();
-  objects_.begin_settling(io);
+  objects_.writes().begin_settling(io);
   if (flushes_.start(io)) finish_part(io, 0, Status::ok, {});
 }
 
@@ -386,7 +386,7 @@ void Volume::finish_part(std::uint64_t id, std::uint32_t part, Status status, Pa
 
 void Volume::finish_io(std::uint64_t id) {
   const Io& io = *requests_.find(id);
-  if (io.flushed_since) objects_.end_settling(id, io.status == Status::ok);
+  if (io.flushed_since) objects_.writes().end_settling(id, io.status == Status::ok);
   if (io.flushed_since && io.status == Status::ok) power_.on_flushed(*io.flushed_since);
   if (!io.internal) {
     const bool keep = worth_keeping(io);
@@ -543,7 +543,7 @@ void Volume::repeat_operations() {
         return;
       case Op::Kind::query:
       case Op::Kind::establish: op.object->peering->repeat(op); return;
-      case Op::Kind::settle: objects_.repeat_settling(op); return;
+      case Op::Kind::settle: objects_.writes().repeat_settling(op); return;
       case Op::Kind::room: op.object->room.repeat(context_, op); return;
       case Op::Kind::flush: flushes_.send(id, op); return;
       case Op::Kind::inventory: recovery_.inventory().ask(); return;
@@ -552,7 +552,7 @@ void Volume::repeat_operations() {
       default: return;
     }
   });
-  for (const std::uint64_t id : late_reads) objects_.retry_read(id);
+  for (const std::uint64_t id : late_reads) objects_.reads().retry(id);
 }
 
 // Strips are settled by a flush: one of its own, if no client asks for any.

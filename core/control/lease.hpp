@@ -1,0 +1,50 @@
+// The lease of one process as its holder knows it, and how fresh that process's cluster state is. Both come with the
+// leader's answer to one question. The leader's side: leadership.hpp.
+//
+// - A lease counts from the sending of the question, by the holder's clock: a slow answer never lengthens it.
+// - The answer names the leader's commit index. Once that is applied, the state holds all that was decided before the
+//   question was sent (the read index of Ongaro's dissertation, 6.4).
+#pragma once
+#include <algorithm>
+#include <cstdint>
+
+#include "core/base/time.hpp"
+
+namespace sd::control {
+
+class Lease {
+ public:
+  explicit Lease(Time length) : length_(length) {}
+
+  bool holds(Time now) const { return now < until_; }
+  Time until() const { return until_; }
+  void extend_from(Time from) { until_ = std::max(until_, from + length_); }
+  void give_up() { until_ = 0; }
+
+  bool renewal_due(Time now) const { return now - asked_ >= length_ / 6; }
+  // A question was sent a moment ago: its answer will wake those who wait for a fresh state.
+  bool answer_due(Time now) const { return current_as_of_ < asked_ && now - asked_ < milliseconds(10); }
+  void on_asked(Time now) { asked_ = now; }
+
+  // The state holds all that was decided before `since`.
+  bool is_current(Time since) const { return current_as_of_ >= since; }
+  void on_answer(Time sent, std::uint64_t committed, std::uint64_t applied) {
+    // An index that is waited for is not replaced: under a steady stream of commands none would ever be reached.
+    if (awaited_.sent > current_as_of_ && committed > applied) return;
+    awaited_ = {sent, committed};
+    on_applied(applied);
+  }
+  void on_applied(std::uint64_t applied) {
+    if (applied >= awaited_.committed) current_as_of_ = std::max(current_as_of_, awaited_.sent);
+  }
+
+ private:
+  Time length_;
+  Time until_ = 0, asked_ = 0, current_as_of_ = 0;
+  struct {
+    Time sent = 0;
+    std::uint64_t committed = 0;
+  } awaited_;
+};
+
+}  // namespace sd::control

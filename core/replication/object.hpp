@@ -1,0 +1,96 @@
+// One object as its owner knows it. Its states and invariants: object_log.hpp.
+#pragma once
+#include <deque>
+#include <memory>
+#include <vector>
+
+#include "core/base/limits.hpp"
+#include "core/replication/context.hpp"
+#include "core/replication/peering.hpp"
+#include "core/replication/room.hpp"
+
+namespace sd::replication {
+
+// What an object that is not ready remembers from one attempt at peering to the next; over when it is ready.
+struct Doubts {
+  Time retry_at = never;  // of peering that could not go on
+  // not ready in this generation, but these members hold what counts, and no other can
+  ActingSet readable;
+  ActingSet bad_sources;   // a pull from them failed: they cannot read their copy
+  bool waits = false;      // said so in the log
+  bool told_lost = false;  // likewise
+  // Versions that were given to winners and not by all members taken yet, each with its `adopted`: being above the
+  // writes under way does not mean including them.
+  std::vector<std::pair<Version, Version>> established;
+};
+
+struct Object {
+  Oid oid;
+  bool ready = false;  // in the current generation
+  Redundancy redundancy;
+  ActingSet acting;
+  std::vector<std::uint8_t> strips;  // of an erasure-coded one: which each acting member holds, or is to hold
+  std::unique_ptr<Peering> peering;
+  Doubts doubts;
+  Room room;
+  ActingSet damaged;  // members whose damaged blocks are to be replaced by the next peering
+
+  // The versions that were given out.
+  Version version;          // the newest
+  Version blank;            // one at which it held nothing but zeros
+  std::uint32_t round = 0;  // of peering in this generation ...
+  // ... in which writes were sent: the next peering needs a new one, or a late write could slip in
+  bool round_used = false;
+  std::deque<std::uint64_t> writes;   // sent, not yet acknowledged by all; in version order
+  std::deque<std::uint64_t> waiting;  // not yet sent, in order of arrival
+  // Of an erasure-coded object: writes that wait for what they must know of the strips, in order of arrival; and reads
+  // of whole rows.
+  std::deque<std::uint64_t> preparing;
+  std::vector<std::uint64_t> row_reads;
+  // Members have made all up to this version their own: they cannot go back behind it. What is newer is held by all for
+  // good once a flush says so, and is settled then: never before, or after a loss of power too few strips of any one
+  // version might be left.
+  Version settled;
+  std::uint64_t settling = 0;  // the operation that tells them; 0: none
+  std::uint32_t reads = 0;     // sent
+  Time resent_at = 0;          // writes, to a member that lacked some
+  // writes that the winner of peering held already, ordered: asked for again, they are done
+  std::vector<Origin> known;
+  std::vector<Origin> forgotten;  // others that it may have held: nobody remembers
+
+  bool unpeered() const { return !ready && !peering; }
+  // Nothing keeps it from being peered now.
+  bool may_be_peered(Time now) const { return unpeered() && (doubts.retry_at == never || now >= doubts.retry_at); }
+  bool has_work() const { return !writes.empty() || !waiting.empty() || !preparing.empty() || reads > 0 || peering; }
+  // Nothing was written to it, but perhaps the decision that this is so.
+  bool holds_nothing() const { return ready && version == blank && !has_work(); }
+  // Forgetting it loses nothing but time: it is peered again when touched.
+  bool forgettable() const {
+    const bool all_settled = !ready || !redundancy.coded() || settled == version;
+    return !has_work() && doubts.retry_at == never && damaged.empty() && known.empty() && forgotten.empty() &&
+           all_settled && settling == 0;
+  }
+  // Of an acting member of an erasure-coded one.
+  std::uint8_t strip_of(NodeId member) const {
+    return strips[static_cast<std::size_t>(std::ranges::find(acting, member) - acting.begin())];
+  }
+  // Who may be asked for data.
+  const ActingSet& readers() const { return ready ? acting : doubts.readable; }
+};
+
+inline bool is_whole_zero(const Op& op) { return op.kind == Op::Kind::zero && op.length == limits::object_size; }
+
+// What reads and writes under way may ask of whoever decides when operations begin.
+class Queues {
+ public:
+  virtual Object* find(Oid oid) = 0;
+  // Something has ended, or is in line again: what may go now is begun.
+  virtual void pump(Object& object) = 0;
+  // Whatever is known of it is in doubt: its members are asked anew.
+  virtual void demote(Object& object) = 0;
+
+ protected:
+  ~Queues() = default;
+};
+
+}  // namespace sd::replication

@@ -1,0 +1,222 @@
+#include "core/replication/writes.hpp"
+
+#include <algorithm>
+
+#include "core/base/sim_bug.hpp"
+#include "core/ec/geometry.hpp"
+
+namespace sd::replication {
+
+using member_set::add_sorted;
+using member_set::contains;
+using member_set::take;
+
+namespace {
+
+constexpr Time resend_interval = milliseconds(20);
+constexpr Time repeat_after = seconds(1);  // a write without an answer is sent again
+// An erasure code leaves no member room for more writes than this that are not settled.
+constexpr std::uint64_t most_unsettled = peer::max_pending - 2;
+
+}  // namespace
+
+void Writes::start(Object& object, std::uint64_t id) {
+  Op& op = *context_.ops.find(id);
+  if (op.coded && op.coded->fragments.empty()) coded::make_fragments(context_, object, op);
+  op.previous = object.version;
+  op.version = {Version::generation_of(context_.generation, object.round), object.version.sequence + 1};
+  object.round_used = true;
+  object.version = op.version;
+  object.writes.push_back(id);
+  op.waiting_for = object.acting;
+  op.sent = context_.now;
+  op.repeats = 0;
+  if (object.redundancy.coded()) note_unsettled(op);
+  for (const NodeId member : object.acting) send(object, id, op, member);
+}
+
+void Writes::note_unsettled(const Op& op) {
+  std::size_t most = 0;
+  if (op.coded)
+    for (const CodedIo::Fragment& fragment : op.coded->fragments) most = std::max(most, fragment.bytes.size());
+  settling_.on_sent(limits::block_size + most);
+}
+
+void Writes::send(const Object& object, std::uint64_t id, const Op& op, NodeId member) {
+  Request request = context_.make(op.kind == Op::Kind::zero ? Request::Op::zero : Request::Op::write, id, object.oid);
+  request.version = op.version;
+  request.previous = op.previous;
+  request.offset = op.offset;
+  request.length = op.length;
+  request.origin = op.origin;
+  if (object.redundancy.coded())
+    fill_fragment(object, op, member, request);
+  else
+    request.payload = op.payload;
+  context_.send(member, std::move(request));
+}
+
+void Writes::fill_fragment(const Object& object, const Op& op, NodeId member, Request& request) const {
+  request.strip = object.strip_of(member);
+  request.settled = object.settled;
+  if (!op.coded) {  // all of it becomes zeros
+    request.offset = 0;
+    request.length = ec::Geometry(object.redundancy).strip_size();
+    return;
+  }
+  const CodedIo::Fragment& fragment = op.coded->fragments[request.strip - 1u];
+  request.op = Request::Op::write;
+  request.offset = fragment.offset;
+  request.length = fragment.length;
+  request.delta = fragment.delta;
+  if (!fragment.bytes.empty()) request.payload.push_back(fragment.bytes);
+}
+
+void Writes::on_reply(std::uint64_t id, Op& op, NodeId from, const Reply& reply) {
+  Object& object = *op.object;
+  // While the object is being peered the answer may concern what peering is about to redo; it asks again for what it
+  // needs.
+  if (!object.ready || reply.generation != context_.generation) return;
+  switch (reply.status) {
+    case Status::ok: on_acknowledged(object, id, from); return;
+    case Status::behind: on_gap(object, id, from); return;
+    case Status::damaged:
+    case Status::invalid:
+    case Status::no_space: on_refused_write(object, id, op, from, reply.status); return;
+    case Status::busy:
+      // No room for more that is not settled: sent again, when some is.
+      if (object.redundancy.coded()) settling_.on_refused(object.oid);
+      return;
+    default: return;  // sent again, or redone in the next generation
+  }
+}
+
+void Writes::on_acknowledged(Object& object, std::uint64_t id, NodeId from) {
+  add_sorted(context_.dirty, from);
+  // A member holds a prefix of the object's history, so this answer is one to all writes before as well.
+  for (const std::uint64_t earlier : object.writes) {
+    take(context_.ops.find(earlier)->waiting_for, from);
+    if (earlier == id) break;
+  }
+  if (SD_BUG(ack_before_all_members)) context_.ops.find(object.writes.front())->waiting_for.clear();
+  while (!object.writes.empty() && context_.ops.find(object.writes.front())->waiting_for.empty()) {
+    const std::uint64_t done = object.writes.front();
+    object.writes.pop_front();
+    if (object.redundancy.coded()) settling_.add(object.oid);
+    context_.finish(done, Status::ok);
+  }
+  queues_.pump(object);
+}
+
+// The member lacks a write before this one. If that is still under way its message was lost with a connection: send it
+// again, and what follows it. If not, the two have parted.
+void Writes::on_gap(Object& object, std::uint64_t id, NodeId from) {
+  const auto lost = std::ranges::find_if(
+      object.writes, [&](std::uint64_t w) { return contains(context_.ops.find(w)->waiting_for, from); });
+  if (lost == object.writes.end() || *lost == id) {
+    queues_.demote(object);
+    return;
+  }
+  if (context_.now - object.resent_at < resend_interval) return;
+  object.resent_at = context_.now;
+  for (auto at = lost; at != object.writes.end(); ++at)
+    if (const Op& again = *context_.ops.find(*at); contains(again.waiting_for, from)) send(object, *at, again, from);
+}
+
+void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, NodeId from, Status status) {
+  if (status == Status::damaged && !op.failures.repaired) {
+    op.failures.repaired = true;
+    // repaired by peering, which then sends the write again
+    if (!contains(object.damaged, from)) object.damaged.push_back(from);
+    queues_.demote(object);
+    return;
+  }
+  std::erase(object.writes, id);
+  context_.finish(id, status == Status::no_space ? Status::no_space : Status::io_error);
+  queues_.demote(object);
+}
+
+void Writes::repeat(const Object& object) {
+  for (const std::uint64_t id : object.writes) {
+    Op& op = *context_.ops.find(id);
+    if (context_.now - op.sent < repeat_after << std::min(op.repeats, 4u)) continue;
+    op.sent = context_.now;
+    ++op.repeats;
+    for (const NodeId member : op.waiting_for) send(object, id, op, member);
+  }
+}
+
+// --- Settling
+
+bool Writes::too_much_unsettled(const Object& object) {
+  const std::uint64_t next = object.version.sequence + object.preparing.size() + 1;
+  if (next - object.settled.sequence < most_unsettled) return false;
+  settling_.hurry();
+  return true;
+}
+
+void Writes::begin_settling(std::uint64_t flush) {
+  settling_.begin(flush, [&](Oid oid) {
+    const Object* object = queues_.find(oid);
+    return object && object->ready ? std::optional(acknowledged_version(*object)) : std::nullopt;
+  });
+}
+
+void Writes::end_settling(std::uint64_t flush, bool ok) {
+  for (const auto& [oid, version] : settling_.end(flush)) {
+    Object* object = queues_.find(oid);
+    if (!object || !object->ready) continue;
+    if (object->settled < version && ok) {
+      object->settled = version;
+      start_settling(*object);
+    }
+    if (object->settled < acknowledged_version(*object)) settling_.add(oid);
+    queues_.pump(*object);
+  }
+}
+
+void Writes::start_settling(Object& object) {
+  context_.ops.erase(object.settling);
+  Op op;
+  op.kind = Op::Kind::settle;
+  op.object = &object;
+  op.sent = context_.now;
+  op.waiting_for = object.acting;
+  object.settling = context_.ops.insert(std::move(op));
+  for (const NodeId member : object.acting) send_settling(object, member);
+}
+
+void Writes::on_settle_reply(std::uint64_t id, Op& op, NodeId from, const Reply& reply) {
+  if (reply.generation != context_.generation || (reply.status != Status::ok && reply.status != Status::behind)) return;
+  take(op.waiting_for, from);
+  if (!op.waiting_for.empty()) return;
+  op.object->settling = 0;
+  context_.ops.erase(id);
+  send_refused();
+}
+
+void Writes::send_refused() {
+  for (const Oid oid : settling_.take_refused()) {
+    const Object* object = queues_.find(oid);
+    if (!object || !object->ready) continue;
+    for (const std::uint64_t id : object->writes) {
+      Op& op = *context_.ops.find(id);
+      op.sent = context_.now;
+      for (const NodeId member : op.waiting_for) send(*object, id, op, member);
+    }
+  }
+}
+
+void Writes::repeat_settling(Op& op) {
+  op.sent = context_.now;
+  for (const NodeId member : op.waiting_for) send_settling(*op.object, member);
+}
+
+void Writes::send_settling(const Object& object, NodeId member) {
+  Request request = context_.make(Request::Op::settle, object.settling, object.oid);
+  request.strip = object.strip_of(member);
+  request.version = object.settled;
+  context_.send(member, std::move(request));
+}
+
+}  // namespace sd::replication
