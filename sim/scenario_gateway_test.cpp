@@ -105,6 +105,52 @@ TEST(Gateways, TwoThatWriteOneDiskDoNotUndoEachOther) {
   EXPECT_EQ(s.settle(), "");
 }
 
+// Node 0 owns the disk; nodes 3 and 4 store nothing.
+struct Forwarding : Scenario {
+  Forwarding() : Scenario({.nodes = 5, .copies = 3, .gateways = 2, .lease = seconds(3)}) {
+    for (const std::uint32_t node : {0u, 3u, 4u}) EXPECT_EQ(write(node, 0, 8), Answer::ok);
+  }
+  // Members forget whose the writes so far were; then they are asked anew.
+  void bury(std::uint32_t gateway) {
+    for (std::size_t i = 0; i < 2 * max_recent; ++i) ASSERT_EQ(write(gateway, 0, 8), Answer::ok);
+    restart(leader() == 1 ? 2 : 1);
+  }
+  void restart(std::uint32_t node) {
+    kill({node});
+    start({node});
+    EXPECT_TRUE(until([&] { return serves(node); }));
+  }
+};
+
+TEST(ForwardedWrite, ThatWasLostWithAConnectionAndOvertakenDoesNotFail) {
+  Forwarding s;
+  s.one_way({3}, {0});
+  const auto lost = s.ask(OpClass::write, 3, 8, 8);
+  s.run(milliseconds(5));
+  s.reject({3}, {0});
+  s.run(milliseconds(5));
+  s.heal_network();
+  s.run(milliseconds(300));
+  s.bury(3);
+  EXPECT_EQ(s.wait(lost), Answer::ok);
+  EXPECT_EQ(s.settle(), "");
+}
+
+TEST(ForwardedWrite, ThatAnEarlierProcessCarriedOutIsKnownThoughMembersForgetIt) {
+  Forwarding s;
+  s.one_way({0}, {3});
+  const auto unanswered = s.ask(OpClass::write, 3, 0, 8);
+  s.run(milliseconds(20));
+  EXPECT_EQ(s.read(0, 0, 8), Answer::ok);
+  s.reject({0}, {3});  // the answer is lost
+  s.pause(3, seconds(10));
+  s.restart(0);
+  s.bury(4);
+  s.heal_network();
+  EXPECT_EQ(s.wait(unanswered), Answer::ok);
+  EXPECT_EQ(s.settle(), "");
+}
+
 TEST(Gateways, AnOwnersDeathUnlocksItsDiskWithoutAnOperator) {
   for (std::uint32_t victim = 0; victim < 3; ++victim) {
     Scenario s({.nodes = 3, .copies = 3});

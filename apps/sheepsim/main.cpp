@@ -225,6 +225,7 @@ constexpr OfDataPlane of_data_plane[] = {
     {SimBug::forward_with_fewer, true},  {SimBug::settle_before_flush, true}, {SimBug::stale_parity, true},
     {SimBug::one_strip_for_two, true},   {SimBug::mixed_rows, true},          {SimBug::pull_all_at_once, false},
     {SimBug::take_fenced_writes, false}, {SimBug::lock_over_writes, false},   {SimBug::move_unflushed, false},
+    {SimBug::keep_abandoned, false},     {SimBug::apply_before_sync, false},
 };
 
 bool try_data_plane(const SimBugInfo& bug) {
@@ -271,16 +272,30 @@ constexpr SimBug of_scenarios[] = {
     SimBug::full_counts_as_copy,    SimBug::drained_too_early,    SimBug::stale_store_view,
     SimBug::repeat_writes,          SimBug::forget_origins,       SimBug::purge_once,
     SimBug::move_under_writes,      SimBug::old_disk_joins,       SimBug::adopt_unwritten,
-    SimBug::place_under_replay,     SimBug::deny_before_log,      SimBug::lease_from_grant};
+    SimBug::place_under_replay,     SimBug::deny_before_log,      SimBug::lease_from_grant,
+    SimBug::remove_one_by_one};
 
-// These take hundreds of seeds or more: --common leaves them out.
-constexpr SimBug rare_bugs[] = {
-    SimBug::apply_before_sync, SimBug::repair_unchecked,   SimBug::raft_learner_counts, SimBug::remove_one_by_one,
-    SimBug::keep_abandoned,    SimBug::ignore_generation,  SimBug::move_unflushed,      SimBug::one_incarnation_for_all,
-    SimBug::stale_exports,     SimBug::sweep_skips_changed};
+// These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
+struct RareBug {
+  SimBug bug;
+  std::vector<std::string> words{};
+};
+const RareBug rare_bugs[] = {
+    {SimBug::repair_unchecked},
+    {SimBug::raft_learner_counts},
+    {SimBug::ignore_generation},
+    {SimBug::move_unflushed},
+    {SimBug::stale_exports, {"operates=1"}},
+    {SimBug::sweep_skips_changed, {"baselines=1", "final_power=0"}},
+    {SimBug::one_incarnation_for_all,
+     {"nodes=5", "gateways=0", "witnesses=0", "ops=10", "faults=kill,power_all", "fault_gap=100000000",
+      "fault_length=200000000", "chaos=12000000000"}},
+};
 
-int try_bug(std::uint64_t first, std::uint64_t last, const BatchOptions& options, const SimBugInfo& bug) {
+int try_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, const SimBugInfo& bug) {
   if (try_script(bug) || try_data_plane(bug)) return 0;
+  const auto rare = std::ranges::find(rare_bugs, bug.id, &RareBug::bug);
+  if (rare != std::end(rare_bugs) && options.overrides.empty()) options.overrides = rare->words;
   Report report;
   std::uint64_t seed = 0;
   const auto start = Clock::now();
@@ -498,7 +513,7 @@ int main(int argc, char** argv) {
       std::size_t tried = 0;
       for (const SimBugInfo& each : sim_bugs) {
         const bool scenario = std::ranges::find(of_scenarios, each.id) != std::end(of_scenarios);
-        const bool rare = std::ranges::find(rare_bugs, each.id) != std::end(rare_bugs);
+        const bool rare = std::ranges::find(rare_bugs, each.id, &RareBug::bug) != std::end(rare_bugs);
         if (each.id == SimBug::count || scenario || (rare && common_bugs)) continue;
         ++tried;
         missed += try_bug(first, last, options, each);

@@ -7,6 +7,8 @@
 #include "core/base/random.hpp"
 #include "core/cluster/some_members.hpp"
 
+#include "core/base/sim_bug.hpp"
+
 namespace sd::control {
 
 namespace {
@@ -55,6 +57,11 @@ TEST(Leadership, ThoseThatFellSilentTogetherAreTakenOutTogether) {
   leader.on_granted(seconds(5) + milliseconds(400), 3, 0, {});
   EXPECT_EQ(ids(leader.silent(seconds(8) + milliseconds(600), state, 1, nobody_gone)), Ids{});
   EXPECT_EQ(ids(leader.silent(seconds(9), state, 1, nobody_gone)), (Ids{2, 3}));
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::remove_one_by_one;
+  EXPECT_EQ(ids(leader.silent(seconds(9), state, 1, nobody_gone)), Ids{2}) << "this is what the test is to notice";
+  planted_bug = SimBug::count;
+#endif
 }
 
 TEST(Leadership, WhoIsGivenTheLogAndNeverBecomesAMemberIsAStranger) {

@@ -10,6 +10,8 @@
 
 namespace sd {
 
+using replication::Attempt;
+
 namespace {
 constexpr Time tick_interval = milliseconds(250);
 constexpr Time repeat_after = seconds(2);
@@ -105,9 +107,12 @@ void Gateway::convert(Time now, GatewayEffects& out) {
     if (const auto* vdi = state_.find(vid); vdi->owner == self_) conversion(now, *vdi);
 }
 
-// It was handed to an earlier owner, which may have carried it out where nobody can look any more.
-bool Gateway::may_be_carried_out_twice(const Pending& p, const cluster::Vdi& vdi) const {
-  return changes(p.request.kind) && p.first_index < state_.generation(vdi.vid) && p.first_index < vdi.moved_all;
+// A gateway that knew of this owner and this process when it first sent a request has sent it to no other. And this
+// process begins a change once (forwarder.hpp), unless a volume gives it back.
+Attempt Gateway::attempt_of(const Pending& p, const cluster::Vdi& vdi) {
+  if (member_since_ == 0) member_since_ = state_.applied;
+  if (p.interrupted || !changes(p.request.kind)) return Attempt::any;
+  return p.first_index >= std::max(vdi.owner_since, member_since_) ? Attempt::first : Attempt::first_here;
 }
 
 // Whether the disk's lock, as this node knows it, lets the request through. Stale: its gateway has to look again.
@@ -198,7 +203,10 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
   Pending& p = *pending_.find(id);
   const IoRequest& r = p.request;
   if (p.first_index == 0) p.first_index = state_.applied;
-  if (may_be_carried_out_twice(p, vdi)) {
+  const Attempt attempt = attempt_of(p, vdi);
+  // An earlier owner may have carried it out before the disk was converted, where nobody can look any more.
+  if (changes(r.kind) && attempt != Attempt::first &&
+      p.first_index < std::min(state_.generation(vdi.vid), vdi.moved_all)) {
     out.volume.notices.push_back("VDI " + vdi.name +
                                  ": a write came too late to know whether it was carried out before; it fails");
     finish(now, id, Status::io_error, {}, out);
@@ -214,9 +222,11 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
   }
   p.where = Pending::Where::volume;
   p.converted = false;
+  forwarded_.erase(std::exchange(p.number, 0));
   waiting_.erase(id);
   IoRequest copy = r;
   copy.first_index = p.first_index;
+  copy.attempt = attempt;
   if (vdi.successor == 0 || r.kind == IoRequest::Kind::owners) {
     volume(now, r.vid, out).submit(now, id, std::move(copy), out.volume);
     return;
@@ -330,13 +340,16 @@ void Gateway::ask_ancestor(Time now, AncestorRequest&& asked, GatewayEffects& ou
 }
 
 void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, GatewayEffects& out) {
-  if (p.number == 0) {
+  const std::uint64_t since = state_.find(p.request.vid)->owner_since;
+  if (p.number == 0 || since != p.owner_index) {
+    forwarded_.erase(p.number);
     p.number = next_number_++;
     forwarded_[p.number] = id;
   }
   p.where = Pending::Where::forwarded;
   p.sent_to = owner;
-  p.owner_index = state_.find(p.request.vid)->owner_since;
+  p.process = state_.member(owner)->incarnation;
+  p.owner_index = since;
   // What takes long on a slow path would never end if it were always begun anew.
   p.again_at = now + (repeat_after << std::min(p.repeats++, 4u));
   peer::GatewayRequest message;
@@ -365,22 +378,16 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
 }
 
 void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, GatewayEffects& out) {
-  // As many as an honest gateway has under way, and those that are answered while one of them takes long. One that has
-  // more asks again until the oldest are over; from one that never says so nothing more is taken.
-  constexpr std::size_t max_known = 1u << 18;
-  if (!state_.member(from)) return;
-  Forwarder& forwarder = forwarders_[from];
-  if (message.id < forwarder.oldest) return;  // late: its sender no longer waits for it
-  forwarder.oldest = std::max(forwarder.oldest, message.oldest);
-  forwarder.known.erase(forwarder.known.begin(), forwarder.known.lower_bound(forwarder.oldest));
-  if (forwarder.known.size() >= max_known && !forwarder.known.contains(message.id)) return;
-  const auto [at, fresh] = forwarder.known.try_emplace(message.id, false, Status::ok);
-  SD_SOMETIMES(!fresh, forward_repeated);
-  if (!fresh) {
-    if (at->second.first) out.messages.emplace_back(from, peer::GatewayReply{message.id, at->second.second, {}});
-    return;
-  }
+  using Stage = Forwarder::Known::Stage;
+  Forwarder::Known* known = state_.member(from) ? forwarders_[from].on_request(message.id, message.oldest) : nullptr;
+  if (!known) return;
+  SD_SOMETIMES(known->stage != Stage::to_begin, forward_repeated);
+  if (known->stage == Stage::answered)
+    out.messages.emplace_back(from, peer::GatewayReply{message.id, known->status, {}});
+  if (known->stage != Stage::to_begin) return;
+  known->stage = Stage::under_way;
   Pending pending;
+  pending.interrupted = known->interrupted;
   pending.from = from;
   pending.from_id = message.id;
   pending.owner_index = message.owner_index;
@@ -416,14 +423,7 @@ void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, G
   } else if (p.from == 0) {
     out.done.push_back({p.ticket, status, std::move(payload)});
   } else {
-    if (auto& known = forwarders_[p.from].known; known.contains(p.from_id)) {
-      // A refusal is no effect: the same request may come again when this node owns the disk.
-      // And what changes nothing may be done again.
-      if (status == Status::stale || !changes(p.request.kind))
-        known.erase(p.from_id);
-      else
-        known[p.from_id] = {true, status};
-    }
+    forwarders_[p.from].on_answer(p.from_id, status, changes(p.request.kind), p.interrupted);
     out.messages.emplace_back(p.from, peer::GatewayReply{p.from_id, status, std::move(payload)});
   }
   if (p.number != 0) forwarded_.erase(p.number);
@@ -533,6 +533,7 @@ void Gateway::answer(Time now, IoDone&& done, GatewayEffects& out) {
   }
   Pending* p = pending_.find(done.ticket);
   if (!p) return;
+  p->interrupted = true;
   if (p->from != 0) {
     finish(now, done.ticket, Status::stale, {}, out);
   } else if (p->abandoned) {
@@ -561,6 +562,7 @@ void Gateway::route_waiting(Time now, GatewayEffects& out) {
 }
 
 void Gateway::on_state(Time now, GatewayEffects& out) {
+  if (const auto* me = state_.member(self_); !me || !me->up) member_since_ = 0;
   for (auto& [vid, volume] : volumes_) volume->on_state(now, out.volume);
   collect(now, out);
   convert(now, out);
@@ -572,19 +574,21 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
   });
   std::erase_if(forwarders_, [&](const auto& entry) { return !state_.member(entry.first); });
   cuts_.keep([&](Vid vid) { return state_.unsealed().contains(vid) && state_.find(vid)->owner == self_; });
-  // Forwarded to a node that is not the owner now, or is again and was not in between.
+  // Forwarded to a node that is not the owner now, or is again and was not in between; or to a process that is over.
   std::vector<std::uint64_t> lost;
   for (const auto& [number, id] : forwarded_) {
     const Pending& p = *pending_.find(id);
     const auto* vdi = state_.find(p.request.vid);
-    const auto* owner = state_.member(p.sent_to);
     const bool other_entry =  // see route()
         p.request.kind == IoRequest::Kind::owners && state_.disk(p.request.vid, p.request.created_index) != vdi;
-    if (!vdi || other_entry || vdi->owner_since != p.owner_index || !owner || !owner->up) lost.push_back(id);
+    if (!vdi || other_entry || vdi->owner_since != p.owner_index || !state_.is_up(p.sent_to, p.process))
+      lost.push_back(id);
   }
   for (const std::uint64_t id : lost) {
     Pending& p = *pending_.find(id);
-    forwarded_.erase(std::exchange(p.number, 0));
+    // The same process may come back as the owner: it knows by the number what it has begun.
+    if (!changes(p.request.kind)) forwarded_.erase(std::exchange(p.number, 0));
+    p.repeats = 0;
     p.where = Pending::Where::waiting;
     waiting_.insert(id);
   }
@@ -632,7 +636,7 @@ void Gateway::tick(Time now, GatewayEffects& out) {
   reclaim(now, out);
   std::vector<std::uint64_t> late;
   for (const auto& [number, id] : forwarded_)
-    if (now >= pending_.find(id)->again_at) late.push_back(id);
+    if (now >= pending_.find(id)->again_at && !waiting_.contains(id)) late.push_back(id);
   for (const std::uint64_t id : late) {
     Pending& p = *pending_.find(id);
     // The disk may have gone on as another entry since, and its lock with it.
@@ -693,15 +697,15 @@ std::string Gateway::check_state() const {
     if (std::string broken = volume->check_state(); !broken.empty()) return broken;
   for (const auto& [vid, conversion] : conversions_)
     if (std::string broken = conversion->check_state(); !broken.empty()) return broken;
-  if (waiting_.size() + forwarded_.size() > pending_.size()) return "a request is in one place";
   for (const std::uint64_t id : waiting_) {
     const Pending* pending = pending_.find(id);
     if (!pending || pending->where != Pending::Where::waiting) return "what waits is a request that waits";
   }
   for (const auto& [number, id] : forwarded_) {
     const Pending* pending = pending_.find(id);
-    if (!pending || pending->where != Pending::Where::forwarded || pending->number != number)
+    if (!pending || pending->where == Pending::Where::volume || pending->number != number)
       return "what was forwarded is a request under that number";
+    if (pending->where == Pending::Where::waiting && !waiting_.contains(id)) return "a request is in one place";
     if (number >= next_number_) return "a number is given out before it is used";
   }
   return {};

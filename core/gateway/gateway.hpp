@@ -18,6 +18,7 @@
 
 #include "core/gateway/conversion.hpp"
 #include "core/gateway/cuts.hpp"
+#include "core/gateway/forwarder.hpp"
 #include "core/gateway/reclaim.hpp"
 #include "core/volume/volume.hpp"
 
@@ -78,13 +79,15 @@ class Gateway {
     IoRequest request;
     Where where = Where::waiting;
     NodeId sent_to = 0;
+    Incarnation process = 0;        // of that node
     std::uint64_t owner_index = 0;  // log index since which the node that it was sent to owns the disk
     std::uint64_t first_index = 0;  // applied of the log when it was first handed to an owner; 0: it was not yet
     std::uint64_t lock_index = 0;   // of the disk's lock under which it was made
-    std::uint64_t number = 0;       // of a forwarded request
+    std::uint64_t number = 0;       // of one that was forwarded; a change keeps it while that owner stays
     Time again_at = 0;              // forwarded: then it is sent once more ...
     unsigned repeats = 0;           // ... as it was so often
     bool abandoned = false;         // only while a volume has it
+    bool interrupted = false;       // a volume of this process gave it back, perhaps carried out
     bool converted = false;         // it went to the volume through the disk's conversion
     // Of a question that a volume of this node has for an ancestor of its disk: whose it is, which volume's (a disk may
     // get another; 0: the answer is for the reclaiming of that disk), and its number there.
@@ -103,17 +106,12 @@ class Gateway {
     std::uint64_t part = 0;
     For purpose = For::conversion;
   };
-  // What is known of another gateway's requests.
-  struct Forwarder {
-    std::uint64_t oldest = 0;
-    std::map<std::uint64_t, std::pair<bool, Status>> known;  // answered?, how
-  };
 
   void route(Time now, std::uint64_t id, GatewayEffects& out);
   void forward(Time now, std::uint64_t id, Pending& pending, NodeId owner, GatewayEffects& out);
   void finish(Time now, std::uint64_t id, Status status, Payload&& payload, GatewayEffects& out);
   void collect(Time now, GatewayEffects& out);
-  bool may_be_carried_out_twice(const Pending& pending, const cluster::Vdi& vdi) const;
+  replication::Attempt attempt_of(const Pending& pending, const cluster::Vdi& vdi);
   Status judge_lock(Pending& pending, const cluster::Vdi& vdi) const;
   bool earlier_changes_are_over(const cluster::Vdi& vdi);
   Volume& volume(Time now, Vid vid, GatewayEffects& out);
@@ -139,6 +137,7 @@ class Gateway {
   replication::Limits limits_;
   BlockCache* cache_;
   bool serving_ = false;
+  std::uint64_t member_since_ = 0;  // a log index since which this process is up without a break; 0: none yet
   std::map<Vid, std::unique_ptr<Volume>> volumes_;
   std::map<Vid, std::uint64_t> volume_numbers_;
   std::uint64_t last_volume_ = 0;

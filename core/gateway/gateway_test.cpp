@@ -87,6 +87,29 @@ TEST_F(GatewayTest, AnOwnerThatIsOneAgainIsAskedAnew) {
   EXPECT_GT(second[0].id, first[0].id);
 }
 
+TEST_F(GatewayTest, AnOwnerThatHasStartedAgainIsAskedAtOnce) {
+  owned_by(other, 10);
+  gateway_.submit(now_, 1, write_request(), fx_);
+  ASSERT_EQ(sent().size(), 1u);
+  state_.members[other].incarnation = 2;
+  gateway_.on_state(now_, fx_);
+  EXPECT_EQ(sent().size(), 1u);
+}
+
+TEST_F(GatewayTest, AnOwnerThatWasDownForAWhileIsAskedUnderTheSameNumber) {
+  owned_by(other, 10);
+  gateway_.submit(now_, 1, write_request(), fx_);
+  const std::uint64_t number = sent().at(0).id;
+  state_.members[other].up = false;
+  gateway_.on_state(now_, fx_);
+  pass(seconds(3));
+  EXPECT_TRUE(sent().empty());
+  EXPECT_EQ(gateway_.check_state(), "");
+  state_.members[other].up = true;
+  gateway_.on_state(now_, fx_);
+  EXPECT_EQ(sent().at(0).id, number);
+}
+
 TEST_F(GatewayTest, AGatewayThatNeverSaysWhatIsOverIsRememberedToABound) {
   owned_by(self, 20);
   peer::GatewayRequest request;

@@ -13,6 +13,7 @@
 #include "core/cluster/placement.hpp"
 #include "core/ec/geometry.hpp"
 #include "core/peer/message.hpp"
+#include "core/replication/attempt.hpp"
 #include "core/replication/baseline.hpp"
 #include "core/replication/coded_io.hpp"
 #include "core/replication/member_set.hpp"
@@ -78,6 +79,7 @@ struct Op {
   bool asked_for_room = false;  // write: full members were asked since it came
   Payload payload;
   Origin origin;
+  Attempt attempt = Attempt::any;
   Version version, previous;  // read, check: `version` is the least that its answer must be of
   Failures failures;
   Misfits misfits;

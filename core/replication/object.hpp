@@ -54,9 +54,7 @@ struct Object {
   std::uint64_t settling = 0;  // the operation that tells them; 0: none
   std::uint32_t reads = 0;     // sent
   Time resent_at = 0;          // writes, to a member that lacked some
-  // writes that the winner of peering held already, ordered: asked for again, they are done
-  std::vector<Origin> known;
-  std::vector<Origin> forgotten;  // others that it may have held: nobody remembers
+  HeldWrites held;             // as of the last peering
 
   bool unpeered() const { return !ready && !peering; }
   // Nothing keeps it from being peered now.
@@ -67,8 +65,7 @@ struct Object {
   // Forgetting it loses nothing but time: it is peered again when touched.
   bool forgettable() const {
     const bool all_settled = !ready || !redundancy.coded() || settled == version;
-    return !has_work() && doubts.retry_at == never && damaged.empty() && known.empty() && forgotten.empty() &&
-           all_settled && settling == 0;
+    return !has_work() && doubts.retry_at == never && damaged.empty() && all_settled && settling == 0;
   }
   // Of an acting member of an erasure-coded one.
   std::uint8_t strip_of(NodeId member) const {

@@ -166,13 +166,14 @@ bool ObjectLog::overlaps_write(const Object& object, const Op& op) const {
 
 // Writes that nothing is to be done for, or that nobody can judge any more.
 bool ObjectLog::answered_without_members(Object& object, std::uint64_t id, const Op& op) {
-  if (!object.known.empty() && std::ranges::binary_search(object.known, op.origin) && !SD_BUG(repeat_writes)) {
+  const auto done = earlier_.judge(context_.now, object.oid, object.held, op.origin, op.attempt);
+  if (done == EarlierWrites::Done::yes) {
     SD_SOMETIMES(true, repeated_write_known);
     // An earlier owner carried it out, and others may have seen that: doing it again could undo what was written since.
     context_.finish(id, Status::ok);
     return true;
   }
-  if (may_be_forgotten(object.forgotten, op.origin)) {
+  if (done == EarlierWrites::Done::perhaps) {
     // So late that nobody can say whether it was. An error leaves that open, as it is; carrying it out could undo what
     // was written since.
     context_.notice("object " + to_string(object.oid) +
@@ -266,8 +267,6 @@ void ObjectLog::fail_waiting(Object& object, Status status) {
 
 void ObjectLog::peer(Object& object) {
   end_peering(object);
-  object.known.clear();
-  object.forgotten.clear();
   object.doubts.retry_at = never;
   object.acting = context_.acting(object.oid);
   if (object.acting.size() < object.redundancy.data) {
@@ -314,7 +313,7 @@ void ObjectLog::ready(Object& object) {
     object.settled = object.peering->settled();
     if (object.settled < winner) writes_.settling().add(object.oid);
   }
-  object.peering->take_known(object.known, object.forgotten);
+  object.held = object.peering->held_writes();
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
   end_peering(object);
   object.doubts = {};

@@ -52,6 +52,8 @@ class ObjectLog final : private Queues {
   void demote(Object& object) override;
   // A new generation has begun.
   void on_generation();
+  // The node was not the owner for a while, or no member: what it did before counts as an earlier owner's.
+  void on_break() { earlier_ = {}; }
   // The node may serve again.
   void on_serving();
   // Sends again what has not been answered, and begins what had to wait.
@@ -88,6 +90,7 @@ class ObjectLog final : private Queues {
   // one that is met again begins there.
   std::uint32_t forgotten_round_ = 0;
   Time next_retry_ = never;
+  EarlierWrites earlier_;
   Writes writes_{context_, *this};
   Reads reads_{context_, *this, writes_};
 };

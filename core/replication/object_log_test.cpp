@@ -81,7 +81,7 @@ TEST_F(ObjectLogTest, WhatWaitsBelongsToItsObjectAndIsSentToNobody) {
 }
 
 TEST_F(ObjectLogTest, IdleObjectsAreForgottenWhenThereAreTooMany) {
-  for (std::uint32_t i = 0; i < 5; ++i) ready_object(i);
+  for (std::uint32_t i = 0; i < 5; ++i) ready_object(i).held = {{{7, 2}}, {{7, 1}}};
   ready_object(0).doubts.retry_at = 7;  // this one has something to do
   log.trim();
   EXPECT_NE(log.find(Oid::data(1, 0)), nullptr);

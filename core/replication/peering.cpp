@@ -80,7 +80,8 @@ bool Peering::stalled() const {
   return op && context_.now - op->sent >= pull_patience;
 }
 
-void Peering::take_known(std::vector<Origin>& known, std::vector<Origin>& forgotten) const {
+HeldWrites Peering::held_writes() const {
+  std::vector<Origin> known, forgotten;
   for (const Answer& answer : answers_) {
     // others may hold writes that were discarded
     if (answer.reply.incomplete || answer.reply.newest() != winner_) continue;
@@ -88,7 +89,8 @@ void Peering::take_known(std::vector<Origin>& known, std::vector<Origin>& forgot
     for (const Origin& origin : answer.reply.recent.forgotten) sd::forget(forgotten, origin);
   }
   std::ranges::sort(known);
-  known.erase(std::ranges::unique(known).begin(), known.end());
+  const auto end = std::ranges::unique(known).begin();
+  return {{known.begin(), end}, std::move(forgotten)};
 }
 
 // --- Which copy counts

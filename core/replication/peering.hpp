@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "core/replication/context.hpp"
+#include "core/replication/earlier_writes.hpp"
 #include "core/replication/verdict.hpp"
 
 namespace sd::replication {
@@ -62,8 +63,7 @@ class Peering {
   // Of an erasure-coded object: which strip each acting member holds now, and the version behind which none can go.
   const std::vector<std::uint8_t>& strips() const { return strips_; }
   Version settled() const;
-  // Writes that the winner holds already, ordered, and others that it may have held: nobody remembers.
-  void take_known(std::vector<Origin>& known, std::vector<Origin>& forgotten) const;
+  HeldWrites held_writes() const;
 
  private:
   enum class Stage : std::uint8_t { querying, dropping, settling, pulling, establishing };

@@ -6,6 +6,7 @@
 #include "core/base/limits.hpp"
 #include "core/base/payload.hpp"
 #include "core/base/status.hpp"
+#include "core/replication/attempt.hpp"
 
 namespace sd {
 
@@ -49,6 +50,7 @@ struct IoRequest {
   Origin origin;  // of a write, zero or recall
   // What had been applied of the log when an owner was first asked for this write; 0: it is for the first time.
   std::uint64_t first_index = 0;
+  replication::Attempt attempt = replication::Attempt::any;
   bool fua = false;  // durable before the answer, like a flush of just this request
   Payload payload;   // of a write: `length` bytes
 };

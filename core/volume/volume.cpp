@@ -182,6 +182,7 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
     op.offset = static_cast<std::uint32_t>(from - start);
     op.length = static_cast<std::uint32_t>(to - from);
     op.origin = request.origin;
+    op.attempt = request.attempt;
     if (request.keep_allocated)
       op.payload.push_back(zeros_to_write.part(0, to - from));
     else if (op.kind == Op::Kind::write)
@@ -451,6 +452,7 @@ void Volume::on_state(Time now, VolumeEffects& out) {
       return;
     }
     ancestors_.on_state();
+    if (vdi->owner_since > context_.generation || !context_.is_up(context_.self)) objects_.on_break();
     const std::uint64_t generation = context_.state.generation(context_.vid);
     if (generation == context_.generation) return;
     if (power_.on_generation())
