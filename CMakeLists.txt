@@ -10,6 +10,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 option(SD_SIM_BUGS "Compile the planted bugs in (never for production)" OFF)
 option(SD_FUZZ "Build the fuzz targets (Clang)" OFF)
+option(SD_UNITY "Compile the files of a folder as one: a clean build takes far less time, a small change more" OFF)
 set(SD_DPDK AUTO CACHE STRING "The data plane past the kernel: AUTO (if libdpdk is there), ON or OFF")
 set(SD_SANITIZE "" CACHE STRING "Sanitizers for everything, as in -fsanitize=")
 
@@ -88,6 +89,16 @@ sd_common_headers(app_headers OPTIONS ${SD_APP_OPTIONS} LIBRARIES CLI11::CLI11 f
 add_custom_target(tests)
 add_custom_target(fuzzers)
 
+# Most of a file's time goes into the headers and templates that it shares with its neighbours. The debug build compiles
+# each file alone, so none can lean on another.
+function(sd_unity target)
+  if(SD_UNITY)
+    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+    # Files are included by their full paths, which are to stay out of the objects; and GCC takes them for headers.
+    target_compile_options(${target} PRIVATE -ffile-prefix-map=${CMAKE_SOURCE_DIR}/= $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+  endif()
+endfunction()
+
 # sd_folder(NAME DIR libraries...): DIR/*.cpp without *_test.cpp becomes library NAME; its tests become NAME_test.
 function(sd_folder name dir)
   file(GLOB sources CONFIGURE_DEPENDS ${dir}/*.cpp)
@@ -96,6 +107,7 @@ function(sd_folder name dir)
   list(FILTER tests INCLUDE REGEX "_test\\.cpp$")
   if(sources)
     add_library(${name} STATIC ${sources})
+    sd_unity(${name})
     target_link_libraries(${name} PUBLIC ${ARGN})
   else()
     add_library(${name} INTERFACE)  # headers only
@@ -114,6 +126,9 @@ endfunction()
 set_source_files_properties(core/base/layering_test.cpp core/base/format_test.cpp core/base/messages_test.cpp core/base/sim_bug_test.cpp core/peer/level_test.cpp core/cluster/level_test.cpp core/raft/golden_test.cpp core/replication/golden_test.cpp core/monitor/node_metrics_test.cpp sim/world_test.cpp PROPERTIES COMPILE_DEFINITIONS SD_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 
 set_source_files_properties(core/base/program_version.cpp PROPERTIES COMPILE_DEFINITIONS SD_VERSION="${PROJECT_VERSION}")
+
+# These speak in the names of sd::raft, some of which sd::sim has too.
+set_source_files_properties(sim/figure8.cpp sim/reconfiguration.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # Each line names what the folder includes, no more and no less: core/base/layering_test.cpp compares them.
 sd_folder(core_base core/base PkgConfig::ISAL)
@@ -171,7 +186,7 @@ sd_folder(runtime_monitor runtime/monitor core_base core_client core_http core_m
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS runtime/monitor/page.html)
 file(READ runtime/monitor/page.html page)
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/page.cpp @ONLY CONTENT
-     "namespace sd::monitor { extern const char* const page; const char* const page = R\"PAGE(@page@)PAGE\"; }\n")
+     "namespace sd::monitor { extern const char* const page_html; const char* const page_html = R\"PAGE(@page@)PAGE\"; }\n")
 target_sources(runtime_monitor PRIVATE ${CMAKE_BINARY_DIR}/page.cpp)
 
 foreach(target core_http core_s3 core_swift runtime_catalog runtime_http)
@@ -203,6 +218,7 @@ foreach(app sheep dog shepherd sheepfs sheepsim storedump ecstrip)
   file(GLOB sources CONFIGURE_DEPENDS apps/${app}/*.cpp)
   if(sources)
     add_executable(${app} ${sources})
+    sd_unity(${app})
     target_link_libraries(${app} PRIVATE CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)
     sd_use_common_headers(${app} app_headers)
     add_dependencies(programs ${app})

@@ -11,7 +11,7 @@
 namespace sd::runtime {
 
 namespace {
-constexpr std::size_t disk_budget = 256u << 10;  // bytes of disk operations started before reports are sent
+constexpr std::size_t report_budget = 256u << 10;  // bytes of disk operations started before reports are sent
 constexpr unsigned batches_at_once = 32;
 }  // namespace
 
@@ -67,7 +67,7 @@ void StoreThread::run() {
 // True: there is more to do at once.
 bool StoreThread::step() {
   auto& [disks, closed, loop, effects, orders, done, waits] = *own_;
-  for (auto& [number, disk] : disks) disk.driver->poll(done, closed.contains(number) ? 0 : disk_budget);
+  for (auto& [number, disk] : disks) disk.driver->poll(done, closed.contains(number) ? 0 : report_budget);
   const Time now = steady_now();
   for (DiskDone& each : done) loop.on_disk(now, std::move(each), effects);
   done.clear();

@@ -20,9 +20,9 @@ namespace sd::sim {
 namespace {
 
 // One machine's store. Every call runs until its answer is there; time stands still.
-class Reader {
+class CopyReader {
  public:
-  Reader(World& world, NodeMachine& machine)
+  CopyReader(World& world, NodeMachine& machine)
       : world_(world), machine_(machine), store_(options_of(machine), 1, world.pool, 1) {
     store_.add(world_.now, 0, 1, effects_);
     for (const std::uint8_t number : machine.disks_in_use())
@@ -100,7 +100,7 @@ std::uint64_t digest(const StoreDone& chunk) {
 }
 
 // Whether the index, as this store has it, names a data object.
-bool named(Reader& reader, Oid oid) {
+bool named(CopyReader& reader, Oid oid) {
   const std::uint64_t at = std::uint64_t{oid.index() % limits::index_entries_per_object} * limits::index_entry_size;
   const StoreDone chunk =
       reader.read_chunk(Oid::index_object(oid.vid(), oid.index() / limits::index_entries_per_object),
@@ -158,7 +158,7 @@ std::string text_of(const Version& v) {
 
 // One member's strip of an object.
 struct Strip {
-  Reader* reader = nullptr;
+  CopyReader* reader = nullptr;
   std::string who;
   ObjectKey key;
   StoreDone found;
@@ -214,10 +214,10 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
   const FaultSet bad_disks =
       bit(FaultClass::read_error) | bit(FaultClass::full) | bit(FaultClass::lost_write) | bit(FaultClass::lying_sync);
   const std::uint32_t left_out = world.config.faults & bad_disks ? world.faults->bad_disk() : world.config.nodes;
-  std::vector<std::unique_ptr<Reader>> readers;
+  std::vector<std::unique_ptr<CopyReader>> readers;
   std::set<Oid> objects;
   for (const auto& machine : world.nodes) {
-    readers.push_back(std::make_unique<Reader>(world, *machine));
+    readers.push_back(std::make_unique<CopyReader>(world, *machine));
     if (machine->id() == left_out) continue;
     if (!readers.back()->ready()) return "the store of " + machine->name() + " cannot be opened at the end";
     for (const Oid oid : readers.back()->objects()) objects.insert(oid);

@@ -6,11 +6,12 @@
 
 namespace sd::sim {
 
+using limits::sector_size;
+
 namespace {
 
-constexpr std::uint32_t sector = limits::sector_size;
-constexpr std::uint32_t sectors_per_object = limits::object_size / sector;
-constexpr std::uint32_t sectors_per_chunk = limits::chunk_size / sector;
+constexpr std::uint32_t object_sectors = limits::object_size / sector_size;
+constexpr std::uint32_t sectors_per_chunk = limits::chunk_size / sector_size;
 
 std::string_view name_of(IoRequest::Kind kind) {
   constexpr std::string_view names[] = {"read", "write", "zero", "flush", "map", "check"};
@@ -29,23 +30,23 @@ DataGuests::DataGuests(Vid vid, std::uint64_t seed, std::vector<std::uint32_t> o
       wide_(wide),
       excuses_(excuses),
       pool_(pool),
-      model_(vid, disk_objects * sectors_per_object) {}
+      model_(vid, disk_objects * object_sectors) {}
 
 // The first blocks, one of another chunk, the last one.
 std::vector<DataGuests::Area> DataGuests::areas_of(std::uint32_t object) const {
-  const std::uint64_t start = std::uint64_t{object} * sectors_per_object;
+  const std::uint64_t start = std::uint64_t{object} * object_sectors;
   std::vector<Area> areas{{start, 16}, {start + sectors_per_chunk, 8}};
   if (wide_) {
     areas.push_back({start + sectors_per_chunk / 2, 16});
     areas.push_back({start + 3 * sectors_per_chunk - 8, sectors_per_chunk + 16});
   }
-  if (ends_) areas.push_back({start + sectors_per_object - 8, 8});
+  if (ends_) areas.push_back({start + object_sectors - 8, 8});
   return areas;
 }
 
 std::vector<std::pair<std::uint32_t, std::uint32_t>> DataGuests::used_ranges() const {
   std::vector<std::pair<std::uint32_t, std::uint32_t>> ranges;
-  for (const Area& area : areas_of(0)) ranges.emplace_back(area.first * sector, area.count * sector);
+  for (const Area& area : areas_of(0)) ranges.emplace_back(area.first * sector_size, area.count * sector_size);
   return ranges;
 }
 
@@ -92,8 +93,8 @@ DataGuests::Asked DataGuests::begin(NodeId gateway, IoRequest::Kind kind, Area a
   IoRequest& request = asked.request;
   request.kind = kind;
   request.vid = vid_;
-  request.offset = area.first * sector;
-  request.length = std::uint64_t{area.count} * sector;
+  request.offset = area.first * sector_size;
+  request.length = std::uint64_t{area.count} * sector_size;
   request.fua = fua;
   request.keep_allocated = kind == IoRequest::Kind::zero && random_.below(3) == 0;
   const OpId op = model_.begin(kinds[static_cast<std::size_t>(kind)], area.first, area.count, fua);
@@ -126,8 +127,8 @@ DataGuests::Asked DataGuests::begin_map(NodeId gateway) {
   for (std::size_t i = from; i <= to; ++i)
     for (const Area& area : areas_of(objects_[i])) {
       pending.ops.push_back(model_.begin(DeviceModel::Kind::read, area.first, area.count, false));
-      pending.bits.emplace_back(
-          static_cast<std::uint32_t>(blocks ? area.first % sectors_per_object : objects_[i] - first), area.count);
+      pending.bits.emplace_back(static_cast<std::uint32_t>(blocks ? area.first % object_sectors : objects_[i] - first),
+                                area.count);
     }
   pending_.emplace(asked.ticket, std::move(pending));
   return asked;
@@ -175,7 +176,7 @@ void DataGuests::end(const Pending& pending, const IoDone& done) {
     const auto [at, count] = pending.bits[i];
     std::vector<bool> holes(count);
     for (std::uint32_t s = 0; s < count; ++s)
-      holes[s] = is_hole(blocks ? (at + s) / static_cast<std::uint32_t>(limits::block_size / sector) : at);
+      holes[s] = is_hole(blocks ? (at + s) / static_cast<std::uint32_t>(limits::block_size / sector_size) : at);
     model_.end_status(pending.ops[i], holes);
   }
 }

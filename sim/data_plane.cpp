@@ -15,9 +15,9 @@ namespace sd::sim {
 
 namespace {
 
-constexpr std::uint32_t far_objects = 1026;  // the index has a second page
-constexpr NodeId inspector = 1000;           // asks members about their copies; no node
-constexpr Time patience = seconds(28);       // a little less than that of a volume
+constexpr std::uint32_t far_objects = 1026;   // the index has a second page
+constexpr NodeId inspector = 1000;            // asks members about their copies; no node
+constexpr Time guest_patience = seconds(28);  // a little less than that of a volume
 
 // What may happen in a run. A run with few kinds of faults finds what many would hide.
 struct Plan {
@@ -109,7 +109,7 @@ struct Plan {
   replication::Limits limits;
 };
 
-struct Node {
+struct DataNode {
   NodeId id = 0;
   std::uint64_t starts = 0;
   Incarnation incarnation = 0;
@@ -208,33 +208,33 @@ class DataPlane {
   void event();
   void deliver_some();
   void deliver(Packet&& packet);
-  void send(Node& from, NodeId to, peer::Message&& message);
+  void send(DataNode& from, NodeId to, peer::Message&& message);
   void disk_step();
   void pass(Time time);
-  void ask(Node& node, DataGuests::Asked&& asked);
-  void settle(Node& node);
-  bool settle_once(Node& node);
-  void take_messages(Node& node, bool& busy);
+  void ask(DataNode& node, DataGuests::Asked&& asked);
+  void settle(DataNode& node);
+  bool settle_once(DataNode& node);
+  void take_messages(DataNode& node, bool& busy);
 
   // The cluster log and its leader.
   void append(cluster::CommandBody&& body);
-  void follow_log(Node& node, std::uint64_t index);
-  void refresh(Node& node);
+  void follow_log(DataNode& node, std::uint64_t index);
+  void refresh(DataNode& node);
   void lead();
-  void watch(Node& node);
-  void join(Node& node);
+  void watch(DataNode& node);
+  void join(DataNode& node);
   void mark_clean();
   bool all_clean() const;
   void change_lock();
 
   // Faults.
   void fault();
-  bool may_hurt(const Node& node) const;
-  bool lose_disk(Node& node);
-  void stop(Node& node, bool power);
-  void start(Node& node);
+  bool may_hurt(const DataNode& node) const;
+  bool lose_disk(DataNode& node);
+  void stop(DataNode& node, bool power);
+  void start(DataNode& node);
   void lose_all_power();
-  void cut(Node& node);
+  void cut(DataNode& node);
   void damage();
 
   // The end.
@@ -248,10 +248,10 @@ class DataPlane {
   void compare_strips(Oid oid, const ActingSet& members);
   Redundancy redundancy(Oid oid) const { return state_.vdis.begin()->second.redundancy(oid); }
   std::vector<Oid> used_objects();
-  std::string inspect(Node& node, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length);
+  std::string inspect(DataNode& node, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset, std::uint32_t length);
 
-  Node& node(NodeId id) { return *nodes_[id - 1]; }
-  Node* some_alive();
+  DataNode& node(NodeId id) { return *nodes_[id - 1]; }
+  DataNode* some_alive();
   template <typename F>
   void tell(F&& text) {
     if (options_.follow) options_.follow(std::to_string(now_ / 1'000'000) + " ms: " + text());
@@ -266,7 +266,7 @@ class DataPlane {
   BufferPool pool_;
   Time now_ = seconds(1);
   Time changed_at_ = 0;  // the epoch or the owner
-  std::vector<std::unique_ptr<Node>> nodes_;
+  std::vector<std::unique_ptr<DataNode>> nodes_;
   std::vector<Packet> packets_;
   std::vector<cluster::Command> log_;  // the first has index 1
   cluster::State state_;               // of all of it
@@ -292,7 +292,7 @@ DataPlane::DataPlane(const DataPlaneOptions& options)
   member.store.remembered_writes = plan_.remembered;
   member.disks = plan_.disks;
   for (NodeId id = 1; id <= plan_.members + plan_.gateways; ++id) {
-    auto made = std::make_unique<Node>();
+    auto made = std::make_unique<DataNode>();
     made->id = id;
     made->stores = id <= plan_.members;
     made->member = std::make_unique<StoredMember>(id, pool_, made->state, random_.next(), member);
@@ -316,7 +316,7 @@ DataPlane::DataPlane(const DataPlaneOptions& options)
   guests_ = std::make_unique<DataGuests>(state_.vdis.begin()->first, random_.next(), plan_.objects, disk_objects,
                                          plan_.ends, plan_.redundancy.coded(), excuses, pool_);
   if (random_.below(4) != 0) {
-    const Node& owner = *nodes_[random_.below(nodes_.size())];
+    const DataNode& owner = *nodes_[random_.below(nodes_.size())];
     append(cluster::TakeOwnership{state_.vdis.begin()->first, owner.id, owner.incarnation, 0});
   }
   for (auto& one : nodes_) follow_log(*one, log_.size());
@@ -366,13 +366,13 @@ void DataPlane::event() {
     if (disks) return disk_step();
   }
   if (what < 78) {
-    Node* at = some_alive();
+    DataNode* at = some_alive();
     if (at && guests_->waiting() < plan_.guests) ask(*at, guests_->ask(at->id));
   } else if (what < 84) {
     // Mostly too little for anything to be tried again.
     pass(milliseconds(random_.below(random_.below(12) != 0 ? 20 : random_.below(4) != 0 ? 300 : 1500)));
   } else if (what < 92) {
-    if (Node* at = some_alive(); at && !at->cut && random_.below(8) >= plan_.lazy)
+    if (DataNode* at = some_alive(); at && !at->cut && random_.below(8) >= plan_.lazy)
       follow_log(*at, at->state.applied + 1 + random_.below(3));
   } else if (what < 100) {
     lead();
@@ -381,8 +381,8 @@ void DataPlane::event() {
   }
 }
 
-Node* DataPlane::some_alive() {
-  std::vector<Node*> alive;
+DataNode* DataPlane::some_alive() {
+  std::vector<DataNode*> alive;
   for (auto& one : nodes_)
     if (one->alive) alive.push_back(one.get());
   return alive.empty() ? nullptr : alive[random_.below(alive.size())];
@@ -417,7 +417,7 @@ void DataPlane::deliver_some() {
 }
 
 void DataPlane::deliver(Packet&& packet) {
-  Node& to = node(packet.to);
+  DataNode& to = node(packet.to);
   if (!to.alive || to.incarnation != packet.incarnation) return;
   const NodeId from = packet.from;
   tell([&] { return "  " + describe(packet); });
@@ -439,20 +439,20 @@ void DataPlane::deliver(Packet&& packet) {
   settle(to);
 }
 
-void DataPlane::send(Node& from, NodeId to, peer::Message&& message) {
+void DataPlane::send(DataNode& from, NodeId to, peer::Message&& message) {
   if (to == inspector) {
     inspected_.push_back(std::get<peer::ObjectReply>(std::move(message)));
     return;
   }
-  Node& target = node(to);
+  DataNode& target = node(to);
   if (target.alive) packets_.push_back({from.id, to, target.incarnation, std::move(message)});
 }
 
 void DataPlane::disk_step() {
-  std::vector<Node*> busy;
+  std::vector<DataNode*> busy;
   for (auto& one : nodes_)
     if (one->alive && one->member->busy()) busy.push_back(one.get());
-  Node& at = *busy[random_.below(busy.size())];
+  DataNode& at = *busy[random_.below(busy.size())];
   do {
     at.member->step(now_);
     settle(at);
@@ -461,7 +461,7 @@ void DataPlane::disk_step() {
 
 void DataPlane::pass(Time time) {
   now_ += time;
-  const auto adopts = std::ranges::find_if(nodes_, &Node::serving);
+  const auto adopts = std::ranges::find_if(nodes_, &DataNode::serving);
   for (auto& one : nodes_) {
     if (!one->alive) continue;
     one->gateway->tick(now_, one->fx);
@@ -473,7 +473,7 @@ void DataPlane::pass(Time time) {
   }
 }
 
-void DataPlane::ask(Node& at, DataGuests::Asked&& asked) {
+void DataPlane::ask(DataNode& at, DataGuests::Asked&& asked) {
   tell([&] { return "asks " + std::to_string(asked.ticket) + ": " + asked.text; });
   asked.request.created_index = state_.find(asked.request.vid)->known_as;
   if (const cluster::Vdi* vdi = at.state.find(asked.request.vid); vdi && plan_.locks) {
@@ -486,7 +486,7 @@ void DataPlane::ask(Node& at, DataGuests::Asked&& asked) {
 }
 
 // Carries what one machine of a node has for the others, as Node does it.
-void DataPlane::settle(Node& at) {
+void DataPlane::settle(DataNode& at) {
   while (settle_once(at)) {
   }
   fail(at.gateway->check_state());
@@ -496,7 +496,7 @@ void DataPlane::settle(Node& at) {
     guests_->served(owned_since(at.state));
 }
 
-bool DataPlane::settle_once(Node& at) {
+bool DataPlane::settle_once(DataNode& at) {
   bool busy = at.member->settle(now_);
   for (auto& [to, request] : std::exchange(at.fx.volume.requests, {})) {
     busy = true;
@@ -509,7 +509,7 @@ bool DataPlane::settle_once(Node& at) {
   for (const IoDone& done : std::exchange(at.fx.done, {})) {
     busy = true;
     tell([&] { return "answer " + std::to_string(done.ticket) + ": " + std::string(to_string(done.status)); });
-    std::string wrong = guests_->answer(done, now_ - changed_at_ >= patience);
+    std::string wrong = guests_->answer(done, now_ - changed_at_ >= guest_patience);
     if (!wrong.empty() && done.status != Status::ok) wrong += " (" + last_notice_ + ")";
     fail(std::move(wrong));
   }
@@ -522,7 +522,7 @@ bool DataPlane::settle_once(Node& at) {
   return busy;
 }
 
-void DataPlane::take_messages(Node& at, bool& busy) {
+void DataPlane::take_messages(DataNode& at, bool& busy) {
   for (auto& [to, request] : std::exchange(at.member->requests, {})) {
     busy = true;
     if (to == at.id)
@@ -550,7 +550,7 @@ void DataPlane::append(cluster::CommandBody&& body) {
 }
 
 // Applies it up to this entry, as far as there is one.
-void DataPlane::follow_log(Node& at, std::uint64_t index) {
+void DataPlane::follow_log(DataNode& at, std::uint64_t index) {
   index = std::min<std::uint64_t>(index, log_.size());
   if (at.state.applied >= index) return;
   while (at.state.applied < index) at.state.apply(at.state.applied + 1, log_[at.state.applied]);
@@ -569,7 +569,7 @@ void DataPlane::follow_log(Node& at, std::uint64_t index) {
   settle(at);
 }
 
-void DataPlane::refresh(Node& at) {
+void DataPlane::refresh(DataNode& at) {
   const bool may = at.alive && at.leased && at.in_cluster();
   if (may == at.serving) return;
   at.serving = may;
@@ -582,7 +582,7 @@ void DataPlane::refresh(Node& at) {
 void DataPlane::change_lock() {
   const cluster::Vdi& vdi = state_.vdis.begin()->second;
   if (vdi.lock.held()) return append(cluster::UnlockDisk{vdi.vid, vdi.known_as, vdi.lock.index});
-  const Node& at = *nodes_[lock_random_.below(nodes_.size())];
+  const DataNode& at = *nodes_[lock_random_.below(nodes_.size())];
   append(cluster::LockDisk{vdi.vid, vdi.known_as, {at.id, at.incarnation, 1 + log_.size(), 0}});
 }
 
@@ -599,7 +599,7 @@ void DataPlane::lead() {
   watch(*nodes_[random_.below(nodes_.size())]);
 }
 
-void DataPlane::watch(Node& at) {
+void DataPlane::watch(DataNode& at) {
   const bool up = state_.is_up(at.id, at.incarnation);
   const cluster::Member* known = state_.member(at.id);
   if (at.alive && !at.cut) {
@@ -631,7 +631,7 @@ void DataPlane::watch(Node& at) {
   }
 }
 
-void DataPlane::join(Node& at) {
+void DataPlane::join(DataNode& at) {
   const cluster::Member* known = state_.member(at.id);
   cluster::Join join;
   join.member.id = at.id;
@@ -664,7 +664,7 @@ void DataPlane::mark_clean() {
 
 // --- Faults
 
-bool DataPlane::may_hurt(const Node& at) const {
+bool DataPlane::may_hurt(const DataNode& at) const {
   if (!plan_.strict || !at.stores) return true;
   std::set<NodeId> hurt = hurt_;
   hurt.insert(at.id);
@@ -673,7 +673,7 @@ bool DataPlane::may_hurt(const Node& at) const {
 }
 
 // Only while everybody else has all of it: a copy that is being made anew is none.
-bool DataPlane::lose_disk(Node& at) {
+bool DataPlane::lose_disk(DataNode& at) {
   if (!plan_.lose_disks || disk_random_.below(2) != 0) return false;
   const bool all_whole =
       state_.epochs.size() == 1 && std::ranges::none_of(hurt_, [&](NodeId id) { return node(id).stores; });
@@ -688,7 +688,7 @@ bool DataPlane::lose_disk(Node& at) {
 
 void DataPlane::fault() {
   const NodeId owner = state_.vdis.begin()->second.owner;
-  Node& at = owner != 0 && random_.below(3) == 0 ? node(owner) : *nodes_[random_.below(nodes_.size())];
+  DataNode& at = owner != 0 && random_.below(3) == 0 ? node(owner) : *nodes_[random_.below(nodes_.size())];
   if (lose_disk(at)) return;
   const auto what = random_.below(12);
   if (!at.alive) {
@@ -722,7 +722,7 @@ void DataPlane::fault() {
 
 // Of one bad disk. If nobody is ever away, then only of what has other copies.
 void DataPlane::damage() {
-  Node& at = node(1);
+  DataNode& at = node(1);
   if (!at.alive || (plan_.quiet && !idle())) return;
   const Vid vid = state_.vdis.begin()->first;
   std::vector<std::pair<Oid, std::uint32_t>> blocks;
@@ -736,7 +736,7 @@ void DataPlane::damage() {
   at.member->damage(random_, blocks);
 }
 
-void DataPlane::stop(Node& at, bool power) {
+void DataPlane::stop(DataNode& at, bool power) {
   tell([&] { return "node " + std::to_string(at.id) + (power ? " loses power" : " dies"); });
   at.alive = at.serving = at.leased = at.cut = false;
   at.lock = 0;
@@ -754,7 +754,7 @@ void DataPlane::stop(Node& at, bool power) {
   if (plan_.too_many(static_cast<std::size_t>(hurt))) guests_->members_lost_power();
 }
 
-void DataPlane::start(Node& at) {
+void DataPlane::start(DataNode& at) {
   at.alive = true;
   at.incarnation = incarnation_of(++at.starts, random_.next());
   tell([&] { return "node " + std::to_string(at.id) + " starts"; });
@@ -772,7 +772,7 @@ void DataPlane::lose_all_power() {
   guests_->all_lost_power();
 }
 
-void DataPlane::cut(Node& at) {
+void DataPlane::cut(DataNode& at) {
   tell([&] { return "node " + std::to_string(at.id) + " is cut off"; });
   at.cut = true;
   hurt_.insert(at.id);
@@ -847,7 +847,7 @@ bool DataPlane::work() {
 
 void DataPlane::read_all() {
   if (!outcome_.error.empty()) return;
-  Node& at = *nodes_[random_.below(nodes_.size())];
+  DataNode& at = *nodes_[random_.below(nodes_.size())];
   for (auto& asked : guests_->ask_all(at.id)) ask(at, std::move(asked));
   rest();
 }
@@ -864,7 +864,7 @@ std::vector<Oid> DataPlane::used_objects() {
   return oids;
 }
 
-std::string DataPlane::inspect(Node& at, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset,
+std::string DataPlane::inspect(DataNode& at, peer::ObjectRequest::Op op, Oid oid, std::uint32_t offset,
                                std::uint32_t length) {
   peer::ObjectRequest request;
   request.id = 1;

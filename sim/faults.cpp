@@ -13,9 +13,9 @@ namespace {
 constexpr std::uint32_t next_fault = UINT32_MAX;  // as an event's slot
 // Of an old image: the node is off, and the image saved; it runs; it is off, on its old disk; it tries with that.
 enum ImageStage : std::uint32_t { image_saved, image_kept, image_restored, image_in_use };
-constexpr FaultSet cuts = bit(FaultClass::partition) | bit(FaultClass::one_way) | bit(FaultClass::bridge) |
-                          bit(FaultClass::lone_witness) | bit(FaultClass::lone_owner) | bit(FaultClass::late_writes) |
-                          bit(FaultClass::leader_pair);
+constexpr FaultSet network_cuts = bit(FaultClass::partition) | bit(FaultClass::one_way) | bit(FaultClass::bridge) |
+                                  bit(FaultClass::lone_witness) | bit(FaultClass::lone_owner) |
+                                  bit(FaultClass::late_writes) | bit(FaultClass::leader_pair);
 constexpr FaultSet losses = bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) |
                             bit(FaultClass::power_all) | bit(FaultClass::zone_loss) | bit(FaultClass::wipe) |
                             bit(FaultClass::old_image) | bit(FaultClass::sync_error) | bit(FaultClass::lone_rot) |
@@ -167,7 +167,7 @@ std::uint32_t Faults::owner() const {
 // What one node loses with its power, another still has; it must be waited for when the first is back before it.
 bool Faults::lone_witness() {
   const Config& config = world_.config;
-  if (config.nodes < 3 || any_active(losses | cuts) || !world_.redundant()) return false;
+  if (config.nodes < 3 || any_active(losses | network_cuts) || !world_.redundant()) return false;
   const std::uint32_t loser = any_node();
   const std::uint32_t witness = (loser + 1 + static_cast<std::uint32_t>(choose(config.nodes - 1))) % config.nodes;
   const std::uint32_t others = ((1u << config.nodes) - 1) & ~(1u << witness);
@@ -185,7 +185,7 @@ bool Faults::lone_witness() {
 bool Faults::isolate_owner(FaultClass kind) {
   const Config& config = world_.config;
   const std::uint32_t one = owner();
-  if (config.nodes < 3 || any_active(losses | cuts) || one == config.nodes) return false;
+  if (config.nodes < 3 || any_active(losses | network_cuts) || one == config.nodes) return false;
   const std::uint32_t others = ((1u << config.nodes) - 1) & ~(1u << one);
   world_.trace("faults", "node " + std::to_string(one) + ", an owner, is cut off");
   cut(1u << one, others, true);
@@ -202,7 +202,7 @@ bool Faults::isolate_owner(FaultClass kind) {
 // Once a run: blocks that rotted and are not read again stay so, and must not be the last good ones the next time.
 bool Faults::leave_behind() {
   const Config& config = world_.config;
-  if (config.nodes < 3 || any_active(losses | cuts) || rotted_ || !world_.redundant()) return false;
+  if (config.nodes < 3 || any_active(losses | network_cuts) || rotted_ || !world_.redundant()) return false;
   rotted_ = true;
   const auto one = static_cast<std::uint32_t>(choose(config.nodes - config.gateways));
   world_.trace("faults", "node " + std::to_string(one) + " dies and will be behind");
@@ -214,7 +214,8 @@ bool Faults::leave_behind() {
 // Whoever stood in for the first holds what the third had, until the first has it.
 bool Faults::relay() {
   const Config& config = world_.config;
-  if (config.copies < 2 || config.nodes - config.gateways < 4 || any_active(losses | cuts) || !world_.redundant())
+  if (config.copies < 2 || config.nodes - config.gateways < 4 || any_active(losses | network_cuts) ||
+      !world_.redundant())
     return false;
   const auto one = static_cast<std::uint32_t>(choose(config.nodes - config.gateways));
   world_.trace("faults", "node " + std::to_string(one) + " dies and will be behind");
@@ -251,7 +252,7 @@ void Faults::end_hang(Active& fault) {
 // The others elect another leader; this one has a follower that hears it, and is not believed by it for ever.
 bool Faults::cut_off_with_leader() {
   const Config& config = world_.config;
-  if (any_active(cuts)) return false;
+  if (any_active(network_cuts)) return false;
   std::uint32_t leader = config.nodes;
   for (const auto& machine : world_.nodes)
     if (machine->running() && machine->node()->status(machine->local_time()).leader) leader = machine->id();
@@ -364,7 +365,7 @@ void Faults::go_on_replacing(Active& fault) {
 bool Faults::lose_majority() {
   const Config& config = world_.config;
   if (config.data_strips > 1) return false;  // one node has too few strips
-  if (any_active(losses | cuts | bit(FaultClass::drain) | bit(FaultClass::replace)) || !world_.redundant())
+  if (any_active(losses | network_cuts | bit(FaultClass::drain) | bit(FaultClass::replace)) || !world_.redundant())
     return false;
   const std::uint32_t survivor = any_node();
   const std::uint32_t others = ((1u << config.nodes) - 1) & ~(1u << survivor);
@@ -451,7 +452,7 @@ void Faults::go_on_with_image(Active& fault) {
       if (!may_forget()) return keep(FaultClass::old_image, targets, image_kept, milliseconds(200));
       world_.trace("faults",
                    "node " + std::to_string(machine.id()) + " loses power, and its disk is put back to the image");
-      const bool aimed = !any_active(cuts) && choose(2) == 0;
+      const bool aimed = !any_active(network_cuts) && choose(2) == 0;
       const std::uint32_t one =
           (machine.id() + 1 + static_cast<std::uint32_t>(choose(config.nodes - 1))) % config.nodes;
       std::uint32_t witness = config.nodes;

@@ -10,8 +10,9 @@
 
 namespace sd::sim {
 
+using limits::sector_size;
+
 namespace {
-constexpr std::uint32_t sector = 512;
 constexpr Time retry_pause = milliseconds(30);
 
 DeviceModel::Kind model_kind(OpClass kind) {
@@ -39,7 +40,7 @@ std::uint16_t zero_flags(OpClass kind) {
 std::vector<bool> holes_in(const std::vector<nbd::Extent>& extents, std::uint32_t count) {
   std::vector<bool> hole;
   for (const nbd::Extent& extent : extents)
-    for (std::uint32_t i = 0; i < extent.length / sector && hole.size() < count; ++i)
+    for (std::uint32_t i = 0; i < extent.length / sector_size && hole.size() < count; ++i)
       hole.push_back((extent.flags & nbd::state_hole) != 0);
   return hole;
 }
@@ -248,8 +249,8 @@ void Guest::issue(Task task, bool scripted) {
         task.kind,  task.first,
         task.count, scripted,
         world_.now, task.asked};
-  const std::uint64_t offset = task.first * sector;
-  const std::uint32_t length = task.count * sector;
+  const std::uint64_t offset = task.first * sector_size;
+  const std::uint32_t length = task.count * sector_size;
   switch (task.kind) {
     case OpClass::read:
       // DF: all in one chunk
@@ -299,7 +300,7 @@ void Guest::work() {
       const Task task = asks_.front();
       asks_.pop_front();
       // The node may not have heard yet that the disk has grown.
-      if (site_ == Site::operate && task.first + task.count > client_->served().size / sector)
+      if (site_ == Site::operate && task.first + task.count > client_->served().size / sector_size)
         answers_[task.asked] = Answer::unknown;
       else
         issue(task, false);
@@ -384,7 +385,7 @@ void Guest::take(nbd::ClientEffects& effects) {
   const bool ended = effects.failed.has_value();
   const std::string reason = ended ? *effects.failed : "";
   const bool ready = effects.ready.has_value();
-  if (ready && !model_->has_been(effects.ready->size / sector))
+  if (ready && !model_->has_been(effects.ready->size / sector_size))
     world_.fail(Violation::Class::safety, name_ + " is shown a disk of another size");
   effects.clear();
   if (ended) return drop(reason.c_str());

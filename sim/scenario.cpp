@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::uint32_t piece = 256;        // sectors of one read
 constexpr Time voters_settle = seconds(3);  // more of the members get a vote, one after the other
-constexpr Time setup_limit = seconds(300);
+constexpr Time scenario_setup_limit = seconds(300);
 constexpr Time settle_limit = seconds(180);
 
 Config config_of(const Shape& shape) {
@@ -51,7 +51,7 @@ Scenario::Scenario(const Shape& shape)
     names_.push_back("vol" + std::to_string(vdi));
     shown_.push_back(world_->models[vdi].get());
   }
-  if (!until([this] { return world_->admin->done() && redundant(); }, setup_limit))
+  if (!until([this] { return world_->admin->done() && redundant(); }, scenario_setup_limit))
     world_->fail(Violation::Class::liveness, "the cluster does not come up: " + world_->troubles());
   // Data of a node that is down move at once.
   if (!trouble().empty() || !world_->nodes[0]->order(cluster::SetGrace{0})) return;

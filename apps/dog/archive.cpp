@@ -26,7 +26,7 @@ namespace {
 namespace fs = std::filesystem;
 using Hash = Content::Hash;
 
-constexpr std::string_view magic = "sheepdog archive 1 ";
+constexpr std::string_view archive_magic = "sheepdog archive 1 ";
 constexpr std::size_t most_bytes = 256u << 20;
 constexpr std::uint32_t skippable = 0x184D2A50;
 constexpr std::size_t head_bytes = 8 + sizeof(Hash);  // of a skippable frame with a hash
@@ -114,10 +114,10 @@ Archive::Archive(const std::string& path, Purpose purpose, int level) : path_(pa
   if (purpose == Purpose::saving && !fs::exists(head, error)) make(head);
   if (!fs::exists(head, error)) throw CommandError(exit_code::missing, fmt::format("there is no archive in {}", path));
   const std::string text = read_file(head);
-  if (!text.starts_with(magic) || text.size() != magic.size() + 9)
+  if (!text.starts_with(archive_magic) || text.size() != archive_magic.size() + 9)
     throw CommandError(exit_code::failed,
                        fmt::format("{} is not the head of an archive that this dog knows", head.string()));
-  id_ = text.substr(magic.size(), 8);
+  id_ = text.substr(archive_magic.size(), 8);
 
   lock(head, purpose == Purpose::removing ? LOCK_EX : LOCK_SH);
   if (purpose == Purpose::reading) return;
@@ -137,7 +137,7 @@ void Archive::make(const fs::path& head) const {
                                                         "`dog cluster snapshot save` has made",
                                                         path_.string()));
   if (error) throw refused(path_, error.value());
-  write_file(unfinished, head, {magic, fmt::format("{:08x}\n", std::random_device()())}, true);
+  write_file(unfinished, head, {archive_magic, fmt::format("{:08x}\n", std::random_device()())}, true);
 }
 
 Archive::~Archive() {

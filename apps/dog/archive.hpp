@@ -80,4 +80,7 @@ class Archive {
   std::uint64_t added_ = 0;
 };
 
+// As wide as an offset.
+inline constexpr std::uint64_t object_size = limits::object_size;
+
 }  // namespace sd::dog

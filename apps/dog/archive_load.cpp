@@ -19,8 +19,6 @@ namespace sd::dog {
 
 namespace {
 
-constexpr std::uint64_t object_size = limits::object_size;
-
 // How one disk or snapshot comes to be.
 struct Step {
   enum class How : std::uint8_t {

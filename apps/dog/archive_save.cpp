@@ -22,8 +22,6 @@ namespace sd::dog {
 
 namespace {
 
-constexpr std::uint64_t object_size = limits::object_size;
-
 // One of each disk, for as long as it is needed. They have a tag of the archive's own. So those that a killed `dog` has
 // left behind are known, and go away when the next one saves there.
 class Cuts {

@@ -17,7 +17,7 @@
 namespace sd::dog {
 
 namespace {
-constexpr std::string_view magic = "sheepdog backup 1\n";
+constexpr std::string_view backup_magic = "sheepdog backup 1\n";
 constexpr std::string_view no_backup = "it is no backup that dog has made";
 constexpr std::size_t record_bytes = 13;
 constexpr std::size_t longest_about = 64u << 10;
@@ -42,7 +42,7 @@ BackupWriter::BackupWriter(int fd, int level, std::string_view about, const Back
   ZSTD_CCtx_setParameter(zstd_->context, ZSTD_c_compressionLevel, level);
   ZSTD_CCtx_setParameter(zstd_->context, ZSTD_c_checksumFlag, 1);
   if (from.bytes > 0) return;
-  put(magic);
+  put(backup_magic);
   put(about);
   put("\n", true);
 }
@@ -100,7 +100,7 @@ struct BackupReader::Zstd {
 };
 
 BackupReader::BackupReader(int fd) : fd_(fd), zstd_(std::make_unique<Zstd>()) {
-  if (take(magic.size()) != magic) throw damaged(no_backup);
+  if (take(backup_magic.size()) != backup_magic) throw damaged(no_backup);
   about_ = line();
 }
 

@@ -3,14 +3,18 @@
 #include <CLI/CLI.hpp>
 #include <initializer_list>
 #include <map>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "apps/dog/client.hpp"
 #include "apps/dog/table.hpp"
+#include "core/base/redundancy.hpp"
 
 namespace sd::dog {
+
+using json = nlohmann::ordered_json;  // keys stay in the order in which they are written
 
 // In this order. `options` and `client` must outlive `app`.
 void add_cluster_commands(CLI::App& app, const Options& options, Client& client);
@@ -114,5 +118,10 @@ void add_redundancy_options(CLI::App* command, unsigned& copies, std::string& po
 
 // "1 copy", "3 copies".
 std::string counted(std::uint64_t n, const std::string& one, const std::string& many);
+
+// As in "4:2"; null for copies.
+inline json policy_json(std::uint8_t policy) {
+  return policy == 0 ? json() : json(to_string(Redundancy::of_policy(policy)));
+}
 
 }  // namespace sd::dog

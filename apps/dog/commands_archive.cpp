@@ -20,9 +20,7 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
-struct Arguments {
+struct ArchiveArguments {
   std::string directory, save;
   std::vector<std::string> names;
   int level = 1;
@@ -38,7 +36,7 @@ std::string time_text(std::int64_t seconds, const char* form) {
   char text[64];
   return {text, std::strftime(text, sizeof text, form, &when)};
 }
-constexpr const char *for_people = "%F %T UTC", *for_programs = "%FT%TZ";
+constexpr const char *time_for_people = "%F %T UTC", *time_for_programs = "%FT%TZ";
 
 struct Sums {
   std::uint64_t disks = 0, snapshots = 0, size = 0, data = 0;
@@ -54,13 +52,13 @@ Sums sums_of(const Save& save) {
 }
 json as_json(const std::string& name, const Save& save) {
   const Sums sums = sums_of(save);
-  return {{"save", name},        {"time", time_text(save.time, for_programs)},
+  return {{"save", name},        {"time", time_text(save.time, time_for_programs)},
           {"vdis", sums.disks},  {"snapshots", sums.snapshots},
           {"size", sums.size},   {"used", sums.data},
           {"added", save.added}, {"cluster", save.cluster}};
 }
 
-void save(const Options& options, Client& client, const Arguments& arguments) {
+void save(const Options& options, Client& client, const ArchiveArguments& arguments) {
   for (const std::string& name : arguments.names)
     if (name.contains('/'))
       throw CommandError(exit_code::usage,
@@ -92,14 +90,14 @@ std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive) {
 }
 
 // The one that is named, or the latest.
-std::pair<std::string, Save> wanted_save(const Archive& archive, const Arguments& arguments) {
+std::pair<std::string, Save> wanted_save(const Archive& archive, const ArchiveArguments& arguments) {
   if (!arguments.save.empty()) return {arguments.save, read_save(archive, arguments.save)};
   auto saves = all_saves(archive);
   if (saves.empty()) throw CommandError(exit_code::missing, "there are no saves in the archive");
   return std::move(saves.back());
 }
 
-void list(const Options& options, const Arguments& arguments) {
+void list(const Options& options, const ArchiveArguments& arguments) {
   const Archive archive(arguments.directory, Archive::Purpose::reading);
   json out = json::array();
   Table table({{"SAVE"},
@@ -113,7 +111,7 @@ void list(const Options& options, const Arguments& arguments) {
     const Sums sums = sums_of(save);
     out.push_back(as_json(name, save));
     table.add({{name},
-               {time_text(save.time, for_people), Tone::plain, time_text(save.time, for_programs)},
+               {time_text(save.time, time_for_people), Tone::plain, time_text(save.time, time_for_programs)},
                {std::to_string(sums.disks)},
                {std::to_string(sums.snapshots)},
                size_cell(sums.size),
@@ -144,7 +142,7 @@ void check(const Archive& archive, const std::vector<const SavedDisk*>& disks) {
   }
 }
 
-void show(const Options& options, const Arguments& arguments) {
+void show(const Options& options, const ArchiveArguments& arguments) {
   const Archive archive(arguments.directory, Archive::Purpose::reading);
   const auto [name, save] = wanted_save(archive, arguments);
   const auto disks = chosen(save.disks, arguments.names);
@@ -176,12 +174,12 @@ void show(const Options& options, const Arguments& arguments) {
     return;
   }
   if (options.output != "plain")
-    fmt::print("Save '{}' of {}{}\n\n", client::printable(name), time_text(save.time, for_people),
+    fmt::print("Save '{}' of {}{}\n\n", client::printable(name), time_text(save.time, time_for_people),
                arguments.check ? ": every byte is as it was saved." : "");
   print(options, table);
 }
 
-void load(const Options& options, Client& client, const Arguments& arguments) {
+void load(const Options& options, Client& client, const ArchiveArguments& arguments) {
   const Archive archive(arguments.directory, Archive::Purpose::reading);
   const auto [name, save] = wanted_save(archive, arguments);
   const LoadWish wish{arguments.names, arguments.prefix, redundancy_wish(arguments.copies, arguments.policy),
@@ -193,7 +191,7 @@ void load(const Options& options, Client& client, const Arguments& arguments) {
     fmt::print("Loaded {} from the save '{}'.\n", counted(made.size(), "VDI", "VDIs"), client::printable(name));
 }
 
-void remove(const Options& options, const Arguments& arguments) {
+void remove(const Options& options, const ArchiveArguments& arguments) {
   Archive archive(arguments.directory, Archive::Purpose::removing);
   for (const std::string& name : arguments.names) archive.description(name);  // it is there
   std::vector<Content::Hash> needed;
@@ -227,7 +225,7 @@ void add_archive_commands(CLI::App& app, const Options& options, Client& client)
   auto* group = app.get_subcommand("cluster")
                     ->add_subcommand("snapshot", "Save all VDIs in a directory, and bring them back")
                     ->require_subcommand(1);
-  auto arguments = std::make_shared<Arguments>();
+  auto arguments = std::make_shared<ArchiveArguments>();
   const auto command = [&](const char* name, const char* what) {
     auto* sub = group->add_subcommand(name, what);
     sub->add_option("directory", arguments->directory, "The archive")->required()->type_name("DIR");

@@ -13,12 +13,12 @@ namespace sd::dog {
 
 namespace {
 
-struct Arguments {
+struct AttributeArguments {
   std::string name, key, value;
   bool remove = false, fresh = false;
 };
 
-void set(const Options& options, Client& client, const Arguments& arguments) {
+void set(const Options& options, Client& client, const AttributeArguments& arguments) {
   if (arguments.remove && !arguments.value.empty())
     throw CommandError(exit_code::usage, "an attribute that is deleted gets no value");
   client.call(
@@ -32,7 +32,7 @@ void set(const Options& options, Client& client, const Arguments& arguments) {
 }
 
 // The value alone, as it was given, so that programs can use it.
-void get(const Options& options, Client& client, const Arguments& arguments) {
+void get(const Options& options, Client& client, const AttributeArguments& arguments) {
   const auto attributes = attributes_of(client, arguments.name);
   const auto found = attributes.find(arguments.key);
   if (!arguments.key.empty() && found == attributes.end())
@@ -62,7 +62,7 @@ std::map<std::string, std::string> attributes_of(Client& client, const std::stri
 
 void add_attribute_commands(CLI::App& app, const Options& options, Client& client) {
   auto* vdi = app.get_subcommand("vdi");
-  auto arguments = std::make_shared<Arguments>();
+  auto arguments = std::make_shared<AttributeArguments>();
   auto* sub = add_vdi_command(*vdi, "setattr", "Note something down about a VDI, under a key", arguments->name);
   sub->footer(examples({{"dog vdi setattr disk owner ann", "stays until the VDI is deleted"},
                         {"dog vdi setattr disk owner -d", "forget it"}}));

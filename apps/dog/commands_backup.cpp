@@ -26,9 +26,7 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
-struct Arguments {
+struct BackupArguments {
   std::string name, file = "-";
   std::string tag, since;
   int level = 1;
@@ -145,7 +143,7 @@ std::optional<BackupPlace> cut_back(const File& file, const std::string& path, c
   return reader.verified();
 }
 
-void backup(const Options& options, Client& client, const Arguments& arguments) {
+void backup(const Options& options, Client& client, const BackupArguments& arguments) {
   const auto vdi = find_vdi(client, arguments.name + (arguments.tag.empty() ? "" : "@" + arguments.tag));
   const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
   json about = {{"name", disk}, {"size", vdi.size}, {"copies", vdi.copies}, {"policy", vdi.policy}};
@@ -272,14 +270,14 @@ std::uint64_t write_records(const Options& options, BackupReader& reader, const 
   return bytes;
 }
 
-void create_for(Client& client, const About& about, const std::string& name, const Arguments& arguments) {
+void create_for(Client& client, const About& about, const std::string& name, const BackupArguments& arguments) {
   RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   if (wish.copies == 0 && wish.policy == 0) wish = {about.policy == 0 ? about.copies : std::uint8_t{0}, about.policy};
   client.call(client::VdiCreate{name, about.size, wish.copies, wish.policy});
 }
 
 std::uint64_t restore_whole(const Options& options, Client& client, BackupReader& reader, const About& about,
-                            const std::string& name, const Arguments& arguments) {
+                            const std::string& name, const BackupArguments& arguments) {
   create_for(client, about, name, arguments);
   try {
     const std::uint64_t bytes = write_records(options, reader, about, name);
@@ -299,7 +297,8 @@ struct Unfinished {
 };
 std::string unfinished_text(const About& about) { return about.snapshot->id + " until "; }
 
-Unfinished take_unfinished(Client& client, const About& about, const std::string& name, const Arguments& arguments) {
+Unfinished take_unfinished(Client& client, const About& about, const std::string& name,
+                           const BackupArguments& arguments) {
   Unfinished taken{fmt::format(".restore-{:08x}-{}", std::random_device()(), name)};
   std::optional<client::VdiEntry> earlier;
   for (const auto& vdi : all_vdis(client)) {
@@ -352,7 +351,7 @@ std::uint64_t write_rest(const Options& options, Client& client, BackupReader& r
 }
 
 std::uint64_t restore_rest(const Options& options, Client& client, BackupReader& reader, const About& about,
-                           const std::string& name, const Arguments& arguments) {
+                           const std::string& name, const BackupArguments& arguments) {
   if (!about.snapshot)
     throw CommandError(exit_code::usage, "--resume needs the backup of a snapshot; restore this one without");
   const Unfinished unfinished = take_unfinished(client, about, name, arguments);
@@ -415,7 +414,7 @@ std::uint64_t restore_changes(const Options& options, Client& client, BackupRead
   }
 }
 
-void restore(const Options& options, Client& client, const Arguments& arguments) {
+void restore(const Options& options, Client& client, const BackupArguments& arguments) {
   const File file(arguments.file, O_RDONLY);
   BackupReader reader(file.fd());
   const About about = read_about(reader.about());
@@ -448,7 +447,7 @@ void restore(const Options& options, Client& client, const Arguments& arguments)
 
 void add_backup_commands(CLI::App& app, const Options& options, Client& client) {
   auto* vdi = app.get_subcommand("vdi");
-  auto arguments = std::make_shared<Arguments>();
+  auto arguments = std::make_shared<BackupArguments>();
   auto* sub = vdi->add_subcommand("backup", "Save a VDI as a compressed stream with checksums");
   sub->footer(examples(
       {{"dog vdi backup disk disk.backup", "to a file; `zstd -t` or `dog vdi restore --check` tests it"},

@@ -17,8 +17,6 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
 // --- Disks
 
 struct Checked {

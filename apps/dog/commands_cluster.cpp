@@ -17,8 +17,6 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
 std::string state_text(const client::ClusterReport& report) {
   if (report.leader == 0) return report.starting ? "starting" : "no majority";
   if (!report.formatted) return "waiting for format";
@@ -38,8 +36,6 @@ std::string_view state_code(const client::ClusterReport& report) {
 std::uint64_t nodes_up(const client::ClusterReport& report) {
   return static_cast<std::uint64_t>(std::ranges::count_if(report.nodes, &client::NodeEntry::up));
 }
-
-json policy_json(std::uint8_t policy) { return policy == 0 ? json() : json(to_string(Redundancy::of_policy(policy))); }
 
 void info(const Options& options, Client& client) {
   const auto report = cluster_report(client);

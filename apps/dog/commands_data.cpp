@@ -27,9 +27,7 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
-struct Arguments {
+struct DataArguments {
   std::string name, offset, length, file, format;
   unsigned copies = 0;
   std::string policy;
@@ -40,7 +38,7 @@ struct Arguments {
 struct Range {
   std::uint64_t begin = 0, end = 0;
 };
-Range range_of(const client::VdiEntry& vdi, const Arguments& arguments) {
+Range range_of(const client::VdiEntry& vdi, const DataArguments& arguments) {
   Range range{0, vdi.size};
   const auto size = client::format_size(vdi.size);
   if (!arguments.offset.empty()) range.begin = size_argument(arguments.offset, "offset");
@@ -75,7 +73,7 @@ void copy_out(const Options& options, const std::string& name, const Range& rang
     fmt::print(stderr, "warning: {} could not be read; zeros are in their place\n", client::format_size(lost));
 }
 
-void read(const Options& options, Client& client, const Arguments& arguments) {
+void read(const Options& options, Client& client, const DataArguments& arguments) {
   if (isatty(STDOUT_FILENO) == 1)
     throw CommandError(exit_code::usage,
                        "a terminal is no place for a disk's bytes; send them to a file or a program: > FILE");
@@ -109,7 +107,7 @@ std::uint64_t copy_in(const Options& options, const std::string& name, const Ran
   return at - range.begin;
 }
 
-void write(const Options& options, Client& client, const Arguments& arguments) {
+void write(const Options& options, Client& client, const DataArguments& arguments) {
   if (isatty(STDIN_FILENO) == 1)
     throw CommandError(exit_code::usage, "the bytes come from standard input: < FILE, or a program's output");
   const auto vdi = find_vdi(client, arguments.name);
@@ -194,7 +192,7 @@ std::string nbd_options(const Options& options, Client& client, const std::strin
 
 bool is_raw(const std::string& format) { return format == "raw"; }
 
-void export_image(const Options& options, Client& client, const Arguments& arguments) {
+void export_image(const Options& options, Client& client, const DataArguments& arguments) {
   const auto vdi = find_vdi(client, arguments.name);
   const bool to_stdout = arguments.file == "-";
   const std::string format = !arguments.format.empty()            ? arguments.format
@@ -235,7 +233,7 @@ void export_image(const Options& options, Client& client, const Arguments& argum
                client::format_size(vdi.size), arguments.file, client::format_size(taken));
 }
 
-void import_image(const Options& options, Client& client, const Arguments& arguments) {
+void import_image(const Options& options, Client& client, const DataArguments& arguments) {
   expect_name(arguments.name);
   const bool from_stdin = arguments.file == "-";
   const FileDescriptor file(from_stdin ? ::dup(STDIN_FILENO) : ::open(arguments.file.c_str(), O_RDONLY | O_CLOEXEC));
@@ -295,7 +293,7 @@ void import_image(const Options& options, Client& client, const Arguments& argum
 
 void add_data_commands(CLI::App& app, const Options& options, Client& client) {
   auto* vdi = app.get_subcommand("vdi");
-  auto arguments = std::make_shared<Arguments>();
+  auto arguments = std::make_shared<DataArguments>();
   const auto command = [&](const char* name, const char* what) {
     return add_vdi_command(*vdi, name, what, arguments->name);
   };

@@ -20,8 +20,6 @@ namespace {
 
 using client::DiskChange;
 using client::DiskState;
-using json = nlohmann::ordered_json;
-
 constexpr std::string_view state_names[] = {"starting", "used", "emptying", "leaving", "refused", "gone"};
 
 std::string_view name_of(DiskState state) {

@@ -18,9 +18,7 @@ namespace sd::dog {
 
 namespace {
 
-using nlohmann::json;
-
-struct Arguments {
+struct FsArguments {
   std::string name, tag, quota, policy;
   unsigned copies = 0;
   std::vector<std::string> clients;
@@ -107,7 +105,7 @@ json as_json(const Found& found) {
 }
 
 // Changes what was given, and nothing else.
-void apply(const Arguments& arguments, nfs::Label& label) {
+void apply(const FsArguments& arguments, nfs::Label& label) {
   if (!arguments.quota.empty()) {
     const auto quota = client::parse_size(arguments.quota);
     if (!quota) throw CommandError(exit_code::usage, "'" + arguments.quota + "' is no size: write 20G, or 0 for none");
@@ -131,7 +129,7 @@ void write(Client& client, const std::string& name, const nfs::Label& label) {
   client.call_until_done(client::VdiWrite{nfs::disk_of(name), 0, true, {}}, encode(label));
 }
 
-void create(const Options& options, Client& client, const Arguments& arguments) {
+void create_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
   if (const auto problem = nfs::filesystem_name_problem(arguments.name); !problem.empty())
     throw CommandError(exit_code::usage, problem);
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
@@ -151,7 +149,7 @@ void create(const Options& options, Client& client, const Arguments& arguments) 
         arguments.name);
 }
 
-void set(const Options& options, Client& client, const Arguments& arguments) {
+void set_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
   if (nfs::is_snapshot(arguments.name))
     throw CommandError(exit_code::usage, "a snapshot has the settings of its file system: change those");
   Found found = read(client, arguments.name);
@@ -160,7 +158,7 @@ void set(const Options& options, Client& client, const Arguments& arguments) {
   if (options.json) fmt::print("{}\n", as_json(found).dump(2));
 }
 
-void list(const Options& options, Client& client) {
+void list_filesystems(const Options& options, Client& client) {
   const auto all = read_all(client);
   if (options.json) {
     json out = json::array();
@@ -185,7 +183,7 @@ void list(const Options& options, Client& client) {
   fmt::print("{}", table.text());
 }
 
-void info(const Options& options, Client& client, const Arguments& arguments) {
+void info_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
   const Found found = read(client, arguments.name);
   if (options.json) {
     fmt::print("{}\n", as_json(found).dump(2));
@@ -231,7 +229,7 @@ Found ask_server(const Options& options, Client& client, const std::string& name
                                                      name));
 }
 
-void snapshot(const Options& options, Client& client, const Arguments& arguments) {
+void snapshot_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
   for (const std::string& part : {arguments.name, arguments.tag})
     if (const auto problem = nfs::filesystem_name_problem(part); !problem.empty())
       throw CommandError(exit_code::usage, problem);
@@ -256,7 +254,7 @@ void snapshot(const Options& options, Client& client, const Arguments& arguments
     fmt::print("Took snapshot '{0}':\n  mount -t nfs -o vers=3,tcp,nolock,ro NODE:/{0} /mnt\n", name);
 }
 
-void check(const Options& options, Client& client, const Arguments& arguments) {
+void check_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
   Found found = read(client, arguments.name);
   if (!found.ready())
     throw CommandError(exit_code::not_now,
@@ -278,7 +276,7 @@ void check(const Options& options, Client& client, const Arguments& arguments) {
   if (!problems.empty()) throw CommandError(exit_code::unhealthy, "");
 }
 
-void remove(const Options& options, Client& client, const Arguments& arguments) {
+void remove_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
   const nfs::Blocks found = read_blocks(client, arguments.name).value_or(nfs::Blocks{});
   if (count_snapshots(client, arguments.name) > 0)
     throw CommandError(exit_code::in_use,
@@ -293,7 +291,7 @@ void remove(const Options& options, Client& client, const Arguments& arguments) 
     fmt::print("Deleted file system '{}'.\n", arguments.name);
 }
 
-void add_settings(CLI::App* command, Arguments& arguments) {
+void add_settings(CLI::App* command, FsArguments& arguments) {
   command->add_option("--quota", arguments.quota, "The most that its files may take, as in 20G; 0: no limit");
   command->add_option("--client", arguments.clients,
                       "Addresses or networks that may mount it; repeatable; 'all': everybody");
@@ -305,14 +303,14 @@ void add_settings(CLI::App* command, Arguments& arguments) {
 }  // namespace
 
 void add_fs_commands(CLI::App& app, const Options& options, Client& client) {
-  auto arguments = std::make_shared<Arguments>();
+  auto arguments = std::make_shared<FsArguments>();
   auto* fs = app.add_subcommand("fs", "File systems, served by NFS")->require_subcommand(1);
   const auto add = [&](const char* name, const char* what, auto&& work) {
     auto* command = fs->add_subcommand(name, what);
     command->callback([&options, &client, arguments, work] { work(options, client, *arguments); });
     return command;
   };
-  auto* sub = add("create", "Make a file system", create);
+  auto* sub = add("create", "Make a file system", create_filesystem);
   sub->add_option("NAME", arguments->name, "Clients mount NODE:/NAME")->required();
   add_settings(sub, *arguments);
   add_redundancy_options(sub, arguments->copies, arguments->policy);
@@ -320,24 +318,25 @@ void add_fs_commands(CLI::App& app, const Options& options, Client& client) {
       examples({{"dog fs create home --quota 100G", "to be mounted by everybody"},
                 {"dog fs create backup --copy-policy 4:2 --client 10.0.0.0/8 --root trust", "by these alone"}}));
   sub = fs->add_subcommand("list", "List all file systems, and their snapshots");
-  sub->callback([&options, &client] { list(options, client); });
+  sub->callback([&options, &client] { list_filesystems(options, client); });
   sub->footer(examples({{"dog fs list", "what there is, and how much it takes"}}));
-  sub = add("info", "Show details of one", info);
+  sub = add("info", "Show details of one", info_filesystem);
   sub->add_option("NAME", arguments->name, "A file system")->required();
   sub->footer(examples({{"dog fs info home", "its settings, and how much it takes"}}));
-  sub = add("set", "Change settings of one", set);
+  sub = add("set", "Change settings of one", set_filesystem);
   sub->add_option("NAME", arguments->name, "A file system")->required();
   add_settings(sub, *arguments);
   sub->footer(examples(
       {{"dog fs set home --quota 200G", "a larger quota"}, {"dog fs set home --access ro", "nobody writes any more"}}));
-  sub = add("snapshot", "Keep one as it is now, to be mounted read-only; its writers wait meanwhile", snapshot);
+  sub = add("snapshot", "Keep one as it is now, to be mounted read-only; its writers wait meanwhile",
+            snapshot_filesystem);
   sub->add_option("NAME", arguments->name, "A file system")->required();
   sub->add_option("-s,--snapshot", arguments->tag, "Tag of the snapshot")->required()->type_name("TAG");
   sub->footer(examples({{"dog fs snapshot home -s monday", "clients mount NODE:/home@monday"}}));
-  sub = add("check", "Check that names, links and objects of one are consistent; exit code 6 if not", check);
+  sub = add("check", "Check that names, links and objects of one are consistent; exit code 6 if not", check_filesystem);
   sub->add_option("NAME", arguments->name, "A file system, or NAME@TAG")->required();
   sub->footer(examples({{"dog fs check home", "it may be mounted meanwhile"}}));
-  sub = add("delete", "Delete one, with all its files, or a snapshot", remove);
+  sub = add("delete", "Delete one, with all its files, or a snapshot", remove_filesystem);
   sub->add_option("NAME", arguments->name, "A file system, or NAME@TAG")->required();
   sub->add_flag("-y,--yes", arguments->yes, "Do not ask");
   sub->footer(examples(

@@ -19,9 +19,7 @@ namespace sd::dog {
 
 namespace {
 
-using nlohmann::json;
-
-struct Arguments {
+struct HttpArguments {
   std::string id, name, email, access, secret, owner;
   std::string max_bytes;
   std::uint64_t max_buckets = 0, max_objects = 0;
@@ -73,7 +71,7 @@ json ask(const Options& options, Client& client, const json& request) {
                      answer.value("error", "the object store refused it"));
 }
 
-std::uint64_t size_argument(const std::string& text) {
+std::uint64_t quota_argument(const std::string& text) {
   const auto size = client::parse_size(text);
   if (!size) throw CommandError(exit_code::usage, fmt::format("'{}' is no size: write one such as 20G", text));
   return *size;
@@ -165,7 +163,8 @@ void print_buckets(const json& buckets) {
   fmt::print("{}", table.text());
 }
 
-void add_user_commands(CLI::App& http, const Options& options, Client& client, const std::shared_ptr<Arguments>& a) {
+void add_user_commands(CLI::App& http, const Options& options, Client& client,
+                       const std::shared_ptr<HttpArguments>& a) {
   auto* user = http.add_subcommand("user", "Who may use the object store")->require_subcommand(1);
   auto* sub = user->add_subcommand("add", "Add a user, with a key");
   sub->add_option("ID", a->id, "Names the user; ACCOUNT:NAME shares an account with others (Swift)")->required();
@@ -201,7 +200,7 @@ void add_user_commands(CLI::App& http, const Options& options, Client& client, c
   sub->callback([&options, &client, a, buckets, most] {
     json request{{"do", "user-limit"}, {"id", a->id}};
     if (buckets->count() > 0) request["max_buckets"] = a->max_buckets;
-    if (most->count() > 0) request["max_bytes"] = size_argument(a->max_bytes);
+    if (most->count() > 0) request["max_bytes"] = quota_argument(a->max_bytes);
     run(options, client, request, [a](const json& now) {
       fmt::print("User {}: most buckets {}, most bytes {}\n", client::printable(a->id),
                  bound(now["max_buckets"], false), bound(now["max_bytes"], true));
@@ -229,7 +228,7 @@ void add_user_commands(CLI::App& http, const Options& options, Client& client, c
 }  // namespace
 
 void add_http_commands(CLI::App& app, const Options& options, Client& client) {
-  const auto a = std::make_shared<Arguments>();
+  const auto a = std::make_shared<HttpArguments>();
   auto* http = app.add_subcommand("http", "The object store")->require_subcommand(1);
   add_user_commands(*http, options, client, a);
 
@@ -280,7 +279,7 @@ void add_http_commands(CLI::App& app, const Options& options, Client& client) {
   sub->footer(examples({{"dog bucket quota photos --bytes 20G", "what would go beyond is refused"}}));
   sub->callback([&options, &client, a, print_one, bytes, objects] {
     json request{{"do", "bucket-limit"}, {"name", a->name}};
-    if (bytes->count() > 0) request["max_bytes"] = size_argument(a->max_bytes);
+    if (bytes->count() > 0) request["max_bytes"] = quota_argument(a->max_bytes);
     if (objects->count() > 0) request["max_objects"] = a->max_objects;
     run(options, client, request, print_one);
   });

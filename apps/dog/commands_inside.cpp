@@ -21,9 +21,7 @@ namespace sd::dog {
 namespace {
 
 using client::format_size;
-using json = nlohmann::ordered_json;
-
-struct Arguments {
+struct InsideArguments {
   std::string name;
   std::uint64_t object = 0;
   bool all = false;
@@ -45,7 +43,7 @@ std::vector<std::uint64_t> objects_of(Client& client, const client::VdiEntry& vd
   return found;
 }
 
-void list_objects(const Options& options, Client& client, const Arguments& arguments) {
+void list_objects(const Options& options, Client& client, const InsideArguments& arguments) {
   const auto objects = objects_of(client, find_vdi(client, arguments.name));
   // Runs of numbers that follow each other.
   struct Run {
@@ -76,7 +74,7 @@ void list_objects(const Options& options, Client& client, const Arguments& argum
              client::printable(arguments.name));
 }
 
-void track(const Options& options, Client& client, const Arguments& arguments) {
+void track(const Options& options, Client& client, const InsideArguments& arguments) {
   const auto places = client.report<client::ObjectPlaces>(client::VdiTrack{arguments.name, arguments.object});
   if (options.json) {
     json out = {{"name", arguments.name}, {"object", arguments.object}, {"oid", places.oid}, {"epochs", json::array()}};
@@ -102,7 +100,7 @@ void track(const Options& options, Client& client, const Arguments& arguments) {
 
 // --- Space
 
-void usage(const Options& options, Client& client, const Arguments& arguments) {
+void usage(const Options& options, Client& client, const InsideArguments& arguments) {
   auto vdis = arguments.name.empty() ? all_vdis(client, arguments.all)
                                      : std::vector<client::VdiEntry>{find_vdi(client, arguments.name)};
   const auto used = used_space(options, client);
@@ -209,7 +207,7 @@ std::string traffic_table(const std::vector<std::pair<std::string, client::Traff
 }
 
 // Looks again and again, `count` times or until it is interrupted. `screen`: each table takes the place of the last.
-void watch_traffic(const Options& options, Client& client, const Arguments& arguments, bool screen) {
+void watch_traffic(const Options& options, Client& client, const InsideArguments& arguments, bool screen) {
   using Clock = std::chrono::steady_clock;
   if (!arguments.name.empty()) find_vdi(client, arguments.name);
   Traffic before = traffic_now(options, cluster_report(client));
@@ -254,7 +252,7 @@ std::optional<client::CacheHits> cache_hits(const Options& options, const client
 }
 
 // Without an interval: all since the nodes have started.
-void stat(const Options& options, Client& client, const Arguments& arguments) {
+void stat(const Options& options, Client& client, const InsideArguments& arguments) {
   if (arguments.interval_s > 0) return watch_traffic(options, client, arguments, false);
   find_vdi(client, arguments.name);
   const client::ClusterReport cluster = cluster_report(client);
@@ -282,7 +280,7 @@ void stat(const Options& options, Client& client, const Arguments& arguments) {
                format_size(cache->read));
 }
 
-void clients(const Options& options, Client& client, const Arguments& arguments) {
+void clients(const Options& options, Client& client, const InsideArguments& arguments) {
   if (!arguments.name.empty()) find_vdi(client, arguments.name);
   const auto found = users_of_disks(options, client, arguments.name);
   if (options.json) {
@@ -354,7 +352,7 @@ UsedSpace SpaceUse::of(const client::VdiEntry& vdi) const {
 
 void add_inside_commands(CLI::App& app, const Options& options, Client& client) {
   auto* vdi = app.get_subcommand("vdi");
-  auto arguments = std::make_shared<Arguments>();
+  auto arguments = std::make_shared<InsideArguments>();
   const auto command = [&](const char* name, const char* what, bool required = true) {
     return add_vdi_command(*vdi, name, what, arguments->name, required);
   };

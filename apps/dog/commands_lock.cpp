@@ -13,14 +13,12 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
 std::string holder_text(const client::VdiEntry& vdi) {
   if (vdi.lock_client == 0) return "an operator";
   return fmt::format("client {} of {}", vdi.lock_client, vdi.lock_address);
 }
 
-json as_json(const client::VdiEntry& vdi) {
+json lock_json(const client::VdiEntry& vdi) {
   json out = {{"name", vdi.name}, {"locked", vdi.lock != 0}};
   out["by"] = vdi.lock == 0 ? json() : json(vdi.lock_client == 0 ? "operator" : "client");
   out["node"] = vdi.lock_address.empty() ? json() : json(vdi.lock_address);
@@ -29,12 +27,12 @@ json as_json(const client::VdiEntry& vdi) {
   return out;
 }
 
-void list(const Options& options, Client& client) {
+void list_locks(const Options& options, Client& client) {
   auto vdis = all_vdis(client);
   std::erase_if(vdis, [](const auto& vdi) { return vdi.lock == 0; });
   if (options.json) {
     json out = json::array();
-    for (const auto& vdi : vdis) out.push_back(as_json(vdi));
+    for (const auto& vdi : vdis) out.push_back(lock_json(vdi));
     fmt::print("{}\n", out.dump(2));
     return;
   }
@@ -53,7 +51,7 @@ void take(const Options& options, Client& client, const std::string& name) {
                        fmt::format("'{}' is a snapshot, which never changes; it needs no lock", name));
   client.call(client::VdiLock{name});
   if (options.json)
-    fmt::print("{}\n", as_json(find_vdi(client, name)).dump(2));
+    fmt::print("{}\n", lock_json(find_vdi(client, name)).dump(2));
   else
     fmt::print("Nobody can change or attach VDI '{}' until: dog vdi lock unlock {}\n", client::printable(name),
                client::printable(name));
@@ -63,7 +61,7 @@ void unlock(const Options& options, Client& client, const std::string& name) {
   const auto before = find_vdi(client, name);
   client.call(client::VdiUnlock{name});
   if (options.json)
-    fmt::print("{}\n", as_json(find_vdi(client, name)).dump(2));
+    fmt::print("{}\n", lock_json(find_vdi(client, name)).dump(2));
   else
     fmt::print("VDI '{}' was held by {}, who can change nothing of it any more.\n", client::printable(name),
                client::printable(holder_text(before)));
@@ -99,7 +97,7 @@ void add_lock_commands(CLI::App& app, const Options& options, Client& client) {
   auto* sub = lock->add_subcommand("list", "List the VDIs that somebody holds");
   sub->footer(
       examples({{"dog vdi lock list", "those that a client attached as nbd://HOST/NAME?exclusive, or you took"}}));
-  sub->callback([&] { list(options, client); });
+  sub->callback([&] { list_locks(options, client); });
   sub = named("take", "Keep everybody from changing and attaching a VDI, until it is unlocked");
   sub->footer(examples({{"dog vdi lock take disk", "refused while somebody holds it; reads go on"}}));
   sub->callback([&options, &client, name] { take(options, client, *name); });

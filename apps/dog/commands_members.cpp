@@ -16,8 +16,6 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
 void print_drain(const Options& options, const client::NodeEntry& node, bool drained, const std::string& text) {
   if (options.json)
     fmt::print("{}\n", json({{"id", id_text(node.id)}, {"draining", node.draining}, {"drained", drained}}).dump(2));

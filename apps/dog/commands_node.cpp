@@ -20,8 +20,6 @@ namespace sd::dog {
 namespace {
 
 using client::format_size;
-using json = nlohmann::ordered_json;
-
 // "down" is a node in its grace time: its share of the data is kept for it. "out": others have taken its share.
 std::string state_text(const client::NodeEntry& node) {
   std::string text = node.up ? "up" : node.placed ? "down (grace)" : "down (out)";
@@ -44,7 +42,7 @@ std::string zone_text(const client::NodeEntry& node) {
   return endpoint && runtime::default_zone(*endpoint) == node.zone ? "own" : std::to_string(node.zone);
 }
 
-void list(const Options& options, Client& client) {
+void list_nodes(const Options& options, Client& client) {
   const auto report = cluster_report(client);
   if (options.json) {
     json nodes = json::array();
@@ -356,7 +354,7 @@ void add_node_commands(CLI::App& app, const Options& options, Client& client) {
       examples({{"dog node list", "who is up, who votes, who is drained"},
                 {"dog -o wide node list", "also their disks and clients"},
                 {"dog --json node list | jq -r '.[] | select(.up | not) | .address'", "the nodes that are down"}}));
-  sub->callback([&] { list(options, client); });
+  sub->callback([&] { list_nodes(options, client); });
 
   sub = node->add_subcommand("info", "Show details of a node");
   sub->footer(examples({{"dog node info 10.0.0.2", "its state, space, log, connections and counters"},

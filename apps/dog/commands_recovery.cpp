@@ -18,7 +18,6 @@ namespace sd::dog {
 namespace {
 
 using client::format_size;
-using json = nlohmann::ordered_json;
 using Clock = std::chrono::steady_clock;
 
 struct NodeView {

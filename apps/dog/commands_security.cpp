@@ -23,8 +23,6 @@ namespace sd::dog {
 
 namespace {
 
-using nlohmann::json;
-
 template <typename T>
 T must(std::expected<T, std::string> result) {
   if (!result) throw CommandError(exit_code::failed, result.error());
@@ -41,7 +39,7 @@ std::string date(std::time_t time) {
   return fmt::format("{:04}-{:02}-{:02}", when.tm_year + 1900, when.tm_mon + 1, when.tm_mday);
 }
 
-struct Arguments {
+struct SecurityArguments {
   std::string path, role, name, id, output, old_key, new_key;
   std::vector<std::string> addresses;
   int days = -1;
@@ -74,7 +72,7 @@ void make_disk_key(const Options& options, const std::string& path) {
                   path));
 }
 
-void change_disk_key(const Options& options, const Arguments& a) {
+void change_disk_key(const Options& options, const SecurityArguments& a) {
   if (!secure::has_data_key(a.path))
     throw CommandError(exit_code::missing, a.path + " is no encrypted data directory: there is no file `key` in it");
   const auto directory = must(runtime::DataDirectory::open(a.path, ""));
@@ -84,7 +82,7 @@ void change_disk_key(const Options& options, const Arguments& a) {
                   a.old_key, a.new_key));
 }
 
-void issue_from_key(const Options& options, const Arguments& a, access::Role role) {
+void issue_from_key(const Options& options, const SecurityArguments& a, access::Role role) {
   if (role == access::Role::node)
     throw CommandError(exit_code::usage,
                        "nodes share the cluster key itself; keys of their own need an authority: `dog security init`");
@@ -116,12 +114,12 @@ void issue_from_key(const Options& options, const Arguments& a, access::Role rol
 // --- Certificates
 
 // "--ca" or the directory that was made last by `init`, as far as this machine knows: there is none to guess.
-const std::string& authority_path(const Arguments& a) {
+const std::string& authority_path(const SecurityArguments& a) {
   if (a.path.empty()) throw CommandError(exit_code::usage, "which authority? Name its directory with --ca");
   return a.path;
 }
 
-void init(const Options& options, const Arguments& a) {
+void init(const Options& options, const SecurityArguments& a) {
   const auto authority = must(secure::Authority::create(a.path, a.days));
   say(options, {{"directory", a.path}},
       fmt::format("{0} is the authority of a cluster. Keep it where nobody else comes; no node needs it.\n"
@@ -129,7 +127,7 @@ void init(const Options& options, const Arguments& a) {
                   a.path));
 }
 
-void issue(const Options& options, const Arguments& a) {
+void issue(const Options& options, const SecurityArguments& a) {
   const auto role = access::parse_role(a.role);
   if (!role) throw CommandError(exit_code::usage, a.role + " is no role: client, monitor, admin or node");
   if (!access::valid_name(a.name)) throw CommandError(exit_code::usage, std::string(access::name_rule));
@@ -165,7 +163,7 @@ void issue(const Options& options, const Arguments& a) {
                   a.role, one.name, date(one.expires), next));
 }
 
-void revoke(const Options& options, const Arguments& a) {
+void revoke(const Options& options, const SecurityArguments& a) {
   auto authority = must(secure::Authority::open(authority_path(a)));
   const std::size_t count = must(authority.revoke(a.name));
   if (count == 0)
@@ -176,7 +174,7 @@ void revoke(const Options& options, const Arguments& a) {
                   counted(count, "certificate", "certificates"), a.name, authority.path("ca-crl.pem")));
 }
 
-void rotate(const Options& options, const Arguments& a) {
+void rotate(const Options& options, const SecurityArguments& a) {
   struct stat about{};
   if (::stat(a.path.c_str(), &about) == 0 && S_ISREG(about.st_mode)) {
     std::string told;
@@ -203,7 +201,7 @@ void rotate(const Options& options, const Arguments& a) {
                   authority.path("ca-cert.pem"), a.path));
 }
 
-void list(const Options& options, const Arguments& a) {
+void list(const Options& options, const SecurityArguments& a) {
   const auto authority = must(secure::Authority::open(authority_path(a)));
   const std::time_t now = std::time(nullptr);
   const auto state = [&](const secure::Issued& one) {
@@ -236,7 +234,7 @@ void list(const Options& options, const Arguments& a) {
 
 // --- What the cluster keeps
 
-void acl(const Options& options, Client& client, const Arguments& a) {
+void acl(const Options& options, Client& client, const SecurityArguments& a) {
   if (a.action == "list") {
     const auto report = client.report<client::GrantsReport>(client::VdiGrants{a.disk});
     if (options.json) {
@@ -299,7 +297,7 @@ void set_security(const Options& options, Client& client, bool on) {
 void add_security_commands(CLI::App& app, const Options& options, Client& client) {
   auto* security =
       app.add_subcommand("security", "Keys and certificates: files on this machine")->require_subcommand(1);
-  auto a = std::make_shared<Arguments>();
+  auto a = std::make_shared<SecurityArguments>();
   const auto days = [&](CLI::App* sub, int usual) {
     sub->add_option_function<int>(
            "--days", [a](const int& n) { a->days = n; }, "How long it is good")

@@ -18,9 +18,7 @@ namespace sd::dog {
 namespace {
 
 using client::VdiTreeNode;
-using json = nlohmann::ordered_json;
-
-struct Arguments {
+struct SnapshotArguments {
   std::string name, other, tag;
   bool force = false, dry_run = false;
   bool only_if_changed = false;
@@ -47,7 +45,7 @@ std::string same_as_now(const Options& options, Client& client, const std::strin
   return before->name;
 }
 
-void snapshot(const Options& options, Client& client, const Arguments& arguments) {
+void snapshot(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.tag);
   if (const std::string same = arguments.only_if_changed ? same_as_now(options, client, arguments.name) : "";
       !same.empty()) {
@@ -59,14 +57,14 @@ void snapshot(const Options& options, Client& client, const Arguments& arguments
   print_made(options, client, name, fmt::format("Took the snapshot '{}'.", name));
 }
 
-void clone(const Options& options, Client& client, const Arguments& arguments) {
+void clone(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.other);
   const std::string source = arguments.name + (arguments.tag.empty() ? "" : "@" + arguments.tag);
   client.call(client::VdiClone{source, arguments.other});
   print_made(options, client, arguments.other, fmt::format("Created VDI '{}' from '{}'.", arguments.other, source));
 }
 
-void rollback(const Options& options, Client& client, const Arguments& arguments) {
+void rollback(const Options& options, Client& client, const SnapshotArguments& arguments) {
   find_vdi(client, arguments.name + "@" + arguments.tag);
   if (!arguments.force) expect_unused(options, client, arguments.name);
   if (arguments.dry_run)
@@ -79,7 +77,7 @@ void rollback(const Options& options, Client& client, const Arguments& arguments
                          arguments.name, arguments.tag));
 }
 
-void rename(const Options& options, Client& client, const Arguments& arguments) {
+void rename(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.other);
   client.call(client::VdiRename{arguments.name, arguments.other});
   print_made(options, client, arguments.other,
@@ -124,7 +122,7 @@ json as_json(const std::vector<VdiTreeNode>& nodes) {
   return out;
 }
 
-void tree(const Options& options, Client& client, const Arguments& arguments) {
+void tree(const Options& options, Client& client, const SnapshotArguments& arguments) {
   const auto nodes = related(vdi_tree(client), arguments.name);
   if (options.json) {
     fmt::print("{}\n", as_json(nodes).dump(2));
@@ -172,7 +170,7 @@ std::string quoted_for_dot(const std::string& text) {
   return out + "\"";
 }
 
-void graph(Client& client, const Arguments& arguments) {
+void graph(Client& client, const SnapshotArguments& arguments) {
   fmt::print("digraph vdis {{\n  rankdir=LR;\n");
   for (const VdiTreeNode& node : related(vdi_tree(client), arguments.name)) {
     fmt::print("  v{:06x} [label={}, shape={}];\n", node.vid, quoted_for_dot(label(node)),
@@ -203,7 +201,7 @@ std::vector<VdiTreeNode> vdi_tree(Client& client) {
 
 void add_snapshot_commands(CLI::App& app, const Options& options, Client& client) {
   auto* vdi = app.get_subcommand("vdi");
-  auto arguments = std::make_shared<Arguments>();
+  auto arguments = std::make_shared<SnapshotArguments>();
   const auto command = [&](const char* name, const char* what) {
     return add_vdi_command(*vdi, name, what, arguments->name);
   };

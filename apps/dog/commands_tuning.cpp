@@ -15,8 +15,6 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
 // --- Log levels
 
 struct Level {

@@ -13,8 +13,6 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
 std::string joined(const std::vector<std::string>& addresses) {
   std::string text;
   for (const std::string& address : addresses) text += (text.empty() ? "" : ", ") + client::printable(address);

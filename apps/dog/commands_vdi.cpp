@@ -25,9 +25,7 @@ namespace sd::dog {
 
 namespace {
 
-using json = nlohmann::ordered_json;
-
-struct Arguments {
+struct VdiArguments {
   std::string name;
   std::vector<std::string> names;
   std::optional<std::string> tag;
@@ -40,8 +38,6 @@ struct Arguments {
   bool all = false, names_only = false;
   std::string sort = "name";
 };
-
-json policy_json(std::uint8_t policy) { return policy == 0 ? json() : json(to_string(Redundancy::of_policy(policy))); }
 
 bool is_changing(const client::VdiEntry& vdi) { return vdi.next_copies != 0; }
 
@@ -74,7 +70,7 @@ std::string redundancy_text(const client::VdiEntry& vdi) {
                      percent_moved(vdi));
 }
 
-void create(const Options& options, Client& client, const Arguments& arguments) {
+void create(const Options& options, Client& client, const VdiArguments& arguments) {
   expect_name(arguments.name);
   const std::uint64_t size = size_argument(arguments.size, "size");
   expect_disk_size(size);
@@ -91,7 +87,7 @@ void create(const Options& options, Client& client, const Arguments& arguments) 
 }
 
 // All of them, or none if one is not there or in use.
-void remove(const Options& options, Client& client, const Arguments& arguments) {
+void remove(const Options& options, Client& client, const VdiArguments& arguments) {
   std::vector<std::string> names = arguments.names;
   if (arguments.tag) {
     expect_name(*arguments.tag);  // an empty one must not come to mean the disk
@@ -111,7 +107,7 @@ void remove(const Options& options, Client& client, const Arguments& arguments) 
   if (options.json) fmt::print("{}\n", (out.size() == 1 ? out.front() : out).dump(2));
 }
 
-void resize(const Options& options, Client& client, const Arguments& arguments) {
+void resize(const Options& options, Client& client, const VdiArguments& arguments) {
   const std::uint64_t before = find_vdi(client, arguments.name).size;
   const bool more = arguments.size.starts_with('+');
   const std::uint64_t size = size_argument(arguments.size.substr(more ? 1 : 0), "size") + (more ? before : 0);
@@ -141,7 +137,7 @@ void resize(const Options& options, Client& client, const Arguments& arguments) 
                client::format_size(size));
 }
 
-void alter_copy(const Options& options, Client& client, const Arguments& arguments) {
+void alter_copy(const Options& options, Client& client, const VdiArguments& arguments) {
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   if (wish.copies == 0 && wish.policy == 0)
     throw CommandError(exit_code::usage, "say what the VDI is to have: --copies N or --copy-policy D:P");
@@ -168,7 +164,7 @@ void alter_copy(const Options& options, Client& client, const Arguments& argumen
     fmt::print("VDI '{}' has {} now.\n", arguments.name, redundancy_text(vdi));
 }
 
-void list(const Options& options, Client& client, const Arguments& arguments) {
+void list(const Options& options, Client& client, const VdiArguments& arguments) {
   auto vdis = all_vdis(client, arguments.all);
   if (const std::string& wanted = arguments.name; !wanted.empty())
     std::erase_if(vdis, [&](const auto& vdi) {
@@ -224,7 +220,7 @@ void list(const Options& options, Client& client, const Arguments& arguments) {
   print(options, table);
 }
 
-void info(const Options& options, Client& client, const Arguments& arguments) {
+void info(const Options& options, Client& client, const VdiArguments& arguments) {
   const auto vdi = find_vdi(client, arguments.name);
   const UsedSpace used = used_space(options, client).of(vdi);
   const auto users = users_of_disks(options, client, arguments.name);
@@ -344,7 +340,7 @@ CLI::App* add_vdi_command(CLI::App& group, const char* command, const char* what
 void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
   auto* vdi = app.add_subcommand("vdi", "Virtual disks")->require_subcommand(1);
   // Shared by all subcommands: only one of them runs.
-  auto arguments = std::make_shared<Arguments>();
+  auto arguments = std::make_shared<VdiArguments>();
   const auto command = [&](const char* name, const char* what) {
     return add_vdi_command(*vdi, name, what, arguments->name);
   };

@@ -143,10 +143,10 @@ std::expected<json, int> node_recovery(const std::string& address) {
 std::expected<std::string, int> read_report(Cluster& cluster, Report report, std::size_t node, bool as_json) {
   std::string address;
   if (report >= Report::node_info) {
-    const auto nodes = cluster.nodes();
-    if (!nodes) return std::unexpected(nodes.error());
-    if (node >= nodes->size()) return std::unexpected(ENOENT);
-    address = (*nodes)[node].address;
+    const auto members = cluster.nodes();
+    if (!members) return std::unexpected(members.error());
+    if (node >= members->size()) return std::unexpected(ENOENT);
+    address = (*members)[node].address;
   }
   const auto made = [&]() -> std::expected<json, int> {
     switch (report) {

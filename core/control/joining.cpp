@@ -5,7 +5,7 @@
 namespace sd::control {
 
 namespace {
-constexpr Time repeat = milliseconds(300);
+constexpr Time join_interval = milliseconds(300);
 constexpr std::size_t at_once = 8;  // nodes that are asked by one that does not know who leads
 // A member that has heard no leader for so long may be one no more, and out of the log's configuration: then nobody
 // would tell it.
@@ -28,7 +28,7 @@ peer::JoinRequest Joining::request() const {
 }
 
 std::optional<peer::JoinRequest> Joining::ask(Time now) {
-  if (context_.stage != Stage::running || now - asked_ < repeat) return {};
+  if (context_.stage != Stage::running || now - asked_ < join_interval) return {};
   if (context_.raft->leader() != 0 || led_at_ == 0) led_at_ = now;
   if (context_.is_member()) {
     greet_seeds(now);
@@ -84,7 +84,7 @@ void Joining::greet_seeds(Time now) {
 
 void Joining::ask_to_leave(Time now) {
   if (context_.stage != Stage::leaving || !context_.is_member() || context_.raft->is_leader() ||
-      context_.raft->leader() == 0 || now - asked_ < repeat || !context_.others_can_go_on())
+      context_.raft->leader() == 0 || now - asked_ < join_interval || !context_.others_can_go_on())
     return;
   asked_ = now;
   context_.propose(now, cluster::Remove{context_.self(), context_.identity.incarnation(), true});

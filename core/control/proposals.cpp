@@ -7,7 +7,7 @@
 namespace sd::control {
 
 namespace {
-constexpr Time repeat = milliseconds(500);
+constexpr Time resend_interval = milliseconds(500);
 constexpr Time leader_patience = seconds(5);  // longer than an election takes
 constexpr Time give_up = seconds(30);
 }  // namespace
@@ -31,7 +31,7 @@ void Proposals::send(Time now, bool reachable, const std::function<void(const st
       continue;
     }
     if (now >= proposal.send_at && reachable) {
-      proposal.send_at = now + repeat;
+      proposal.send_at = now + resend_interval;
       if (!std::exchange(proposal.sent, true)) proposal.deadline = now + give_up;
       send(proposal.command);
     }

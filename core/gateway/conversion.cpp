@@ -17,7 +17,7 @@ constexpr std::size_t copies_at_once = 4;
 constexpr std::size_t pieces_at_once = 2;  // of an object
 // Fits into the smallest journals, and leaves slow paths to others in between.
 constexpr std::uint64_t piece_size = 128u << 10;
-constexpr Time repeat_after = seconds(1);
+constexpr Time repeat_move_after = seconds(1);
 constexpr Time least_patience = seconds(5), most_patience = seconds(40);  // then writes are not held any longer
 constexpr Time retry_after = seconds(10);
 constexpr Time first_rest = seconds(1);
@@ -384,7 +384,7 @@ void Conversion::store(const Part& part, const Payload& payload, ConversionEffec
 void Conversion::propose(Time now, ConversionEffects& out) {
   const cluster::Vdi& vdi = *entry();
   told_ = true;
-  next_ = now + repeat_after;
+  next_ = now + repeat_move_after;
   cluster::MoveOn move;
   move.disk = vdi.disk();
   move.generation = state_.generation(disk_);
@@ -405,7 +405,7 @@ void Conversion::window_failed(Time now, Status status, ConversionEffects& out) 
   window_objects_ = std::max<std::uint64_t>(window_objects_ / 2, 1);
   patience_ = std::min(patience_ * 2, most_patience);
   enter(now, Stage::resting);
-  next_ = now + (status == Status::unavailable ? repeat_after : retry_after);
+  next_ = now + (status == Status::unavailable ? repeat_move_after : retry_after);
   release(out);
 }
 

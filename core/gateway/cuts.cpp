@@ -7,7 +7,7 @@
 namespace sd {
 
 namespace {
-constexpr Time repeat_after = seconds(1);
+constexpr Time repeat_cut_after = seconds(1);
 }  // namespace
 
 Cuts::Next Cuts::advance(Time now, Vid snapshot, bool changing) {
@@ -22,7 +22,7 @@ Cuts::Next Cuts::advance(Time now, Vid snapshot, bool changing) {
     next.flush = true;
   }
   if (cut.stage == Stage::sealing && now >= cut.next) {
-    cut.next = now + repeat_after;
+    cut.next = now + repeat_cut_after;
     next.released = next.released || !cut.told;
     cut.told = true;
     next.seal = true;
@@ -37,7 +37,7 @@ void Cuts::on_flushed(Time now, Vid snapshot, bool ok) {
   if (ok)
     at->second.stage = Stage::sealing;
   else
-    at->second.next = now + repeat_after;
+    at->second.next = now + repeat_cut_after;
 }
 
 bool Cuts::holds(Vid snapshot, IoRequest::Kind kind) const {

@@ -12,7 +12,7 @@ namespace {
 constexpr std::uint64_t objects_at_once = 1024;
 constexpr std::size_t fills_at_once = 1;
 constexpr Time first_pause = seconds(1), longest_pause = seconds(300);
-constexpr Time repeat_after = seconds(1);
+constexpr Time repeat_reclaim_after = seconds(1);
 
 }  // namespace
 
@@ -96,7 +96,7 @@ void Reclaim::tick(Time now, Effects& out) {
   }
   if (stage_ == Stage::releasing) {
     out.release = true;
-    next_ = now + repeat_after;
+    next_ = now + repeat_reclaim_after;
   }
 }
 

@@ -8,7 +8,7 @@ namespace sd::member_detail {
 
 namespace {
 
-constexpr Time repeat_after = milliseconds(500);
+constexpr Time ask_helper_again_after = milliseconds(500);
 constexpr unsigned max_asked = 6;        // times, of one helper, before the search is given up
 constexpr unsigned asked_of_source = 3;  // times, of a pull's source, before what it cannot read counts as lost
 
@@ -106,7 +106,7 @@ bool Search::on_reply(NodeId from, const Reply& reply) {
 
 // Nobody may be taken to lack a block only because a message was lost.
 bool Search::repeat() {
-  if (helper() == 0 || context_.now - asked_at_ < repeat_after) return true;
+  if (helper() == 0 || context_.now - asked_at_ < ask_helper_again_after) return true;
   if (asked_ >= max_asked) return false;
   ask();
   return true;

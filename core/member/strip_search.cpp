@@ -5,8 +5,8 @@
 namespace sd::member_detail {
 
 namespace {
-constexpr Time repeat_after = milliseconds(500);
-constexpr unsigned max_asked = 6;  // times, before what cannot be made counts as lost
+constexpr Time ask_strips_again_after = milliseconds(500);
+constexpr unsigned max_asked_for_strips = 6;  // times, before what cannot be made counts as lost
 }  // namespace
 
 std::optional<Damage> StripSearch::advance() {
@@ -60,8 +60,8 @@ bool StripSearch::on_reply(NodeId from, const Reply& reply) {
 
 // An answer that is late may be lost, and those that came may not belong together.
 bool StripSearch::repeat() {
-  if (!gather_ || context_.now - asked_at_ < repeat_after) return true;
-  if (asked_ >= max_asked) return false;
+  if (!gather_ || context_.now - asked_at_ < ask_strips_again_after) return true;
+  if (asked_ >= max_asked_for_strips) return false;
   ask();
   return true;
 }

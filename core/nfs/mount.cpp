@@ -11,7 +11,6 @@ namespace {
 enum class MountProcedure : std::uint32_t { null, mount, dump, unmount, unmount_all, exports };
 constexpr std::size_t max_mounts = 1024;
 constexpr unsigned max_followed = 16;  // symbolic links in one path
-constexpr std::uint32_t auth_sys = 1;
 
 // Whom the path names. Symbolic links are followed, save those that begin at a root: they mean the client's.
 std::expected<Inode, Error> resolve(std::string_view path, Store& store, const Exports& exports, const Endpoint& client,

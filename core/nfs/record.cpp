@@ -15,8 +15,8 @@ constexpr std::size_t direct_from = 16u << 10;  // shorter rests are cheaper to 
 
 }  // namespace
 
-RecordReader::RecordReader(BufferPool& pool, std::size_t max_record)
-    : pool_(pool), max_record_(max_record), staging_(pool, staging_size) {}
+RecordReader::RecordReader(BufferPool& pool, std::size_t largest)
+    : pool_(pool), max_record_(largest), staging_(pool, staging_size) {}
 
 std::span<std::byte> RecordReader::receive_buffer() {
   direct_ = false;

@@ -15,7 +15,7 @@ inline constexpr std::uint32_t last_fragment = 1u << 31;
 class RecordReader {
  public:
   // A longer record ends the stream: nobody can say where the next one begins without taking it in.
-  RecordReader(BufferPool& pool, std::size_t max_record);
+  RecordReader(BufferPool& pool, std::size_t largest);
 
   // Where the next bytes go. Empty once the stream has failed.
   std::span<std::byte> receive_buffer();

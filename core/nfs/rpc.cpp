@@ -9,7 +9,6 @@ namespace {
 constexpr std::uint32_t rpc_version = 2, message_call = 0, message_reply = 1;
 constexpr std::uint32_t reply_accepted = 0, reply_denied = 1;
 constexpr std::uint32_t denied_version = 0, denied_credentials = 1;
-constexpr std::uint32_t auth_none = 0, auth_sys = 1;
 constexpr std::uint32_t bad_credentials = 1, too_weak = 5;
 constexpr std::size_t max_auth = 400, max_machine_name = 255, max_groups = 16;  // the standard's
 

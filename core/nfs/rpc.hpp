@@ -47,4 +47,7 @@ void put_reply(std::string& out, std::uint32_t xid, Accepted how);
 // A reply to a version that is not served, with those that are.
 std::string wrong_version(std::uint32_t xid, std::uint32_t lowest, std::uint32_t highest);
 
+// Flavours of authentication (RFC 5531, 8.2).
+inline constexpr std::uint32_t auth_none = 0, auth_sys = 1;
+
 }  // namespace sd::nfs

@@ -20,7 +20,8 @@ namespace {
 // Below it a member takes the write that makes a strip lost for an empty one, and shows zeros.
 constexpr Level lost_strips_level = 2;
 constexpr Time pull_patience = seconds(6);
-constexpr Time patience = seconds(30);  // for members that are away and may hold what those that restarted have lost
+constexpr Time absence_patience =
+    seconds(30);  // for members that are away and may hold what those that restarted have lost
 
 sd::replication::Answer answer_of(NodeId from, const Reply& reply) {
   Answer answer{from, reply.newest(), reply.incomplete, reply.strip, {}};
@@ -122,7 +123,7 @@ Question Peering::question() const {
   question.bad_sources = object_.doubts.bad_sources;
   question.self = context_.self;
   question.created_index = context_.state.find(context_.vid)->created_index;
-  question.patience_over = context_.now - context_.generation_since >= patience;
+  question.patience_over = context_.now - context_.generation_since >= absence_patience;
   return question;
 }
 
@@ -234,7 +235,7 @@ Next Peering::on_pulled() {
 // Until one of them is back, but not for ever: somebody should know.
 Next Peering::wait_for_members(const char* why) {
   if (!std::exchange(object_.doubts.waits, true)) context_.notice("object " + to_string(object_.oid) + why);
-  const bool patience_over = context_.now - context_.generation_since >= patience;
+  const bool patience_over = context_.now - context_.generation_since >= absence_patience;
   SD_SOMETIMES(patience_over && !object_.waiting.empty(), peering_fails_waiting);
   return patience_over ? Next{Next::Kind::fail, Status::io_error} : Next{Next::Kind::again};
 }

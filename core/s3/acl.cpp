@@ -28,10 +28,6 @@ std::optional<Grant::To> group_of(std::string_view uri) {
   return static_cast<Grant::To>(at - group_uris.begin());
 }
 
-std::unexpected<Error> failure(std::string_view code, std::string message = {}) {
-  return std::unexpected(Error{code, std::move(message)});
-}
-
 // Who is meant by `id="..."`, `uri="..."` or `emailAddress="..."`.
 std::expected<Grant, Error> grantee(std::string_view kind, std::string_view value, const Directory& users) {
   Grant grant;

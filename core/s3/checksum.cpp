@@ -15,7 +15,7 @@ constexpr std::array<std::pair<Algorithm, std::string_view>, 5> names = {{{Algor
                                                                           {Algorithm::crc64nvme, "CRC64NVME"},
                                                                           {Algorithm::sha1, "SHA1"},
                                                                           {Algorithm::sha256, "SHA256"}}};
-constexpr std::string_view prefix = "x-amz-checksum-";
+constexpr std::string_view checksum_prefix = "x-amz-checksum-";
 
 }  // namespace
 
@@ -23,7 +23,7 @@ std::string_view name_of(Algorithm algorithm) {
   const auto at = std::ranges::find(names, algorithm, &std::pair<Algorithm, std::string_view>::first);
   return at == names.end() ? std::string_view() : at->second;
 }
-std::string header_of(Algorithm algorithm) { return std::string(prefix) + http::to_lower(name_of(algorithm)); }
+std::string header_of(Algorithm algorithm) { return std::string(checksum_prefix) + http::to_lower(name_of(algorithm)); }
 
 std::optional<Algorithm> algorithm_of_name(std::string_view name) {
   for (const auto& [algorithm, own] : names)
@@ -31,7 +31,7 @@ std::optional<Algorithm> algorithm_of_name(std::string_view name) {
   return std::nullopt;
 }
 std::optional<Algorithm> algorithm_of_header(std::string_view header) {
-  return header.starts_with(prefix) ? algorithm_of_name(header.substr(prefix.size())) : std::nullopt;
+  return header.starts_with(checksum_prefix) ? algorithm_of_name(header.substr(checksum_prefix.size())) : std::nullopt;
 }
 
 std::optional<ChecksumWish> checksum_wish(const http::Headers& headers) {

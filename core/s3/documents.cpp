@@ -10,10 +10,6 @@ namespace sd::s3 {
 
 namespace {
 
-std::unexpected<Error> failure(std::string_view code, std::string message = {}) {
-  return std::unexpected(Error{code, std::move(message)});
-}
-
 std::string text_of(pugi::xml_node node, const char* name) { return node.child(name).text().get(); }
 
 std::string without_quotes(std::string text) {

@@ -15,10 +15,6 @@ constexpr std::uint64_t max_expiry = 7 * 24 * 3600;  // seconds
 constexpr std::string_view v4 = "AWS4-HMAC-SHA256";
 constexpr std::string_view unsigned_payload = "UNSIGNED-PAYLOAD";
 
-std::unexpected<Error> failure(std::string_view code, std::string message = {}) {
-  return std::unexpected(Error{code, std::move(message)});
-}
-
 // "KEY/20130524/us-east-1/s3/aws4_request"; a key may hold slashes itself.
 bool take_credential(std::string_view credential, Claim& claim) {
   std::size_t at = credential.size();

@@ -10,7 +10,7 @@ namespace sd::http {
 namespace {
 
 constexpr int max_depth = 10;
-constexpr std::size_t page = 10000;
+constexpr std::size_t segments_per_page = 10000;
 
 // The part of `leaves` between two bytes.
 std::vector<Leaf> cut(const std::vector<Leaf>& leaves, const ByteRange& range) {
@@ -88,7 +88,7 @@ std::optional<Leaves> leaves_of_dynamic(Exchange& exchange, ObjectStore& store, 
   if (!container || !may_read(*container)) return std::nullopt;
   Leaves leaves;
   Digest etags(Algorithm::md5);
-  ListQuery query{.prefix = path.substr(slash + 1), .most = page};
+  ListQuery query{.prefix = path.substr(slash + 1), .most = segments_per_page};
   for (;;) {
     const auto listing =
         store.run(exchange, [&](catalog::Database& db) { return store::list_objects(db, container->id, query); });

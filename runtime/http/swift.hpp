@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/http/date.hpp"
 #include "core/http/text.hpp"
 #include "runtime/http/large_object.hpp"
 #include "runtime/http/object_store.hpp"
@@ -83,5 +84,8 @@ class Swift {
   SignedBy signed_by_ = SignedBy::nobody;
   std::shared_ptr<const Bucket> bucket_;
 };
+
+// Rounded up to a second.
+inline std::string header_date(Moment moment) { return http_date((moment + 999) / 1000 * 1000); }
 
 }  // namespace sd::http

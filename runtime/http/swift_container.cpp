@@ -35,7 +35,6 @@ Moment modified_of(const Bucket& bucket) {
 }
 
 // Rounded up: nothing is newer than its header says.
-std::string header_date(Moment moment) { return http_date((moment + 999) / 1000 * 1000); }
 std::string timestamp(Moment moment) {
   std::string fraction = std::to_string(moment % 1000);
   fraction.insert(0, 3 - fraction.size(), '0');

@@ -13,11 +13,9 @@ constexpr std::uint64_t max_object = 5ull << 30;
 constexpr std::uint64_t latest = 9999999999;  // seconds since 1970: whoever wants more gets this
 constexpr std::string_view own_meta = "x-object-meta-", kept_meta = "x-amz-meta-";
 // Headers beside the metadata that are kept with an object.
-constexpr std::array<std::string_view, 7> kept_headers = {
+constexpr std::array<std::string_view, 7> swift_headers = {
     "content-encoding", "content-disposition", "content-language", "cache-control",
     "expires",          "x-robots-tag",        dynamic_mark};
-
-std::string header_date(Moment moment) { return http_date((moment + 999) / 1000 * 1000); }
 
 std::string_view type_of(std::string_view name) {
   static constexpr std::array<std::pair<std::string_view, std::string_view>, 18> types = {
@@ -91,7 +89,7 @@ Headers Swift::headers_to_store(std::string_view key, bool guess_type) const {
     kept.set("content-type", type_of(key));
   std::size_t names = 0, bytes = 0;
   for (const auto& [name, value] : request_.headers) {
-    if (std::ranges::find(kept_headers, name) != kept_headers.end() && !value.empty()) kept.set(name, value);
+    if (std::ranges::find(swift_headers, name) != swift_headers.end() && !value.empty()) kept.set(name, value);
     if (!name.starts_with(own_meta)) continue;
     const std::string own = name.substr(own_meta.size());
     if (own.empty()) throw Refusal{400, "Metadata name cannot be empty"};

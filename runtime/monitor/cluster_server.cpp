@@ -9,7 +9,7 @@
 
 namespace sd::monitor {
 
-extern const char* const page;  // page.html
+extern const char* const page_html;  // page.html
 
 namespace {
 
@@ -112,7 +112,7 @@ void ClusterServer::handle(http::Exchange& exchange) {
   constexpr std::string_view plain_text = "text/plain; charset=utf-8";
   if (request.method != "GET" && request.method != "HEAD")
     return respond_text(exchange, 405, plain_text, "Only GET is answered here.\n");
-  if (request.path == "/") return respond_text(exchange, 200, "text/html; charset=utf-8", page);
+  if (request.path == "/") return respond_text(exchange, 200, "text/html; charset=utf-8", page_html);
   if (request.path == "/api/events") return send_events(exchange);
   if (request.path == "/api/overview") return respond_json(exchange, story_.overview());
   if (request.path == "/api/history") return respond_json(exchange, story_.history());

@@ -15,7 +15,7 @@
 namespace sd::monitor {
 
 namespace {
-constexpr auto patience = std::chrono::seconds(3);
+constexpr auto node_patience = std::chrono::seconds(3);
 constexpr std::string_view exposition_type = "text/plain; version=0.0.4; charset=utf-8";
 constexpr std::string_view plain_text = "text/plain; charset=utf-8";
 }  // namespace
@@ -26,7 +26,7 @@ std::optional<NodeMetrics> NodeServer::ask(http::Exchange& exchange) {
     std::optional<NodeMetrics> metrics;
   };
   const auto asked = std::make_shared<Asked>();
-  boost::asio::steady_timer timer(io_, patience);
+  boost::asio::steady_timer timer(io_, node_patience);
   exchange.await([&](const http::Exchange::Resume& resume) {
     timer.async_wait([asked, resume](const boost::system::error_code&) {
       if (!asked->over.test_and_set()) resume();

@@ -16,12 +16,6 @@ constexpr std::uint64_t ahead = 8;  // pieces that a file gets at a time, once i
 
 enum class Stable : std::uint32_t { unstable, data, file };
 
-FileTime time_of_day() {
-  timespec t;
-  ::clock_gettime(CLOCK_REALTIME, &t);
-  return {static_cast<std::uint32_t>(t.tv_sec), static_cast<std::uint32_t>(t.tv_nsec)};
-}
-
 Reply begin(const Call& call, Error error) {
   Reply reply;
   put_reply(reply.head, call.xid, Accepted::success);

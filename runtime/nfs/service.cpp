@@ -21,12 +21,6 @@ constexpr std::uint64_t headroom = 256u << 20;
 constexpr unsigned purge_steps = 32;  // in one call of refresh
 constexpr unsigned used_rounds = 5;   // how often `used` is written to the disks, in calls of refresh
 
-FileTime time_of_day() {
-  timespec t;
-  ::clock_gettime(CLOCK_REALTIME, &t);
-  return {static_cast<std::uint32_t>(t.tv_sec), static_cast<std::uint32_t>(t.tv_nsec)};
-}
-
 std::uint64_t drawn() {
   std::uint64_t number = 0;
   while (::getrandom(&number, sizeof number, 0) != sizeof number) {

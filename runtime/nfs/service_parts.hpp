@@ -103,4 +103,10 @@ auto Service::run_and_save(F work, asio::yield_context yield, When when) {
   return result;
 }
 
+inline FileTime time_of_day() {
+  timespec t;
+  ::clock_gettime(CLOCK_REALTIME, &t);
+  return {static_cast<std::uint32_t>(t.tv_sec), static_cast<std::uint32_t>(t.tv_nsec)};
+}
+
 }  // namespace sd::nfs

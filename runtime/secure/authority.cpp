@@ -22,18 +22,11 @@
 #include "core/access/names.hpp"
 #include "runtime/secure/key_file.hpp"
 
+#include "runtime/secure/owned.hpp"
+
 namespace sd::secure {
 
 namespace {
-
-struct Free {
-  void operator()(X509* p) const { X509_free(p); }
-  void operator()(X509_CRL* p) const { X509_CRL_free(p); }
-  void operator()(EVP_PKEY* p) const { EVP_PKEY_free(p); }
-  void operator()(BIO* p) const { BIO_free(p); }
-};
-template <typename T>
-using Owned = std::unique_ptr<T, Free>;
 
 constexpr std::time_t day = 24 * 3600;
 // Clocks of machines differ a little.

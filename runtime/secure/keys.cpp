@@ -15,6 +15,8 @@
 
 #include "runtime/secure/key_file.hpp"
 
+#include "runtime/secure/owned.hpp"
+
 namespace sd::secure {
 
 namespace {
@@ -26,15 +28,6 @@ constexpr const char* suites_12 =
     "DHE-PSK-AES128-GCM-SHA256:ECDHE-PSK-CHACHA20-POLY1305:ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:"
     "ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305";
 constexpr std::array<unsigned char, 2> aes_128_gcm = {0x13, 0x01};
-
-struct Free {
-  void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
-  void operator()(X509* certificate) const { X509_free(certificate); }
-  void operator()(X509_STORE_CTX* context) const { X509_STORE_CTX_free(context); }
-  void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
-};
-template <typename T>
-using Owned = std::unique_ptr<T, Free>;
 
 std::string library_error() {
   const char* reason = ERR_reason_error_string(ERR_peek_last_error());
