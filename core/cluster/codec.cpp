@@ -60,7 +60,9 @@ std::optional<State> State::decode(std::string_view bytes, const Levels& can) {
   if (s.epochs.empty() && (s.formatted || !s.members.empty() || !s.vdis.empty())) return {};
   for (std::size_t i = 1; i < s.epochs.size(); ++i)
     if (s.epochs[i].epoch <= s.epochs[i - 1].epoch || s.epochs[i].log_index < s.epochs[i - 1].log_index) return {};
-  if (!s.index_disks()) return {};
+  auto lookup = DiskLookup::of(s.vdis);
+  if (!lookup) return {};
+  s.lookup = std::move(*lookup);
   return s;
 }
 

@@ -1,0 +1,275 @@
+// What the cluster's log holds: each way in which its state can change. perform.hpp carries them out.
+#pragma once
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "core/access/rules.hpp"
+#include "core/base/status.hpp"
+#include "core/cluster/records.hpp"
+
+namespace sd::cluster {
+
+struct Format {
+  std::uint64_t uuid = 0;
+  std::uint8_t copies = 0;
+  bool force = false;
+  std::uint8_t policy = 0;  // of an erasure code; then `copies` is not looked at
+  static void fields(auto& c, auto& f) { f(c.uuid, c.copies, c.force, c.policy); }
+};
+// also: a restart of a known member, whose disk has seen that incarnation of it
+struct Join {
+  Member member;
+  Incarnation follows = 0;
+  static void fields(auto& c, auto& f) {
+    f(c.member, c.follows);
+    f.last(c.member.newest, first_level);
+  }
+};
+// Down; `leave`: it said so itself. `with`: others that are silent too, in the same epoch: one in between, in which
+// only they are up, would be one in which they alone may hold what was written.
+struct Remove {
+  NodeId id = 0;
+  Incarnation incarnation = 0;
+  bool leave = false;
+  std::vector<std::pair<NodeId, Incarnation>> with = {};
+  static void fields(auto& c, auto& f) {
+    f(c.id, c.incarnation, c.leave);
+    f.list(c.with, limits::max_members);
+  }
+};
+struct CreateVdi {
+  std::string name;
+  std::uint64_t size = 0;
+  std::uint8_t copies = 0;  // 0: the cluster's
+  std::uint8_t policy = 0;  // of an erasure code; then `copies` is not looked at
+  static void fields(auto& c, auto& f) {
+    f.text(c.name, limits::max_command);
+    f(c.size, c.copies, c.policy);
+  }
+};
+struct DeleteVdi {
+  DiskId disk;
+  static void fields(auto& c, auto& f) { f(c.disk); }
+};
+// All objects of a deleted disk are gone.
+struct PurgeVdi {
+  DiskId disk;
+  static void fields(auto& c, auto& f) { f(c.disk); }
+};
+// Never smaller.
+struct ResizeVdi {
+  DiskId disk;
+  std::uint64_t size = 0;
+  static void fields(auto& c, auto& f) { f(c.disk, c.size); }
+};
+struct TakeOwnership {
+  Vid vid = 0;
+  NodeId node = 0;
+  Incarnation incarnation = 0;
+  std::uint64_t expected_owner_index = 0;
+  static void fields(auto& c, auto& f) { f(c.vid, c.node, c.incarnation, c.expected_owner_index); }
+};
+// Every object is redundant in this epoch: older ones are history.
+struct MarkClean {
+  Epoch epoch = 0;
+  static void fields(auto& c, auto& f) { f(c.epoch); }
+};
+// Until somebody joins.
+struct Shutdown {
+  static void fields(auto&, auto&) {}
+};
+// How long a member that is down keeps its share.
+struct SetGrace {
+  std::uint32_t milliseconds = 0;
+  static void fields(auto& c, auto& f) { f(c.milliseconds); }
+};
+// Its grace is over: others take its share.
+struct Expel {
+  NodeId id = 0;
+  Incarnation incarnation = 0;
+  static void fields(auto& c, auto& f) { f(c.id, c.incarnation); }
+};
+// Planned: its share moves away while it serves; or back.
+struct Drain {
+  NodeId id = 0;
+  bool on = false;
+  static void fields(auto& c, auto& f) { f(c.id, c.on); }
+};
+// An operator's: whoever is down now is not waited for.
+struct GiveUp {
+  static void fields(auto&, auto&) {}
+};
+// Of every node.
+struct SetThrottle {
+  RecoveryRates rates;
+  static void fields(auto& c, auto& f) { f(c.rates); }
+};
+// Off: objects are made redundant only when clients touch them.
+struct SwitchRecovery {
+  bool enabled = true;
+  static void fields(auto& c, auto& f) { f(c.enabled); }
+};
+// It is gone for good, and nothing waits for it: see is_forgettable.
+struct Forget {
+  NodeId id = 0;
+  Incarnation incarnation = 0;
+  static void fields(auto& c, auto& f) { f(c.id, c.incarnation); }
+};
+
+// Another redundancy for a disk: its data move, see Vdi::successor. Until it has an owner it has none.
+struct AlterVdi {
+  DiskId disk;
+  std::uint8_t copies = 0;
+  std::uint8_t policy = 0;  // of an erasure code; then `copies` is not looked at
+  static void fields(auto& c, auto& f) { f(c.disk, c.copies, c.policy); }
+};
+// The owner's: data objects [from, to) are at the successor, durably, and writes to them wait for the outcome.
+// `generation`: in which that is so. `finish`: all are, and the successor is the disk now.
+struct MoveOn {
+  DiskId disk;
+  std::uint64_t generation = 0;
+  std::uint64_t from = 0, to = 0;
+  bool finish = false;
+  static void fields(auto& c, auto& f) { f(c.disk, c.generation, c.from, c.to, c.finish); }
+};
+// What new disks get.
+struct AlterDefault {
+  std::uint8_t copies = 0;
+  std::uint8_t policy = 0;  // as in AlterVdi
+  static void fields(auto& c, auto& f) { f(c.copies, c.policy); }
+};
+
+// Refused with `locked` while another holds the disk. `vid` and `known_as` as clients know the disk: see State::disk.
+struct LockDisk {
+  Vid vid = 0;
+  std::uint64_t known_as = 0;
+  DiskLock holder;  // its index is not looked at
+  static void fields(auto& c, auto& f) { f(c.vid, c.known_as, c.holder); }
+};
+// Ends the lock that is held since that log index, and no other.
+struct UnlockDisk {
+  Vid vid = 0;
+  std::uint64_t known_as = 0;
+  std::uint64_t index = 0;
+  static void fields(auto& c, auto& f) { f(c.vid, c.known_as, c.index); }
+};
+
+// The disk as it is becomes NAME@TAG. Refused with busy while it moves to another redundancy. The result names the
+// snapshot.
+struct SnapshotVdi {
+  DiskId disk;
+  std::string tag;
+  static void fields(auto& c, auto& f) {
+    f(c.disk);
+    f.text(c.tag, limits::max_command);
+  }
+};
+// The owner's word.
+struct SealVdi {
+  DiskId snapshot;
+  static void fields(auto& c, auto& f) { f(c.snapshot); }
+};
+// A new disk that begins with what the source holds: a snapshot, or a disk as it is now (refused as SnapshotVdi).
+struct CloneVdi {
+  DiskId source;
+  std::string name;
+  static void fields(auto& c, auto& f) {
+    f(c.source);
+    f.text(c.name, limits::max_command);
+  }
+};
+// The disk is what its snapshot is. Whoever was connected to it is connected to nothing.
+struct RollbackVdi {
+  DiskId disk, snapshot;
+  static void fields(auto& c, auto& f) { f(c.disk, c.snapshot); }
+};
+// Of a disk and its snapshots. Whoever is connected stays so.
+struct RenameVdi {
+  DiskId disk;
+  std::string name;
+  static void fields(auto& c, auto& f) {
+    f(c.disk);
+    f.text(c.name, limits::max_command);
+  }
+};
+// The disk ends earlier: what lies behind is lost, and reads as zeros if it grows again. Refused as SnapshotVdi.
+struct ShrinkVdi {
+  DiskId disk;
+  std::uint64_t size = 0;
+  static void fields(auto& c, auto& f) { f(c.disk, c.size); }
+};
+// Its owner's word: nobody shares anything with this hidden entry any more, and its children skip it.
+struct ReleaseVdi {
+  DiskId snapshot;
+  static void fields(auto& c, auto& f) { f(c.snapshot); }
+};
+
+// Nothing is taken without a key from now on, on any port of any node; or it is again.
+struct Secure {
+  bool on = false;
+  static void fields(auto& c, auto& f) { f(c.on); }
+};
+// Who may use a disk. Without a client: the disk's list goes away.
+struct SetGrant {
+  DiskId disk;
+  access::Grant grant;
+  static void fields(auto& c, auto& f) { f(c.disk, c.grant); }
+};
+
+struct SetAttribute {
+  DiskId disk;
+  std::string key;
+  std::string value;
+  bool remove = false;  // it goes away, and `value` is not looked at
+  bool fresh = false;   // only if there is none of that key
+  static void fields(auto& c, auto& f) {
+    f(c.disk);
+    f.text(c.key, limits::max_command);
+    f.text(c.value, limits::max_command);
+    f(c.remove, c.fresh);
+  }
+};
+// The vnodes of these members, whatever they say themselves, in one epoch.
+struct SetWeights {
+  std::vector<std::pair<NodeId, std::uint16_t>> weights;
+  static void fields(auto& c, auto& f) { f.list(c.weights, limits::max_members); }
+};
+
+// A member has lost one of its disks: in a new epoch every object is looked at, and copied to it again.
+struct LoseDisk {
+  NodeId id = 0;
+  Incarnation incarnation = 0;
+  static void fields(auto& c, auto& f) { f(c.id, c.incarnation); }
+};
+
+// All members can do this level, and it holds from now on. Refused with not_enough_nodes while one cannot, up or down.
+struct RaiseLevel {
+  Level level = 0;
+  static void fields(auto& c, auto& f) { f(c.level); }
+};
+
+// The index is the value in the log, so alternatives are only ever appended.
+using CommandBody =
+    std::variant<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
+                 SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
+                 SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk,
+                 Secure, SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel>;
+
+struct Command {
+  NodeId proposer = 0;
+  Incarnation proposer_incarnation = 0;
+  std::uint64_t number = 0;  // the proposer's own count; 0: not tracked, may take effect twice
+  CommandBody body;
+};
+
+void encode(const Command& command, std::string& out);
+std::optional<Command> decode_command(std::string_view bytes);
+
+struct Result {
+  Status status = Status::ok;
+  Vid vid = 0;  // of a created VDI
+};
+
+}  // namespace sd::cluster

@@ -1,0 +1,26 @@
+// The disks of the cluster's state by name, by parent, and by what is under way for them. All of it follows from the
+// entries, so it is not stored. Whoever changes an entry takes it out first, and adds it again.
+#pragma once
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "core/cluster/records.hpp"
+
+namespace sd::cluster {
+
+struct DiskLookup {
+  // Nothing: two entries share a name, or one refers to an entry that does not fit.
+  static std::optional<DiskLookup> of(const std::map<Vid, Vdi>& vdis);
+  bool add(const Vdi& vdi);  // false: its name is taken
+  void remove(const Vdi& vdi);
+
+  std::map<std::string, Vid, std::less<>> live;       // disks, by name
+  std::map<std::string, Vid, std::less<>> snapshots;  // by "NAME@TAG"
+  std::map<std::uint64_t, Vid> converted;             // disks that began as another entry, by Vdi::known_as
+  std::set<std::pair<Vid, Vid>> children;             // parent, child
+  std::set<Vid> converting, unsealed, hidden, locked;
+};
+
+}  // namespace sd::cluster

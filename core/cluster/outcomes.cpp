@@ -1,0 +1,33 @@
+#include "core/cluster/outcomes.hpp"
+
+namespace sd::cluster {
+
+std::optional<Result> Outcomes::admit(const Command& command) {
+  if (command.number == 0) return {};
+  if (proposers_.size() >= limits::max_proposers && !proposers_.contains(command.proposer)) return Result{Status::busy};
+  Proposer& proposer = proposers_[command.proposer];
+  if (command.proposer_incarnation < proposer.incarnation) return Result{Status::stale};
+  if (command.proposer_incarnation > proposer.incarnation) proposer = {command.proposer_incarnation, {}};
+  if (const auto known = find(command.proposer, proposer.incarnation, command.number)) return known;
+  // A command so old that its outcome is forgotten must not take effect again.
+  if (proposer.outcomes.size() == remembered && command.number < proposer.outcomes.front().number)
+    return Result{Status::stale};
+  return {};
+}
+
+void Outcomes::note(const Command& command, const Result& result) {
+  if (command.number == 0) return;
+  auto& outcomes = proposers_[command.proposer].outcomes;
+  outcomes.push_back({command.number, result});
+  if (outcomes.size() > remembered) outcomes.pop_front();
+}
+
+std::optional<Result> Outcomes::find(NodeId proposer, Incarnation incarnation, std::uint64_t number) const {
+  const auto found = proposers_.find(proposer);
+  if (found == proposers_.end() || found->second.incarnation != incarnation) return {};
+  for (const Outcome& known : found->second.outcomes)
+    if (known.number == number) return known.result;
+  return {};
+}
+
+}  // namespace sd::cluster

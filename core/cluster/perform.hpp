@@ -1,0 +1,63 @@
+// What each command does to the state; `index` is its place in the log. Only State::apply calls these. A command that is
+// refused changes nothing.
+#pragma once
+#include <expected>
+
+#include "core/cluster/state.hpp"
+
+namespace sd::cluster {
+
+// --- perform_cluster.cpp
+
+Result perform(State& state, std::uint64_t index, const Format&);
+Result perform(State& state, std::uint64_t index, const Shutdown&);
+Result perform(State& state, std::uint64_t index, const RaiseLevel&);
+Result perform(State& state, std::uint64_t index, const Secure&);
+Result perform(State& state, std::uint64_t index, const SwitchRecovery&);
+Result perform(State& state, std::uint64_t index, const SetThrottle&);
+Result perform(State& state, std::uint64_t index, const SetGrace&);
+Result perform(State& state, std::uint64_t index, const AlterDefault&);
+// A disk with nothing but the redundancy that these ask for, or why it cannot have that.
+std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t copies, std::uint8_t policy);
+
+// --- perform_members.cpp
+
+Result perform(State& state, std::uint64_t index, const Join&);
+Result perform(State& state, std::uint64_t index, const Remove&);
+Result perform(State& state, std::uint64_t index, const Expel&);
+Result perform(State& state, std::uint64_t index, const Drain&);
+Result perform(State& state, std::uint64_t index, const Forget&);
+Result perform(State& state, std::uint64_t index, const GiveUp&);
+Result perform(State& state, std::uint64_t index, const SetWeights&);
+Result perform(State& state, std::uint64_t index, const LoseDisk&);
+Result perform(State& state, std::uint64_t index, const MarkClean&);
+
+// --- perform_disks.cpp
+
+Result perform(State& state, std::uint64_t index, const CreateVdi&);
+Result perform(State& state, std::uint64_t index, const DeleteVdi&);
+Result perform(State& state, std::uint64_t index, const PurgeVdi&);
+Result perform(State& state, std::uint64_t index, const ResizeVdi&);
+Result perform(State& state, std::uint64_t index, const TakeOwnership&);
+Result perform(State& state, std::uint64_t index, const AlterVdi&);
+Result perform(State& state, std::uint64_t index, const MoveOn&);
+Result perform(State& state, std::uint64_t index, const LockDisk&);
+Result perform(State& state, std::uint64_t index, const UnlockDisk&);
+Result perform(State& state, std::uint64_t index, const SetGrant&);
+Result perform(State& state, std::uint64_t index, const SetAttribute&);
+Vdi* entry_of(State& state, const DiskId& disk);  // null: it is gone
+Vid free_vid(const State& state, const std::string& name);
+void begin_deleting(State& state, Vdi& vdi);
+void set_lock(State& state, Vdi& vdi, const DiskLock& lock);
+
+// --- perform_snapshots.cpp
+
+Result perform(State& state, std::uint64_t index, const SnapshotVdi&);
+Result perform(State& state, std::uint64_t index, const SealVdi&);
+Result perform(State& state, std::uint64_t index, const CloneVdi&);
+Result perform(State& state, std::uint64_t index, const RollbackVdi&);
+Result perform(State& state, std::uint64_t index, const RenameVdi&);
+Result perform(State& state, std::uint64_t index, const ShrinkVdi&);
+Result perform(State& state, std::uint64_t index, const ReleaseVdi&);
+
+}  // namespace sd::cluster

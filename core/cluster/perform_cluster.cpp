@@ -1,0 +1,106 @@
+// Commands for the cluster as a whole.
+#include <algorithm>
+#include <set>
+
+#include "core/cluster/perform.hpp"
+
+namespace sd::cluster {
+
+namespace {
+
+enum class Counting { up, known };
+
+std::size_t zones_that_store(const State& state, Counting counting) {
+  std::set<std::uint32_t> zones;
+  for (const auto& [id, member] : state.members)
+    if ((member.up || counting == Counting::known) && member.vnodes > 0) zones.insert(member.zone);
+  return zones.size();
+}
+
+}  // namespace
+
+std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t wanted, std::uint8_t code) {
+  if (wanted > limits::max_copies || (code != 0 && !is_coded_policy(code))) return std::unexpected(Status::invalid);
+  Vdi vdi;
+  vdi.policy = code != 0 ? code : wanted == 0 ? state.policy : std::uint8_t{0};
+  vdi.copies = vdi.policy != 0 ? Redundancy::of_policy(vdi.policy).size() : wanted == 0 ? state.copies : wanted;
+  // A member that is away for a while leaves its slot vacant; that is no reason to refuse a disk.
+  if (vdi.copies > zones_that_store(state, Counting::known)) return std::unexpected(Status::not_enough_nodes);
+  return vdi;
+}
+
+Result perform(State& state, std::uint64_t index, const Format& format) {
+  if (state.formatted && !format.force) return {Status::exists};
+  const std::size_t zones = zones_that_store(state, Counting::up);
+  if (format.policy != 0 && !is_coded_policy(format.policy)) return {Status::invalid};
+  const std::size_t wanted = format.policy != 0   ? Redundancy::of_policy(format.policy).size()
+                             : format.copies == 0 ? std::min<std::size_t>(3, zones)
+                                                  : format.copies;
+  if (wanted == 0 || wanted > limits::max_copies) return {zones == 0 ? Status::not_enough_nodes : Status::invalid};
+  if (wanted > zones) return {Status::not_enough_nodes};
+  if (!state.formatted)
+    perform(state, index, RaiseLevel{state.possible_level()});  // there is nothing yet with which one could go back
+  state.formatted = true;
+  state.shut_down = false;
+  state.uuid = format.uuid;
+  state.copies = static_cast<std::uint8_t>(wanted);
+  state.policy = format.policy;
+  // What an earlier format left is removed in the background; until then its numbers stay taken, so nothing old can
+  // show through.
+  for (auto& [vid, vdi] : state.vdis)
+    if (!vdi.deleting) begin_deleting(state, vdi);
+  state.grants.clear();
+  state.attributes.clear();
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const Shutdown&) {
+  state.shut_down = true;
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const RaiseLevel& raise) {
+  if (raise.level < state.level) return {Status::invalid};
+  if (raise.level > state.possible_level()) return {Status::not_enough_nodes};
+  if (raise.level == state.level) return {};
+  state.level = raise.level;
+  state.level_since = index;
+  return {};
+}
+
+// Every member must be able to speak with a key, or the others would not hear it any more.
+Result perform(State& state, std::uint64_t index, const Secure& command) {
+  if (command.on)
+    for (const auto& [id, member] : state.members)
+      if (!member.has_keys) return {Status::invalid};
+  state.secure = command.on;
+  state.access_index = index;
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const SwitchRecovery& command) {
+  state.recovery_off = !command.enabled;
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const SetThrottle& set) {
+  state.recovery_rates = set.rates;
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const SetGrace& set) {
+  state.grace_ms = set.milliseconds;
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const AlterDefault& alter) {
+  if (!state.formatted) return {Status::not_formatted};
+  if (alter.copies == 0 && alter.policy == 0) return {Status::invalid};
+  const auto wanted = redundancy_for(state, alter.copies, alter.policy);
+  if (!wanted) return {wanted.error()};
+  state.copies = wanted->copies;
+  state.policy = wanted->policy;
+  return {};
+}
+
+}  // namespace sd::cluster

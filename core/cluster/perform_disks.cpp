@@ -1,0 +1,247 @@
+// Commands for one disk.
+#include <utility>
+
+#include "core/base/sim_bug.hpp"
+#include "core/cluster/perform.hpp"
+#include "core/cluster/vdi_name.hpp"
+
+namespace sd::cluster {
+
+namespace {
+
+bool size_is_valid(std::uint64_t size) {
+  return size > 0 && size <= limits::max_vdi_size && size % limits::sector_size == 0;
+}
+
+// What is kept about a disk beside its entry.
+void forget_notes(State& state, std::uint64_t known_as) {
+  state.grants.erase(known_as);
+  state.attributes.erase(state.attributes.lower_bound({known_as, {}}),
+                         state.attributes.lower_bound({known_as + 1, {}}));
+}
+
+}  // namespace
+
+// Whoever asked may have asked twice, and long ago: the number may be another disk's by now.
+Vdi* entry_of(State& state, const DiskId& disk) {
+  const auto found = state.vdis.find(disk.vid);
+  return found != state.vdis.end() && found->second.created_index == disk.created_index ? &found->second : nullptr;
+}
+
+Vid free_vid(const State& state, const std::string& name) {
+  Vid vid = first_vid_for(name);
+  while (state.vdis.contains(vid)) vid = vid == max_vid ? 1 : vid + 1;
+  return vid;
+}
+
+void begin_deleting(State& state, Vdi& vdi) {
+  state.lookup.remove(vdi);
+  vdi.deleting = true;
+  vdi.predecessor = 0;
+  if (const auto successor = state.vdis.find(std::exchange(vdi.successor, 0)); successor != state.vdis.end())
+    begin_deleting(state, successor->second);
+  // Hidden ones that were there for this one alone.
+  for (Vid parent = vdi.parent; parent != 0;) {
+    Vdi& next = state.vdis.at(parent);
+    if (!next.hidden || next.deleting || !state.children(parent).empty()) return;
+    state.lookup.remove(next);
+    next.deleting = true;
+    parent = next.parent;
+  }
+}
+
+void set_lock(State& state, Vdi& vdi, const DiskLock& lock) {
+  vdi.lock = lock;
+  if (lock.held())
+    state.lookup.locked.insert(vdi.vid);
+  else
+    state.lookup.locked.erase(vdi.vid);
+}
+
+Result perform(State& state, std::uint64_t index, const CreateVdi& create) {
+  if (!state.formatted) return {Status::not_formatted};
+  if (!valid_name(create.name) || !size_is_valid(create.size)) return {Status::invalid};
+  if (const Vdi* existing = state.find(create.name)) return {Status::exists, existing->vid};
+  if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
+  const auto made = redundancy_for(state, create.copies, create.policy);
+  if (!made) return {made.error()};
+  Vdi vdi = *made;
+  vdi.vid = free_vid(state, create.name);
+  vdi.name = create.name;
+  vdi.size = create.size;
+  vdi.created_index = vdi.known_as = index;
+  const Vid vid = vdi.vid;
+  state.lookup.add(vdi);
+  state.vdis.emplace(vid, std::move(vdi));
+  return {Status::ok, vid};
+}
+
+// A snapshot stays for as long as it has children, without its name.
+Result perform(State& state, std::uint64_t index, const DeleteVdi& del) {
+  Vdi* vdi = entry_of(state, del.disk);
+  if (!vdi || (!vdi->is_disk() && !vdi->is_snapshot())) return {Status::not_found};
+  if (vdi->is_disk()) forget_notes(state, vdi->known_as);
+  if (state.children(vdi->vid).empty()) {
+    begin_deleting(state, *vdi);
+    return {};
+  }
+  state.lookup.remove(*vdi);
+  vdi->hidden = true;
+  vdi->tag.clear();
+  state.lookup.add(*vdi);
+  return vdi->owner == 0 ? perform(state, index, ReleaseVdi{del.disk}) : Result{};  // nothing was ever written to it
+}
+
+Result perform(State& state, std::uint64_t, const PurgeVdi& purge) {
+  const Vdi* vdi = entry_of(state, purge.disk);
+  if (!vdi) return {Status::not_found};
+  if (!vdi->deleting) return {Status::invalid};
+  state.vdis.erase(vdi->vid);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const ResizeVdi& resize) {
+  Vdi* vdi = entry_of(state, resize.disk);
+  if (!vdi || !vdi->is_disk()) return {Status::not_found};
+  if (!size_is_valid(resize.size) || resize.size < vdi->size) return {Status::invalid};
+  vdi->size = resize.size;
+  if (vdi->successor != 0) state.vdis.at(vdi->successor).size = resize.size;
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const TakeOwnership& take) {
+  const auto found = state.vdis.find(take.vid);
+  if (found == state.vdis.end()) return {Status::not_found};
+  Vdi& vdi = found->second;
+  if (vdi.predecessor != 0) return {Status::invalid};  // its disk has the owner
+  if (!state.is_up(take.node, take.incarnation)) return {Status::stale};
+  if (vdi.owner == take.node) return {};
+  if (vdi.owner_index != take.expected_owner_index) return {Status::stale};
+  // An owner that is up keeps the disk; others forward to it.
+  if (const Member* owner = state.member(vdi.owner); owner && owner->up) return {Status::exists};
+  vdi.owner = take.node;
+  vdi.owner_index = vdi.owner_since = index;
+  if (vdi.successor != 0) {
+    Vdi& successor = state.vdis.at(vdi.successor);
+    successor.owner = take.node;
+    successor.owner_index = successor.owner_since = index;
+  }
+  return {};
+}
+
+// --- Another redundancy
+
+Result perform(State& state, std::uint64_t index, const AlterVdi& alter) {
+  Vdi* vdi = entry_of(state, alter.disk);
+  if (!vdi || !vdi->is_disk()) return {Status::not_found};
+  if (alter.copies == 0 && alter.policy == 0) return {Status::invalid};
+  auto successor = redundancy_for(state, alter.copies, alter.policy);
+  if (!successor) return {successor.error()};
+  const bool same = successor->copies == vdi->copies && successor->policy == vdi->policy;
+  if (vdi->successor != 0) {
+    const Vdi& under_way = state.vdis.at(vdi->successor);
+    const bool asked_again = successor->copies == under_way.copies && successor->policy == under_way.policy;
+    return {asked_again ? Status::ok : Status::busy};
+  }
+  if (same) return {};
+  if (vdi->owner == 0) {  // never owned: never written
+    vdi->copies = successor->copies;
+    vdi->policy = successor->policy;
+    return {};
+  }
+  if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
+  successor->vid = free_vid(state, vdi->name);
+  successor->name = vdi->name;
+  successor->size = vdi->size;
+  successor->created_index = index;
+  successor->known_as = vdi->known_as;
+  successor->predecessor = vdi->vid;
+  successor->owner = vdi->owner;
+  successor->owner_index = index;
+  successor->owner_since = vdi->owner_since;
+  vdi->successor = successor->vid;
+  vdi->moved = 0;
+  state.lookup.converting.insert(vdi->vid);
+  state.vdis.emplace(successor->vid, std::move(*successor));
+  return {};
+}
+
+// What an owner says that has restarted since, or was another, or held the writes in an earlier generation, is not true
+// any more.
+Result perform(State& state, std::uint64_t index, const MoveOn& move) {
+  Vdi* vdi = entry_of(state, move.disk);
+  if (!vdi || !vdi->is_disk() || vdi->successor == 0) return {Status::not_found};
+  if (move.generation != state.generation(vdi->vid) && !SD_BUG(move_in_any_generation)) return {Status::stale};
+  if (move.from != vdi->moved || move.to < move.from || move.to > vdi->objects()) return {Status::stale};
+  Vdi& successor = state.vdis.at(vdi->successor);
+  if (move.to > move.from) successor.moved_all = index;
+  vdi->moved = move.to;
+  if (!move.finish || vdi->moved < vdi->objects()) return {};
+  const Vid vid = vdi->vid;
+  successor.predecessor = 0;
+  vdi->successor = 0;
+  begin_deleting(state, *vdi);
+  successor.lock = vdi->lock;
+  state.lookup.add(successor);
+  return {Status::ok, vid};
+}
+
+// --- Exclusive attachment
+
+Result perform(State& state, std::uint64_t index, const LockDisk& take) {
+  const Vdi* found = state.disk(take.vid, take.known_as);
+  if (!found) return {Status::not_found};
+  if (found->frozen != 0) return {Status::read_only};  // nobody changes a snapshot, so nobody has to be kept from it
+  Vdi& vdi = state.vdis.at(found->vid);
+  if (!take.holder.held()) return {Status::invalid};
+  if (!vdi.is_disk()) return {Status::read_only};
+  if (take.holder.node != 0 && !state.is_up(take.holder.node, take.holder.incarnation)) return {Status::stale};
+  if (vdi.lock.held()) return {vdi.lock.same_holder(take.holder) ? Status::ok : Status::locked};
+  DiskLock lock = take.holder;
+  lock.index = index;
+  set_lock(state, vdi, lock);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const UnlockDisk& unlock) {
+  const Vdi* found = state.disk(unlock.vid, unlock.known_as);
+  if (!found || !found->lock.held() || found->lock.index != unlock.index) return {Status::not_found};
+  set_lock(state, state.vdis.at(found->vid), {0, 0, 0, index});
+  return {};
+}
+
+// --- Notes about disks
+
+Result perform(State& state, std::uint64_t index, const SetGrant& command) {
+  const Vdi* vdi = entry_of(state, command.disk);
+  if (!vdi || !vdi->is_disk()) return {Status::not_found};
+  const access::Grant& grant = command.grant;
+  if (grant.client.empty()) {
+    state.grants.erase(vdi->known_as);
+  } else {
+    if (!access::valid_name(grant.client)) return {Status::invalid};
+    const auto found = state.grants.find(vdi->known_as);
+    const bool known = found != state.grants.end() && found->second.of(grant.client) != access::Use::none;
+    if (found == state.grants.end() ? state.grants.size() >= limits::max_disk_lists
+                                    : !known && found->second.grants.size() >= limits::max_grants)
+      return {Status::no_space};
+    state.grants[vdi->known_as].set(grant.client, grant.use);
+  }
+  state.access_index = index;
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const SetAttribute& set) {
+  const Vdi* vdi = entry_of(state, set.disk);
+  if (!vdi || !vdi->is_disk()) return {Status::not_found};
+  const AttributeName name{vdi->known_as, set.key};
+  if (set.remove) return {state.attributes.erase(name) > 0 ? Status::ok : Status::not_found};
+  if (set.key.empty() || set.key.size() > limits::max_attribute_key || set.value.size() > limits::max_attribute_value)
+    return {Status::invalid};
+  if (state.attributes.size() >= limits::max_attributes && !state.attributes.contains(name)) return {Status::no_space};
+  if (set.fresh && state.attributes.contains(name)) return {Status::exists};
+  state.attributes[name].text = set.value;
+  return {};
+}
+
+}  // namespace sd::cluster

@@ -1,0 +1,187 @@
+// Commands by which members come and go, and the epochs that they begin.
+#include <algorithm>
+#include <set>
+
+#include "core/base/assert.hpp"
+#include "core/cluster/perform.hpp"
+
+namespace sd::cluster {
+
+namespace {
+
+// choice: an operator's, which can wait; join: somebody wants in, or a share goes to others; loss: somebody is gone.
+enum class EpochReason : std::uint8_t { choice, join, loss };
+
+// While history stays open every epoch is kept, and what is kept must fit into a snapshot. So changes that can wait are
+// refused first, then those who want to join; those who are gone are taken out for as long as there is any room.
+bool has_room_for_epoch(const State& state, EpochReason reason) {
+  constexpr std::size_t kept_back[] = {limits::max_epochs / 2, limits::max_epochs / 4, 1};
+  const std::size_t back = kept_back[static_cast<std::size_t>(reason)];
+  const std::size_t most =
+      std::min(limits::max_epochs, limits::max_epoch_members / std::max<std::size_t>(state.members.size(), 1));
+  return !state.formatted || state.epochs.size() + back * most / limits::max_epochs < most;
+}
+
+void begin_epoch(State& state, std::uint64_t index) {
+  EpochRecord record;
+  record.epoch = state.epoch() + 1;
+  record.log_index = index;
+  for (const auto& [id, member] : state.members)
+    if (member.placed && !member.draining && member.vnodes > 0)
+      record.members.push_back({id, member.incarnation, member.zone, member.vnodes, member.up, false});
+  if (!state.formatted) state.epochs.clear();  // no data yet, so no history either
+  state.epochs.push_back(std::move(record));
+  // Whoever is not up holds nothing.
+  for (const Vid vid : std::vector(state.lookup.locked.begin(), state.lookup.locked.end())) {
+    Vdi& vdi = state.vdis.at(vid);
+    if (vdi.lock.node != 0 && !state.is_up(vdi.lock.node, vdi.lock.incarnation)) set_lock(state, vdi, {0, 0, 0, index});
+  }
+}
+
+}  // namespace
+
+Result perform(State& state, std::uint64_t index, const Join& join) {
+  const Member& wanted = join.member;
+  if (wanted.id == 0) return {Status::invalid};
+  const auto found = state.members.find(wanted.id);
+  if (found == state.members.end()) {
+    if (state.members.size() >= limits::max_members) return {Status::busy};
+  } else {
+    // Its disk must have been there in the incarnation that it had last, or it is an old one.
+    if (wanted.incarnation != found->second.incarnation && join.follows != found->second.incarnation)
+      return {Status::stale};
+  }
+  if (wanted.newest < state.level) return {Status::not_supported};
+  if (!has_room_for_epoch(state, EpochReason::join)) return {Status::busy};
+  Member joined = wanted;
+  joined.up = joined.placed = true;
+  joined.left = false;
+  joined.draining = found != state.members.end() && found->second.draining;
+  if (found != state.members.end() && found->second.weighed && wanted.vnodes > 0) {
+    joined.vnodes = found->second.vnodes;
+    joined.weighed = true;
+  }
+  if (found != state.members.end() && found->second == joined) return {};
+  state.members[wanted.id] = joined;
+  // A new node at the address of one that is down: that one's disk is gone, so nobody waits for it. A known one may
+  // only have moved.
+  if (found == state.members.end())
+    for (auto& [id, member] : state.members)
+      if (state.is_replaced(member)) member.placed = false;
+  state.shut_down = false;  // whoever joins after a shutdown means to serve again
+  begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const Remove& remove) {
+  if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
+  const auto take_down = [&](NodeId id, Incarnation incarnation, bool leave) {
+    const auto found = state.members.find(id);
+    if (found == state.members.end()) return Status::not_found;
+    if (!found->second.up || found->second.incarnation != incarnation) return Status::stale;
+    found->second.up = false;
+    found->second.left = leave;
+    if (!state.formatted || state.grace_ms == 0) found->second.placed = false;
+    return Status::ok;
+  };
+  Status status = take_down(remove.id, remove.incarnation, remove.leave);
+  for (const auto& [id, incarnation] : remove.with)
+    if (take_down(id, incarnation, false) == Status::ok) status = Status::ok;
+  if (status == Status::ok) begin_epoch(state, index);
+  return {status};
+}
+
+Result perform(State& state, std::uint64_t index, const Expel& expel) {
+  const auto found = state.members.find(expel.id);
+  if (found == state.members.end()) return {Status::not_found};
+  Member& member = found->second;
+  if (member.up || !member.placed || member.incarnation != expel.incarnation) return {Status::stale};
+  if (!has_room_for_epoch(state, EpochReason::join)) return {Status::busy};
+  member.placed = false;
+  if (member.vnodes > 0 && !member.draining) begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const Drain& drain) {
+  const auto found = state.members.find(drain.id);
+  if (found == state.members.end()) return {Status::not_found};
+  Member& member = found->second;
+  if (member.draining == drain.on) return {};
+  if (!has_room_for_epoch(state, EpochReason::choice)) return {Status::busy};
+  if (drain.on && state.formatted && member.vnodes > 0 && member.placed) {
+    // Its data must have somewhere to go.
+    std::set<std::uint32_t> zones;
+    for (const auto& [id, other] : state.members)
+      if (id != drain.id && other.up && other.placed && !other.draining && other.vnodes > 0) zones.insert(other.zone);
+    std::size_t needed = state.copies;
+    for (const auto& [vid, vdi] : state.vdis)
+      if (!vdi.deleting) needed = std::max<std::size_t>(needed, vdi.copies);
+    if (zones.size() < needed) return {Status::not_enough_nodes};
+  }
+  member.draining = drain.on;
+  if (member.vnodes > 0 && member.placed) begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const Forget& forget) {
+  const auto found = state.members.find(forget.id);
+  if (found == state.members.end()) return {Status::not_found};
+  if (found->second.incarnation != forget.incarnation || !state.is_forgettable(found->second)) return {Status::stale};
+  state.members.erase(found);
+  state.outcomes.forget(forget.id);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const GiveUp&) {
+  if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
+  for (EpochRecord& record : state.epochs)
+    for (RingMember& m : record.members)
+      if (const Member* now = state.member(m.id); !now || !now->up) m.given_up = true;
+  for (auto& [id, member] : state.members)
+    if (!member.up) member.placed = false;
+  begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const SetWeights& set) {
+  for (const auto& [id, vnodes] : set.weights) {
+    const Member* known = state.member(id);
+    if (!known) return {Status::not_found};
+    if (vnodes == 0 || known->vnodes == 0) return {Status::invalid};  // a gateway stays one
+  }
+  if (!has_room_for_epoch(state, EpochReason::choice)) return {Status::busy};
+  bool moves = false;
+  for (const auto& [id, vnodes] : set.weights) {
+    Member& each = state.members.at(id);
+    moves = moves || (each.vnodes != vnodes && each.placed && !each.draining);
+    each.vnodes = vnodes;
+    each.weighed = true;
+  }
+  if (moves) begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
+  if (!state.is_up(lost.id, lost.incarnation)) return {Status::not_found};
+  if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
+  begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const MarkClean& clean) {
+  if (state.epochs.empty() || clean.epoch != state.epoch()) return {Status::stale};
+  state.epochs.erase(state.epochs.begin(), state.epochs.end() - 1);
+  return {};
+}
+
+void State::found_anew(std::uint64_t index, NodeId survivor, std::uint64_t old_group) {
+  SD_ASSERT(index > applied, "a log that replaces another goes on behind it");
+  applied = index;
+  replaced_group = old_group;
+  for (auto& [id, member] : members)
+    if (id != survivor) member.up = member.placed = false;
+  if (!has_room_for_epoch(*this, EpochReason::loss)) epochs.erase(epochs.begin());
+  begin_epoch(*this, index);
+}
+
+}  // namespace sd::cluster

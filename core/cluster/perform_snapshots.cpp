@@ -1,0 +1,173 @@
+// Commands for snapshots, clones and what is made of them. How their data are shared: docs/disks.md.
+#include <algorithm>
+
+#include "core/cluster/perform.hpp"
+#include "core/cluster/vdi_name.hpp"
+
+namespace sd::cluster {
+
+namespace {
+
+// Whether it can become a snapshot now, for which so many new entries are needed.
+Status freezable(const State& state, const Vdi& vdi, std::size_t entries) {
+  if (vdi.successor != 0) return Status::busy;
+  return state.vdis.size() + entries > limits::max_vdis ? Status::no_space : Status::ok;
+}
+
+// The disk goes on as a new entry, which is returned, and its clients with it. Nobody ever wrote to a disk that had no
+// owner.
+Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag) {
+  state.lookup.remove(vdi);
+  Vdi next = vdi;
+  next.vid = free_vid(state, vdi.name);
+  next.created_index = index;
+  next.owner_index = vdi.owner == 0 ? 0 : index;
+  next.parent = vdi.vid;
+  next.inherited = vdi.size;
+  vdi.known_as = vdi.frozen = index;
+  vdi.lock = {};
+  vdi.tag = tag;
+  vdi.hidden = tag.empty();
+  vdi.sealed = vdi.owner == 0;
+  state.lookup.add(vdi);
+  state.lookup.add(next);
+  const Vid vid = next.vid;
+  return state.vdis.emplace(vid, std::move(next)).first->second;
+}
+
+const Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::string& name) {
+  Vdi child;
+  child.vid = free_vid(state, name);
+  child.name = name;
+  child.size = child.inherited = parent.size;
+  child.copies = parent.copies;
+  child.policy = parent.policy;
+  child.created_index = child.known_as = index;
+  child.parent = parent.vid;
+  state.lookup.add(child);
+  const Vid vid = child.vid;
+  return state.vdis.emplace(vid, std::move(child)).first->second;
+}
+
+// What is kept about a disk beside its entry goes on with the entry that is known as `to`.
+void hand_on_notes(State& state, std::uint64_t from, std::uint64_t to) {
+  if (auto list = state.grants.extract(from); !list.empty()) {
+    list.key() = to;
+    state.grants.insert(std::move(list));
+  }
+  for (auto at = state.attributes.lower_bound({from, {}});
+       at != state.attributes.end() && at->first.known_as == from;) {
+    auto attribute = state.attributes.extract(at++);
+    attribute.key().known_as = to;
+    state.attributes.insert(std::move(attribute));
+  }
+}
+
+}  // namespace
+
+Result perform(State& state, std::uint64_t index, const SnapshotVdi& snapshot) {
+  Vdi* vdi = entry_of(state, snapshot.disk);
+  if (!vdi || !vdi->is_disk()) return {Status::not_found};
+  if (!valid_name(snapshot.tag)) return {Status::invalid};
+  if (const Vdi* taken = state.find(vdi->name + "@" + snapshot.tag)) return {Status::exists, taken->vid};
+  if (const Status status = freezable(state, *vdi, 1); status != Status::ok) return {status};
+  freeze(state, index, *vdi, snapshot.tag);
+  return {Status::ok, vdi->vid};
+}
+
+Result perform(State& state, std::uint64_t, const SealVdi& seal) {
+  Vdi* vdi = entry_of(state, seal.snapshot);
+  if (!vdi || vdi->frozen == 0) return {Status::not_found};
+  vdi->sealed = true;
+  state.lookup.unsealed.erase(vdi->vid);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const CloneVdi& clone) {
+  Vdi* source = entry_of(state, clone.source);
+  if (!source || (!source->is_disk() && !source->is_snapshot())) return {Status::not_found};
+  if (!valid_name(clone.name)) return {Status::invalid};
+  if (const Vdi* taken = state.find(clone.name)) return {Status::exists, taken->vid};
+  // Whoever may not use the source does not see its data through a clone.
+  const access::DiskList* known = state.list_of(*source);
+  if (known && state.grants.size() >= limits::max_disk_lists) return {Status::no_space};
+  const auto list = known ? std::optional(*known) : std::nullopt;
+  if (source->is_disk()) {
+    if (const Status status = freezable(state, *source, 2); status != Status::ok) return {status};
+    freeze(state, index, *source, {});
+  } else if (state.vdis.size() >= limits::max_vdis) {
+    return {Status::no_space};
+  }
+  const Vid vid = add_child(state, index, *source, clone.name).vid;
+  if (list) state.grants.emplace(index, *list);
+  if (source->hidden && source->owner == 0)
+    perform(state, index, ReleaseVdi{source->disk()});  // it holds nothing to share
+  return {Status::ok, vid};
+}
+
+Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {
+  Vdi* vdi = entry_of(state, back.disk);
+  const Vdi* snapshot = entry_of(state, back.snapshot);
+  if (!vdi || !vdi->is_disk() || !snapshot || !snapshot->is_snapshot()) return {Status::not_found};
+  if (snapshot->name != vdi->name) return {Status::invalid};
+  if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
+  hand_on_notes(state, vdi->known_as, index);  // who may use the disk stays so
+  begin_deleting(state, *vdi);
+  return {Status::ok, add_child(state, index, *snapshot, vdi->name).vid};
+}
+
+Result perform(State& state, std::uint64_t, const RenameVdi& rename) {
+  Vdi* vdi = entry_of(state, rename.disk);
+  if (!vdi || !vdi->is_disk()) return {Status::not_found};
+  if (!valid_name(rename.name)) return {Status::invalid};
+  if (rename.name == vdi->name) return {};
+  if (const Vdi* taken = state.find(rename.name)) return {Status::exists, taken->vid};
+  std::vector<Vid> renamed{vdi->vid};
+  const std::string before = vdi->name + "@";
+  for (auto at = state.lookup.snapshots.lower_bound(before);
+       at != state.lookup.snapshots.end() && at->first.starts_with(before); ++at) {
+    // Of a disk of that name which is gone.
+    if (const Vdi* taken = state.find(rename.name + at->first.substr(before.size() - 1)))
+      return {Status::exists, taken->vid};
+    renamed.push_back(at->second);
+  }
+  if (vdi->successor != 0) renamed.push_back(vdi->successor);
+  for (const Vid vid : renamed) {
+    Vdi& each = state.vdis.at(vid);
+    state.lookup.remove(each);
+    each.name = rename.name;
+    state.lookup.add(each);
+  }
+  return {};
+}
+
+// What the disk was is hidden, and it goes on with the front of that: so what lay behind cannot be seen again.
+Result perform(State& state, std::uint64_t index, const ShrinkVdi& shrink) {
+  Vdi* vdi = entry_of(state, shrink.disk);
+  if (!vdi || !vdi->is_disk()) return {Status::not_found};
+  if (shrink.size == 0 || shrink.size % limits::sector_size != 0 || shrink.size > vdi->size) return {Status::invalid};
+  if (shrink.size == vdi->size) return {};
+  if (const Status status = freezable(state, *vdi, 1); status != Status::ok) return {status};
+  Vdi& smaller = vdi->owner == 0 ? *vdi : freeze(state, index, *vdi, {});  // nothing was ever written to it
+  smaller.size = shrink.size;
+  smaller.inherited = std::min(smaller.inherited, shrink.size);
+  return {};
+}
+
+// What a child may share with it is then what the child may share with the one above.
+Result perform(State& state, std::uint64_t, const ReleaseVdi& release) {
+  Vdi* vdi = entry_of(state, release.snapshot);
+  if (!vdi || vdi->deleting) return {Status::not_found};
+  if (!vdi->hidden) return {Status::invalid};
+  for (const Vid vid : state.children(vdi->vid)) {
+    Vdi& child = state.vdis.at(vid);
+    state.lookup.remove(child);
+    child.parent = vdi->parent;
+    child.inherited = std::min(child.inherited, vdi->inherited);
+    state.lookup.add(child);
+  }
+  begin_deleting(state, *vdi);
+  return {};
+}
+
+}  // namespace sd::cluster

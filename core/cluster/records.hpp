@@ -1,0 +1,160 @@
+// What the cluster's state (state.hpp) and its commands (commands.hpp) are made of: members, epochs, disks.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "core/base/ids.hpp"
+#include "core/base/level.hpp"
+#include "core/base/limits.hpp"
+#include "core/base/redundancy.hpp"
+
+namespace sd::cluster {
+
+struct Member {
+  NodeId id = 0;
+  Incarnation incarnation = 0;  // of its current or last incarnation
+  Endpoint address;             // the client port; the peer port is one above
+  std::uint32_t zone = 0;       // copies of an object go to members of different zones
+  std::uint16_t vnodes = 0;     // points on the ring; 0: a gateway or a witness, which stores nothing
+  bool witness = false;         // votes, and does nothing else
+  bool up = false;              // it serves, in the current epoch
+  bool placed = false;          // its share of the data is kept for it: up, or down for less than the grace time
+  bool draining = false;        // it is to be taken away: up or not, it gets no share
+  bool left = false;            // down because it said so itself
+  bool has_keys = false;        // it can speak with a key
+  bool weighed = false;         // an operator has set its vnodes: what it says itself when it joins does not count
+  Level newest = first_level;   // that the program can do which it ran last; encoded apart
+  friend bool operator==(const Member&, const Member&) = default;
+  static void fields(auto& m, auto& f) {
+    f(m.id, m.incarnation, m.address, m.zone, m.vnodes, m.witness, m.up, m.placed, m.draining, m.left, m.has_keys,
+      m.weighed);
+  }
+};
+
+// One configuration of the data ring.
+struct RingMember {
+  NodeId id = 0;
+  Incarnation incarnation = 0;
+  std::uint32_t zone = 0;
+  std::uint16_t vnodes = 0;
+  bool up = false;        // it takes part in every write of this epoch to the objects of its share
+  bool given_up = false;  // an operator has said that nobody is to wait for what it alone may hold
+  friend bool operator==(const RingMember&, const RingMember&) = default;
+  static void fields(auto& m, auto& f) { f(m.id, m.incarnation, m.zone, m.vnodes, m.up, m.given_up); }
+};
+struct EpochRecord {
+  Epoch epoch = 0;
+  std::uint64_t log_index = 0;  // of the command that began it
+  // all that have a share of the data, ordered by id; those that are not up only keep their place
+  std::vector<RingMember> members;
+  friend bool operator==(const EpochRecord&, const EpochRecord&) = default;
+  static void fields(auto& e, auto& f) {
+    f(e.epoch, e.log_index);
+    f.list(e.members, limits::max_members);
+  }
+};
+
+// Which disk, not which number: a number is used again once its disk is gone for good.
+struct DiskId {
+  Vid vid = 0;
+  std::uint64_t created_index = 0;
+  static void fields(auto& d, auto& f) { f(d.vid, d.created_index); }
+};
+
+// Who has attached a disk exclusively: a client's connection, or an operator, who holds it until it is unlocked. A lock
+// ends at the latest when its node is not up in that incarnation any more.
+struct DiskLock {
+  NodeId node = 0;  // 0: an operator's
+  Incarnation incarnation = 0;
+  std::uint64_t attachment = 0;  // which of the node's connections; 0: nobody holds the disk
+  // Log index since which that is so. It grows with each change, so it fences: see Gateway.
+  std::uint64_t index = 0;
+  bool held() const { return attachment != 0; }
+  bool same_holder(const DiskLock& o) const {
+    return node == o.node && incarnation == o.incarnation && attachment == o.attachment;
+  }
+  friend bool operator==(const DiskLock&, const DiskLock&) = default;
+  static void fields(auto& l, auto& f) { f(l.node, l.incarnation, l.attachment, l.index); }
+};
+
+struct Vdi {
+  Vid vid = 0;
+  std::string name;
+  std::uint64_t size = 0;           // bytes
+  std::uint8_t copies = 0;          // members that hold a part of each data object
+  std::uint8_t policy = 0;          // 0: each holds a copy; else they hold strips, see Redundancy::policy
+  std::uint64_t created_index = 0;  // log index of its creation
+  NodeId owner = 0;                 // the one gateway that serves it; 0: nobody yet
+  std::uint64_t owner_index = 0;    // log index of the grant
+  bool deleting = false;            // the name is free again; objects are being removed
+  // While the redundancy of a disk is changed it has a second entry with objects of its own: the successor. Data move
+  // there from the front, and in the end the successor is the disk and takes its name.
+  Vid successor = 0;            // of the disk; 0: nothing is being changed
+  Vid predecessor = 0;          // of the successor, until it is the disk
+  std::uint64_t moved = 0;      // of the disk: data objects before this one are the successor's
+  std::uint64_t moved_all = 0;  // of a disk that was a successor: log index since which it holds all data
+  // created_index of the entry that was the disk first: what clients that are connected know it by.
+  std::uint64_t known_as = 0;
+  DiskLock lock;
+  // log index since which its owner owns the disk, whichever entry was the disk then
+  std::uint64_t owner_since = 0;
+  // A snapshot freezes the entry that is the disk; the disk goes on as a new one, the frozen one's child. What a child
+  // has not written itself it shares with its parent (docs/disks.md).
+  Vid parent = 0;               // 0: it shares nothing
+  std::uint64_t inherited = 0;  // bytes, from the front, that it may share
+  std::string tag;              // of a snapshot that people know
+  std::uint64_t frozen = 0;     // log index since which no write of a client begins; 0: it is no snapshot
+  bool sealed = false;          // of a frozen one: what had begun has ended, and is durable
+  bool hidden = false;          // of a frozen one: it is there for its children alone
+  bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
+  bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
+  // "disk", or "disk@tag".
+  std::string full_name() const { return tag.empty() ? name : name + "@" + tag; }
+  // data objects that it may have
+  std::uint64_t objects() const { return (size + limits::object_size - 1) / limits::object_size; }
+  DiskId disk() const { return {vid, created_index}; }
+  // What is not data is kept in copies, so many that it survives as many losses; and in two at least, since without it
+  // the data that are left could not be found.
+  Redundancy redundancy(Oid oid) const {
+    if (policy == 0) return Redundancy::copies(oid.is_data() || copies > 1 ? copies : 2);
+    const Redundancy coded = Redundancy::of_policy(policy);
+    return oid.is_data() ? coded : Redundancy{1, coded.parity};
+  }
+  friend bool operator==(const Vdi&, const Vdi&) = default;
+  static void fields(auto& v, auto& f) {
+    f(v.vid);
+    f.text(v.name, limits::max_vdi_name);
+    f(v.size, v.copies, v.policy, v.created_index, v.owner, v.owner_index, v.deleting);
+    f(v.successor, v.predecessor, v.moved, v.moved_all, v.known_as, v.owner_since, v.lock);
+    f(v.parent, v.inherited);
+    f.text(v.tag, limits::max_vdi_name);
+    f(v.frozen, v.sealed, v.hidden);
+  }
+};
+
+// A note about a disk; the state does not look at its value.
+struct AttributeName {
+  std::uint64_t known_as = 0;  // of the disk
+  std::string key;
+  friend auto operator<=>(const AttributeName&, const AttributeName&) = default;
+  static void fields(auto& a, auto& f) {
+    f(a.known_as);
+    f.text(a.key, limits::max_attribute_key);
+  }
+};
+struct AttributeValue {
+  std::string text;
+  friend bool operator==(const AttributeValue&, const AttributeValue&) = default;
+  static void fields(auto& a, auto& f) { f.text(a.text, limits::max_attribute_value); }
+};
+
+// How fast each member may copy in the background: bytes per second, 0: no limit.
+struct RecoveryRates {
+  std::uint64_t busy = 32u << 20;  // while requests of clients pass through it
+  std::uint64_t idle = 0;          // while none do
+  friend bool operator==(const RecoveryRates&, const RecoveryRates&) = default;
+  static void fields(auto& r, auto& f) { f(r.busy, r.idle); }
+};
+
+}  // namespace sd::cluster
