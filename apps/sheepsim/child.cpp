@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -64,7 +65,8 @@ void write_all(int fd, const std::string& text) {
   ::dup2(errors, 2);
   if (options.bug != SimBug::count) plant(options.bug);
   for (std::uint64_t seed = first; seed < end; ++seed) {
-    ::alarm(options.seconds_per_seed);
+    const itimerval limit{{}, {options.seconds_per_seed, 0}};
+    ::setitimer(ITIMER_PROF, &limit, nullptr);
     const Report report = run_seed(seed, options.overrides);
     std::ostringstream out;
     put(out, seed, report);
@@ -164,9 +166,9 @@ void run_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
       if (!going || worker.next == worker.end) continue;
       SeedResult result;
       result.seed = worker.next;
-      const bool slow = WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM;
+      const bool slow = WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF;
       result.report.outcome = slow ? Outcome::liveness : Outcome::assertion;
-      result.report.what = slow ? "takes too long in real time" : worker.error_text;
+      result.report.what = slow ? "takes too much processor time" : worker.error_text;
       if (!slow && result.report.what.empty() && WIFSIGNALED(status))
         result.report.what = std::string("killed by ") + ::strsignal(WTERMSIG(status));
       while (result.report.what.ends_with('\n')) result.report.what.pop_back();

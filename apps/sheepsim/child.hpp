@@ -20,7 +20,7 @@ struct BatchOptions {
   std::vector<std::string> overrides;
   SimBug bug = SimBug::count;  // count: none
   unsigned jobs = 1;
-  unsigned seconds_per_seed = 120;  // of real time; more is a failure of liveness
+  unsigned seconds_per_seed = 120;  // of processor time; more is a failure of liveness
 };
 
 // Runs the seeds first..last (both included) and hands over each result, in the order in which they end, until `each`

@@ -416,7 +416,7 @@ int main(int argc, char** argv) {
   auto* seed_option = app.add_option("--seed", seed, "run one seed");
   auto* range_option = app.add_option("--seeds", range, "run many: A..B");
   app.add_option("--jobs", options.jobs, "processes for --seeds")->check(CLI::Range(1, 64));
-  app.add_option("--timeout", options.seconds_per_seed, "seconds of real time for a seed");
+  app.add_option("--timeout", options.seconds_per_seed, "seconds of processor time for a seed");
   app.add_flag("--first", stop_at_first, "with --seeds: stop at the first failure");
   app.add_flag("--check-determinism", determinism, "run each seed twice and compare every step");
   app.add_option("--write-hashes", hashes_to_write, "with --seeds: write the trace hash of each to this file");
