@@ -2,6 +2,7 @@
 
 #include <cstring>
 
+#include "core/base/add_bytes.hpp"
 #include "core/base/assert.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
@@ -121,10 +122,8 @@ ec::StripRange in_blocks(const ec::StripRange& range) {
 struct Parities {
   Parities(const Object& object, const CodedIo& io, BufferPool& pool)
       : first(static_cast<std::uint8_t>(object.redundancy.data + 1)) {
-    for (std::uint8_t i = 0; i < object.redundancy.parity; ++i) {
+    for (std::uint8_t i = 0; i < object.redundancy.parity; ++i)
       slices.push_back(pool.allocate(io.row_end - io.row_begin));
-      std::memset(slices.back().mutable_data(), 0, slices.back().size());
-    }
   }
   std::vector<std::byte*> at(std::size_t offset) {
     std::vector<std::byte*> pointers;
@@ -144,6 +143,7 @@ void make_changes(const Context& context, const Object& object, Op& op) {
   CodedIo& io = *op.coded;
   const ec::Geometry geometry(object.redundancy);
   Parities parities(object, io, pool);
+  for (Slice& sum : parities.slices) std::memset(sum.mutable_data(), 0, sum.size());
   for (const ec::StripRange& changed : geometry.ranges(op.offset, op.length)) {
     const ec::StripRange range = in_blocks(changed);
     Slice bytes = pool.allocate(range.length), change = pool.allocate(range.length);
@@ -152,7 +152,7 @@ void make_changes(const Context& context, const Object& object, Op& op) {
     copy_old(context, io, range, old);
     std::memcpy(bytes.mutable_data(), old, range.length);
     copy_new(geometry, op, range, bytes.mutable_data());
-    for (std::uint32_t i = 0; i < range.length; ++i) old[i] ^= bytes.data()[i];
+    add_bytes(old, bytes.data(), range.length);
     if (!SD_BUG(stale_parity) || holder_of(object, range.strip, {}) != 0)
       context.code->add_change(range.strip - 1u, change.data(), parities.at(range.offset - io.row_begin), range.length);
     io.fragments[range.strip - 1u] = {range.offset, range.length, std::move(bytes), false};
@@ -165,13 +165,16 @@ void make_rows(const Context& context, const Object& object, Op& op) {
   CodedIo& io = *op.coded;
   const ec::Geometry geometry(object.redundancy);
   const std::uint32_t length = io.row_end - io.row_begin;
+  const bool covers_rows = op.length == length * object.redundancy.data;
   std::vector<Slice> rows;
   std::vector<const std::byte*> data;
   for (std::uint8_t strip = 1; strip <= object.redundancy.data; ++strip) {
     const ec::StripRange range{strip, io.row_begin, length};
     Slice& bytes = rows.emplace_back(pool.allocate(length));
-    std::memset(bytes.mutable_data(), 0, length);
-    copy_old(context, io, range, bytes.mutable_data());
+    if (!covers_rows) {
+      std::memset(bytes.mutable_data(), 0, length);
+      copy_old(context, io, range, bytes.mutable_data());
+    }
     copy_new(geometry, op, range, bytes.mutable_data());
     data.push_back(bytes.data());
   }

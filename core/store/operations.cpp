@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "core/base/add_bytes.hpp"
 #include "core/base/assert.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
@@ -73,18 +74,6 @@ template <typename F>
 void drop_edges(ZeroRange& range, F&& is_allocated) {
   const auto nothing = std::ranges::remove_if(range.edges, [&](std::uint32_t block) { return !is_allocated(block); });
   range.edges.erase(nothing.begin(), nothing.end());
-}
-
-void add_bytes(std::byte* to, const std::byte* from, std::size_t size) {
-  for (; size >= 8; size -= 8, to += 8, from += 8) {
-    std::uint64_t a = 0;
-    std::uint64_t b = 0;
-    std::memcpy(&a, to, 8);
-    std::memcpy(&b, from, 8);
-    a ^= b;
-    std::memcpy(to, &a, 8);
-  }
-  for (; size > 0; --size) *to++ ^= *from++;
 }
 
 }  // namespace
