@@ -89,8 +89,8 @@ sd_common_headers(app_headers OPTIONS ${SD_APP_OPTIONS} LIBRARIES CLI11::CLI11 f
 add_custom_target(tests)
 add_custom_target(fuzzers)
 
-# Most of a file's time goes into the headers and templates that it shares with its neighbours. The debug build compiles
-# each file alone, so none can lean on another.
+# Most of a file's time goes into the headers and templates that it shares with its neighbours. The preset sim-clang
+# compiles each file alone.
 function(sd_unity target)
   if(SD_UNITY)
     set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
@@ -155,7 +155,7 @@ sd_folder(core_http core/http core_base PkgConfig::ISAL OpenSSL::Crypto)
 sd_folder(core_s3 core/s3 core_http pugixml::pugixml nlohmann_json::nlohmann_json)
 sd_folder(core_swift core/swift core_http nlohmann_json::nlohmann_json)
 sd_folder(core_front core/front core_access core_base core_client core_cluster core_nbd core_volume)
-sd_folder(core_node core/node core_access core_background core_base core_client core_cluster core_control core_disk core_disks core_front core_gateway core_member core_peer core_raft core_replication core_store core_volume)
+sd_folder(core_node core/node core_access core_background core_base core_client core_cluster core_control core_disk core_disks core_front core_gateway core_member core_peer core_raft core_replication core_ring core_store core_volume)
 sd_folder(core_monitor core/monitor core_base core_client core_node nlohmann_json::nlohmann_json)
 
 sd_folder(sim sim core_access core_base core_client core_cluster core_datagram core_disk core_disks core_ec core_gateway core_member core_nbd core_node core_peer core_raft core_store core_volume)

@@ -87,6 +87,7 @@ DiskDriver::DiskDriver(DiskDriverOptions options, BufferPool& pool, Log log, std
       files_(options_.directory, options_.journal_directory, layout_of(options_.directory), options_.direct,
              options_.max_open_files),
       engine_(std::move(engine)) {
+  files_.follow(options_.tree_wanted);
   if (options_.key) cipher_.emplace(*options_.key);
 }
 

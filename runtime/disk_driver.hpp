@@ -39,8 +39,9 @@ struct DiskDriverOptions {
   bool direct = false;
   DiskEngineKind engine = DiskEngineKind::automatic;
   std::size_t max_open_files = 512;
-  bool in_place = true;                                  // off: everything goes to the engine (for tests)
-  std::shared_ptr<const secure::DataKey> key = nullptr;  // null: nothing is encrypted
+  bool in_place = true;                                      // off: everything goes to the engine (for tests)
+  std::shared_ptr<const secure::DataKey> key = nullptr;      // null: nothing is encrypted
+  std::shared_ptr<std::atomic<bool>> tree_wanted = nullptr;  // see FileCache::follow
 };
 
 class DiskDriver {

@@ -108,6 +108,11 @@ std::expected<std::shared_ptr<OpenFile>, int> FileCache::open(const FileId& file
     if (found->second.place != order_.begin()) order_.splice(order_.begin(), order_, found->second.place);
     return found->second.file;
   }
+  const bool makes_object = create && (file.kind == FileKind::object || file.kind == FileKind::object_meta);
+  if (makes_object && tree_wanted_ && *tree_wanted_) {
+    if (begin_tree(directory_)) layout_ = StoreLayout::tree;
+    tree_wanted_.reset();
+  }
   // The data of guests are nobody else's, and are where this says, not where a link leads.
   const bool branched = has_branches(file.kind);
   int fd = open_path(path(file), O_RDWR | O_NOFOLLOW | (create && !branched ? O_CREAT : 0));

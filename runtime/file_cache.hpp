@@ -1,6 +1,7 @@
 // Names and open files of one node's data directory. Keeps a bounded number of files open, least recently used closed
 // first; a file that an operation still uses stays open until that operation lets go of it.
 #pragma once
+#include <atomic>
 #include <expected>
 #include <list>
 #include <map>
@@ -41,6 +42,9 @@ class FileCache {
   ~FileCache();
   FileCache(const FileCache&) = delete;
   FileCache& operator=(const FileCache&) = delete;
+
+  // If that is true when the first object is made, the disk becomes a tree.
+  void follow(std::shared_ptr<const std::atomic<bool>> tree_wanted) { tree_wanted_ = std::move(tree_wanted); }
 
   std::string directory(FileKind kind) const;
   std::string path(const FileId& file) const;
@@ -86,6 +90,7 @@ class FileCache {
 
   std::string directory_, journal_directory_;
   StoreLayout layout_;
+  std::shared_ptr<const std::atomic<bool>> tree_wanted_;  // null: the layout stays
   std::map<std::pair<FileKind, Vid>, std::uint64_t> changed_;
   std::uint64_t changes_ = 0;
   bool direct_;

@@ -155,6 +155,7 @@ std::expected<void, std::string> Loop::Impl::open() {
                     "systemd unit, ulimit -Hn in a shell)",
                     files, least_open_files));
   if (auto ok = arrange(options.disk.directory, options.layout); !ok) return ok;
+  if (!options.layout) options.disk.tree_wanted = std::make_shared<std::atomic<bool>>();
   if (auto ok = add_disk(0, options.disk, {}); !ok) return ok;
   if (auto ok = open_cache(); !ok) return ok;
   for (auto& [number, found] : options.further_disks)
@@ -381,6 +382,8 @@ void Loop::Impl::perform() {
   std::swap(effects, performing);  // what the node adds meanwhile is for the next round
   log.set_level(node.log_level());
   if (node.state().secure != told_secure) tell_trust();
+  if (const auto& wanted = options.disk.tree_wanted; wanted && *wanted != node.state().tree)
+    *wanted = node.state().tree;
   for (const LogLine& line : performing.log) log.write(line.level, line.text);
   for (DiskOp& op : performing.disk)
     if (const auto at = disks.find(op.file.disk); at != disks.end()) at->second->driver->start(std::move(op));

@@ -27,7 +27,7 @@ struct LoopOptions {
   std::size_t memory = 1u << 30;  // of payload, all in all
   DiskDriverOptions disk;
   std::string cache_directory;        // if node.cache_in_file
-  std::optional<StoreLayout> layout;  // that all disks are given; nothing: each keeps its own
+  std::optional<StoreLayout> layout;  // that all disks are given; nothing: its own, or the cluster's
   // Of the node's further disks, by FileId::disk; those that could not be opened are in node.disks only.
   std::vector<std::pair<std::uint8_t, FurtherDirectory>> further_disks;
   std::string disk_key;                       // file with the key for those that are added later; empty: none

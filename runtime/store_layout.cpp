@@ -84,6 +84,13 @@ std::optional<FileId> parse_object_name(FileKind kind, std::string_view name) {
   return file;
 }
 
+// The mark is not synced: without it the next start moves the objects, and the disk is plain.
+bool begin_tree(const std::string& directory) {
+  std::error_code error;
+  return fs::is_empty(directory + "/obj", error) && fs::is_empty(directory + "/meta", error) &&
+         ::mknod((directory + "/tree").c_str(), S_IFREG | 0600, 0) == 0;
+}
+
 StoreLayout layout_of(const std::string& directory) {
   return ::access((directory + "/tree").c_str(), F_OK) == 0 ? StoreLayout::tree : StoreLayout::plain;
 }

@@ -25,6 +25,8 @@ bool is_branch_name(std::string_view name);
 // Of the last part of such a path; nothing if it is no object's.
 std::optional<FileId> parse_object_name(FileKind kind, std::string_view name);
 
+// Makes a tree of a disk that holds no object. False if it holds one, or cannot be written.
+bool begin_tree(const std::string& directory);
 StoreLayout layout_of(const std::string& directory);
 // Gives the disk at `directory` that layout, or keeps its own. Then every object is in its place, and
 // the directories of a tree are durable. Only for who holds the lock. The error is a sentence for the user.

@@ -34,11 +34,11 @@ phase "Three nodes with two disks each"
 SD_NODES=3
 cache=$SD_STATE/cache
 for loops in 0 257; do check_exit 64 '1 to 256' "$loops loops are refused" "$sheep" --loops $loops "$work/none"; done
-check "node 0 starts, with one loop" start_with_disks 0 --loops 1
+check "node 0 starts, with one loop, its objects in one directory" start_with_disks 0 --loops 1 --store plain
 check "node 1 with two, its objects in a tree, and a cache in a file" start_with_disks 1 --loops 2 --store tree --cache-dir "$cache"
-check "node 2 with a loop for each disk" start_with_disks 2 --loops 8 --store tree --disk-timeout 15
+check "node 2 with a loop for each disk" start_with_disks 2 --loops 8 --disk-timeout 15
 check "all three join" wait_until 30 "three members" sees_nodes 0 3
-check "the cluster is formatted" dog_on 0 cluster format -c 2
+check "the cluster is formatted, with trees for who says nothing else" dog_on 0 cluster format -c 2 --store tree
 check "a disk is written" eval "dog_on 0 vdi create disk 512M && dog_on 0 vdi write disk <'$work/data'"
 check "dog shows both disks of a node" disks 0 "[e['state'] for e in d] == ['used', 'used']"
 load_disk() {

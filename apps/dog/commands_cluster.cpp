@@ -152,7 +152,7 @@ void wait(const Options& options, Client& client, const WaitArguments& arguments
 
 struct FormatArguments {
   unsigned copies = 0, nodes = 0;
-  std::string policy;
+  std::string policy, store = "plain";
   bool force = false;
   bool yes = false;
   bool secure = false;
@@ -183,7 +183,7 @@ void format(const Options& options, Client& client, const FormatArguments& argum
   }
   if (arguments.secure) client.call(client::ClusterSecure{true});
   const std::uint16_t flags = arguments.force ? client::format_force : std::uint16_t{0};
-  client.call(client::MakeFs{wish.copies, wish.policy, flags, "plain"});
+  client.call(client::MakeFs{wish.copies, wish.policy, flags, arguments.store});
   const auto after = cluster_report(client);
   if (options.json)
     fmt::print(
@@ -267,6 +267,9 @@ void add_cluster_commands(CLI::App& app, const Options& options, Client& client)
   sub->add_option("--nodes", arguments->nodes, "How many nodes the cluster has: waits until they have joined")
       ->check(CLI::Range(1u, static_cast<unsigned>(limits::max_members)))
       ->type_name("N");
+  sub->add_option("--store", arguments->store,
+                  "Where nodes keep objects: plain, in one directory; tree, in one for each VDI. md is plain")
+      ->check(CLI::IsMember({"plain", "tree", "md"}));
   sub->add_flag("--force", arguments->force, "Also if it is formatted already: loses every VDI");
   sub->add_flag("--secure", arguments->secure, "Before that, what `dog cluster secure on` does");
   sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation");

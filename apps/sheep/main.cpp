@@ -18,6 +18,7 @@
 #include "apps/sheep/data_plane.hpp"
 #include "core/base/ids.hpp"
 #include "core/base/program_version.hpp"
+#include "core/ring/ring.hpp"
 #include "runtime/address.hpp"
 #include "runtime/data_directory.hpp"
 #include "runtime/http/object_server.hpp"
@@ -275,12 +276,10 @@ std::uint64_t space_of(const std::vector<std::string>& directories) {
 }
 
 std::uint16_t vnodes_of(const Arguments& a) {
-  if (std::uint16_t given = 0; CLI::detail::lexical_cast(a.vnodes, given)) return given;
-  constexpr std::uint64_t each = 8ull << 30;
+  if (a.vnodes != "auto") return static_cast<std::uint16_t>(std::stoul(a.vnodes, nullptr, 0));
   std::vector<std::string> directories = a.disks;
   directories.push_back(a.directory);
-  return static_cast<std::uint16_t>(
-      std::clamp<std::uint64_t>((space_of(directories) + each / 2) / each, 1, UINT16_MAX));
+  return sd::vnodes_for(space_of(directories));
 }
 
 // With one disk a second loop costs each single request more than it gives (docs/performance.md).
@@ -311,6 +310,7 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->node.local_only = a.cluster_driver == "local";
   o->listen_peers = !o->node.local_only;
   o->node.vnodes = a.gateway ? 0 : vnodes_of(a);
+  o->node.vnodes_by_size = !a.gateway && a.vnodes == "auto";
   o->node.forget_disks = a.forget_disks;
   o->node.take_back_disks = a.take_back_disks;
   o->node.disk_patience = sd::seconds(a.disk_timeout_s);

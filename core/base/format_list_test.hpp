@@ -88,8 +88,11 @@ inline void expect_promised(const std::filesystem::path& file, const std::string
   if (std::getenv("SD_REWRITE_GOLDEN")) std::ofstream(file) << formats;
   std::ostringstream promised;
   promised << std::ifstream(file).rdbuf();
-  EXPECT_EQ(formats, promised.str()) << file << ": other releases speak and store what this file says. A change of it "
-                                     << "belongs to a level of its own: see core/base/level.hpp";
+  ASSERT_FALSE(promised.str().empty()) << file;
+  // What later levels bring comes behind.
+  EXPECT_EQ(formats.substr(0, promised.str().size()), promised.str())
+      << file << ": other releases speak and store what this file says. A change of it "
+      << "belongs to a level of its own: see core/base/level.hpp";
 }
 
 }  // namespace sd

@@ -28,7 +28,9 @@ inline constexpr Level first_level = 1;
 inline constexpr Level own_blocks_level = 2;
 // A member that has read all of its copy says what is in it: ObjectReply::digest.
 inline constexpr Level digest_level = 2;
-inline constexpr Level newest_level = 2;  // that this release can do
+// The log says which layout new stores get: cluster::FormatTree.
+inline constexpr Level tree_level = 3;
+inline constexpr Level newest_level = 3;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It
 // brings LeaseRequest::applied and State::level_since.
 inline constexpr Level next_level = newest_level + 1;

@@ -45,6 +45,9 @@ class Backend {
   virtual UsageReport stored_objects() const { return {}; }
   virtual TrafficReport traffic() const { return {}; }
   virtual CacheHitList cache_hits() const { return {}; }
+  virtual void empty_cache() {}
+  // What this node should weigh with the disks that it has now; 0: it does not go by their size.
+  virtual std::uint16_t vnodes_by_size() const { return 0; }
   virtual void stop_node() {}
   // Begins with it. Empty, or why not.
   virtual std::string change_disk(const std::string& path, DiskChange change) {

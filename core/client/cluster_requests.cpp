@@ -10,7 +10,8 @@
 namespace sd::client {
 
 namespace {
-constexpr const char* store_name = "plain";
+// "md" is no layout of its own: every node may have several disks.
+constexpr std::string_view store_names[] = {"", "plain", "tree", "md"};
 }  // namespace
 
 void ClusterRequests::on(MakeFs& request) {
@@ -21,8 +22,11 @@ void ClusterRequests::on(MakeFs& request) {
                       "the cluster is formatted already; --force formats it again, and loses every VDI");
   if ((request.flags & static_cast<std::uint16_t>(~format_force)) != 0 || (request.flags != 0 && !call_.own()))
     return call_.unsupported("flags of format");
-  if (!request.store.empty() && request.store != store_name)
-    return call_.fail(SdError::no_store, "the only store is called 'plain'");
+  if (std::ranges::find(store_names, request.store) == std::end(store_names))
+    return call_.fail(SdError::no_store, "the stores are called 'plain' and 'tree'");
+  const bool tree = request.store == "tree";
+  if (tree && state.level_when_formatted() < tree_level)
+    return call_.fail(SdError::no_store, "not all nodes know the store 'tree'; see `dog upgrade status`");
   const std::uint8_t copies = request.copies == 0 ? call_.backend.default_copies() : request.copies;
   if (copies > limits::max_copies)
     return call_.fail(SdError::invalid_parms, "at most " + std::to_string(limits::max_copies) + " copies are possible");
@@ -37,8 +41,8 @@ void ClusterRequests::on(MakeFs& request) {
                                          std::to_string(zones) + " are up; start more nodes or ask for fewer copies");
   Waiting waiting;
   waiting.what = "format";
-  const std::uint64_t uuid = call_.backend.random().next();
-  call_.propose(cluster::Format{uuid, copies, force, request.copy_policy}, std::move(waiting));
+  const cluster::Format format{call_.backend.random().next(), copies, force, request.copy_policy};
+  call_.propose(tree ? cluster::CommandBody(cluster::FormatTree{format}) : format, std::move(waiting));
 }
 
 void ClusterRequests::on(ShutdownCluster&) {
@@ -58,7 +62,7 @@ void ClusterRequests::on(StatCluster&) {
                 : state.shut_down                  ? State::shutdown
                 : waits_for(call_.backend).empty() ? State::ok
                                                    : State::wait_for_join;
-  info.default_store = store_name;
+  info.default_store = state.tree ? "tree" : "plain";
   info.nodes = node_list(state, call_.backend.status());
   call_.done(Data{encode(info)});
 }
@@ -68,7 +72,9 @@ void ClusterRequests::on(GetClusterInfo&) {
   on(same);
 }
 
-void ClusterRequests::on(GetStoreList&) { call_.done(Data{bincode::to_bytes(std::vector<std::string>{store_name})}); }
+void ClusterRequests::on(GetStoreList&) {
+  call_.done(Data{bincode::to_bytes(std::vector<std::string>{"plain", "tree"})});
+}
 
 // The store leaves nothing behind that would need it.
 void ClusterRequests::on(Cleanup&) { call_.done(Success{}); }

@@ -40,6 +40,9 @@ class FakeBackend final : public Backend {
   bool current = true;
   bool takes_plain() const override { return plain; }
   bool plain = true;
+  std::uint16_t vnodes_by_size() const override { return by_size; }
+  std::uint16_t by_size = 0;
+  void empty_cache() override { status_.cache_used = 0; }
 
   // Performs what was asked for so far.
   void work(Service& service, ServiceEffects& effects) {

@@ -96,14 +96,42 @@ void NodeRequests::on(KillNode&) {
   on(same);
 }
 
-// There is no object cache: it is always empty.
-void NodeRequests::on(FlushDelCache&) { call_.done(Success{}); }
+// The cache holds nothing that the members lack. So there is nothing to flush, and all of it may go.
+void NodeRequests::on(CachePurge&) {
+  call_.backend.empty_cache();
+  call_.done(Success{});
+}
 
-void NodeRequests::on(DeleteCache&) { call_.done(Success{}); }
+void NodeRequests::on(FlushDelCache&) {
+  CachePurge same;
+  on(same);
+}
 
-void NodeRequests::on(CachePurge&) { call_.done(Success{}); }
+void NodeRequests::on(DeleteCache&) {
+  CachePurge same;
+  on(same);
+}
 
-void NodeRequests::on(GetCacheInfo&) { call_.done(Data{}); }
+// The reference's eight numbers; nothing without a cache. Entries are blocks here.
+void NodeRequests::on(GetCacheInfo&) {
+  const NodeStatus s = call_.backend.status();
+  if (s.cache_size == 0) return call_.done(Data{});
+  constexpr std::uint64_t block = limits::block_size, dirty = 0, evictions = 0, flushes = 0;
+  std::string bytes;
+  for (const std::uint64_t number : {s.cache_used / block, s.cache_size / block, s.cache_hit / block,
+                                     s.cache_missed / block, dirty, s.cache_used, evictions, flushes})
+    bytes += bincode::to_bytes(number);
+  call_.done(Data{std::move(bytes)});
+}
+
+// Of this node alone, as in the original. A weight that was given as a number stays.
+void NodeRequests::on(Reweight&) {
+  const cluster::Member* self = call_.backend.state().member(call_.backend.status().id);
+  const std::uint16_t vnodes = call_.backend.vnodes_by_size();
+  if (!self || vnodes == 0 || vnodes == self->vnodes) return call_.done(Success{});
+  SetNodeWeights same{{{self->id, vnodes}}};
+  on(same);
+}
 
 void NodeRequests::on(SetNodeWeights& request) {
   const cluster::State& state = call_.backend.state();

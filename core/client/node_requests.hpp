@@ -27,6 +27,7 @@ class NodeRequests {
   void on(MdUnplug&);
   void on(NodeDisks&);
   void on(NodeDiskChange&);
+  void on(Reweight&);
   void on(SetNodeWeights& request);
   void on(GetLogLevel&);
   void on(SetLogLevel& request);

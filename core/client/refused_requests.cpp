@@ -8,6 +8,4 @@ void RefusedRequests::on(Unsupported& request) {
   call_.fail(SdError::no_support, "request " + std::to_string(request.variant) + ": not supported by this version");
 }
 
-void RefusedRequests::on(Reweight&) { call_.unsupported("reweighting in one request"); }
-
 }  // namespace sd::client

@@ -9,7 +9,6 @@ class RefusedRequests {
   explicit RefusedRequests(Call& call) : call_(call) {}
 
   void on(Unsupported& request);
-  void on(Reweight&);
 
  private:
   Call& call_;

@@ -211,7 +211,8 @@ TEST_F(ServiceTest, FormatRefusesWhatTheNodesCannotHold) {
   EXPECT_EQ(error_of(MakeFs{2, 0, 0, ""}), SdError::halt);
   EXPECT_EQ(error_of(MakeFs{1, 0x21, 0, ""}), SdError::invalid_parms) << "strips in three zones";
   EXPECT_EQ(error_of(MakeFs{1, 0, 1, ""}), SdError::no_support);
-  EXPECT_EQ(error_of(MakeFs{1, 0, 0, "tree"}), SdError::no_store);
+  EXPECT_EQ(error_of(MakeFs{1, 0, 0, "heap"}), SdError::no_store);
+  EXPECT_EQ(error_of(MakeFs{1, 0, 0, "tree"}), SdError::no_store) << "its members are of the first level";
   EXPECT_FALSE(backend.state().formatted);
 }
 
@@ -426,9 +427,31 @@ TEST_F(ServiceTest, OwnRequestsNeedTheOwnVersion) {
 
 TEST_F(ServiceTest, WhatIsMissingIsRefusedNotIgnored) {
   format();
-  const std::vector<SdRequest> missing = {Reweight{}, Unsupported{24}, Unsupported{65}};
+  const std::vector<SdRequest> missing = {Unsupported{24}, Unsupported{65}};
   for (const auto& request : missing)
     EXPECT_EQ(error_of(request, reference_version), SdError::no_support) << request.index();
+}
+
+TEST_F(ServiceTest, ReweightChangesOnlyAWeightThatGoesBySize) {
+  format();
+  EXPECT_EQ(ask(Reweight{}, reference_version), ResponseResult(Success{}));
+  EXPECT_EQ(backend.state().member(1)->vnodes, 128);
+  backend.by_size = 300;
+  EXPECT_EQ(ask(Reweight{}, reference_version), ResponseResult(Success{}));
+  EXPECT_EQ(backend.state().member(1)->vnodes, 300);
+}
+
+TEST_F(ServiceTest, TheCacheIsShownAndEmptied) {
+  backend.status_.cache_size = 1 << 20;
+  backend.status_.cache_used = 8192;
+  const auto entries = [&] {
+    const std::string info = data_of(GetCacheInfo{}, reference_version);
+    EXPECT_EQ(info.size(), 64u);
+    return bincode::from_bytes<std::uint64_t>(info.substr(0, 8));
+  };
+  EXPECT_EQ(entries(), 2u);
+  EXPECT_EQ(ask(CachePurge{}, reference_version), ResponseResult(Success{}));
+  EXPECT_EQ(entries(), 0u);
 }
 
 TEST_F(ServiceTest, RecoveryEndsAtNobodysWord) {
@@ -575,7 +598,7 @@ TEST_F(ServiceTest, QueriesOfTheReferenceAreAnswered) {
   ASSERT_EQ(std::get<NodeList>(nodes).nodes.size(), 2u);
   EXPECT_EQ(std::get<NodeList>(nodes).nodes[1].address, Endpoint::v4(10, 0, 0, 2, 7000));
   EXPECT_EQ(bincode::from_bytes<std::vector<std::string>>(data_of(GetStoreList{}, reference_version)),
-            std::vector<std::string>{"plain"});
+            (std::vector<std::string>{"plain", "tree"}));
   EXPECT_EQ(bincode::from_bytes<std::uint32_t>(data_of(GetRecovery{}, reference_version)), backend.state().epoch());
   EXPECT_EQ(data_of(GetCacheInfo{}, reference_version), "");
   for (const SdRequest& request : {SdRequest(EnableRecover{}), SdRequest(FlushDelCache{1}), SdRequest(DeleteCache{1}),

@@ -250,12 +250,18 @@ struct RaiseLevel {
   static void fields(auto& c, auto& f) { f(c.level); }
 };
 
+// A format after which disks that hold no object yet keep theirs in a tree (State::tree). From tree_level on.
+struct FormatTree {
+  Format format;
+  static void fields(auto& c, auto& f) { f(c.format); }
+};
+
 // The index is the value in the log, so alternatives are only ever appended.
 using CommandBody =
     std::variant<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
                  SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
                  SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk,
-                 Secure, SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel>;
+                 Secure, SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree>;
 
 struct Command {
   NodeId proposer = 0;

@@ -65,6 +65,17 @@ TEST_F(ClusterLevels, TheNextOneWaitsForAllMembers) {
   EXPECT_EQ(apply(join(3, 3, first_level)), Status::not_supported);
 }
 
+TEST_F(ClusterLevels, AFormatAsTreeNeedsItsLevel) {
+  const FormatTree format{{7, 1, true}};
+  EXPECT_EQ(apply(format), Status::not_supported);
+  for (const NodeId id : {1, 2, 3}) EXPECT_EQ(apply(join(id, 2, tree_level)), Status::ok);
+  EXPECT_EQ(apply(RaiseLevel{tree_level}), Status::ok);
+  EXPECT_EQ(apply(format), Status::ok);
+  EXPECT_TRUE(read({})->tree);
+  EXPECT_EQ(apply(format.format), Status::ok);
+  EXPECT_FALSE(state.tree);
+}
+
 TEST_F(ClusterLevels, AMemberThatGoesBackIsRemembered) {
   for (const NodeId id : {1, 2, 3}) EXPECT_EQ(apply(join(id, 2, next_level)), Status::ok);
   EXPECT_EQ(state.possible_level(), next_level);

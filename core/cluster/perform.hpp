@@ -10,6 +10,7 @@ namespace sd::cluster {
 // --- perform_cluster.cpp
 
 Result perform(State& state, std::uint64_t index, const Format&);
+Result perform(State& state, std::uint64_t index, const FormatTree&);
 Result perform(State& state, std::uint64_t index, const Shutdown&);
 Result perform(State& state, std::uint64_t index, const RaiseLevel&);
 Result perform(State& state, std::uint64_t index, const Secure&);

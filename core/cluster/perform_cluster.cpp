@@ -38,9 +38,9 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
                                                   : format.copies;
   if (wanted == 0 || wanted > limits::max_copies) return {zones == 0 ? Status::not_enough_nodes : Status::invalid};
   if (wanted > zones) return {Status::not_enough_nodes};
-  if (!state.formatted)
-    perform(state, index, RaiseLevel{state.possible_level()});  // there is nothing yet with which one could go back
+  perform(state, index, RaiseLevel{state.level_when_formatted()});
   state.formatted = true;
+  state.tree = false;
   state.shut_down = false;
   state.uuid = format.uuid;
   state.copies = static_cast<std::uint8_t>(wanted);
@@ -52,6 +52,13 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   state.grants.clear();
   state.attributes.clear();
   return {};
+}
+
+Result perform(State& state, std::uint64_t index, const FormatTree& command) {
+  if (state.level_when_formatted() < tree_level) return {Status::not_supported};
+  const Result result = perform(state, index, command.format);
+  if (result.status == Status::ok) state.tree = true;
+  return result;
 }
 
 Result perform(State& state, std::uint64_t, const Shutdown&) {

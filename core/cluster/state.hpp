@@ -29,6 +29,7 @@ class State {
   bool formatted = false;
   bool shut_down = false;
   bool recovery_off = false;
+  bool tree = false;                 // the layout of stores, unless a node is told another; known from tree_level on
   std::uint64_t uuid = 0;            // drawn at format
   std::uint64_t replaced_group = 0;  // the log's group before an operator replaced it; 0: never
   std::uint8_t copies = 0;           // default for new VDIs
@@ -98,6 +99,8 @@ class State {
   std::vector<NodeId> missing() const;
   // The highest level that all members can do, those that are down too.
   Level possible_level() const;
+  // The level after a format. The first one raises it: there is nothing yet with which one could go back.
+  Level level_when_formatted() const { return formatted ? level : possible_level(); }
 
   void encode(std::string& out) const;  // the whole state, for snapshots and comparisons
   // `can`: what this program can read.
@@ -115,6 +118,7 @@ class State {
     f(s.secure, s.access_index);
     f.map(s.grants, limits::max_disk_lists);
     f.map(s.attributes, limits::max_attributes);
+    if (f.level >= tree_level) f(s.tree);
     if (f.level >= next_level) f(s.level_since);
   }
 };

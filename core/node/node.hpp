@@ -109,6 +109,7 @@ struct NodeOptions {
   bool local_only = false;  // --cluster-driver local: a cluster of this node alone
   std::uint32_t zone = 0;
   std::uint16_t vnodes = 128;             // 0: gateway only
+  bool vnodes_by_size = false;            // they were reckoned by vnodes_for, and are again when a client says Reweight
   bool witness = false;                   // votes and does nothing else; vnodes is 0
   std::uint8_t default_copies = 0;        // for a format that names none; 0: as many as nodes, at most 3
   Time lease = seconds(3);                // how long a member may serve after its last word with the leader

@@ -4,6 +4,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/node/node_impl.hpp"
+#include "core/ring/ring.hpp"
 
 namespace sd {
 
@@ -52,6 +53,15 @@ client::CacheHitList Node::Impl::Fronts::cache_hits() const {
     if (const cluster::Vdi* vdi = state().find(vid); vdi && list.disks.size() < client::bincode::max_elements)
       list.disks.push_back({vdi->full_name(), hits.read, hits.hit});
   return list;
+}
+
+void Node::Impl::Fronts::empty_cache() {
+  if (node_.cache) node_.cache->remove_all();
+}
+
+std::uint16_t Node::Impl::Fronts::vnodes_by_size() const {
+  const std::uint64_t size = node_.options.vnodes_by_size ? status().space_total : 0;
+  return size == 0 ? 0 : vnodes_for(size);
 }
 
 std::vector<client::DiskUser> Node::Impl::Fronts::disk_users() const {

@@ -69,6 +69,8 @@ struct Node::Impl final : Peers::Sink {
     client::UsageReport stored_objects() const override;
     client::CacheHitList cache_hits() const override;
     client::TrafficReport traffic() const override { return counters.by_disk(node_.now_, state()); }
+    void empty_cache() override;
+    std::uint16_t vnodes_by_size() const override;
     void stop_node() override { node_.told_to_stop = true; }
     std::string change_disk(const std::string& path, client::DiskChange change) override;
     LogLine::Level log_level() const override { return node_.options.log_level; }

@@ -26,6 +26,12 @@ struct RingNode {
   std::uint16_t vnodes = 0;
 };
 
+// The weight of a member that goes by the size of its disks: one point for 8 GB.
+constexpr std::uint16_t vnodes_for(std::uint64_t bytes) {
+  const std::uint64_t points = ((bytes >> 32) + 1) / 2;
+  return static_cast<std::uint16_t>(points < 1 ? 1 : points > UINT16_MAX ? UINT16_MAX : points);
+}
+
 class Ring {
  public:
   Ring() = default;

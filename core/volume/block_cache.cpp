@@ -110,4 +110,9 @@ void BlockCache::remove(std::uint64_t space, std::uint64_t offset, std::uint64_t
     if (Entry* entry = find(space, number)) clear(*entry);
 }
 
+void BlockCache::remove_all() {
+  std::ranges::fill(entries_, Entry{});
+  stats_.used = 0;
+}
+
 }  // namespace sd

@@ -45,6 +45,7 @@ class BlockCache {
   void insert(std::uint64_t space, std::uint64_t offset, std::span<const std::byte> data);
   // Forgets all blocks that the range touches.
   void remove(std::uint64_t space, std::uint64_t offset, std::uint64_t length);
+  void remove_all();
 
   const BlockCacheStats& stats() const { return stats_; }
 
