@@ -66,13 +66,13 @@ class CopyReader {
   }
   // An object that was on its way to another disk when the process ended may be on both.
   void end_moves() {
-    while (const auto oid = store_.next_to_move([&](Oid each) { return store_.holds_back(each); })) {
-      store_.move(world_.now, *oid, 1, effects_);
+    while (const auto oid = store_.mover().next_to_move([&](Oid each) { return store_.holds_back(each); })) {
+      store_.mover().move(world_.now, *oid, 1, effects_);
       Time later = world_.now;  // a store may want to write back first
-      while (store_.moving()) {
+      while (store_.mover().moving()) {
         StoreDone done = answer();
         if (done.ticket == 1)
-          store_.on_moving(world_.now, std::move(done), effects_);
+          store_.mover().on_moving(world_.now, std::move(done), effects_);
         else
           store_.tick(later += seconds(1), effects_);
       }

@@ -1,9 +1,6 @@
 // The disks of one node, each with an object store of its own, and which of them holds an object.
 //
-// An object, with all its strips, is on one disk. New ones are dealt out by a ring on which each disk has as many
-// places as fit its size: a further disk takes its share of the objects and moves no others. Where an object is, the
-// stores know; the ring only says where it should be. What should be elsewhere goes there in the background, one object
-// at a time (move.hpp): after a disk was added, while one is emptied, and when one is nearly full.
+// An object, with all its strips, is on one disk: disk_ring.hpp. What should be elsewhere goes there: mover.hpp.
 //
 // Disk 0 is that of the data directory, which also holds who the node is and its log. If it fails, so does the node.
 // Any other disk takes only its objects with it. What was there nobody knows, so the node says of every object that it
@@ -21,9 +18,7 @@
 #include <vector>
 
 #include "core/base/random.hpp"
-#include "core/disks/move.hpp"
-#include "core/disks/remote_store.hpp"
-#include "core/ring/ring.hpp"
+#include "core/disks/mover.hpp"
 #include "core/store/store.hpp"
 
 namespace sd {
@@ -78,29 +73,18 @@ class Disks final : public StoreCalls {
 
   // --- Moving objects from disk to disk
 
-  // One that is not where it should be, and that `may_move`. It looks at so many objects only, and goes on the next
-  // time.
-  std::optional<Oid> next_to_move(const std::function<bool(Oid)>& may_move);
-  void move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out);
-  // The answer to the call of that ticket. True: the move has ended.
-  bool on_moving(Time now, StoreDone&& done, StoreEffects& out);
-  // It is being moved, or it is on two disks and nobody has looked yet which counts, or a disk has just been lost and
-  // perhaps had it.
-  bool holds_back(Oid oid) const {
-    return (move_ && move_->oid() == oid) || doubles_.contains(oid) || (unnoted_ && !holds(oid));
-  }
-  bool moving() const { return move_.has_value(); }
-  std::uint64_t moved_objects() const { return moved_objects_; }
-  std::uint64_t moved_bytes() const { return moved_bytes_; }
+  disks::Mover& mover() { return mover_; }
+  // The mover holds it back, or a disk has just been lost and perhaps had it.
+  bool holds_back(Oid oid) const { return mover_.holds_back(oid) || (unnoted_ && !holds(oid)); }
 
   // --- As Store has them
 
   // False: other disks have yet to answer, and the ticket stays in use.
   bool ended(StoreDone& done);
   void call(Time now, StoreCall&& call, StoreEffects& out) override;
-  void give_up_sync(ObjectKey key) override { of(key.oid).give_up_sync(key); }
-  std::vector<std::uint8_t> strips(Oid oid) const override { return of(oid).strips(oid); }
-  bool holds(Oid oid) const override { return of(oid).holds(oid); }
+  void give_up_sync(ObjectKey key) override { disks_.of(key.oid).give_up_sync(key); }
+  std::vector<std::uint8_t> strips(Oid oid) const override { return disks_.of(oid).strips(oid); }
+  bool holds(Oid oid) const override { return disks_.of(oid).holds(oid); }
   std::vector<Oid> objects() const override;  // of all disks
   StoreStats stats() const;                   // likewise, added up
 
@@ -111,68 +95,29 @@ class Disks final : public StoreCalls {
   std::string check_state() const;
 
  private:
-  struct Disk {
-    std::uint8_t number = 0;
-    std::uint64_t id = 0;
-    DiskStore* store = nullptr;  // one of the next two
-    Store* local = nullptr;
-    disks::RemoteStore* remote = nullptr;
-    std::unique_ptr<DiskStore> owned;
-    bool used = false;   // it has opened
-    bool spent = false;  // nothing was on it when it was removed
-    bool emptying = false;
-    bool crowded = false;  // nearly full: new objects go elsewhere
-    std::uint64_t free = 0, total = 0;
-    std::uint64_t weighed = 0;  // `total` as the ring has it
-
-    std::uint64_t left() const { return total == 0 ? UINT64_MAX : store->space_left(); }
-  };
+  using Disk = disks::Disk;
   struct Flush {
     std::size_t left = 0;
     Status status = Status::ok;
   };
 
   std::uint8_t idlest_loop() const;
-  DiskStore& of(Oid oid) const { return disks_.size() == 1 ? *disks_.front().store : *disk_of(oid).store; }
-  const Disk& disk_of(Oid oid) const;
-  const Disk& home_of(Oid oid) const;
-  // Where the object should go from this disk; null: it may stay.
-  const Disk* better_place(Oid oid, const Disk& now) const;
-  std::vector<const Disk*> holders(Oid oid) const;
-  const Disk& by_id(std::uint64_t id) const;
-  Disk* find(std::uint8_t number);
   void notice_changes();
   void take_into_use(Disk& disk);
   void lay_out();
-  void look_again() { scan_ = {}, scanned_ = false; }
 
   StoreOptions options_;
   BufferPool& pool_;
   Random random_;
   std::uint8_t store_loops_ = 0;
   std::vector<LoopOrder> orders_;
-  std::vector<Disk> disks_;  // by number
-  Ring ring_;                // of those that are used and not being emptied; of all that are used if there are none
+  disks::DiskRing disks_;
   std::optional<std::uint64_t> missing_since_;
   bool unnoted_ = false;
   std::vector<std::uint8_t> failed_;
   std::map<std::uint64_t, Flush> flushes_;  // on several disks, by ticket
 
-  std::optional<disks::Move> move_;
-  // What is on two disks, and whether it is tried the other way round next time: a strip of which something is pending
-  // cannot move, the others can join it.
-  std::map<Oid, bool> doubles_;
-  // The search for objects that are on the wrong disk.
-  struct Scan {
-    std::size_t disk = 0;
-    std::vector<Oid> objects;
-    std::size_t next = 0;
-    bool listed = false;
-    bool skipped = false;  // something was in use
-  };
-  Scan scan_;
-  bool scanned_ = true;  // nothing is on a wrong disk
-  std::uint64_t moved_objects_ = 0, moved_bytes_ = 0;
+  disks::Mover mover_{disks_, pool_};
 };
 
 }  // namespace sd

@@ -54,12 +54,12 @@ class Node {
   // Moves what is to be moved, at most so many times.
   void rebalance(int moves = 100) {
     while (moves-- > 0) {
-      const auto next = disks_->next_to_move([](Oid) { return true; });
+      const auto next = disks_->mover().next_to_move([](Oid) { return true; });
       if (!next) return;
-      disks_->move(now_, *next, 1, fx_);
-      while (disks_->moving()) {
+      disks_->mover().move(now_, *next, 1, fx_);
+      while (disks_->mover().moving()) {
         run(*disks_);
-        for (StoreDone& done : std::exchange(fx_.done, {})) disks_->on_moving(now_, std::move(done), fx_);
+        for (StoreDone& done : std::exchange(fx_.done, {})) disks_->mover().on_moving(now_, std::move(done), fx_);
       }
     }
   }

@@ -55,7 +55,7 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
     return;
   }
   // Of a deleted disk nobody needs to know which copy counts: the purge comes again for the other one.
-  const bool ends = vdi && vdi->deleting && !context_.store.moving();
+  const bool ends = vdi && vdi->deleting && !context_.store.mover().moving();
   if (context_.store.holds_back(request.oid) && !ends) {
     SD_SOMETIMES(true, request_waits_for_disk);
     park(from, std::move(request), current);
@@ -131,16 +131,17 @@ bool Replica::uses(Oid oid) const {
 
 void Replica::move_next() {
   if (!context_.throttle.take(context_.now, 0, context_.state.recovery_rates)) return;
-  const auto next = context_.store.next_to_move([&](Oid oid) { return !uses(oid); });
+  const auto next = context_.store.mover().next_to_move([&](Oid oid) { return !uses(oid); });
   if (next)
-    context_.store.move(context_.now, *next, context_.jobs.insert(member_detail::Moving{}), context_.out->store);
+    context_.store.mover().move(context_.now, *next, context_.jobs.insert(member_detail::Moving{}),
+                                context_.out->store);
 }
 
 void Replica::on_moving(std::uint64_t id, StoreDone&& done) {
-  const std::uint64_t before = context_.store.moved_bytes();
-  if (!context_.store.on_moving(context_.now, std::move(done), context_.out->store)) return;
+  const std::uint64_t before = context_.store.mover().moved_bytes();
+  if (!context_.store.mover().on_moving(context_.now, std::move(done), context_.out->store)) return;
   context_.jobs.erase(id);
-  context_.throttle.take(context_.now, context_.store.moved_bytes() - before, context_.state.recovery_rates);
+  context_.throttle.take(context_.now, context_.store.mover().moved_bytes() - before, context_.state.recovery_rates);
   moved_ = true;
 }
 
@@ -256,8 +257,8 @@ void Replica::settle() {
     }
     if (!std::exchange(moved_, false)) return;
     admit_parked();
-    if (context_.store.moved_objects() != moved_objects_) move_next();  // what failed is tried again later
-    moved_objects_ = context_.store.moved_objects();
+    if (context_.store.mover().moved_objects() != moved_objects_) move_next();  // what failed is tried again later
+    moved_objects_ = context_.store.mover().moved_objects();
   } while (true);
 }
 
