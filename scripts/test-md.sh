@@ -25,6 +25,7 @@ s = {e['name']: e for e in d}
 sys.exit(not ($2))"
 }
 objects_in() { find "$1/obj" -type f 2>/dev/null | wc -l; }
+depths() { find "$(node_dir "$1")/obj" -type f -printf '%d\n' | sort -u | xargs; }
 holds_some() { (( $(objects_in "$1") > 0 )); }
 holds_none() { (( $(objects_in "$1") == 0 )); }
 reads_back() { dog_on "$1" vdi read disk 0 24M | cmp - "$work/data"; }
@@ -106,6 +107,11 @@ if truncate -s 100G "$work/image" && mkfs.ext4 -q "$work/image" 2>/dev/null && m
 import fcntl, os, struct
 fcntl.ioctl(os.open('$(disk_of 2 2)', os.O_RDONLY), 0x8004587d, struct.pack('I', 2))"
   check "the node goes on without it" wait_until 60 "the disk to be given up" disks 2 "s['fails']['state'] == 'gone'"
+  check_exit 0 'up, 1 disk failed' "the list of nodes says so" dog_on 0 node list
+  check_exit '[06]' "the disk $fails of node .* has failed" "and the check names the disk" dog_on 0 cluster check
+  mkdir "$SD_STATE/tiny" && mount -t tmpfs -o size=8m tmpfs "$SD_STATE/tiny"
+  check_exit 1 'too small' "a disk that is too small is refused" md 2 plug "$SD_STATE/tiny"
+  umount -l "$SD_STATE/tiny"
 else
   echo "this machine lets nobody mount a file system: the disk is taken out by force instead"
   check "node 2 gets a disk more" eval "mkdir -p '$(disk_of 2 2)' && md 2 plug '$(disk_of 2 2)'"
@@ -148,11 +154,22 @@ check "node 0 gives up its further disk" md 0 unplug "${further[0]}" --wait
 check "and node 2 fills its first again" wait_until 60 "objects there" holds_some "$(node_dir 2)"
 
 phase "Another layout"
-depths() { find "$(node_dir "$1")/obj" -type f -printf '%d\n' | sort -u | xargs; }
-check "a disk keeps its layout unless it is told" eval '[[ $(depths 0) == 1 && $(depths 2) == 2 ]]'
+check "a node that is told so has one directory" eval 'stop_node 0 && start_node 0 --store plain && wait_healthy 0 && [[ $(depths 0) == 1 ]]'
+check "a disk keeps its layout unless it is told" eval 'stop_node 0 && start_node 0 && wait_healthy 0 && [[ $(depths 0) == 1 && $(depths 2) == 2 ]]'
 check "a node that was killed starts as a tree" eval 'kill_node 0 && start_node 0 --store tree && wait_healthy 0 && [[ $(depths 0) == 2 ]]'
 check "and a tree becomes plain" eval 'stop_node 2 && start_with_disks 2 --store plain && wait_healthy 0 && [[ $(depths 2) == 1 ]]'
 check "what was written is still there" reads_back 0
+
+phase "The only new copy is on a disk that is missing"
+pattern() { timeout "$1" qemu-io -f raw "${@:2}" "$(nbd_uri 2 lone)"; }
+check "a disk is written" eval 'dog_on 0 vdi create lone 128M && pattern 60 -c "write -P 1 0 128M"'
+check "node 0 keeps all on a further disk" eval 'mkdir "$(disk_of 0 4)" && md 0 plug "$(disk_of 0 4)" && md 0 drain "$(node_dir 0)" --wait'
+check "and still does after a restart" eval 'stop_node 0 && start_node 0 --disk "$(disk_of 0 4)" && wait_healthy 0 && disks 0 "d[0][\"state\"] == \"emptying\""'
+check "it is written again without node 1" eval 'kill_node 1 && pattern 60 -c "write -P 2 0 128M" -c flush'
+check "node 0 starts without that disk, and node 1 returns" eval 'stop_node 0 && start_node 0 && start_node 1 --disk "$(disk_of 1 2)"'
+check "objects wait" wait_until 60 "a line in a log" grep -q 'waits for members that may hold newer' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
+check "the disk is taken back" eval 'stop_node 0 && start_node 0 --disk "$(disk_of 0 4)" --take-back-disks && wait_healthy 0'
+check "nothing is lost" pattern 60 -c 'read -P 2 0 128M'
 
 phase "A weight by size"
 by_size=$(df -B1 --output=size "$(node_dir 2)" | awk 'NR == 2 { n = int($1 / 2 ^ 33 + 0.5); print n < 1 ? 1 : n }')

@@ -25,6 +25,7 @@ Config config_of(const Shape& shape) {
   config.gateways = shape.gateways;
   config.witnesses = shape.witnesses;
   config.zones = shape.zones == 0 ? shape.nodes : shape.zones;
+  config.disks = shape.disks;
   config.vdis = shape.vdis;
   config.guests_per_vdi = shape.nodes;
   config.lease = shape.lease;

@@ -52,6 +52,39 @@ TEST(PlantedBugs, ALeaseForAMemberWhoseRemovalIsOnItsWay) {
   });
 }
 
+// While one member is away the other takes writes. Then it starts without the disk that has them.
+TEST(PlantedBugs, TheOnlyNewCopyIsOnADiskThatIsMissing) {
+  expect_caught(SimBug::lost_disk_covers, [] {
+    Scenario s({.nodes = 3, .copies = 2, .gateways = 1, .disks = 2});
+    EXPECT_TRUE(s.write_all(2, 8));
+    s.kill({1});
+    EXPECT_TRUE(s.write_all(2, 8));
+    EXPECT_EQ(s.flush(2), Answer::ok);
+    s.stop({0});
+    s.disk(0).fail_disk(1);
+    s.start({0, 1});
+    EXPECT_TRUE(s.until([&] { return s.serving() == 3; }));
+    unsigned failed = 0;
+    for (std::uint64_t i = 0; i < 8; ++i) failed += s.read(2, i * Scenario::object, 8) != Answer::ok;
+    EXPECT_TRUE(planted_bug != SimBug::count || failed > 0) << "something was on that disk";
+    return s.trouble();
+  });
+}
+
+// A guest stays connected to a snapshot that is deleted, and of which nobody shares anything.
+TEST(PlantedBugs, ADeletedSnapshotIsRead) {
+  expect_caught(SimBug::read_deleted_snapshot, [] {
+    Scenario s({.nodes = 3, .copies = 3, .vdis = 2});
+    EXPECT_TRUE(s.write_all(0, 2));
+    EXPECT_EQ(s.snapshot_disk(0, "t", 1), "");
+    EXPECT_TRUE(s.read_all(1, 1));
+    EXPECT_EQ(s.write(0, 0, 16), Answer::ok);
+    EXPECT_EQ(s.delete_disk(s.state(0).snapshots().begin()->first), "");
+    s.run(seconds(10));
+    return s.read(1, 0, 8, 1) == Answer::ok ? "it was read" : std::string();
+  });
+}
+
 // An owner gets the answer to its last request for a lease just before the leader takes it out.
 TEST(PlantedBugs, ALeaseCountsFromALateGrant) {
   expect_caught(SimBug::lease_from_grant, [] {

@@ -89,6 +89,32 @@ TEST(SnapshotOfADisk, WhileGuestsWriteThroughEveryNode) {
   }
 }
 
+TEST(Clone, ThatNobodyHasUsedGetsAnotherRedundancy) {
+  Scenario s({.nodes = 3, .copies = 2, .vdis = 2});
+  ASSERT_TRUE(s.write_all(0, 4));
+  ASSERT_EQ(s.order(client::VdiClone{s.state(0).live_disks().begin()->first, "copy"}), "");
+  ASSERT_EQ(s.order(client::VdiAlterCopy{"copy", 3, 0}), "");
+  ASSERT_TRUE(s.until([&] { return s.state(0).find("copy")->copies == 3; })) << s.troubles();
+  s.run(seconds(2));
+  for (std::uint32_t node = 0; node < 3; ++node) EXPECT_EQ(s.objects_on(node, s.state(0).find("copy")->vid), 4u);
+}
+
+TEST(RolledBackDisk, KeepsItsRedundancyAndAnOperatorsLock) {
+  Scenario s({.nodes = 3, .copies = 2, .vdis = 2});
+  const std::string name = s.state(0).live_disks().begin()->first;
+  const auto disk = [&] { return *s.state(0).find(name); };
+  ASSERT_TRUE(s.write_all(0, 2));
+  ASSERT_EQ(s.snapshot_disk(0, "t", 1), "");
+  ASSERT_EQ(s.order(client::VdiAlterCopy{name, 3, 0}), "");
+  ASSERT_TRUE(s.until([&] { return disk().copies == 3; }));
+  ASSERT_EQ(s.order(client::VdiLock{name}), "");
+  const cluster::Vdi before = disk();
+  ASSERT_TRUE(s.machine(0).order(cluster::RollbackVdi{before.disk(), s.state(0).find(name + "@t")->disk()}));
+  ASSERT_TRUE(s.until([&] { return disk().known_as != before.known_as; }));
+  EXPECT_EQ(disk().copies, 3);
+  EXPECT_TRUE(disk().lock.held());
+}
+
 TEST(Clone, AndItsOriginalNeverMeet) {
   Scenario s({.nodes = 3, .copies = 3, .vdis = 3});
   ASSERT_TRUE(s.write_all(0, 4));

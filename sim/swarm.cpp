@@ -614,7 +614,7 @@ bool apply_override(Config& config, std::string_view word) {
   } else if (key == "loops" && n >= 1 && n <= 256) {
     config.loops = n;
   } else if (key == "disk_loss" && n == 1) {
-    if (may_lose_disk(config)) config.faults |= bit(FaultClass::disk_loss);
+    if (may_lose_disk(config) || (config.break_plan && config.disks > 1)) config.faults |= bit(FaultClass::disk_loss);
   } else if (key == "checks") {
     config.checks = number != 0;
   } else if (key == "check_every" && n >= 1) {

@@ -40,6 +40,11 @@ bool leaves_it_to_recovery(const Config& config) {
          (config.faults & (damaging_faults | bit(FaultClass::evil))) == 0;
 }
 
+// Disks fail whatever the others hold. The operator lets nodes go on without them; some then wait for good.
+bool loses_only_copies(const Config& config) {
+  return config.break_plan && (config.faults & bit(FaultClass::disk_loss)) != 0;
+}
+
 NodeOptions options_of(const Config& config, MachineId id) {
   NodeOptions options;
   options.address = NodeMachine::address_of(id);
@@ -82,6 +87,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
   if (config.faults & bit(FaultClass::hang)) options.disk_patience = seconds(6);
   for (std::uint32_t number = 1; number < config.disks && options.vnodes > 0; ++number)
     options.disks.push_back({"/disk" + std::to_string(number), {}});
+  options.forget_disks = loses_only_copies(config);
   if (config.upgrade != Config::Upgrade::none) options.levels = {first_level, first_level};
   options.scrub_rate = 64u << 20;
   options.scrub_every =
@@ -268,6 +274,7 @@ void World::on_phase() {
   if (snapshots && phase_ == Phase::drain) all_idle = all_idle && snapshots->idle();
   // Without a majority, or with the index gone, silence and errors are all that is left.
   if (now >= phase_limit_ && phase_ == Phase::read_back && config.break_plan) return enter(Phase::over, 0);
+  if (now >= phase_limit_ && phase_ == Phase::drain && loses_only_copies(config)) return enter(Phase::over, 0);
   if (now >= phase_limit_ && !late[static_cast<std::size_t>(phase_)].empty()) {
     std::string what(late[static_cast<std::size_t>(phase_)]);
     if (phase_ == Phase::setup) what += " (" + admin->trouble() + ")";

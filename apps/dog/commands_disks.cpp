@@ -133,7 +133,7 @@ void change(const Options& options, Client& client, const std::string& path, con
 
   const bool adds = change == DiskChange::plug || change == DiskChange::fill;
   const auto done = [&](const client::NodeDisk& disk) {
-    return disk.state >= DiskState::refused || (adds && disk.state == DiskState::used) ||
+    return disk.state >= DiskState::refused || !disk.why.empty() || (adds && disk.state == DiskState::used) ||
            (change == DiskChange::drain && disk.objects == 0);
   };
   const bool quick = adds || change == DiskChange::unplug_now;
@@ -158,7 +158,9 @@ void change(const Options& options, Client& client, const std::string& path, con
       default: break;
     }
   }
-  if (disk.state == DiskState::refused)
+  if (disk.state < DiskState::refused && !disk.why.empty())
+    throw CommandError(exit_code::failed, fmt::format("{} waits to be emptied: {}", whole, disk.why));
+  if (disk.state == DiskState::refused || (adds && disk.state == DiskState::gone))
     throw CommandError(exit_code::failed, fmt::format("{} cannot be used: {}", whole, disk.why));
 }
 

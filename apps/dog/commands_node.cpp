@@ -11,6 +11,7 @@
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/table.hpp"
+#include "core/client/node_status.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/client/writable_space.hpp"
@@ -42,8 +43,18 @@ std::string zone_text(const client::NodeEntry& node) {
   return endpoint && runtime::default_zone(*endpoint) == node.zone ? "own" : std::to_string(node.zone);
 }
 
+// Only a node itself knows. One that does not say so at once is left out.
+std::map<std::uint64_t, std::size_t> failed_disks(Options options, const client::ClusterReport& report) {
+  options.timeout_s = 1;
+  std::map<std::uint64_t, std::size_t> failed;
+  for (const auto& [node, list] : ask_all_nodes<client::NodeDiskList>(options, report, client::NodeDisks{}))
+    if (list) failed[node.id] = std::ranges::count(list->disks, DiskStatus::has_failed, &client::NodeDisk::why);
+  return failed;
+}
+
 void list_nodes(const Options& options, Client& client) {
   const auto report = cluster_report(client);
+  const auto failed = failed_disks(options, report);
   if (options.json) {
     json nodes = json::array();
     for (const auto& node : report.nodes)
@@ -60,7 +71,8 @@ void list_nodes(const Options& options, Client& client) {
                        {"draining", node.draining},
                        {"drained", node.drained && !node.voter},
                        {"placed", node.placed},
-                       {"awaited", node.awaited}});
+                       {"awaited", node.awaited},
+                       {"failed_disks", failed.contains(node.id) ? json(failed.at(node.id)) : json()}});
     fmt::print("{}\n", nodes.dump(2));
     return;
   }
@@ -79,13 +91,15 @@ void list_nodes(const Options& options, Client& client) {
   for (const auto& node : report.nodes) {
     std::string role = node.leader ? "leader" : node.voter ? "voter" : "learner";
     if (node.vnodes == 0) role += node.witness ? ", witness" : ", gateway";
+    const std::size_t disks = failed.contains(node.id) ? failed.at(node.id) : 0;
+    const std::string state = state_text(node) + (disks > 0 ? ", " + counted(disks, "disk", "disks") + " failed" : "");
     std::vector<Table::Cell> row{{id_text(node.id)},
                                  {node.address},
                                  {zone_text(node), Tone::plain, std::to_string(node.zone)},
                                  {std::to_string(node.vnodes)},
-                                 {state_text(node), !node.up        ? Tone::bad
-                                                    : node.draining ? Tone::warning
-                                                                    : Tone::good},
+                                 {state, !node.up                     ? Tone::bad
+                                         : node.draining || disks > 0 ? Tone::warning
+                                                                      : Tone::good},
                                  {role}};
     if (const auto at = details.find(node.id); at != details.end()) {
       row.push_back(size_cell(at->second.space_total));

@@ -219,6 +219,7 @@ void check(const CLI::App& app, const Arguments& a) {
   needs("--nfs-port", "--nfs", a.nfs);
   needs("--nfs-mount-port", "--nfs", a.nfs);
   needs("--metrics-bind", "--metrics-port", a.metrics_port != 0);
+  needs("--cache-size", "--cache or --cache-dir", a.cache || !a.cache_directory.empty());
   check_ports(a);
   if (a.gateway && !a.disks.empty())
     throw CLI::ValidationError("--disk", "has no meaning with --gateway, which stores no data");
@@ -258,6 +259,14 @@ void split_directory(Arguments& a) {
   if (names.empty()) return;
   a.directory = names.front();
   a.disks.insert(a.disks.begin(), names.begin() + 1, names.end());
+}
+
+// `dog node md` names a disk by its whole path.
+void make_whole(std::string& path) {
+  std::error_code error;
+  if (const auto whole = std::filesystem::absolute(path, error); !error && !path.starts_with('/'))
+    path = whole.lexically_normal().string();
+  while (path.size() > 1 && path.back() == '/') path.pop_back();
 }
 
 // Each file system counts once. A directory that is not made yet will be on that of its parent.
@@ -439,9 +448,10 @@ int main(int argc, char** argv) {
                "sheep");
   Arguments a;
   define(app, a);
-  if (const auto code = sd::daemon::parse(app, argc, argv, a, [&] { check(app, a); })) return *code;
+  if (const auto code = sd::daemon::parse(app, argc, argv, a, [&] { split_directory(a), check(app, a); })) return *code;
   sd::runtime::ignore_harmless_signals();
-  split_directory(a);
+  make_whole(a.directory);
+  std::ranges::for_each(a.disks, make_whole);
   auto options = loop_options(a);
   std::unique_ptr<sd::http::ObjectServer> object_server;  // ends after the node
   if (options && a.http_port != 0)

@@ -273,7 +273,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::repeat_writes,          SimBug::forget_origins,       SimBug::purge_once,
     SimBug::move_under_writes,      SimBug::old_disk_joins,       SimBug::adopt_unwritten,
     SimBug::place_under_replay,     SimBug::deny_before_log,      SimBug::lease_from_grant,
-    SimBug::remove_one_by_one};
+    SimBug::remove_one_by_one,      SimBug::lost_disk_covers,     SimBug::read_deleted_snapshot};
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
 struct RareBug {

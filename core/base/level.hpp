@@ -30,6 +30,12 @@ inline constexpr Level own_blocks_level = 2;
 inline constexpr Level digest_level = 2;
 // The log says which layout new stores get: cluster::FormatTree.
 inline constexpr Level tree_level = 3;
+// A member says which epochs it cannot speak for since it lost a disk (ObjectReply::blind_through), and its identity
+// file says more of each disk.
+inline constexpr Level lost_disk_level = 3;
+// An owner can tell a client from an heir (GatewayRequest::of_client). A clone that nobody has used yet is converted
+// like others, and a rollback keeps the disk's redundancy and an operator's lock.
+inline constexpr Level heirs_level = 3;
 inline constexpr Level newest_level = 3;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It
 // brings LeaseRequest::applied and State::level_since.

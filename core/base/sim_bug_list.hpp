@@ -95,6 +95,7 @@
   X(forget_own_blocks, "what was written to an object that lacks pieces is read from the ancestor all the same")      \
   X(forget_before_cut, "a write that comes again after a snapshot is not looked up in the snapshot")                  \
   X(release_shared, "a deleted snapshot gives back what its children still share")                                    \
+  X(read_deleted_snapshot, "a client goes on reading a snapshot whose objects are being dropped")                     \
   X(keep_hidden, "a deleted snapshot keeps what nobody shares any more")                                              \
   X(pull_all_at_once, "all members that are behind copy at one time, though only one has what counts")                \
   X(move_unflushed, "an object leaves a disk before it is durable on the next")                                       \
@@ -102,6 +103,7 @@
   X(keep_older_double, "of an object on two disks of a node the older one stays")                                     \
   X(lost_is_unwritten, "an object whose every copy was given up reads as zeros, as if it had never been written")     \
   X(deny_lost_disk, "a node that lost a disk says that it never had what was there")                                  \
+  X(lost_disk_covers, "a node that lost a disk speaks for epochs in which it alone took writes")                      \
   X(stale_store_view, "a node goes by what a store loop has reported, though it has asked for a change since")        \
   X(cache_outlives_owner, "an owner's cache keeps what it held when somebody else had the disk in between")           \
   X(sweep_skips_changed, "a sweep takes an object for whole that was written since the last one")                     \

@@ -41,6 +41,7 @@ class Check {
   void members();
   void redundancy();
   void recovery();
+  void each_disk();
   void own_disk();
   void access();
   void advice();
@@ -152,11 +153,28 @@ void Check::recovery() {
             "); wait, and see `dog node recovery`");
 }
 
-void Check::own_disk() {
-  for (const DiskStatus& disk : status_.disks)
-    if (disk.state == DiskStatus::State::refused)
+// Of a node with several disks. While another has room, one that is full stops no guest.
+void Check::each_disk() {
+  if (status_.disks.size() < 2) return;
+  using State = DiskStatus::State;
+  for (const DiskStatus& disk : status_.disks) {
+    const std::string which = "the disk " + disk.path + " of node " + self_;
+    if (disk.state == State::refused) {
       add(Severity::note, "DISK_REFUSED", "node " + self_ + " does not use the disk " + disk.path + ": " + disk.why,
           self_);
+    } else if (disk.state == State::gone) {
+      if (disk.why == DiskStatus::has_failed)
+        add(Severity::note, "DISK_FAILED", which + " has failed, and is not used any more; replace it", self_);
+    } else if (!disk.why.empty()) {
+      add(Severity::warning, "DISK_NOT_EMPTIED", which + " cannot be emptied: " + disk.why, self_);
+    } else if (const Fullness step = fullness(disk.free, disk.total, 0); step != Fullness::roomy) {
+      add(Severity::note, "DISK_FILLING",
+          "more than " + std::string(step == Fullness::filling ? "85" : "95") + "% of " + which + " is used", self_);
+    }
+  }
+}
+
+void Check::own_disk() {
   if (status_.misses_disk)
     add(Severity::warning, "DISK_LOST",
         "node " + self_ +
@@ -184,7 +202,7 @@ void Check::own_disk() {
         "less than 5% of the disk of node " + self_ +
             " is free; that is kept for guests, and recovery brings no more to it; add a node or free some space",
         self_);
-  else if (step == Fullness::filling)
+  else if (step == Fullness::filling && status_.disks.size() < 2)
     add(Severity::note, "DISK_FILLING",
         "more than 85% of the disk of node " + self_ + " is used; add a disk or a node before it is full", self_);
 }
@@ -224,6 +242,7 @@ CheckReport check_cluster(const cluster::State& state, const NodeStatus& status,
   check.members();
   check.redundancy();
   check.recovery();
+  check.each_disk();
   check.own_disk();
   check.access();
   check.advice();
@@ -243,7 +262,10 @@ CheckReport join_findings(CheckReport first, std::span<const NodeFindings> other
     }
     for (const Finding& finding : other.report->findings) {
       const auto same = [&](const Finding& known) {
-        return known.code == finding.code && (known.node == finding.node || finding.code == no_keys);
+        if (known.code != finding.code) return false;
+        // A node may say the same of several disks.
+        return finding.code == no_keys ||
+               (known.node == finding.node && (!finding.code.starts_with("DISK_") || known.text == finding.text));
       };
       if (finding.node != other.address) continue;
       if (std::ranges::none_of(joined.findings, same))

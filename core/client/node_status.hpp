@@ -32,7 +32,8 @@ struct DiskStatus {
   std::uint8_t number = 0;
   std::string path;
   enum class State : std::uint8_t { starting, used, emptying, leaving, refused, gone } state = State::used;
-  std::string why;  // refused or gone
+  std::string why;  // it is refused or gone, or cannot be emptied
+  static constexpr const char* has_failed = "it has failed";
   std::uint64_t objects = 0, free = 0, total = 0;
 };
 

@@ -1,5 +1,5 @@
-// What each command does to the state; `index` is its place in the log. Only State::apply calls these. A command that is
-// refused changes nothing.
+// What each command does to the state; `index` is its place in the log. Only State::apply calls these. A command that
+// is refused changes nothing.
 #pragma once
 #include <expected>
 

@@ -144,7 +144,8 @@ Result perform(State& state, std::uint64_t index, const AlterVdi& alter) {
     return {asked_again ? Status::ok : Status::busy};
   }
   if (same) return {};
-  if (vdi->owner == 0) {  // never owned: never written
+  // Never owned: never written. But it may share something.
+  if (vdi->owner == 0 && (vdi->parent == 0 || state.level < heirs_level)) {
     vdi->copies = successor->copies;
     vdi->policy = successor->policy;
     return {};

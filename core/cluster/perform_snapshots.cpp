@@ -35,7 +35,7 @@ Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag)
   return state.vdis.emplace(vid, std::move(next)).first->second;
 }
 
-const Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::string& name) {
+Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::string& name) {
   Vdi child;
   child.vid = free_vid(state, name);
   child.name = name;
@@ -112,8 +112,15 @@ Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {
   if (snapshot->name != vdi->name) return {Status::invalid};
   if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
   hand_on_notes(state, vdi->known_as, index);  // who may use the disk stays so
+  const Vdi& wanted = vdi->successor != 0 ? state.vdis.at(vdi->successor) : *vdi;
   begin_deleting(state, *vdi);
-  return {Status::ok, add_child(state, index, *snapshot, vdi->name).vid};
+  Vdi& child = add_child(state, index, *snapshot, vdi->name);
+  if (state.level >= heirs_level) {
+    child.copies = wanted.copies;
+    child.policy = wanted.policy;
+    if (vdi->lock.held() && vdi->lock.node == 0) set_lock(state, child, {0, 0, vdi->lock.attachment, index});
+  }
+  return {Status::ok, child.vid};
 }
 
 Result perform(State& state, std::uint64_t, const RenameVdi& rename) {

@@ -17,8 +17,9 @@ namespace {
 // The identity file: two slots of one block, used in turn, so that a torn write leaves the other. Little-endian: magic,
 // level, zero, size without the CRC; node id, incarnation, how often it was written since that began, whether there was
 // a cluster log, whether some virtual disk has but one copy, number of earlier incarnations, these (newest first),
-// number of further disks, these (id, stamp, whether it is lost); CRC-32C of what stands before. The first eight bytes
-// and the CRC are the same at every level.
+// number of further disks, these (id, stamp, whether it is lost); from lost_disk_level on, whether the first disk is
+// emptied, and the rest of each DiskRecord; CRC-32C of what stands before. The first eight bytes and the CRC are the
+// same at every level.
 constexpr std::uint32_t identity_magic = 0x31445348;
 constexpr std::uint32_t magic_before_1 = 0x49445348;  // of releases before 1.0
 constexpr std::size_t prefix_size = 8;
@@ -29,7 +30,7 @@ struct Stored {
   NodeId id = 0;
   Incarnation incarnation = 0;
   std::uint32_t notes = 0;
-  bool had_log = false, has_only_copies = false;
+  bool had_log = false, has_only_copies = false, first_is_emptied = false;
   std::vector<Incarnation> earlier;
   std::vector<DiskRecord> disks;
   std::uint8_t slot = 0;
@@ -63,6 +64,13 @@ std::optional<Stored> decode(std::span<const std::byte> slot) {
     disk.stamp = r.u64();
     disk.lost = r.boolean();
   }
+  if (stored.level >= lost_disk_level) {
+    stored.first_is_emptied = r.boolean();
+    for (DiskRecord& disk : stored.disks) {
+      disk.was_redundant = r.boolean();
+      disk.use = std::min(static_cast<DiskUse>(r.u8()), DiskUse::leaving);
+    }
+  }
   if (r.failed() || stored.id == 0) return {};
   return stored;
 }
@@ -87,6 +95,8 @@ std::string why_unreadable(std::span<const std::byte> file, const Levels& can) {
     if (Reader(slot).u32() == magic_before_1)
       return "this data directory is of a release before 1.0, which this one cannot read: install that one again, or "
              "empty the directory to let the node join as a new one";
+    if (Reader(slot).u32() == disk_label_magic)
+      return "this directory is a further disk of a node, and not its data directory: name that one first";
     if (const Level level = level_of(slot); level != 0)
       if (std::string why = misfit(can, level, "this program"); !why.empty()) return why;
   }
@@ -129,6 +139,13 @@ Slice Identity::encoded(BufferPool& pool) const {
     w.u64(disk.id);
     w.u64(disk.stamp);
     w.boolean(disk.lost);
+  }
+  if (level_ >= lost_disk_level) {
+    w.boolean(first_is_emptied_);
+    for (const DiskRecord& disk : disks_) {
+      w.boolean(disk.was_redundant);
+      w.u8(static_cast<std::uint8_t>(disk.use));
+    }
   }
   const auto size = static_cast<std::uint16_t>(bytes.size());
   std::memcpy(bytes.data() + prefix_size - 2, &size, 2);
@@ -175,6 +192,7 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     level_ = best->level;
     had_log_ = best->had_log;
     has_only_copies_ = best->has_only_copies;
+    first_is_emptied_ = best->first_is_emptied;
     disks_ = std::move(best->disks);
     slot_ = best->slot;
     earlier_ = std::move(best->earlier);
@@ -219,6 +237,10 @@ void Identity::note_log(BufferPool& pool, std::vector<DiskOp>& disk) {
 
 void Identity::note_only_copies(bool some, BufferPool& pool, std::vector<DiskOp>& disk) {
   if (std::exchange(has_only_copies_, some) != some) note(pool, disk);
+}
+
+void Identity::note_first_emptied(bool emptied, BufferPool& pool, std::vector<DiskOp>& disk) {
+  if (std::exchange(first_is_emptied_, emptied) != emptied) note(pool, disk);
 }
 
 void Identity::note_level(Level level, BufferPool& pool, std::vector<DiskOp>& disk) {

@@ -25,19 +25,27 @@
 
 namespace sd::control {
 
+// What an operator wants of a disk.
+enum class DiskUse : std::uint8_t { filled, emptied, leaving };  // leaving: it goes when it is empty
+
+// The first bytes of the label that a further disk has in place of an identity.
+inline constexpr std::uint32_t disk_label_magic = 0x4c425348;
+
 // A disk of the node besides that of its data directory.
 struct DiskRecord {
   std::uint64_t id = 0;
   Incarnation stamp = 0;  // of the node, when it last used the disk: the disk's own label has the same
   // The node has gone on without it: what is on it is old. Kept until every object is redundant without it.
   bool lost = false;
+  bool was_redundant = false;  // at its loss, all that it held was known to be elsewhere too
+  DiskUse use = DiskUse::filled;
   friend bool operator==(const DiskRecord&, const DiskRecord&) = default;
 };
 inline constexpr std::size_t max_disk_records = 32;
 
 // Incarnations that the identity file keeps, of which a slot is one block.
 inline constexpr std::size_t max_kept_incarnations = 400;
-static_assert(4 + 4 + 8 + 8 + 4 + 1 + 1 + 4 + 8 * max_kept_incarnations + 4 + 17 * max_disk_records + 4 <=
+static_assert(4 + 4 + 8 + 8 + 4 + 1 + 1 + 4 + 8 * max_kept_incarnations + 4 + 19 * max_disk_records + 1 + 4 <=
               limits::block_size);
 
 class Identity {
@@ -71,6 +79,9 @@ class Identity {
   const std::vector<DiskRecord>& disks() const { return disks_; }
   // Writes them down; durable when `noting` says no more.
   void set_disks(std::vector<DiskRecord> disks, BufferPool& pool, std::vector<DiskOp>& disk);
+  // Of the disk that has this file.
+  bool first_is_emptied() const { return first_is_emptied_; }
+  void note_first_emptied(bool emptied, BufferPool& pool, std::vector<DiskOp>& disk);
   // Some virtual disk has no copy but that of its one member, so this node can do without none of its disks.
   bool has_only_copies() const { return has_only_copies_; }
   void note_only_copies(bool some, BufferPool& pool, std::vector<DiskOp>& disk);
@@ -102,6 +113,7 @@ class Identity {
   Level level_ = first_level;
   bool had_log_ = false;
   bool has_only_copies_ = false;
+  bool first_is_emptied_ = false;
   std::vector<DiskRecord> disks_;
   std::uint32_t notes_ = 0;  // written in this incarnation, after the first write
   std::uint8_t slot_ = 0;    // in which the newest is

@@ -66,10 +66,11 @@ std::vector<const Disk*> DiskRing::holders(Oid oid) const {
 // What left a disk that was nearly full comes back only when there is much room: else it would go to and fro for ever.
 const Disk* DiskRing::better_place(Oid oid, const Disk& now) const {
   const Disk& home = home_of(oid);
-  if (&home == &now) return nullptr;
-  if (now.emptying && !home.emptying) return &home;
-  if (home.crowded || home.emptying) return nullptr;
-  if (now.crowded) return &home;
+  if (now.emptying && !home.takes_moves())
+    for (const std::uint64_t id : ring_.locate(spread(oid), all.size()))
+      if (const Disk& other = by_id(id); other.takes_moves()) return &other;
+  if (&home == &now || !home.takes_moves()) return nullptr;
+  if (now.emptying || now.crowded) return &home;
   return home.total == 0 || home.left() > home.total / 10 ? &home : nullptr;
 }
 

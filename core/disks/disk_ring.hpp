@@ -20,13 +20,16 @@ struct Disk {
   RemoteStore* remote = nullptr;
   std::unique_ptr<DiskStore> owned;
   bool used = false;   // it has opened
+  bool fresh = false;  // it had held no object when it was added
   bool spent = false;  // nothing was on it when it was removed
   bool emptying = false;
   bool crowded = false;  // nearly full: new objects go elsewhere
   std::uint64_t free = 0, total = 0;
-  std::uint64_t weighed = 0;  // `total` as the ring has it
+  std::uint64_t keep_free = 0;  // no move takes it
+  std::uint64_t weighed = 0;    // `total` as the ring has it
 
   std::uint64_t left() const { return total == 0 ? UINT64_MAX : store->space_left(); }
+  bool takes_moves() const { return used && !emptying && !crowded && left() > keep_free; }
 };
 
 class DiskRing {

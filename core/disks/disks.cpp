@@ -39,13 +39,14 @@ Disks::~Disks() = default;
 
 // --- Which there are
 
-void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out) {
+void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh) {
   SD_ASSERT(id != 0 && (!disks_.all.empty() || number == 0) && !disks_.find(number),
             "each disk has a number of its own");
   const auto after = std::ranges::find_if(disks_.all, [&](const Disk& other) { return other.number > number; });
   Disk& disk = *disks_.all.emplace(after);
   disk.number = number;
   disk.id = id;
+  disk.fresh = fresh;
   StoreOptions options = options_;
   options.disk = number;
   if (store_loops_ == 0) {
@@ -118,7 +119,9 @@ void Disks::notice_changes() {
     if (disk.number == 0 || !disk.store->failed()) continue;
     SD_SOMETIMES(true, further_disk_failed);
     mover_.on_failed(disk);
-    if (!disk.spent) {
+    if (disk.fresh && !disk.used) {
+      unusable_.push_back(disk.number);
+    } else if (!disk.spent) {
       failed_.push_back(disk.number);
       unnoted_ = true;
     }
@@ -171,12 +174,15 @@ void Disks::flush_batch(Time now, StoreEffects& out) {
     if (disk.local) disk.local->flush_batch(now, out);
 }
 
-void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64_t total_bytes) {
+void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64_t total_bytes,
+                      std::uint64_t keep_free) {
   Disk* disk = disks_.find(number);
   if (!disk) return;
   disk->store->set_space(free_bytes, total_bytes);
   disk->free = free_bytes;
   disk->total = total_bytes;
+  disk->keep_free = keep_free;
+  if (disk->emptying && disk->store->stats().objects > 0) mover_.try_again();  // there may be room by now
   const std::uint64_t least = crowded_below(options_, total_bytes), left = disk->left();
   const bool crowded = left < (disk->crowded ? 2 * least : least);
   if (std::exchange(disk->crowded, crowded) != crowded) mover_.look_again();
@@ -230,8 +236,12 @@ StoreStats Disks::stats() const {
 
 std::vector<Disks::Info> Disks::infos() const {
   std::vector<Info> infos;
-  for (const Disk& disk : disks_.all)
-    infos.push_back({disk.number, !disk.used, disk.emptying, disk.store->stats().objects, disk.free, disk.total});
+  const bool room = std::ranges::any_of(disks_.all, &Disk::takes_moves);
+  for (const Disk& disk : disks_.all) {
+    const std::uint64_t objects = disk.store->stats().objects;
+    infos.push_back({disk.number, !disk.used, disk.emptying, objects, disk.free, disk.total,
+                     disk.emptying && objects > 0 && !room});
+  }
   return infos;
 }
 

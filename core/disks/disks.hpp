@@ -30,6 +30,7 @@ class Disks final : public StoreCalls {
     std::uint8_t number = 0;
     bool opening = false, emptying = false;
     std::uint64_t objects = 0, free = 0, total = 0;
+    bool stuck = false;  // it is to be emptied, and no other has room
   };
 
   // `options` are those of each store; they share out its memory among `expected` disks. The stores are dealt
@@ -41,8 +42,8 @@ class Disks final : public StoreCalls {
   ~Disks() override;
 
   // Opens the store of a disk; it is used once it is ready. `id` is the disk's for life: its places on the ring hang on
-  // it.
-  void add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out);
+  // it. `fresh`: it has never held an object.
+  void add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh = false);
   // Its objects go to the other disks, and new ones too; or no longer.
   void empty(std::uint8_t number, bool on);
   // It is not used any more. Whatever is still there is lost to this node; then it is named by `take_failed`.
@@ -52,6 +53,8 @@ class Disks final : public StoreCalls {
   bool failed() const;                       // the first has
   // Further disks that have failed and are gone since the last call.
   std::vector<std::uint8_t> take_failed() { return std::exchange(failed_, {}); }
+  // Likewise, fresh ones that could not be opened. Nothing is lost with them.
+  std::vector<std::uint8_t> take_unusable() { return std::exchange(unusable_, {}); }
 
   // A disk was lost when this much of the cluster's log had been applied, or is missing at a start (0).
   void miss(std::uint64_t since) { missing_since_ = since; }
@@ -60,7 +63,10 @@ class Disks final : public StoreCalls {
   bool loss_is_noted() { return std::exchange(unnoted_, false); }
   // Until every object is redundant in an epoch that began later.
   std::optional<std::uint64_t> missing_since() const { return missing_since_; }
-  void miss_nothing() { missing_since_.reset(); }
+  // Some disk was last used by this incarnation of the node, and may have held the only copy of something; 0: none.
+  void miss_alone(Incarnation incarnation) { missing_alone_ = incarnation; }
+  Incarnation missing_alone() const { return missing_alone_; }
+  void miss_nothing() { missing_since_.reset(), missing_alone_ = 0; }
 
   void on_disk(Time now, DiskDone&& done, StoreEffects& out);
   void on_report(LoopReport&& report, StoreEffects& out);
@@ -68,7 +74,8 @@ class Disks final : public StoreCalls {
   void tick(Time now, StoreEffects& out);
   Time next_deadline() const;
   void flush_batch(Time now, StoreEffects& out);
-  void set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64_t total_bytes);
+  // `keep_free`: bytes that no move from another disk takes.
+  void set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t keep_free = 0);
   std::uint64_t space_left() const;  // on the disk with most room
 
   // --- Moving objects from disk to disk
@@ -113,8 +120,9 @@ class Disks final : public StoreCalls {
   std::vector<LoopOrder> orders_;
   disks::DiskRing disks_;
   std::optional<std::uint64_t> missing_since_;
+  Incarnation missing_alone_ = 0;
   bool unnoted_ = false;
-  std::vector<std::uint8_t> failed_;
+  std::vector<std::uint8_t> failed_, unusable_;
   std::map<std::uint64_t, Flush> flushes_;  // on several disks, by ticket
 
   disks::Mover mover_{disks_, pool_};

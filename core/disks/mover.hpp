@@ -33,6 +33,8 @@ class Mover {
   void forget_singles();
   // Objects may belong elsewhere now.
   void look_again() { scan_ = {}, scanned_ = false; }
+  // Likewise, but a search that is under way goes on.
+  void try_again() { scanned_ = false; }
   // Names an invariant that does not hold; empty if all do.
   std::string check_state() const;
 

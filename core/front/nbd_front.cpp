@@ -4,6 +4,7 @@
 
 #include "core/base/assert.hpp"
 #include "core/base/limits.hpp"
+#include "core/base/sim_bug.hpp"
 #include "core/volume/object_map.hpp"
 
 namespace sd::front {
@@ -335,7 +336,8 @@ std::vector<std::string> NbdFront::exports(const access::Principal& who, const s
 }
 
 const cluster::Vdi* NbdFront::disk_of_export(std::uint64_t export_id) const {
-  return host_.state().disk(static_cast<Vid>(export_id & max_vid), export_id >> 24);
+  const cluster::Vdi* vdi = host_.state().disk(static_cast<Vid>(export_id & max_vid), export_id >> 24);
+  return vdi && (!vdi->hidden || SD_BUG(read_deleted_snapshot)) ? vdi : nullptr;
 }
 
 // Whoever has lost a disk by a change of its list loses the connection, and learns why when it connects again.

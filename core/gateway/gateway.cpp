@@ -23,6 +23,12 @@ bool counts_objects(IoRequest::Kind kind) {
          kind == IoRequest::Kind::blocks;
 }
 bool changes(IoRequest::Kind kind) { return kind == IoRequest::Kind::write || kind == IoRequest::Kind::zero; }
+
+// Such an entry stays for its heirs, and loses whatever they do not share. It can still be checked.
+bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& request) {
+  return request.kind != IoRequest::Kind::check && state.hidden().contains(request.vid) &&
+         state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
+}
 }  // namespace
 
 Gateway::Gateway(NodeId self, Incarnation incarnation, BufferPool& pool, const cluster::State& state,
@@ -370,6 +376,7 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
   message.exclusive = p.request.lock != 0;
   message.offset = p.request.offset;
   message.length = static_cast<std::uint32_t>(p.request.length);
+  message.of_client = p.asker == 0;
   message.fua = p.request.fua;
   message.keep_allocated = p.request.keep_allocated;
   message.op = static_cast<peer::GatewayRequest::Op>(p.request.kind);
@@ -388,6 +395,7 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
   known->stage = Stage::under_way;
   Pending pending;
   pending.interrupted = known->interrupted;
+  pending.of_client = message.of_client;
   pending.from = from;
   pending.from_id = message.id;
   pending.owner_index = message.owner_index;
@@ -418,6 +426,11 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
 
 void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, GatewayEffects& out) {
   Pending& p = *pending_.find(id);
+  const bool of_client = p.from == 0 ? p.asker == 0 : p.of_client;
+  if (of_client && status == Status::ok && is_of_deleted_snapshot(state_, p.request)) {
+    status = Status::not_found;
+    payload.clear();
+  }
   if (p.asker != 0) {
     ancestor_answers_.push_back({p.asker, p.asking_volume, {p.ticket, status, std::move(payload)}});
   } else if (p.from == 0) {
@@ -654,7 +667,8 @@ bool Gateway::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& 
   if (!serving_) return false;
   bool complete = true;
   for (const auto& [vid, vdi] : state_.vdis) {
-    if (vdi.deleting || vdi.owner == 0) continue;  // never owned: never written
+    // Never owned: never written. But what it shares has to move if it gets another redundancy.
+    if (vdi.deleting || (vdi.owner == 0 && vdi.successor == 0)) continue;
     const auto* owner = state_.member(vdi.owner);
     if (vdi.owner == self_) {
       Volume& v = volume(now, vid, out);

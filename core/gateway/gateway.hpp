@@ -88,6 +88,7 @@ class Gateway {
     unsigned repeats = 0;           // ... as it was so often
     bool abandoned = false;         // only while a volume has it
     bool interrupted = false;       // a volume of this process gave it back, perhaps carried out
+    bool of_client = false;         // `from` has said so
     bool converted = false;         // it went to the volume through the disk's conversion
     // Of a question that a volume of this node has for an ancestor of its disk: whose it is, which volume's (a disk may
     // get another; 0: the answer is for the reclaiming of that disk), and its number there.

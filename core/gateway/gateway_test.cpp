@@ -74,6 +74,21 @@ TEST_F(GatewayTest, WhatAClientThatIsGoneAskedForIsNotSentAgain) {
   EXPECT_EQ(sent().size(), 1u);
 }
 
+TEST_F(GatewayTest, WhatWasReadOfASnapshotThatIsDeletedMeanwhileIsNotShown) {
+  state_.vdis[vid].frozen = 5;
+  state_.vdis[vid].sealed = true;
+  owned_by(other, 10);
+  IoRequest read = write_request();
+  read.kind = IoRequest::Kind::read;
+  gateway_.submit(now_, 1, std::move(read), fx_);
+  const peer::GatewayRequest request = sent().at(0);
+  EXPECT_TRUE(request.of_client) << "the owner may know sooner";
+  state_.vdis[vid].hidden = true;
+  state_.lookup.add(state_.vdis[vid]);
+  gateway_.on_reply(now_, other, peer::GatewayReply{request.id, Status::ok, {pool_.zeros(4096)}}, fx_);
+  EXPECT_EQ(fx_.done.at(0).status, Status::not_found);
+}
+
 TEST_F(GatewayTest, AnOwnerThatIsOneAgainIsAskedAnew) {
   owned_by(other, 10);
   gateway_.submit(now_, 1, write_request(), fx_);

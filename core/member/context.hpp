@@ -69,6 +69,7 @@ struct Served {
   std::vector<std::uint8_t> strips = {};  // left to look at; the last is being looked at
   std::optional<StoreDone> best = {};     // of those that were looked at ...
   std::uint8_t best_strip = 0;            // ... this one's
+  bool perhaps_lost = false;              // query: the object is not here, and a disk is missing
 };
 
 // What an answer of the store, or of another member, belongs to. Its id is the ticket of the store's calls.

@@ -35,6 +35,19 @@ std::uint32_t blocks_of(Redundancy redundancy, std::uint8_t strip) {
 
 bool changes(const Request& request) { return request.op == Request::Op::write || request.op == Request::Op::zero; }
 
+// The first epoch that counts began before the loss: a later clean one would have ended it. If everything was redundant
+// at the loss, that is the only one.
+std::uint64_t blind_through(const Context& context) {
+  std::uint64_t through = 0;
+  for (const cluster::EpochRecord& epoch : context.state.epochs) {
+    const auto self = std::ranges::find(epoch.members, context.self, &cluster::RingMember::id);
+    if (through == 0 ||
+        (self != epoch.members.end() && starts_of(self->incarnation) <= starts_of(context.store.missing_alone())))
+      through = epoch.log_index;
+  }
+  return through;
+}
+
 // After the loss of a disk, what is here may be what a move left behind.
 Reply inventory(const Context& context, const Request& request) {
   Reply reply = context.reply_to(request, Status::ok, std::nullopt);
@@ -248,7 +261,7 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
       }
       if (done.status == Status::ok && !Context::is_here(done) && context_.store.missing_since() &&
           !SD_BUG(deny_lost_disk))
-        done.info.exists = done.info.incomplete = true;
+        served.perhaps_lost = done.info.exists = done.info.incomplete = true;
       answer(served, done.status, done);
       return true;
     case Step::look_for_puller: return on_looked_for_puller(id, served, done);
@@ -327,6 +340,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
   reply.chunks = done.chunks;
   if (status == Status::ok && r.op == Op::query) {
     reply.exists = Context::is_here(done);
+    if (served.perhaps_lost) reply.blind_through = blind_through(context_);
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }

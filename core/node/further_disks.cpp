@@ -14,7 +14,6 @@ namespace {
 
 // A label: one sector, so that it is written whole or not at all. Little-endian: magic, version, node, disk,
 // incarnation that uses it, the one that did before, whether it may hold objects, CRC-32C of what stands before it.
-constexpr std::uint32_t label_magic = 0x4c425348;
 constexpr std::uint32_t label_version = 1;
 enum Step : std::uint64_t { read, written, synced, linked };
 constexpr std::uint8_t max_tries = 3;  // a disk may read the next time what it could not
@@ -29,7 +28,7 @@ struct Label {
 std::optional<Label> decode(std::span<const std::byte> bytes) {
   Reader r(bytes);
   Label label;
-  if (r.u32() != label_magic || r.u32() != label_version) return {};
+  if (r.u32() != control::disk_label_magic || r.u32() != label_version) return {};
   label.node = r.u64();
   label.id = r.u64();
   label.stamp = r.u64();
@@ -101,6 +100,7 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
   entry.state = State::labelling;
   const auto bytes = done.data.bytes();
   const auto make_new = [&] {
+    if (entry.too_small) return refuse(entry, "it is too small for a journal (--journal-size) and the reserve");
     entry.fresh = true;
     do entry.id = random_.next();
     while (entry.id == 0);
@@ -129,6 +129,7 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
                   "it is a new one");
   entry.id = label->id;
   entry.previous = known->stamp;
+  if (!known->lost) entry.use = known->use;
 }
 
 // All that was offered at the start has been looked at.
@@ -161,7 +162,7 @@ void FurtherDisks::judge_missing() {
 void FurtherDisks::write_label(const Entry& entry, bool used, std::vector<DiskOp>& disk) {
   std::string bytes;
   Writer w(bytes);
-  w.u32(label_magic);
+  w.u32(control::disk_label_magic);
   w.u32(label_version);
   w.u64(identity_.id());
   w.u64(entry.id);
@@ -184,7 +185,7 @@ void FurtherDisks::note(std::vector<DiskOp>& disk) {
   for (const Entry& entry : entries_) {
     if (entry.state != State::noting) continue;
     std::erase_if(records, [&](const control::DiskRecord& record) { return record.id == entry.id; });
-    records.push_back({entry.id, identity_.incarnation(), false});
+    records.push_back({entry.id, identity_.incarnation(), false, false, entry.use});
   }
   while (records.size() > control::max_disk_records) records.erase(records.begin());
   identity_.set_disks(std::move(records), pool_, disk);
@@ -252,10 +253,25 @@ void FurtherDisks::gone(std::uint8_t number, bool lost, std::string why, std::ve
   const auto record = std::ranges::find(records, entry->id, &control::DiskRecord::id);
   if (record == records.end()) return;
   if (lost)
-    record->lost = true;
+    record->lost = record->was_redundant = true;
   else
     records.erase(record);
   identity_.set_disks(std::move(records), pool_, disk);
+}
+
+void FurtherDisks::note_uses(std::vector<DiskOp>& disk) {
+  std::vector<control::DiskRecord> records = identity_.disks();
+  for (control::DiskRecord& record : records)
+    for (const Entry& entry : entries_)
+      if (entry.id == record.id && entry.state == State::used) record.use = entry.use;
+  if (records != identity_.disks()) identity_.set_disks(std::move(records), pool_, disk);
+}
+
+Incarnation FurtherDisks::missed_alone() const {
+  Incarnation last = 0;
+  for (const control::DiskRecord& record : identity_.disks())
+    if (record.lost && !record.was_redundant && starts_of(record.stamp) > starts_of(last)) last = record.stamp;
+  return last;
 }
 
 bool FurtherDisks::misses_some() const {

@@ -32,7 +32,8 @@ class FurtherDisks {
     State state = State::looking;
     std::string why;  // refused or gone: a sentence for people
     std::uint64_t id = 0;
-    bool leaving = false;  // it goes when it is empty
+    control::DiskUse use = control::DiskUse::filled;
+    bool too_small = false;  // to be taken as a new one
     // Of its label:
     Incarnation previous = 0;
     bool fresh = false;
@@ -57,8 +58,12 @@ class FurtherDisks {
   bool settled() const;
   // Disks that may be used from now on, each once.
   std::vector<Entry> take_ready() { return std::exchange(ready_, {}); }
-  // What was there is lost to the node, or nothing is there any more.
+  // What was there is lost to the node, and is known to be elsewhere; or nothing is there any more.
   void gone(std::uint8_t number, bool lost, std::string why, std::vector<DiskOp>& disk);
+  // Writes down each Entry::use that has changed.
+  void note_uses(std::vector<DiskOp>& disk);
+  // The last incarnation that used a lost disk which may have held the only copy of something; 0: there is none.
+  Incarnation missed_alone() const;
   // Some disk is lost, and it still matters.
   bool misses_some() const;
   // It does not matter any more.

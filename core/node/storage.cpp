@@ -1,8 +1,11 @@
 #include "core/node/storage.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace sd {
+
+using control::DiskUse;
 
 namespace {
 
@@ -22,12 +25,14 @@ StoreOptions store_options(const NodeOptions& options) {
   return s;
 }
 
-FurtherDisks::Entry entry_of(std::uint8_t number, std::string path, std::string trouble) {
-  FurtherDisks::Entry entry;
-  entry.number = number;
-  entry.path = std::move(path);
-  entry.why = std::move(trouble);
-  return entry;
+// Names some of them, in brackets.
+std::string with_one_copy(const cluster::State& state) {
+  constexpr std::size_t most = 5;
+  std::string names;
+  std::size_t count = 0;
+  for (const auto& [vid, vdi] : state.vdis)
+    if (!vdi.deleting && vdi.copies == 1 && ++count <= most) names += (count > 1 ? ", " : "") + vdi.full_name();
+  return count == 0 ? "" : " (with one copy: " + names + (count > most ? ", and others)" : ")");
 }
 
 void log(Effects& fx, LogLine::Level level, std::string text) { fx.log.push_back({level, std::move(text)}); }
@@ -61,16 +66,17 @@ Disks& Storage::open(Time now, Effects& fx) {
   store_ = std::make_unique<Disks>(store_options(options_), 1 + static_cast<std::size_t>(used), pool_, random_.next(),
                                    static_cast<std::uint8_t>(options_.loops - 1));
   store_->add(now, 0, identity_.id(), store_fx_);
+  store_->empty(0, identity_.first_is_emptied());
   use_further_disks(now);
   if (further_.misses_some()) {
     store_->miss(0);
+    store_->miss_alone(further_.missed_alone());
     log(fx, LogLine::Level::warning, "a disk that this node had is missing; its objects are copied from other members");
   }
   for (const FurtherDisks::Entry& disk : further_.entries())
     if (disk.state == FurtherDisks::State::refused)
       log(fx, LogLine::Level::error, "the disk " + disk.path + " is not used: " + disk.why);
-  for (const auto& [number, space] : spaces_)  // told before there was a store
-    if (space.total > 0) store_->set_space(number, space.free, space.total);
+  for (const auto& [number, space] : spaces_) pass_on_space(number);  // told before there was a store
   return *store_;
 }
 
@@ -83,7 +89,23 @@ bool Storage::use_noted(Time now) {
 void Storage::set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t total) {
   spaces_[disk].free = free;
   spaces_[disk].total = total;
-  if (store_) store_->set_space(disk, free, total);
+  pass_on_space(disk);
+}
+
+void Storage::pass_on_space(std::uint8_t disk) {
+  const Space& space = spaces_[disk];
+  if (store_ && space.total > 0)
+    store_->set_space(disk, space.free, space.total, kept_for_guests(space.total, options_.reserve_bytes));
+}
+
+FurtherDisks::Entry Storage::entry_of(std::uint8_t number, std::string path, std::string trouble) {
+  FurtherDisks::Entry entry;
+  entry.number = number;
+  entry.path = std::move(path);
+  entry.why = std::move(trouble);
+  const std::uint64_t size = spaces_[number].total;
+  entry.too_small = size > 0 && size < options_.journal_bytes + options_.reserve_bytes;
+  return entry;
 }
 
 bool Storage::set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx) {
@@ -128,9 +150,9 @@ bool Storage::tells_of_loss(Time now) {
 
 void Storage::use_further_disks(Time now) {
   for (const FurtherDisks::Entry& disk : further_.take_ready()) {
-    store_->add(now, disk.number, disk.id, store_fx_);
-    if (const Space& space = spaces_[disk.number]; space.total > 0)
-      store_->set_space(disk.number, space.free, space.total);
+    store_->add(now, disk.number, disk.id, store_fx_, disk.fresh);
+    store_->empty(disk.number, disk.use != DiskUse::filled);
+    pass_on_space(disk.number);
   }
 }
 
@@ -159,13 +181,23 @@ bool Storage::has_only_copies() const {
 // gives itself up, and finds the disk as it was when it starts anew.
 bool Storage::can_do_without_a_disk(bool log_applied) const {
   if (!log_applied) return options_.forget_disks || !identity_.has_only_copies();
-  if (has_only_copies()) return false;
-  return state_.epochs.size() == 1 && std::ranges::none_of(state_.members, [](const auto& entry) {
-           return entry.second.placed && !entry.second.up;
-         });
+  if (has_only_copies() || state_.epochs.size() != 1) return false;
+  std::set<std::uint32_t> zones;
+  for (const cluster::RingMember& member : state_.epochs.front().members) {
+    if (!member.up) return false;
+    zones.insert(member.zone);
+  }
+  // An epoch is clean also when there are too few zones for all copies.
+  return std::ranges::all_of(state_.vdis, [&](const auto& entry) {
+    return entry.second.deleting || zones.size() > entry.second.redundancy(Oid::data(entry.first, 0)).data;
+  });
 }
 
 bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
+  for (const std::uint8_t number : store_->take_unusable()) {
+    further_.gone(number, false, "no journal can be made on it", fx.disk);
+    detach_wanted_.push_back(number);
+  }
   const std::vector<std::uint8_t> failed = store_->take_failed();
   if (failed.empty()) return false;
   if (!can_do_without_a_disk(log_applied)) {
@@ -180,10 +212,10 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
   for (const std::uint8_t number : failed) {
     const FurtherDisks::Entry* disk = further_.find(number);
     const std::string path = disk ? disk->path : std::to_string(number);
-    const bool wanted = disk && disk->leaving;
+    const bool wanted = disk && disk->use == DiskUse::leaving;
     log(fx, LogLine::Level::error,
         "the disk " + path + " is not used any more; its objects are copied from other members");
-    further_.gone(number, true, wanted ? "it was taken out before it was empty" : "it has failed", fx.disk);
+    further_.gone(number, true, wanted ? "it was taken out before it was empty" : DiskStatus::has_failed, fx.disk);
     detach_wanted_.push_back(number);
   }
   tell_loss_after_ = std::max<std::uint64_t>(state_.applied, 1);
@@ -215,12 +247,15 @@ void Storage::watch_space(Effects& fx) {
 void Storage::tick(Time now, Effects& fx) {
   watch_space(fx);
   for (FurtherDisks::Entry& disk : further_.entries()) {
-    if (!disk.leaving || disk.state != FurtherDisks::State::used || !store_->is_empty(disk.number)) continue;
-    store_->take_out(now, disk.number, "it is empty, and was taken out", store_fx_);
+    if (disk.use != DiskUse::leaving || disk.state != FurtherDisks::State::used || !store_->is_empty(disk.number))
+      continue;
+    store_->take_out(now, disk.number, Store::not_needed, store_fx_);
     log(fx, LogLine::Level::info, "the disk " + disk.path + " is empty, and is not used any more");
     further_.gone(disk.number, false, "it was taken out", fx.disk);
     detach_wanted_.push_back(disk.number);
   }
+  further_.note_uses(fx.disk);
+  identity_.note_first_emptied(store_->infos().front().emptying, pool_, fx.disk);
   if (!further_.entries().empty() && std::exchange(copies_seen_at_, state_.applied) != state_.applied)
     identity_.note_only_copies(has_only_copies(), pool_, fx.disk);
   if (tell_loss_after_ != 0 && !state_.epochs.empty() && state_.epochs.back().log_index > tell_loss_after_)
@@ -246,19 +281,36 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
   if (first && (change == Change::unplug || change == Change::unplug_now))
     return "that is the node's data directory, which has its identity and log: it can be emptied (drain), and stays";
   const bool empties = change != Change::fill;
-  if (change == Change::unplug_now && !can_do_without_a_disk(true))
-    return "not every object has another copy now: see `dog cluster check`, or let it be emptied first (without --now)";
+  const std::uint8_t number = first ? 0 : entry->number;
+  if (change == Change::unplug_now && !store_->is_empty(number) && !can_do_without_a_disk(true))
+    return "not every object has another copy now" + with_one_copy(state_) +
+           ": see `dog cluster check`, or let it be emptied first (without --now)";
   const std::vector<Disks::Info> all = store_->infos();
-  const auto takes = [&](const Disks::Info& disk) {
-    return !disk.emptying && !disk.opening && disk.number != (first ? 0 : entry->number);
-  };
+  const auto takes = [&](const Disks::Info& disk) { return !disk.emptying && !disk.opening && disk.number != number; };
   if (empties && change != Change::unplug_now && std::ranges::none_of(all, takes))
     return "no other disk of the node is left to take its objects";
-  store_->empty(first ? 0 : entry->number, empties);
+  if (empties && change != Change::unplug_now && !fits_elsewhere(number))
+    return "the node's other disks have no room for its objects, beside what is kept for guests: add a disk first";
+  store_->empty(number, empties);
   if (first) return {};
-  entry->leaving = change == Change::unplug || change == Change::unplug_now;
-  if (change == Change::unplug_now) store_->take_out(now, entry->number, "it was taken out by an operator", store_fx_);
+  entry->use = !empties ? DiskUse::filled : change == Change::drain ? DiskUse::emptied : DiskUse::leaving;
+  if (change == Change::unplug_now && !store_->is_empty(number))
+    store_->take_out(now, number, "it was taken out by an operator", store_fx_);
   return {};
+}
+
+// Objects may be sparse, and others may use the file system: of two estimates that are too high, the lower counts.
+bool Storage::fits_elsewhere(std::uint8_t number) const {
+  std::uint64_t needed = 0, room = 0;
+  for (const Disks::Info& disk : store_->infos()) {
+    if (disk.total == 0) return true;
+    const std::uint64_t used = disk.total - disk.free;
+    if (disk.number == number)
+      needed = std::min(disk.objects * limits::object_size, used - std::min(used, options_.journal_bytes));
+    else if (!disk.emptying && !disk.opening)
+      room += disk.free - std::min(disk.free, kept_for_guests(disk.total, options_.reserve_bytes));
+  }
+  return needed <= room;
 }
 
 std::vector<DiskStatus> Storage::list() const {
@@ -278,16 +330,17 @@ std::vector<DiskStatus> Storage::list() const {
     if (at == stores.end()) return disk;
     disk.objects = at->objects;
     disk.state = at->opening ? State::starting : at->emptying ? State::emptying : State::used;
+    if (at->stuck) disk.why = "the node's other disks have no room for its objects";
     return disk;
   };
   if (options_.vnodes == 0) return disks;
   add(0, options_.directory);
   for (const FurtherDisks::Entry& entry : further_.entries()) {
     DiskStatus& disk = add(entry.number, entry.path);
-    disk.why = entry.why;
+    if (!entry.why.empty()) disk.why = entry.why;
     if (entry.state == FurtherDisks::State::refused) disk.state = State::refused;
     if (entry.state == FurtherDisks::State::gone) disk.state = State::gone;
-    if (entry.leaving && entry.state == FurtherDisks::State::used) disk.state = State::leaving;
+    if (entry.use == DiskUse::leaving && entry.state == FurtherDisks::State::used) disk.state = State::leaving;
   }
   return disks;
 }

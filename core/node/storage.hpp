@@ -58,6 +58,9 @@ class Storage {
     Fullness told = Fullness::roomy;  // in the log
   };
 
+  FurtherDisks::Entry entry_of(std::uint8_t number, std::string path, std::string trouble);
+  void pass_on_space(std::uint8_t disk);
+  bool fits_elsewhere(std::uint8_t number) const;
   void use_further_disks(Time now);
   bool has_only_copies() const;
   bool can_do_without_a_disk(bool log_applied) const;

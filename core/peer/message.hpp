@@ -263,6 +263,9 @@ struct ObjectReply {
   // blocks were damaged, or the copy changed meanwhile. A query tells it of a copy without any block.
   std::uint64_t digest = 0;
   static constexpr std::uint64_t digest_of_zeros = 1;
+  // query: the object may have been on a disk that this member has lost. It cannot say what was written in the epochs
+  // that began up to this log index. 0: it is not so.
+  std::uint64_t blind_through = 0;
   Payload payload;
 
   // Pending or not.
@@ -281,6 +284,7 @@ struct ObjectReply {
     f.list(m.recent.forgotten, max_forgotten);
     f(m.read.blocks, m.read.damaged, m.read.repaired, m.read.lost);
     if (f.level >= digest_level) f(m.digest);
+    if (f.level >= lost_disk_level) f(m.blind_through);
   }
 };
 
@@ -305,6 +309,7 @@ struct GatewayRequest {
   bool exclusive = false;  // the client holds the disk by that lock
   bool fua = false;
   bool keep_allocated = false;
+  bool of_client = false;  // and not of a disk that shares something with this one
   Payload payload;
 
   static void fields(auto& m, auto& f) {
@@ -312,6 +317,7 @@ struct GatewayRequest {
     f.choice(m.op, Op::blocks);
     f(m.vid, m.created_index, m.owner_index, m.first_index, m.lock_index, m.offset, m.length, m.exclusive, m.fua,
       m.keep_allocated);
+    if (f.level >= heirs_level) f(m.of_client);
     f.demand((m.op != Op::read && m.op != Op::write) || m.length <= limits::max_nbd_payload);
   }
 };

@@ -4,6 +4,7 @@
 //   restarted 10: b                   since that epoch
 //   given_up 10: a
 //   a 10.0/7                          an answer: log index . round / sequence; "nothing", "incomplete 10.0/3"
+//   a blind 20                        it has lost a disk, and cannot speak for the epochs up to that one
 //   a strip 2 10.0/6 10.0/7           of a strip: what is settled, then what is pending
 //   damaged a ; bad_sources b ; self a ; code 2:1 ; places a b c ; created 20 ; patience over
 //   judge
@@ -108,6 +109,8 @@ class Interpreter {
       q_.created_index = std::stoull(words[1]);
     } else if (what == "patience") {
       q_.patience_over = words[1] == "over";
+    } else if (words[1] == "blind") {
+      q_.answers.push_back({node(what), {}, true, 0, {}, std::stoull(words[2])});
     } else if (words.size() > 2 && words[1] == "strip") {
       Answer& answer = q_.answers.emplace_back(Answer{node(what), version(words.back()), false, {}, {}});
       answer.strip = static_cast<std::uint8_t>(std::stoull(words[2]));

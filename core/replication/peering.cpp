@@ -24,7 +24,7 @@ constexpr Time absence_patience =
     seconds(30);  // for members that are away and may hold what those that restarted have lost
 
 sd::replication::Answer answer_of(NodeId from, const Reply& reply) {
-  Answer answer{from, reply.newest(), reply.incomplete, reply.strip, {}};
+  Answer answer{from, reply.newest(), reply.incomplete, reply.strip, {}, reply.blind_through};
   if (reply.pending.empty()) return answer;
   answer.earlier.push_back(reply.version);
   answer.earlier.insert(answer.earlier.end(), reply.pending.begin(), reply.pending.end() - 1);

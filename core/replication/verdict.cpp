@@ -25,28 +25,30 @@ bool over_before_the_disk(const Question& q, std::size_t period) {
   return period + 1 < q.periods.size() && q.periods[period + 1].log_index <= q.created_index;
 }
 
-// True if the answers are sure to include every acknowledged write of the period.
-bool covered(const Period& period, const Question& q) {
+// True if the answers are sure to include every acknowledged write of the period. `superseded`: the winner is of a later
+// one. The peering that came before it had this period covered.
+bool covered(const Period& period, const Question& q, bool superseded) {
   const auto expected = static_cast<std::size_t>(
       std::ranges::count_if(period.acting, [&](NodeId m) { return !contains(period.given_up, m); }));
   if (expected == 0) return true;
   bool kept = false;
-  std::size_t answered = 0;
+  std::size_t answered = 0, blind = 0;
   for (const Answer& answer : q.answers) {
     if (!contains(period.acting, answer.from)) continue;
-    ++answered;
+    ++(period.log_index <= answer.blind_through && !SD_BUG(lost_disk_covers) ? blind : answered);
     kept = kept || kept_since(period, answer);
   }
   if (SD_BUG(forget_incarnation) && answered > 0) kept = true;
-  SD_SOMETIMES(!kept && answered > 0 && answered < expected && q.patience_over, peering_patience_over);
-  return kept || (answered > 0 && (answered >= expected || q.patience_over));
+  if (answered == 0) return blind > 0 && superseded;
+  SD_SOMETIMES(!kept && answered + blind < expected && q.patience_over, peering_patience_over);
+  return kept || answered + blind >= expected || q.patience_over;
 }
 
 // The current epoch is left out: nothing was written in it yet.
-bool all_covered(const Question& q) {
+bool all_covered(const Question& q, Version winner) {
   for (std::size_t i = 0; i + 1 < q.periods.size(); ++i) {
     const bool nothing_written = over_before_the_disk(q, i) || q.periods[i].acting.size() < q.redundancy.data;
-    if (!nothing_written && !covered(q.periods[i], q)) return false;
+    if (!nothing_written && !covered(q.periods[i], q, winner.log_index() >= q.periods[i + 1].log_index)) return false;
   }
   return true;
 }
@@ -260,7 +262,7 @@ Verdict judge(const Question& q) {
   verdict.winner = acknowledged && !(coded && behind_settled(q, *acknowledged)) ? *acknowledged : *newest_of_all;
   verdict.dropped = verdict.winner < versions_of(q).front();
   if (coded && behind_settled(q, verdict.winner)) return too_few_left(q);
-  if ((!all_covered(q) || (coded && !may_drop_newer(q, verdict.winner))) && !SD_BUG(skip_peering)) {
+  if ((!all_covered(q, verdict.winner) || (coded && !may_drop_newer(q, verdict.winner))) && !SD_BUG(skip_peering)) {
     verdict.outcome = Verdict::Outcome::waits_for_members;
     return verdict;
   }

@@ -8,6 +8,8 @@
 // - If all of them restarted and all of them answered, then what was not flushed is lost as in a power failure, and
 //   each answer tells what is left. If some are away, one of those may have kept what the others lost. They are waited
 //   for, but not for ever: after a time more members than the policy tolerates have failed.
+// - A member that has lost a disk may have lost what was flushed, too. Its answer covers no epoch from before that.
+//   If nobody else can, the object waits, for the disk or for an operator.
 // - A version is dropped if every member that holds it has restarted since, and some member that has not restarted and
 //   would have had to acknowledge it lacks it. Nobody was told of it and nobody has read it. Nobody knows any more
 //   whose writes it contains either: its gateway asks for them again, and they would be carried out a second time, over
@@ -46,6 +48,7 @@ struct Answer {
   std::uint8_t strip = 0;   // of an erasure-coded object
   // Versions before `version` that it can go back to, oldest first: of a strip only.
   std::vector<Version> earlier = {};
+  std::uint64_t blind_through = 0;  // as in peer::ObjectReply
 
   bool can_be_at(Version wanted) const;
 };

@@ -179,7 +179,7 @@ void Store::Impl::drop_requests(Status status) {
 
 void Store::Impl::note_failure() {
   if (!context.failed() || state == State::failed) return;
-  context.notice("the object store has failed: " + context.failure);
+  if (context.failure != not_needed) context.notice("the object store has failed: " + context.failure);
   state = State::failed;
   opening.reset();
   parts->journal.drop_flight(Status::io_error, Status::io_error);

@@ -369,6 +369,7 @@ class Store final : public DiskStore {
   void call(Time now, StoreCall&& call, StoreEffects& effects) override;
   void give_up_sync(ObjectKey key) override;
   void give_up(Time now, std::string why, StoreEffects& effects) override;
+  static constexpr const char* not_needed = "it is not needed";  // as the reason: nothing is said of it
   void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes) override;
   std::uint64_t space_left() const override;
   std::vector<Oid> objects() const override;
