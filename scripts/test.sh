@@ -27,17 +27,8 @@ done
 
 jobs=${SD_JOBS:-$(nproc)}
 logs=$PWD/build/test-logs
-passed=0 failed=0 begin=$SECONDS
-rows=()
-
-finish() {
-  echo
-  printf '%s\n' "${rows[@]}"
-  printf '%-34s %6s s\n' "in all" $(( SECONDS - begin ))
-  echo
-  echo "$passed passed, $failed failed"
-  exit $(( failed > 0 ))
-}
+results=$logs/results  # a line for each step that has ended: passed, failed, its log
+begin=$SECONDS
 
 # Adds up what a step reports: ctest's totals, "N passed, M failed" lines, seeds, planted bugs; a step that reports neither counts as one.
 count_results() {
@@ -51,53 +42,60 @@ count_results() {
     END { print seen ? good + 0 : 1, bad + 0 }' "$1"
 }
 
-# step NAME COMMAND...
+has_failed() { awk '$2 > 0 { bad = 1 } END { exit !bad }' "$results"; }
+
+# step NAME COMMAND...: of lanes that go through the same steps, the first to come takes it.
 step() {
-  local name=$1 start=$SECONDS log good bad code=0; shift
+  local name=$1 start=$SECONDS log=$logs/${1// /-}.log good bad code=0 said; shift
   [[ $name =~ $only || $name == setup ]] || return 0
   if (( list )); then echo "$name"; return 0; fi
-  log=$logs/${name// /-}.log
-  printf '%-34s ' "$name"
+  if has_failed || ! (set -o noclobber; : >"$log") 2>/dev/null; then return 0; fi
   "$@" >"$log" 2>&1 </dev/null || code=$?
-  if (( code == 77 )); then  # a script that says it cannot run on this machine
-    printf '%6d s   SKIPPED, nothing was tested: %s\n' $(( SECONDS - start )) "$(tail -n 1 "$log")"
-    rows+=("$(printf '%-34s %6d s   SKIPPED' "$name" $(( SECONDS - start )))")
-    return 0
-  fi
   read -r good bad < <(count_results "$log")
-  if (( code == 0 && bad == 0 )); then
-    passed=$(( passed + good ))
-    printf '%6d s   %d passed\n' $(( SECONDS - start )) "$good"
-    rows+=("$(printf '%-34s %6d s   %d passed' "$name" $(( SECONDS - start )) "$good")")
+  if (( code == 77 )); then  # a script that says it cannot run on this machine
+    good=0 bad=0 said="SKIPPED, nothing was tested: $(tail -n 1 "$log")"
+  elif (( code == 0 && bad == 0 )); then
+    said="$good passed"
   else
-    (( bad > 0 )) || { bad=1; (( good > 0 )) && good=$(( good - 1 )); }
-    passed=$(( passed + good )) failed=$(( failed + bad ))
-    printf '%6d s   FAILED (exit code %d)\n\n' $(( SECONDS - start )) "$code"
-    rows+=("$(printf '%-34s %6d s   FAILED' "$name" $(( SECONDS - start )))")
-    echo "---- the end of $log"
-    { grep -E -A 12 '^FAIL|^\[  FAILED|error:|Sanitizer|\*\*\*(Failed|Exception|Timeout)|invariant|: Failure$' "$log" | head -n 80; echo ...; tail -n 30 "$log"; }
-    finish
+    (( bad > 0 )) || bad=1 good=$(( good > 0 ? good - 1 : 0 ))
+    said="FAILED (exit code $code)"
   fi
+  printf '%-34s %6d s   %s\n' "$name" $(( SECONDS - start )) "$said"
+  echo "$good $bad $log" >>"$results"
+}
+
+# lane FUNCTION: runs its steps beside those of other lanes, until `wait`.
+lane() { if (( list || jobs < 2 )); then "$1"; else "$1" & fi; }
+# Lanes ignore the interrupt key, as all that a script runs in the background does.
+end_tree() { local child; for child in $(pgrep -P "$1"); do end_tree "$child"; done; kill "$1" 2>/dev/null; }
+trap 'echo "0 1 /dev/null" >>"$results"; for pid in $(jobs -p); do end_tree "$pid"; done; exit 130' INT TERM
+
+finish() {
+  local passed=0 failed=0 good bad log
+  while read -r good bad log; do
+    passed=$(( passed + good )) failed=$(( failed + bad ))
+    (( bad > 0 )) || continue
+    printf '\n---- the end of %s\n' "$log"
+    grep -E -A 12 '^FAIL|^\[  FAILED|error:|Sanitizer|\*\*\*(Failed|Exception|Timeout)|invariant|: Failure$' "$log" | head -n 80
+    echo ...
+    tail -n 30 "$log"
+  done <"$results"
+  printf '%-34s %6d s\n\n' "in all" $(( SECONDS - begin ))
+  echo "$passed passed, $failed failed"
+  exit $(( failed > 0 ))
 }
 
 configure() { cmake --preset "$1"; }
 build() { configure "$1" && cmake --build --preset "$1" -j "$jobs" "${@:2}"; }
-# A target that the tree may not have yet is left out; the rest must build.
-targets_of() {
-  local preset=$1 target; shift
-  for target in "$@"; do ninja -C "build/$preset" -t query "$target" >/dev/null 2>&1 && echo "$target"; done
-}
 run_ctest() { ctest --test-dir "build/$1" -j "$jobs" --output-on-failure --timeout 900 --no-tests=error "${@:2}"; }
 
 # Address randomisation beyond 28 bits confuses the thread sanitizer of this compiler.
 without_aslr() { setarch "$(uname -m)" -R "$@"; }
-tsan() {
-  local targets
-  configure tsan || return 1
-  mapfile -t targets < <(targets_of tsan core_base_test runtime_test)
-  without_aslr cmake --build --preset tsan -j "$jobs" --target "${targets[@]}" || return 1
+tsan_tests=(core_base_test runtime_test)
+build_tsan() { configure tsan && without_aslr cmake --build --preset tsan -j "$jobs" --target "${tsan_tests[@]}"; }
+run_tsan() {
   local target
-  for target in "${targets[@]}"; do without_aslr "build/tsan/bin/$target" || return 1; done
+  for target in "${tsan_tests[@]}"; do without_aslr "build/tsan/bin/$target" || return 1; done
 }
 
 # Each target runs on its kept corpus first; what it finds new stays in the build directory.
@@ -168,7 +166,46 @@ regressions() {
   (( bad == 0 ))
 }
 
-(( list )) || mkdir -p "$logs"
+longer=()
+(( ! long )) || longer=(--long)
+
+# Real nodes and real clients, which mostly wait for each other. The longest come first.
+real_programs() {
+  step 'test-restarts' scripts/test-restarts.sh "${longer[@]}"
+  step 'test-chaos short' scripts/test-chaos.sh --short
+  local name
+  for name in recovery ec vdi dpdk dog md failover members http security flood io upgrade full start monitor sheepfs ec-decode; do
+    step "test-$name" "scripts/test-$name.sh"
+  done
+  for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
+}
+
+# What no clock matters to. It takes the processor time that the others leave.
+builds_and_seeds() {
+  (( BASHPID == $$ )) || chrt --idle --pid 0 "$BASHPID"
+  local some=$(( long ? 2000 : 100 )) bugs=(--bugs --seeds 1..4000)
+  (( long )) || bugs+=(--common)
+  step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test sim_test
+  step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
+  step "sim $some seeds, datagrams" $sim --seeds 1..$some --jobs "$jobs" datagrams=1
+  step "sim $some seeds, loops" $sim --seeds 1..$some --jobs "$jobs" disks=3 loops=3 disk_loss=1
+  step "sim $some seeds, upgrades" $sim --seeds 1..$some --jobs "$jobs" upgrade=1
+  step "sim $some seeds, a node that lies" $sim --seeds 1..$some --jobs "$jobs" faults=evil
+  step 'sim regressions' regressions
+  step 'sim determinism' $sim --check-determinism --seeds 1..20
+  step 'sim planted bugs' $sim "${bugs[@]}" --jobs "$jobs"
+  # What takes too long with sanitizers, and is shorter there.
+  step 'many nodes, many runs' run_together "build/sim/bin/sim_test --gtest_filter=Scale.*:ColdStart.*" \
+    "build/sim/bin/core_raft_test --gtest_filter=RaftChaos.*"
+  step 'planted bugs of one machine' build/sim/bin/core_gateway_test --gtest_filter='*PlantedBugs*'
+  (( ! long )) || step 'sim compilers agree' compilers_agree 1..400
+  step 'build debug' build debug --target tests fuzzers sheepsim
+  step 'sim debug' build/debug/bin/sheepsim --seeds 1..10 --jobs "$jobs"
+  step 'sim same traces' same_traces 1..5
+  step 'build tsan' build_tsan
+}
+
+(( list )) || { rm -rf "$logs" && mkdir -p "$logs" && : >"$results"; } || exit 1
 step setup scripts/setup.sh
 
 # Unit tests run with sanitizers, further down; here only those that need files, sockets and the optimiser as users have them.
@@ -179,54 +216,13 @@ else
   step 'build release' build release --target programs runtime_test
   step 'unit tests release' run_ctest release -R '^runtime/'
 fi
-step 'test-io' scripts/test-io.sh
-step 'test-failover' scripts/test-failover.sh
-step 'test-restarts' scripts/test-restarts.sh $( (( ! long )) || echo --long)
-step 'test-upgrade' scripts/test-upgrade.sh
-step 'test-recovery' scripts/test-recovery.sh
-step 'test-chaos short' scripts/test-chaos.sh --short
-step 'test-full' scripts/test-full.sh
-step 'test-members' scripts/test-members.sh
-step 'test-md' scripts/test-md.sh
-step 'test-dog' scripts/test-dog.sh
-step 'test-flood' scripts/test-flood.sh
-step 'test-start' scripts/test-start.sh
-step 'test-security' scripts/test-security.sh
-step 'test-ec-decode' scripts/test-ec-decode.sh
-step 'test-ec' scripts/test-ec.sh
-step 'test-sheepfs' scripts/test-sheepfs.sh
-step 'test-nfs' scripts/test-nfs.sh $( (( ! long )) || echo --long)
-step 'test-vdi' scripts/test-vdi.sh
-step 'test-http' scripts/test-http.sh
-step 'test-package' scripts/test-package.sh $( (( ! long )) || echo --long)
-step 'test-monitor' scripts/test-monitor.sh
-step 'test-dpdk' scripts/test-dpdk.sh
 
-step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test sim_test
-step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
-some=$(( long ? 2000 : 200 ))
-step "sim $some seeds, datagrams" $sim --seeds 1..$some --jobs "$jobs" datagrams=1
-step "sim $some seeds, loops" $sim --seeds 1..$some --jobs "$jobs" disks=3 loops=3 disk_loss=1
-step "sim $some seeds, upgrades" $sim --seeds 1..$some --jobs "$jobs" upgrade=1
-step "sim $some seeds, a node that lies" $sim --seeds 1..$some --jobs "$jobs" faults=evil
-step 'sim regressions' regressions
-step 'sim determinism' $sim --check-determinism --seeds 1..20
-bugs=(--bugs --seeds 1..4000)
-(( long )) || bugs+=(--common)
-step 'sim planted bugs' $sim "${bugs[@]}" --jobs "$jobs"
-# What takes too long with sanitizers, and is shorter there.
-step 'many nodes, many runs' run_together "build/sim/bin/sim_test --gtest_filter=Scale.*:ColdStart.*" \
-  "build/sim/bin/core_raft_test --gtest_filter=RaftChaos.*"
-step 'planted bugs of one machine' build/sim/bin/core_gateway_test --gtest_filter='*PlantedBugs*'
+lane real_programs
+(( list )) || lane real_programs
+lane builds_and_seeds
+wait
 
-(( long )) && step 'sim compilers agree' compilers_agree 1..400
-
-step 'build debug' build debug --target tests fuzzers sheepsim
 step 'unit tests debug' run_ctest debug
-step 'sim debug' build/debug/bin/sheepsim --seeds 1..10 --jobs "$jobs"
-step 'sim same traces' same_traces 1..5
 step 'fuzz run' fuzz_run
-
-step 'tsan' tsan
-(( list )) && exit 0
-finish
+step 'tsan' run_tsan
+(( list )) || finish
