@@ -27,6 +27,12 @@ bool Call::usable() {
   return true;
 }
 
+const cluster::Vdi* Call::entry(Vid vid) {
+  if (!usable()) return nullptr;
+  const cluster::Vdi* vdi = backend.state().find(vid);
+  return vdi && vdi->frozen != 0 && !vdi->deleting ? vdi : live(vid);
+}
+
 const cluster::Vdi* Call::live(Vid vid) {
   if (!usable()) return nullptr;
   const cluster::Vdi* vdi = backend.state().find(vid);

@@ -33,8 +33,9 @@ struct Call {
   void io(IoRequest request, Waiting waiting);
 
   // These answer with an error and say false or nullptr.
-  bool usable();                      // formatted and not shut down; the next three see to that themselves
-  const cluster::Vdi* live(Vid vid);  // a disk
+  bool usable();                       // formatted and not shut down; the next four see to that themselves
+  const cluster::Vdi* entry(Vid vid);  // a disk or a snapshot, hidden or not
+  const cluster::Vdi* live(Vid vid);   // a disk
   const cluster::Vdi* live(const std::string& name);        // a disk, or NAME@TAG
   const cluster::Vdi* changeable(const std::string& name);  // not a snapshot
   bool in_range(const cluster::Vdi& vdi, std::uint64_t offset, std::uint64_t length);

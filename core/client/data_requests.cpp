@@ -95,24 +95,28 @@ void DataRequests::on(VdiMap& request) { map(request.name, request.first, reques
 void DataRequests::on(VdiSources& request) { map(request.name, request.first, request.count, true); }
 
 void DataRequests::on(VdiCheck& request) {
-  const cluster::Vdi* vdi = call_.live(request.name);
-  if (!vdi) return;
+  if (const cluster::Vdi* vdi = call_.live(request.name)) check(*vdi, request.first);
+}
+
+void DataRequests::on(EntryCheck& request) {
+  if (const cluster::Vdi* vdi = call_.entry(request.vid)) check(*vdi, request.first);
+}
+
+void DataRequests::check(const cluster::Vdi& vdi, std::uint64_t first) {
   Waiting waiting;
   waiting.answer = Waiting::Answer::check;
-  waiting.objects = vdi->objects();
-  waiting.what = "check of VDI " + quoted(request.name);
-  if (request.first > waiting.objects)
+  waiting.objects = vdi.objects();
+  waiting.what = "check of VDI " + quoted(vdi.full_name());
+  if (first > waiting.objects)
     return call_.fail(SdError::invalid_parms,
                       "the VDI has no more than " + std::to_string(waiting.objects) + " objects");
-  if (request.first == waiting.objects || vdi->owner == 0) {  // nobody ever served it, so nothing was written
+  if (first == waiting.objects || vdi.owner == 0) {  // nobody ever served it, so nothing was written
     VdiCheckReport report;
     report.next = report.end = waiting.objects;
     return call_.done(Data{bincode::to_bytes(report)});
   }
-  const auto length =
-      static_cast<std::uint32_t>(std::min<std::uint64_t>(waiting.objects - request.first, max_checked_objects));
-  call_.io({IoRequest::Kind::check, vdi->vid, request.first * limits::object_size, length, false, {}},
-           std::move(waiting));
+  const auto length = static_cast<std::uint32_t>(std::min<std::uint64_t>(waiting.objects - first, max_checked_objects));
+  call_.io({IoRequest::Kind::check, vdi.vid, first * limits::object_size, length, false, {}}, std::move(waiting));
 }
 
 }  // namespace sd::client

@@ -14,12 +14,14 @@ class DataRequests {
   void on(VdiFlush& request);
   void on(VdiDiscard& request);
   void on(VdiCheck& request);
+  void on(EntryCheck& request);
   void on(VdiMap& request);
   void on(VdiSources& request);
 
  private:
   // Whether these objects hold data, or where the data come from.
   void map(const std::string& name, std::uint64_t first, std::uint32_t count, bool sources);
+  void check(const cluster::Vdi& vdi, std::uint64_t first);
   Call& call_;
 };
 

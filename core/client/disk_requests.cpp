@@ -101,21 +101,26 @@ void DiskRequests::on(VdiUnlock& request) {
 }
 
 void DiskRequests::on(VdiTrack& request) {
-  const cluster::State& state = call_.backend.state();
-  const cluster::Vdi* vdi = call_.live(request.name);
-  if (!vdi) return;
-  if (request.object >= vdi->objects())
+  if (const cluster::Vdi* vdi = call_.live(request.name)) track(*vdi, request.object);
+}
+
+void DiskRequests::on(EntryTrack& request) {
+  if (const cluster::Vdi* vdi = call_.entry(request.vid)) track(*vdi, request.object);
+}
+
+void DiskRequests::track(const cluster::Vdi& vdi, std::uint64_t object) {
+  if (object >= vdi.objects())
     return call_.fail(SdError::invalid_parms,
-                      "the VDI has no more than " + std::to_string(vdi->objects()) + " objects, counted from 0");
-  const Oid oid = Oid::data(vdi->vid, static_cast<std::uint32_t>(request.object));
-  const cluster::Placement placement(state);
+                      "the VDI has no more than " + std::to_string(vdi.objects()) + " objects, counted from 0");
+  const Oid oid = Oid::data(vdi.vid, static_cast<std::uint32_t>(object));
+  const cluster::Placement placement(call_.backend.state());
   ObjectPlaces places;
   places.oid = to_string(oid);
   for (const auto& period : placement.periods()) {
     EpochPlaces& here = places.epochs.emplace_back();
     here.epoch = period.record.epoch;
-    const ActingSet up = period.acting(oid, vdi->copies);
-    for (const NodeId id : period.ring.locate(oid, vdi->copies)) {
+    const ActingSet up = period.acting(oid, vdi.copies);
+    for (const NodeId id : period.ring.locate(oid, vdi.copies)) {
       here.nodes.push_back(call_.backend.name_of(id));
       if (std::ranges::find(up, id) == up.end()) here.away.push_back(here.nodes.back());
     }
@@ -152,7 +157,7 @@ void DiskRequests::on(VdiList& request) {
       entry.objects = vdi.objects();
     }
     entry.snapshot = vdi.frozen != 0;
-    entry.taken = vdi.frozen;
+    entry.taken = vdi.known_as;
     entry.ready = !entry.snapshot || vdi.sealed;
     if (vdi.lock.held()) {
       const cluster::Member* holder = state.member(vdi.lock.node);

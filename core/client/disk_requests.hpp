@@ -20,6 +20,7 @@ class DiskRequests {
   void on(VdiLock& request);
   void on(VdiUnlock& request);
   void on(VdiTrack& request);
+  void on(EntryTrack& request);
   void on(GetVdiInfo& request);
   void on(ReadVdis&);
   void on(VdiList& request);
@@ -30,6 +31,7 @@ class DiskRequests {
   void create(const std::string& name, std::uint64_t size, std::uint8_t copies, std::uint8_t policy);
   void alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy);
   void remove(const std::string& name, bool force);
+  void track(const cluster::Vdi& vdi, std::uint64_t object);
   bool named_well(const std::string& name);
   bool sized_well(std::uint64_t size);
   bool live_version(std::uint32_t snap_id);

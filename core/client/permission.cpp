@@ -13,8 +13,8 @@ template <typename T>
 inline constexpr bool only_observes =
     is_one_of<T, GetVdiInfo, ReadVdis, GetNodeList, StatSheep, StatCluster, GetStoreList, GetClusterInfo, GetRecovery,
               GetCacheInfo, MdInfo, GetLogLevel, Stat, ClusterStatus, VdiList, NodeDetail, ClusterCheck, NodeRecovery,
-              SecurityStatus, VdiGrants, DiskUsers, StoredObjects, VdiTrack, DiskTraffic, DiskCacheHits, VdiTree,
-              VdiAttributes, NodeDisks, UpgradeStatus>;
+              SecurityStatus, VdiGrants, DiskUsers, StoredObjects, VdiTrack, EntryTrack, DiskTraffic, DiskCacheHits,
+              VdiTree, VdiAttributes, NodeDisks, UpgradeStatus>;
 
 }  // namespace
 

@@ -361,6 +361,13 @@ struct VdiCheck {
   std::uint64_t first = 0;  // data object to begin with
   static void fields(auto& s, auto&& f) { f(s.name, s.first); }
 };
+// As VdiCheck, of an entry of VdiTree: also of a deleted one that is kept for what others share with it.
+struct EntryCheck {
+  static constexpr std::uint32_t number = 1041;
+  std::uint32_t vid = 0;
+  std::uint64_t first = 0;
+  static void fields(auto& s, auto&& f) { f(s.vid, s.first); }
+};
 
 // An operator keeps everybody from changing or attaching the disk, until it is unlocked. -> Success
 struct VdiLock {
@@ -394,6 +401,13 @@ struct VdiTrack {
 };
 using DiskTraffic = Plain<1056>;  // -> Data(TrafficReport): what clients of the asked node did to each disk
 using NodeStop = Plain<1057>;     // -> Success; the asked node stops cleanly, as on SIGTERM
+// As VdiTrack, of an entry that VdiSources names.
+struct EntryTrack {
+  static constexpr std::uint32_t number = 1058;
+  std::uint32_t vid = 0;
+  std::uint64_t object = 0;
+  static void fields(auto& s, auto&& f) { f(s.vid, s.object); }
+};
 
 // -> Vdi: the disk as it is, as NAME@TAG. VdiEntry::ready tells when it is complete.
 struct VdiSnapshot {
@@ -510,18 +524,17 @@ using UpgradeStatus = Plain<1110>;    // -> Data(UpgradeReport)
 using UpgradeFinalize = Plain<1111>;  // -> Success; the cluster is at the highest level that all its nodes can do
 using DiskCacheHits = Plain<1120>;    // -> Data(CacheHitList): of the disks that the asked node owns
 
-using SdRequest =
-    std::variant<Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi,
-                 GetVdiInfo, ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster,
-                 GetStoreList, Snapshot, Cleanup, KillNode, GetClusterInfo, AlterClusterCopy, AlterVdiCopy,
-                 EnableRecover, DisableRecover, CompleteRecovery, GetRecovery, SetRecovery, FlushDelCache, DeleteCache,
-                 GetCacheInfo, CachePurge, MdInfo, MdPlug, MdUnplug, Reweight, GetLogLevel, SetLogLevel, Stat,
-                 ClusterStatus, VdiList, VdiRead, VdiWrite, VdiFlush, NodeDetail, ClusterCheck, VdiCreate, VdiDelete,
-                 VdiDiscard, VdiResize, NodeDrain, GraceTime, RecoverForce, NodeRecovery, SetThrottle, VdiCheck,
-                 VdiAlterCopy, ClusterAlterCopy, VdiLock, VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack,
-                 DiskTraffic, NodeStop, VdiSnapshot, VdiClone, VdiRollback, VdiRename, VdiTree, VdiShrink,
-                 ClusterSecure, SecurityStatus, VdiGrant, VdiGrants, VdiSetAttribute, VdiAttributes, VdiSources,
-                 SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus, UpgradeFinalize, DiskCacheHits>;
+using SdRequest = std::variant<
+    Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi, GetVdiInfo,
+    ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster, GetStoreList, Snapshot,
+    Cleanup, KillNode, GetClusterInfo, AlterClusterCopy, AlterVdiCopy, EnableRecover, DisableRecover, CompleteRecovery,
+    GetRecovery, SetRecovery, FlushDelCache, DeleteCache, GetCacheInfo, CachePurge, MdInfo, MdPlug, MdUnplug, Reweight,
+    GetLogLevel, SetLogLevel, Stat, ClusterStatus, VdiList, VdiRead, VdiWrite, VdiFlush, NodeDetail, ClusterCheck,
+    VdiCreate, VdiDelete, VdiDiscard, VdiResize, NodeDrain, GraceTime, RecoverForce, NodeRecovery, SetThrottle,
+    VdiCheck, VdiAlterCopy, ClusterAlterCopy, VdiLock, VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack,
+    DiskTraffic, NodeStop, VdiSnapshot, VdiClone, VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure,
+    SecurityStatus, VdiGrant, VdiGrants, VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks,
+    NodeDiskChange, UpgradeStatus, UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -723,7 +736,9 @@ struct VdiEntry {
   std::uint64_t lock = 0;         // log index since which it is attached exclusively; 0: it is not
   std::string lock_address = {};  // of the node whose client holds it; empty: an operator does
   std::uint64_t lock_client = 0;  // DiskUser::id there
-  std::uint64_t taken = 0;        // of a snapshot: log index at which it was taken, by which it is known from others
+  // The log index at which a snapshot was taken, or a disk was made or rolled back. It tells the entry from all others
+  // that have had its name. Older nodes say 0 of a disk.
+  std::uint64_t taken = 0;
   static void fields(auto& s, auto&& f) {
     f(s.vid, s.name, s.size, s.copies, s.policy, s.owner, s.owner_address, s.deleting, s.next_copies, s.next_policy,
       s.moved, s.objects, s.snapshot, s.ready, s.lock, s.lock_address, s.lock_client, s.taken);
@@ -813,10 +828,16 @@ struct VdiTreeNode {
   bool snapshot = false;
   static void fields(auto& s, auto&& f) { f(s.vid, s.parent, s.name, s.size, s.order, s.snapshot); }
 };
+struct EntryRedundancy {
+  std::uint32_t vid = 0;
+  std::uint8_t copies = 0, policy = 0;
+  static void fields(auto& s, auto&& f) { f(s.vid, s.copies, s.policy); }
+};
 struct VdiTreePage {
-  std::vector<VdiTreeNode> nodes;  // by vid
-  std::uint32_t next_vid = 0;      // ask again from here; 0: that was all
-  static void fields(auto& s, auto&& f) { f(s.nodes, s.next_vid); }
+  std::vector<VdiTreeNode> nodes;       // by vid
+  std::uint32_t next_vid = 0;           // ask again from here; 0: that was all
+  std::vector<EntryRedundancy> hidden;  // of the nodes without a name, which VdiList leaves out
+  static void fields(auto& s, auto&& f) { f(s.nodes, s.next_vid, s.hidden); }
 };
 struct NodeReport {
   std::uint64_t id = 0, incarnation = 0;

@@ -637,6 +637,22 @@ TEST_F(ServiceTest, ACheckGoesToTheOwnerInStepsAndItsCountsComeBack) {
   EXPECT_EQ(error_of(VdiCheck{"other", 0}), SdError::no_vdi);
 }
 
+TEST_F(ServiceTest, WhatHasNoNameAnyMoreIsCheckedByItsNumber) {
+  format();
+  const Vid vid = create("v", 2 * limits::object_size);
+  backend.apply(cluster::TakeOwnership{vid, 1, 1, 0});
+  ask(VdiClone{"v", "w"});
+  const auto tree = bincode::from_bytes<VdiTreePage>(data_of(VdiTree{}));
+  ASSERT_TRUE(tree);
+  ASSERT_EQ(tree->hidden.size(), 1u);
+  EXPECT_EQ(tree->hidden[0].vid, vid);
+  backend.check_answer = encode(CheckAnswer{});
+  EXPECT_TRUE(bincode::from_bytes<VdiCheckReport>(data_of(EntryCheck{vid, 0})));
+  ASSERT_EQ(backend.done.size(), 1u);
+  EXPECT_EQ(backend.done[0].vid, vid);
+  EXPECT_EQ(error_of(EntryCheck{0, 0}), SdError::no_vdi);
+}
+
 TEST_F(ServiceTest, RecoveryIsSwitchedAndThrottledForAll) {
   format();
   EXPECT_EQ(ask(DisableRecover{}, reference_version), ResponseResult(Success{}));
@@ -1074,6 +1090,7 @@ TEST_F(ServiceTest, EachRoleAsksForWhatItMay) {
     EXPECT_EQ(may(role, VdiMap{"b", 0, 1}), all);
     EXPECT_EQ(may(role, DiskTraffic{}), sees);
     EXPECT_EQ(may(role, DiskCacheHits{}), sees);
+    EXPECT_EQ(may(role, EntryTrack{backend.state().find("a")->vid, 0}), sees);
     EXPECT_EQ(may(role, NodeStop{}), all);
     EXPECT_EQ(may(role, VdiWrite{"a", 0, false, {}}, std::string(512, 'x')), all);
   }

@@ -92,6 +92,7 @@ void SnapshotRequests::on(VdiTree& request) {
     if (vdi.deleting || vdi.predecessor != 0) continue;
     page.nodes.push_back({vdi.vid, vdi.parent, vdi.hidden ? std::string() : vdi.full_name(), vdi.size,
                           vdi.frozen != 0 ? vdi.frozen : vdi.created_index, vdi.frozen != 0});
+    if (vdi.hidden) page.hidden.push_back({vdi.vid, vdi.copies, vdi.policy});
   }
   call_.done(Data{bincode::to_bytes(page)});
 }
