@@ -20,7 +20,6 @@ constexpr std::array absent = {
     Absent{"dog vdi create", "-z", "objects have 4 MB each"},
     Absent{"dog vdi", "cache", "nodes keep no cache of objects that could be flushed or deleted"},
     Absent{"dog vdi", "-s", by_name},
-    Absent{"dog vdi", "-i", by_name},
     Absent{"dog node", "format", "a node is formatted when it joins a cluster that is"},
     Absent{"dog cluster format", "-b", one_store},
     Absent{"dog cluster format", "--store", one_store},

@@ -48,7 +48,7 @@ bool changes(const client::SdRequest& request) {
                  std::is_same_v<T, VdiSources> || std::is_same_v<T, VdiTree> || std::is_same_v<T, VdiTrack> ||
                  std::is_same_v<T, VdiAttributes> || std::is_same_v<T, StoredObjects> ||
                  std::is_same_v<T, DiskTraffic> || std::is_same_v<T, DiskCacheHits> || std::is_same_v<T, GetLogLevel> ||
-                 std::is_same_v<T, NodeDisks>);
+                 std::is_same_v<T, NodeDisks> || std::is_same_v<T, EntryCheck> || std::is_same_v<T, EntryTrack>);
       },
       request);
 }
@@ -120,6 +120,7 @@ client::ResponseResult Client::call_once(const client::SdRequest& request, std::
   }
   if (*error == SdError::again) throw Again(exit_code::not_now, message);
   if (*error == SdError::eio) throw IoError(exit_code_for(*error), message);
+  if (*error == SdError::no_support) throw NotSupported(exit_code_for(*error), message);
   throw CommandError(exit_code_for(*error), message);
 }
 

@@ -35,6 +35,11 @@ struct IoError : CommandError {
   using CommandError::CommandError;
 };
 
+// The sheep is of an older release, and does not know the request.
+struct NotSupported : CommandError {
+  using CommandError::CommandError;
+};
+
 struct Options {
   std::string addresses = "127.0.0.1";    // of sheep, separated by commas: HOST, HOST:PORT, [IPv6]:PORT
   std::uint16_t port = 7000;              // of those that name none

@@ -4,6 +4,8 @@
 #include <initializer_list>
 #include <map>
 #include <nlohmann/json.hpp>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -44,13 +46,24 @@ CLI::App* add_vdi_command(CLI::App& group, const char* command, const char* what
 
 // Throws if there is none.
 client::VdiEntry find_vdi(Client& client, const std::string& name);
+// As find_vdi, after a change that the cluster has accepted. It asks another sheep if need be. If none answers, the
+// error begins with `done`, so that nobody repeats the change.
+client::VdiEntry find_changed(Client& client, const std::string& name, const std::string& done);
+// Requests name a disk, and the name may pass to another one between two of them. True if it still means `vdi`. A disk
+// stays the same when it is written or a snapshot of it is taken, but not when it is rolled back.
+bool is_still_there(Client& client, const client::VdiEntry& vdi);
+void expect_still_there(Client& client, const client::VdiEntry& vdi);
 // By name, vm-2 before vm-10. `hidden`: also those that belong to the system, whose names begin with a dot.
 std::vector<client::VdiEntry> all_vdis(Client& client, bool hidden = true);
 
 // What was made from what, in the order in which it was made.
 std::vector<client::VdiTreeNode> vdi_tree(Client& client);
+client::VdiTreePage whole_tree(Client& client);  // the same, with what else the pages tell
+// Of the entry `vid`, its parent first.
+std::vector<client::VdiTreeNode> ancestors_of(const std::vector<client::VdiTreeNode>& tree, std::uint32_t vid);
+std::string entry_name(const client::VdiTreeNode& node);  // its name, or "(deleted 00ab12)"
 // Returns when the snapshot would survive a loss of power.
-void take_snapshot(Client& client, const std::string& vdi, const std::string& tag);
+client::VdiEntry take_snapshot(Client& client, const std::string& vdi, const std::string& tag);
 std::map<std::string, std::string> attributes_of(Client& client, const std::string& vdi);
 
 // A node by its id, the beginning of it, its address in any form, or the name of its machine. Of those that had the
@@ -75,13 +88,24 @@ struct UsedSpace {
 struct SpaceUse {
   std::map<std::uint32_t, std::uint64_t> objects;  // copies and strips, by vid
   std::vector<std::string> silent;                 // nodes that do not answer
+  // What a deleted snapshot holds counts for its heir, the first of those who share it.
+  std::map<std::uint32_t, std::uint32_t> heirs;  // by the vid of the deleted one
+  std::map<std::uint32_t, UsedSpace> inherited;  // by the vid of the heir
+  std::set<std::uint32_t> children;              // vids of the entries that have a parent
   UsedSpace of(const client::VdiEntry& vdi) const;
 };
 SpaceUse used_space(const Options& options, Client& client);
+// For each disk, the bytes that it shows of objects which count as used by others. Only a disk's owner knows that. So
+// there is no figure if an owner does not answer soon, nor for a disk of more than 16 TB.
+std::vector<std::optional<std::uint64_t>> shared_space(const Options& options, const SpaceUse& use,
+                                                       const std::vector<client::VdiEntry>& vdis);
 
 // As `-o` says.
 void print(const Options& options, const Table& table);
 Table::Cell size_cell(std::uint64_t bytes);
+inline Table::Cell known_size_cell(std::optional<std::uint64_t> bytes) {
+  return bytes ? size_cell(*bytes) : Table::Cell{"-"};
+}
 
 // Who has attached disks by NBD, at any node; or one disk, if it is named.
 struct DiskUsers {
@@ -94,7 +118,8 @@ struct DiskUsers {
 };
 DiskUsers users_of_disks(const Options& options, Client& client, const std::string& disk = {});
 std::string user_text(const DiskUsers::User& user);
-// Throws if somebody has it attached, or might: whoever does gets errors when it is deleted or changed as a whole.
+// Throws if it is locked, or if somebody has it attached, or might: whoever does gets errors when it is deleted or
+// changed as a whole.
 void expect_unused(const Options& options, Client& client, const std::string& vdi);
 
 // The end of a command's --help: command lines as one would type them, each with what it does. For CLI::App::footer.

@@ -25,13 +25,14 @@ struct Checked {
   bool good() const { return found.good(); }
 };
 
-// Step by step: none takes long, and whichever node owns the disk by then goes on.
-Checked check_vdi(Client& client, const client::VdiEntry& vdi) {
-  Checked checked{vdi.name, {}};
+// Step by step: none takes long, and whichever node owns the disk by then goes on. `request`: VdiCheck or EntryCheck.
+Checked check_steps(Client& client, const std::string& name, std::uint64_t size, auto request) {
+  Checked checked{name, {}};
   auto& sum = checked.found;
-  Progress progress("Checking " + client::printable(vdi.name), vdi.size);
+  Progress progress("Checking " + client::printable(name), size);
   do {
-    const auto step = client.report_until_done<client::VdiCheckReport>(client::VdiCheck{vdi.name, sum.next});
+    request.first = sum.next;
+    const auto step = client.report_until_done<client::VdiCheckReport>(request);
     if (!step.gets_on_from(sum.next))
       throw CommandError(exit_code::system, "the check does not get on; do all sheep run the same version?");
     const std::uint64_t objects = step.next - std::min(step.next, sum.next);
@@ -39,6 +40,24 @@ Checked check_vdi(Client& client, const client::VdiEntry& vdi) {
     progress.add(objects * limits::object_size);
   } while (sum.next < sum.end);
   return checked;
+}
+
+// Its own objects, without those that it shares with its ancestors.
+Checked check_vdi(Client& client, const client::VdiEntry& vdi) {
+  return check_steps(client, vdi.name, vdi.size, client::VdiCheck{vdi.name, 0});
+}
+
+void check_entries(Client& client, const std::vector<client::VdiTreeNode>& nodes, std::vector<Checked>& checked) {
+  for (const auto& node : nodes) {
+    try {
+      checked.push_back(check_steps(client, entry_name(node), node.size, client::EntryCheck{node.vid, 0}));
+    } catch (const NotSupported&) {
+      fmt::print(stderr, "warning: {} is of an older release, and has not checked inherited data\n", client.where());
+      return;
+    } catch (const CommandError& error) {
+      if (error.code != exit_code::missing) throw;  // given back meanwhile
+    }
+  }
 }
 
 json as_json(const Checked& checked) {
@@ -118,15 +137,24 @@ void print_advice(const std::vector<Checked>& disks) {
 }
 
 void check_one(const Options& options, Client& client, const std::string& name) {
-  const std::vector<Checked> checked{check_vdi(client, find_vdi(client, name))};
+  const auto vdi = find_vdi(client, name);
+  std::vector<Checked> checked{check_vdi(client, vdi)};
+  // The tree is read now: a snapshot that was taken meanwhile has objects that the disk had.
+  const auto tree = vdi_tree(client);
+  const auto now = std::ranges::find(tree, name, &client::VdiTreeNode::name);
+  check_entries(client, ancestors_of(tree, now == tree.end() ? vdi.vid : now->vid), checked);
+  Checked all{name, {}};
+  for (const Checked& each : checked) all.found.add(each.found);
   if (options.json) {
-    fmt::print("{}\n", as_json(checked.front()).dump(2));
+    json out = as_json(all);
+    for (const Checked& each : checked) out["parts"].push_back(as_json(each));
+    fmt::print("{}\n", out.dump(2));
   } else {
     print_table(checked);
     print_advice(checked);
-    if (checked.front().good()) fmt::print("{}\n", toned(Tone::good, "Every copy is good."));
+    if (all.good()) fmt::print("{}\n", toned(Tone::good, "Every copy is good."));
   }
-  if (!checked.front().good()) throw CommandError(exit_code::unhealthy, "");
+  if (!all.good()) throw CommandError(exit_code::unhealthy, "");
 }
 
 // --- The cluster
@@ -176,6 +204,11 @@ std::vector<Checked> check_all(Client& client) {
       if (error.code != exit_code::missing) throw;  // deleted meanwhile
     }
   }
+  std::set<std::string> done;
+  for (const Checked& each : checked) done.insert(each.name);
+  auto rest = vdi_tree(client);
+  std::erase_if(rest, [&](const auto& node) { return done.contains(node.name); });
+  check_entries(client, rest, checked);
   return checked;
 }
 
@@ -227,10 +260,11 @@ void add_check_commands(CLI::App& app, const Options& options, Client& client) {
                     "Then check and repair every VDI, as `dog vdi check` does, and say what is wrong still");
   cluster->callback([&options, &client, repair] { check_cluster(options, client, *repair); });
 
-  auto* vdi = app.get_subcommand("vdi")->add_subcommand("check",
-                                                        "Read every copy of a VDI, repair damaged blocks and make "
-                                                        "copies whole; exit code 6 if something stays wrong, or it "
-                                                        "cannot be known what is right");
+  auto* vdi = app.get_subcommand("vdi")->add_subcommand(
+      "check",
+      "Read every copy of a VDI and its ancestors, repair damaged blocks and make "
+      "copies whole; exit code 6 if something stays wrong, or it "
+      "cannot be known what is right");
   vdi->footer(examples({{"dog vdi check disk", "what was read, found and repaired; clients may work meanwhile"}}));
   auto name = std::make_shared<std::string>();
   vdi->add_option("name", *name, "Name of the VDI")->required()->type_name("NAME");

@@ -12,6 +12,7 @@
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/table.hpp"
+#include "core/base/codec.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
@@ -23,6 +24,7 @@ namespace {
 using client::format_size;
 struct InsideArguments {
   std::string name;
+  std::string second;  // in `object map NAME` and `object location NAME`
   std::uint64_t object = 0;
   bool all = false;
   unsigned interval_s = 0, count = 0;
@@ -43,8 +45,26 @@ std::vector<std::uint64_t> objects_of(Client& client, const client::VdiEntry& vd
   return found;
 }
 
-void list_objects(const Options& options, Client& client, const InsideArguments& arguments) {
-  const auto objects = objects_of(client, find_vdi(client, arguments.name));
+// For what only a disk's owner knows, in commands that have to answer also while the disk is not served.
+Options impatient(Options options) {
+  options.timeout_s = std::min(options.timeout_s, 3);
+  return options;
+}
+
+// The entry that has the data of each object, or 0.
+std::vector<Vid> sources_of(Client& client, const std::string& name, std::uint64_t first, std::uint32_t count) {
+  const std::string bytes = client.bytes(client.call(client::VdiSources{name, first, count}));
+  Reader reader(bytes);
+  std::vector<Vid> sources(count);
+  for (Vid& source : sources) source = reader.u32();
+  return sources;
+}
+
+// `only`: no other object than this one.
+void list_objects(const Options& options, Client& client, const InsideArguments& arguments,
+                  std::optional<std::uint64_t> only) {
+  auto objects = objects_of(client, find_vdi(client, arguments.name));
+  if (only) std::erase_if(objects, [&](std::uint64_t object) { return object != *only; });
   // Runs of numbers that follow each other.
   struct Run {
     std::uint64_t first = 0, count = 0;
@@ -74,10 +94,37 @@ void list_objects(const Options& options, Client& client, const InsideArguments&
              client::printable(arguments.name));
 }
 
+struct Tracked {
+  client::ObjectPlaces places;
+  std::string ancestor;  // whose object it is; empty: the disk's own
+};
+
+Tracked find_object(const Options& options, Client& client, const std::string& name, std::uint64_t object) {
+  const Tracked own{client.report<client::ObjectPlaces>(client::VdiTrack{name, object}), {}};
+  const Options briefly = impatient(options);
+  Client asked(briefly);
+  try {
+    const auto tree = vdi_tree(asked);
+    const auto disk = std::ranges::find(tree, name, &client::VdiTreeNode::name);
+    if (disk == tree.end() || disk->parent == 0) return own;
+    const auto holder = std::ranges::find(tree, sources_of(asked, name, object, 1).front(), &client::VdiTreeNode::vid);
+    if (holder == tree.end() || holder == disk) return own;
+    return {asked.report<client::ObjectPlaces>(client::EntryTrack{holder->vid, object}), entry_name(*holder)};
+  } catch (const CommandError& error) {
+    fmt::print(stderr, "warning: the object may be an ancestor's, and lie elsewhere: {}\n",
+               client::printable(error.what()));
+    return own;
+  }
+}
+
 void track(const Options& options, Client& client, const InsideArguments& arguments) {
-  const auto places = client.report<client::ObjectPlaces>(client::VdiTrack{arguments.name, arguments.object});
+  const auto [places, ancestor] = find_object(options, client, arguments.name, arguments.object);
   if (options.json) {
-    json out = {{"name", arguments.name}, {"object", arguments.object}, {"oid", places.oid}, {"epochs", json::array()}};
+    json out = {{"name", arguments.name},
+                {"object", arguments.object},
+                {"oid", places.oid},
+                {"inherited_from", ancestor.empty() ? json() : json(ancestor)},
+                {"epochs", json::array()}};
     for (const auto& epoch : places.epochs)
       out["epochs"].push_back({{"epoch", epoch.epoch}, {"nodes", epoch.nodes}, {"away", epoch.away}});
     fmt::print("{}\n", out.dump(2));
@@ -92,13 +139,42 @@ void track(const Options& options, Client& client, const InsideArguments& argume
     }
     table.add({{std::to_string(epoch.epoch)}, {nodes.empty() ? "nobody" : nodes}});
   }
-  fmt::print("Object {} of VDI '{}' is {}\n{}", arguments.object, client::printable(arguments.name), places.oid,
-             table.text());
+  fmt::print("Object {} of VDI '{}' is {}{}\n{}", arguments.object, client::printable(arguments.name), places.oid,
+             ancestor.empty() ? "" : ", inherited from " + client::printable(ancestor), table.text());
   if (places.epochs.size() > 1)
     fmt::print("The earlier epochs still matter: not every object has all its copies since then.\n");
 }
 
+// Also as the original writes it: `object map NAME`, `object location NAME -i N`.
+void show_objects(const Options& options, Client& client, InsideArguments arguments, bool indexed) {
+  const std::string what = arguments.second.empty() ? "" : std::exchange(arguments.name, arguments.second);
+  if (what == "map" || (what.empty() && !indexed))
+    return list_objects(options, client, arguments, indexed ? std::optional(arguments.object) : std::nullopt);
+  if (!indexed || (!what.empty() && what != "location"))
+    throw CommandError(exit_code::usage,
+                       "write one of: dog vdi object [map] NAME, dog vdi object location NAME -i OBJECT");
+  track(options, client, arguments);
+}
+
 // --- Space
+
+UsedSpace space_of(std::uint64_t copies_or_strips, Redundancy redundancy) {
+  return {(copies_or_strips + redundancy.size() - 1) / redundancy.size() * limits::object_size,
+          copies_or_strips * limits::object_size / redundancy.data};
+}
+
+std::uint64_t shared_bytes(Client& client, const SpaceUse& use, const client::VdiEntry& vdi) {
+  const std::uint64_t end = (vdi.size + limits::object_size - 1) / limits::object_size;
+  std::uint64_t objects = 0;
+  for (std::uint64_t first = 0; first < end; first += client::max_mapped_objects) {
+    const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(end - first, client::max_mapped_objects));
+    for (const Vid source : sources_of(client, vdi.name, first, count)) {
+      const auto heir = use.heirs.find(source);
+      if (source != 0 && (heir == use.heirs.end() ? source : heir->second) != vdi.vid) ++objects;
+    }
+  }
+  return std::min(objects * limits::object_size, vdi.size);
+}
 
 void usage(const Options& options, Client& client, const InsideArguments& arguments) {
   auto vdis = arguments.name.empty() ? all_vdis(client, arguments.all)
@@ -106,21 +182,32 @@ void usage(const Options& options, Client& client, const InsideArguments& argume
   const auto used = used_space(options, client);
   json out = json::array();
   using Align = Table::Align;
-  Table table({{"NAME"}, {"SIZE", Align::right}, {"USED", Align::right}, {"ON NODES", Align::right}});
+  Table table(
+      {{"NAME"}, {"SIZE", Align::right}, {"USED", Align::right}, {"SHARED", Align::right}, {"ON NODES", Align::right}});
+  const auto shared = shared_space(options, used, vdis);
   std::uint64_t size = 0, data = 0, raw = 0;
-  for (const auto& vdi : vdis) {
+  for (std::size_t i = 0; i < vdis.size(); ++i) {
+    const auto& vdi = vdis[i];
     const UsedSpace space = used.of(vdi);
     size += vdi.size;
     data += space.data;
     raw += space.raw;
-    out.push_back({{"name", vdi.name}, {"size", vdi.size}, {"used", space.data}, {"used_on_nodes", space.raw}});
-    table.add({{vdi.name}, {format_size(vdi.size)}, {format_size(space.data)}, {format_size(space.raw)}});
+    out.push_back({{"name", vdi.name},
+                   {"size", vdi.size},
+                   {"used", space.data},
+                   {"shared", shared[i] ? json(*shared[i]) : json()},
+                   {"used_on_nodes", space.raw}});
+    table.add({{vdi.name},
+               {format_size(vdi.size)},
+               {format_size(space.data)},
+               known_size_cell(shared[i]),
+               {format_size(space.raw)}});
   }
   if (options.json) {
     fmt::print("{}\n", out.dump(2));
     return;
   }
-  if (vdis.size() > 1) table.add({{"all"}, {format_size(size)}, {format_size(data)}, {format_size(raw)}});
+  if (vdis.size() > 1) table.add({{"all"}, {format_size(size)}, {format_size(data)}, {""}, {format_size(raw)}});
   fmt::print("{}", table.text());
   for (const auto& node : used.silent)
     fmt::print(stderr, "dog: node {} does not answer; its part is not counted\n", node);
@@ -328,26 +415,56 @@ SpaceUse used_space(const Options& options, Client& client) {
     }
     for (const auto& disk : answer.report->disks) use.objects[disk.vid] += disk.objects;
   }
-  // What a deleted snapshot holds belongs to the first of those who share it.
+  const auto tree = whole_tree(client);
   std::map<std::uint32_t, const client::VdiTreeNode*> by_vid;
-  const auto tree = vdi_tree(client);
-  for (const auto& node : tree) by_vid[node.vid] = &node;
-  for (const auto& node : tree) {
+  for (const auto& node : tree.nodes) by_vid[node.vid] = &node;
+  for (const auto& node : tree.nodes) {
+    if (node.parent != 0) use.children.insert(node.vid);
     if (node.name.empty()) continue;
-    for (auto up = by_vid.find(node.parent); up != by_vid.end() && up->second->name.empty();
-         up = by_vid.find(up->second->parent))
-      if (const auto hidden = use.objects.find(up->first); hidden != use.objects.end())
-        use.objects[node.vid] += std::exchange(hidden->second, 0);
+    auto up = by_vid.find(node.parent);
+    while (up != by_vid.end() && up->second->name.empty() && use.heirs.emplace(up->first, node.vid).second)
+      up = by_vid.find(up->second->parent);
+  }
+  std::map<std::uint32_t, Redundancy> redundancies;
+  for (const auto& entry : tree.hidden) redundancies.emplace(entry.vid, redundancy_of(entry.copies, entry.policy));
+  for (const auto& [hidden, heir] : use.heirs) {
+    const auto redundancy = redundancies.find(hidden);
+    if (redundancy == redundancies.end()) {  // an older sheep does not tell it; the heir's is the best guess
+      use.objects[heir] += use.objects[hidden];
+      continue;
+    }
+    const UsedSpace space = space_of(use.objects[hidden], redundancy->second);
+    use.inherited[heir].data += space.data;
+    use.inherited[heir].raw += space.raw;
   }
   return use;
 }
 
 UsedSpace SpaceUse::of(const client::VdiEntry& vdi) const {
-  const auto at = objects.find(vdi.vid);
-  if (at == objects.end()) return {};
-  const Redundancy redundancy = redundancy_of(vdi.copies, vdi.policy);
-  const std::uint64_t whole = (at->second + redundancy.size() - 1) / redundancy.size() * limits::object_size;
-  return {std::min(whole, vdi.size), at->second * limits::object_size / redundancy.data};
+  const UsedSpace own =
+      space_of(objects.contains(vdi.vid) ? objects.at(vdi.vid) : 0, redundancy_of(vdi.copies, vdi.policy));
+  const UsedSpace more = inherited.contains(vdi.vid) ? inherited.at(vdi.vid) : UsedSpace{};
+  return {std::min(own.data + more.data, vdi.size), own.raw + more.raw};
+}
+
+std::vector<std::optional<std::uint64_t>> shared_space(const Options& options, const SpaceUse& use,
+                                                       const std::vector<client::VdiEntry>& vdis) {
+  constexpr std::uint64_t largest = std::uint64_t{16} << 40;  // 64 requests
+  const Options briefly = impatient(options);
+  Client client(briefly);
+  std::vector<std::optional<std::uint64_t>> shared(vdis.size());
+  bool answers = true;
+  for (std::size_t i = 0; i < vdis.size(); ++i) {
+    try {
+      if (!use.children.contains(vdis[i].vid))
+        shared[i] = 0;
+      else if (answers && vdis[i].size <= largest)
+        shared[i] = shared_bytes(client, use, vdis[i]);
+    } catch (const CommandError& error) {
+      answers = error.code == exit_code::missing;  // nobody wants to wait for each of a thousand disks
+    }
+  }
+  return shared;
 }
 
 void add_inside_commands(CLI::App& app, const Options& options, Client& client) {
@@ -372,12 +489,17 @@ void add_inside_commands(CLI::App& app, const Options& options, Client& client) 
   sub->callback([&options, &client, arguments] { usage(options, client, *arguments); });
 
   sub = command("object", "Which objects of a VDI hold data");
-  sub->footer(examples({{"dog vdi object disk", "objects are 4 MB each, counted from 0"}}));
-  sub->callback([&options, &client, arguments] { list_objects(options, client, *arguments); });
+  sub->footer(examples({{"dog vdi object disk", "objects are 4 MB each, counted from 0"},
+                        {"dog vdi object map disk", "the same"},
+                        {"dog vdi object location disk -i 17", "the same as: dog vdi track disk 17"}}));
+  sub->add_option("vdi", arguments->second, "The VDI, if the first word is map or location")->type_name("NAME");
+  const CLI::Option* index = sub->add_option("-i,--index", arguments->object, "Only this object")->type_name("OBJECT");
+  sub->callback(
+      [&options, &client, arguments, index] { show_objects(options, client, *arguments, index->count() > 0); });
 
   sub = command("track", "Who holds an object, and who did before");
   sub->footer(examples({{"dog vdi track disk 17", "in each epoch since every object had all its copies"}}));
-  sub->add_option("object", arguments->object, "Its number: offset / 4 MB")->required()->type_name("OBJECT");
+  sub->add_option("object,-i,--index", arguments->object, "Its number: offset / 4 MB")->required()->type_name("OBJECT");
   sub->callback([&options, &client, arguments] { track(options, client, *arguments); });
 
   sub = command("stat", "What clients do to a VDI: rates and latencies");

@@ -29,7 +29,7 @@ void print_made(const Options& options, Client& client, const std::string& name,
     fmt::print("{}\n", text);
     return;
   }
-  const auto vdi = find_vdi(client, name);
+  const auto vdi = find_changed(client, name, "the command has succeeded");
   fmt::print("{}\n", json({{"name", vdi.name}, {"vid", vdi.vid}, {"size", vdi.size}}).dump(2));
 }
 
@@ -47,6 +47,9 @@ std::string same_as_now(const Options& options, Client& client, const std::strin
 
 void snapshot(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.tag);
+  if (arguments.tag.starts_with('.'))
+    throw CommandError(exit_code::usage,
+                       "tags that begin with a dot belong to the system, and `dog vdi list` hides them");
   if (const std::string same = arguments.only_if_changed ? same_as_now(options, client, arguments.name) : "";
       !same.empty()) {
     print_made(options, client, same, fmt::format("Nothing has changed since '{}'; no snapshot was taken.", same));
@@ -182,21 +185,42 @@ void graph(Client& client, const SnapshotArguments& arguments) {
 
 }  // namespace
 
-void take_snapshot(Client& client, const std::string& vdi, const std::string& tag) {
+client::VdiEntry take_snapshot(Client& client, const std::string& vdi, const std::string& tag) {
   client.call(client::VdiSnapshot{vdi, tag});
-  while (!find_vdi(client, vdi + "@" + tag).ready) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  const std::string name = vdi + "@" + tag;
+  while (true) {
+    const auto snapshot = find_changed(client, name, fmt::format("the snapshot '{}' was taken", name));
+    if (snapshot.ready) return snapshot;
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
 }
 
-std::vector<VdiTreeNode> vdi_tree(Client& client) {
-  std::vector<VdiTreeNode> nodes;
+client::VdiTreePage whole_tree(Client& client) {
+  client::VdiTreePage all;
   for (std::uint32_t next = 0;;) {
     auto page = client.report<client::VdiTreePage>(client::VdiTree{next});
-    std::ranges::move(page.nodes, std::back_inserter(nodes));
+    std::ranges::move(page.nodes, std::back_inserter(all.nodes));
+    std::ranges::move(page.hidden, std::back_inserter(all.hidden));
     if (page.next_vid <= next) break;
     next = page.next_vid;
   }
-  std::ranges::sort(nodes, {}, [](const VdiTreeNode& node) { return std::pair(node.order, node.vid); });
-  return nodes;
+  std::ranges::sort(all.nodes, {}, [](const VdiTreeNode& node) { return std::pair(node.order, node.vid); });
+  return all;
+}
+
+std::vector<VdiTreeNode> vdi_tree(Client& client) { return whole_tree(client).nodes; }
+
+std::vector<VdiTreeNode> ancestors_of(const std::vector<VdiTreeNode>& tree, std::uint32_t vid) {
+  std::map<std::uint32_t, const VdiTreeNode*> left;
+  for (const VdiTreeNode& node : tree) left[node.vid] = &node;
+  std::vector<VdiTreeNode> found;
+  for (auto at = left.extract(vid); at; at = left.extract(at.mapped()->parent))
+    if (at.key() != vid) found.push_back(*at.mapped());
+  return found;
+}
+
+std::string entry_name(const VdiTreeNode& node) {
+  return node.name.empty() ? fmt::format("(deleted {:06x})", node.vid) : node.name;
 }
 
 void add_snapshot_commands(CLI::App& app, const Options& options, Client& client) {
@@ -228,7 +252,8 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
   rollback_command->footer(
       examples({{"dog vdi rollback disk -s monday", "what was written since then is lost, the snapshots stay"}}));
   tag(rollback_command);
-  rollback_command->add_flag("-f,--force", arguments->force, "Although clients use it, who then get errors");
+  rollback_command->add_flag("-f,--force", arguments->force,
+                             "Although it is locked, or clients use it, who then get errors");
   rollback_command->add_flag("-n,--dry-run", arguments->dry_run, "Only say what would be done");
   rollback_command->callback([&options, &client, arguments] { rollback(options, client, *arguments); });
 

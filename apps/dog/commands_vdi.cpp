@@ -78,7 +78,7 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   const auto result = client.call(client::VdiCreate{arguments.name, size, wish.copies, wish.policy});
   const auto* vdi = std::get_if<client::VdiId>(&result);
   if (!vdi) throw CommandError(exit_code::system, "the answer makes no sense; does the sheep run another version?");
-  const auto made = find_vdi(client, arguments.name);
+  const auto made = find_changed(client, arguments.name, "the VDI was created");
   if (options.json)
     fmt::print("{}\n", as_json(made).dump(2));
   else
@@ -88,7 +88,10 @@ void create(const Options& options, Client& client, const VdiArguments& argument
 
 // All of them, or none if one is not there or in use.
 void remove(const Options& options, Client& client, const VdiArguments& arguments) {
-  std::vector<std::string> names = arguments.names;
+  std::vector<std::string> names;
+  std::set<std::string> seen;
+  for (const std::string& name : arguments.names)
+    if (seen.insert(name).second) names.push_back(name);
   if (arguments.tag) {
     expect_name(*arguments.tag);  // an empty one must not come to mean the disk
     for (std::string& name : names) name += "@" + *arguments.tag;
@@ -141,15 +144,20 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   if (wish.copies == 0 && wish.policy == 0)
     throw CommandError(exit_code::usage, "say what the VDI is to have: --copies N or --copy-policy D:P");
+  const auto keeping = std::ranges::count_if(all_vdis(client, false), [&](const auto& each) {
+    return each.name.starts_with(arguments.name + "@") &&
+           redundancy_of(each.copies, each.policy) != redundancy_of(wish.copies, wish.policy);
+  });
   client.call(client::VdiAlterCopy{arguments.name, wish.copies, wish.policy});
-  auto vdi = find_vdi(client, arguments.name);
+  const auto look = [&] { return find_changed(client, arguments.name, "the change has begun, and goes on by itself"); };
+  auto vdi = look();
   if (!arguments.no_wait && is_changing(vdi)) {
     Progress progress("Moving", vdi.objects * limits::object_size);
     for (std::uint64_t moved = 0; is_changing(vdi);) {
       if (vdi.moved > moved) progress.add((vdi.moved - moved) * limits::object_size);
       moved = std::max(moved, vdi.moved);
       std::this_thread::sleep_for(std::chrono::milliseconds(250));
-      vdi = find_vdi(client, arguments.name);
+      vdi = look();
     }
     if (redundancy_of(vdi.copies, vdi.policy) != redundancy_of(wish.copies, wish.policy))
       throw CommandError(exit_code::failed, fmt::format("VDI '{}' has {}: it was made anew or changed again meanwhile",
@@ -162,6 +170,9 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
                redundancy_text(vdi));
   else
     fmt::print("VDI '{}' has {} now.\n", arguments.name, redundancy_text(vdi));
+  if (keeping > 0 && !options.json)
+    fmt::print("Snapshots keep the redundancy that they have: {} of this VDI {} another.\n", keeping,
+               keeping == 1 ? "has" : "have");
 }
 
 void list(const Options& options, Client& client, const VdiArguments& arguments) {
@@ -177,6 +188,12 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
   if (arguments.sort == "size") std::ranges::stable_sort(vdis, std::greater(), &client::VdiEntry::size);
   if (arguments.sort == "used")
     std::ranges::stable_sort(vdis, std::greater(), [&](const auto& vdi) { return used.of(vdi).data; });
+  if (arguments.names_only && options.json) {
+    json out = json::array();
+    for (const auto& vdi : vdis) out.push_back(vdi.name);
+    fmt::print("{}\n", out.dump(2));
+    return;
+  }
   if (arguments.names_only) {
     for (const auto& vdi : vdis) fmt::print("{}\n", client::printable(vdi.name));
     return;
@@ -199,21 +216,27 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     return;
   }
   if (vdis.empty() && options.output.empty()) {
-    fmt::print("There are no VDIs. Create one: dog vdi create NAME SIZE\n");
+    if (arguments.name.empty())
+      fmt::print("There are no VDIs. Create one: dog vdi create NAME SIZE\n");
+    else
+      fmt::print("No VDI fits '{}'; `dog vdi list --all` shows those there are.\n", client::printable(arguments.name));
     return;
   }
   using Align = Table::Align;
   std::vector<Table::Column> columns{{"NAME"},   {"SIZE", Align::right}, {"USED", Align::right}, {"REDUNDANCY"},
                                      {"NUMBER"}, {"SERVED BY"}};
-  if (wide) columns.push_back({"CLIENTS"});
+  if (wide) columns.insert(columns.end(), {{"SHARED", Align::right}, {"CLIENTS"}});
+  const auto shared = shared_space(options, used, wide ? vdis : std::vector<client::VdiEntry>());
   Table table(columns);
-  for (const auto& vdi : vdis) {
+  for (std::size_t i = 0; i < vdis.size(); ++i) {
+    const auto& vdi = vdis[i];
     std::vector<Table::Cell> row{{vdi.name},
                                  size_cell(vdi.size),
                                  size_cell(used.of(vdi).data),
                                  {redundancy_text(vdi)},
                                  {fmt::format("{:06x}", vdi.vid)},
                                  {vdi.owner_address.empty() ? "-" : vdi.owner_address}};
+    if (wide) row.push_back(known_size_cell(shared[i]));
     if (wide) row.push_back({users.contains(vdi.name) ? users[vdi.name] : "-"});
     table.add(std::move(row));
   }
@@ -222,12 +245,15 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
 
 void info(const Options& options, Client& client, const VdiArguments& arguments) {
   const auto vdi = find_vdi(client, arguments.name);
-  const UsedSpace used = used_space(options, client).of(vdi);
+  const SpaceUse space = used_space(options, client);
+  const UsedSpace used = space.of(vdi);
+  const auto shared = shared_space(options, space, {vdi}).front();
   const auto users = users_of_disks(options, client, arguments.name);
   if (options.json) {
     json out = as_json(vdi);
     out["used"] = used.data;
     out["used_on_nodes"] = used.raw;
+    out["shared"] = shared ? json(*shared) : json();
     out["clients"] = json::array();
     for (const auto& user : users.users)
       out["clients"].push_back({{"address", user.user.address.empty() ? json() : json(user.user.address)},
@@ -238,9 +264,9 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   }
   fmt::print("Name:       {}\nNumber:     {:06x}\nSize:       {} ({} bytes)\n", client::printable(vdi.name), vdi.vid,
              client::format_size(vdi.size), vdi.size);
-  fmt::print("Used:       {}, {} on the nodes\nRedundancy: {}\nServed by:  {}\n", client::format_size(used.data),
-             client::format_size(used.raw), redundancy_text(vdi),
-             vdi.owner_address.empty() ? "nobody yet" : client::printable(vdi.owner_address));
+  fmt::print("Used:       {}, {} on the nodes\nShared:     {}\nRedundancy: {}\nServed by:  {}\n",
+             client::format_size(used.data), client::format_size(used.raw), known_size_cell(shared).text,
+             redundancy_text(vdi), vdi.owner_address.empty() ? "nobody yet" : client::printable(vdi.owner_address));
   if (vdi.lock != 0 && vdi.lock_client == 0) fmt::print("Locked:     by an operator\n");
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
 }
@@ -249,6 +275,10 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
 
 void expect_unused(const Options& options, Client& client, const std::string& vdi) {
   const auto found = users_of_disks(options, client, vdi);
+  if (found.users.empty() && find_vdi(client, vdi).lock != 0)
+    throw CommandError(
+        exit_code::in_use,
+        fmt::format("VDI '{}' is locked; `dog vdi lock list` shows by whom. Unlock it, or: --force", vdi));
   if (found.users.empty() && found.silent.empty()) return;
   std::string text = found.users.empty() ? fmt::format("whether VDI '{}' is in use is not known", vdi)
                                          : fmt::format("VDI '{}' is in use", vdi);
@@ -271,13 +301,39 @@ void expect_name(const std::string& name) {
   if (!problem.empty()) throw CommandError(exit_code::usage, problem);
 }
 
-client::VdiEntry find_vdi(Client& client, const std::string& name) {
-  if (name.empty()) throw CommandError(exit_code::usage, "a VDI needs a name");
-  const auto page = client.report<client::VdiPage>(client::VdiList{0, name});
+static client::VdiEntry entry_of(const client::VdiPage& page, const std::string& name) {
   if (page.vdis.empty())
     throw CommandError(exit_code::missing,
                        fmt::format("no VDI is called '{}'; `dog vdi list` shows those there are", name));
   return page.vdis.front();
+}
+
+client::VdiEntry find_vdi(Client& client, const std::string& name) {
+  if (name.empty()) throw CommandError(exit_code::usage, "a VDI needs a name");
+  return entry_of(client.report<client::VdiPage>(client::VdiList{0, name}), name);
+}
+
+client::VdiEntry find_changed(Client& client, const std::string& name, const std::string& done) try {
+  return entry_of(client.report_until_done<client::VdiPage>(client::VdiList{0, name}), name);
+} catch (const CommandError& error) {
+  // `not_now` would promise that nothing was done.
+  throw CommandError(error.code == exit_code::not_now ? exit_code::system : error.code,
+                     fmt::format("{}; what became of it is not known: {}", done, error.what()));
+}
+
+bool is_still_there(Client& client, const client::VdiEntry& vdi) {
+  const auto page = client.report_until_done<client::VdiPage>(client::VdiList{0, vdi.name});
+  if (page.vdis.empty()) return false;
+  const std::uint64_t now = page.vdis.front().taken;
+  return now == vdi.taken || now == 0 || vdi.taken == 0;  // an older sheep does not tell it of a disk
+}
+
+void expect_still_there(Client& client, const client::VdiEntry& vdi) {
+  if (!is_still_there(client, vdi))
+    throw CommandError(exit_code::failed,
+                       fmt::format("'{}' was deleted, replaced or rolled back meanwhile, so the data "
+                                   "may be a mix of two disks",
+                                   vdi.name));
 }
 
 std::uint64_t size_argument(const std::string& text, const char* what) {
@@ -321,8 +377,19 @@ RedundancyWish redundancy_wish(unsigned copies, const std::string& policy) {
 }
 
 void add_redundancy_options(CLI::App* command, unsigned& copies, std::string& policy, const std::string& what) {
-  command->add_option("-c,--copies", copies, "Copies of every object" + what)
-      ->check(CLI::Range(1u, static_cast<unsigned>(limits::max_copies)))
+  // The original writes an erasure code as -c 4:2.
+  const auto take = [command, &copies, &policy](const std::string& text) {
+    if (command->count("--copy-policy") > 0)
+      throw CommandError(exit_code::usage, "either --copies or --copy-policy, not both");
+    if (text.contains(':'))
+      policy = text;
+    else
+      CLI::detail::lexical_cast(text, copies);
+  };
+  const CLI::Range range(1u, static_cast<unsigned>(limits::max_copies));
+  const auto problem = [range](std::string& text) { return text.contains(':') ? std::string() : range(text); };
+  command->add_option_function<std::string>("-c,--copies", take, "Copies of every object" + what)
+      ->check(CLI::Validator(problem, range.get_description()))
       ->type_name("N");
   command
       ->add_option("--copy-policy", policy,
@@ -361,7 +428,7 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
                 {"dog vdi resize disk +10G", "10 GB more than now"},
                 {"dog vdi resize disk 10G --allow-shrink", "what lies behind the first 10 GB is lost"}}));
   resize_command->add_flag("--allow-shrink", arguments->allow_shrink, "Lose what lies behind the new end");
-  resize_command->add_flag("--force", arguments->force, "Make it smaller although clients use it");
+  resize_command->add_flag("--force", arguments->force, "Make it smaller although clients use it, or it is locked");
   resize_command->add_flag("-n,--dry-run", arguments->dry_run, "Only say what would be done");
   resize_command->add_option("size", arguments->size, "In bytes, or with K, M, G, T or P; +10G: so much more")
       ->required()
@@ -374,6 +441,7 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
                 {"dog vdi alter-copy disk -c 3 --no-wait", "three copies; goes on by itself"}}));
   add_redundancy_options(alter_command, arguments->copies, arguments->policy);
   alter_command->add_flag("--no-wait", arguments->no_wait, "Return when it has begun");
+  alter_command->add_flag("--wait")->description("Return when it is done; the default")->excludes("--no-wait");
   alter_command->callback([&options, &client, arguments] { alter_copy(options, client, *arguments); });
 
   auto* delete_command = vdi->add_subcommand("delete", "Delete VDIs and all their data")->alias("rm");
@@ -381,7 +449,8 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
   delete_command->footer(examples({{"dog vdi delete disk", "refused while clients are connected; its snapshots stay"},
                                    {"dog vdi delete disk --force", "although somebody uses it, who then gets errors"},
                                    {"dog vdi delete disk@monday", "a snapshot; what others share with it stays"}}));
-  delete_command->add_flag("--force", arguments->force, "Also if clients use it, or hold it exclusively");
+  delete_command->add_flag("--force", arguments->force, "Also if clients use it, or it is locked");
+  delete_command->add_flag("-y,--yes")->description("Changes nothing: no question is asked");
   delete_command
       ->add_option_function<std::string>(
           "-s,--snapshot", [arguments](const std::string& tag) { arguments->tag = tag; }, "The same as NAME@TAG")
