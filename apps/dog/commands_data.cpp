@@ -9,13 +9,16 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <vector>
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/interruption.hpp"
+#include "apps/dog/output_file.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/transfer.hpp"
 #include "core/client/printable_text.hpp"
@@ -31,7 +34,7 @@ struct DataArguments {
   std::string name, offset, length, file, format;
   unsigned copies = 0;
   std::string policy;
-  bool force = false, skip_lost = false;
+  bool force = false, skip_lost = false, allow_backing = false;
 };
 
 // The range that OFFSET and LENGTH name; without LENGTH to the end of the VDI.
@@ -77,34 +80,52 @@ void read(const Options& options, Client& client, const DataArguments& arguments
   if (isatty(STDOUT_FILENO) == 1)
     throw CommandError(exit_code::usage,
                        "a terminal is no place for a disk's bytes; send them to a file or a program: > FILE");
-  copy_out(options, arguments.name, range_of(find_vdi(client, arguments.name), arguments), STDOUT_FILENO,
-           arguments.skip_lost);
+  const auto vdi = find_vdi(client, arguments.name);
+  copy_out(options, vdi.name, range_of(vdi, arguments), STDOUT_FILENO, arguments.skip_lost);
+  expect_still_there(client, vdi);
 }
 
-// Until the range is full or the file ends; returns how many bytes came.
-std::uint64_t copy_in(const Options& options, const std::string& name, const Range& range, int fd,
-                      std::uint64_t expected) {
+// Until the range is full or the file ends; returns how many bytes came. `head` was read from the file before.
+std::uint64_t copy_in(const Options& options, Client& client, const client::VdiEntry& vdi, const Range& range, int fd,
+                      std::uint64_t expected, std::string head = {}) {
+  using Clock = std::chrono::steady_clock;
   Progress progress("Writing", expected);
-  DiskWriter writer(options, name);
+  DiskWriter writer(options, vdi.name);
+  // A disk that has taken the name meanwhile must not get all the rest.
+  auto looked = Clock::now();
+  const auto look_now_and_then = [&] {
+    if (Clock::now() - looked < std::chrono::seconds(1)) return;
+    expect_still_there(client, vdi);
+    looked = Clock::now();
+  };
   std::uint64_t at = range.begin;
   while (at < range.end) {
     if (const std::uint64_t hole = skip_hole(fd, range.end - at); hole > 0) {
+      look_now_and_then();
       writer.zeros(at, hole);
       at += hole;
       progress.add(hole);
       continue;
     }
-    std::string data(step(at, range.end), '\0');
-    const std::size_t wanted = data.size();
-    data.resize(read_fully(fd, data.data(), wanted));
+    const std::size_t wanted = step(at, range.end), begun = head.size();
+    std::string data = std::exchange(head, {});
+    data.resize(wanted);
+    data.resize(begun + read_fully(fd, data.data() + begun, wanted - begun));
     const std::size_t have = data.size();
+    look_now_and_then();
     if (have > 0) writer.write(at, std::move(data));
     at += have;
     progress.add(have);
     if (have < wanted) break;
   }
   writer.finish();
+  expect_still_there(client, vdi);
   return at - range.begin;
+}
+
+bool has_more(int fd) {
+  char more = 0;
+  return read_fully(fd, &more, 1) > 0;
 }
 
 void write(const Options& options, Client& client, const DataArguments& arguments) {
@@ -123,15 +144,14 @@ void write(const Options& options, Client& client, const DataArguments& argument
                        fmt::format("offset {} is the end of the VDI: nothing fits behind it", arguments.offset));
   struct stat file{};
   const bool regular = fstat(STDIN_FILENO, &file) == 0 && S_ISREG(file.st_mode);
-  const std::uint64_t written = copy_in(options, arguments.name, range, STDIN_FILENO,
+  const std::uint64_t written = copy_in(options, client, vdi, range, STDIN_FILENO,
                                         !arguments.length.empty() ? room
                                         : regular                 ? static_cast<std::uint64_t>(file.st_size)
                                                                   : 0);
   if (written < room && !arguments.length.empty())
     throw CommandError(exit_code::failed,
                        fmt::format("standard input ended after {} bytes, of {}; those were written", written, room));
-  char more = 0;
-  if (arguments.length.empty() && written == room && read_fully(STDIN_FILENO, &more, 1) > 0)
+  if (arguments.length.empty() && written == room && has_more(STDIN_FILENO))
     throw CommandError(exit_code::full,
                        fmt::format("standard input holds more than fits; the first {} bytes were written", written));
   if (options.json)
@@ -201,23 +221,15 @@ void export_image(const Options& options, Client& client, const DataArguments& a
   if (to_stdout && !is_raw(format))
     throw CommandError(exit_code::usage, "only a raw image can go to standard output: qcow2 needs a file");
   if (to_stdout) return read(options, client, arguments);
-  const int flags = O_WRONLY | O_CREAT | O_CLOEXEC | (arguments.force ? O_TRUNC : O_EXCL);
-  const FileDescriptor file(::open(arguments.file.c_str(), flags, 0600));
-  if (file.fd < 0)
-    throw CommandError(errno == EEXIST ? exit_code::exists : exit_code::system,
-                       fmt::format("cannot make {}: {}{}", arguments.file, std::strerror(errno),
-                                   errno == EEXIST ? "; --force replaces it" : ""));
   const Interruptible interruptible;
-  try {
-    if (is_raw(format))
-      copy_out(options, arguments.name, {0, vdi.size}, file.fd, arguments.skip_lost);
-    else
-      run({"qemu-img", "convert", "--image-opts", "-O", format, nbd_options(options, client, arguments.name),
-           arguments.file});
-  } catch (const CommandError&) {
-    ::unlink(arguments.file.c_str());
-    throw;
-  }
+  OutputFile file(arguments.file, arguments.force);
+  if (is_raw(format))
+    copy_out(options, arguments.name, {0, vdi.size}, file.fd(), arguments.skip_lost);
+  else
+    run({"qemu-img", "convert", "--image-opts", "-O", format, nbd_options(options, client, arguments.name),
+         file.path()});
+  expect_still_there(client, vdi);
+  file.commit();
   struct stat made{};
   ::stat(arguments.file.c_str(), &made);
   const auto taken = static_cast<std::uint64_t>(made.st_blocks) * 512;
@@ -233,6 +245,78 @@ void export_image(const Options& options, Client& client, const DataArguments& a
                client::format_size(vdi.size), arguments.file, client::format_size(taken));
 }
 
+// As qemu-img calls it, by the first sector of an image.
+std::string format_of(std::string_view head) {
+  using namespace std::string_view_literals;
+  struct Magic {
+    std::size_t at;
+    std::string_view bytes, format;
+  };
+  static constexpr Magic magics[] = {{0, "QFI\xfb\0\0\0\1"sv, "qcow"},
+                                     {0, "QFI\xfb", "qcow2"},
+                                     {0, "QED\0"sv, "qed"},
+                                     {0, "KDMV", "vmdk"},
+                                     {0, "COWD", "vmdk"},
+                                     {0, "# Disk DescriptorFile", "vmdk"},
+                                     {0, "vhdxfile", "vhdx"},
+                                     {0, "conectix", "vpc"},
+                                     {64, "\x7f\x10\xda\xbe", "vdi"}};
+  for (const Magic& magic : magics)
+    if (head.size() > magic.at && head.substr(magic.at).starts_with(magic.bytes)) return std::string(magic.format);
+  return "raw";
+}
+
+// Of the formats that qemu-img reads, only qcow2 is taken unasked: a guest can make its raw disk look like any.
+std::string import_format(const DataArguments& arguments, std::string_view head, bool is_file) {
+  const std::string format = arguments.format.empty() ? format_of(head) : arguments.format;
+  if (!is_raw(format) && !is_file)
+    throw CommandError(exit_code::usage,
+                       fmt::format("only a raw image can come from standard input or a pipe: {} needs a file. To take "
+                                   "the bytes as they are: --format raw",
+                                   format));
+  if (arguments.format.empty() && !is_raw(format) && format != "qcow2")
+    throw CommandError(exit_code::usage,
+                       fmt::format("{0} looks like a {1} image: say --format {1}, or --format raw to take the bytes as "
+                                   "they are",
+                                   arguments.file, format));
+  return format;
+}
+
+// Another file that the image gets data from, as `qemu-img info` describes it; empty: none.
+std::string other_file_of(const json& image, const std::string& path) {
+  if (image.contains("backing-filename")) return image.value("backing-filename", "");
+  const json details = image.value(json::json_pointer("/format-specific/data"), json::object());
+  if (details.contains("data-file")) return details.value("data-file", "");
+  for (const json& extent : details.value("extents", json::array()))
+    if (extent.value("filename", path) != path) return extent.value("filename", path);
+  return {};
+}
+
+// How large the disk in the image is. Throws if the image names other files, and may not.
+std::uint64_t examine_image(const DataArguments& arguments, const std::string& path, const std::string& format) {
+  const auto image = json::parse(run({"qemu-img", "info", "--output=json", "-f", format, path}, true), nullptr, false);
+  if (!image.is_object() || !image.contains("virtual-size"))
+    throw CommandError(exit_code::system, "qemu-img does not say how large the image is");
+  if (const std::string other = other_file_of(image, path); !other.empty() && !arguments.allow_backing)
+    throw CommandError(exit_code::failed,
+                       fmt::format("{} takes data from another file, {}; if that may be read: --allow-backing",
+                                   arguments.file, other));
+  return image["virtual-size"].get<std::uint64_t>();
+}
+
+// `holds`: the bytes of the image, if they are known beforehand.
+std::uint64_t import_size(const DataArguments& arguments, std::optional<std::uint64_t> holds) {
+  if (!holds && arguments.length.empty())
+    throw CommandError(exit_code::usage, "say how large the VDI is to be, since a pipe does not tell: --size");
+  const std::uint64_t size = arguments.length.empty() ? *holds : size_argument(arguments.length, "size");
+  if (size < holds.value_or(0))
+    throw CommandError(exit_code::usage,
+                       fmt::format("{} holds {} ({} bytes), which is more than --size {}", arguments.file,
+                                   client::format_size(*holds), *holds, arguments.length));
+  if (size == 0) throw CommandError(exit_code::usage, fmt::format("{} is empty", arguments.file));
+  return (size + limits::sector_size - 1) / limits::sector_size * limits::sector_size;
+}
+
 void import_image(const Options& options, Client& client, const DataArguments& arguments) {
   expect_name(arguments.name);
   const bool from_stdin = arguments.file == "-";
@@ -240,46 +324,37 @@ void import_image(const Options& options, Client& client, const DataArguments& a
   struct stat about{};
   if (file.fd < 0 || ::fstat(file.fd, &about) != 0)
     throw CommandError(exit_code::system, fmt::format("cannot read {}: {}", arguments.file, std::strerror(errno)));
-  std::string format = arguments.format;
-  std::uint64_t size = static_cast<std::uint64_t>(about.st_size);
-  if (S_ISBLK(about.st_mode)) size = static_cast<std::uint64_t>(::lseek(file.fd, 0, SEEK_END));
-  if (S_ISBLK(about.st_mode)) ::lseek(file.fd, 0, SEEK_SET);
-  if (from_stdin && !S_ISREG(about.st_mode)) {
-    if (arguments.length.empty())
-      throw CommandError(exit_code::usage,
-                         "say how large the VDI is to be, since standard input does not tell: --size");
-    size = size_argument(arguments.length, "size");
+  const bool seekable = S_ISREG(about.st_mode) || S_ISBLK(about.st_mode);
+  if (!seekable) import_size(arguments, std::nullopt);  // complains before anything is waited for
+  const off_t begin = ::lseek(file.fd, 0, SEEK_CUR);
+  std::string head(limits::sector_size, '\0');
+  head.resize(read_fully(file.fd, head.data(), head.size()));
+  const std::string format = import_format(arguments, head, seekable && !from_stdin);
+  std::optional<std::uint64_t> holds;
+  if (seekable) {
+    holds = static_cast<std::uint64_t>(::lseek(file.fd, 0, SEEK_END) - begin);
+    ::lseek(file.fd, begin, SEEK_SET);
+    head.clear();
   }
-  if (format.empty() && !from_stdin) {
-    char magic[4] = {};
-    const bool qcow = ::pread(file.fd, magic, 4, 0) == 4 && std::memcmp(magic, "QFI\xfb", 4) == 0;
-    format = qcow ? "qcow2" : "raw";
-  }
-  if (format.empty()) format = "raw";
-  if (from_stdin && !is_raw(format))
-    throw CommandError(exit_code::usage, "only a raw image can come from standard input: qcow2 needs a file");
-  if (!is_raw(format)) {
-    const auto image =
-        json::parse(run({"qemu-img", "info", "--output=json", "-f", format, arguments.file}, true), nullptr, false);
-    if (!image.is_object() || !image.contains("virtual-size"))
-      throw CommandError(exit_code::system, "qemu-img does not say how large the image is");
-    size = image["virtual-size"].get<std::uint64_t>();
-  }
-  if (!arguments.length.empty()) size = std::max(size, size_argument(arguments.length, "size"));
-  if (size == 0) throw CommandError(exit_code::usage, fmt::format("{} is empty", arguments.file));
-  size = (size + limits::sector_size - 1) / limits::sector_size * limits::sector_size;
+  // qemu-img takes what stands before a colon for a protocol, unless the path is absolute.
+  const std::string path = std::filesystem::absolute(arguments.file);
+  if (!is_raw(format)) holds = examine_image(arguments, path, format);
+  const std::uint64_t size = import_size(arguments, holds);
 
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   const Interruptible interruptible;
   client.call(client::VdiCreate{arguments.name, size, wish.copies, wish.policy});
+  const auto vdi = find_changed(client, arguments.name, "the VDI was created");
   try {
-    if (is_raw(format))
-      copy_in(options, arguments.name, {0, size}, file.fd, size);
-    else
-      run({"qemu-img", "convert", "-n", "--target-image-opts", "-f", format, arguments.file,
+    if (!is_raw(format))
+      run({"qemu-img", "convert", "-n", "--target-image-opts", "-f", format, path,
            nbd_options(options, client, arguments.name)});
+    else if (copy_in(options, client, vdi, {0, size}, file.fd, size, head) == size && has_more(file.fd))
+      throw CommandError(exit_code::full,
+                         fmt::format("the image holds more than {}; nothing was imported", client::format_size(size)));
   } catch (const CommandError&) {
-    client.call(client::VdiDelete{arguments.name, true});  // half of an image is worth nothing
+    if (is_still_there(client, vdi))
+      client.call(client::VdiDelete{arguments.name, true});  // half of an image is worth nothing
     throw;
   }
   if (options.json)
@@ -340,7 +415,9 @@ void add_data_commands(CLI::App& app, const Options& options, Client& client) {
                         {"zcat disk.gz | dog vdi import - disk --size 20G", "from a program"}}));
   sub->add_option("file", arguments->file, "The image; - is standard input")->required()->type_name("FILE");
   sub->add_option("name", arguments->name, "Name of the VDI to make")->required()->type_name("NAME");
-  sub->add_option("--size", arguments->length, "Larger than the image")->type_name("SIZE");
+  sub->add_option("--size", arguments->length, "Of the VDI: at least that of the image")->type_name("SIZE");
+  sub->add_flag("--allow-backing", arguments->allow_backing,
+                "Also read the files that the image names, such as its backing file");
   format(sub);
   add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: the cluster's");
   sub->callback([&options, &client, arguments] { import_image(options, client, *arguments); });
