@@ -167,4 +167,10 @@ std::optional<BackupRecord> BackupReader::next() {
   return record;
 }
 
+void BackupReader::expect_end() {
+  char more = 0;
+  if (zstd_->in.pos < zstd_->in.size || read_fully(fd_, &more, 1) > 0)
+    throw damaged("something follows its end; several backups are restored one by one");
+}
+
 }  // namespace sd::dog

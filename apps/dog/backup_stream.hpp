@@ -58,6 +58,7 @@ class BackupReader {
   ~BackupReader();
   const std::string& about() const { return about_; }
   std::optional<BackupRecord> next();  // nothing: that was all, and all of it was whole
+  void expect_end();                   // after the last record: throws if more follows, such as a second backup
   // All records before it were handed out, and their checksums were right.
   const BackupPlace& verified() const { return verified_; }
 

@@ -13,12 +13,14 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <random>
+#include <sstream>
 
 #include "apps/dog/backup_stream.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/interruption.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/transfer.hpp"
+#include "core/base/crc32c.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 
@@ -117,8 +119,13 @@ std::uint64_t save_from(const Options& options, BackupWriter& writer, const clie
     writer.end_of_object();
     progress.add(piece->length);
   }
-  writer.finish();
   return bytes;
+}
+
+void cut_to(const File& file, const std::string& path, std::uint64_t bytes) {
+  const auto size = static_cast<off_t>(bytes);
+  if (::ftruncate(file.fd(), size) != 0 || ::lseek(file.fd(), size, SEEK_SET) < 0)
+    throw CommandError(exit_code::system, fmt::format("cannot write {}: {}", path, std::strerror(errno)));
 }
 
 // Cuts a backup that was begun back to what is good of it. Nothing: it is complete. Any other file is left alone.
@@ -137,9 +144,7 @@ std::optional<BackupPlace> cut_back(const File& file, const std::string& path, c
   } catch (const CommandError& error) {
     if (error.code != exit_code::failed) throw;  // a file that cannot be read need not be damaged
   }
-  const auto good = static_cast<off_t>(reader.verified().bytes);
-  if (::ftruncate(file.fd(), good) != 0 || ::lseek(file.fd(), good, SEEK_SET) < 0)
-    throw CommandError(exit_code::system, fmt::format("cannot write {}: {}", path, std::strerror(errno)));
+  cut_to(file, path, reader.verified().bytes);
   return reader.verified();
 }
 
@@ -149,6 +154,7 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
   json about = {{"name", disk}, {"size", vdi.size}, {"copies", vdi.copies}, {"policy", vdi.policy}};
   if (vdi.snapshot) about["snapshot"] = as_json(mark_of(client, vdi));
   Baseline since;
+  std::vector<client::VdiEntry> sources{vdi};
   if (!arguments.since.empty()) {
     if (!vdi.snapshot)
       throw CommandError(exit_code::usage, fmt::format("changes are saved up to a snapshot, as in: dog vdi backup "
@@ -157,6 +163,7 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
     const auto before = find_vdi(client, disk + "@" + arguments.since);
     about["since"] = as_json(mark_of(client, before));
     since = {before.name, before.size};
+    sources.push_back(before);
   }
   const bool only_changes = !since.disk.empty();
   if (arguments.resume && (!vdi.snapshot || arguments.file == "-"))
@@ -171,6 +178,12 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
     if (from) {
       BackupWriter writer(file.fd(), arguments.level, about.dump(), *from);
       bytes = save_from(options, writer, vdi, std::min(from->offset, vdi.size), since);
+      // Without its end record nobody takes a mix for a backup. Nor may --resume go on from one.
+      if (arguments.resume &&
+          !std::ranges::all_of(sources, [&](const auto& each) { return is_still_there(client, each); }))
+        cut_to(file, arguments.file, from->bytes);
+      for (const auto& each : sources) expect_still_there(client, each);
+      writer.finish();
       written = writer.written() - from->bytes;
     }
     if (arguments.file != "-" && ::fsync(file.fd()) != 0)
@@ -246,16 +259,47 @@ std::uint64_t read_records(BackupReader& reader, const About& about, const char*
     bytes += record->data.size();
     use(std::move(*record));
   }
+  reader.expect_end();
   return bytes;
 }
 
-// A restored disk remembers what it holds, so that only the changes that follow can be applied to it.
+// A tag may be given anew, so it does not say what a snapshot holds. A restored disk remembers which of its snapshots
+// was restored from which: a word ID=TAKEN for each, the latest first, as many as one attribute holds.
 constexpr const char* restored_key = "restored";
-std::string restored_text(const SnapshotMark& mark) { return mark.id + " " + mark.tag; }
+std::string origin_word(const SnapshotMark& source, const client::VdiEntry& snapshot) {
+  return fmt::format("{}={}", source.id, snapshot.taken);
+}
+
+std::vector<std::string> origins_of(Client& client, const std::string& name) {
+  std::istringstream text(attributes_of(client, name)[restored_key]);
+  std::vector<std::string> words;
+  for (std::string word; text >> word;)
+    if (word.contains('=')) words.push_back(word);
+  return words;
+}
+
+std::optional<client::VdiEntry> look_for(Client& client, const std::string& name) {
+  const auto page = client.report<client::VdiPage>(client::VdiList{0, name});
+  return page.vdis.empty() ? std::nullopt : std::optional(page.vdis.front());
+}
 
 void keep_as_snapshot(Client& client, const std::string& name, const SnapshotMark& mark) {
-  client.call(client::VdiSetAttribute{name, restored_key, restored_text(mark), false, false});
-  take_snapshot(client, name, mark.tag);
+  std::set<std::string> there;  // the TAKEN of the disk's snapshots
+  for (const auto& vdi : all_vdis(client))
+    if (vdi.name.starts_with(name + "@")) there.insert(std::to_string(vdi.taken));
+  const auto earlier = origins_of(client, name);
+  const auto snapshot = take_snapshot(client, name, mark.tag);
+  std::string text = origin_word(mark, snapshot);
+  for (const std::string& word : earlier)
+    if (there.contains(word.substr(word.rfind('=') + 1)) &&
+        text.size() + 1 + word.size() <= limits::max_attribute_value)
+      text += " " + word;
+  try {
+    client.call_until_done(client::VdiSetAttribute{name, restored_key, text, false, false});
+  } catch (const CommandError&) {
+    client.call(client::VdiDelete{snapshot.name, true});  // its tag would be in the way of the next attempt
+    throw;
+  }
 }
 
 std::uint64_t write_records(const Options& options, BackupReader& reader, const About& about, const std::string& name) {
@@ -270,21 +314,24 @@ std::uint64_t write_records(const Options& options, BackupReader& reader, const 
   return bytes;
 }
 
-void create_for(Client& client, const About& about, const std::string& name, const BackupArguments& arguments) {
+client::VdiEntry create_for(Client& client, const About& about, const std::string& name,
+                            const BackupArguments& arguments) {
   RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   if (wish.copies == 0 && wish.policy == 0) wish = {about.policy == 0 ? about.copies : std::uint8_t{0}, about.policy};
   client.call(client::VdiCreate{name, about.size, wish.copies, wish.policy});
+  return find_changed(client, name, "the VDI was created");
 }
 
 std::uint64_t restore_whole(const Options& options, Client& client, BackupReader& reader, const About& about,
                             const std::string& name, const BackupArguments& arguments) {
-  create_for(client, about, name, arguments);
+  const auto vdi = create_for(client, about, name, arguments);
   try {
     const std::uint64_t bytes = write_records(options, reader, about, name);
+    expect_still_there(client, vdi);
     if (about.snapshot) keep_as_snapshot(client, name, *about.snapshot);
     return bytes;
   } catch (const CommandError& error) {
-    client.call(client::VdiDelete{name, true});
+    if (is_still_there(client, vdi)) client.call(client::VdiDelete{name, true});
     throw CommandError(error.code, fmt::format("{}; nothing was restored", error.what()));
   }
 }
@@ -299,13 +346,18 @@ std::string unfinished_text(const About& about) { return about.snapshot->id + " 
 
 Unfinished take_unfinished(Client& client, const About& about, const std::string& name,
                            const BackupArguments& arguments) {
-  Unfinished taken{fmt::format(".restore-{:08x}-{}", std::random_device()(), name)};
+  const std::string front = fmt::format(".restore-{:08x}-", std::random_device()());
+  // A name that does not fit behind that is known by its checksum.
+  const std::string back = front.size() + name.size() <= limits::max_vdi_name
+                               ? name
+                               : fmt::format("long-name-{:08x}", crc32c(std::as_bytes(std::span(name))));
+  Unfinished taken{front + back};
   std::optional<client::VdiEntry> earlier;
   for (const auto& vdi : all_vdis(client)) {
     if (vdi.deleting) continue;
-    if (vdi.name == name || vdi.name == name + "@" + about.snapshot->tag)
+    if (vdi.name == name)
       throw CommandError(exit_code::exists, fmt::format("a VDI called '{}' exists already", vdi.name));
-    if (vdi.name.size() == taken.disk.size() && vdi.name.starts_with(".restore-") && vdi.name.ends_with(name))
+    if (vdi.name.size() == taken.disk.size() && vdi.name.starts_with(".restore-") && vdi.name.ends_with(back))
       earlier = vdi;
   }
   if (!earlier) {
@@ -369,21 +421,18 @@ std::uint64_t restore_rest(const Options& options, Client& client, BackupReader&
 }
 
 // The disk must be what the changes begin with; and is that again if anything goes wrong.
-void expect_base(const Options& options, Client& client, const About& about, const std::string& name) {
-  const auto vdi = find_vdi(client, name);
+void expect_base(const Options& options, Client& client, const About& about, const client::VdiEntry& vdi) {
+  const std::string& name = vdi.name;
   const SnapshotMark& since = *about.since;
-  const std::string base = name + "@" + since.tag;
-  const auto attributes = attributes_of(client, name);
-  const auto restored = attributes.find(restored_key);
-  if (restored == attributes.end() || restored->second != restored_text(since))
+  const auto snapshot = look_for(client, name + "@" + since.tag);
+  if (!snapshot || std::ranges::count(origins_of(client, name), origin_word(since, *snapshot)) == 0)
     throw CommandError(
         exit_code::failed,
-        fmt::format("the backup has only what changed since '{}@{}', which is not what was last restored "
-                    "to VDI '{}'; nothing was done",
+        fmt::format("the backup has only what changed since '{}@{}', and VDI '{}' has no snapshot that is "
+                    "known to be restored from that; nothing was done",
                     about.name, since.tag, name));
-  const auto snapshot = find_vdi(client, base);
-  Contents contents(options, name, vdi.size, base, snapshot.size);
-  bool same = vdi.size == snapshot.size;
+  Contents contents(options, name, vdi.size, snapshot->name, snapshot->size);
+  bool same = vdi.size == snapshot->size;
   for (std::uint64_t i = 0; same && i * limits::object_size < vdi.size; ++i)
     same = contents.of(i) == Contents::Kind::same;
   if (!same)
@@ -395,21 +444,23 @@ void expect_base(const Options& options, Client& client, const About& about, con
   if (const auto users = users_of_disks(options, client, name).users; !users.empty())
     throw CommandError(exit_code::in_use,
                        fmt::format("VDI '{}' is in use: {}; nothing was done", name, user_text(users.front())));
+  if (vdi.lock != 0) throw CommandError(exit_code::in_use, fmt::format("VDI '{}' is locked; nothing was done", name));
 }
 
 std::uint64_t restore_changes(const Options& options, Client& client, BackupReader& reader, const About& about,
                               const std::string& name) {
-  expect_base(options, client, about, name);
+  const auto vdi = find_vdi(client, name);
+  expect_base(options, client, about, vdi);
   try {
-    const std::uint64_t size = find_vdi(client, name).size;
-    if (about.size > size) client.call(client::VdiResize{name, about.size});
-    if (about.size < size) client.call(client::VdiShrink{name, about.size});
+    if (about.size > vdi.size) client.call(client::VdiResize{name, about.size});
+    if (about.size < vdi.size) client.call(client::VdiShrink{name, about.size});
     const std::uint64_t bytes = write_records(options, reader, about, name);
+    expect_still_there(client, vdi);
     keep_as_snapshot(client, name, *about.snapshot);
     return bytes;
   } catch (const CommandError& error) {
+    if (!is_still_there(client, vdi)) throw;  // another disk is not ours to roll back
     client.call_until_done(client::VdiRollback{name, about.since->tag});
-    client.call(client::VdiSetAttribute{name, restored_key, restored_text(*about.since), false, false});
     throw CommandError(error.code, fmt::format("{}; VDI '{}' is as it was", error.what(), name));
   }
 }
@@ -434,6 +485,12 @@ void restore(const Options& options, Client& client, const BackupArguments& argu
   }
   const std::string name = arguments.name.empty() ? about.name : arguments.name;
   expect_name(name);
+  if (about.since && (arguments.copies != 0 || !arguments.policy.empty()))
+    throw CommandError(exit_code::usage,
+                       "a backup of changes leaves the VDI its redundancy; to change that: dog vdi alter-copy");
+  if (about.snapshot && look_for(client, name + "@" + about.snapshot->tag))
+    throw CommandError(exit_code::exists,
+                       fmt::format("there is a snapshot '{}@{}' already; nothing was done", name, about.snapshot->tag));
   const Interruptible interruptible;
   const std::uint64_t bytes = about.since        ? restore_changes(options, client, reader, about, name)
                               : arguments.resume ? restore_rest(options, client, reader, about, name, arguments)
