@@ -131,6 +131,8 @@ check "until it is on" eval "dog_on 0 cluster recover enable && dog_on 0 cluster
 for name in vm-10 vm-9 .hidden; do dog_on 0 vdi create "$name" 1.5M >/dev/null; done
 check "disks are listed in their order, without the system's" eval "[[ \$(dog_on 0 vdi ls -q | xargs) == 'disk vm-9 vm-10' ]]"
 check "or with them" eval "dog_on 0 vdi list --all -q | grep -x .hidden"
+check "names alone are JSON too" json 0 'vdi ls -q' "d == ['disk', 'vm-9', 'vm-10']"
+check_exit 0 "No VDI fits 'none'" "a pattern may fit none" dog_on 0 vdi ls none
 check_exit 0 '^vm-9 vm-10$' "or those that fit a pattern" eval "dog_on 0 vdi ls -q 'vm-*' | xargs"
 check "plain lists have no titles, and exact sizes" eval "dog_on 0 -o plain vdi list | grep \$'^vm-9\t1572864\t'"
 check "a disk grows by so much" eval "dog_on 0 vdi resize vm-9 +512K && dog_on 0 --json vdi info vm-9 | grep 2097152"
@@ -211,6 +213,29 @@ if command -v qemu-img >/dev/null; then
   check "as qcow2 too" eval "dog_on 1 vdi export image '$work/image.qcow2' && qemu-img compare '$work/image' '$work/image.qcow2'"
   check "and back" eval "dog_on 2 vdi import '$work/image.qcow2' again && dog_on 2 vdi read again | cmp - '$work/image'"
 fi
+check "a failed export leaves the file that was there" eval "! dog_on 1 vdi export image '$work/back' --format qcwo2 --force &&
+  cmp '$work/image' '$work/back' && ! ls -A '$work' | grep ^.dog-"
+ln -s /dev/full "$work/full"
+check "and a device" eval "! dog_on 1 vdi export image '$work/full' --force && [[ -c '$work/full' ]]"
+ln -s back "$work/link"
+check "a link stays one" eval "dog_on 1 vdi export vm-9 '$work/link' --force && [[ -L '$work/link' ]] && cmp '$work/back' <(head -c 2M /dev/zero)"
+check_exit 4 'nothing was imported' "a stream that is too long is not cut" eval "cat '$work/image' | dog_on 0 vdi import - cut --size 4M"
+check_exit 5 '' "and leaves no disk" dog_on 0 vdi info cut
+check_exit 64 'more than --size' "nor is a file" dog_on 0 vdi import "$work/image" cut --size 4M
+check "one that fits arrives whole" eval "head -c 5M /dev/urandom | tee '$work/piped' | dog_on 0 vdi import - piped --size 5M &&
+  dog_on 0 vdi read piped | cmp - '$work/piped'"
+if command -v qemu-img >/dev/null; then
+  check "a colon in a file's name is no protocol" eval "(cd '$work' && dog_on 1 vdi export piped a:b.qcow2 && dog_on 1 vdi import a:b.qcow2 colon)"
+  check_exit 64 'qcow2 needs a file' "qcow2 from a pipe is not taken for raw" eval "cat '$work/image.qcow2' | dog_on 0 vdi import - odd --size 1G"
+  dog_on 1 vdi export piped "$work/image.vmdk" --format vmdk >/dev/null
+  check_exit 64 'say --format vmdk' "nor is vmdk" dog_on 0 vdi import "$work/image.vmdk" odd
+  check "which is read when it is named" eval "dog_on 0 vdi import '$work/image.vmdk' vmdk --format vmdk && dog_on 0 vdi read vmdk | cmp - '$work/piped'"
+  qemu-img create -q -f qcow2 -F raw -b "$work/piped" "$work/backed.qcow2"
+  qemu-img create -q -f qcow2 -o "data_file=$work/data" "$work/split.qcow2" 1M
+  check_exit 1 'another file.*piped' "an image does not pull in a file of this machine" dog_on 0 vdi import "$work/backed.qcow2" backed
+  check_exit 1 'another file' "nor as its data file" dog_on 0 vdi import "$work/split.qcow2" backed
+  check "unless it may" eval "dog_on 0 vdi import '$work/backed.qcow2' backed --allow-backing && dog_on 0 vdi read backed | cmp - '$work/piped'"
+fi
 check "a part is read" eval "dog_on 2 vdi read image 9M 1M | cmp - <(tail -c +$(( 9 * 1048576 + 1 )) '$work/image' | head -c 1M)"
 check "zeros that are written take no space" eval "dog_on 0 vdi write image <'$work/image' && dog_on 0 vdi du image"
 check "a backup is made" dog_on 0 vdi backup image "$work/image.backup"
@@ -222,6 +247,8 @@ check_exit 5 '' "and leaves nothing" dog_on 0 vdi info short
 cp "$work/image.backup" "$work/damaged"
 printf 'xxxx' | dd of="$work/damaged" bs=1 seek=1500000 conv=notrunc status=none
 check_exit 1 'cannot be used' "so is a damaged one" dog_on 0 vdi restore --check "$work/damaged"
+check_exit 1 'follows its end' "and two in one stream" eval "cat '$work/image.backup' '$work/image.backup' | dog_on 0 vdi restore - short"
+check_exit 1 'follows its end' "or one with more behind it" eval "{ cat '$work/image.backup'; echo; } | dog_on 0 vdi restore --check -"
 check_exit 1 'no backup' "and what is none" eval "echo nothing | dog_on 0 vdi restore -"
 
 # Of an import that waits for more bytes; by SIGTERM, since a script's background processes do not hear Ctrl-C.
@@ -238,6 +265,43 @@ interrupt_import() {
 head -c 5M /dev/urandom >"$work/day"
 check "an import is interrupted" interrupt_import
 check_exit 5 '' "and leaves no half of a disk" dog_on 0 vdi info half
+
+phase "A name that passes to another disk"
+# held CHANGE COMMAND...: the command has begun to send, and its pipe is full, when the change is made.
+held() {
+  local change=$1; shift
+  dog_on 0 "$@" | { dd bs=1 count=1 status=none; eval "$change"; cat; } >"$work/held"
+}
+{ dog_on 0 vdi import "$work/day" moving && dog_on 0 vdi snapshot moving -s a; } >/dev/null
+check "a snapshot does not disturb a read" held 'dog_on 1 vdi snapshot moving -s b' vdi read moving
+check_exit 1 'mix of two disks' "a rollback does" held 'dog_on 1 vdi rollback moving -s a' vdi read moving
+check_exit 1 'mix of two disks' "a backup fails if its snapshot is taken anew" \
+  held '{ dog_on 1 vdi delete moving@b && dog_on 1 vdi snapshot moving -s b; } >&2' vdi backup moving@b
+check_exit 1 'ends too early' "and is not whole" dog_on 0 vdi restore --check "$work/held"
+check_exit 1 'mix of two disks' "a write fails too" \
+  eval "{ head -c 1M '$work/day'; dog_on 1 vdi rollback moving -s a >&2; } | dog_on 0 vdi write moving"
+
+phase "A locked disk"
+dog_on 0 vdi lock take moving >/dev/null
+check_exit 9 'is locked' "is not rolled back" dog_on 0 vdi rollback moving -s a
+check_exit 9 'is locked' "nor made smaller" dog_on 0 vdi resize moving 1M --allow-shrink
+check_exit 9 'is locked' "and would not be deleted" dog_on 0 vdi delete moving -n
+check "but by force" dog_on 0 vdi resize moving 1M --allow-shrink --force
+check "it is unlocked" dog_on 0 vdi lock unlock moving
+check_exit 0 'Snapshots keep' "its snapshots keep their redundancy" dog_on 0 vdi alter-copy moving -c 2 --wait
+
+phase "What disks inherit"
+{ dog_on 0 vdi import "$work/day" elder -c 2 && dog_on 0 vdi clone elder younger; } >/dev/null
+check "is checked with them" json 1 'vdi check younger' "d['good'] and d['bytes'] >= 10 << 20 and d['parts'][0]['bytes'] < 1 << 20"
+check "and once for the cluster" json 1 'cluster check --repair' \
+  "len({e['name'] for e in d['disks']}) == len(d['disks']) and any('(deleted' in e['name'] and e['bytes'] >= 10 << 20 for e in d['disks'])"
+check "one uses it, and the other shares it" json 1 'vdi du' \
+  "sorted((e['used'], e['shared']) for e in d if e['name'] in ('elder', 'younger')) == [(0, 5 << 20), (5 << 20, 0)]"
+check "it is tracked where it lies" json 1 'vdi track younger -i 0' "d['inherited_from'].startswith('(deleted')"
+check "also in the original's words" eval "dog_on 1 vdi object location younger -i 1 | grep inherited && dog_on 1 vdi object map younger | grep ^0-1"
+check_exit 0 ', 2:1' "as is an erasure code" dog_on 0 vdi create coded 1M -c 2:1
+check "a disk that is named twice is deleted once" dog_on 0 vdi delete --yes coded coded
+check_exit 64 'dot' "no snapshot hides by mistake" dog_on 0 vdi snapshot elder -s .x
 
 phase "Snapshots that would be the same"
 dog_on 0 vdi create still 8M >/dev/null && echo one | dog_on 0 vdi write still >/dev/null
@@ -281,6 +345,7 @@ check_exit 3 'another backup' "no other backup completes it" \
 check "it holds stray data" eval 'dog_on 0 vdi write "$(dog_on 0 vdi ls -Aq | grep ^.restore-)" 30M <<<stray'
 check "only the rest is written" json 2 "vdi restore $work/long.backup resumed --resume" "d['data'] == 8 << 20"
 check "and all is right" eval "dog_on 2 vdi read resumed@a | cmp - '$work/long' && ! dog_on 2 vdi ls -Aq | grep ^.restore-"
+check "also under the longest name" dog_on 2 vdi restore "$work/long.backup" "$(printf %0255d 0)" --resume
 
 phase "A chain of backups"
 # A disk as five days left it, and what each day's snapshot held.
@@ -317,8 +382,13 @@ bring_on() {
 }
 check "five days follow, and each is right" bring_on
 check "also as snapshots" eval "dog_on 2 vdi read copy@day2 | cmp - '$work/day2'"
-check_exit 1 'which is not what was last restored' "a day is not applied twice" dog_on 2 vdi restore "$work/day5.backup" copy
-check_exit 1 'which is not what was last restored' "nor to another disk" dog_on 2 vdi restore "$work/day5.backup" image
+check_exit 3 'already; nothing was done' "a day is not applied twice" dog_on 2 vdi restore "$work/day5.backup" copy
+check_exit 1 'has no snapshot' "nor to another disk" dog_on 2 vdi restore "$work/day5.backup" image
+check_exit 64 'alter-copy' "changes bring no other redundancy" dog_on 2 vdi restore "$work/day1.backup" copy -c 2
+check "an earlier day is gone on from" eval "dog_on 2 vdi rollback copy -s day0 && dog_on 2 vdi delete copy@day1 &&
+  dog_on 2 vdi restore '$work/day1.backup' copy && dog_on 2 vdi read copy | cmp - '$work/day1'"
+{ dog_on 2 vdi delete copy@day1 copy@day2 && echo x | dog_on 2 vdi write copy && dog_on 2 vdi snapshot copy -s day1; } >/dev/null
+check_exit 1 'has no snapshot' "but no other snapshot of its name" dog_on 2 vdi restore "$work/day2.backup" copy
 check "changes are taken back and applied again" eval "dog_on 2 vdi delete copy && dog_on 2 vdi restore '$work/day0.backup' again0"
 echo x | dog_on 2 vdi write again0 >/dev/null
 check_exit 1 'was changed since' "a disk that was written to is left alone" dog_on 2 vdi restore "$work/day1.backup" again0

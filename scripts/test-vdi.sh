@@ -154,7 +154,11 @@ has_copy() { dog_on 0 vdi check few; [[ -e $(node_dir 1)/$object ]]; }
 check "it is back after a check" wait_until 60 "the copy" has_copy
 check "the third node returns" eval 'start_node 2 && wait_healthy 0'
 check "all copies are good" eval 'dog_on 0 vdi check few && io "$(nbd_uri 1 few)" "read -P 7 0 4k"'
-check "it is deleted" dog_on 0 vdi delete --force few
+check "the block is inherited from an entry without a name" dog_on 0 vdi clone few heir
+check "a copy of it is lost" eval 'wait_until 30 "an empty journal" journal_is_empty 1 && stop_node 1 && rm "$(node_dir 1)/$object"'
+check "its node returns again" eval 'start_node 1 && wait_healthy 0'
+check "a check of the clone brings it back" eval 'dog_on 0 vdi check heir && wait_until 30 "the copy" test -e "$(node_dir 1)/$object"'
+check "both are deleted" dog_on 0 vdi delete --force few heir
 check "and nothing is left again" wait_until 60 "empty disks" stores_at_most 3
 
 phase "All disks in a directory"
