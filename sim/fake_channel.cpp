@@ -9,7 +9,7 @@
 namespace sd::sim {
 
 namespace {
-constexpr std::size_t head = 1 + 4 + 4;  // kind, length, CRC-32C of both and of the text
+constexpr std::size_t record_head = 1 + 4 + 4;  // kind, length, CRC-32C of both and of the text
 constexpr std::size_t max_record = 16u << 10;
 constexpr std::size_t most_under_way = 128u << 10;
 
@@ -27,7 +27,7 @@ std::uint64_t number_in(std::string_view text) {
 }  // namespace
 
 FakeChannel::FakeChannel(const FakeKeys& keys, Side side, std::uint64_t nonce, BufferPool& pool)
-    : keys_(keys), side_(side), nonce_(nonce), out_(pool), in_(2 * (head + max_record), '\0') {
+    : keys_(keys), side_(side), nonce_(nonce), out_(pool), in_(2 * (record_head + max_record), '\0') {
   if (side == Side::client) say(Kind::hello, introduction());
 }
 
@@ -48,18 +48,18 @@ void FakeChannel::say(Kind kind, std::string_view text) {
 }
 
 bool FakeChannel::next_record() {
-  if (state_ == State::failed || in_end_ - in_begin_ < head) return false;
-  Reader r(std::string_view(in_).substr(in_begin_, head));
+  if (state_ == State::failed || in_end_ - in_begin_ < record_head) return false;
+  Reader r(std::string_view(in_).substr(in_begin_, record_head));
   const auto kind = r.u8();
   const auto size = r.u32(), crc = r.u32();
   if (size > max_record) {
     state_ = State::failed;
     return false;
   }
-  if (in_end_ - in_begin_ < head + size) return false;
-  record_ = in_.substr(in_begin_ + head, size);
+  if (in_end_ - in_begin_ < record_head + size) return false;
+  record_ = in_.substr(in_begin_ + record_head, size);
   record_at_ = 0;
-  in_begin_ += head + size;
+  in_begin_ += record_head + size;
   kind_ = static_cast<Kind>(kind);
   if (crc != checksum(kind, record_) || kind_ == Kind::refusal) state_ = State::failed;
   return state_ != State::failed;

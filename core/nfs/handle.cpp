@@ -6,7 +6,7 @@ namespace sd::nfs {
 
 namespace {
 constexpr std::uint32_t format = 0x53640001;
-constexpr std::size_t named = 16, size = 24;  // bytes before the checksum, and all
+constexpr std::size_t named = 16, handle_size = 24;  // bytes before the checksum, and all
 }  // namespace
 
 std::string encode_handle(const Handle& handle, const SipKey& key) {
@@ -20,7 +20,7 @@ std::string encode_handle(const Handle& handle, const SipKey& key) {
 }
 
 std::optional<Handle> decode_handle(std::span<const std::byte> bytes, const SipKey& key) {
-  if (bytes.size() != size) return std::nullopt;
+  if (bytes.size() != handle_size) return std::nullopt;
   Reader in(bytes);
   const bool known = in.u32() == format;
   Handle handle;

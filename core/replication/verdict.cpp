@@ -25,8 +25,8 @@ bool over_before_the_disk(const Question& q, std::size_t period) {
   return period + 1 < q.periods.size() && q.periods[period + 1].log_index <= q.created_index;
 }
 
-// True if the answers are sure to include every acknowledged write of the period. `superseded`: the winner is of a later
-// one. The peering that came before it had this period covered.
+// True if the answers are sure to include every acknowledged write of the period. `superseded`: the winner is of a
+// later one. The peering that came before it had this period covered.
 bool covered(const Period& period, const Question& q, bool superseded) {
   const auto expected = static_cast<std::size_t>(
       std::ranges::count_if(period.acting, [&](NodeId m) { return !contains(period.given_up, m); }));

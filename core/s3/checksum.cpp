@@ -10,23 +10,23 @@ namespace sd::s3 {
 namespace {
 
 using http::Algorithm;
-constexpr std::array<std::pair<Algorithm, std::string_view>, 5> names = {{{Algorithm::crc32, "CRC32"},
-                                                                          {Algorithm::crc32c, "CRC32C"},
-                                                                          {Algorithm::crc64nvme, "CRC64NVME"},
-                                                                          {Algorithm::sha1, "SHA1"},
-                                                                          {Algorithm::sha256, "SHA256"}}};
+constexpr std::array<std::pair<Algorithm, std::string_view>, 5> algorithm_names = {{{Algorithm::crc32, "CRC32"},
+                                                                                    {Algorithm::crc32c, "CRC32C"},
+                                                                                    {Algorithm::crc64nvme, "CRC64NVME"},
+                                                                                    {Algorithm::sha1, "SHA1"},
+                                                                                    {Algorithm::sha256, "SHA256"}}};
 constexpr std::string_view checksum_prefix = "x-amz-checksum-";
 
 }  // namespace
 
 std::string_view name_of(Algorithm algorithm) {
-  const auto at = std::ranges::find(names, algorithm, &std::pair<Algorithm, std::string_view>::first);
-  return at == names.end() ? std::string_view() : at->second;
+  const auto at = std::ranges::find(algorithm_names, algorithm, &std::pair<Algorithm, std::string_view>::first);
+  return at == algorithm_names.end() ? std::string_view() : at->second;
 }
 std::string header_of(Algorithm algorithm) { return std::string(checksum_prefix) + http::to_lower(name_of(algorithm)); }
 
 std::optional<Algorithm> algorithm_of_name(std::string_view name) {
-  for (const auto& [algorithm, own] : names)
+  for (const auto& [algorithm, own] : algorithm_names)
     if (http::equal_ignoring_case(own, name)) return algorithm;
   return std::nullopt;
 }

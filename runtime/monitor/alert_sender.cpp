@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t max_waiting = 100;
 constexpr int attempts = 20;
-constexpr std::chrono::seconds patience(30), first_pause(1), longest_pause(60);
+constexpr std::chrono::seconds alert_patience(30), first_pause(1), longest_pause(60);
 
 // The URL is on curl's input, since everybody can read its arguments. A redirection is a failure: nothing has arrived.
 Program post(const std::string& url, const std::string& json) {
@@ -51,7 +51,7 @@ void AlertSender::work(const std::stop_token& stop) {
     auto pause = first_pause;
     for (int attempt = 1; attempt <= attempts && !stop.stop_requested(); ++attempt) {
       lock.unlock();
-      const auto ran = run_program(program, patience, stop);
+      const auto ran = run_program(program, alert_patience, stop);
       lock.lock();
       if (ran) break;
       log_.warning(
