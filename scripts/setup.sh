@@ -16,7 +16,7 @@ packages=(
   # libraries of the tests
   libgtest-dev libgmock-dev librapidcheck-dev
   # real clients to test with, servers to compare with, and what the scripts call
-  qemu-utils fio nbd-client libnbd-bin python3 python3-libnbd nbdkit libnfs-utils e2fsprogs iproute2 iptables procps util-linux
+  qemu-utils qemu-system-x86 fio nbd-client libnbd-bin python3 python3-libnbd nbdkit libnfs-utils e2fsprogs iproute2 iptables procps util-linux
   awscli s3cmd rclone python3-boto3 python3-swiftclient curl openssl
   # making and reading packages, systems to install them on; a browser for the monitor's page
   dpkg-dev debootstrap man-db chromium-headless-shell
@@ -24,7 +24,7 @@ packages=(
 
 case "${1-}" in
   '' | --check) ;;
-  --vm) packages+=(qemu-system-x86 seabios busybox-static cpio) ;;
+  --vm) packages+=(seabios busybox-static cpio) ;;
   -h | --help) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"; exit 0 ;;
   *) echo "setup.sh: unknown option '$1' (there are --check and --vm)" >&2; exit 64 ;;
 esac

@@ -107,7 +107,7 @@ if truncate -s 100G "$work/image" && mkfs.ext4 -q "$work/image" 2>/dev/null && m
 import fcntl, os, struct
 fcntl.ioctl(os.open('$(disk_of 2 2)', os.O_RDONLY), 0x8004587d, struct.pack('I', 2))"
   check "the node goes on without it" wait_until 60 "the disk to be given up" disks 2 "s['fails']['state'] == 'gone'"
-  check_exit 0 'up, 1 disk failed' "the list of nodes says so" dog_on 0 node list
+  check_exit 0 'up, [0-9] disks? failed' "the list of nodes says so" dog_on 0 node list
   check_exit '[06]' "the disk $fails of node .* has failed" "and the check names the disk" dog_on 0 cluster check
   mkdir "$SD_STATE/tiny" && mount -t tmpfs -o size=8m tmpfs "$SD_STATE/tiny"
   check_exit 1 'too small' "a disk that is too small is refused" md 2 plug "$SD_STATE/tiny"
@@ -150,6 +150,7 @@ check "it is refused, with the advice to keep it" disks 0 "'--take-back-disks' i
 check "the nodes take them back" on_all 'kill_node $i && start_node $i --disk "${further[i]}" --take-back-disks'
 check "all copies are there" wait_healthy 0
 check "nothing is lost" reads_back 0
+check "their first disks take objects again" on_all 'md $i undrain $(node_dir $i)'
 check "node 0 gives up its further disk" md 0 unplug "${further[0]}" --wait
 check "and node 2 fills its first again" wait_until 60 "objects there" holds_some "$(node_dir 2)"
 

@@ -174,7 +174,7 @@ real_programs() {
   step 'test-restarts' scripts/test-restarts.sh "${longer[@]}"
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
-  for name in recovery ec vdi dpdk dog md failover members http security flood io upgrade full start monitor sheepfs ec-decode; do
+  for name in recovery ec vdi dpdk dog md failover members http security flood upgrade full start monitor sheepfs ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
@@ -217,6 +217,8 @@ else
   step 'unit tests release' run_ctest release -R '^runtime/'
 fi
 
+# It watches which of two requests is answered first, and so wants the machine for itself.
+step 'test-io' scripts/test-io.sh
 lane real_programs
 (( list )) || lane real_programs
 lane builds_and_seeds
