@@ -106,8 +106,9 @@ std::optional<Version> newest(const Question& q, bool with_unacknowledged) {
   return {};
 }
 
-// Whether the answers prove that nobody was told of this version, of which too few strips are here.
-bool surely_unacknowledged(const Question& q, Version version) {
+// Whether this version may go, of which too few strips are here: nobody was told of it, or it was never flushed and is
+// lost as in a power failure.
+bool may_drop(const Question& q, Version version) {
   const auto after =
       std::ranges::find_if(q.periods, [&](const Period& p) { return p.log_index > version.log_index(); });
   if (q.periods.empty()) return false;
@@ -117,7 +118,7 @@ bool surely_unacknowledged(const Question& q, Version version) {
       return contains(after->acting, answer.from) && !answer.incomplete && answer.version < version;
     });
   const Period& period = *(after - 1);
-  bool all_answered = true;
+  bool all_answered = true, unflushed = false;
   for (const NodeId member : period.acting) {
     const auto answer = std::ranges::find(q.answers, member, &Answer::from);
     if (answer == q.answers.end()) {
@@ -125,14 +126,15 @@ bool surely_unacknowledged(const Question& q, Version version) {
       continue;
     }
     if (kept_since(period, *answer) && answer->version < version) return true;
+    unflushed = unflushed || (is_whole(*answer) && answer->version < version);
   }
-  return all_answered;
+  return all_answered || (unflushed && q.patience_over);
 }
 
 // Of an erasure-coded object: whether what is newer than the winner may go.
 bool may_drop_newer(const Question& q, Version winner) {
   for (const Version version : versions_of(q))
-    if (version > winner && !surely_unacknowledged(q, version)) return false;
+    if (version > winner && !may_drop(q, version)) return false;
   return true;
 }
 

@@ -18,7 +18,8 @@
 //   object these are as many strips as it has data strips; a member that holds newer writes counts if it can still drop
 //   them. A newer version that too few hold is dropped only if that proves that it was acknowledged to nobody: somebody
 //   who would have had to acknowledge it, and has kept what it held, lacks it, or all of them have answered. Else
-//   those who have not answered may hold the rest of it, and are waited for.
+//   those who have not answered may hold the rest of it, and are waited for. Not for ever, if a member lacks it that
+//   has restarted: then it was never flushed, and more members than the policy tolerates have failed.
 #pragma once
 #include <cstdint>
 #include <vector>
