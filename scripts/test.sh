@@ -189,6 +189,7 @@ builds_and_seeds() {
   step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
   step "sim $some seeds, datagrams" $sim --seeds 1..$some --jobs "$jobs" datagrams=1
   step "sim $some seeds, loops" $sim --seeds 1..$some --jobs "$jobs" disks=3 loops=3 disk_loss=1
+  step "sim $some seeds, only copies lost" $sim --seeds 1..$some --jobs "$jobs" break_plan=1 disks=2 disk_loss=1
   step "sim $some seeds, upgrades" $sim --seeds 1..$some --jobs "$jobs" upgrade=1
   step "sim $some seeds, a node that lies" $sim --seeds 1..$some --jobs "$jobs" faults=evil
   step 'sim regressions' regressions

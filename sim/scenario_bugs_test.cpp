@@ -71,6 +71,24 @@ TEST(PlantedBugs, TheOnlyNewCopyIsOnADiskThatIsMissing) {
   });
 }
 
+// Two members are behind. What one holds is no copy while it pulls, so one of them has to wait.
+TEST(PlantedBugs, AllWhoAreBehindCopyAtOneTime) {
+  expect_caught(SimBug::pull_all_at_once, [] {
+    Scenario s({.nodes = 5, .copies = 3, .gateways = 2});
+    EXPECT_TRUE(s.write_all(0, 1));
+    EXPECT_EQ(s.order(client::DisableRecover{}, 0), "");
+    s.kill({1, 2});
+    EXPECT_TRUE(s.write_all(0, 1));
+    s.start({1, 2});
+    EXPECT_TRUE(s.until([&] { return s.serving() == 5; }));
+    s.ask(OpClass::read, 0, 0, 8);
+    const auto pulls = [&](std::uint32_t node) { return s.status(node).recovery.pulls > 0; };
+    const bool both = s.until([&] { return pulls(1) && pulls(2); }, seconds(5));
+    EXPECT_GT(s.status(1).recovery.pulled_objects * s.status(2).recovery.pulled_objects + both, 0u);
+    return both ? "one whole copy is left" : s.trouble();
+  });
+}
+
 // A guest stays connected to a snapshot that is deleted, and of which nobody shares anything.
 TEST(PlantedBugs, ADeletedSnapshotIsRead) {
   expect_caught(SimBug::read_deleted_snapshot, [] {

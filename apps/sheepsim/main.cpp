@@ -222,10 +222,10 @@ struct OfDataPlane {
   bool coded;
 };
 constexpr OfDataPlane of_data_plane[] = {
-    {SimBug::forward_with_fewer, true},  {SimBug::settle_before_flush, true}, {SimBug::stale_parity, true},
-    {SimBug::one_strip_for_two, true},   {SimBug::mixed_rows, true},          {SimBug::pull_all_at_once, false},
-    {SimBug::take_fenced_writes, false}, {SimBug::lock_over_writes, false},   {SimBug::move_unflushed, false},
-    {SimBug::keep_abandoned, false},     {SimBug::apply_before_sync, false},
+    {SimBug::forward_with_fewer, true}, {SimBug::settle_before_flush, true}, {SimBug::stale_parity, true},
+    {SimBug::one_strip_for_two, true},  {SimBug::mixed_rows, true},          {SimBug::take_fenced_writes, false},
+    {SimBug::lock_over_writes, false},  {SimBug::move_unflushed, false},     {SimBug::keep_abandoned, false},
+    {SimBug::apply_before_sync, false},
 };
 
 bool try_data_plane(const SimBugInfo& bug) {
@@ -273,7 +273,8 @@ constexpr SimBug of_scenarios[] = {
     SimBug::repeat_writes,          SimBug::forget_origins,       SimBug::purge_once,
     SimBug::move_under_writes,      SimBug::old_disk_joins,       SimBug::adopt_unwritten,
     SimBug::place_under_replay,     SimBug::deny_before_log,      SimBug::lease_from_grant,
-    SimBug::remove_one_by_one,      SimBug::lost_disk_covers,     SimBug::read_deleted_snapshot};
+    SimBug::remove_one_by_one,      SimBug::lost_disk_covers,     SimBug::read_deleted_snapshot,
+    SimBug::pull_all_at_once};
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
 struct RareBug {
