@@ -81,6 +81,8 @@ TEST(PlantedBugs, AllWhoAreBehindCopyAtOneTime) {
     EXPECT_TRUE(s.write_all(0, 1));
     s.start({1, 2});
     EXPECT_TRUE(s.until([&] { return s.serving() == 5; }));
+    EXPECT_EQ(s.read(0, Scenario::object, 8), Answer::ok) << "the index comes first, and alone";
+    s.run(seconds(2));
     s.ask(OpClass::read, 0, 0, 8);
     const auto pulls = [&](std::uint32_t node) { return s.status(node).recovery.pulls > 0; };
     const bool both = s.until([&] { return pulls(1) && pulls(2); }, seconds(5));

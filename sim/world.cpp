@@ -1,7 +1,6 @@
 #include "sim/world.hpp"
 
 #include <algorithm>
-#include <bit>
 
 #include "core/base/sim_probe.hpp"
 #include "sim/admin.hpp"
@@ -44,6 +43,11 @@ bool leaves_it_to_recovery(const Config& config) {
 // Disks fail whatever the others hold. The operator lets nodes go on without them; some then wait for good.
 bool loses_only_copies(const Config& config) {
   return config.break_plan && (config.faults & bit(FaultClass::disk_loss)) != 0;
+}
+
+// Rot is found by the scrub, unless somebody checks the disks.
+bool scrubs_often(const Config& config) {
+  return (config.faults & (bit(FaultClass::rot) | bit(FaultClass::lone_rot))) != 0 && !config.checks;
 }
 
 NodeOptions options_of(const Config& config, MachineId id) {
@@ -91,8 +95,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.forget_disks = loses_only_copies(config);
   if (config.upgrade != Config::Upgrade::none) options.levels = {first_level, first_level};
   options.scrub_rate = 64u << 20;
-  options.scrub_every =
-      config.faults & (bit(FaultClass::rot) | bit(FaultClass::lone_rot)) && !config.checks ? seconds(5) : seconds(3600);
+  options.scrub_every = scrubs_often(config) ? seconds(5) : seconds(3600);
   return options;
 }
 
@@ -183,14 +186,15 @@ bool World::clean() const {
   return true;
 }
 
-// On slow paths the scrubs of erasure-coded disks follow each other so closely that some node always has a request.
-// Then it is enough that each was without one at some time: nothing of the guests' is left.
-bool World::has_rested() {
+// On the slowest paths the scrubs of erasure-coded disks follow each other without a pause, each with a request at its
+// node and one at the owner. When that has gone on for long, those are let pass.
+bool World::has_rested() const {
   if (clean()) return true;
-  if (now < phase_began_ + seconds(90) || !all_up() || nodes.front()->node()->state().epochs.size() != 1) return false;
-  for (const auto& machine : nodes)
-    if (machine->node()->status(machine->local_time()).requests == 0) rested_ |= std::uint64_t{1} << machine->id();
-  return static_cast<std::size_t>(std::popcount(rested_)) == nodes.size();
+  const bool scrubs_never_pause = config.data_strips > 1 && config.network.window <= 4096 && scrubs_often(config);
+  if (!scrubs_never_pause || now < phase_began_ + seconds(90) || !all_up()) return false;
+  std::uint64_t requests = 0;
+  for (const auto& machine : nodes) requests += machine->node()->status(machine->local_time()).requests;
+  return nodes.front()->node()->state().epochs.size() == 1 && requests <= 2 * nodes.size();
 }
 
 bool World::redundant() const {
@@ -222,8 +226,7 @@ bool World::collected() {
     const RecoveryStatus recovery = nodes[i]->node()->status(nodes[i]->local_time()).recovery;
     // A pass that is under way may have been where a block rotted since.
     if (first) scrubs_wanted_.push_back(recovery.scrub_passes + 2);
-    const bool rot = (config.faults & (bit(FaultClass::rot) | bit(FaultClass::lone_rot))) != 0 && !config.checks;
-    all = all && recovery.collected && (!rot || recovery.scrub_passes >= scrubs_wanted_[i]);
+    all = all && recovery.collected && (!scrubs_often(config) || recovery.scrub_passes >= scrubs_wanted_[i]);
   }
   return all;
 }
@@ -258,7 +261,6 @@ void World::enter(Phase phase, Time limit) {
                                                "flush", "dark",  "read again", "redundancy", "over"};
   phase_ = phase;
   phase_began_ = now;
-  rested_ = 0;
   phase_limit_ = now + limit;
   trace("world", "phase: " + std::string(names[static_cast<std::size_t>(phase)]));
 }

@@ -97,7 +97,7 @@ class World {
   bool all_up() const;  // as clean, but some copies may have yet to be made
   // Of a clean one: nobody stores what belongs elsewhere, and where blocks rot the scrub has read everything since.
   bool collected();
-  bool has_rested();
+  bool has_rested() const;
   std::uint32_t gateways() const { return config.nodes - config.witnesses; }  // nodes that serve guests: the first ones
   bool healed() const { return phase_ >= Phase::settle; }
 
@@ -145,7 +145,6 @@ class World {
   void check_models();
   void check_copies();
   std::vector<std::uint64_t> scrubs_wanted_;  // passes of each node
-  std::uint64_t rested_ = 0;                  // in this phase: a bit for each node that was seen without a request
   std::uint64_t checks_wanted_ = 0;           // passes of the operator
 
   TraceSink* sink_;

@@ -58,8 +58,10 @@ TEST(Leadership, ThoseThatFellSilentTogetherAreTakenOutTogether) {
   EXPECT_EQ(ids(leader.silent(seconds(8) + milliseconds(600), state, 1, nobody_gone)), Ids{});
   EXPECT_EQ(ids(leader.silent(seconds(9), state, 1, nobody_gone)), (Ids{2, 3}));
 #ifdef SD_SIM_BUGS
+  Leadership other(timing, {2, 0, 0, 0});
+  for (const NodeId id : {2, 3}) other.on_granted(seconds(5), id, 0, {});
   planted_bug = SimBug::remove_one_by_one;
-  EXPECT_EQ(ids(leader.silent(seconds(9), state, 1, nobody_gone)), Ids{2}) << "this is what the test is to notice";
+  EXPECT_EQ(ids(other.silent(seconds(9), state, 1, nobody_gone)), Ids{2}) << "this is what the test is to notice";
   planted_bug = SimBug::count;
 #endif
 }
