@@ -306,7 +306,7 @@ TEST(PlantedBugs, ShowInSnapshots) {
   };
   const std::vector<std::string> words = {"snapshots=1"};
   for (const Bug& bug : {Bug{SimBug::cut_early, 158}, Bug{SimBug::copy_partly, 17}, Bug{SimBug::release_shared, 17},
-                         Bug{SimBug::write_frozen, 17}, Bug{SimBug::collect_copies, 401}}) {
+                         Bug{SimBug::write_frozen, 17}, Bug{SimBug::collect_copies, 536}}) {
     bool caught = false;
     for (std::uint64_t seed = bug.first; seed <= bug.first + 500 && !caught; ++seed) {
       planted_bug = bug.id;

@@ -76,7 +76,8 @@ Disks& Storage::open(Time now, Effects& fx) {
   for (const FurtherDisks::Entry& disk : further_.entries())
     if (disk.state == FurtherDisks::State::refused)
       log(fx, LogLine::Level::error, "the disk " + disk.path + " is not used: " + disk.why);
-  for (const auto& [number, space] : spaces_) pass_on_space(number);  // told before there was a store
+  for (const auto& [number, space] : spaces_)  // told before there was a store
+    if (space.total > 0) pass_on_space(number);
   return *store_;
 }
 
@@ -94,8 +95,7 @@ void Storage::set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t tot
 
 void Storage::pass_on_space(std::uint8_t disk) {
   const Space& space = spaces_[disk];
-  if (store_ && space.total > 0)
-    store_->set_space(disk, space.free, space.total, kept_for_guests(space.total, options_.reserve_bytes));
+  if (store_) store_->set_space(disk, space.free, space.total, kept_for_guests(space.total, options_.reserve_bytes));
 }
 
 FurtherDisks::Entry Storage::entry_of(std::uint8_t number, std::string path, std::string trouble) {
@@ -152,7 +152,7 @@ void Storage::use_further_disks(Time now) {
   for (const FurtherDisks::Entry& disk : further_.take_ready()) {
     store_->add(now, disk.number, disk.id, store_fx_, disk.fresh);
     store_->empty(disk.number, disk.use != DiskUse::filled);
-    pass_on_space(disk.number);
+    if (spaces_[disk.number].total > 0) pass_on_space(disk.number);
   }
 }
 
