@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # All tests, from nothing: installs packages, builds every preset, and runs unit tests, property tests, sanitizers, fuzz targets, the
-# simulator, and the real programs against real clients. Stops at the first step that fails and shows the end of its log.
+# simulator, and the real programs against real clients. Begins no step after one has failed, and shows the end of its log.
 #
-#   scripts/test.sh                 one to two hours on two cores; half of it are builds, which a compiler cache saves
+#   scripts/test.sh                 half an hour on two cores; as much again for builds, which a compiler cache saves
 #   scripts/test.sh --long          also all unit tests as users' programs are built, the planted bugs that take hundreds of seeds, Clang's
 #                                   simulator against GCC's, Linux's NFS client, longer restarts, also under a virtual machine, and packages
 #                                   on fresh systems
