@@ -66,7 +66,7 @@ TEST(DataPlaneChaos, AlsoOfErasureCodedDisks) { run_many(true); }
 
 // Runs that failed once. Each follows the same path only until the code draws differently; they cost nothing.
 TEST(DataPlaneChaos, RunsThatFailedOnce) {
-  for (const std::uint64_t seed : {5759u, 7926u, 10461u, 19368u, 20489u})
+  for (const std::uint64_t seed : {4404u, 5759u, 7926u, 10461u, 19368u, 20489u})
     EXPECT_EQ(run_seed(seed, true).error, "") << "seed " << seed;
   EXPECT_EQ(run_seed(47).error, "");
 }

@@ -10,6 +10,9 @@
 
 namespace sd::member_detail {
 
+// An answer has its question's offset. A late one to "what has changed?" must not pass for a first chunk of holes.
+constexpr std::uint32_t no_chunk = 1;
+
 using Next = Copying::Next;
 using peer::StripAt;
 
@@ -121,7 +124,7 @@ Next Rebuild::on_reply(NodeId from, Reply&& reply) {
   const StripAt source{from, reply.strip};
   if (std::ranges::find(sources_, source) == sources_.end()) return {};
   if (step_ == Step::asking) return on_differences(source, std::move(reply));
-  if (step_ != Step::copying) return {};
+  if (step_ != Step::copying || reply.offset == no_chunk) return {};
   const auto chunk = std::ranges::find(chunks_, reply.offset / limits::chunk_size, &Chunk::number);
   if (chunk == chunks_.end() || std::erase(chunk->waiting_for, source) == 0) return {};
   last_progress_ = context_.now;
@@ -292,6 +295,7 @@ void Rebuild::ask_for(Chunk& chunk, const StripAt& source) {
 void Rebuild::ask_again() {
   for (const StripAt& source : waiting_for_) {
     Request request = ask(Request::Op::fetch_info, source);
+    request.offset = no_chunk;
     request.previous = request_.previous;
     request.incomplete = request_.incomplete;
     context_.out->requests.emplace_back(source.member, std::move(request));
