@@ -121,6 +121,7 @@
   X(mix_sessions, "what belongs to one session of datagrams is taken for another's")                                  \
   X(deliver_again, "what comes in datagrams once more, since it was thought to be lost, is handed over once more")    \
   X(speak_early, "a node speaks at the newest level that it can do, before all members can")                          \
+  X(differences_as_chunk, "a rebuild takes a repeated answer about what has changed for its first chunk")             \
   X(raise_without_absent, "the level is raised although a member that is down cannot do it")                          \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 

@@ -52,6 +52,12 @@ struct Look {
   std::uint32_t chunk = 0;
 };
 
+// The question of the job `parent` which chunks have changed. It has a number of its own, so that no late answer to it
+// passes for a chunk.
+struct Differences {
+  std::uint64_t parent = 0;
+};
+
 // A request that one or two calls of the store answer; see server.hpp.
 struct Served {
   enum class Step : std::uint8_t {
@@ -73,7 +79,7 @@ struct Served {
 };
 
 // What an answer of the store, or of another member, belongs to. Its id is the ticket of the store's calls.
-using Job = std::variant<Ignored, Moving, Look, Served, std::unique_ptr<Copying>>;
+using Job = std::variant<Ignored, Moving, Look, Differences, Served, std::unique_ptr<Copying>>;
 
 struct Context {
   Context(NodeId self_id, BufferPool& buffers, Disks& objects, const cluster::State& s);

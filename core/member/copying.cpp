@@ -28,6 +28,23 @@ Copying::Next Copying::take_over(NodeId from, const Request& repeated) {
   return go_on();
 }
 
+Request Copying::ask(Request::Op op) {
+  Request ask;
+  ask.id = id_;
+  ask.asker = peer::Asker::member;
+  ask.op = op;
+  ask.vid = request_.vid;
+  ask.generation = request_.generation;
+  ask.oid = request_.oid;
+  ask.version = request_.version;
+  if (op != Request::Op::fetch_info) return ask;
+  if (differences_ == 0) differences_ = context_.jobs.insert(Differences{id_});
+  ask.id = differences_;
+  ask.previous = request_.previous;
+  ask.incomplete = request_.incomplete;
+  return ask;
+}
+
 void Copying::note_lost(const Damage& damage) {
   const int lost = std::popcount(damage.wanted);
   if (lost == 0) return;

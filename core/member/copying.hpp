@@ -38,7 +38,10 @@ class Copying {
   virtual Next on_store(StoreDone&& done) = 0;
   // ... to a Look of this job.
   virtual Next on_look(const Look& look, StoreDone&& done) = 0;
+  // Another member's answer to a fetch ...
   virtual Next on_reply(NodeId from, Reply&& reply) = 0;
+  // ... and to a fetch_info.
+  virtual Next on_differences(NodeId, Reply&&) { return {}; }
   // The throttle has room.
   virtual Next go_on() = 0;
   // Every 100 ms. Asks again what was not answered; gives up what makes no progress.
@@ -58,6 +61,7 @@ class Copying {
   bool throttled() const { return throttled_; }
   NodeId from() const { return from_; }
   const Request& request() const { return request_; }
+  std::uint64_t differences_job() const { return differences_; }  // 0: none; it ends with this one
   const peer::BlocksRead& blocks_read() const { return read_; }
   std::uint64_t chunks_read() const { return chunks_read_; }
   // ObjectReply::digest
@@ -72,12 +76,15 @@ class Copying {
   // The object was marked as no copy.
   virtual bool marked() const { return false; }
   ObjectKey key() const { return {request_.oid, request_.strip}; }
+  // A fetch or a fetch_info, of this object at the version that is copied.
+  Request ask(Request::Op op);
   Next give_up_search();
   // Some of it nobody has.
   void note_lost(const Damage& damage);
 
   Context& context_;
   const std::uint64_t id_;
+  std::uint64_t differences_ = 0;
   NodeId from_;
   Request request_;
   std::unique_ptr<Search> search_;

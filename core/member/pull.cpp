@@ -105,9 +105,7 @@ Next Pull::on_reply(NodeId from, Reply&& reply) {
     last_progress_ = context_.now;
     return search_->on_reply(from, reply) ? advance_search() : Next{};
   }
-  if (request_.source != from) return {};
-  if (step_ == Step::asking) return on_differences(std::move(reply));
-  if (step_ != Step::copying) return {};
+  if (request_.source != from || step_ != Step::copying) return {};
   const auto asked = std::ranges::find(asked_, reply.offset / limits::chunk_size + 1);
   if (asked == std::end(asked_)) return {};  // answered before
   const auto chunk = static_cast<std::uint32_t>(*asked - 1);
@@ -116,7 +114,8 @@ Next Pull::on_reply(NodeId from, Reply&& reply) {
   return on_chunk(chunk, std::move(reply));
 }
 
-Next Pull::on_differences(Reply&& reply) {
+Next Pull::on_differences(NodeId from, Reply&& reply) {
+  if (request_.source != from || step_ != Step::asking) return {};
   last_progress_ = context_.now;
   if (reply.status != Status::ok) fail(reply.status);
   if (context_.state.generation(request_.vid) != request_.generation) fail(Status::busy);
@@ -225,28 +224,10 @@ Next Pull::more() {
   return {};
 }
 
-Request Pull::ask(Request::Op op) const {
-  Request ask;
-  ask.id = id_;
-  ask.asker = peer::Asker::member;
-  ask.op = op;
-  ask.vid = request_.vid;
-  ask.generation = request_.generation;
-  ask.oid = request_.oid;
-  return ask;
-}
-
-void Pull::ask_differences() {
-  Request request = ask(Request::Op::fetch_info);
-  request.version = request_.version;
-  request.previous = request_.previous;
-  request.incomplete = request_.incomplete;
-  context_.out->requests.emplace_back(request_.source, std::move(request));
-}
+void Pull::ask_differences() { context_.out->requests.emplace_back(request_.source, ask(Request::Op::fetch_info)); }
 
 void Pull::ask_chunk(std::uint32_t chunk) {
   Request request = ask(Request::Op::fetch);
-  request.version = request_.version;
   request.offset = chunk * limits::chunk_size;
   request.length = limits::chunk_size;
   if (const auto* have = held_.have(chunk)) request.have = *have;

@@ -21,6 +21,7 @@ class Pull final : public Copying {
   Next on_store(StoreDone&& done) override;
   Next on_look(const Look& look, StoreDone&& done) override;
   Next on_reply(NodeId from, Reply&& reply) override;
+  Next on_differences(NodeId from, Reply&& reply) override;
   Next go_on() override { return more(); }
   std::string check_state() const override;
 
@@ -34,12 +35,10 @@ class Pull final : public Copying {
   Next on_looked(const StoreDone& done);
   Next on_marked(Status status);
   Next on_ended(const StoreDone& done);
-  Next on_differences(Reply&& reply);
   Next on_chunk(std::uint32_t chunk, Reply&& reply);
   Next on_damaged_chunk(Reply&& reply);
   Next advance_search();
   Next more();
-  Request ask(Request::Op op) const;
   void ask_differences();
   void ask_chunk(std::uint32_t chunk);
   void put(std::uint32_t chunk, Reply&& reply);

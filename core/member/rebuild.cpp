@@ -10,9 +10,6 @@
 
 namespace sd::member_detail {
 
-// An answer has its question's offset. A late one to "what has changed?" must not pass for a first chunk of holes.
-constexpr std::uint32_t no_chunk = 1;
-
 using Next = Copying::Next;
 using peer::StripAt;
 
@@ -120,25 +117,23 @@ Next Rebuild::on_ended(const StoreDone& done) {
 // --- Answers of other members
 
 Next Rebuild::on_reply(NodeId from, Reply&& reply) {
-  if (search_->asked_for(from, reply)) return {};
   const StripAt source{from, reply.strip};
-  if (std::ranges::find(sources_, source) == sources_.end()) return {};
-  if (step_ == Step::asking) return on_differences(source, std::move(reply));
-  if (step_ != Step::copying || reply.offset == no_chunk) return {};
+  if (step_ != Step::copying) return {};
   const auto chunk = std::ranges::find(chunks_, reply.offset / limits::chunk_size, &Chunk::number);
   if (chunk == chunks_.end() || std::erase(chunk->waiting_for, source) == 0) return {};
   last_progress_ = context_.now;
   return on_chunk(*chunk, source, reply);
 }
 
-Next Rebuild::on_differences(const StripAt& source, Reply&& reply) {
+Next Rebuild::on_differences(NodeId from, Reply&& reply) {
+  if (SD_BUG(differences_as_chunk) && step_ == Step::copying) return on_reply(from, std::move(reply));
+  const StripAt source{from, reply.strip};
   if (std::erase(waiting_for_, source) == 0) return {};
   last_progress_ = context_.now;
   if (context_.state.generation(request_.vid) != request_.generation) fail(Status::busy);
   if (reply.status != Status::ok && failure_ == Status::ok) {
     // Another may know as well.
-    const StripAt gone = source;
-    std::erase(sources_, gone);
+    std::erase(sources_, source);
     if (sources_.size() < request_.redundancy.data) {
       fail(reply.status);
     } else {
@@ -271,22 +266,11 @@ Next Rebuild::more() {
   return {};
 }
 
-Request Rebuild::ask(Request::Op op, const StripAt& source) const {
-  Request ask;
-  ask.id = id_;
-  ask.asker = peer::Asker::member;
-  ask.op = op;
-  ask.vid = request_.vid;
-  ask.generation = request_.generation;
-  ask.oid = request_.oid;
-  ask.strip = source.strip;
-  ask.version = SD_BUG(decode_mixed) && op == Request::Op::fetch ? Version{} : request_.version;
-  return ask;
-}
-
 void Rebuild::ask_for(Chunk& chunk, const StripAt& source) {
   if (std::ranges::find(chunk.waiting_for, source) == chunk.waiting_for.end()) chunk.waiting_for.push_back(source);
-  Request request = ask(Request::Op::fetch, source);
+  Request request = ask(Request::Op::fetch);
+  if (SD_BUG(decode_mixed)) request.version = {};
+  request.strip = source.strip;
   request.offset = chunk.number * limits::chunk_size;
   request.length = limits::chunk_size;
   context_.out->requests.emplace_back(source.member, std::move(request));
@@ -294,10 +278,8 @@ void Rebuild::ask_for(Chunk& chunk, const StripAt& source) {
 
 void Rebuild::ask_again() {
   for (const StripAt& source : waiting_for_) {
-    Request request = ask(Request::Op::fetch_info, source);
-    request.offset = no_chunk;
-    request.previous = request_.previous;
-    request.incomplete = request_.incomplete;
+    Request request = ask(Request::Op::fetch_info);
+    request.strip = source.strip;
     context_.out->requests.emplace_back(source.member, std::move(request));
   }
   for (Chunk& chunk : chunks_)

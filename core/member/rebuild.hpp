@@ -24,6 +24,7 @@ class Rebuild final : public Copying {
   Next on_store(StoreDone&& done) override;
   Next on_look(const Look& look, StoreDone&& done) override;
   Next on_reply(NodeId from, Reply&& reply) override;
+  Next on_differences(NodeId from, Reply&& reply) override;
   Next go_on() override { return more(); }
   std::string check_state() const override;
 
@@ -44,7 +45,6 @@ class Rebuild final : public Copying {
   Next on_looked(const StoreDone& done);
   Next on_marked(Status status);
   Next on_ended(const StoreDone& done);
-  Next on_differences(const peer::StripAt& source, Reply&& reply);
   Next on_chunk(Chunk& chunk, const peer::StripAt& source, const Reply& reply);
   Next more();
   void ask_for(Chunk& chunk, const peer::StripAt& source);
@@ -53,7 +53,6 @@ class Rebuild final : public Copying {
   bool read_own(Chunk& chunk);
   bool try_again(Chunk& chunk);
   void put(Chunk& chunk);
-  Request ask(Request::Op op, const peer::StripAt& source) const;
   std::uint64_t all_chunks() const;
 
   ec::Codec code_;

@@ -45,6 +45,7 @@ class Members {
   }
   // What one member was sent it may still hold, out of the other's pool.
   ~Members() {
+    said_.clear();
     for (auto& [id, member] : members_) {
       member->replica.reset();
       member->fx = {};
@@ -60,6 +61,9 @@ class Members {
 
   // Told of each request before it arrives.
   std::function<void(NodeId to, const ObjectRequest&)> on_request = [](NodeId, const ObjectRequest&) {};
+
+  // Before each answer of a member to another, all earlier ones arrive once more.
+  bool echo = false;
 
   void deliver(NodeId from, NodeId to, ObjectReply reply) {
     members_.at(to)->replica->on_reply(now_, from, std::move(reply), members_.at(to)->fx);
@@ -98,6 +102,10 @@ class Members {
     std::unique_ptr<Replica> replica;
     ReplicaEffects fx;
   };
+  struct Said {
+    NodeId from, to;
+    ObjectReply reply;
+  };
   bool settle(NodeId self, Member& member, std::optional<ObjectReply>& answer) {
     bool moved = false;
     member.replica->on_store(now_, member.fx);
@@ -118,16 +126,20 @@ class Members {
     }
     for (auto& [to, reply] : std::exchange(member.fx.replies, {})) {
       moved = true;
-      if (to == owner)
+      if (to == owner) {
         answer = std::move(reply);
-      else
-        members_.at(to)->replica->on_reply(now_, self, std::move(reply), members_.at(to)->fx);
+        continue;
+      }
+      for (const Said& said : said_) deliver(said.from, said.to, said.reply);
+      if (echo) said_.push_back({self, to, reply});
+      deliver(self, to, std::move(reply));
     }
     return moved || !member.fx.store.done.empty();
   }
 
   cluster::State state_;
   std::map<NodeId, std::unique_ptr<Member>> members_;
+  std::vector<Said> said_;
   Time now_ = seconds(1);
 };
 
@@ -296,6 +308,57 @@ TEST(Rebuilding, AMemberThatWasAwayKeepsWhatOthersCannotMakeIfItIsUnchanged) {
   EXPECT_EQ(m.ask(3, pull, 200).status, Status::ok);
   EXPECT_EQ(parity(0).status, Status::damaged);
   EXPECT_EQ(StoreBench::text(parity(1)), unchanged);
+}
+
+// Only the first of two data strips changes, so the other's member says that no chunk has: as an answer about the
+// first chunk, that would mean holes. Returns the parity strip's first block.
+std::string parity_after_a_change_of_one_strip(bool echo) {
+  Members m(3, Redundancy{2, 1}.policy());
+  ObjectRequest pull;
+  pull.op = ObjectRequest::Op::pull;
+  pull.strip = 3;
+  pull.strips = {{1, 1}, {2, 2}};
+  for (const Version version : {v1, v2}) {
+    for (const auto& [id, strip] : pull.strips) {
+      const bool changes = version == v1 || strip == 1;
+      const Slice data = changes ? m.at(id).pattern(block, strip + static_cast<unsigned>(version == v2) * 7) : Slice{};
+      m.at(id).prepare({oid, strip}, version, pull.version, Prepare::put, 0, data);
+      m.at(id).settle({oid, strip}, version);
+    }
+    pull.version = version;
+    m.echo = echo && version == v2;
+    EXPECT_EQ(m.ask(3, pull).status, Status::ok);
+  }
+  return StoreBench::text(read_block(m.at(3), 3, 0));
+}
+
+TEST(Rebuilding, AnswersThatComeAgainChangeNothing) {
+  const std::string right = parity_after_a_change_of_one_strip(false);
+  EXPECT_TRUE(parity_after_a_change_of_one_strip(true) == right);
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::differences_as_chunk;
+  EXPECT_FALSE(parity_after_a_change_of_one_strip(true) == right) << "this is what the test is to notice";
+  planted_bug = SimBug::count;
+#endif
+}
+
+TEST(Repairing, AnswersThatComeAgainDisturbNoPullAndNoSearch) {
+  Members m(3);
+  m.echo = true;
+  const std::uint32_t blocks = 2 * limits::blocks_per_chunk;
+  for (const NodeId id : {1, 2}) {
+    m.at(id).write(oid, v1, {}, 0, m.at(id).pattern(blocks * block, 1));
+    m.at(id).checkpoint();
+  }
+  m.rot(1, 2);
+  m.rot(1, blocks - 1);
+  ObjectRequest pull;
+  pull.op = ObjectRequest::Op::pull;
+  pull.version = v1;
+  pull.source = 1;
+  pull.helpers = {2};
+  ASSERT_EQ(m.ask(3, pull).status, Status::ok);
+  EXPECT_TRUE(StoreBench::text(m.at(3).read(oid, 0, blocks * block)) == m.at(3).pattern(blocks * block, 1).text());
 }
 
 TEST(Repairing, WhatNobodyHasIsLostAndNothingElse) {

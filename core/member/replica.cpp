@@ -228,6 +228,7 @@ void Replica::act(std::uint64_t id, Copying::Next next) {
   if (ended.request().op == Request::Op::repair) reply.chunks = ended.chunks_read();
   reply.digest = ended.digest();
   context_.answer(ended.from(), std::move(reply));
+  context_.jobs.erase(ended.differences_job());
   context_.jobs.erase(id);
 }
 
@@ -283,11 +284,13 @@ void Replica::on_store_done(StoreDone&& done) {
 
 void Replica::on_reply(Time now, NodeId from, Reply&& reply, ReplicaEffects& out) {
   enter(now, out);
-  const std::uint64_t id = reply.id;
+  const member_detail::Job* job = context_.jobs.find(reply.id);
+  const auto* question = job ? std::get_if<member_detail::Differences>(job) : nullptr;
+  const std::uint64_t id = question ? question->parent : reply.id;
   // An earlier process of this node gave its jobs the same numbers, and answers to those may still come. Each start
   // begins a new generation.
   if (Copying* copy = copying(id); copy && reply.generation == copy->request().generation)
-    act(id, copy->on_reply(from, std::move(reply)));
+    act(id, question ? copy->on_differences(from, std::move(reply)) : copy->on_reply(from, std::move(reply)));
   settle();
 }
 

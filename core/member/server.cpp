@@ -119,10 +119,7 @@ void Server::begin(std::uint64_t id, Served& served) {
   switch (r.op) {
     case Op::write:
     case Op::zero:
-      if (r.previous != Version{}) {
-        write(id, served);
-        return;
-      }
+      if (r.previous != Version{}) return write(id, served);
       served.step = Step::look_before_write;
       looking_[r.oid];
       served.strips = store.strips(r.oid);
