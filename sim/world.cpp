@@ -186,15 +186,16 @@ bool World::clean() const {
   return true;
 }
 
-// On the slowest paths the scrubs of erasure-coded disks follow each other without a pause, each with a request at its
-// node and one at the owner. When that has gone on for long, those are let pass.
+// On the slowest paths the scrubs of erasure-coded disks follow each other without a pause. When that has gone on for
+// long, their requests are let pass, and no others.
 bool World::has_rested() const {
   if (clean()) return true;
   const bool scrubs_never_pause = config.data_strips > 1 && config.network.window <= 4096 && scrubs_often(config);
   if (!scrubs_never_pause || now < phase_began_ + seconds(90) || !all_up()) return false;
-  std::uint64_t requests = 0;
-  for (const auto& machine : nodes) requests += machine->node()->status(machine->local_time()).requests;
-  return nodes.front()->node()->state().epochs.size() == 1 && requests <= 2 * nodes.size();
+  for (const auto& machine : nodes)
+    if (const NodeStatus status = machine->node()->status(machine->local_time()); status.requests > status.checks)
+      return false;
+  return nodes.front()->node()->state().epochs.size() == 1;
 }
 
 bool World::redundant() const {

@@ -61,6 +61,7 @@ struct NodeStatus {
   std::uint32_t nbd_connections = 0, client_connections = 0, peer_links = 0;
   std::uint64_t reads = 0, writes = 0, flushes = 0, read_bytes = 0, write_bytes = 0;
   std::uint64_t requests = 0;   // of clients, under way
+  std::uint64_t checks = 0;     // of those: a scrub's, or of `dog vdi check`
   std::uint64_t buffers = 0;    // blocks of the pool in use
   bool has_data_plane = false;  // and to so many nodes it is up: the others get data by TCP
   std::uint32_t data_plane_nodes = 0;

@@ -694,6 +694,12 @@ std::map<Vid, Volume::CacheHits> Gateway::cache_hits() const {
   return all;
 }
 
+std::size_t Gateway::checks_under_way() const {
+  std::size_t count = 0;
+  pending_.each([&](std::uint64_t, const Pending& each) { count += each.request.kind == IoRequest::Kind::check; });
+  return count;
+}
+
 SweepProgress Gateway::sweep() const {
   SweepProgress sum;
   for (const auto& [vid, volume] : volumes_) {

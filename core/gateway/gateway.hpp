@@ -64,6 +64,7 @@ class Gateway {
   std::map<Vid, Volume::CacheHits> cache_hits() const;
 
   std::size_t under_way() const { return pending_.size(); }
+  std::size_t checks_under_way() const;  // of those
   std::size_t volumes() const { return volumes_.size(); }
   // Deleted snapshots of this node's have nothing that could be given back, as far as is known.
   bool reclaimed() const;

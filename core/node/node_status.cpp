@@ -78,6 +78,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.applied_index = control.state().applied;
   s.last_index = raft.last_index();
   s.requests = gateway->under_way();
+  s.checks = gateway->checks_under_way();
   const auto stats = store->stats();
   s.objects = stats.objects;
   s.misses_disk = store->missing_since().has_value();
