@@ -178,7 +178,9 @@ void Check::own_disk() {
   if (status_.misses_disk)
     add(Severity::warning, "DISK_LOST",
         "node " + self_ +
-            " has lost a disk, and copies its objects again from other nodes; see `dog node md info`, and replace it",
+            " has lost a disk, and copies its objects again from other nodes; see `dog node md info`, and replace it. "
+            "If recovery does not end, the disk may have the only new copy of something: mount it, and start the node "
+            "with `--take-back-disks`",
         self_);
   if (status_.recovery.unreadable_objects > 0)
     add(Severity::error, "BLOCKS_LOST",

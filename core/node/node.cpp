@@ -131,9 +131,9 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
 Time Node::Impl::next_deadline() const {
   if (phase < Phase::opening || phase == Phase::stopped) return never;
   Time next = std::min({control.next_deadline(), store->next_deadline(), replica->next_deadline(),
-                        gateway->next_deadline(), housekeeping_at});
+                        gateway->next_deadline(), due.housekeeping});
   if (serving) next = std::min(next, control.lease().until());
-  return std::min({next, control.exit_at(), leave_deadline});
+  return std::min({next, control.exit_at(), due.next_phase});
 }
 
 void Node::Impl::tick(Time now, Effects& fx) {
@@ -143,11 +143,11 @@ void Node::Impl::tick(Time now, Effects& fx) {
   replica->tick(now, replica_fx);
   gateway->tick(now, gateway_fx);
   if (phase == Phase::opening) {
-    housekeeping_at = now + housekeeping;
+    due.housekeeping = now + housekeeping;
     return;
   }
-  if (now < housekeeping_at) return;
-  housekeeping_at = now + housekeeping;
+  if (now < due.housekeeping) return;
+  due.housekeeping = now + housekeeping;
   if (std::exchange(told_to_stop, false)) stop(now, fx);
   fronts.counters.forget_deleted(control.state());
   tell_missing_leader(now, fx);
@@ -168,8 +168,8 @@ void Node::Impl::tick(Time now, Effects& fx) {
 }
 
 void Node::Impl::close_strangers(Time now, Effects& fx) {
-  if (now < looked_at_places + place_interval) return;
-  looked_at_places = now;
+  if (now < due.places) return;
+  due.places = now + place_interval;
   for (const StreamId stream : places.overdue(now, streams)) {
     log(fx, LogLine::Level::debug, "a connection was closed: it did not say what it came for");
     fx.close.push_back(stream);
@@ -196,7 +196,7 @@ void Node::Impl::work_in_background(Time now) {
 
 void Node::Impl::stop(Time now, Effects& fx) {
   if (phase >= Phase::leaving) return;
-  housekeeping_at = 0;
+  due.housekeeping = 0;
   if (phase < Phase::running) {
     phase = Phase::stopped;
     return;
@@ -204,7 +204,7 @@ void Node::Impl::stop(Time now, Effects& fx) {
   log(fx, LogLine::Level::info, "stopping");
   phase = Phase::leaving;
   control.leave();
-  leave_deadline = now + seconds(3);
+  due.next_phase = now + seconds(3);
   fronts.nbd.stop(now, fx);
   fronts.clients.stop(now, fx);
   advance_stop(now);
@@ -213,7 +213,7 @@ void Node::Impl::stop(Time now, Effects& fx) {
 void Node::Impl::begin_flush(Time now) {
   phase = Phase::flushing;
   control.stop();
-  leave_deadline = now + seconds(10);
+  due.next_phase = now + seconds(10);
   peer::ObjectRequest request;
   request.asker = peer::Asker::stop;
   request.op = peer::ObjectRequest::Op::flush;
@@ -223,9 +223,9 @@ void Node::Impl::begin_flush(Time now) {
 void Node::Impl::advance_stop(Time now) {
   if (phase == Phase::running && now >= control.exit_at()) begin_flush(now);
   if (phase == Phase::leaving) {
-    if (!control.others_can_go_on() || !control.is_member() || now >= leave_deadline) begin_flush(now);
+    if (!control.others_can_go_on() || !control.is_member() || now >= due.next_phase) begin_flush(now);
   }
-  if (phase == Phase::flushing && now >= leave_deadline) phase = Phase::stopped;
+  if (phase == Phase::flushing && now >= due.next_phase) phase = Phase::stopped;
 }
 
 // --- The driver's view

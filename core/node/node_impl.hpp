@@ -106,6 +106,13 @@ struct Node::Impl final : Peers::Sink {
     Level level = first_level;
   };
 
+  // When the node itself has something to do.
+  struct Due {
+    Time housekeeping = 0;
+    Time places = 0;          // connections that hold a place in vain are looked for
+    Time next_phase = never;  // a node that stops goes on, whatever is left of this phase
+  };
+
   // --- node.cpp
   void on_identity_disk(Time now, DiskDone&& done, Effects& fx);
   void open_machines(Time now, Effects& fx);
@@ -180,9 +187,7 @@ struct Node::Impl final : Peers::Sink {
 
   // --- What it remembers itself
   bool serving = false;
-  Time housekeeping_at = 0;
-  Time looked_at_places = 0;
-  Time leave_deadline = never;
+  Due due;
   Seen seen;
   std::set<StreamId> proved;  // whose other end has proved who it is
   std::vector<std::string> key_findings;

@@ -56,7 +56,7 @@ void Node::Impl::take_control_effects(Time now, Effects& fx) {
   control::Effects& from = control.effects();
   for (LogLine& line : from.log) fx.log.push_back(std::move(line));
   from.log.clear();
-  if (std::exchange(from.hurry, false)) housekeeping_at = std::min(housekeeping_at, now);
+  if (std::exchange(from.hurry, false)) due.housekeeping = std::min(due.housekeeping, now);
   if (!from.fatal.empty()) fail(std::exchange(from.fatal, {}), fx);
 }
 
@@ -189,7 +189,7 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
   replica->set_full(store->space_left() < options.reserve_bytes);
   peers.flush_outbox(now, fx);
   advance_stop(now);
-  if (storage.end_step(phase >= Phase::running, fx)) housekeeping_at = std::min(housekeeping_at, now);
+  if (storage.end_step(phase >= Phase::running, fx)) due.housekeeping = std::min(due.housekeeping, now);
   for (LoopOrder& order : store->orders()) fx.orders.push_back(std::move(order));
   store->orders().clear();
   if (!peers.fatal().empty()) fail(peers.fatal(), fx);

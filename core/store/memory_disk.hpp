@@ -172,13 +172,12 @@ class MemoryDisk {
     using K = DiskOp::Kind;
     const DiskOp& op = f.op;
     const auto at = live_.find(op.file);
-    const bool there = at != live_.end();
+    if (at == live_.end() && (op.kind == K::read || op.kind == K::punch || op.kind == K::sync)) {
+      done.status = Status::not_found;
+      return;
+    }
     switch (op.kind) {
       case K::read: {
-        if (!there) {
-          done.status = Status::not_found;
-          return;
-        }
         const auto& bytes = at->second->live;
         const std::size_t n =
             op.offset >= bytes.size() ? 0 : std::min<std::size_t>(op.length, bytes.size() - op.offset);
@@ -191,10 +190,6 @@ class MemoryDisk {
                     [&](std::uint64_t sector, const std::byte* bytes) { put_sector(*live_[op.file], sector, bytes); });
         return;
       case K::punch: {
-        if (!there) {
-          done.status = Status::not_found;
-          return;
-        }
         const Sector zero{};
         for (std::uint64_t s = op.offset / 512; s < (op.offset + op.length) / 512 && s * 512 < at->second->live.size();
              ++s)
@@ -202,10 +197,6 @@ class MemoryDisk {
         return;
       }
       case K::sync: {
-        if (!there) {
-          done.status = Status::not_found;
-          return;
-        }
         Inode& inode = *at->second;
         for (auto i = inode.unsynced.begin(); i != inode.unsynced.end();) {
           auto& values = i->second;
