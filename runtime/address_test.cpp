@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::runtime {
-namespace {
+namespace address_test {
 
 TEST(Address, IsReadAsPeopleWriteIt) {
   EXPECT_EQ(parse_address("10.0.0.1:7010", std::nullopt).value(), Endpoint::v4(10, 0, 0, 1, 7010));
@@ -78,5 +78,5 @@ TEST_F(Guess, IsThisMachineAloneOnlyForANodeWithoutSeeds) {
   EXPECT_FALSE(guess({}, true));
 }
 
-}  // namespace
+}  // namespace address_test
 }  // namespace sd::runtime

@@ -12,7 +12,7 @@
 #include "core/base/codec.hpp"
 
 namespace sd::runtime {
-namespace {
+namespace client_connection_test {
 
 // Accepts one connection and plays the script on it.
 class Server {
@@ -160,5 +160,5 @@ TEST(ClientConnection, NamesTheAddressItCannotReach) {
   EXPECT_FALSE(ClientConnection::open("no such host", 1, 1000));
 }
 
-}  // namespace
+}  // namespace client_connection_test
 }  // namespace sd::runtime

@@ -12,7 +12,7 @@
 #include "runtime/secure/disk_key.hpp"
 
 namespace sd::runtime {
-namespace {
+namespace data_directory_test {
 
 using std::chrono::milliseconds, std::chrono::seconds;
 
@@ -180,5 +180,5 @@ TEST_F(DataDirectories, WithPlainDataAreNotHalfEncrypted) {
   EXPECT_FALSE(secure::has_data_key(path_));
 }
 
-}  // namespace
+}  // namespace data_directory_test
 }  // namespace sd::runtime

@@ -20,7 +20,7 @@
 #include "runtime/loop.hpp"
 
 namespace sd::runtime {
-namespace {
+namespace disk_client_test {
 
 namespace asio = boost::asio;
 constexpr std::uint64_t disk_size = 64u << 20;
@@ -218,5 +218,5 @@ TEST(Gateway, IsAnAddressOrAPath) {
   EXPECT_FALSE(parse_gateway("10.0.0.1:x"));
 }
 
-}  // namespace
+}  // namespace disk_client_test
 }  // namespace sd::runtime

@@ -24,7 +24,7 @@
 #include "runtime/disk_engine.hpp"
 
 namespace sd::runtime {
-namespace {
+namespace disk_driver_test {
 
 using Kind = DiskOp::Kind;
 
@@ -656,5 +656,5 @@ INSTANTIATE_TEST_SUITE_P(EncryptingEngines, Disk, testing::ValuesIn(encrypted), 
 INSTANTIATE_TEST_SUITE_P(Engines, PlainDisk, testing::ValuesIn(plain), name_of);
 INSTANTIATE_TEST_SUITE_P(Engines, EncryptedDisk, testing::ValuesIn(encrypted), name_of);
 
-}  // namespace
+}  // namespace disk_driver_test
 }  // namespace sd::runtime

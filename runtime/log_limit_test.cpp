@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::runtime {
-namespace {
+namespace log_limit_test {
 
 using std::chrono::seconds, std::chrono::milliseconds;
 using Level = LogLine::Level;
@@ -80,5 +80,5 @@ TEST_F(Limit, TellsEverythingAtTheEnd) {
   EXPECT_THAT(left_out(true), testing::ElementsAre("1 more like this were left out in 10 s: bad"));
 }
 
-}  // namespace
+}  // namespace log_limit_test
 }  // namespace sd::runtime

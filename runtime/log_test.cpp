@@ -9,7 +9,7 @@
 #include <sstream>
 
 namespace sd::runtime {
-namespace {
+namespace log_test {
 
 std::string text_of(const std::string& path) {
   std::ostringstream text;
@@ -100,5 +100,5 @@ TEST(Log, CannotBeOpenedWhereThereIsNoFile) {
   EXPECT_FALSE(std::filesystem::exists(missing));
 }
 
-}  // namespace
+}  // namespace log_test
 }  // namespace sd::runtime

@@ -24,7 +24,7 @@
 #include "runtime/data_directory.hpp"
 
 namespace sd::runtime {
-namespace {
+namespace loop_test {
 
 // Two neighbouring ports that were free a moment ago.
 std::uint16_t free_ports() {
@@ -265,5 +265,5 @@ TEST_P(LoopTest, APortInUseIsAnErrorThatNamesIt) {
 INSTANTIATE_TEST_SUITE_P(Engines, LoopTest, testing::Values(DiskEngineKind::uring, DiskEngineKind::threads),
                          [](const auto& param) { return param.param == DiskEngineKind::uring ? "uring" : "threads"; });
 
-}  // namespace
+}  // namespace loop_test
 }  // namespace sd::runtime

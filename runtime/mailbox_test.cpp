@@ -6,7 +6,7 @@
 #include <thread>
 
 namespace sd::runtime {
-namespace {
+namespace mailbox_test {
 
 // A wake-up that is lost lets it hang.
 TEST(Mailbox, CarriesEverythingInOrderToAReceiverThatSleeps) {
@@ -27,5 +27,5 @@ TEST(Mailbox, CarriesEverythingInOrderToAReceiverThatSleeps) {
   }
 }
 
-}  // namespace
+}  // namespace mailbox_test
 }  // namespace sd::runtime

@@ -6,7 +6,7 @@
 #include <future>
 
 namespace sd::runtime {
-namespace {
+namespace seeds_test {
 
 using std::chrono::milliseconds, std::chrono::seconds;
 
@@ -40,5 +40,5 @@ TEST(Seeds, WhatIsNoAddressIsAnError) {
   EXPECT_NE(seeds.error().find("10.0.0.1:x"), std::string::npos) << seeds.error();
 }
 
-}  // namespace
+}  // namespace seeds_test
 }  // namespace sd::runtime

@@ -10,7 +10,7 @@
 #include <cstring>
 
 namespace sd::runtime {
-namespace {
+namespace service_manager_test {
 
 class ServiceManagerTest : public testing::Test {
  protected:
@@ -68,5 +68,5 @@ TEST_F(ServiceManagerTest, IsNotNeeded) {
   EXPECT_EQ(heard(), "");
 }
 
-}  // namespace
+}  // namespace service_manager_test
 }  // namespace sd::runtime

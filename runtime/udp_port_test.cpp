@@ -7,7 +7,7 @@
 #include <vector>
 
 namespace sd::runtime {
-namespace {
+namespace udp_port_test {
 
 // What comes, until there are as many as that.
 std::vector<std::string> arrived_at(PacketPort& port, std::size_t count) {
@@ -51,5 +51,5 @@ TEST(UdpPort, DatagramsArriveAsTheyWereSentWhoeverElseIsSentTo) {
   EXPECT_EQ(pool.outstanding(), 0u) << "what has left is held no more";
 }
 
-}  // namespace
+}  // namespace udp_port_test
 }  // namespace sd::runtime

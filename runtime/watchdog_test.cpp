@@ -8,7 +8,7 @@
 #include <future>
 
 namespace sd::runtime {
-namespace {
+namespace watchdog_test {
 
 using std::chrono::milliseconds;
 
@@ -53,5 +53,5 @@ TEST(Watchdog, AtTheEndConnectionsAreHungUp) {
   ::close(pair[1]);
 }
 
-}  // namespace
+}  // namespace watchdog_test
 }  // namespace sd::runtime

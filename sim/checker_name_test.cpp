@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::sim {
-namespace {
+namespace checker_name_test {
 
 TEST(CheckerName, LeavesOutWhichOneItWas) {
   EXPECT_EQ(checker_of("volume 1 sector 77: operation 12 (read of sectors 70+8, begun at event 9): stale"),
@@ -23,5 +23,5 @@ TEST(CheckerName, TellsCheckersApart) {
   EXPECT_NE(checker_of("guest1 got an answer to nothing"), checker_of("guest1 is shown a disk of another size"));
 }
 
-}  // namespace
+}  // namespace checker_name_test
 }  // namespace sd::sim

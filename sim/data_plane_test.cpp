@@ -11,7 +11,7 @@
 #include "core/base/sim_bug.hpp"
 
 namespace sd::sim {
-namespace {
+namespace data_plane_test {
 
 std::uint64_t first() {
   const char* wanted = std::getenv("SD_DATA_PLANE_FIRST");
@@ -124,5 +124,5 @@ TEST(DataPlaneChaos, OnePlantedBug) {
 }
 #endif
 
-}  // namespace
+}  // namespace data_plane_test
 }  // namespace sd::sim

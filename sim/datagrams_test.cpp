@@ -6,7 +6,7 @@
 #include "sim/world.hpp"
 
 namespace sd::sim {
-namespace {
+namespace datagrams_test {
 
 TEST(Datagrams, CarryTheDataOfWholeClusters) {
   std::uint64_t taken = 0;
@@ -28,5 +28,5 @@ TEST(Datagrams, ARunWithThemIsAFunctionOfItsSeed) {
     EXPECT_EQ(run_seed(seed, {"datagrams=1"}).hash, run_seed(seed, {"datagrams=1"}).hash);
 }
 
-}  // namespace
+}  // namespace datagrams_test
 }  // namespace sd::sim

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::sim {
-namespace {
+namespace decision_log_test {
 
 TEST(Decisions, SameSeedSameChoices) {
   Decisions a(7);
@@ -54,5 +54,5 @@ TEST(Decisions, DamagedLogsAreRefused) {
   EXPECT_FALSE(Decisions::parse("sheepsim-decisions 1 7\n1\n"));
 }
 
-}  // namespace
+}  // namespace decision_log_test
 }  // namespace sd::sim

@@ -5,7 +5,7 @@
 #include "core/base/random.hpp"
 
 namespace sd::sim {
-namespace {
+namespace device_model_test {
 
 using Kind = DeviceModel::Kind;
 
@@ -461,5 +461,5 @@ TEST(DeviceModel, NeverAccusesACorrectDevice) {
   }
 }
 
-}  // namespace
+}  // namespace device_model_test
 }  // namespace sd::sim

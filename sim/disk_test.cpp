@@ -5,7 +5,7 @@
 #include <set>
 
 namespace sd::sim {
-namespace {
+namespace disk_test {
 
 constexpr FileId journal{FileKind::journal, 0, 0};
 
@@ -253,5 +253,5 @@ TEST(SimDisk, EveryPageIsGivenBack) {
   EXPECT_EQ(f.disk.used(), 0u);
 }
 
-}  // namespace
+}  // namespace disk_test
 }  // namespace sd::sim

@@ -5,7 +5,7 @@
 #include "sim/world.hpp"
 
 namespace sd::sim {
-namespace {
+namespace evil_test {
 
 TEST(Evil, OneLiarStopsNobodyForGood) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
@@ -25,5 +25,5 @@ TEST(Evil, ALiarIsNoticedThatSpeaksForOthersAndIsBelieved) {
 }
 #endif
 
-}  // namespace
+}  // namespace evil_test
 }  // namespace sd::sim

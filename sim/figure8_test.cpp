@@ -5,7 +5,7 @@
 #include "core/base/sim_bug.hpp"
 
 namespace sd::sim {
-namespace {
+namespace figure8_test {
 
 TEST(Figure8, AnOlderTermsEntryWaitsForOneOfTheLeadersOwn) { EXPECT_EQ(figure8(), ""); }
 
@@ -18,5 +18,5 @@ TEST(Figure8, NoticesALeaderThatDoesNotWait) {
 }
 #endif
 
-}  // namespace
+}  // namespace figure8_test
 }  // namespace sd::sim

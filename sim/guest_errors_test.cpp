@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::sim {
-namespace {
+namespace guest_errors_test {
 
 TEST(GuestErrors, AnErrorNeedsAReasonAmongTheFaultsOfTheRun) {
   Config config;
@@ -30,5 +30,5 @@ TEST(GuestErrors, AnErrorNeedsAReasonAmongTheFaultsOfTheRun) {
   EXPECT_FALSE(allowed(Status::invalid));
 }
 
-}  // namespace
+}  // namespace guest_errors_test
 }  // namespace sd::sim

@@ -7,7 +7,7 @@
 #include <string>
 
 namespace sd::sim {
-namespace {
+namespace network_test {
 
 // A process that keeps what it receives, up to `room` bytes at a time.
 struct Peer : Host {
@@ -276,5 +276,5 @@ TEST(Network, GivesEveryBufferBack) {
   }
 }
 
-}  // namespace
+}  // namespace network_test
 }  // namespace sd::sim

@@ -5,7 +5,7 @@
 #include "core/base/sim_bug.hpp"
 
 namespace sd::sim {
-namespace {
+namespace reconfiguration_test {
 
 TEST(Reconfiguration, ALeaderWaitsForSomethingOfItsOwnTerm) { EXPECT_EQ(early_reconfiguration(), ""); }
 
@@ -18,5 +18,5 @@ TEST(Reconfiguration, ALeaderThatDoesNotIsCaught) {
 }
 #endif
 
-}  // namespace
+}  // namespace reconfiguration_test
 }  // namespace sd::sim

@@ -5,7 +5,7 @@
 #include <sstream>
 
 namespace sd::sim {
-namespace {
+namespace recorded_history_test {
 
 enum class Says { fine, safety, durability, malformed };
 
@@ -112,5 +112,5 @@ TEST(RecordedHistory, SaysWhichLineIsWrong) {
   EXPECT_NE(history.violation()->what.find("by reader"), std::string::npos) << history.violation()->what;
 }
 
-}  // namespace
+}  // namespace recorded_history_test
 }  // namespace sd::sim

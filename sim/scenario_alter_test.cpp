@@ -5,7 +5,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_alter_test {
 
 using Answer = Scenario::Answer;
 using std::string_view;
@@ -134,5 +134,5 @@ TEST(AlteredDisk, GrowsOnTheWay) {
   EXPECT_EQ(s.settle(), "");
 }
 
-}  // namespace
+}  // namespace scenario_alter_test
 }  // namespace sd::sim

@@ -10,7 +10,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_bugs_test {
 
 using Answer = Scenario::Answer;
 
@@ -805,5 +805,5 @@ TEST(PlantedBugs, HeartbeatsBehindData) {
 
 #endif
 
-}  // namespace
+}  // namespace scenario_bugs_test
 }  // namespace sd::sim

@@ -6,7 +6,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_disk_test {
 
 using Answer = Scenario::Answer;
 
@@ -775,5 +775,5 @@ TEST(HungDisk, ThatAnswersInTimeCostsNothing) {
   EXPECT_EQ(s.settle(), "");
 }
 
-}  // namespace
+}  // namespace scenario_disk_test
 }  // namespace sd::sim

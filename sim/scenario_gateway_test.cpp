@@ -4,7 +4,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_gateway_test {
 
 using Answer = Scenario::Answer;
 
@@ -247,5 +247,5 @@ TEST(GrayFailure, OfBandwidthCostsNobodyTheLease) {
   }
 }
 
-}  // namespace
+}  // namespace scenario_gateway_test
 }  // namespace sd::sim

@@ -4,7 +4,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_keys_test {
 
 using Answer = Scenario::Answer;
 
@@ -52,5 +52,5 @@ TEST(Keys, AKeyIsChangedWhileEverythingRuns) {
   EXPECT_EQ(s.settle(), "");
 }
 
-}  // namespace
+}  // namespace scenario_keys_test
 }  // namespace sd::sim

@@ -8,7 +8,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_lock_test {
 
 using Answer = Scenario::Answer;
 
@@ -117,5 +117,5 @@ TEST(PlantedBugs, ADiskThatIsHandedOverInMidWrite) {
 }
 #endif
 
-}  // namespace
+}  // namespace scenario_lock_test
 }  // namespace sd::sim

@@ -4,7 +4,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_members_test {
 
 using Answer = Scenario::Answer;
 
@@ -127,5 +127,5 @@ TEST(Members, WhoeverMayHoldWhatNobodyElseHasIsWaitedForUntilItIsGivenUp) {
   EXPECT_EQ(s.settle(), "");
 }
 
-}  // namespace
+}  // namespace scenario_members_test
 }  // namespace sd::sim

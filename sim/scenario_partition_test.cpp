@@ -4,7 +4,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_partition_test {
 
 using Answer = Scenario::Answer;
 
@@ -222,5 +222,5 @@ TEST(Clocks, AProcessThatDidNotRunForLongerThanItsLeaseServesNothingOfBefore) {
   }
 }
 
-}  // namespace
+}  // namespace scenario_partition_test
 }  // namespace sd::sim

@@ -4,7 +4,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_promises_test {
 
 using Answer = Scenario::Answer;
 
@@ -188,5 +188,5 @@ TEST(Promises, AConnectionToADeletedDiskNeverSeesTheNextOfItsNumber) {
   EXPECT_EQ(s.write(0, 0, 8), Answer::error);  // the guest is still connected to the disk that was deleted
 }
 
-}  // namespace
+}  // namespace scenario_promises_test
 }  // namespace sd::sim

@@ -9,7 +9,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_restart_test {
 
 using Answer = Scenario::Answer;
 
@@ -333,5 +333,5 @@ TEST(Restart, BackAtOnceUnderTheSameIdentity) {
   EXPECT_EQ(s.settle(), "");
 }
 
-}  // namespace
+}  // namespace scenario_restart_test
 }  // namespace sd::sim

@@ -4,7 +4,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_scale_test {
 
 void churn(std::uint32_t nodes, std::uint32_t rounds) {
   Scenario s({.nodes = nodes,
@@ -36,5 +36,5 @@ TEST(Scale, FiftyNodesWithChurn) { churn(50, 3); }
 TEST(Scale, TwoHundredNodesWithChurn) { churn(200, 5); }
 #endif
 
-}  // namespace
+}  // namespace scenario_scale_test
 }  // namespace sd::sim

@@ -5,7 +5,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_snapshot_test {
 
 using Answer = Scenario::Answer;
 constexpr std::uint64_t object = Scenario::object;
@@ -319,5 +319,5 @@ TEST(PlantedBugs, ShowInSnapshots) {
 }
 #endif
 
-}  // namespace
+}  // namespace scenario_snapshot_test
 }  // namespace sd::sim

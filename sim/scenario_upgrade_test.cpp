@@ -5,7 +5,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_upgrade_test {
 
 using Answer = Scenario::Answer;
 constexpr Levels next_release{first_level, next_level};
@@ -89,5 +89,5 @@ TEST(Upgrade, BothWaysToBeWrongAreNoticed) {
 }
 #endif
 
-}  // namespace
+}  // namespace scenario_upgrade_test
 }  // namespace sd::sim

@@ -4,7 +4,7 @@
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
-namespace {
+namespace scenario_vdi_test {
 
 using Answer = Scenario::Answer;
 
@@ -135,5 +135,5 @@ TEST(DeletedDisk, GoesAlthoughNodesDieOverIt) {
   }
 }
 
-}  // namespace
+}  // namespace scenario_vdi_test
 }  // namespace sd::sim

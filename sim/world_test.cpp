@@ -13,7 +13,7 @@
 #include "core/base/sim_probe.hpp"
 
 namespace sd::sim {
-namespace {
+namespace world_test {
 
 TEST(World, TheFirstSeedsPass) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
@@ -142,5 +142,5 @@ TEST(Config, ItsFullTextMakesItFromAnyOther) {
   }
 }
 
-}  // namespace
+}  // namespace world_test
 }  // namespace sd::sim

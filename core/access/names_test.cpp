@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::access {
-namespace {
+namespace names_test {
 
 TEST(KeyNames, AreReadAsTheyAreWritten) {
   for (const KeyName& name : {KeyName{Role::cluster, "", "1-9f3b21c4"}, KeyName{Role::client, "vm1", "12-9f3b21c4"},
@@ -45,5 +45,5 @@ TEST(CertificateNames, AnythingElseIsNone) {
   EXPECT_FALSE(parse_certificate_name(std::string("sheepdog:admin/al\0ice", 21)));
 }
 
-}  // namespace
+}  // namespace names_test
 }  // namespace sd::access

@@ -6,7 +6,7 @@
 #include <array>
 
 namespace sd::access {
-namespace {
+namespace rules_test {
 
 constexpr std::array all_roles = {Role::unknown, Role::client, Role::monitor, Role::admin, Role::node, Role::cluster};
 static_assert(all_roles.size() == role_count);
@@ -104,5 +104,5 @@ TEST(DiskList, IsASetOfClients) {
   EXPECT_EQ(list.of("a"), Use::none);
 }
 
-}  // namespace
+}  // namespace rules_test
 }  // namespace sd::access

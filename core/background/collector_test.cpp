@@ -7,7 +7,7 @@
 #include "core/store/store_bench.hpp"
 
 namespace sd {
-namespace {
+namespace collector_test {
 
 using Op = peer::ObjectRequest::Op;
 constexpr NodeId self = 1;
@@ -84,5 +84,5 @@ TEST_F(CollectorTest, TheIndexOfAFormerDiskOfThatNumberNamesNothing) {
   EXPECT_EQ(look.oid, Oid::data(vid_, 0));
 }
 
-}  // namespace
+}  // namespace collector_test
 }  // namespace sd

@@ -5,7 +5,7 @@
 #include "core/base/sim_bug.hpp"
 
 namespace sd {
-namespace {
+namespace purge_test {
 
 const auto idle = [](Vid) { return false; };
 
@@ -141,5 +141,5 @@ TEST(Purge, ForgetsADiskThatIsGoneOrLives) {
   EXPECT_TRUE(out.empty());
 }
 
-}  // namespace
+}  // namespace purge_test
 }  // namespace sd

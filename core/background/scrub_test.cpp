@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd {
-namespace {
+namespace scrub_test {
 
 const Oid a = Oid::data(1, 0), b = Oid::data(1, 1), c = Oid::data(2, 0);
 const auto stored = [] { return std::vector<Oid>{a, b, c}; };
@@ -48,5 +48,5 @@ TEST(Scrub, ARateOfZeroIsNoScrub) {
   EXPECT_EQ(scrub.next(seconds(1), stored, all, 0), std::nullopt);
 }
 
-}  // namespace
+}  // namespace scrub_test
 }  // namespace sd

@@ -5,7 +5,7 @@
 #include "core/base/ids_codec.hpp"
 
 namespace sd {
-namespace {
+namespace codec_test {
 
 std::string hex(const std::string& bytes) {
   static constexpr char digits[] = "0123456789abcdef";
@@ -163,5 +163,5 @@ TEST(Codec, ADecoderCanRejectARecord) {
   EXPECT_FALSE(in.complete());
 }
 
-}  // namespace
+}  // namespace codec_test
 }  // namespace sd

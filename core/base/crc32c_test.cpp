@@ -8,7 +8,7 @@
 #include "core/base/limits.hpp"
 
 namespace sd {
-namespace {
+namespace crc32c_test {
 
 // The definition, one bit at a time: reflected polynomial 0x82f63b78, all ones in, all ones out.
 std::uint32_t crc32c_by_definition(const std::string& bytes) {
@@ -76,5 +76,5 @@ TEST(Crc32c, KnowsTheBlockOfZeros) {
   EXPECT_NE(crc32c_of_zero_block(), 0u);
 }
 
-}  // namespace
+}  // namespace crc32c_test
 }  // namespace sd

@@ -10,7 +10,7 @@
 #include "core/base/source_tree_test.hpp"
 
 namespace sd {
-namespace {
+namespace format_test {
 
 constexpr std::size_t widest = 120;                                    // columns
 constexpr std::string_view web_page = "apps/sheepsim/trace_page.cpp";  // its script is compact on purpose
@@ -58,5 +58,5 @@ TEST(Format, TheFormatterNoticesAFileThatIsNot) {
   EXPECT_NE(ran.code, 0);
 }
 
-}  // namespace
+}  // namespace format_test
 }  // namespace sd

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd {
-namespace {
+namespace ids_test {
 
 TEST(Oid, BitsFollowTheOnDiskLayout) {
   EXPECT_EQ(Oid::data(0xabcdef, 0x12345678).value, 0x00abcdef12345678ull);
@@ -90,5 +90,5 @@ TEST(FirstVid, DependsOnTheNameAlone) {
   EXPECT_NE(first_vid_for("a"), first_vid_for("b"));
 }
 
-}  // namespace
+}  // namespace ids_test
 }  // namespace sd

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd {
-namespace {
+namespace latencies_test {
 
 std::size_t bucket(std::uint64_t us) {
   Latencies latencies;
@@ -20,5 +20,5 @@ TEST(Latencies, EachTimeCountsInTheFirstBucketWhoseBoundItDoesNotExceed) {
   EXPECT_EQ(bucket(UINT64_MAX), Latencies::bounded);
 }
 
-}  // namespace
+}  // namespace latencies_test
 }  // namespace sd

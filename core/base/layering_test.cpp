@@ -13,7 +13,7 @@
 #include "core/base/source_tree_test.hpp"
 
 namespace sd {
-namespace {
+namespace layering_test {
 
 // Why a deterministic machine may not include it; empty if it may.
 std::string_view why_forbidden_in_machines(std::string_view name) {
@@ -217,5 +217,5 @@ TEST(Tidiness, EveryHeaderIsGuarded) {
     }
 }
 
-}  // namespace
+}  // namespace layering_test
 }  // namespace sd

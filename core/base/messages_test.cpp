@@ -15,7 +15,7 @@
 #include "core/base/source_tree_test.hpp"
 
 namespace sd {
-namespace {
+namespace messages_test {
 
 constexpr std::string_view gap = "…";
 
@@ -208,5 +208,5 @@ TEST(Messages, ThePageHasNoneThatIsGone) {
         << described.where << ": nobody says '" << described.text << "'";
 }
 
-}  // namespace
+}  // namespace messages_test
 }  // namespace sd

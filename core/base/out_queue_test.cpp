@@ -5,7 +5,7 @@
 #include <string>
 
 namespace sd {
-namespace {
+namespace out_queue_test {
 
 std::vector<std::string> segments(const OutQueue& queue, std::size_t max = 1000) {
   std::vector<std::string> out;
@@ -167,5 +167,5 @@ TEST(OutQueueDeath, OnlyQueuedBytesCanHaveBeenSent) {
   EXPECT_DEATH(queue.consume(4), "only queued bytes");
 }
 
-}  // namespace
+}  // namespace out_queue_test
 }  // namespace sd

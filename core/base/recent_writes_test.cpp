@@ -8,7 +8,7 @@
 #include "core/base/random.hpp"
 
 namespace sd {
-namespace {
+namespace recent_writes_test {
 
 TEST(RecentWrites, TheLastWritesAreToldByName) {
   RecentWrites recent;
@@ -50,5 +50,5 @@ TEST(RecentWrites, NothingIsForgottenSilentlyWhateverTheOrder) {
   }
 }
 
-}  // namespace
+}  // namespace recent_writes_test
 }  // namespace sd

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd {
-namespace {
+namespace runs_test {
 
 TEST(RunsOfData, LeaveOutChunksOfZerosAndAreNoLongerThanWanted) {
   std::vector<std::byte> bytes(70);
@@ -16,5 +16,5 @@ TEST(RunsOfData, LeaveOutChunksOfZerosAndAreNoLongerThanWanted) {
   EXPECT_TRUE(runs_of_data({}, 10, 20).empty());
 }
 
-}  // namespace
+}  // namespace runs_test
 }  // namespace sd

@@ -9,7 +9,7 @@
 #include "core/base/source_tree_test.hpp"
 
 namespace sd {
-namespace {
+namespace sim_bug_test {
 
 std::set<std::string> bugs_named_in(const std::string& text) {
   static const std::regex name("SimBug::(\\w+)");
@@ -40,5 +40,5 @@ TEST(SimBugs, AreInTheTableOfPromises) {
         << page.path << " does not say which promise is broken by " << bug.name << ": " << bug.what;
 }
 
-}  // namespace
+}  // namespace sim_bug_test
 }  // namespace sd

@@ -5,7 +5,7 @@
 #include <string>
 
 namespace sd {
-namespace {
+namespace sip_hash_test {
 
 TEST(SipHash, GivesTheAuthorsResults) {
   // The test vectors of the paper's reference code: key 00..0f, messages 00, 00 01, ...
@@ -19,5 +19,5 @@ TEST(SipHash, GivesTheAuthorsResults) {
   EXPECT_EQ(hash(), 0xa129ca6149be45e5u);
 }
 
-}  // namespace
+}  // namespace sip_hash_test
 }  // namespace sd

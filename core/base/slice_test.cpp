@@ -9,7 +9,7 @@
 #include "core/base/payload.hpp"
 
 namespace sd {
-namespace {
+namespace slice_test {
 
 std::uintptr_t address(const Slice& slice) { return reinterpret_cast<std::uintptr_t>(slice.data()); }
 
@@ -180,5 +180,5 @@ TEST(BufferPool, UsedAndUnusedBlocksTogetherKeepToTheLimit) {
   EXPECT_TRUE(pool.has_room(4u << 20));
 }
 
-}  // namespace
+}  // namespace slice_test
 }  // namespace sd

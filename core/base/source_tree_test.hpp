@@ -52,7 +52,7 @@ void for_each_include(const SourceFile& file, F&& f) {
   static const std::regex include(R"(^\s*#\s*include\s*[<"]([^>"]+)[>"])");
   std::smatch match;
   for (std::size_t i = 0; i < file.lines.size(); ++i)
-    if (std::regex_search(file.lines[i], match, include)) f(i + 1, match[1].str());
+    if (file.lines[i].contains('#') && std::regex_search(file.lines[i], match, include)) f(i + 1, match[1].str());
 }
 
 }  // namespace sd

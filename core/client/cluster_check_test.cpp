@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::client {
-namespace {
+namespace cluster_check_test {
 
 std::string codes(const CheckReport& report) {
   std::string text;
@@ -29,5 +29,5 @@ TEST(JoinedFindings, SayOnceThatNodesAreOpenToEverybody) {
   EXPECT_NE(joined.findings[0].text.find("node a or of 2 other nodes"), std::string::npos) << joined.findings[0].text;
 }
 
-}  // namespace
+}  // namespace cluster_check_test
 }  // namespace sd::client

@@ -5,7 +5,7 @@
 #include <vector>
 
 namespace sd::client {
-namespace {
+namespace memory_budget_test {
 
 class MemoryBudgetTest : public ::testing::Test {
  protected:
@@ -150,5 +150,5 @@ TEST_F(MemoryBudgetTest, WhoeverHoldsNothingMayBeginAtAllTimes) {
   EXPECT_TRUE(budget.may_begin(5));
 }
 
-}  // namespace
+}  // namespace memory_budget_test
 }  // namespace sd::client

@@ -5,7 +5,7 @@
 #include <string>
 
 namespace sd::client {
-namespace {
+namespace printable_text_test {
 
 using namespace std::string_literals;
 
@@ -41,5 +41,5 @@ TEST(PrintableText, ASecondTimeChangesNothing) {
   EXPECT_EQ(printable(once), once);
 }
 
-}  // namespace
+}  // namespace printable_text_test
 }  // namespace sd::client

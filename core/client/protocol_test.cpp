@@ -7,7 +7,7 @@
 #include <type_traits>
 
 namespace sd::client {
-namespace {
+namespace protocol_test {
 
 std::string bytes(std::initializer_list<int> values) {
   std::string out;
@@ -281,5 +281,5 @@ TEST(ClientProtocol, ReportsOfOtherReleasesAreReadAsFarAsTheyGo) {
   EXPECT_FALSE(report_from_bytes<NodeReport>(""));
 }
 
-}  // namespace
+}  // namespace protocol_test
 }  // namespace sd::client

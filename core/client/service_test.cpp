@@ -9,7 +9,7 @@
 #include "core/volume/check.hpp"
 
 namespace sd::client {
-namespace {
+namespace service_test {
 
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
@@ -1143,5 +1143,5 @@ TEST_F(ServiceTest, AClusterIsMadeSecureByWhoCanGoOnAfterwards) {
   EXPECT_TRUE(backend.state().secure);
 }
 
-}  // namespace
+}  // namespace service_test
 }  // namespace sd::client

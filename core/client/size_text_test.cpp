@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::client {
-namespace {
+namespace size_text_test {
 
 TEST(SizeText, SuffixesArePowersOf1024) {
   EXPECT_EQ(parse_size("4096"), 4096u);
@@ -43,5 +43,5 @@ TEST(SizeText, SizesAreShownRoundedDown) {
   EXPECT_EQ(format_size(UINT64_MAX), "15.9 EiB");
 }
 
-}  // namespace
+}  // namespace size_text_test
 }  // namespace sd::client

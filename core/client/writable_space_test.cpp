@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::client {
-namespace {
+namespace writable_space_test {
 
 TEST(WritableSpace, EndsWithTheFirstNodeThatIsFull) {
   const NodeRoom nodes[] = {{1, 10, 600}, {2, 10, 9000}, {3, 10, 9000}};
@@ -21,5 +21,5 @@ TEST(WritableSpace, ALargeZoneTakesOneCopyOnly) {
   EXPECT_EQ(writable_space(nodes, Redundancy::copies(2)), 2000u);
 }
 
-}  // namespace
+}  // namespace writable_space_test
 }  // namespace sd::client

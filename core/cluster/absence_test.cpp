@@ -6,7 +6,7 @@
 #include "core/cluster/placement.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace absence_test {
 
 class Absence : public testing::Test {
  protected:
@@ -173,5 +173,5 @@ TEST_F(Absence, WhatIsGivenUpIsNotMissed) {
   EXPECT_FALSE(placement.current().given_up(1));
 }
 
-}  // namespace
+}  // namespace absence_test
 }  // namespace sd::cluster

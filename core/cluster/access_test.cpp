@@ -4,7 +4,7 @@
 #include "core/cluster/some_members.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace access_test {
 
 class ClusterAccess : public ::testing::Test {
  protected:
@@ -69,5 +69,5 @@ TEST_F(ClusterAccess, AClusterIsSecureOnlyIfEveryMemberHasKeys) {
   EXPECT_FALSE(state.secure);
 }
 
-}  // namespace
+}  // namespace access_test
 }  // namespace sd::cluster

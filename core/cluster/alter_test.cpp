@@ -4,7 +4,7 @@
 #include "core/cluster/some_members.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace alter_test {
 
 class AlteredState : public ::testing::Test {
  protected:
@@ -119,5 +119,5 @@ TEST_F(AlteredState, OneChangeComesAfterTheOther) {
   EXPECT_EQ(state.find("b")->policy, (Redundancy{2, 1}.policy()));
 }
 
-}  // namespace
+}  // namespace alter_test
 }  // namespace sd::cluster

@@ -4,7 +4,7 @@
 #include "core/cluster/some_members.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace attributes_test {
 
 class Notes : public ::testing::Test {
  protected:
@@ -90,5 +90,5 @@ TEST_F(Notes, AWeightIsForMembersThatStore) {
   EXPECT_NE(state.member(1)->vnodes, 64) << "all or none";
 }
 
-}  // namespace
+}  // namespace attributes_test
 }  // namespace sd::cluster

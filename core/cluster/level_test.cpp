@@ -3,7 +3,7 @@
 #include "core/cluster/state.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace level_test {
 
 Join join(NodeId id, Incarnation incarnation, Level newest) {
   Member member;
@@ -91,5 +91,5 @@ TEST(ClusterLevelsAtTheStart, ANewClusterBeginsWithAllThatItsMembersCanDo) {
   EXPECT_EQ(state.level, next_level);
 }
 
-}  // namespace
+}  // namespace level_test
 }  // namespace sd::cluster

@@ -4,7 +4,7 @@
 #include "core/cluster/some_members.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace lock_test {
 
 class LockedState : public ::testing::Test {
  protected:
@@ -84,5 +84,5 @@ TEST_F(LockedState, KeepsItsHolderWhenItsDataMoveAndWhenItIsWrittenDown) {
   EXPECT_EQ(read->locked(), state.locked());
 }
 
-}  // namespace
+}  // namespace lock_test
 }  // namespace sd::cluster

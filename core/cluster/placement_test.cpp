@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::cluster {
-namespace {
+namespace placement_test {
 
 class FollowedPlacement : public testing::Test {
  protected:
@@ -73,5 +73,5 @@ TEST_F(FollowedPlacement, IsThatOfASnapshotWithOtherEpochsUnderTheSameNumbers) {
   check();
 }
 
-}  // namespace
+}  // namespace placement_test
 }  // namespace sd::cluster

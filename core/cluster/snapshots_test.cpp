@@ -6,7 +6,7 @@
 #include "core/cluster/some_members.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace snapshots_test {
 
 class Snapshots : public ::testing::Test {
  protected:
@@ -247,5 +247,5 @@ TEST(Sources, WhatSharesOnlyAPartNamesItself) {
   EXPECT_EQ(marked("a", 0, 4), (std::vector<Vid>{1, 1, 1, 1})) << "some of it is the successor's by now";
 }
 
-}  // namespace
+}  // namespace snapshots_test
 }  // namespace sd::cluster

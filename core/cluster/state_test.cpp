@@ -5,7 +5,7 @@
 #include "core/cluster/placement.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace state_test {
 
 class ClusterState : public testing::Test {
  protected:
@@ -270,5 +270,5 @@ TEST_F(ClusterState, EveryCommandSurvivesItsEncoding) {
   }
 }
 
-}  // namespace
+}  // namespace state_test
 }  // namespace sd::cluster

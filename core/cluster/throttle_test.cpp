@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd {
-namespace {
+namespace throttle_test {
 
 constexpr std::uint64_t piece = 64u << 10;
 
@@ -46,5 +46,5 @@ TEST(Throttle, AFewRequestsDoNotCountAsWork) {
   EXPECT_FALSE(t.busy(seconds(1) + milliseconds(600)));
 }
 
-}  // namespace
+}  // namespace throttle_test
 }  // namespace sd

@@ -9,7 +9,7 @@
 #include "core/cluster/text.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace vdi_name_test {
 
 using namespace std::string_literals;
 using ::testing::HasSubstr;
@@ -139,5 +139,5 @@ TEST(Text, CodePointsAreTakenApart) {
   }
 }
 
-}  // namespace
+}  // namespace vdi_name_test
 }  // namespace sd::cluster

@@ -9,7 +9,7 @@
 #include "core/base/random.hpp"
 
 namespace sd::cluster {
-namespace {
+namespace voters_test {
 
 // A member for each character: V a voter, L a learner; small letters are down; each in the zone given.
 class Voters : public testing::Test {
@@ -160,5 +160,5 @@ TEST_F(Voters, EveryClusterSettlesAndNoChangeCostsTheMajority) {
   }
 }
 
-}  // namespace
+}  // namespace voters_test
 }  // namespace sd::cluster

@@ -5,7 +5,7 @@
 #include "core/base/limits.hpp"
 
 namespace sd::control {
-namespace {
+namespace address_book_test {
 
 Endpoint at(std::uint8_t host) { return Endpoint::v4(10, 0, 0, host, 7000); }
 Endpoint peer_at(std::uint8_t host) { return Endpoint::v4(10, 0, 0, host, 7001); }
@@ -60,5 +60,5 @@ TEST(AddressBook, AProcessIsOverUntilTheNodeIntroducesItselfAgain) {
   EXPECT_EQ(book.over(2), std::nullopt);
 }
 
-}  // namespace
+}  // namespace address_book_test
 }  // namespace sd::control

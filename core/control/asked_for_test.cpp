@@ -5,7 +5,7 @@
 #include "core/cluster/some_members.hpp"
 
 namespace sd::control {
-namespace {
+namespace asked_for_test {
 
 using namespace cluster;
 
@@ -51,5 +51,5 @@ TEST_F(AskedFor, WhatALeaderJudgesItselfIsNotAskedFor) {
   EXPECT_FALSE(by_2(PurgeVdi{{vid, 11}}));
 }
 
-}  // namespace
+}  // namespace asked_for_test
 }  // namespace sd::control

@@ -8,7 +8,7 @@
 #include "core/peer/message.hpp"
 
 namespace sd::control {
-namespace {
+namespace identity_test {
 
 constexpr auto block = limits::block_size;
 
@@ -173,5 +173,5 @@ TEST(Identity, RemembersSoManyIncarnationsAndShowsTheOneThatWasAskedFor) {
   EXPECT_TRUE(file.start().has_been(first));
 }
 
-}  // namespace
+}  // namespace identity_test
 }  // namespace sd::control

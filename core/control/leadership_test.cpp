@@ -11,7 +11,7 @@
 
 namespace sd::control {
 
-namespace {
+namespace leadership_test {
 
 using cluster::testing::some_members;
 
@@ -280,5 +280,5 @@ TEST(LeadershipChaos, NobodyIsTakenOutWhileHeHoldsALease) {
   }
 }
 
-}  // namespace
+}  // namespace leadership_test
 }  // namespace sd::control

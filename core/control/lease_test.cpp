@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::control {
-namespace {
+namespace lease_test {
 
 TEST(Lease, IsNotShortenedByAnAnswerThatWasOvertaken) {
   Lease lease(seconds(3));
@@ -25,5 +25,5 @@ TEST(Lease, AStateThatAlwaysLagsBecomesCurrentButNeverEarly) {
   }
 }
 
-}  // namespace
+}  // namespace lease_test
 }  // namespace sd::control

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::control {
-namespace {
+namespace proposals_test {
 
 using Sent = std::vector<std::string>;
 
@@ -77,5 +77,5 @@ TEST_F(ProposalsTest, AreRefusedWhenTheStateCouldNotRememberTheirOutcomes) {
   EXPECT_NE(proposals_.add(0, 1, 1, cluster::Shutdown{}), 0u);
 }
 
-}  // namespace
+}  // namespace proposals_test
 }  // namespace sd::control

@@ -5,7 +5,7 @@
 #include "core/base/random.hpp"
 
 namespace sd::datagram {
-namespace {
+namespace packet_test {
 
 std::span<const std::byte> bytes_of(const std::string& text) { return std::as_bytes(std::span(text)); }
 
@@ -53,5 +53,5 @@ TEST(DatagramPacket, RangesAreTakenInOneOrderOnly) {
   EXPECT_FALSE(taken(std::vector<Range>(max_ranges + 1)));
 }
 
-}  // namespace
+}  // namespace packet_test
 }  // namespace sd::datagram

@@ -8,7 +8,7 @@
 #include "core/datagram/world_test.hpp"
 
 namespace sd::datagram {
-namespace {
+namespace sessions_test {
 
 constexpr Time long_enough = seconds(60);
 
@@ -331,5 +331,5 @@ TEST(Datagram, AReceiverThatTakesNothingHoldsItsSenderBack) {
   EXPECT_TRUE(w.run_until([&] { return w.arrived[2] == 100'000 && w.arrived[1] == 1'000'100; }, seconds(20)));
 }
 
-}  // namespace
+}  // namespace sessions_test
 }  // namespace sd::datagram

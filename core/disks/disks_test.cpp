@@ -6,7 +6,7 @@
 #include "core/store/store_bench.hpp"
 
 namespace sd {
-namespace {
+namespace disks_test {
 
 constexpr Oid oid = Oid::data(1, 0);
 constexpr Version first{1, 1}, second{1, 2};
@@ -160,5 +160,5 @@ TEST(PlantedBugs, TheOlderOfTwoStays) {
 }
 #endif
 
-}  // namespace
+}  // namespace disks_test
 }  // namespace sd

@@ -10,7 +10,7 @@
 #include "core/store/store_bench.hpp"
 
 namespace sd {
-namespace {
+namespace store_loop_test {
 
 struct Loops {
   explicit Loops(std::uint64_t seed) : random(seed), disk(pool, seed) {
@@ -112,5 +112,5 @@ TEST(PlantedBugs, AViewIsUsedThoughANewerCallWasMade) {
 }
 #endif
 
-}  // namespace
+}  // namespace store_loop_test
 }  // namespace sd

@@ -11,7 +11,7 @@
 #include "core/base/random.hpp"
 
 namespace sd::ec {
-namespace {
+namespace codec_test {
 
 using Bytes = std::vector<std::byte>;
 
@@ -228,5 +228,5 @@ TEST(EcCodec, DeltasMadeElsewhereBringParityUpToDate) {
   EXPECT_EQ(set.strips[5], expected[5]);
 }
 
-}  // namespace
+}  // namespace codec_test
 }  // namespace sd::ec

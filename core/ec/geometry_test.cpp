@@ -7,7 +7,7 @@
 #include "core/base/random.hpp"
 
 namespace sd::ec {
-namespace {
+namespace geometry_test {
 
 // A strip's part of a range is one run: it covers what the layout says of each piece, and nothing else.
 TEST(Geometry, ARangeIsOneRunInEachStrip) {
@@ -63,5 +63,5 @@ TEST(Geometry, AStripIsRestoredFromOthers) {
   }
 }
 
-}  // namespace
+}  // namespace geometry_test
 }  // namespace sd::ec

@@ -6,7 +6,7 @@
 #include <vector>
 
 namespace sd::ec {
-namespace {
+namespace layout_test {
 
 using testing::ElementsAre;
 constexpr std::uint32_t KB = 1024;
@@ -100,5 +100,5 @@ TEST(EcLayout, AWriteUpToTheObjectsEndCoversThePaddingBehindIt) {
   EXPECT_EQ(layout.stripes_of(4092 * KB, 4 * KB - 1), (StripeRange{341, 342, 341, 341}));
 }
 
-}  // namespace
+}  // namespace layout_test
 }  // namespace sd::ec

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::ec {
-namespace {
+namespace policy_test {
 
 using testing::HasSubstr;
 
@@ -50,5 +50,5 @@ TEST(EcPolicy, TheErrorNamesWhatIsWrong) {
   EXPECT_EQ(long_one.error().find('\n'), std::string::npos);
 }
 
-}  // namespace
+}  // namespace policy_test
 }  // namespace sd::ec

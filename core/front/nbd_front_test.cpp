@@ -12,7 +12,7 @@
 #include "core/volume/object_map.hpp"
 
 namespace sd::front {
-namespace {
+namespace nbd_front_test {
 
 class FakeHost final : public Host {
  public:
@@ -583,5 +583,5 @@ TEST_F(NbdAccessTest, ASecureClusterDemandsTls) {
   EXPECT_EQ(refusal(front, principal(access::Role::admin, "alice"), "a"), "");
 }
 
-}  // namespace
+}  // namespace nbd_front_test
 }  // namespace sd::front

@@ -17,7 +17,7 @@
 #include "core/cluster/some_members.hpp"
 
 namespace sd {
-namespace {
+namespace conversion_test {
 
 constexpr std::uint64_t block = 4096;
 constexpr std::uint64_t blocks_per_object = limits::object_size / block;
@@ -423,5 +423,5 @@ TEST(Conversion, PlantedBugsAreFound) {
 }
 #endif
 
-}  // namespace
+}  // namespace conversion_test
 }  // namespace sd

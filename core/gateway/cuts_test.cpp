@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd {
-namespace {
+namespace cuts_test {
 
 using Kind = IoRequest::Kind;
 constexpr Vid snapshot = 7;
@@ -37,5 +37,5 @@ TEST(Cuts, FlushAgainWhatCouldNotBeFlushed) {
   EXPECT_TRUE(cuts.holds(snapshot, Kind::flush));
 }
 
-}  // namespace
+}  // namespace cuts_test
 }  // namespace sd

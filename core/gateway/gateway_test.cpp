@@ -6,7 +6,7 @@
 #include "core/base/sim_bug.hpp"
 
 namespace sd {
-namespace {
+namespace gateway_test {
 
 constexpr NodeId self = 1, other = 2;
 constexpr Vid vid = 7;
@@ -249,5 +249,5 @@ TEST_F(GatewayTest, AClientThatLostTheDiskIsToldSoWhateverItAsksFor) {
   }
 }
 
-}  // namespace
+}  // namespace gateway_test
 }  // namespace sd

@@ -7,7 +7,7 @@
 #include "core/volume/object_map.hpp"
 
 namespace sd {
-namespace {
+namespace reclaim_test {
 
 class ReclaimTest : public testing::Test {
  protected:
@@ -62,5 +62,5 @@ TEST_F(ReclaimTest, AnHeirThatIsGoneDoesNotSpeakForItsChildren) {
   }));
 }
 
-}  // namespace
+}  // namespace reclaim_test
 }  // namespace sd

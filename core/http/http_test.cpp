@@ -10,7 +10,7 @@
 #include "core/http/text.hpp"
 
 namespace sd::http {
-namespace {
+namespace http_test {
 
 TEST(Text, EncodesAndDecodes) {
   EXPECT_EQ(percent_encode("a b/ü~"), "a%20b%2F%C3%BC~");
@@ -203,5 +203,5 @@ TEST(Listing, KeepsToPrefixAndBounds) {
   EXPECT_EQ(end_of_prefix("\xff"), "");
 }
 
-}  // namespace
+}  // namespace http_test
 }  // namespace sd::http

@@ -11,7 +11,7 @@
 #include "core/store/store_bench.hpp"
 
 namespace sd {
-namespace {
+namespace repair_test {
 
 using peer::ObjectReply;
 using peer::ObjectRequest;
@@ -62,8 +62,8 @@ class Members {
   // Told of each request before it arrives.
   std::function<void(NodeId to, const ObjectRequest&)> on_request = [](NodeId, const ObjectRequest&) {};
 
-  // Before each answer of a member to another, all earlier ones arrive once more.
-  bool echo = false;
+  // Before each answer of a member to another, all earlier ones of this one arrive once more.
+  NodeId echoing = 0;
 
   void deliver(NodeId from, NodeId to, ObjectReply reply) {
     members_.at(to)->replica->on_reply(now_, from, std::move(reply), members_.at(to)->fx);
@@ -131,7 +131,7 @@ class Members {
         continue;
       }
       for (const Said& said : said_) deliver(said.from, said.to, said.reply);
-      if (echo) said_.push_back({self, to, reply});
+      if (self == echoing) said_.push_back({self, to, reply});
       deliver(self, to, std::move(reply));
     }
     return moved || !member.fx.store.done.empty();
@@ -326,7 +326,7 @@ std::string parity_after_a_change_of_one_strip(bool echo) {
       m.at(id).settle({oid, strip}, version);
     }
     pull.version = version;
-    m.echo = echo && version == v2;
+    if (echo && version == v2) m.echoing = 2;
     EXPECT_EQ(m.ask(3, pull).status, Status::ok);
   }
   return StoreBench::text(read_block(m.at(3), 3, 0));
@@ -344,7 +344,7 @@ TEST(Rebuilding, AnswersThatComeAgainChangeNothing) {
 
 TEST(Repairing, AnswersThatComeAgainDisturbNoPullAndNoSearch) {
   Members m(3);
-  m.echo = true;
+  m.echoing = 1;
   const std::uint32_t blocks = 2 * limits::blocks_per_chunk;
   for (const NodeId id : {1, 2}) {
     m.at(id).write(oid, v1, {}, 0, m.at(id).pattern(blocks * block, 1));
@@ -518,5 +518,5 @@ TEST(Member, AWriteThatNoOwnerCanHaveNumberedIsRefused) {
   EXPECT_EQ(write({now, 2}, {now, 1}), Status::ok);
 }
 
-}  // namespace
+}  // namespace repair_test
 }  // namespace sd

@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 namespace sd::monitor {
-namespace {
+namespace cluster_story_test {
 
 using client::Severity;
 
@@ -174,5 +174,5 @@ TEST(ClusterStory, DisksAreShownSomeAtATime) {
   EXPECT_EQ(story.disks("vm-24", 0)["disks"][0]["name"], "vm-24");
 }
 
-}  // namespace
+}  // namespace cluster_story_test
 }  // namespace sd::monitor

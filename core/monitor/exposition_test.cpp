@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::monitor {
-namespace {
+namespace exposition_test {
 
 struct Measured {
   std::string disk;
@@ -40,5 +40,5 @@ TEST(Exposition, AHistogramCountsAllThatIsNotAboveEachBound) {
   EXPECT_NE(text.find("read_seconds_count{op=\"read\"} 3\n"), text.npos) << text;
 }
 
-}  // namespace
+}  // namespace exposition_test
 }  // namespace sd::monitor

@@ -12,7 +12,7 @@
 #include "core/monitor/cluster_story.hpp"
 
 namespace sd::monitor {
-namespace {
+namespace node_metrics_test {
 
 const std::string documents = std::string(SD_SOURCE_DIR) + "/docs/";
 
@@ -84,5 +84,5 @@ TEST(NodeMetrics, AreWrittenOfANodeThatHasNotBegun) {
   EXPECT_NE(text.find("\nsheepdog_request_seconds_count{op=\"write\"} 0\n"), text.npos);
 }
 
-}  // namespace
+}  // namespace node_metrics_test
 }  // namespace sd::monitor

@@ -5,7 +5,7 @@
 
 #include "core/nbd/test_support.hpp"
 
-namespace {
+namespace allocation_counter_test {
 std::size_t allocations = 0;
 }
 

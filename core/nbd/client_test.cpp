@@ -10,7 +10,7 @@
 #include "core/nbd/test_support.hpp"
 
 namespace sd::nbd {
-namespace {
+namespace client_test {
 
 using namespace test;
 
@@ -355,5 +355,5 @@ TEST(OddServer, unknown_errors_and_error_chunks_fail_only_their_request) {
   EXPECT_EQ(pair.effects.completions[1].status, Status::invalid);
 }
 
-}  // namespace
+}  // namespace client_test
 }  // namespace sd::nbd

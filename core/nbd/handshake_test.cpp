@@ -3,7 +3,7 @@
 #include "core/nbd/test_support.hpp"
 
 namespace sd::nbd {
-namespace {
+namespace handshake_test {
 
 using namespace test;
 
@@ -353,5 +353,5 @@ TEST(Tls, who_is_known_in_another_way_needs_none) {
   EXPECT_TRUE(s.effects.open_export);
 }
 
-}  // namespace
+}  // namespace handshake_test
 }  // namespace sd::nbd

@@ -12,7 +12,7 @@
 #include "core/nbd/test_support.hpp"
 
 namespace sd::nbd {
-namespace {
+namespace reconnecting_client_test {
 
 using test::Server;
 
@@ -291,5 +291,5 @@ TEST(ReconnectingClient, RefusesWhatNoGatewayWouldTake) {
   EXPECT_TRUE(world.client.serving());
 }
 
-}  // namespace
+}  // namespace reconnecting_client_test
 }  // namespace sd::nbd

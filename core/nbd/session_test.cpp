@@ -4,7 +4,7 @@
 #include "core/nbd/test_support.hpp"
 
 namespace sd::nbd {
-namespace {
+namespace session_test {
 
 using namespace test;
 
@@ -573,5 +573,5 @@ TEST(Payload, survives_every_split) {
   }
 }
 
-}  // namespace
+}  // namespace session_test
 }  // namespace sd::nbd

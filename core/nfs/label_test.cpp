@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::nfs {
-namespace {
+namespace label_test {
 
 TEST(Label, OnlyDisksOfLabelsAreFileSystems) {
   for (const char* name : {"home", "a.b", "home@monday"}) {
@@ -26,5 +26,5 @@ TEST(Label, AnAnswerFitsItsBlockAndCountsOnlyIfWhole) {
   EXPECT_EQ(read().request, 7u);
 }
 
-}  // namespace
+}  // namespace label_test
 }  // namespace sd::nfs

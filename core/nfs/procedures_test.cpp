@@ -13,7 +13,7 @@
 #include "core/nfs/tree.hpp"
 
 namespace sd::nfs {
-namespace {
+namespace procedures_test {
 
 std::span<const std::byte> bytes(const std::string& text) { return std::as_bytes(std::span(text)); }
 
@@ -314,5 +314,5 @@ TEST(Procedures, ArgumentsThatAreCutOffAreGarbage) {
   EXPECT_EQ(client.store.inodes.size(), before);
 }
 
-}  // namespace
+}  // namespace procedures_test
 }  // namespace sd::nfs

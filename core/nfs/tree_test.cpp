@@ -12,7 +12,7 @@
 #include "core/nfs/test_support.hpp"
 
 namespace sd::nfs {
-namespace {
+namespace tree_test {
 
 using test::MemoryStore;
 
@@ -290,5 +290,5 @@ TEST(Tree, EachOperationMarksTheTimesThatItShould) {
   EXPECT_GT(system.find("/g")->modified, before.modified);
 }
 
-}  // namespace
+}  // namespace tree_test
 }  // namespace sd::nfs

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd {
-namespace {
+namespace disk_watch_test {
 
 using Level = LogLine::Level;
 
@@ -26,5 +26,5 @@ TEST(DiskWatch, WarnsOnceTellsWhenItIsOverAndGivesUp) {
   EXPECT_EQ(given_up->level, Level::error);
 }
 
-}  // namespace
+}  // namespace disk_watch_test
 }  // namespace sd

@@ -8,7 +8,7 @@
 #include "core/store/memory_disk.hpp"
 
 namespace sd {
-namespace {
+namespace node_test {
 
 // A node of its own cluster on an empty disk, that is told to stop when it has seen `operations` of its disk done.
 class Starting {
@@ -67,5 +67,5 @@ TEST(Node, StopsWheneverItIsToldTo) {
   }
 }
 
-}  // namespace
+}  // namespace node_test
 }  // namespace sd

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd {
-namespace {
+namespace places_test {
 
 class Guests final : public StreamHandler {
  public:
@@ -91,5 +91,5 @@ TEST_F(PlacesTest, OneAddressHasAQuarterOfAService) {
   EXPECT_NE(come(Service::nbd, here), 0u);
 }
 
-}  // namespace
+}  // namespace places_test
 }  // namespace sd

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::peer {
-namespace {
+namespace introduction_test {
 
 class Introduction : public testing::Test {
  protected:
@@ -116,5 +116,5 @@ TEST_F(Introduction, AProgramThatCannotDoTheLevelOfItsClusterHasToGo) {
   EXPECT_EQ(welcome(self, &hello, why), Welcome::yes);
 }
 
-}  // namespace
+}  // namespace introduction_test
 }  // namespace sd::peer

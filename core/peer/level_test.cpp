@@ -3,7 +3,7 @@
 #include "core/peer/message.hpp"
 
 namespace sd::peer {
-namespace {
+namespace level_test {
 
 TEST(PeerLevels, TheFirstStaysAsItIs) {
   expect_promised(std::filesystem::path(SD_SOURCE_DIR) / "core/peer/level1.txt",
@@ -39,5 +39,5 @@ TEST(PeerLevels, AnIntroductionIsReadByEverybody) {
   EXPECT_EQ(std::get<Hello>(message).can, (Levels{7, 11}));
 }
 
-}  // namespace
+}  // namespace level_test
 }  // namespace sd::peer

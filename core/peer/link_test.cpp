@@ -7,7 +7,7 @@
 #include <string>
 
 namespace sd {
-namespace {
+namespace link_test {
 
 constexpr std::size_t ahead = 10;
 
@@ -95,5 +95,5 @@ TEST(OutLink, ForgetsAllThatWaits) {
   EXPECT_EQ(link.send(100), "b:1");
 }
 
-}  // namespace
+}  // namespace link_test
 }  // namespace sd

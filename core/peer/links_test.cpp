@@ -12,7 +12,7 @@
 #include "core/peer/receiver.hpp"
 
 namespace sd {
-namespace {
+namespace links_test {
 
 Endpoint address(std::uint32_t n) {
   return Endpoint::v4(10, 0, static_cast<std::uint8_t>(n >> 8), static_cast<std::uint8_t>(n), 7001);
@@ -204,5 +204,5 @@ TEST_F(LinksChaos, AConnectionThatTakesNothingIsDropped) {
   EXPECT_EQ(wire.open.size(), 1u);
 }
 
-}  // namespace
+}  // namespace links_test
 }  // namespace sd

@@ -9,7 +9,7 @@
 #include "core/peer/receiver.hpp"
 
 namespace sd::peer {
-namespace {
+namespace message_test {
 
 class PeerMessage : public testing::Test {
  protected:
@@ -135,5 +135,5 @@ TEST_F(PeerMessage, RangesOutsideAnObjectAreMalformed) {
   EXPECT_EQ(error, FrameError::malformed);
 }
 
-}  // namespace
+}  // namespace message_test
 }  // namespace sd::peer

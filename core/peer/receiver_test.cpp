@@ -6,7 +6,7 @@
 #include <cstring>
 
 namespace sd::peer {
-namespace {
+namespace receiver_test {
 
 constexpr std::size_t mb = 1u << 20;
 
@@ -73,5 +73,5 @@ TEST(Receiver, APayloadThatThereIsNoRoomForIsDroppedAndTheRestIsHeard) {
   EXPECT_EQ(receive(receiver, frames).size(), 4u);
 }
 
-}  // namespace
+}  // namespace receiver_test
 }  // namespace sd::peer

@@ -7,7 +7,7 @@
 #include "core/raft/test_disk.hpp"
 
 namespace sd::raft {
-namespace {
+namespace raft_log_test {
 
 Entry command(Term term, Index index, std::string data) {
   return {.term = term, .index = index, .kind = Entry::Kind::command, .data = std::move(data)};
@@ -321,5 +321,5 @@ TEST(RaftLog, asks_for_a_rewrite_when_the_file_has_grown) {
   EXPECT_EQ(f.reopened().entries.size(), 1u);
 }
 
-}  // namespace
+}  // namespace raft_log_test
 }  // namespace sd::raft

@@ -10,7 +10,7 @@
 #include "core/raft/test_cluster.hpp"
 
 namespace sd::raft {
-namespace {
+namespace raft_test {
 
 Config with(Config c, NodeId id, char role) {
   std::erase(c.voters, id);
@@ -684,5 +684,5 @@ TEST(RaftMembership, ATruncatedConfigurationNoLongerCounts) {
   for (auto& [id, n] : c.nodes) EXPECT_EQ(n.raft->config(), agreed) << "node " << id;
 }
 
-}  // namespace
+}  // namespace raft_test
 }  // namespace sd::raft

@@ -7,7 +7,7 @@
 #include "core/raft/test_disk.hpp"
 
 namespace sd::raft {
-namespace {
+namespace refusal_test {
 
 constexpr std::uint64_t group = 9;
 
@@ -303,5 +303,5 @@ TEST(RaftRefusal, AStateThatIsTooLargeForASnapshot) {
   f.expect_alive();
 }
 
-}  // namespace
+}  // namespace refusal_test
 }  // namespace sd::raft

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::replication {
-namespace {
+namespace earlier_writes_test {
 
 using Done = EarlierWrites::Done;
 
@@ -35,5 +35,5 @@ TEST(EarlierWrites, OfMoreGatewaysThanMembersTellApartLeaveAnObjectWritable) {
   EXPECT_EQ(EarlierWrites().judge(0, oid, of_anybody, {7, 9}, Attempt::first_here), Done::perhaps);
 }
 
-}  // namespace
+}  // namespace earlier_writes_test
 }  // namespace sd::replication

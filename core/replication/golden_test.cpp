@@ -17,7 +17,7 @@
 #include "core/replication/verdict.hpp"
 
 namespace sd::replication {
-namespace {
+namespace golden_test {
 
 NodeId node(const std::string& name) { return static_cast<NodeId>(name[0] - 'a' + 1); }
 std::string name(NodeId id) { return std::string(1, static_cast<char>('a' + static_cast<char>(id) - 1)); }
@@ -152,5 +152,5 @@ TEST(Verdict, PlantedBugsAreNoticed) {
 }
 #endif
 
-}  // namespace
+}  // namespace golden_test
 }  // namespace sd::replication

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 namespace sd::replication {
-namespace {
+namespace object_log_test {
 
 class ObjectLogTest : public testing::Test, private OpOwner {
  protected:
@@ -98,5 +98,5 @@ TEST_F(ObjectLogTest, AnObjectThatIsMetAgainKeepsItsRound) {
   EXPECT_EQ(log.get(Oid::data(1, 1)).round, 3u);
 }
 
-}  // namespace
+}  // namespace object_log_test
 }  // namespace sd::replication

@@ -5,7 +5,7 @@
 #include <optional>
 
 namespace sd::replication {
-namespace {
+namespace settling_test {
 
 const Oid oid = Oid::data(1, 0);
 auto at(std::uint64_t sequence) {
@@ -50,5 +50,5 @@ TEST(Settling, IsUrgentWhenMembersRunOutOfRoom) {
   EXPECT_TRUE(settling.urgent());
 }
 
-}  // namespace
+}  // namespace settling_test
 }  // namespace sd::replication

@@ -7,7 +7,7 @@
 #include <set>
 
 namespace sd {
-namespace {
+namespace ring_test {
 
 std::vector<RingNode> nodes(std::uint64_t count, std::uint32_t zones) {
   std::vector<RingNode> result;
@@ -69,5 +69,5 @@ TEST(Ring, DoesNotDependOnTheOrderOfMembers) {
   for (std::uint32_t i = 0; i < 500; ++i) ASSERT_EQ(a.locate(Oid::data(9, i), 3), b.locate(Oid::data(9, i), 3));
 }
 
-}  // namespace
+}  // namespace ring_test
 }  // namespace sd

@@ -11,7 +11,7 @@
 #include "core/s3/signature.hpp"
 
 namespace sd::s3 {
-namespace {
+namespace s3_test {
 
 constexpr std::string_view secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY";
 const http::Moment may_24 = *http::parse_basic_date("20130524T000000Z");
@@ -188,5 +188,5 @@ TEST(FormPolicy, SpeaksOfEveryField) {
   EXPECT_EQ(check_form("{}", {}, may_24).error().code, "InvalidPolicyDocument");
 }
 
-}  // namespace
+}  // namespace s3_test
 }  // namespace sd::s3

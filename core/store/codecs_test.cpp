@@ -12,7 +12,7 @@
 #include "core/store/overlay.hpp"
 
 namespace sd {
-namespace {
+namespace codecs_test {
 
 ObjectMeta some_meta(std::uint64_t seed) {
   Random r(seed);
@@ -370,5 +370,5 @@ TEST(Overlay, BehavesLikeAnArrayOfBlocks) {
   }
 }
 
-}  // namespace
+}  // namespace codecs_test
 }  // namespace sd

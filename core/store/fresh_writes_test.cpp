@@ -6,7 +6,7 @@
 #include "core/store/store_bench.hpp"
 
 namespace sd {
-namespace {
+namespace fresh_writes_test {
 
 using testing::StoreBench;
 constexpr std::uint32_t block = limits::block_size;
@@ -141,5 +141,5 @@ TEST_F(FreshWrites, WithoutSpaceNothingIsLeftOfANewObject) {
   EXPECT_TRUE(t.notices.empty());
 }
 
-}  // namespace
+}  // namespace fresh_writes_test
 }  // namespace sd

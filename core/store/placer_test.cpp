@@ -5,7 +5,7 @@
 #include "core/store/store_bench.hpp"
 
 namespace sd {
-namespace {
+namespace placer_test {
 
 using testing::StoreBench;
 
@@ -189,5 +189,5 @@ TEST_F(Placing, WithoutSpaceTheCopyFailsAndTheStoreGoesOn) {
   EXPECT_EQ(StoreBench::text(bench.read(oid, 0, chunk)), content(2));
 }
 
-}  // namespace
+}  // namespace placer_test
 }  // namespace sd

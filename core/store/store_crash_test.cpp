@@ -19,7 +19,7 @@
 #include "core/store/store_invariants.hpp"
 
 namespace sd {
-namespace {
+namespace store_crash_test {
 
 using testing::StoreBench;
 
@@ -704,5 +704,5 @@ TEST(StoreCrash, PlantedBugsAreFound) {
 }
 #endif
 
-}  // namespace
+}  // namespace store_crash_test
 }  // namespace sd

@@ -9,7 +9,7 @@
 #include "core/store/write_back.hpp"
 
 namespace sd {
-namespace {
+namespace store_invariants_test {
 
 using namespace store_detail;
 
@@ -185,5 +185,5 @@ TEST_F(StoreParts, ARoundBeginsBetweenBatchesAndAppliesWhatIsDurable) {
   EXPECT_EQ(write_back.check_state(), "a round begins between batches");
 }
 
-}  // namespace
+}  // namespace store_invariants_test
 }  // namespace sd

@@ -10,7 +10,7 @@
 #include "core/store/store_invariants.hpp"
 
 namespace sd {
-namespace {
+namespace store_pending_test {
 
 using testing::small_journal;
 using testing::StoreBench;
@@ -505,5 +505,5 @@ TEST_F(StorePending, AJournalOfAnotherVersionIsRefusedWithASentence) {
   EXPECT_NE(notices[0].find("another version of sheep"), std::string::npos);
 }
 
-}  // namespace
+}  // namespace store_pending_test
 }  // namespace sd

@@ -6,7 +6,7 @@
 #include "core/store/store_bench.hpp"
 
 namespace sd {
-namespace {
+namespace store_repair_test {
 
 using testing::small_journal;
 using testing::StoreBench;
@@ -146,5 +146,5 @@ TEST(StoreRepair, ALostBlockIsNotReadWhileItsFileIsPunched) {
   for (const std::uint64_t ticket : reads) EXPECT_EQ(t.wait(ticket).status, Status::damaged);
 }
 
-}  // namespace
+}  // namespace store_repair_test
 }  // namespace sd

@@ -10,7 +10,7 @@
 #include "core/store/store_bench.hpp"
 
 namespace sd {
-namespace {
+namespace store_test {
 
 using testing::small_journal;
 using testing::StoreBench;
@@ -571,5 +571,5 @@ TEST(Store, PlantedSkipChecksumIsSeen) {
 }
 #endif
 
-}  // namespace
+}  // namespace store_test
 }  // namespace sd

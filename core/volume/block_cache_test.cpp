@@ -8,7 +8,7 @@
 #include "core/volume/cached_reads.hpp"
 
 namespace sd {
-namespace {
+namespace block_cache_test {
 
 constexpr std::size_t block = BlockCache::block;
 
@@ -121,5 +121,5 @@ TEST(CachedReads, NeverShowWhatWasOverwritten) {
   }
 }
 
-}  // namespace
+}  // namespace block_cache_test
 }  // namespace sd

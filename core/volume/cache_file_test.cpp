@@ -7,7 +7,7 @@
 #include "core/volume/block_cache.hpp"
 
 namespace sd {
-namespace {
+namespace cache_file_test {
 
 constexpr std::size_t block = BlockCache::block;
 
@@ -83,5 +83,5 @@ TEST_F(CacheInFile, EndsWithAnErrorOfItsDisk) {
   EXPECT_FALSE(fetch());
 }
 
-}  // namespace
+}  // namespace cache_file_test
 }  // namespace sd

@@ -9,7 +9,7 @@
 #include "core/volume/volume.hpp"
 
 namespace sd {
-namespace {
+namespace coded_cost_test {
 
 constexpr NodeId self = 1;
 constexpr std::uint64_t block = limits::block_size;
@@ -139,5 +139,5 @@ TEST(CodedCosts, OfTwoAndOne) { costs_what_it_costs(2, 1); }
 TEST(CodedCosts, OfFourAndTwo) { costs_what_it_costs(4, 2); }
 TEST(CodedCosts, OfEightAndThree) { costs_what_it_costs(8, 3); }
 
-}  // namespace
+}  // namespace coded_cost_test
 }  // namespace sd

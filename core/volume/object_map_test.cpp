@@ -7,7 +7,7 @@
 #include "core/base/codec.hpp"
 
 namespace sd {
-namespace {
+namespace object_map_test {
 
 // A block in which these entries of a page are set.
 std::vector<ObjectMap::Object> block(BufferPool& pool, std::vector<std::uint32_t> set) {
@@ -150,5 +150,5 @@ TEST(Pieces, OfRanges) {
   EXPECT_EQ(pieces_covered(size, size), 2u);
 }
 
-}  // namespace
+}  // namespace object_map_test
 }  // namespace sd

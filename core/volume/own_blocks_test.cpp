@@ -5,7 +5,7 @@
 #include "core/base/codec.hpp"
 
 namespace sd::volume_detail {
-namespace {
+namespace own_blocks_test {
 
 using limits::block_size;
 
@@ -69,5 +69,5 @@ TEST_F(OwnBlocksTest, OfManyObjectsAreForgotten) {
   EXPECT_EQ(blocks.take_waiting(5), std::vector<std::uint64_t>{5});
 }
 
-}  // namespace
+}  // namespace own_blocks_test
 }  // namespace sd::volume_detail

@@ -5,7 +5,7 @@
 #include <map>
 
 namespace sd::volume_detail {
-namespace {
+namespace power_watch_test {
 
 // A disk with two copies on three members, which hold what no flush covers.
 class PowerWatchTest : public testing::Test, public replication::OpOwner {
@@ -83,5 +83,5 @@ TEST_F(PowerWatchTest, WhoHeldNothingUnflushedDoesNotCount) {
   EXPECT_FALSE(restart(3, true));
 }
 
-}  // namespace
+}  // namespace power_watch_test
 }  // namespace sd::volume_detail

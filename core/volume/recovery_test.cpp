@@ -10,7 +10,7 @@
 #include "core/volume/volume.hpp"
 
 namespace sd {
-namespace {
+namespace recovery_test {
 
 using Indexes = std::set<std::uint32_t>;
 
@@ -156,5 +156,5 @@ TEST_F(FullDisk, MembersOfAnEarlierReleaseAreAskedForEachObject) {
   EXPECT_GT(messages, 3 * objects);
 }
 
-}  // namespace
+}  // namespace recovery_test
 }  // namespace sd

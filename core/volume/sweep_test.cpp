@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 namespace sd {
-namespace {
+namespace sweep_test {
 
 TEST(Sweep, GoesThroughTheDiskAndEndsWithAFlush) {
   Sweep sweep(7);
@@ -34,5 +34,5 @@ TEST(Sweep, IsNotDoneWhenItsFlushFails) {
   EXPECT_FALSE(sweep.ends_with(0));  // no request is none
 }
 
-}  // namespace
+}  // namespace sweep_test
 }  // namespace sd

@@ -9,7 +9,7 @@
 #include "core/volume/volume.hpp"
 
 namespace sd {
-namespace {
+namespace volume_sweep_test {
 
 constexpr NodeId self = 1;
 
@@ -127,5 +127,5 @@ TEST(VolumeSweep, OfAnIdleDiskIsAsFastAsItsMembers) {
   EXPECT_EQ(disk.queried.size(), 1000u);
 }
 
-}  // namespace
+}  // namespace volume_sweep_test
 }  // namespace sd

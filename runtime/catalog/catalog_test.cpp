@@ -8,7 +8,7 @@
 #include "runtime/catalog/crash_disk_test.hpp"
 
 namespace sd::catalog {
-namespace {
+namespace catalog_test {
 
 void schema(Database& db) {
   db.run("PRAGMA wal_autocheckpoint = 20");  // pages: the log is emptied into the database often
@@ -185,5 +185,5 @@ TEST(Catalog, LargeWorkIsDurableAsAWhole) {
 TEST(Catalog, LosesNothingAndInventsNothingWhenPowerIsLostAtAnyFlush) { lose_power_at_any_flush(1); }
 TEST(Catalog, LosesOnlyTheLastWorkThatDidNotWaitForAFlush) { lose_power_at_any_flush(7); }
 
-}  // namespace
+}  // namespace catalog_test
 }  // namespace sd::catalog

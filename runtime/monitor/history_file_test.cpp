@@ -7,7 +7,7 @@
 #include <fstream>
 
 namespace sd::monitor {
-namespace {
+namespace history_file_test {
 
 class History : public testing::Test {
  protected:
@@ -73,5 +73,5 @@ TEST_F(History, RefusesAFileOfAnotherKind) {
   EXPECT_FALSE(HistoryFile::open(path_));
 }
 
-}  // namespace
+}  // namespace history_file_test
 }  // namespace sd::monitor

@@ -7,7 +7,7 @@
 #include <iterator>
 
 namespace sd::monitor {
-namespace {
+namespace node_server_test {
 
 using boost::asio::ip::tcp;
 
@@ -59,5 +59,5 @@ TEST_F(NodeServerTest, ALoopThatStandsStillIsNoticedAndMayAnswerTooLate) {
   late({});
 }
 
-}  // namespace
+}  // namespace node_server_test
 }  // namespace sd::monitor

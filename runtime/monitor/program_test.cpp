@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 namespace sd::monitor {
-namespace {
+namespace program_test {
 
 using namespace std::chrono_literals;
 
@@ -38,5 +38,5 @@ TEST(Program, InheritsNoOpenFile) {
   ::close(fd);
 }
 
-}  // namespace
+}  // namespace program_test
 }  // namespace sd::monitor

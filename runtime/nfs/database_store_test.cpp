@@ -12,7 +12,7 @@
 #include "runtime/catalog/crash_disk_test.hpp"
 
 namespace sd::nfs {
-namespace {
+namespace database_store_test {
 
 struct Kept {
   Kept() {
@@ -215,5 +215,5 @@ TEST(DatabaseStore, ACheckFindsEachKindOfDamage) {
   }
 }
 
-}  // namespace
+}  // namespace database_store_test
 }  // namespace sd::nfs

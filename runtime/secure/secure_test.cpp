@@ -13,7 +13,7 @@
 #include "runtime/secure/packet_seal.hpp"
 
 namespace sd::secure {
-namespace {
+namespace secure_test {
 
 using access::Role;
 
@@ -334,5 +334,5 @@ TEST_F(SecureTest, PacketsOpenAtTheOtherEndOfTheirChannelOnly) {
   EXPECT_NE(new_packet_seal(client->other_end().channel, false)->name(), other->name());
 }
 
-}  // namespace
+}  // namespace secure_test
 }  // namespace sd::secure
