@@ -38,7 +38,7 @@ TEST(Address, KnowsTheSpecialOnes) {
   EXPECT_TRUE(is_unspecified(parse_address("[::]:1", std::nullopt).value()));
 }
 
-class Guess : public testing::Test {
+class Guess : public ::testing::Test {
  protected:
   static OwnAddress at(const std::string& interface, const std::string& address) {
     return {interface, parse_address(address, 0).value()};

@@ -16,7 +16,7 @@ namespace data_directory_test {
 
 using std::chrono::milliseconds, std::chrono::seconds;
 
-class DataDirectories : public testing::Test {
+class DataDirectories : public ::testing::Test {
  protected:
   void SetUp() override {
     char name[] = "/var/tmp/sd-dir-XXXXXX";

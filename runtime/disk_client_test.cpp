@@ -79,7 +79,7 @@ class Sheep {
   std::thread thread_;
 };
 
-class DiskClientTest : public testing::Test {
+class DiskClientTest : public ::testing::Test {
  protected:
   void SetUp() override {
     char name[] = "/var/tmp/sd-disk-client-XXXXXX";

@@ -40,7 +40,7 @@ std::shared_ptr<const secure::DataKey> some_key() {
   return key;
 }
 
-class Disk : public testing::TestWithParam<Setup> {
+class Disk : public ::testing::TestWithParam<Setup> {
  protected:
   void SetUp() override {
     // a real disk where there is one: O_DIRECT on tmpfs hides alignment errors
@@ -651,10 +651,10 @@ constexpr Setup encrypted[] = {{"encrypted", DiskEngineKind::uring, false, true,
                                {"encrypted_threads", DiskEngineKind::threads, false, false, true}};
 const auto name_of = [](const auto& param) { return param.param.name; };
 
-INSTANTIATE_TEST_SUITE_P(Engines, Disk, testing::ValuesIn(plain), name_of);
-INSTANTIATE_TEST_SUITE_P(EncryptingEngines, Disk, testing::ValuesIn(encrypted), name_of);
-INSTANTIATE_TEST_SUITE_P(Engines, PlainDisk, testing::ValuesIn(plain), name_of);
-INSTANTIATE_TEST_SUITE_P(Engines, EncryptedDisk, testing::ValuesIn(encrypted), name_of);
+INSTANTIATE_TEST_SUITE_P(Engines, Disk, ::testing::ValuesIn(plain), name_of);
+INSTANTIATE_TEST_SUITE_P(EncryptingEngines, Disk, ::testing::ValuesIn(encrypted), name_of);
+INSTANTIATE_TEST_SUITE_P(Engines, PlainDisk, ::testing::ValuesIn(plain), name_of);
+INSTANTIATE_TEST_SUITE_P(Engines, EncryptedDisk, ::testing::ValuesIn(encrypted), name_of);
 
 }  // namespace disk_driver_test
 }  // namespace sd::runtime

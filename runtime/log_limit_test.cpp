@@ -9,7 +9,7 @@ namespace log_limit_test {
 using std::chrono::seconds, std::chrono::milliseconds;
 using Level = LogLine::Level;
 
-class Limit : public testing::Test {
+class Limit : public ::testing::Test {
  protected:
   bool admit(Level level, const std::string& text) { return limit_.admit(now_, level, text); }
   std::vector<std::string> left_out(bool all = false) {
@@ -29,7 +29,7 @@ TEST_F(Limit, LetsOneOfManyEqualWarningsThroughAndCountsTheRest) {
   now_ += milliseconds(9'999);
   EXPECT_TRUE(left_out().empty());
   now_ += milliseconds(1);
-  EXPECT_THAT(left_out(), testing::ElementsAre("53999 more like this were left out in 10 s: a client sent rubbish"));
+  EXPECT_THAT(left_out(), ::testing::ElementsAre("53999 more like this were left out in 10 s: a client sent rubbish"));
   EXPECT_TRUE(left_out().empty());
   EXPECT_TRUE(admit(Level::warning, "a client sent rubbish")) << "the next 10 s";
 }
@@ -39,7 +39,7 @@ TEST_F(Limit, TellsTheCountBeforeTheNextLineToo) {
   admit(Level::warning, "bad");
   now_ += seconds(11);
   EXPECT_TRUE(admit(Level::warning, "bad"));
-  EXPECT_THAT(left_out(), testing::ElementsAre("1 more like this were left out in 10 s: bad"));
+  EXPECT_THAT(left_out(), ::testing::ElementsAre("1 more like this were left out in 10 s: bad"));
 }
 
 TEST_F(Limit, LinesThatDifferInNumbersHaveOneCauseAndGetAFewLines) {
@@ -70,14 +70,14 @@ TEST_F(Limit, HoldsABoundedNumberOfCausesAndLetsErrorsThrough) {
   EXPECT_TRUE(admit(Level::error, "the disk failed"));
   EXPECT_EQ(limit_.causes(), LogLimit::max_causes);
   now_ += seconds(10);
-  EXPECT_THAT(left_out(), testing::ElementsAre("344 lines of more than 256 causes were left out"));
+  EXPECT_THAT(left_out(), ::testing::ElementsAre("344 lines of more than 256 causes were left out"));
   EXPECT_EQ(limit_.causes(), 0u);
 }
 
 TEST_F(Limit, TellsEverythingAtTheEnd) {
   admit(Level::error, "bad");
   admit(Level::error, "bad");
-  EXPECT_THAT(left_out(true), testing::ElementsAre("1 more like this were left out in 10 s: bad"));
+  EXPECT_THAT(left_out(true), ::testing::ElementsAre("1 more like this were left out in 10 s: bad"));
 }
 
 }  // namespace log_limit_test

@@ -17,7 +17,7 @@ std::string text_of(const std::string& path) {
   return text.str();
 }
 
-class LogFile : public testing::Test {
+class LogFile : public ::testing::Test {
  protected:
   void SetUp() override {
     char name[] = "/tmp/sd-log-XXXXXX";

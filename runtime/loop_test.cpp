@@ -78,7 +78,7 @@ std::string read_some(int fd, std::size_t size) {
   return text;
 }
 
-class LoopTest : public testing::TestWithParam<DiskEngineKind> {
+class LoopTest : public ::testing::TestWithParam<DiskEngineKind> {
  protected:
   void SetUp() override {
     char name[] = "/var/tmp/sd-loop-XXXXXX";
@@ -262,7 +262,7 @@ TEST_P(LoopTest, APortInUseIsAnErrorThatNamesIt) {
   EXPECT_NE(second.error().find(std::to_string(port_)), std::string::npos) << second.error();
 }
 
-INSTANTIATE_TEST_SUITE_P(Engines, LoopTest, testing::Values(DiskEngineKind::uring, DiskEngineKind::threads),
+INSTANTIATE_TEST_SUITE_P(Engines, LoopTest, ::testing::Values(DiskEngineKind::uring, DiskEngineKind::threads),
                          [](const auto& param) { return param.param == DiskEngineKind::uring ? "uring" : "threads"; });
 
 }  // namespace loop_test

@@ -17,8 +17,8 @@ TEST(Seeds, AreResolvedInTheirOrderAndThoseThatCannotBeAreNamed) {
                                      return resolve_address(name);
                                    });
   ASSERT_TRUE(seeds) << seeds.error();
-  EXPECT_THAT(seeds->found, testing::ElementsAre(Endpoint::v4(10, 0, 0, 2, 7010), Endpoint::v4(10, 0, 0, 1, 7000)));
-  EXPECT_THAT(seeds->failed, testing::ElementsAre("there is no nobody"));
+  EXPECT_THAT(seeds->found, ::testing::ElementsAre(Endpoint::v4(10, 0, 0, 2, 7010), Endpoint::v4(10, 0, 0, 1, 7000)));
+  EXPECT_THAT(seeds->failed, ::testing::ElementsAre("there is no nobody"));
 }
 
 TEST(Seeds, AreNotWaitedForLongerThanAllowed) {
@@ -31,7 +31,7 @@ TEST(Seeds, AreNotWaitedForLongerThanAllowed) {
                                    });
   end.set_value();
   ASSERT_TRUE(seeds) << seeds.error();
-  EXPECT_THAT(seeds->failed, testing::ElementsAre(testing::HasSubstr("slow")));
+  EXPECT_THAT(seeds->failed, ::testing::ElementsAre(testing::HasSubstr("slow")));
 }
 
 TEST(Seeds, WhatIsNoAddressIsAnError) {

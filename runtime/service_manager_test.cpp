@@ -12,7 +12,7 @@
 namespace sd::runtime {
 namespace service_manager_test {
 
-class ServiceManagerTest : public testing::Test {
+class ServiceManagerTest : public ::testing::Test {
  protected:
   // Listens at a name that no file system has, and says so in the environment.
   void SetUp() override {

@@ -451,7 +451,7 @@ TEST(DamagedDisk, WithOlderMetadataIsNotTakenForTheNewest) {
 
 // What an operator's check finds that nobody has come by yet: each kind of wrong copy once, at one member of three.
 // `said` counts it, and afterwards all copies are equal and good.
-class CheckedDisk : public testing::Test {
+class CheckedDisk : public ::testing::Test {
  protected:
   void SetUp() override {
     ASSERT_TRUE(s.write_all(0, objects));
@@ -579,7 +579,7 @@ TEST_F(CheckedDisk, ThroughAChangeOfItsOwnerIsCheckedToTheEnd) {
 
 // A strip of an erasure-coded object whose block is another one, with the checksum of that one: no read notices it. Nor
 // does the scrub here, but where it is made to: that of the node with strip 1 has gone through all.
-class FalseStrip : public testing::Test {
+class FalseStrip : public ::testing::Test {
  protected:
   void make(std::uint32_t data, std::uint32_t parity) {
     s.emplace(Shape{.nodes = data + parity, .copies = parity + 1, .data_strips = data, .objects = 4});

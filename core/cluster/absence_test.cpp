@@ -8,7 +8,7 @@
 namespace sd::cluster {
 namespace absence_test {
 
-class Absence : public testing::Test {
+class Absence : public ::testing::Test {
  protected:
   State state;
   std::uint64_t index = 0;

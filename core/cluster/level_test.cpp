@@ -15,7 +15,7 @@ Join join(NodeId id, Incarnation incarnation, Level newest) {
   return {member, incarnation - 1};
 }
 
-class ClusterLevels : public testing::Test {
+class ClusterLevels : public ::testing::Test {
  protected:
   ClusterLevels() {
     for (const NodeId id : {1, 2, 3}) EXPECT_EQ(apply(join(id, 1, first_level)), Status::ok);

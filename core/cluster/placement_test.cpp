@@ -6,7 +6,7 @@
 namespace sd::cluster {
 namespace placement_test {
 
-class FollowedPlacement : public testing::Test {
+class FollowedPlacement : public ::testing::Test {
  protected:
   State state;
   Placement followed;

@@ -7,7 +7,7 @@
 namespace sd::cluster {
 namespace state_test {
 
-class ClusterState : public testing::Test {
+class ClusterState : public ::testing::Test {
  protected:
   State state;
   std::uint64_t index = 0;

@@ -12,7 +12,7 @@ namespace sd::cluster {
 namespace voters_test {
 
 // A member for each character: V a voter, L a learner; small letters are down; each in the zone given.
-class Voters : public testing::Test {
+class Voters : public ::testing::Test {
  protected:
   std::vector<VoterCandidate> members;
 

@@ -8,7 +8,7 @@
 namespace sd::ec {
 namespace layout_test {
 
-using testing::ElementsAre;
+using ::testing::ElementsAre;
 constexpr std::uint32_t KB = 1024;
 
 std::vector<StripPiece> pieces(const Layout& layout, std::uint32_t offset, std::uint32_t length) {

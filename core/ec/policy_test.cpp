@@ -6,7 +6,7 @@
 namespace sd::ec {
 namespace policy_test {
 
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
 TEST(EcPolicy, EveryPolicyIsReadBackFromItsTextAndItsByte) {
   int policies = 0;

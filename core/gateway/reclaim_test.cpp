@@ -9,7 +9,7 @@
 namespace sd {
 namespace reclaim_test {
 
-class ReclaimTest : public testing::Test {
+class ReclaimTest : public ::testing::Test {
  protected:
   ReclaimTest() {
     apply(cluster::Format{1, 3, true, 0});

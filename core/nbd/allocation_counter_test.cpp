@@ -5,7 +5,7 @@
 
 #include "core/nbd/test_support.hpp"
 
-namespace allocation_counter_test {
+namespace {
 std::size_t allocations = 0;
 }
 

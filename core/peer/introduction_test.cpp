@@ -5,7 +5,7 @@
 namespace sd::peer {
 namespace introduction_test {
 
-class Introduction : public testing::Test {
+class Introduction : public ::testing::Test {
  protected:
   Listener self{1, 77, 66, 5, {}};
   Hello hello{77, 0, 2, 5, Endpoint::v4(10, 0, 0, 2, 7000), {4, 3}};

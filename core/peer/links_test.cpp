@@ -95,7 +95,7 @@ class Wire final : public Links::Transport {
   StreamId last_ = 0;
 };
 
-class LinksChaos : public testing::Test {
+class LinksChaos : public ::testing::Test {
  protected:
   void send(Links& links, std::uint32_t to, bool bulk) {
     if (bulk) {

@@ -11,7 +11,7 @@
 namespace sd::peer {
 namespace message_test {
 
-class PeerMessage : public testing::Test {
+class PeerMessage : public ::testing::Test {
  protected:
   BufferPool pool;
 

@@ -7,7 +7,7 @@
 #include "core/raft/raft_log.hpp"
 
 namespace sd::raft {
-namespace golden_test {
+namespace {
 
 constexpr std::uint64_t group = 9;
 
@@ -98,7 +98,7 @@ std::pair<NodeId, NodeId> ends(const std::string& link) {
   return {std::stoull(link), std::stoull(link.substr(link.find("->") + 2))};
 }
 
-}  // namespace golden_test
+}  // namespace
 
 // --- What a node does ---
 
@@ -412,7 +412,7 @@ std::string GoldenWorld::run(const Words& w) {
   return said_.str();
 }
 
-namespace golden_test {
+namespace {
 
 TEST(RaftGolden, Files) {
   run_golden(std::string(SD_SOURCE_DIR) + "/core/raft/testdata", 15, [] {
@@ -426,5 +426,5 @@ TEST(RaftGolden, Files) {
   });
 }
 
-}  // namespace golden_test
+}  // namespace
 }  // namespace sd::raft

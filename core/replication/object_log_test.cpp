@@ -6,7 +6,7 @@
 namespace sd::replication {
 namespace object_log_test {
 
-class ObjectLogTest : public testing::Test, private OpOwner {
+class ObjectLogTest : public ::testing::Test, private OpOwner {
  protected:
   ObjectLogTest() {
     context.requests = &requests;

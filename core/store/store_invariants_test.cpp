@@ -36,7 +36,7 @@ TEST(StoreInvariants, AStepMayNotTakeBackWhatWasPromised) {
   EXPECT_NE(check_change(failed, before), "");
 }
 
-class StoreParts : public testing::Test {
+class StoreParts : public ::testing::Test {
  protected:
   StoreParts() {
     context.fx = &fx;

@@ -9,7 +9,7 @@ namespace own_blocks_test {
 
 using limits::block_size;
 
-class OwnBlocksTest : public testing::Test {
+class OwnBlocksTest : public ::testing::Test {
  protected:
   // Of an object that holds just this block.
   Payload answer(std::uint32_t block) {

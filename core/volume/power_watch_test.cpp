@@ -8,7 +8,7 @@ namespace sd::volume_detail {
 namespace power_watch_test {
 
 // A disk with two copies on three members, which hold what no flush covers.
-class PowerWatchTest : public testing::Test, public replication::OpOwner {
+class PowerWatchTest : public ::testing::Test, public replication::OpOwner {
  protected:
   PowerWatchTest() {
     for (const NodeId id : {1, 2, 3}) join(id);

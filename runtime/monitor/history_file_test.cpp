@@ -9,7 +9,7 @@
 namespace sd::monitor {
 namespace history_file_test {
 
-class History : public testing::Test {
+class History : public ::testing::Test {
  protected:
   void SetUp() override {
     ASSERT_NE(::mkdtemp(directory_.data()), nullptr);

@@ -11,7 +11,7 @@ namespace node_server_test {
 
 using boost::asio::ip::tcp;
 
-class NodeServerTest : public testing::Test {
+class NodeServerTest : public ::testing::Test {
  protected:
   // A port that was free a moment ago.
   void SetUp() override {

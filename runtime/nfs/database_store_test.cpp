@@ -133,7 +133,7 @@ TEST(DatabaseStore, EachObjectBelongsToOnePieceOrNone) {
     for (auto row = kept.db->query("SELECT object, count FROM free"); row.next();)
       own(static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1)), 0);
     EXPECT_FALSE(owners.contains(0)) << "that one has the label";
-    if (testing::Test::HasFailure()) return;
+    if (::testing::Test::HasFailure()) return;
   }
   EXPECT_FALSE(kept.db->failed()) << kept.db->failure_text();
 }
@@ -211,7 +211,7 @@ TEST(DatabaseStore, ACheckFindsEachKindOfDamage) {
   for (const auto& [damage, said] : cases) {
     Filled kept(3);
     kept.db->run(damage);
-    EXPECT_THAT(kept.store.check(kept.home), testing::Contains(testing::HasSubstr(said))) << damage;
+    EXPECT_THAT(kept.store.check(kept.home), testing::Contains(::testing::HasSubstr(said))) << damage;
   }
 }
 
