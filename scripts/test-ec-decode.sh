@@ -42,7 +42,18 @@ check "a strip that is short is not used" eval "truncate -s 4096 $work/4:2/node0
 printf x | dd of="$work/4:2/node04/obj/${oid}_04" bs=1 seek=9000 conv=notrunc status=none
 check_exit 1 "DIFFERS" "a strip that is damaged does not pass for what the others say" same 4:2 --layout 4:2 --simulate-loss 4
 
+phase "Files as a store leaves them"
+# Only the first block is written: one data strip and the parities have it, the others only their metadata.
+sparse_strips() {
+  local file
+  head -c 4096 /dev/urandom >"$work/object" && truncate -s 4M "$work/object" && make_strips 4:2 || return 1
+  for file in "$work"/4:2/node0[156]/obj/*; do truncate -s 4096 "$file"; done
+  for file in "$work"/4:2/node0[234]/obj/*; do mkdir "${file%/obj/*}/meta" && mv "$file" "${file/\/obj\//\/meta\/}"; done
+}
+check "an object of one block is restored from parity" eval "sparse_strips && same 4:2 --layout 4:2 --simulate-loss 1"
+
 phase "Answers and wrong options"
+check_exit 1 "has no strip 9" "a strip that the code lacks cannot be lost" decode "$work/4:2" --layout 4:2 --simulate-loss 9
 check "it says whose object it is" eval "decode $work/8:3 | grep -q 'type=data vid=0xdb0cc6 .* index=7'"
 check_exit 0 "Example" "--help has an example" "$SD_ROOT/scripts/manual-ec-decode.sh" --help
 check_exit 64 "unknown option" "an unknown option is refused" decode "$work/8:3" --nonsense

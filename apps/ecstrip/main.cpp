@@ -8,6 +8,7 @@
 #include <fstream>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "apps/ecstrip/bench.hpp"
@@ -84,23 +85,31 @@ void analyse_pattern(const Bytes& bytes) {
                                                      : "no fill pattern");
 }
 
-// Objects by number, their strip files by index. Names that are none are left out.
+// A store makes no file for a strip that has only a version.
+std::uintmax_t stored_size(const fs::path& path) { return fs::exists(path) ? fs::file_size(path) : 0; }
+
+// Objects by number, their strip files by index. Names that are none are left out. A strip that is named in the `meta`
+// beside a folder counts as one of that folder.
 using Found = std::map<Oid, std::map<unsigned, fs::path>>;
 Found find_strips(const std::vector<std::string>& folders, const std::string& pattern) {
   Found found;
   std::size_t files = 0;
   for (const std::string& folder : folders) {
-    std::error_code error;
-    for (auto at = fs::directory_iterator(folder, error); !error && at != fs::directory_iterator();
-         at.increment(error)) {
-      const std::string name = at->path().filename().string();
-      if (name.size() != 19 || name[16] != '_' || name.find(pattern) == std::string::npos) continue;
+    std::error_code error, no_meta;
+    std::set<std::string> names;
+    for (const auto& [place, failure] : {std::pair(fs::path(folder), &error), {fs::path(folder) / "../meta", &no_meta}})
+      for (fs::directory_iterator at(place, *failure), end; !*failure && at != end; at.increment(*failure))
+        if (names.size() <= max_files && at->path().filename().string().contains(pattern))
+          names.insert(at->path().filename());
+    for (const std::string& name : names) {
+      const fs::path path = fs::path(folder) / name;
+      if (name.size() != 19 || name[16] != '_') continue;
       const auto oid = hex_number(std::string_view(name).substr(0, 16));
       const auto index = hex_number(std::string_view(name).substr(17));
       if (!oid || !index || *index < 1 || *index > ec::max_strips) continue;
       if (++files > max_files) die("too many strip files; name an object with --oid");
-      if (!found[{*oid}].emplace(*index, at->path()).second)
-        fmt::print(stderr, "ecstrip: {} is a second file of that strip: ignored\n", at->path().string());
+      if (!found[{*oid}].emplace(*index, path).second)
+        fmt::print(stderr, "ecstrip: {} is a second file of that strip: ignored\n", path.string());
     }
     if (error) die("cannot list " + folder + ": " + error.message());
   }
@@ -110,11 +119,10 @@ Found find_strips(const std::vector<std::string>& folders, const std::string& pa
 // D is the one with strips of this size. P is at least what the highest index shows; more would change nothing, since
 // the factors of a parity strip depend only on D and its own number.
 std::optional<ec::EcPolicy> infer(const std::map<unsigned, fs::path>& files) {
-  std::map<std::uintmax_t, int> sizes;
-  for (const auto& [index, path] : files) ++sizes[fs::file_size(path)];
-  const auto common = std::ranges::max_element(sizes, {}, [](const auto& size) { return size.second; })->first;
+  std::uintmax_t largest = 0;
+  for (const auto& [index, path] : files) largest = std::max(largest, stored_size(path));
   for (std::uint8_t data = 1; data <= ec::max_data; ++data) {
-    if (ec::Layout({data, 1}).strip_size() != common) continue;
+    if (ec::Layout({data, 1}).strip_size() != largest) continue;
     const unsigned highest = files.rbegin()->first;
     const unsigned parity = highest > data ? highest - data : 1;
     if (parity <= ec::max_parity) return ec::EcPolicy{data, static_cast<std::uint8_t>(parity)};
@@ -197,7 +205,10 @@ bool show(const Options& options, Oid oid, const std::map<unsigned, fs::path>& f
     fmt::print("  policy {} (inferred), byte 0x{:02x}\n", ec::to_string(*policy), policy->byte());
   }
   const ec::Layout layout(*policy);
-  std::map<unsigned, Bytes> strips, lost;
+  for (const unsigned index : options.lost)
+    if (index > policy->strips()) die(fmt::format("{} has no strip {}", ec::to_string(*policy), index));
+  // A file ends with the last block that was written. One that was cut off looks the same, so those count last.
+  std::map<unsigned, Bytes> strips, short_ones, lost;
   for (unsigned index = 1; index <= policy->strips(); ++index) {
     const bool drop = std::ranges::find(options.lost, index) != options.lost.end();
     const auto file = files.find(index);
@@ -206,15 +217,18 @@ bool show(const Options& options, Oid oid, const std::map<unsigned, fs::path>& f
       fmt::print("  strip {:>2} {:<6} missing\n", index, role);
       continue;
     }
-    Bytes bytes = read_file(file->second);
-    const bool right = bytes.size() == layout.strip_size();
+    Bytes bytes = stored_size(file->second) > 0 ? read_file(file->second) : Bytes{};
+    const bool too_long = bytes.size() > layout.strip_size(), is_short = bytes.size() < layout.strip_size();
     fmt::print("  strip {:>2} {:<6} {:>8} bytes  {}{}\n", index, role, bytes.size(), file->second.string(),
-               !right ? "  WRONG SIZE: not used"
-               : drop ? "  lost (simulated)"
-                      : "");
+               too_long   ? "  WRONG SIZE: not used"
+               : drop     ? "  lost (simulated)"
+               : is_short ? "  short: zeros follow"
+                          : "");
     hex_dump(bytes, options.hex_bytes);
-    if (right) (drop ? lost : strips)[index] = std::move(bytes);
+    bytes.resize(layout.strip_size());
+    if (!too_long) (drop ? lost : is_short ? short_ones : strips)[index] = std::move(bytes);
   }
+  while (strips.size() < policy->data && !short_ones.empty()) strips.insert(short_ones.extract(short_ones.begin()));
   if (options.decode.empty() && options.lost.empty()) return true;
 
   const std::size_t had = strips.size();
