@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -149,6 +150,13 @@ client::ClusterReport cluster_report(Client& client) {
   auto report = client.report<client::ClusterReport>(client::ClusterStatus{});
   client::sort_by_address(report.nodes);
   return report;
+}
+
+std::size_t zones_up(const client::ClusterReport& report) {
+  std::set<std::uint32_t> zones;
+  for (const client::NodeEntry& node : report.nodes)
+    if (node.up && node.vnodes > 0) zones.insert(node.zone);
+  return zones.size();
 }
 
 std::string Client::bytes(client::ResponseResult result) {

@@ -108,6 +108,8 @@ class Client {
 // Nodes stand in the order of their addresses; of those that had an address one after the other, the one that is up
 // comes first.
 client::ClusterReport cluster_report(Client& client);
+// Those with a node that is up and stores data.
+std::size_t zones_up(const client::ClusterReport& report);
 
 // What each node that is up says for itself.
 template <typename Report>

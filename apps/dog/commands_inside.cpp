@@ -63,7 +63,9 @@ std::vector<Vid> sources_of(Client& client, const std::string& name, std::uint64
 // `only`: no other object than this one.
 void list_objects(const Options& options, Client& client, const InsideArguments& arguments,
                   std::optional<std::uint64_t> only) {
-  auto objects = objects_of(client, find_vdi(client, arguments.name));
+  const client::VdiEntry vdi = find_vdi(client, arguments.name);
+  const std::string redundancy = to_string(redundancy_of(vdi.copies, vdi.policy));
+  auto objects = objects_of(client, vdi);
   if (only) std::erase_if(objects, [&](std::uint64_t object) { return object != *only; });
   // Runs of numbers that follow each other.
   struct Run {
@@ -76,7 +78,8 @@ void list_objects(const Options& options, Client& client, const InsideArguments&
     else
       runs.push_back({object, 1});
   if (options.json) {
-    json out = {{"name", arguments.name}, {"objects", objects.size()}, {"runs", json::array()}};
+    json out = {
+        {"name", arguments.name}, {"redundancy", redundancy}, {"objects", objects.size()}, {"runs", json::array()}};
     for (const Run& run : runs) out["runs"].push_back({{"first", run.first}, {"count", run.count}});
     fmt::print("{}\n", out.dump(2));
     return;
@@ -89,8 +92,8 @@ void list_objects(const Options& options, Client& client, const InsideArguments&
          {std::to_string(run.count)},
          {format_size(run.first * limits::object_size)}});
   if (!runs.empty()) fmt::print("{}", table.text());
-  fmt::print("{} of {} each may hold data. Who holds one: dog vdi track {} NUMBER\n",
-             counted(objects.size(), "object", "objects"), format_size(limits::object_size),
+  fmt::print("{} of {} each may hold data ({}). Who holds one: dog vdi track {} NUMBER\n",
+             counted(objects.size(), "object", "objects"), format_size(limits::object_size), redundancy,
              client::printable(arguments.name));
 }
 

@@ -31,6 +31,8 @@ void drain(const Options& options, Client& client, const std::string& name, bool
   if (on && !id.starts_with(name) && std::ranges::count(report.nodes, node->address, &client::NodeEntry::address) > 1)
     throw CommandError(exit_code::usage, fmt::format("several nodes were at {}; name one by its id", name));
   const bool nothing_to_do = node->draining == on;
+  client::NodeEntry before = *node;
+  before.draining = on;
   if (!nothing_to_do) client.call(client::NodeDrain{node->id, on});
   const auto look = [&] {
     report = cluster_report(client);
@@ -42,7 +44,15 @@ void drain(const Options& options, Client& client, const std::string& name, bool
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
     look();
   }
-  if (!node) return print_drain(options, {}, true, "has left the cluster: it was down, and all its data is elsewhere.");
+  if (on && (!node || !node->up)) {
+    const std::size_t zones = zones_up(report);
+    if (std::ranges::any_of(all_vdis(client, false), [&](const auto& vdi) { return vdi.copies > zones; }))
+      return print_drain(options, before, !node,
+                         "is down and leaves the cluster. The other zones are too few to take its share: some VDIs "
+                         "have fewer copies than asked for until a node is added.");
+  }
+  if (!node)
+    return print_drain(options, before, true, "has left the cluster: it was down, and all its data is elsewhere.");
   const bool drained = node->drained && !node->voter;
   print_drain(options, *node, drained,
               !on       ? nothing_to_do ? "is not being drained: nothing to do." : "gets its share of the data again."

@@ -70,6 +70,15 @@ std::string redundancy_text(const client::VdiEntry& vdi) {
                      percent_moved(vdi));
 }
 
+// Of an erasure code, for which a node that is away is a strip that is missing from the start.
+void warn_of_absent_zones(Client& client, Redundancy redundancy) {
+  if (!redundancy.coded()) return;
+  const std::size_t zones = zones_up(cluster_report(client));
+  if (zones < redundancy.size() && zones >= redundancy.data)
+    fmt::print(stderr, "warning: nodes are up in only {} zones: until the others are back, {} survives {}\n", zones,
+               to_string(redundancy), counted(zones - redundancy.data, "more loss", "more losses"));
+}
+
 void create(const Options& options, Client& client, const VdiArguments& arguments) {
   expect_name(arguments.name);
   const std::uint64_t size = size_argument(arguments.size, "size");
@@ -79,6 +88,7 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   const auto* vdi = std::get_if<client::VdiId>(&result);
   if (!vdi) throw CommandError(exit_code::system, "the answer makes no sense; does the sheep run another version?");
   const auto made = find_changed(client, arguments.name, "the VDI was created");
+  warn_of_absent_zones(client, redundancy_of(made.copies, made.policy));
   if (options.json)
     fmt::print("{}\n", as_json(made).dump(2));
   else
@@ -149,6 +159,7 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
            redundancy_of(each.copies, each.policy) != redundancy_of(wish.copies, wish.policy);
   });
   client.call(client::VdiAlterCopy{arguments.name, wish.copies, wish.policy});
+  warn_of_absent_zones(client, redundancy_of(wish.copies, wish.policy));
   const auto look = [&] { return find_changed(client, arguments.name, "the change has begun, and goes on by itself"); };
   auto vdi = look();
   if (!arguments.no_wait && is_changing(vdi)) {

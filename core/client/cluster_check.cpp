@@ -39,6 +39,7 @@ class Check {
 
   void service();
   void members();
+  std::size_t thin_disks() const;
   void redundancy();
   void recovery();
   void each_disk();
@@ -88,8 +89,8 @@ void Check::down(const cluster::Member& member) {
             " is down, and a configuration was given up: if it belongs to that, empty its data directory and start "
             "it; if it is gone for good, `dog node drain` it",
         address);
-  const std::string share = member.vnodes == 0         ? ""
-                            : !member.placed           ? "; others hold its share of the data"
+  const std::string share = member.vnodes == 0 ? ""
+                            : !member.placed   ? (thin_disks() == 0 ? "; others hold its share of the data" : "")
                             : state_.epochs.size() > 1 ? ""
                                                        : "; its share of the data is kept for it";
   add(Severity::error, "NODE_DOWN",
@@ -124,12 +125,18 @@ void Check::members() {
     add(Severity::error, "NODE_DOWN", "and " + counted(count - max_named, "more node is", "more nodes are") + " down");
 }
 
-void Check::redundancy() {
+// Those that want more copies than there are zones with nodes up.
+std::size_t Check::thin_disks() const {
   const std::size_t zones = storing_zones(state_, false);
   std::size_t thin = 0;
   for (const auto& [vid, vdi] : state_.vdis)
     if (vdi.is_disk() && vdi.copies > zones) ++thin;
-  if (thin > 0)
+  return thin;
+}
+
+void Check::redundancy() {
+  const std::size_t zones = storing_zones(state_, false);
+  if (const std::size_t thin = thin_disks(); thin > 0)
     add(Severity::error, "FEW_COPIES",
         counted(thin, "VDI wants", "VDIs want") + " more copies than there are zones with nodes up (" +
             std::to_string(zones) + "): their data has fewer copies than asked for; start the missing nodes");

@@ -10,6 +10,18 @@
 
 namespace sd::client {
 
+namespace {
+
+// Members that are away leave their strips vacant. With too many of them nothing could be written.
+std::string too_few_up(const cluster::State& state, std::uint8_t policy) {
+  const std::size_t zones = storing_zones(state, false);
+  if (policy == 0 || zones >= Redundancy::of_policy(policy).data) return {};
+  return "nothing can be written with " + to_string(Redundancy::of_policy(policy)) + " while nodes are up in only " +
+         std::to_string(zones) + " zones; start the missing nodes first";
+}
+
+}  // namespace
+
 void DiskRequests::on(NewVdi& request) {
   if (!live_version(request.snap_id)) return;
   if (request.base_vid == 0) return create(request.name, request.vdi_size, request.copies, request.copy_policy);
@@ -60,6 +72,8 @@ void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint
     if (wanted != under_way)
       return call_.fail(SdError::again, "VDI " + quoted(vdi.name) + " is being changed to " + to_string(under_way) +
                                             "; wait until that is done, `dog vdi list` shows how far it is");
+  } else if (const std::string away = too_few_up(call_.backend.state(), policy); !away.empty()) {
+    return call_.fail(SdError::halt, away);
   }
   Waiting waiting;
   waiting.what = "change the redundancy of VDI " + quoted(vdi.name);
@@ -219,6 +233,8 @@ void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint
   if (policy != 0) {
     const std::string problem = policy_problem(policy, zones);
     if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
+    if (const std::string away = too_few_up(call_.backend.state(), policy); !away.empty())
+      return call_.fail(SdError::halt, away);
     copies = 0;
   } else if (copies > zones) {
     if (call_.own()) return call_.fail(SdError::halt, redundancy_problem(copies, 0, zones));
