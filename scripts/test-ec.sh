@@ -60,6 +60,19 @@ check "it is filled" fill_once 2
 check "some writes" write_some 0 1 2
 check "all of it is there through every node" all_is_there 0 1 2
 check "strips are called by object and number" test -n "$(strip_of 0)"
+# Each node owns a disk, whose guest has more under way than a member keeps pending.
+stream_to_three_disks() {
+  local node pids=() pid code=0
+  for node in 0 1 2; do
+    dog_on "$node" vdi create "stream$node" 96M || return 1
+    timeout -s KILL 120 fio --thread --name=stream --ioengine=nbd --uri="$(nbd_uri "$node" "stream$node")" --size=96M --rw=write \
+      --bs=1M --iodepth=64 --verify=crc32c --verify_state_save=0 &
+    pids+=($!)
+  done
+  for pid in "${pids[@]}"; do wait "$pid" || code=1; done
+  dog_on 0 vdi delete --force stream0 stream1 stream2 && return $code
+}
+check "three guests that write as much as they can do not stop each other" stream_to_three_disks
 
 phase "2. One strip is lost"
 check "node 2 is killed" kill_node 2
@@ -117,6 +130,9 @@ check "the others count them out" wait_until 20 "four nodes" sees_nodes 0 4
 check "all of it is read through the others" all_is_there 0 1 2 3
 check "writes without them" write_some 0 3
 check "all of it is there" all_is_there 1 2
+check_exit '[1-9]*' 'nothing can be written with 5:1' "a code that the others cannot write is refused" dog_on 0 vdi alter-copy once --copy-policy 5:1
+check_exit 0 'survives 0 more losses' "of one that they just can, a warning is given" dog_on 0 vdi create thin 4M
+check_exit 0 '4:2' "vdi object names the code" dog_on 0 vdi object once
 
 phase "8. They return, and two others are lost"
 check "both start" eval 'start_node 4 && start_node 5'

@@ -1,6 +1,7 @@
 // Gateways: several for one disk, and what becomes of a write when one dies in the middle of it.
 #include <gtest/gtest.h>
 
+#include "core/base/sim_bug.hpp"
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
@@ -89,6 +90,64 @@ TEST(WriteHole, IsNotLeftWhereverANodeDies) {
       s.run(milliseconds(60));
       EXPECT_EQ(s.after_death_of(dead), "") << "node " << dead << " dies after " << effects << " effects";
     }
+}
+
+// Each node owns a 2:1 disk, and has room for four pending writes.
+struct LittleRoom : Scenario {
+  LittleRoom() : Scenario({.nodes = 3, .copies = 2, .data_strips = 2, .vdis = 3, .limits = {.pending_updates = 4}}) {
+    for (const std::uint32_t node : {0u, 1u, 2u}) {
+      EXPECT_TRUE(write_all(node, 4, node));
+      EXPECT_EQ(owner(node), node);
+      run(seconds(1));  // it is settled: nobody is refused, and no window shrinks
+    }
+  }
+  // Whole stripes: nothing is read first.
+  Asked write_stripe(std::uint32_t node, std::uint32_t index) {
+    return ask(OpClass::write, node, index * object, Stripe::sectors, node);
+  }
+};
+
+// Each owner's writes reach its own node first, and fill it.
+bool owners_that_fill_their_own_room_get_on() {
+  LittleRoom s;
+  s.partition({0}, {1, 2});
+  s.partition({1}, {2});
+  std::vector<Scenario::Asked> writes;
+  for (std::uint32_t i = 0; i < 12; ++i) writes.push_back(s.write_stripe(i % 3, i / 3));
+  s.run(milliseconds(20));
+  s.heal_network();
+  const auto done = [&](const Scenario::Asked& write) { return s.answer(write) == Answer::ok; };
+  return s.until([&] { return std::ranges::all_of(writes, done); }, seconds(20)) && s.settle().empty();
+}
+
+// Recovery is off, and an owner dies with as many writes pending as its members have room for.
+bool others_write_after_an_owner_left_the_room_full() {
+  LittleRoom s;
+  EXPECT_EQ(s.order(client::DisableRecover{}), "");
+  s.one_way({1, 2}, {0});
+  for (std::uint32_t index = 0; index < 4; ++index) s.write_stripe(0, index);
+  s.run(milliseconds(20));
+  s.kill({0});
+  s.heal_network();
+  return s.wait(s.write_stripe(1, 0), seconds(20)) == Answer::ok;
+}
+
+TEST(PendingRoom, IsGivenUpByWritesThatWaitForEachOther) {
+  EXPECT_TRUE(owners_that_fill_their_own_room_get_on());
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::keep_pending_room;
+  EXPECT_FALSE(owners_that_fill_their_own_room_get_on()) << "this is what the test is to notice";
+  planted_bug = SimBug::count;
+#endif
+}
+
+TEST(PendingRoom, ThatADeadOwnerTookIsFreedThoughRecoveryIsOff) {
+  EXPECT_TRUE(others_write_after_an_owner_left_the_room_full());
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::left_pending_untold;
+  EXPECT_FALSE(others_write_after_an_owner_left_the_room_full()) << "this is what the test is to notice";
+  planted_bug = SimBug::count;
+#endif
 }
 
 TEST(Gateways, TwoThatWriteOneDiskDoNotUndoEachOther) {

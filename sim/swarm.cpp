@@ -395,6 +395,7 @@ void draw_limits(Decisions& d, Config& config) {
     if (d.chance(Site::sizes, 1, 2)) limit = static_cast<std::remove_reference_t<decltype(limit)>>(small);
   });
   config.limits.batch_records = std::max(config.limits.batch_records, 4u);
+  config.limits.pending_updates = std::max(config.limits.pending_updates, 4u);
 }
 
 // Calls `field` with the key and the place of every field that is a number and has no rule of its own.

@@ -122,6 +122,11 @@
   X(deliver_again, "what comes in datagrams once more, since it was thought to be lost, is handed over once more")    \
   X(speak_early, "a node speaks at the newest level that it can do, before all members can")                          \
   X(differences_as_chunk, "a rebuild takes a repeated answer about what has changed for its first chunk")             \
+  X(keep_pending_room, "a write that some members have no room for keeps its room at the others for ever")            \
+  X(left_pending_untold, "a member keeps to itself that writes of an earlier generation take its room")               \
+  X(read_overtaken, "a read shows a write that began later and is not acknowledged")                                  \
+  X(query_passes_first, "a member answers a query while it looks into a first write that came before")                \
+  X(source_gone_for_good, "a rebuild gives a block up without asking again who failed once")                          \
   X(raise_without_absent, "the level is raised although a member that is down cannot do it")                          \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 

@@ -478,9 +478,14 @@ void Gateway::on_object_reply(Time now, NodeId from, peer::ObjectReply&& reply, 
 }
 
 void Gateway::on_lost_copy(Time now, const peer::ObjectRequest& request, GatewayEffects& out) {
-  const auto at = volumes_.find(request.vid);
-  if (at == volumes_.end() || at->second->generation() != request.generation) return;
-  at->second->on_lost_copy(now, request.oid, out.volume);
+  const cluster::Vdi* vdi = state_.find(request.vid);
+  if (!vdi || vdi->deleting || state_.generation(request.vid) != request.generation) return;
+  if (!serving_ && !volumes_.contains(request.vid)) return;
+  const cluster::Member* owner = state_.member(vdi->owner);
+  if (vdi->owner == self_)
+    volume(now, request.vid, out).on_lost_copy(now, request.oid, request.version != Version{}, out.volume);
+  else if (vdi->predecessor == 0 && (!owner || !owner->up))
+    ask_for_ownership(now, *vdi, out);
   collect(now, out);
 }
 

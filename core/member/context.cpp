@@ -39,4 +39,17 @@ void Context::tell_owner(std::uint64_t job, const Request& request) {
   out->requests.emplace_back(vdi->owner, std::move(tell));
 }
 
+void Context::tell_left_pending(Oid oid, Version pending) {
+  const auto* vdi = state.find(oid.vid());
+  if (!vdi || pending.log_index() >= state.generation(oid.vid()) || SD_BUG(left_pending_untold)) return;
+  Request tell;
+  tell.op = Request::Op::lost;
+  tell.vid = oid.vid();
+  tell.generation = state.generation(oid.vid());
+  tell.oid = oid;
+  tell.version = pending;
+  const cluster::Member* owner = state.member(vdi->owner);
+  out->requests.emplace_back(owner && owner->up ? vdi->owner : self, std::move(tell));
+}
+
 }  // namespace sd::member_detail

@@ -133,6 +133,9 @@ struct Context {
   // An object that lost its metadata is met by those who look at it unasked: the scrub, a collector. Only the owner can
   // have it made whole. `job`: whose request met it.
   void tell_owner(std::uint64_t job, const Request& request);
+  // Writes that an earlier generation left pending keep their room until the object is peered, and with recovery
+  // switched off nobody may come by. If the owner is away, this node is told in its place.
+  void tell_left_pending(Oid oid, Version pending);
   void answer(NodeId to, Reply&& reply) { out->replies.emplace_back(to, std::move(reply)); }
 
   NodeId self;

@@ -133,7 +133,7 @@ Next Rebuild::on_differences(NodeId from, Reply&& reply) {
   if (context_.state.generation(request_.vid) != request_.generation) fail(Status::busy);
   if (reply.status != Status::ok && failure_ == Status::ok) {
     // Another may know as well.
-    std::erase(sources_, source);
+    set_aside(source);
     if (sources_.size() < request_.redundancy.data) {
       fail(reply.status);
     } else {
@@ -155,15 +155,13 @@ Next Rebuild::on_differences(NodeId from, Reply&& reply) {
 Next Rebuild::on_chunk(Chunk& chunk, const StripAt& source, const Reply& reply) {
   const bool has_chunk = reply.status == Status::ok || reply.status == Status::damaged;
   if (!has_chunk || !chunk.gather.add(reply)) {
-    // Not to be asked any more, for any chunk.
     if (sources_.size() <= request_.redundancy.data) {
       fail(has_chunk ? Status::io_error : reply.status);
       return more();
     }
-    const StripAt gone = source;
-    std::erase(sources_, gone);
+    set_aside(source);
     for (Chunk& other : chunks_)
-      if (std::erase(other.waiting_for, gone) > 0 || &other == &chunk) ask_another(other);
+      if (std::erase(other.waiting_for, source) > 0 || &other == &chunk) ask_another(other);
   } else {
     context_.stats.pulled_bytes += total_size(reply.payload);
   }
@@ -211,11 +209,18 @@ bool Rebuild::ask_another(Chunk& chunk) {
   return false;
 }
 
+// It is not asked any more, for any chunk, unless blocks cannot be made without it.
+void Rebuild::set_aside(StripAt source) {
+  if (std::erase(sources_, source) > 0) set_aside_.push_back(source);
+}
+
 // Blocks are missing: all that were asked are asked once more, a little later (ask_again).
 bool Rebuild::try_again(Chunk& chunk) {
   if ((chunk.gather.missing() & chunk.gather.allocated()) == 0 || ++chunk.tries >= max_tries) return false;
   chunk.gather = StripGather(code_, request_.redundancy, request_.strip);
   chunk.own = Chunk::Own::unread;
+  if (!SD_BUG(source_gone_for_good))
+    for (const StripAt& source : std::exchange(set_aside_, {})) sources_.push_back(source);
   for (std::size_t i = 0; i < request_.redundancy.data; ++i) chunk.waiting_for.push_back(sources_[i]);
   last_asked_ = context_.now;
   return true;

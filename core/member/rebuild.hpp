@@ -51,6 +51,7 @@ class Rebuild final : public Copying {
   bool ask_another(Chunk& chunk);
   void put_complete();
   bool read_own(Chunk& chunk);
+  void set_aside(peer::StripAt source);
   bool try_again(Chunk& chunk);
   void put(Chunk& chunk);
   std::uint64_t all_chunks() const;
@@ -58,6 +59,7 @@ class Rebuild final : public Copying {
   ec::Codec code_;
   Step step_ = Step::looking;
   std::vector<peer::StripAt> sources_;      // those that are asked, then those that may take their place
+  std::vector<peer::StripAt> set_aside_;    // sources that have failed
   std::vector<peer::StripAt> waiting_for_;  // of asking
   std::uint64_t chunks_left_ = 0;           // yet to ask for
   std::vector<Chunk> chunks_;               // asked for

@@ -62,6 +62,8 @@ class Members {
   // Told of each request before it arrives.
   std::function<void(NodeId to, const ObjectRequest&)> on_request = [](NodeId, const ObjectRequest&) {};
 
+  // May change each answer of a member to another.
+  std::function<void(NodeId from, ObjectReply&)> on_answer = [](NodeId, ObjectReply&) {};
   // Before each answer of a member to another, all earlier ones of this one arrive once more.
   NodeId echoing = 0;
 
@@ -71,16 +73,21 @@ class Members {
 
   std::size_t unreadable(NodeId id) const { return members_.at(id)->replica->unreadable(); }
   void set_rate(std::uint64_t rate) { state_.recovery_rates = {rate, rate}; }
+  void set_size(std::uint64_t size) { state_.vdis.at(1).size = size; }
   void begin_generation() { ++state_.vdis.at(1).owner_index; }
   Time now() const { return now_; }
 
-  // `patience`: so many times half a second.
-  ObjectReply ask(NodeId id, ObjectRequest request, int patience = 20) {
-    request.id = 7;
+  // Its answer is not waited for, and not looked at.
+  void send(NodeId id, ObjectRequest request) {
     request.vid = 1;
     request.generation = 5;
     request.oid = oid;
     members_.at(id)->replica->on_request(now_, owner, std::move(request), true, members_.at(id)->fx);
+  }
+  // `patience`: so many times half a second.
+  ObjectReply ask(NodeId id, ObjectRequest request, int patience = 20) {
+    request.id = 7;
+    send(id, std::move(request));
     std::optional<ObjectReply> answer;
     for (int ticks = 0; !answer && ticks < patience;) {
       bool moved = false;
@@ -127,9 +134,10 @@ class Members {
     for (auto& [to, reply] : std::exchange(member.fx.replies, {})) {
       moved = true;
       if (to == owner) {
-        answer = std::move(reply);
+        if (reply.id != 0) answer = std::move(reply);
         continue;
       }
+      on_answer(self, reply);
       for (const Said& said : said_) deliver(said.from, said.to, said.reply);
       if (self == echoing) said_.push_back({self, to, reply});
       deliver(self, to, std::move(reply));
@@ -342,6 +350,37 @@ TEST(Rebuilding, AnswersThatComeAgainChangeNothing) {
 #endif
 }
 
+// Of 2:2, one source is busy once, and a block of the next is damaged.
+Status block_of_a_rebuild_with_a_busy_source() {
+  Members m(4, Redundancy{2, 2}.policy());
+  ObjectRequest pull;
+  pull.op = ObjectRequest::Op::pull;
+  pull.version = v1;
+  pull.strip = 4;
+  pull.strips = {{1, 1}, {2, 2}, {3, 3}};
+  for (const auto& [id, strip] : pull.strips) {
+    m.at(id).prepare({oid, strip}, v1, {}, Prepare::put, 0, m.at(id).pattern(block, strip));
+    m.at(id).settle({oid, strip}, v1);
+    m.at(id).checkpoint();
+  }
+  (*m.at(2).disk.contents({FileKind::object, 2, oid.value}))[5] ^= std::byte{1};
+  bool was_busy = false;
+  m.on_answer = [&](NodeId from, ObjectReply& reply) {
+    if (from == 1 && !std::exchange(was_busy, true)) reply.status = Status::busy;
+  };
+  EXPECT_EQ(m.ask(4, pull, 200).status, Status::ok);
+  return read_block(m.at(4), 4, 0).status;
+}
+
+TEST(Rebuilding, ASourceThatFailedOnceIsAskedAgainBeforeABlockIsGivenUp) {
+  EXPECT_EQ(block_of_a_rebuild_with_a_busy_source(), Status::ok);
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::source_gone_for_good;
+  EXPECT_EQ(block_of_a_rebuild_with_a_busy_source(), Status::damaged) << "this is what the test is to notice";
+  planted_bug = SimBug::count;
+#endif
+}
+
 TEST(Repairing, AnswersThatComeAgainDisturbNoPullAndNoSearch) {
   Members m(3);
   m.echoing = 1;
@@ -499,6 +538,51 @@ TEST(Repairing, ThatNobodyWaitsForKeepsToTheRateOfRecovery) {
 }
 
 // Taken, it would make every honest write that follows look like one that is there already.
+TEST(Member, LosesNothingBehindTheEndOfTheDisk) {
+  const auto lost_blocks = [](std::uint8_t policy, std::uint8_t strip, std::uint32_t blocks_of_disk) {
+    Members m(1, policy);
+    m.set_size(std::uint64_t{oid.index()} * limits::object_size + blocks_of_disk * block);
+    ObjectRequest lose;
+    lose.op = ObjectRequest::Op::write;
+    lose.version = v1;
+    lose.strip = strip;
+    lose.damaged = true;
+    EXPECT_EQ(m.ask(1, lose).status, Status::ok);
+    std::uint32_t lost = 0;
+    for (std::uint32_t i = 0; i < 16; ++i) lost += read_block(m.at(1), strip, i).status == Status::damaged;
+    return lost;
+  };
+  const std::uint8_t code = Redundancy{3, 1}.policy();
+  EXPECT_EQ(lost_blocks(0, 0, 7), 7u);
+  EXPECT_EQ(lost_blocks(code, 1, 7), 3u);
+  EXPECT_EQ(lost_blocks(code, 3, 7), 2u);
+  EXPECT_EQ(lost_blocks(code, 4, 7), 3u);
+  EXPECT_EQ(lost_blocks(code, 3, 2), 0u);
+}
+
+// The query comes before the store has said what a first write would meet.
+bool query_sees_the_first_write_before_it() {
+  Members m(1);
+  ObjectRequest write, query;
+  write.op = ObjectRequest::Op::write;
+  write.version = v1;
+  write.length = block;
+  write.payload.push_back(m.at(1).pattern(block, 1));
+  m.send(1, std::move(write));
+  query.op = ObjectRequest::Op::query;
+  query.version.generation = Version::generation_of(5, 1);
+  return m.ask(1, query).version == v1;
+}
+
+TEST(Member, DeniesNoWriteThatItHasTaken) {
+  EXPECT_TRUE(query_sees_the_first_write_before_it());
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::query_passes_first;
+  EXPECT_FALSE(query_sees_the_first_write_before_it()) << "this is what the test is to notice";
+  planted_bug = SimBug::count;
+#endif
+}
+
 TEST(Member, AWriteThatNoOwnerCanHaveNumberedIsRefused) {
   Members members(1);
   ObjectRequest request;

@@ -189,7 +189,8 @@ bool Replica::joins_other(NodeId from, const Request& request) {
     context_.answer(from, context_.reply_to(request, Status::busy));
     return true;
   }
-  if (other.request().version == request.version && other.request().generation == request.generation) {
+  if (other.request().version == request.version && other.request().generation == request.generation &&
+      other.request().strip == request.strip) {
     SD_SOMETIMES(true, pull_repeated);
     act(id, other.take_over(from, request));
     return true;

@@ -27,10 +27,18 @@ bool is_numbered_by_owner(const Request& request) {
 }
 
 // Of a copy or strip, without padding. A parity has as many as the first strip.
-std::uint32_t blocks_of(Redundancy redundancy, std::uint8_t strip) {
-  if (strip == 0 || !redundancy.coded()) return limits::blocks_per_object;
-  const auto ranges = ec::Geometry(redundancy).ranges(0, limits::object_size);
-  return ranges[strip <= ranges.size() ? strip - 1u : 0].length / limits::block_size;
+std::uint32_t blocks_of(const cluster::State& state, ObjectKey key) {
+  const cluster::Vdi* vdi = state.find(key.oid.vid());
+  const std::uint64_t start = std::uint64_t{key.oid.index()} * limits::object_size;
+  if (!vdi || !key.oid.is_data() || vdi->size <= start) return limits::blocks_per_object;
+  // Nobody could write what lies behind the disk's end again.
+  auto bytes = static_cast<std::uint32_t>(std::min<std::uint64_t>(vdi->size - start, limits::object_size));
+  if (const Redundancy redundancy = vdi->redundancy(key.oid); key.strip != 0 && redundancy.coded()) {
+    const auto ranges = ec::Geometry(redundancy).ranges(0, bytes);
+    const std::size_t at = key.strip > redundancy.data ? 0 : key.strip - 1u;
+    bytes = at < ranges.size() ? ranges[at].length : 0;
+  }
+  return (bytes + limits::block_size - 1) / limits::block_size;
 }
 
 bool changes(const Request& request) { return request.op == Request::Op::write || request.op == Request::Op::zero; }
@@ -65,6 +73,7 @@ void Server::start(NodeId from, Request&& request, bool copying) {
   using Op = Request::Op;
   const Op op = request.op;
   if (op == Op::query && request.blocks) return context_.answer(from, inventory(context_, request));
+  if (op == Op::query && !SD_BUG(query_passes_first) && waits_for_first(from, request)) return;
   if (op == Op::query && request.version.round() > 0) fence(request.oid, request.version.generation);
   if (changes(request) && !is_numbered_by_owner(request)) {
     context_.answer(from, context_.reply_to(request, Status::invalid));
@@ -88,7 +97,7 @@ bool Server::refused(const Request& request) {
   return late && !SD_BUG(ignore_generation);
 }
 
-// The write before it is still being looked into.
+// The write before it is still being looked into. A query that passed it would deny a write that nothing fences.
 bool Server::waits_for_first(NodeId from, Request& request) {
   const auto looking = looking_.find(request.oid);
   if (looking == looking_.end()) return false;
@@ -171,8 +180,8 @@ void Server::write(std::uint64_t id, Served& served) {
   Request& r = served.request;
   StoreEffects& out = context_.out->store;
   served.step = r.fua ? Step::then_flush : Step::done;
-  if (r.op == Request::Op::write && r.damaged && r.previous == Version{}) {
-    const std::uint32_t blocks = blocks_of(context_.redundancy(r.oid), r.strip);
+  const bool all_lost = r.op == Request::Op::write && r.damaged && r.previous == Version{};
+  if (const std::uint32_t blocks = all_lost ? blocks_of(context_.state, {r.oid, r.strip}) : 0; blocks > 0) {
     if (context_.note_unreadable(r.oid)) context_.stats.lost_blocks += blocks;  // it may be repeated
     context_.store.lose(context_.now, id, {r.oid, r.strip}, r.version, blocks, out);
     return;
@@ -349,6 +358,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
     if (r.op == Op::fetch) answer_fetch(r, done, reply);
   }
   context_.answer(served.from, std::move(reply));
+  for (const auto& [oid, version] : done.in_the_way) context_.tell_left_pending(oid, version);
 }
 
 void Server::answer_fetch(const Request& request, const StoreDone& done, Reply& reply) const {
@@ -364,7 +374,8 @@ std::string Server::check_state() const {
   if (fences_.size() > max_fences + 1) return "only so many fences are remembered";
   for (const auto& [oid, queued] : looking_)
     for (const auto& [from, request] : queued)
-      if (request.oid != oid || !changes(request)) return "only writes of the object wait behind its first write";
+      if (request.oid != oid || !(changes(request) || request.op == Request::Op::query))
+        return "only writes and queries of the object wait behind its first write";
   return {};
 }
 

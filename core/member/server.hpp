@@ -1,7 +1,7 @@
 // Requests that one or two calls of the store answer: writes, reads, queries, flushes, what a puller asks for, removal.
 //
 // - A first write of an object is looked into: its owner knows that nothing was ever there, so whatever an earlier
-//   generation left is void. Writes that follow wait behind it.
+//   generation left is void. Writes and queries that follow wait behind it.
 // - A write of a strip stays pending until its owner says that all members have it for good, or that it never happened.
 // - A query may open a new round of its generation: writes of earlier rounds are refused from then on.
 #pragma once
@@ -40,7 +40,7 @@ class Server {
   void answer_fetch(const Request& request, const StoreDone& done, Reply& reply) const;
 
   Context& context_;
-  // writes behind a first write that is being looked into
+  // requests behind a first write that is being looked into
   std::map<Oid, std::vector<std::pair<NodeId, Request>>> looking_;
   std::map<Oid, std::uint64_t> fences_;  // the lowest generation that may still write, where it is not that of the log
 };

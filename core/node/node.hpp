@@ -66,6 +66,7 @@ struct NodeLimits {
   std::uint32_t disk_ops = 32;            // in flight, of one write-back
   std::uint32_t dirty_objects = 4096;     // changed since the last checkpoint, at least 2
   std::size_t snapshot_threshold = 1000;  // entries of the cluster's log
+  std::uint32_t pending_updates = 8192;   // at one store, before writes to strips are refused; at least 4
 
   static void fields(auto& l, auto&& f) {
     f("known_objects", l.known_objects);
@@ -75,6 +76,7 @@ struct NodeLimits {
     f("disk_ops", l.disk_ops);
     f("dirty_objects", l.dirty_objects);
     f("snapshot_threshold", l.snapshot_threshold);
+    f("pending_updates", l.pending_updates);
   }
 };
 

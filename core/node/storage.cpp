@@ -22,6 +22,7 @@ StoreOptions store_options(const NodeOptions& options) {
   s.max_batches_in_flight = options.limits.batches_in_flight;
   s.max_apply_ops = options.limits.disk_ops;
   s.max_dirty_objects = options.limits.dirty_objects;
+  s.max_all_pending = options.limits.pending_updates;
   return s;
 }
 

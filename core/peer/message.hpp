@@ -181,7 +181,9 @@ struct ObjectRequest {
     // behind if the copy is incomplete; version, exists, `read`, and `chunks`: which of them hold blocks
     repair,
     collect,  // the object goes away if it is still at `version`, and is not being pulled
-    lost,     // from a member to the owner: its copy is not whole, and nobody is making it so; no answer
+    // from a member to the owner: its copy is not whole, and nobody is making it so; or, with a `version`: that one of
+    // an earlier generation is still pending, and in the way. No answer
+    lost,
     // of a strip: pending writes up to `version` take effect, and, with `drop`, later ones of rounds before this one
     // go; answer: behind if the member was never at that version
     settle,

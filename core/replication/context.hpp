@@ -81,6 +81,7 @@ struct Op {
   Origin origin;
   Attempt attempt = Attempt::any;
   Version version, previous;  // read, check: `version` is the least that its answer must be of
+  std::uint32_t round = 0;    // read: the object's when it was sent
   Failures failures;
   Misfits misfits;
   Time sent = 0;

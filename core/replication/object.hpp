@@ -54,6 +54,7 @@ struct Object {
   std::uint64_t settling = 0;  // the operation that tells them; 0: none
   std::uint32_t reads = 0;     // sent
   Time resent_at = 0;          // writes, to a member that lacked some
+  Time refused_since = never;  // a member has had no room for its writes, and none has ended
   HeldWrites held;             // as of the last peering
 
   bool unpeered() const { return !ready && !peering; }
@@ -76,6 +77,10 @@ struct Object {
 };
 
 inline bool is_whole_zero(const Op& op) { return op.kind == Op::Kind::zero && op.length == limits::object_size; }
+// A map of blocks depends on every write.
+inline bool overlap(const Op& read, const Op& write) {
+  return read.blocks || (write.offset < read.offset + read.length && read.offset < write.offset + write.length);
+}
 
 // What reads and writes under way may ask of whoever decides when operations begin.
 class Queues {

@@ -127,17 +127,21 @@ void ObjectLog::pump_ready(Object& object) {
       continue;
     }
     if (object.writes.size() + object.preparing.size() >= context_.limits.writes_per_object) return;
-    if (object.redundancy.coded() && (writes_.too_much_unsettled(object) || conflicts(object, op))) return;
+    if (object.redundancy.coded() &&
+        (writes_.too_much_unsettled(object) || writes_.waits_for_window(object, op) || conflicts(object, op)))
+      return;
     const Room::Verdict room = object.room.judge(context_, object, op);
     if (room == Room::Verdict::wait) return;
     object.waiting.pop_front();
     if (op.kind != Op::Kind::verify && answered_without_members(object, id, op)) continue;
-    if (room == Room::Verdict::refuse)
+    if (room == Room::Verdict::refuse) {
       context_.finish(id, Status::no_space);
-    else if (object.redundancy.coded())
+    } else if (object.redundancy.coded()) {
+      writes_.enter_window(object, op);
       reads_.prepare_write(object, id);
-    else
+    } else {
       writes_.start(object, id);
+    }
   }
 }
 
@@ -156,12 +160,7 @@ void ObjectLog::pump_reads(Object& object) {
 }
 
 bool ObjectLog::overlaps_write(const Object& object, const Op& op) const {
-  if (op.blocks) return !object.writes.empty();
-  for (const std::uint64_t id : object.writes) {
-    const Op& write = *context_.ops.find(id);
-    if (write.offset < op.offset + op.length && op.offset < write.offset + write.length) return true;
-  }
-  return false;
+  return std::ranges::any_of(object.writes, [&](std::uint64_t id) { return overlap(op, *context_.ops.find(id)); });
 }
 
 // Writes that nothing is to be done for, or that nobody can judge any more.
@@ -317,6 +316,7 @@ void ObjectLog::ready(Object& object) {
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
   end_peering(object);
   object.doubts = {};
+  object.refused_since = never;
   object.ready = true;
   // Writes that were under way: the members hold them, or they are sent again as writes of this generation.
   const std::deque<std::uint64_t> under_way = std::exchange(object.writes, {});
@@ -387,13 +387,17 @@ void ObjectLog::on_serving() {
 
 void ObjectLog::tick() {
   std::vector<Oid> oids;
+  std::uint64_t under_way = 0;
   for (const auto& [oid, object] : objects_) {
-    if (object->ready)
+    if (object->ready) {
       writes_.repeat(*object);
-    else if (object->peering ? object->peering->stalled()
-                             : object->doubts.retry_at != never && context_.now >= object->doubts.retry_at)
+      under_way += writes_.window_bytes(*object);
+    } else if (object->peering ? object->peering->stalled()
+                               : object->doubts.retry_at != never && context_.now >= object->doubts.retry_at) {
       oids.push_back(oid);
+    }
   }
+  writes_.tick(under_way);
   for (const Oid oid : oids)
     if (Object* object = find(oid)) peer(*object);
 }

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/sim_bug.hpp"
+
 namespace sd::replication {
 namespace object_log_test {
 
@@ -28,6 +30,28 @@ class ObjectLogTest : public ::testing::Test, private OpOwner {
     object.ready = true;
     object.acting.push_back(1);
     return object;
+  }
+
+  // A read of the first block is sent, then a write at `offset`, which reaches the member first.
+  bool read_that_is_overtaken_ends(std::uint32_t index, std::uint32_t offset) {
+    Object& object = ready_object(index);
+    object.version = {Version::generation_of(context.generation, 0), 1};
+    const auto begin = [&](Op::Kind kind, std::uint32_t at) {
+      Op op;
+      op.kind = kind;
+      op.offset = at;
+      op.length = limits::block_size;
+      const std::uint64_t id = context.ops.insert(std::move(op));
+      log.enqueue(object, id);
+      return id;
+    };
+    const std::uint64_t read = begin(Op::Kind::read, 0);
+    begin(Op::Kind::write, offset);
+    peer::ObjectReply reply;
+    reply.version = object.version;
+    reply.payload.push_back(pool.zeros(limits::block_size));
+    log.on_reply(read, *context.ops.find(read), 1, std::move(reply));
+    return object.reads == 0 && object.waiting.empty();
   }
 
   BufferPool pool;
@@ -78,6 +102,16 @@ TEST_F(ObjectLogTest, WhatWaitsBelongsToItsObjectAndIsSentToNobody) {
   EXPECT_EQ(log.check_state(), "");
   context.ops.find(id)->object = nullptr;
   EXPECT_EQ(log.check_state(), "what waits is an operation of its object");
+}
+
+TEST_F(ObjectLogTest, AReadThatMayShowAWriteUnderWayWaitsForIt) {
+  EXPECT_FALSE(read_that_is_overtaken_ends(0, 0));
+  EXPECT_TRUE(read_that_is_overtaken_ends(1, limits::block_size));
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::read_overtaken;
+  EXPECT_TRUE(read_that_is_overtaken_ends(2, 0)) << "this is what the test is to notice";
+  planted_bug = SimBug::count;
+#endif
 }
 
 TEST_F(ObjectLogTest, IdleObjectsAreForgottenWhenThereAreTooMany) {

@@ -21,6 +21,7 @@ NodeId Reads::reader_for(const Object& object, const Op& op) const {
 
 void Reads::start(Object& object, std::uint64_t id) {
   Op& op = *context_.ops.find(id);
+  op.round = object.round;
   if (object.redundancy.coded()) {
     if (!object.ready) op.coded = coded::plan(object, op, false);
     if (!op.coded) {
@@ -90,8 +91,24 @@ void Reads::retry(std::uint64_t id) {
   requeue_read(id, op);
 }
 
+// A write of its range that began later has reached the member first, and may yet vanish; or peering came in between,
+// and may have dropped one.
+bool Reads::is_overtaken(const Op& read, Version shown) const {
+  const Object& object = *read.object;
+  if (shown <= read.version || SD_BUG(read_overtaken)) return false;
+  if (object.round != read.round) return true;
+  return std::ranges::any_of(object.writes, [&](std::uint64_t id) {
+    const Op& write = *context_.ops.find(id);
+    return read.version < write.version && write.version <= shown && overlap(read, write);
+  });
+}
+
 void Reads::on_reply(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
   if (reply.generation != context_.generation) return;
+  if (reply.status == Status::ok && op.kind == Op::Kind::read && is_overtaken(op, reply.version)) {
+    requeue_read(id, op);
+    return;
+  }
   if (op.coded) {
     on_part(id, op, from, std::move(reply));
     return;

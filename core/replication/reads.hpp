@@ -1,6 +1,7 @@
 // Reads from their sending to their end: of one copy, of strips, and of what a write to strips must know first.
 //
-// - An answer counts only if it is at least of the version that was acknowledged when the read began.
+// - An answer counts only if it is at least of the version that was acknowledged when the read began, and
+//   shows no write that is still under way.
 // - After an error the next member is asked. When all have failed, damage is repaired once; then the read fails.
 // - A read that is asked for again goes back in line under a new number, so that no late answer is taken for it.
 #pragma once
@@ -29,6 +30,7 @@ class Reads {
 
  private:
   NodeId reader_for(const Object& object, const Op& op) const;
+  bool is_overtaken(const Op& read, Version shown) const;
   void read_failed(Object& object, std::uint64_t id, Op& op);
   void requeue_read(std::uint64_t id, Op& op);
   void on_read_data(std::uint64_t id, Op& op, Payload&& payload);

@@ -14,7 +14,8 @@ using member_set::take;
 namespace {
 
 constexpr Time resend_interval = milliseconds(20);
-constexpr Time repeat_after = seconds(1);  // a write without an answer is sent again
+constexpr Time repeat_after = seconds(1);   // a write without an answer is sent again
+constexpr Time room_patience = seconds(1);  // with members that have no room for a write that others hold
 // An erasure code leaves no member room for more writes than this that are not settled.
 constexpr std::uint64_t most_unsettled = peer::max_pending - 2;
 
@@ -84,8 +85,7 @@ void Writes::on_reply(std::uint64_t id, Op& op, NodeId from, const Reply& reply)
     case Status::invalid:
     case Status::no_space: on_refused_write(object, id, op, from, reply.status); return;
     case Status::busy:
-      // No room for more that is not settled: sent again, when some is.
-      if (object.redundancy.coded()) settling_.on_refused(object.oid);
+      if (object.redundancy.coded()) on_no_room(object);
       return;
     default: return;  // sent again, or redone in the next generation
   }
@@ -102,10 +102,29 @@ void Writes::on_acknowledged(Object& object, std::uint64_t id, NodeId from) {
   while (!object.writes.empty() && context_.ops.find(object.writes.front())->waiting_for.empty()) {
     const std::uint64_t done = object.writes.front();
     object.writes.pop_front();
-    if (object.redundancy.coded()) settling_.add(object.oid);
+    if (object.redundancy.coded()) {
+      settling_.add(object.oid);
+      window_.on_acknowledged(window_bytes(object, *context_.ops.find(done)));
+      object.refused_since = never;
+    }
     context_.finish(done, Status::ok);
   }
-  queues_.pump(object);
+  if (!object.redundancy.coded()) return queues_.pump(object);
+  // Others have waited longer for the window.
+  const Oid oid = object.oid;
+  fill_window();
+  if (Object* same = queues_.find(oid)) queues_.pump(*same);
+}
+
+// A member has no room for more that is not settled: the write is sent again, when some is. But the room may be full of
+// writes that wait, like this one, for room at another member. Peering settles or drops them.
+void Writes::on_no_room(Object& object) {
+  settling_.on_refused(object.oid);
+  window_.on_refused();
+  object.refused_since = std::min(object.refused_since, context_.now);
+  const bool takes_room = context_.ops.find(object.writes.front())->waiting_for.size() < object.acting.size();
+  if (takes_room && context_.now - object.refused_since >= room_patience && !SD_BUG(keep_pending_room))
+    queues_.demote(object);
 }
 
 // The member lacks a write before this one. If that is still under way its message was lost with a connection: send it
@@ -146,6 +165,39 @@ void Writes::repeat(const Object& object) {
   }
 }
 
+// --- The window
+
+std::uint64_t Writes::window_bytes(const Object& object, const Op& op) {
+  if (op.kind == Op::Kind::verify) return 0;
+  return limits::block_size +
+         (is_whole_zero(op) ? 0 : std::max(op.length / object.redundancy.data, limits::block_size));
+}
+
+std::uint64_t Writes::window_bytes(const Object& object) const {
+  std::uint64_t bytes = 0;
+  if (!object.redundancy.coded()) return bytes;
+  for (const auto* ids : {&object.preparing, &object.writes})
+    for (const std::uint64_t id : *ids) bytes += window_bytes(object, *context_.ops.find(id));
+  return bytes;
+}
+
+bool Writes::waits_for_window(const Object& object, const Op& op) {
+  if (op.kind == Op::Kind::verify || !window_.is_full()) return false;
+  window_.wait(object.oid);
+  return true;
+}
+
+void Writes::fill_window() {
+  while (const auto oid = window_.take_next())
+    if (Object* object = queues_.find(*oid)) queues_.pump(*object);
+}
+
+void Writes::tick(std::uint64_t under_way) {
+  window_.recount(under_way);
+  send_refused();
+  fill_window();
+}
+
 // --- Settling
 
 bool Writes::too_much_unsettled(const Object& object) {
@@ -166,7 +218,8 @@ void Writes::end_settling(std::uint64_t flush, bool ok) {
   for (const auto& [oid, version] : settling_.end(flush)) {
     Object* object = queues_.find(oid);
     if (!object || !object->ready) continue;
-    if (object->settled < version && ok) {
+    // The object may have begun anew meanwhile.
+    if (object->settled < version && version <= acknowledged_version(*object) && ok) {
       object->settled = version;
       start_settling(*object);
     }

@@ -3,9 +3,11 @@
 // - Each write names the version before its own, so a member holds a prefix of the object's history.
 // - Writes end in the order of their versions.
 // - A member that refuses a write, or lacks one that was acknowledged, has the object peered anew.
+// - So has a write to strips for which some members have had no room for long: it must not keep that of the others.
 #pragma once
 #include "core/replication/object.hpp"
 #include "core/replication/settling.hpp"
+#include "core/replication/write_window.hpp"
 
 namespace sd::replication {
 
@@ -27,6 +29,14 @@ class Writes {
   void repeat(const Object& object);
   // True: the next write to these strips has to wait for a flush, which is then due at once.
   bool too_much_unsettled(const Object& object);
+  // True: the next write to these strips has to wait for the window; the object is pumped when its turn has come.
+  bool waits_for_window(const Object& object, const Op& op);
+  // It has left the object's line.
+  void enter_window(const Object& object, const Op& op) { window_.on_begun(window_bytes(object, op)); }
+  // What the operations of a ready object that have left its line take of the window.
+  std::uint64_t window_bytes(const Object& object) const;
+  // Sends again what members had no room for. `under_way`: the window_bytes of all ready objects.
+  void tick(std::uint64_t under_way);
   // A flush of all members begins, and ends: what was acknowledged before may be settled then.
   void begin_settling(std::uint64_t flush);
   void end_settling(std::uint64_t flush, bool ok);
@@ -37,6 +47,9 @@ class Writes {
   const Settling& settling() const { return settling_; }
 
  private:
+  static std::uint64_t window_bytes(const Object& object, const Op& op);
+  void fill_window();
+  void on_no_room(Object& object);
   void note_unsettled(const Op& op);
   void send(const Object& object, std::uint64_t id, const Op& op, NodeId member);
   void fill_fragment(const Object& object, const Op& op, NodeId member, Request& request) const;
@@ -50,6 +63,7 @@ class Writes {
   Context& context_;
   Queues& queues_;
   Settling settling_;
+  WriteWindow window_;
 };
 
 }  // namespace sd::replication

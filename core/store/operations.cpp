@@ -463,10 +463,18 @@ Status Operations::refuse_pending(const Object& o, std::size_t records, std::siz
   const PendingUpdates nothing(context_);
   if (!nothing.has_room(records, blocks) || !journal_.can_carry(nothing.carry_bytes(records, blocks)))
     return Status::invalid;
-  if (o.pending.size() >= context_.options.max_pending || !pending_.has_room(records, blocks) ||
+  // Peering frees room by an update without blocks, so that one is not counted.
+  const bool too_many = blocks > 0 && pending_.updates() >= context_.options.max_all_pending;
+  if (o.pending.size() >= context_.options.max_pending || too_many || !pending_.has_room(records, blocks) ||
       !journal_.can_carry(pending_.carry_bytes(records, blocks)))
     return Status::busy;
   return Status::ok;
+}
+
+Executed Operations::refuse_prepare(const Object& o, const Op& op, Status status) {
+  refuse(o, op, status);
+  if (status == Status::busy) context_.fx->done.back().in_the_way = pending_.name_some();
+  return Executed::done;
 }
 
 Executed Operations::execute_prepare(Object& o, Op& op) {
@@ -480,7 +488,7 @@ Executed Operations::execute_prepare(Object& o, Op& op) {
 
   const Range range = range_of(op);
   const std::uint32_t count = range.end - range.first;
-  if (const Status status = refuse_pending(o, 1, count); status != Status::ok) return refuse(o, op, status);
+  if (const Status status = refuse_pending(o, 1, count); status != Status::ok) return refuse_prepare(o, op, status);
   bool allocated = true;
   for (std::uint32_t b = range.first; b < range.end && allocated; ++b) allocated = newest_is_allocated(o, b);
   if (!allocated && is_short_of_space()) return refuse(o, op, Status::no_space);
@@ -512,7 +520,8 @@ Executed Operations::execute_prepare_zero(Object& o, Op& op) {
   ZeroRange range = zero_range_of(op);
   drop_edges(range, [&](std::uint32_t block) { return newest_is_allocated(o, block); });
   const std::size_t edges = range.edges.size();
-  if (const Status status = refuse_pending(o, 1 + edges, edges); status != Status::ok) return refuse(o, op, status);
+  if (const Status status = refuse_pending(o, 1 + edges, edges); status != Status::ok)
+    return refuse_prepare(o, op, status);
   if (!fetch_newest(o, range.edges)) return Executed::waiting;
   if (o.edges.status != Status::ok) return refuse_for_edges(o, op);
   if (!admit_pending(1 + edges, edges)) return Executed::parked;

@@ -69,6 +69,7 @@ class Operations {
   bool others_came_first() const;
   bool admit_bytes(std::size_t blocks);
   bool admit_to_journal(std::size_t records, std::size_t blocks, std::uint64_t carry_bytes);
+  Executed refuse_prepare(const Object& o, const Op& op, Status status);
   Status refuse_pending(const Object& o, std::size_t records, std::size_t blocks) const;
   bool fetch_newest(Object& o, std::span<const std::uint32_t> blocks);
   bool is_short_of_space() const;

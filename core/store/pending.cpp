@@ -92,6 +92,16 @@ std::uint64_t PendingUpdates::carry_bytes(std::size_t records, std::size_t block
   return all_records == 0 ? 0 : journal::header_bytes_for(all_records, all_blocks) + all_blocks * block_size;
 }
 
+std::vector<std::pair<Oid, Version>> PendingUpdates::name_some() {
+  constexpr std::size_t most = 16;
+  std::vector<std::pair<Oid, Version>> some;
+  while (some.size() < std::min(most, objects_.size())) {
+    const Object& o = *objects_[named_++ % objects_.size()];
+    some.emplace_back(o.key.oid, o.pending.front().version);
+  }
+  return some;
+}
+
 std::string PendingUpdates::check_state() const {
   if (!has_room(0, 0)) return "only so much is pending";
   if (objects_.size() > updates_) return "an object with pending updates has one";

@@ -55,6 +55,8 @@ class PendingUpdates {
   std::uint64_t carry_bytes(std::size_t records = 0, std::size_t blocks = 0) const;
   // Objects with pending updates.
   const std::vector<Object*>& objects() const { return objects_; }
+  // See StoreDone::in_the_way.
+  std::vector<std::pair<Oid, Version>> name_some();
   // Names an invariant that does not hold; empty if all do.
   std::string check_state() const;
 
@@ -70,6 +72,7 @@ class PendingUpdates {
   Shape total_;
   std::uint64_t updates_ = 0;
   std::vector<Object*> objects_;
+  std::size_t named_ = 0;  // of objects_, by name_some
 };
 
 // True if the updates follow one another, and the first of them what is settled.

@@ -81,6 +81,7 @@ struct StoreOptions {
   std::uint32_t meta_cache = 2048;              // unchanged objects whose metadata stays in memory (5.5 KB each)
   std::size_t remembered_writes = max_recent;   // to each object, by whose they were; at most max_recent
   std::uint32_t max_pending = 160;              // updates of one object that are not settled; beyond it Status::busy
+  std::uint32_t max_all_pending = 8192;         // updates of all objects; beyond it those with blocks are refused
   // Of all objects: payload, and 4 KB for each record. At most max_pending_bytes_limit; half of max_dirty_bytes and
   // about an eighth of the journal are bounds as well.
   std::uint64_t max_pending_bytes = 32u << 20;
@@ -140,6 +141,8 @@ struct StoreDone {
   // query: what is not settled, oldest first, at most max_pending. A member can be at version V of an object if V is
   // settled or among these.
   std::vector<PendingVersion> pending;
+  // prepare, busy: some objects that take the room, others each time, with the oldest version that is pending
+  std::vector<std::pair<Oid, Version>> in_the_way;
 };
 
 // Blocks of a chunk whose contents nobody has any more. Reads of them answer damaged, until they are overwritten whole

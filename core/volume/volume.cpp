@@ -420,10 +420,10 @@ bool Volume::worth_keeping(const Io& io) {
   return object && !contains(object->acting, context_.self);
 }
 
-void Volume::on_lost_copy(Time now, Oid oid, VolumeEffects& out) {
+void Volume::on_lost_copy(Time now, Oid oid, bool only_pending, VolumeEffects& out) {
   const Vid vid = context_.vid;
   if (!owner_ || oid.vid() != vid || (!oid.is_data() && oid != Oid::index_object(vid, oid.index()))) return;
-  enter(now, out, [&] { objects_.on_lost_copy(oid); });
+  enter(now, out, [&] { only_pending ? objects_.touch(objects_.get(oid)) : objects_.on_lost_copy(oid); });
 }
 
 // --- The cluster changed; time passed

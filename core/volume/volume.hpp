@@ -54,8 +54,9 @@ class Volume final : private replication::OpOwner,
   void on_reply(Time now, NodeId from, peer::ObjectReply&& reply, VolumeEffects& out);
   void on_ancestor(Time now, std::uint64_t id, Status status, Payload&& payload, VolumeEffects& out);
   void on_cached(Time now, CacheFile::Answer&& answer, VolumeEffects& out);
-  // A member says that its copy is not whole any more, or never was.
-  void on_lost_copy(Time now, Oid oid, VolumeEffects& out);
+  // A member says that its copy is not whole any more, or never was; or `only_pending`: that an earlier generation has
+  // left a write of it pending.
+  void on_lost_copy(Time now, Oid oid, bool only_pending, VolumeEffects& out);
   void on_state(Time now, VolumeEffects& out);
   // False while the node holds no lease: reads wait, since another node may serve the disk by now.
   void set_serving(Time now, bool serving, VolumeEffects& out);
