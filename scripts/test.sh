@@ -2,10 +2,10 @@
 # All tests, from nothing: installs packages, builds every preset, and runs unit tests, property tests, sanitizers, fuzz targets, the
 # simulator, and the real programs against real clients. Begins no step after one has failed, and shows the end of its log.
 #
-#   scripts/test.sh                 half an hour on two cores; as much again for builds, which a compiler cache saves
-#   scripts/test.sh --long          also all unit tests as users' programs are built, the planted bugs that take hundreds of seeds, Clang's
-#                                   simulator against GCC's, Linux's NFS client, longer restarts, also under a virtual machine, and packages
-#                                   on fresh systems
+#   scripts/test.sh                 20 minutes on two cores; as much again for builds, which a compiler cache saves
+#   scripts/test.sh --long          also all unit tests as users' programs are built, the slowest of them with sanitizers, the planted bugs
+#                                   that take hundreds of seeds, Clang's simulator against GCC's, Linux's NFS client, longer restarts, also
+#                                   under a virtual machine, all carriers of datagrams, and packages on fresh systems
 #   scripts/test.sh --only PATTERN  only the steps whose names match the regular expression (and the set-up)
 #   scripts/test.sh --list          the steps
 #
@@ -106,7 +106,7 @@ fuzz_one() {
   # A run of a whole node takes long: there is no time for its inputs to grow from single bytes.
   [[ $name != node_messages ]] || more=-len_control=0
   # shellcheck disable=SC2086
-  "build/debug/bin/fuzz_$name" $more -max_total_time="${SD_FUZZ_SECONDS:-10}" -timeout=20 -rss_limit_mb=2048 -print_final_stats=1 -verbosity=1 \
+  "build/debug/bin/fuzz_$name" $more -max_total_time="${SD_FUZZ_SECONDS:-$(( long ? 30 : 8 ))}" -timeout=20 -rss_limit_mb=2048 -print_final_stats=1 -verbosity=1 \
     -artifact_prefix="build/debug/crash-$name-" "$found" $kept >"$logs/fuzz-$name.log" 2>&1
 }
 fuzz_run() {
@@ -130,13 +130,6 @@ fuzz_run() {
   (( bad == 0 ))
 }
 export ASAN_SYMBOLIZER_PATH=/usr/lib/llvm-19/bin/llvm-symbolizer
-
-run_together() {
-  local command pids=() pid code=0
-  for command in "$@"; do $command & pids+=($!); done
-  for pid in "${pids[@]}"; do wait "$pid" || code=1; done
-  return $code
-}
 
 sim=build/sim/bin/sheepsim
 # The same seeds must give the same traces whatever compiler options built the program.
@@ -174,18 +167,26 @@ real_programs() {
   step 'test-restarts' scripts/test-restarts.sh "${longer[@]}"
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
-  for name in recovery ec vdi dpdk dog md failover members http security flood upgrade full start monitor sheepfs ec-decode; do
+  if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
+  for name in recovery ec vdi dog md failover members http security flood upgrade full start monitor sheepfs ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
 }
+
+# Sanitizers make these take minutes. Without --long they run only where the simulator is optimised.
+slow='Scale\.|ColdStart\.|Evil\.|Datagrams\.|World\.(EveryRegression|TheFirstSeeds)|AlteredDisk\.Outlives'
+slow+='|PlantedBugs\.(ShowInSnapshots|MetadataThatRot|AnObjectThatNoIndex|AFirstWriteThat)'
+slow="^sim/($slow)|^core_store/StoreCrash\.PlantedBugs|^core_raft/Raft(Chaos|BugDeathTest)\."
+# These have sockets, threads and clocks.
+timed='^(runtime|secure)'
 
 # What no clock matters to. It takes the processor time that the others leave.
 builds_and_seeds() {
   (( BASHPID == $$ )) || chrt --idle --pid 0 "$BASHPID"
   local some=$(( long ? 2000 : 100 )) bugs=(--bugs --seeds 1..4000)
   (( long )) || bugs+=(--common)
-  step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test sim_test
+  step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test core_store_test sim_test
   step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
   step "sim $some seeds, datagrams" $sim --seeds 1..$some --jobs "$jobs" datagrams=1
   step "sim $some seeds, loops" $sim --seeds 1..$some --jobs "$jobs" disks=3 loops=3 disk_loss=1
@@ -195,14 +196,16 @@ builds_and_seeds() {
   step 'sim regressions' regressions
   step 'sim determinism' $sim --check-determinism --seeds 1..20
   step 'sim planted bugs' $sim "${bugs[@]}" --jobs "$jobs"
-  # What takes too long with sanitizers, and is shorter there.
-  step 'many nodes, many runs' run_together "build/sim/bin/sim_test --gtest_filter=Scale.*:ColdStart.*" \
-    "build/sim/bin/core_raft_test --gtest_filter=RaftChaos.*"
+  # The regressions have run above.
+  step 'slow unit tests' run_ctest sim -R "$slow" -E 'World\.EveryRegression'
   step 'planted bugs of one machine' build/sim/bin/core_gateway_test --gtest_filter='*PlantedBugs*'
   (( ! long )) || step 'sim compilers agree' compilers_agree 1..400
   step 'build debug' build debug --target tests fuzzers sheepsim
   step 'sim debug' build/debug/bin/sheepsim --seeds 1..10 --jobs "$jobs"
   step 'sim same traces' same_traces 1..5
+  local not_now=$timed
+  (( long )) || not_now+="|$slow"
+  step 'unit tests debug' run_ctest debug -E "$not_now"
   step 'build tsan' build_tsan
 }
 
@@ -225,7 +228,12 @@ lane real_programs
 lane builds_and_seeds
 wait
 
-step 'unit tests debug' run_ctest debug
-step 'fuzz run' fuzz_run
-step 'tsan' run_tsan
+step 'unit tests debug, runtime' run_ctest debug -R "$timed"
+last_steps() {
+  step 'tsan' run_tsan
+  step 'fuzz run' fuzz_run
+}
+lane last_steps
+(( list )) || lane last_steps
+wait
 (( list )) || finish
