@@ -482,10 +482,11 @@ void Gateway::on_lost_copy(Time now, const peer::ObjectRequest& request, Gateway
   if (!vdi || vdi->deleting || state_.generation(request.vid) != request.generation) return;
   if (!serving_ && !volumes_.contains(request.vid)) return;
   const cluster::Member* owner = state_.member(vdi->owner);
+  const cluster::Vdi* disk = vdi->predecessor != 0 ? state_.find(vdi->predecessor) : vdi;  // has its successor's owner
   if (vdi->owner == self_)
     volume(now, request.vid, out).on_lost_copy(now, request.oid, request.version != Version{}, out.volume);
-  else if (vdi->predecessor == 0 && (!owner || !owner->up))
-    ask_for_ownership(now, *vdi, out);
+  else if (disk && (!owner || !owner->up))
+    ask_for_ownership(now, *disk, out);
   collect(now, out);
 }
 

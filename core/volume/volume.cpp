@@ -423,7 +423,23 @@ bool Volume::worth_keeping(const Io& io) {
 void Volume::on_lost_copy(Time now, Oid oid, bool only_pending, VolumeEffects& out) {
   const Vid vid = context_.vid;
   if (!owner_ || oid.vid() != vid || (!oid.is_data() && oid != Oid::index_object(vid, oid.index()))) return;
-  enter(now, out, [&] { only_pending ? objects_.touch(objects_.get(oid)) : objects_.on_lost_copy(oid); });
+  enter(now, out, [&] {
+    if (oid.is_data() && !objects_.find(oid))
+      peer_if_named(oid.index());
+    else if (only_pending)
+      objects_.touch(objects_.get(oid));
+    else
+      objects_.on_lost_copy(oid);
+  });
+}
+
+// An object that is known here counts as named by the index, and what a member tells of may be an orphan. So it is met
+// as a client's operation would meet it: by a question for a write that is nobody's.
+void Volume::peer_if_named(std::uint32_t index) {
+  constexpr std::size_t most_requests = 4096;
+  if (index >= context_.state.find(context_.vid)->objects() || index_.drops(index) || requests_.size() >= most_requests)
+    return;
+  admit_internal(IoRequest::Kind::recall, Op::Kind::recall, index);
 }
 
 // --- The cluster changed; time passed
@@ -513,14 +529,19 @@ void Volume::fill_one() {
   const auto index = filling_ ? std::nullopt : index_.copies().take_deep();
   if (!index) return;
   filling_ = true;
+  admit_internal(IoRequest::Kind::fill, Op::Kind::fill, *index);
+}
+
+// Of a whole data object, and for nobody.
+void Volume::admit_internal(IoRequest::Kind request, Op::Kind kind, std::uint32_t index) {
   Io io;
-  io.kind = IoRequest::Kind::fill;
+  io.kind = request;
   io.internal = true;
   io.parts_left = 1;
   Op op;
-  op.kind = Op::Kind::fill;
+  op.kind = kind;
   op.cause.io = requests_.insert(std::move(io));
-  op.cause.entry = *index;
+  op.cause.entry = index;
   op.length = limits::object_size;
   admit(context_.ops.insert(std::move(op)));
 }

@@ -112,6 +112,8 @@ class Volume final : private replication::OpOwner,
   void repeat_operations();
   void settle();
   void fill_one();
+  void peer_if_named(std::uint32_t index);
+  void admit_internal(IoRequest::Kind request, replication::Op::Kind kind, std::uint32_t index);
   void give_up();
 
   bool owner_ = true;
