@@ -292,6 +292,7 @@ void Conversion::begin_window(Time now, const Payload& map) {
   window_began_ = now;
   window_end_ = moved_ + count;
   size_ = entry()->size;
+  generation_ = state_.generation(disk_);
   told_ = looked_ = false;
   copies_.clear();
   for (std::uint64_t index = moved_; index < window_end_; ++index) copies_.push_back({index});
@@ -316,6 +317,8 @@ void Conversion::advance(Time now, ConversionEffects& out) {
     if (!SD_BUG(move_before_flush)) internal(For::flush, true, IoRequest::Kind::flush, 0, 0, 0, {}, out);
   }
   if (stage_ == Stage::flushing && !works()) {
+    // A flush passes over members that have gone, and power may have taken what they were sent.
+    if (state_.generation(disk_) != generation_) return window_failed(now, Status::unavailable, out);
     enter(now, Stage::moving);
     propose(now, out);
   }

@@ -161,6 +161,7 @@ class Conversion {
   std::uint64_t moved_ = 0;       // as the log says
   std::uint64_t window_end_ = 0;  // equal to moved_: there is no window
   std::uint64_t size_ = 0;        // of the disk when the window began
+  std::uint64_t generation_ = 0;  // likewise
   std::vector<Copy> copies_;
   bool looked_ = false;         // one of the two maps is here
   Status failed_ = Status::ok;  // of a part of the window: given up when nothing of it is under way any more

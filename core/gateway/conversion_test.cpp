@@ -286,12 +286,24 @@ class ConversionRun {
     apply(proposal);
     conversion_->on_state(now_, fx_);
   }
+  // The successor's member lost its power, and the owner did not. What clients wrote there is another matter.
+  void lose_unflushed_copies() {
+    const cluster::Vdi* disk = state_.find(disk_);
+    if (!disk || disk->successor == 0) return;
+    FakeVolume& v = volume(true);
+    const std::uint64_t first = disk->moved * blocks_per_object;
+    v.content.erase(v.content.lower_bound(first), v.content.end());
+    v.content.insert(v.durable.lower_bound(first), v.durable.end());
+  }
   // Another member begins a new incarnation; or the owner does, and what it was asked for comes again.
   void restart(NodeId id) {
     cluster::Member member = *state_.member(id);
     const Incarnation before = member.incarnation++;
     apply(cluster::Join{member, before});
-    if (id != 1) return conversion_->on_state(now_, fx_);
+    if (id != 1) {
+      lose_unflushed_copies();
+      return conversion_->on_state(now_, fx_);
+    }
     for (const bool successor : {false, true}) {
       FakeVolume& v = volume(successor);
       for (std::size_t i = 0; i < v.asked.size();) {

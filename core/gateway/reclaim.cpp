@@ -128,6 +128,9 @@ void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Pay
     }
   }
   if (!waiting_.empty()) return;
+  // A flush passes over members that have gone, and what only they held of an heir's index may be lost.
+  if (stage_ == Stage::flushing && (state_.epochs.size() > 1 || state_.generation(vid_) != generation_))
+    failed_ = dropped_ = true;
   if (failed_) {
     shared_ = true;  // perhaps
     at_ += count_;
@@ -140,6 +143,7 @@ void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Pay
 // The next step for these objects; if nothing is to be done for it, the one after it.
 void Reclaim::enter(Time now, Stage stage, Effects& out) {
   stage_ = stage;
+  if (stage_ == Stage::asking) generation_ = state_.generation(vid_);
   if (stage_ == Stage::filling) {
     fill_some(out);
     if (!waiting_.empty()) return;

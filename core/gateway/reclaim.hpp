@@ -64,6 +64,7 @@ class Reclaim {
   std::size_t disks_ = 0;  // that there were when it began to rest
   std::uint64_t passes_ = 0;
   std::uint64_t last_number_ = 0;
+  std::uint64_t generation_ = 0;  // in which the heirs were asked
   std::vector<Question> waiting_;
   std::uint64_t at_ = 0, count_ = 0;  // data objects being looked at
   std::vector<std::uint32_t> own_;    // of them, those that the entry has itself and nobody is known to see

@@ -54,6 +54,10 @@ TEST_F(ReclaimTest, ADiskDoesNotSpeakForItsNewSnapshot) {
   EXPECT_FALSE(drops(Status::ok, [&] { snapshot("second"); }));
 }
 
+TEST_F(ReclaimTest, AFlushCountsForNothingIfAMemberHasGone) {
+  EXPECT_FALSE(drops(Status::ok, [&] { apply(cluster::Remove{2, state.member(2)->incarnation, true}); }));
+}
+
 TEST_F(ReclaimTest, AnHeirThatIsGoneDoesNotSpeakForItsChildren) {
   const cluster::DiskId heir = snapshot("second");
   EXPECT_FALSE(drops(Status::not_found, [&] {

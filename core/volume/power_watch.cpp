@@ -48,9 +48,8 @@ bool PowerWatch::on_generation() {
 }
 
 void PowerWatch::on_flushed(std::uint64_t began) {
-  if (began != ends_) return;
+  if (began != ends_ || !away_.empty()) return;  // it has passed over those that are away
   ended_.clear();
-  away_.clear();
   fewest_copies_ = copies_among(members_.size());
 }
 

@@ -77,6 +77,16 @@ TEST_F(PowerWatchTest, AFlushThatBeganBeforeIsNoHelp) {
   EXPECT_TRUE(restart(3, true));
 }
 
+TEST_F(PowerWatchTest, AFlushWhileTheyAreAwayIsNoHelp) {
+  for (const NodeId id : {1, 2}) {
+    EXPECT_EQ(apply(cluster::Remove{id, state.member(id)->incarnation, true}), Status::ok);
+    EXPECT_FALSE(watch->on_generation());
+  }
+  watch->on_flushed(watch->time());
+  for (const NodeId id : {1, 2}) ++boots[id], join(id);
+  EXPECT_TRUE(watch->on_generation());
+}
+
 TEST_F(PowerWatchTest, WhoHeldNothingUnflushedDoesNotCount) {
   context->dirty = {1};
   EXPECT_FALSE(restart(1, true));
