@@ -95,6 +95,10 @@ void SharedReads::on_block_map(std::uint64_t id, Status status, Payload&& map) {
   Op* op = context_.ops.find(id);
   if (!op) return;
   const std::uint32_t index = op->cause.entry;
+  if (status == Status::ok && !index_.load(ObjectMap::page_of(index))) {  // forgotten meanwhile
+    waiters_.admit(id);
+    return;
+  }
   const Vid from = index_.source(index);
   const bool all = index_.shared(index, 0, limits::object_size) == 0 || from == 0;
   if (status != Status::ok || all) {
