@@ -97,6 +97,7 @@ bool Reads::is_overtaken(const Op& read, Version shown) const {
   const Object& object = *read.object;
   if (shown <= read.version || SD_BUG(read_overtaken)) return false;
   if (object.round != read.round) return true;
+  if (!object.ready) return false;  // it is read only, at a version that peering has decided on
   return std::ranges::any_of(object.writes, [&](std::uint64_t id) {
     const Op& write = *context_.ops.find(id);
     return read.version < write.version && write.version <= shown && overlap(read, write);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/random.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/ec/geometry.hpp"
 
@@ -123,8 +124,10 @@ void Writes::on_no_room(Object& object) {
   window_.on_refused();
   object.refused_since = std::min(object.refused_since, context_.now);
   const bool takes_room = context_.ops.find(object.writes.front())->waiting_for.size() < object.acting.size();
-  if (takes_room && context_.now - object.refused_since >= room_patience && !SD_BUG(keep_pending_room))
-    queues_.demote(object);
+  if (!takes_room || context_.now - object.refused_since < room_patience || SD_BUG(keep_pending_room)) return;
+  // The room is left to the others for a while; each for another, so that one comes back first.
+  paused_until_ = context_.now + static_cast<Time>(Random(context_.vid ^ context_.now).below(room_patience));
+  queues_.demote(object);
 }
 
 // The member lacks a write before this one. If that is still under way its message was lost with a connection: send it
@@ -182,12 +185,13 @@ std::uint64_t Writes::window_bytes(const Object& object) const {
 }
 
 bool Writes::waits_for_window(const Object& object, const Op& op) {
-  if (op.kind == Op::Kind::verify || !window_.is_full()) return false;
+  if (op.kind == Op::Kind::verify || (!window_.is_full() && context_.now >= paused_until_)) return false;
   window_.wait(object.oid);
   return true;
 }
 
 void Writes::fill_window() {
+  if (context_.now < paused_until_) return;
   while (const auto oid = window_.take_next())
     if (Object* object = queues_.find(*oid)) queues_.pump(*object);
 }

@@ -64,6 +64,7 @@ class Writes {
   Queues& queues_;
   Settling settling_;
   WriteWindow window_;
+  Time paused_until_ = 0;  // no write to strips begins before
 };
 
 }  // namespace sd::replication
