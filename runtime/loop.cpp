@@ -116,7 +116,9 @@ struct Loop::Impl {
   Log log;
   // Keeps unused what an applied batch gives back: it is wanted again at once. Connections that end with the loop leave
   // their handlers, and with them their buffers, to `io`.
-  BufferPool pool{options.node.max_dirty_bytes + (32u << 20), options.memory};
+  // One request of the largest size is taken beyond each share, and what it needs from other nodes must still fit.
+  BufferPool pool{options.node.max_dirty_bytes + (32u << 20),
+                  std::max<std::size_t>(options.memory, 4 * limits::max_nbd_payload)};
   asio::io_context io{BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO};  // one thread runs it
   std::optional<Watchdog> watchdog;                            // until everything else is gone
   Effects effects, performing;

@@ -181,6 +181,35 @@ struct Forwarding : Scenario {
   }
 };
 
+TEST(ForwardedWrite, ThatWasLostFailsIfOnlyASnapshotIsLeftOfItsDisk) {
+  Forwarding s;
+  const std::uint32_t other = s.leader() == 4 ? 1 : 4;
+  s.one_way({3}, {0});
+  const auto lost = s.ask(OpClass::write, 3, 8, 8);
+  s.run(milliseconds(5));
+  s.reject({3}, {0});
+  s.run(milliseconds(5));
+  s.heal_network();
+  EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", "kept"}, other), "");
+  EXPECT_EQ(s.order(client::VdiDelete{"vol0", true}, other), "");
+  EXPECT_NE(s.wait(lost, seconds(15)), Answer::pending);
+}
+
+TEST(ForwardedWrite, ThatFindsNoMemoryAtTheOwnerComesAgain) {
+  Scenario s({.nodes = 3, .copies = 3, .limits = {.forwarded_kb = 8}});
+  ASSERT_TRUE(s.write_all(0, 1));
+  s.slow_links(0, 20);
+  std::vector<Scenario::Asked> writes;
+  for (std::uint32_t i = 0; i < 16; ++i) writes.push_back(s.ask(OpClass::write, 1 + i % 2, i * 8, 8));
+  std::uint64_t most = 0;
+  EXPECT_TRUE(s.until([&] {
+    most = std::max(most, s.status(0).requests);
+    return std::ranges::all_of(writes, [&](const auto& write) { return s.answer(write) == Answer::ok; });
+  }));
+  EXPECT_EQ(most, 2u);
+  EXPECT_EQ(s.settle(), "");
+}
+
 TEST(ForwardedWrite, ThatWasLostWithAConnectionAndOvertakenDoesNotFail) {
   Forwarding s;
   s.one_way({3}, {0});

@@ -396,6 +396,8 @@ void draw_limits(Decisions& d, Config& config) {
   });
   config.limits.batch_records = std::max(config.limits.batch_records, 4u);
   config.limits.pending_updates = std::max(config.limits.pending_updates, 4u);
+  // With a few KB each request would wait for a tick of its own. The word `forwarded_kb=` still sets it.
+  config.limits.forwarded_kb = NodeLimits{}.forwarded_kb;
 }
 
 // Calls `field` with the key and the place of every field that is a number and has no rule of its own.

@@ -1,6 +1,7 @@
 #include "core/gateway/gateway.hpp"
 
 #include <algorithm>
+#include <bit>
 
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
@@ -29,6 +30,13 @@ bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& reques
   return request.kind != IoRequest::Kind::check && state.hidden().contains(request.vid) &&
          state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
 }
+// As the pool hands it out. What a disk asks of its ancestor does not count: a request that holds memory waits for it.
+std::uint64_t memory_for(const peer::GatewayRequest& message) {
+  using Op = peer::GatewayRequest::Op;
+  const bool has_data = message.op == Op::read || message.op == Op::write;
+  return has_data && message.of_client ? std::bit_ceil(std::uint64_t{message.length}) : 0;
+}
+
 }  // namespace
 
 Gateway::Gateway(NodeId self, Incarnation incarnation, BufferPool& pool, const cluster::State& state,
@@ -392,8 +400,15 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
   if (known->stage == Stage::answered)
     out.messages.emplace_back(from, peer::GatewayReply{message.id, known->status, {}});
   if (known->stage != Stage::to_begin) return;
+  const std::uint64_t memory = memory_for(message);
+  if (memory > 0 && forwarded_bytes_ > 0 && forwarded_bytes_ + memory > limits_.forwarded_bytes) {
+    out.messages.emplace_back(from, peer::GatewayReply{message.id, Status::unavailable, {}});
+    return;
+  }
+  forwarded_bytes_ += memory;
   known->stage = Stage::under_way;
   Pending pending;
+  pending.memory = memory;
   pending.interrupted = known->interrupted;
   pending.of_client = message.of_client;
   pending.from = from;
@@ -440,6 +455,7 @@ void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, G
     out.messages.emplace_back(p.from, peer::GatewayReply{p.from_id, status, std::move(payload)});
   }
   if (p.number != 0) forwarded_.erase(p.number);
+  forwarded_bytes_ -= p.memory;
   waiting_.erase(id);
   pending_.erase(id);
 }
@@ -451,7 +467,7 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
   Pending& p = *pending_.find(id);
   if (p.where != Pending::Where::forwarded || p.sent_to != from) return;
   if (reply.status == Status::stale || reply.status == Status::unavailable) {
-    // It does not own the disk (any more, or yet): try again soon, when this node or that one knows better.
+    // It does not own the disk (any more, or yet), or has no memory for the request: try again soon.
     p.again_at = now + tick_interval;
     p.repeats = 0;
     return;
@@ -660,7 +676,9 @@ void Gateway::tick(Time now, GatewayEffects& out) {
     Pending& p = *pending_.find(id);
     // The disk may have gone on as another entry since, and its lock with it.
     const cluster::Vdi* vdi = state_.disk(p.request.vid, p.request.created_index);
-    if (const Status judged = vdi ? judge_lock(p, *vdi) : Status::ok; judged != Status::ok)
+    if (!vdi)  // it was deleted or rolled back, and the entry is a snapshot's now
+      route(now, id, out);
+    else if (const Status judged = judge_lock(p, *vdi); judged != Status::ok)
       finish(now, id, judged, {}, out);
     else
       forward(now, id, p, p.sent_to, out);

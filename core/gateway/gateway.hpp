@@ -5,6 +5,8 @@
 // - Each request is answered once. It waits while the node holds no lease, while the disk has no owner, and while its
 //   owner is away.
 // - A forwarded write takes effect at most once at one owner, however often its message is repeated or delayed.
+// - Forwarded reads and writes hold only so much memory, or there is one alone; others are sent back, and come again.
+//   Else they could take all that their members' answers need.
 // - What was asked for by a client that is gone takes effect, if at all, before the disk has its next owner.
 // - A disk that a client has attached exclusively is changed by nobody else. Each request says under which lock it was
 //   made (cluster::DiskLock::index, which grows with each change of the lock). The owner refuses changes made under an
@@ -77,6 +79,7 @@ class Gateway {
     std::uint64_t ticket = 0;  // of a request from this node's fronts ...
     NodeId from = 0;           // ... or the gateway that forwarded it
     std::uint64_t from_id = 0;
+    std::uint64_t memory = 0;  // its part of forwarded_bytes_
     IoRequest request;
     Where where = Where::waiting;
     NodeId sent_to = 0;
@@ -154,7 +157,8 @@ class Gateway {
   std::map<std::uint64_t, std::uint64_t> forwarded_;  // number -> pending id
   std::uint64_t next_number_;
   std::map<NodeId, Forwarder> forwarders_;
-  std::map<Vid, Time> asked_;  // ownership
+  std::uint64_t forwarded_bytes_ = 0;  // that their requests hold here
+  std::map<Vid, Time> asked_;          // ownership
   // Of disks that were locked at some time: the lock before which no change is under way at this owner any more.
   std::map<Vid, std::uint64_t> settled_locks_;
   Time next_tick_ = 0;

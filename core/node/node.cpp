@@ -83,7 +83,7 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   store = &storage.open(now, fx);
   replica = std::make_unique<Replica>(identity.id(), pool, *store, state);
   const replication::Limits limits{options.limits.known_objects, options.limits.writes_per_object,
-                                   options.baseline_objects, options.baseline_every};
+                                   options.baseline_objects, options.baseline_every, options.limits.forwarded_kb << 10};
   if (options.cache_bytes > 0)
     cache = options.cache_in_file ? std::make_unique<BlockCache>(options.cache_bytes, pool)
                                   : std::make_unique<BlockCache>(options.cache_bytes);

@@ -63,10 +63,11 @@ struct NodeLimits {
   std::size_t writes_per_object = max_recent;  // under way; more could not be remembered
   std::uint32_t batch_records = 256;           // of the journal, at least 4
   std::uint32_t batches_in_flight = 2;
-  std::uint32_t disk_ops = 32;            // in flight, of one write-back
-  std::uint32_t dirty_objects = 4096;     // changed since the last checkpoint, at least 2
-  std::size_t snapshot_threshold = 1000;  // entries of the cluster's log
-  std::uint32_t pending_updates = 8192;   // at one store, before writes to strips are refused; at least 4
+  std::uint32_t disk_ops = 32;              // in flight, of one write-back
+  std::uint32_t dirty_objects = 4096;       // changed since the last checkpoint, at least 2
+  std::size_t snapshot_threshold = 1000;    // entries of the cluster's log
+  std::uint32_t pending_updates = 8192;     // at one store, before writes to strips are refused; at least 4
+  std::uint64_t forwarded_kb = 256u << 10;  // of reads and writes that other gateways have sent to this owner
 
   static void fields(auto& l, auto&& f) {
     f("known_objects", l.known_objects);
@@ -77,6 +78,7 @@ struct NodeLimits {
     f("dirty_objects", l.dirty_objects);
     f("snapshot_threshold", l.snapshot_threshold);
     f("pending_updates", l.pending_updates);
+    f("forwarded_kb", l.forwarded_kb);
   }
 };
 

@@ -64,9 +64,12 @@ void Links::send(Time now, const Endpoint& to, const peer::Message& message) {
   }
   const Payload* payload = peer::payload_of(message);
   const bool bulk = payload || SD_BUG(beats_behind_bulk);
+  const std::size_t bytes = payload ? total_size(*payload) : 0;
+  // A node that is short of memory gets it back only by what it says: it must go on speaking.
+  const bool takes_memory = bytes > 0 && link->waiting() > 0 && !pool_.has_room(0);
   const bool full = link->state != OutLink::State::up ? link->waiting() > max_queue_dialing
-                    : bulk ? link->waiting() + (payload ? total_size(*payload) : 0) > max_queue || !pool_.has_room(0)
-                           : link->queue.size() > max_queue_control;
+                    : bulk                            ? link->waiting() + bytes > max_queue || takes_memory
+                                                      : link->queue.size() > max_queue_control;
   if (full) return;
   encoded_.clear();
   peer::encode(message, encoded_, transport_.level());

@@ -109,6 +109,7 @@ struct Limits {
   std::size_t writes_per_object = max_recent;  // sent and not yet acknowledged; others wait
   std::uint64_t baseline_objects = 4096;       // see NodeOptions
   Time baseline_every = seconds(600);
+  std::uint64_t forwarded_bytes = 256u << 20;  // of all disks: what requests of other gateways' clients may hold
 };
 
 struct Context {
