@@ -96,7 +96,9 @@ void Checkpoint::sync_slot(std::size_t index) {
 
 Status Checkpoint::on_job(std::uint32_t index, const DiskDone& done) {
   --in_flight_;
-  if (done.status == Status::ok) return done.status;
+  // An object's file that is gone has only damaged blocks, which are repaired. No restart would bring it back.
+  const bool file_gone = done.status == Status::not_found && step_ == Step::sync_files && index < objects_.size();
+  if (done.status == Status::ok || file_gone) return Status::ok;
   if (done.status == Status::no_space && step_ == Step::write_slots)
     retry_.push_back(index);
   else
