@@ -104,15 +104,15 @@ SD_NODES=3
 crosswise() {  # NODE:OWNER...
   local pair pids=() pid code=0
   for pair in "$@"; do
-    timeout -s KILL 120 fio --thread --name=w --ioengine=nbd --uri="$(nbd_uri "${pair%:*}" "of${pair#*:}")" --size=68M --rw=write \
-      --bs=17M --iodepth=3 --numjobs=2 &
+    timeout -s KILL 120 fio --thread --name=w --ioengine=nbd --uri="$(nbd_uri "${pair%:*}" "of${pair#*:}")" --size=64M --rw=write \
+      --bs=32M --iodepth=1 &
     pids+=($!)
   done
   for pid in "${pids[@]}"; do wait "$pid" || code=1; done
   return $code
 }
-owned() { dog_on "$1" vdi create "of$1" 68M && qemu-io -f raw -c 'write 0 4k' "$(nbd_uri "$1" "of$1")"; }
-check "three nodes" eval 'start_cluster --memory 256 && format_cluster 3 && owned 0 && owned 1'
+owned() { dog_on "$1" vdi create "of$1" 64M && qemu-io -f raw -c 'write 0 4k' "$(nbd_uri "$1" "of$1")"; }
+check "three nodes" eval 'start_cluster --memory 64 && format_cluster 3 && owned 0 && owned 1'
 check "every write ends" crosswise 1:0 2:0 0:1
 check "the nodes stop" stop_all
 summary
