@@ -106,7 +106,7 @@ fuzz_one() {
   # A run of a whole node takes long: there is no time for its inputs to grow from single bytes.
   [[ $name != node_messages ]] || more=-len_control=0
   # shellcheck disable=SC2086
-  "build/debug/bin/fuzz_$name" $more -max_total_time="${SD_FUZZ_SECONDS:-$(( long ? 30 : 8 ))}" -timeout=20 -rss_limit_mb=2048 -print_final_stats=1 -verbosity=1 \
+  "build/debug/bin/fuzz_$name" $more -max_total_time="${SD_FUZZ_SECONDS:-$(( long ? 30 : 10 ))}" -timeout=20 -rss_limit_mb=2048 -print_final_stats=1 -verbosity=1 \
     -artifact_prefix="build/debug/crash-$name-" "$found" $kept >"$logs/fuzz-$name.log" 2>&1
 }
 fuzz_run() {
