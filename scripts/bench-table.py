@@ -6,6 +6,7 @@
 One measurement a line: round, row, server, IOPS, MB/s, median and 99th percentile of the completion latency in microseconds.
 """
 import json
+import math
 import os
 import platform
 import statistics
@@ -17,6 +18,8 @@ ROW_NAMES = {
 }
 # Which server is held against which, in this order where both were measured.
 RATIOS = [('sheep1', 'qemu-nbd'), ('sheep1', 'nbdkit'), ('sheep3', 'qemu-nbd'), ('sheep3', 'nbdkit')]
+# Builds that are compared round by round.
+PAIRS = [('sheep1', 'old1'), ('sheep3', 'old3')]
 
 
 def cpu_model():
@@ -24,6 +27,16 @@ def cpu_model():
         if line.startswith('model name'):
             return line.split(':', 1)[1].strip()
     return platform.machine()
+
+
+def pair_ratio(new, old):
+    """The geometric mean of the rounds' ratios, and two standard errors to either side."""
+    logs = [math.log(a[0] / b[0]) for a, b in zip(new, old)]
+    mean = statistics.fmean(logs)
+    if len(logs) < 3:
+        return f'{math.exp(mean):.2f}'
+    doubt = 2 * statistics.stdev(logs) / math.sqrt(len(logs))
+    return f'{math.exp(mean):.2f} ({math.exp(mean - doubt):.2f} to {math.exp(mean + doubt):.2f})'
 
 
 def main():
@@ -63,6 +76,12 @@ def main():
     print('|' + '|'.join('-' * (w + 2) if i == 0 else '-' * (w + 1) + ':' for i, w in enumerate(widths)) + '|')
     for line in table[1:]:
         show(line)
+
+    pairs = [(a, b) for a, b in PAIRS if a in servers and b in servers]
+    if pairs:
+        print('\nround by round, the mean ratio (two standard errors to either side):')
+        for row in rows:
+            print(f'  {row:<13} ' + '   '.join(f'{a} / {b} {pair_ratio(cells[row, a], cells[row, b])}' for a, b in pairs))
 
     print('\nlatency, median / 99th percentile (us):')
     for row in rows:

@@ -5,6 +5,8 @@
 #
 #   scripts/bench.sh [options]
 #     --servers LIST   of nbdkit,qemu-nbd,sheep1,sheep3 (default: all four; sheep1 is one node with one copy, sheep3 three with three)
+#     --against DIR    also the sheep and dog in that directory, as old1 and old3, each right before or after its like: prints the ratio
+#                      of the pairs and how sure it is. `--servers sheep1,sheep3 --against DIR` tells what a change has done
 #     --rows LIST      of the row names below (default: all); fill-8 writes a new disk from its beginning to its end, with a flush
 #                      at the end, and takes as long as that takes
 #     --rounds N       measurements per cell, of which the median counts (default 3)
@@ -19,8 +21,12 @@ set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 servers=nbdkit,qemu-nbd,sheep1,sheep3
 rows=randread-1,randread-32,randwrite-1,randwrite-32,seqread-8,seqwrite-8,fill-8
-rounds=3 seconds=5 size=1024 tcp=0 json=''
-read_options "--servers=servers --rows=rows --rounds=rounds --seconds=seconds --size=size --tcp!=tcp --dir=SD_TEST_DIR --json=json --sheep-args=SD_SHEEP_ARGS" "$@"
+rounds=3 seconds=5 size=1024 tcp=0 json='' against=''
+read_options "--servers=servers --against=against --rows=rows --rounds=rounds --seconds=seconds --size=size --tcp!=tcp --dir=SD_TEST_DIR --json=json --sheep-args=SD_SHEEP_ARGS" "$@"
+if [[ -n $against ]]; then
+  [[ -x $against/sheep && -x $against/dog ]] || die "--against wants a directory with sheep and dog in it"
+  servers=$(sed -E 's/sheep([13])/&,old\1/g' <<<"$servers")
+fi
 IFS=, read -ra server_list <<<"$servers"
 IFS=, read -ra row_list <<<"$rows"
 for program in fio nbdkit qemu-nbd; do command -v $program >/dev/null || die "$program is missing; run scripts/setup.sh"; done
@@ -59,9 +65,13 @@ start_file_server() {
 }
 
 # Each sheep cluster has its directory and its ports; the functions of lib.sh follow SD_STATE and SD_NODES.
+is_cluster() { [[ $1 == sheep* || $1 == old* ]]; }
+declare -A first_port=([sheep1]=0 [sheep3]=2 [old1]=8 [old3]=10)
+own_binaries=$SD_BIN
 enter_cluster() {
-  SD_STATE=$top/$1 SD_NODES=${1#sheep}
-  SD_BASE_PORT=$(( bench_base + 10 * (SD_NODES - 1) )) SD_NBD_BASE_PORT=$(( bench_base + 30 + SD_NODES ))
+  SD_STATE=$top/$1 SD_NODES=${1: -1}
+  SD_BASE_PORT=$(( bench_base + first_port[$1] )) SD_NBD_BASE_PORT=$(( bench_base + 30 + first_port[$1] / 2 ))
+  if [[ $1 == old* ]]; then use_binaries "$against"; else use_binaries "$own_binaries"; fi
 }
 start_sheep() {
   local name=$1 i
@@ -79,7 +89,7 @@ start_sheep() {
 bench_base=$SD_BASE_PORT
 before_end() {
   local server
-  for server in "${server_list[@]}"; do [[ $server == sheep* ]] && { enter_cluster "$server"; kill_all; }; done
+  for server in "${server_list[@]}"; do is_cluster "$server" && { enter_cluster "$server"; kill_all; }; done
   SD_STATE=$top
 }
 
@@ -101,7 +111,7 @@ phase "Starting ${server_list[*]} in $top, disks of $size MB"
 for server in "${server_list[@]}"; do
   case $server in
     nbdkit | qemu-nbd) start_file_server "$server" ;;
-    sheep1 | sheep3) start_sheep "$server" ;;
+    sheep1 | sheep3 | old1 | old3) start_sheep "$server" ;;
     *) die "unknown server $server" ;;
   esac
 done
@@ -119,7 +129,7 @@ done
 
 # Every server begins with its data in the page cache: a machine that gives idle pages back would else decide who has to read the disk.
 warm() {
-  if [[ $1 == sheep* ]]; then cat "$top/$1"/node*/obj/* >/dev/null
+  if is_cluster "$1"; then cat "$top/$1"/node*/{obj,journal}/* >/dev/null
   else cat "$top/$1.raw" >/dev/null
   fi
 }
@@ -127,7 +137,7 @@ warm() {
 # As if the disk had never been written.
 empty() {
   local server=$1
-  if [[ $server != sheep* ]]; then
+  if ! is_cluster "$server"; then
     truncate -s 0 "$top/$server.raw" && truncate -s "${size}M" "$top/$server.raw"
     return
   fi
@@ -140,8 +150,10 @@ holds_little() { (( $(du -sm "$SD_STATE"/node*/obj | awk '{ sum += $1 } END { pr
 
 phase "$rounds rounds of $seconds s for each of ${#row_list[@]} rows and ${#server_list[@]} servers"
 for (( round = 1; round <= rounds; round++ )); do
+  # Who comes later finds the disk busier, so they take turns in coming first.
+  mapfile -t order < <(printf '%s\n' "${server_list[@]}" | if (( round % 2 )); then cat; else tac; fi)
   for row in "${row_list[@]}"; do
-    for server in "${server_list[@]}"; do
+    for server in "${order[@]}"; do
       timed=(--time_based --ramp_time=1 --runtime="$seconds")
       if [[ $row == fill-* ]]; then timed=(); empty "$server"; fi
       sync  # what one left to be written must not slow the next
@@ -163,7 +175,7 @@ PY
 done
 
 for server in "${server_list[@]}"; do
-  [[ $server == sheep* ]] || continue
+  is_cluster "$server" || continue
   enter_cluster "$server"
   peak_kb[$server]=0
   for i in $(all_nodes); do
