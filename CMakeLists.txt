@@ -64,11 +64,11 @@ enable_testing()
 include(GoogleTest)
 
 # The headers that cost most to read are read once: those of the test libraries for all tests, those of the command lines
-# for all programs. Neither is where time is spent, so tests are not optimised, and programs little.
+# for all programs, unless each is one file. Neither is where time is spent, so tests are not optimised, and programs little.
 file(WRITE ${CMAKE_BINARY_DIR}/empty.cpp.new "")
 file(COPY_FILE ${CMAKE_BINARY_DIR}/empty.cpp.new ${CMAKE_BINARY_DIR}/empty.cpp ONLY_IF_DIFFERENT)
 set(SD_TEST_OPTIONS $<$<CONFIG:RelWithDebInfo>:-O0>)
-set(SD_APP_OPTIONS $<IF:$<CONFIG:RelWithDebInfo>,-O1,-O0>)
+set(SD_APP_OPTIONS $<IF:$<CONFIG:RelWithDebInfo>,-Og,-O0>)
 function(sd_common_headers name)
   cmake_parse_arguments(arg "" "" "OPTIONS;LIBRARIES;HEADERS" ${ARGN})
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cpp)
@@ -99,6 +99,15 @@ function(sd_unity target files)
   endif()
 endfunction()
 
+# sd_compile_with(HOST folders...): in optimised builds with SD_UNITY the files of these folders are compiled as a part of HOST's.
+function(sd_compile_with host)
+  if(SD_UNITY AND CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
+    foreach(name ${ARGN})
+      set(host_of_${name} ${host} PARENT_SCOPE)
+    endforeach()
+  endif()
+endfunction()
+
 # sd_folder(NAME DIR libraries...): DIR/*.cpp without *_test.cpp becomes library NAME; its tests become NAME_test.
 function(sd_folder name dir)
   file(GLOB sources CONFIGURE_DEPENDS ${dir}/*.cpp)
@@ -106,9 +115,20 @@ function(sd_folder name dir)
   list(FILTER sources EXCLUDE REGEX "_test\\.cpp$")
   list(FILTER tests INCLUDE REGEX "_test\\.cpp$")
   if(sources)
-    add_library(${name} STATIC ${sources})
-    sd_unity(${name} 0)
-    target_link_libraries(${name} PUBLIC ${ARGN})
+    set(library ${name})
+    if(host_of_${name})
+      set(library ${host_of_${name}})
+      add_library(${name} INTERFACE)
+      target_link_libraries(${name} INTERFACE ${library})
+    endif()
+    set(library_of_${name} ${library} PARENT_SCOPE)
+    if(NOT TARGET ${library})
+      add_library(${library} STATIC)
+      sd_unity(${library} 0)
+    endif()
+    target_sources(${library} PRIVATE ${sources})
+    list(REMOVE_ITEM ARGN ${library})
+    target_link_libraries(${library} PUBLIC ${ARGN})
   else()
     add_library(${name} INTERFACE)  # headers only
     target_link_libraries(${name} INTERFACE ${ARGN})
@@ -128,8 +148,13 @@ set_source_files_properties(core/base/layering_test.cpp core/base/format_test.cp
 
 set_source_files_properties(core/base/program_version.cpp PROPERTIES COMPILE_DEFINITIONS SD_VERSION="${PROJECT_VERSION}")
 
-# These speak in the names of sd::raft, some of which sd::sim has too.
-set_source_files_properties(sim/figure8.cpp sim/reconfiguration.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# Folders that read much the same headers. The names in their anonymous namespaces must differ too.
+sd_compile_with(core_cluster core_access core_ring core_peer core_datagram core_raft)
+sd_compile_with(core_member core_store core_disks core_background)
+sd_compile_with(core_gateway core_replication core_volume)
+sd_compile_with(core_node core_control core_nbd core_client core_front)
+sd_compile_with(core_monitor core_s3 core_swift)
+sd_compile_with(runtime_http runtime_nfs runtime_monitor)
 
 # Each line names what the folder includes, no more and no less: core/base/layering_test.cpp compares them.
 sd_folder(core_base core/base PkgConfig::ISAL)
@@ -163,8 +188,10 @@ sd_folder(sim sim core_access core_base core_client core_cluster core_datagram c
 sd_folder(secure runtime/secure core_access core_base core_datagram OpenSSL::SSL fmt::fmt)
 sd_folder(runtime runtime core_base core_client core_datagram core_disk core_disks core_nbd core_node secure PkgConfig::URING Boost::headers Boost::context spdlog::spdlog fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 if(TARGET runtime)
-  target_compile_definitions(runtime PUBLIC BOOST_ASIO_DISABLE_BOOST_COROUTINE=1 BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_SEPARATE_COMPILATION)
-  target_precompile_headers(runtime PRIVATE <boost/asio.hpp> <spdlog/spdlog.h>)
+  target_compile_definitions(runtime PUBLIC BOOST_ASIO_DISABLE_BOOST_COROUTINE=1 BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_DISABLE_BOOST_DATE_TIME BOOST_ASIO_SEPARATE_COMPILATION)
+  if(NOT SD_UNITY)
+    target_precompile_headers(runtime PRIVATE <boost/asio.hpp> <spdlog/spdlog.h>)
+  endif()
 endif()
 
 # DPDK's compiler options touch nothing else.
@@ -188,14 +215,12 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS runtime/monitor/p
 file(READ runtime/monitor/page.html page)
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/page.cpp @ONLY CONTENT
      "namespace sd::monitor { extern const char* const page_html; const char* const page_html = R\"PAGE(@page@)PAGE\"; }\n")
-target_sources(runtime_monitor PRIVATE ${CMAKE_BINARY_DIR}/page.cpp)
+target_sources(${library_of_runtime_monitor} PRIVATE ${CMAKE_BINARY_DIR}/page.cpp)
 
-foreach(target core_http core_s3 core_swift runtime_catalog runtime_http)
-  target_precompile_headers(${target} PRIVATE <algorithm> <expected> <functional> <map> <memory> <optional> <string> <vector>)
+# Their time goes into the database, the disks, the hashes and the ciphers.
+foreach(target core_monitor runtime_catalog runtime_http secure)
+  target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
 endforeach()
-
-# Protocols of texts: their time goes into the database, the disks and the hashes.
-target_compile_options(runtime_http PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
 
 # Under sanitizers these take far longer to optimise than their tests take to run.
 if(SD_FUZZ)
@@ -215,13 +240,18 @@ endif()
 # apps/NAME/ is the program NAME; apps/daemon/ is what the programs that run a node share.
 add_custom_target(programs)
 sd_folder(daemon apps/daemon runtime CLI11::CLI11)
+target_compile_options(daemon PRIVATE ${SD_APP_OPTIONS})
 foreach(app sheep dog shepherd sheepfs sheepsim storedump ecstrip)
   file(GLOB sources CONFIGURE_DEPENDS apps/${app}/*.cpp)
   if(sources)
     add_executable(${app} ${sources})
     sd_unity(${app} 0)
     target_link_libraries(${app} PRIVATE CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)
-    sd_use_common_headers(${app} app_headers)
+    if(SD_UNITY)
+      target_compile_options(${app} PRIVATE ${SD_APP_OPTIONS})
+    else()
+      sd_use_common_headers(${app} app_headers)
+    endif()
     add_dependencies(programs ${app})
     if(app STREQUAL "sheepsim")
       target_link_libraries(${app} PRIVATE sim)
@@ -229,6 +259,9 @@ foreach(app sheep dog shepherd sheepfs sheepsim storedump ecstrip)
       target_link_libraries(${app} PRIVATE core_ec)
     elseif(app STREQUAL "sheepfs")
       target_link_libraries(${app} PRIVATE runtime PkgConfig::FUSE)
+      if(SD_UNITY)
+        target_compile_options(${app} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)  # guests' data pass through it
+      endif()
     elseif(app STREQUAL "sheep")
       target_link_libraries(${app} PRIVATE daemon runtime_http runtime_nfs runtime_monitor)
       if(TARGET runtime_dpdk)

@@ -423,8 +423,8 @@ class World {
     c.proposer = fill_.number();
     c.proposer_incarnation = fill_.number();
     c.number = fill_.number();
-    emplace_alternative(c.body, fill_.byte() % std::variant_size_v<cluster::CommandBody>);
-    std::visit([&](auto& body) { fill_.fill(body); }, c.body);
+    c.body.emplace(fill_.byte() % cluster::CommandBody::count);
+    c.body.visit([&](auto& body) { fill_.fill(body); });
     std::string bytes;
     cluster::encode(c, bytes);
     return bytes;

@@ -325,13 +325,14 @@ void StreamDriver::on_connected(const StreamPtr& stream) {
 
 // ---- reading
 
-void StreamDriver::wait_read(const StreamPtr& stream) {
-  stream->reading = true;
-  stream->descriptor.async_wait(asio::posix::stream_descriptor::wait_read,
-                                [this, stream](boost::system::error_code error) {
-                                  if (error || stream->gone) return;
-                                  read(stream);
-                                });
+void StreamDriver::wait_read(StreamPtr waiting) {
+  waiting->reading = true;
+  auto& descriptor = waiting->descriptor;
+  descriptor.async_wait(asio::posix::stream_descriptor::wait_read,
+                        [this, stream = std::move(waiting)](boost::system::error_code error) {
+                          if (error || stream->gone) return;
+                          read(stream);
+                        });
 }
 
 void StreamDriver::wait_read_after_flush(const StreamPtr& stream) {
@@ -410,8 +411,8 @@ void StreamDriver::flush() {
   for (std::size_t i = 0; i < to_close_.size(); ++i)
     if (const StreamPtr stream = find(to_close_[i])) begin_close(stream);
   to_close_.clear();
-  for (const StreamPtr& stream : to_wait_)
-    if (!stream->gone) wait_read(stream);
+  for (StreamPtr& stream : to_wait_)
+    if (!stream->gone) wait_read(std::move(stream));
   to_wait_.clear();
 }
 

@@ -72,7 +72,7 @@ class StreamDriver {
   void accept_some(Listener& listener);
   void wait_accept(Listener& listener);
   void on_connected(const StreamPtr& stream);
-  void wait_read(const StreamPtr& stream);
+  void wait_read(StreamPtr waiting);
   void wait_read_after_flush(const StreamPtr& stream);
   void read_soon(const StreamPtr& stream);
   void read(const StreamPtr& stream);

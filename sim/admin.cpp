@@ -10,7 +10,7 @@ constexpr Time between_checks = milliseconds(700);
 
 // A step of a check may take longer than anything else.
 Time patience_for(const client::SdRequest& request) {
-  return std::holds_alternative<client::VdiCheck>(request) ? seconds(20) : seconds(5);
+  return request.is<client::VdiCheck>() ? seconds(20) : seconds(5);
 }
 }  // namespace
 
@@ -53,7 +53,7 @@ void Admin::on_checked(const client::SdResponse& response) {
   const auto* data = std::get_if<client::Data>(&response.result);
   if (!data) return again(pause);
   const auto report = client::bincode::from_bytes<client::VdiCheckReport>(data->bytes);
-  auto& asked = std::get<client::VdiCheck>(next_);
+  auto& asked = *next_.get_if<client::VdiCheck>();
   if (!report || report->next > report->end || !report->gets_on_from(asked.first)) {
     world_.fail(Violation::Class::safety, "a check of a disk does not get on");
     return;
@@ -127,7 +127,7 @@ void Admin::answer(const client::SdResponse& response) {
   if (const auto* failure = std::get_if<client::Failure>(&response.result)) {
     trouble_ = failure->message;
     // (A format may find that there is one, too: the node asked before had not heard of it.)
-    if (failure->error == client::SdError::vdi_exist && std::holds_alternative<client::VdiCreate>(next_)) ++made_;
+    if (failure->error == client::SdError::vdi_exist && next_.is<client::VdiCreate>()) ++made_;
     next_ = client::ClusterStatus{};
     return again(pause);
   }
@@ -143,7 +143,7 @@ void Admin::answer(const client::SdResponse& response) {
       return;
     }
     decide(*report);
-    return again(std::holds_alternative<client::ClusterStatus>(next_) ? pause : 1);
+    return again(next_.is<client::ClusterStatus>() ? pause : 1);
   }
   next_ = client::ClusterStatus{};
   again(1);

@@ -51,7 +51,7 @@ std::uint64_t Checkers::owner_index(const std::string& disk) const {
   return at == owner_indices_.end() ? 0 : at->second;
 }
 
-void Checkers::check_one_server(const NodeMachine& machine, const NodeStatus& status) {
+void Checkers::check_one_server(const NodeMachine& machine, const Node::Standing& status) {
   if (!status.serving) return;
   for (const auto& [vid, vdi] : machine.node()->state().vdis) {
     if (vdi.owner != status.id || vdi.deleting) continue;
@@ -61,7 +61,7 @@ void Checkers::check_one_server(const NodeMachine& machine, const NodeStatus& st
       if (other->id() == machine.id() || !other->running()) continue;
       const cluster::Vdi* theirs = other->node()->state().find(vid);
       if (!theirs || theirs->owner == vdi.owner || theirs->created_index != vdi.created_index) continue;
-      const NodeStatus there = other->node()->status(other->local_time());
+      const Node::Standing there = other->standing();
       if (there.serving && theirs->owner == there.id)
         world_.fail(Violation::Class::safety, "two nodes serve volume " + std::to_string(vid) +
                                                   " at one time: " + machine.name() + ", owner since log index " +
@@ -82,12 +82,12 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
   const std::uint64_t applied = seen.applied;
   check_state(machine, seen);
   if (step % status_every != 0 && seen.applied == applied) return;
-  const NodeStatus status = machine.node()->status(machine.local_time());
+  const Node::Standing status = machine.standing();
   if (status.term < seen.term || status.commit_index < seen.commit)
     world_.fail(Violation::Class::safety, machine.name() + "'s term or commit index goes back");
   // No fault of the run damages what is stored: then nothing may count as damaged, and nothing be replaced.
   if ((world_.config.faults & (damaging_faults | bit(FaultClass::evil))) == 0 && !world_.config.scripted &&
-      status.recovery.repaired_blocks + status.recovery.lost_blocks > 0)
+      status.damaged_blocks > 0)
     world_.fail(Violation::Class::safety, machine.name() + " took blocks for damaged that nobody has damaged");
 #ifdef SD_SIM_BUGS
   // Nor does any fault change a strip together with its checksums.

@@ -45,7 +45,7 @@ class Checkers {
     std::uint32_t node = 0;
   };
   void check_state(const NodeMachine& machine, Seen& seen);
-  void check_one_server(const NodeMachine& machine, const NodeStatus& status);
+  void check_one_server(const NodeMachine& machine, const Node::Standing& status);
 
   World& world_;
   std::vector<Seen> seen_;

@@ -50,6 +50,8 @@ class CopyReader {
     options.apply_bytes = machine.options().apply_bytes;
     options.max_dirty_bytes = machine.options().max_dirty_bytes;
     options.meta_cache = static_cast<std::uint32_t>(machine.options().meta_cache);
+    options.replay_window_bytes = 32u << 10;
+    options.probe_bytes = 0;  // nobody reads its notices
     return options;
   }
   void run() {

@@ -58,8 +58,8 @@ bool StoredMember::lose_disk(Time now, std::uint64_t applied) {
   return true;
 }
 
-std::string StoredMember::check_state() {
-  std::string broken = disks_->check_state();
+std::string_view StoredMember::check_state() {
+  std::string_view broken = disks_->check_state();
   disks_->each([&](std::uint8_t number, const Store& store) {
     const StoreObservation now = observe(store);
     const auto before = seen_.find(number);

@@ -6,7 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -40,7 +40,7 @@ class DataMember {
   virtual void step(Time now) = 0;
   virtual bool failed() const = 0;
   // Names an invariant that does not hold; empty if all do.
-  virtual std::string check_state() = 0;
+  virtual std::string_view check_state() = 0;
 
   virtual void set_room(bool room) = 0;
   // One of its disks is gone for good, after so much of the log. False: it has but one left.
@@ -73,7 +73,7 @@ class StoredMember final : public DataMember {
   void step(Time now) override;
   bool failed() const override { return disks_->failed(); }
   bool lose_disk(Time now, std::uint64_t applied) override;
-  std::string check_state() override;
+  std::string_view check_state() override;
   void set_room(bool room) override;
   void damage(Random& random, const std::vector<std::pair<Oid, std::uint32_t>>& blocks) override;
 

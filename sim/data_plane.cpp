@@ -489,8 +489,8 @@ void DataPlane::ask(DataNode& at, DataGuests::Asked&& asked) {
 void DataPlane::settle(DataNode& at) {
   while (settle_once(at)) {
   }
-  fail(at.gateway->check_state());
-  fail(at.member->check_state());
+  fail(std::string(at.gateway->check_state()));
+  fail(std::string(at.member->check_state()));
   if (at.member->failed()) fail("the store of node " + std::to_string(at.id) + " failed without a cause");
   if (at.serving && !at.state.vdis.empty() && at.state.vdis.begin()->second.owner == at.id)
     guests_->served(owned_since(at.state));

@@ -36,7 +36,7 @@ void Datagrams::send(Time now, MachineId from, MachineId to, const std::string& 
     Time at = now + decisions_.between(Site::net_latency, path_.latency_min, path_.latency_max) +
               bytes.size() * path_.ns_per_kilobyte / 1024;
     if (happens(late_)) at += decisions_.choose(Site::net_fault, milliseconds(300));
-    events_.push({at, 0, to, slot, 0, EventKind::datagram, 0});
+    events_.push({at, to, slot, 0, EventKind::datagram, 0});
   }
 }
 

@@ -21,6 +21,11 @@ bool same_directory(const FileId& a, const FileId& b) { return a.kind == b.kind 
 bool all_zero(const std::byte* bytes, std::size_t n) {
   return bytes[0] == std::byte{0} && std::memcmp(bytes, bytes + 1, n - 1) == 0;
 }
+
+// A compiler that knows a page to be the most puts string instructions in place of these calls, which are much slower.
+[[gnu::noinline]] void copy_bytes(std::byte* to, const std::byte* from, std::size_t n) { std::memcpy(to, from, n); }
+[[gnu::noinline]] void clear_bytes(std::byte* bytes, std::size_t n) { std::memset(bytes, 0, n); }
+
 }  // namespace
 
 constinit SimDisk::Bytes SimDisk::shared_zeros{};
@@ -42,10 +47,9 @@ Time SimDisk::latency(DiskOp::Kind kind) {
 
 SimDisk::Memory SimDisk::new_page() {
   ++pages_;
-  if (spare_.empty()) return Memory(new Bytes{});
+  if (spare_.empty()) return Memory(new Bytes);
   Memory memory = std::move(spare_.back());
   spare_.pop_back();
-  memory->fill(std::byte{0});
   return memory;
 }
 
@@ -59,20 +63,14 @@ void SimDisk::unshare(Memory& memory) {
   if (memory.get() != &shared_zeros) return;
   recycle(std::move(memory));
   memory = new_page();
+  clear_bytes(memory->data(), page_size);
 }
 
 SimDisk::Memory SimDisk::copy_page(const Memory& page) {
   if (!page) return {};
-  Memory memory;
   if (page.get() == &shared_zeros) return zero_page();
-  if (spare_.empty()) {
-    memory.reset(new Bytes(*page));
-  } else {
-    memory = std::move(spare_.back());
-    spare_.pop_back();
-    *memory = *page;
-  }
-  ++pages_;
+  Memory memory = new_page();
+  copy_bytes(memory->data(), page->data(), page_size);
   return memory;
 }
 
@@ -104,10 +102,18 @@ SimDisk::Page& SimDisk::page_to_write(File& file, std::uint64_t number, bool who
   return page;
 }
 
-SimDisk::Bytes& SimDisk::writable(File& file, std::uint64_t number, bool whole) {
-  Page& page = page_to_write(file, number, whole);
-  unshare(page.current);
-  return *page.current;
+// Bytes that lie within one page. `zeros`: they are known to be.
+void SimDisk::write_page(File& file, std::uint64_t at, const std::byte* from, std::size_t length, bool whole,
+                         bool zeros) {
+  Memory& current = page_to_write(file, at / page_size, whole).current;
+  const bool was_zeros = current.get() == &shared_zeros;
+  if ((whole || was_zeros) && (zeros || all_zero(from, length))) {
+    if (!was_zeros) recycle(std::exchange(current, zero_page()));
+    return;
+  }
+  if (was_zeros && length == page_size) recycle(std::exchange(current, new_page()));
+  unshare(current);
+  copy_bytes(current->data() + at % page_size, from, length);
 }
 
 SimDisk::File& SimDisk::file_for_write(FileId id) {
@@ -117,46 +123,36 @@ SimDisk::File& SimDisk::file_for_write(FileId id) {
 }
 
 void SimDisk::zero_range(File& file, std::uint64_t begin, std::uint64_t end) {
-  auto at = file.pages.lower_bound(begin / page_size);
-  while (at != file.pages.end() && at->first * page_size < end) {
-    const std::uint64_t number = at->first;
-    ++at;
+  file.pages.each(begin / page_size, pages_up_to(end), [&](std::uint64_t number, const Page&) {
     const std::uint64_t from = std::max(begin, number * page_size) - number * page_size;
     const std::uint64_t to = std::min(end, (number + 1) * page_size) - number * page_size;
-    Bytes& bytes = writable(file, number, from == 0 && to == page_size);
-    std::memset(bytes.data() + from, 0, to - from);
-    if (from == 0 && to == page_size) recycle(std::move(file.pages[number].current));
-  }
+    const bool whole = from == 0 && to == page_size;
+    Memory& current = page_to_write(file, number, whole).current;
+    if (whole) return recycle(std::move(current));
+    unshare(current);
+    clear_bytes(current->data() + from, to - from);
+  });
 }
 
 void SimDisk::write_range(File& file, const DiskOp& op, const std::vector<bool>* sectors) {
+  const auto chosen = [&](std::uint64_t at) { return !sectors || (*sectors)[at / sector - op.offset / sector]; };
   std::uint64_t at = op.offset;
+  std::span<const std::byte> zeros;  // a new journal is filled with one slice, many times over
   for (const Slice& slice : op.slices) {
-    const std::byte* from = slice.data();
-    std::size_t left = slice.size();
-    while (left > 0) {
-      const std::size_t inside = at % page_size;
-      std::size_t n = std::min(left, page_size - inside);
-      bool wanted = true;
-      if (sectors) {  // one sector at a time, and only the chosen ones
-        n = std::min(n, sector - at % sector);
-        wanted = (*sectors)[at / sector - op.offset / sector];
+    const bool all_zeros = (slice.data() == zeros.data() && slice.size() == zeros.size()) ||
+                           (slice.size() > page_size && all_zero(slice.data(), slice.size()));
+    if (all_zeros) zeros = slice.bytes();
+    const std::uint64_t begin = at, end = at + slice.size();
+    while (at < end) {
+      // As far as the page goes, and its sectors fare alike.
+      const std::uint64_t most = std::min(end, at - at % page_size + page_size);
+      std::uint64_t to = sectors ? std::min(most, at - at % sector + sector) : most;
+      while (to < most && chosen(to) == chosen(at)) to = std::min(most, to + sector);
+      if (chosen(at)) {
+        write_page(file, at, slice.data() + (at - begin), to - at, !sectors && to - at == page_size, all_zeros);
+        file.size = std::max(file.size, to);
       }
-      if (wanted) {
-        if (n == page_size && all_zero(from, n)) {
-          Memory& current = page_to_write(file, at / page_size, true).current;
-          if (current.get() != &shared_zeros) {
-            recycle(std::move(current));
-            current = zero_page();
-          }
-        } else {
-          std::memcpy(writable(file, at / page_size, n == page_size).data() + inside, from, n);
-        }
-        file.size = std::max(file.size, at + n);
-      }
-      at += n;
-      from += n;
-      left -= n;
+      at = to;
     }
   }
 }
@@ -179,9 +175,9 @@ Status SimDisk::perform_write(const DiskOp& op, const std::vector<bool>* sectors
     // Rewriting pages that exist needs no space.
     const auto file = files_.find(op.file);
     std::uint64_t missing = 0;
-    for (std::uint64_t page = op.offset / page_size; page * page_size < op.offset + length; ++page) {
-      const auto at = file == files_.end() ? std::map<std::uint64_t, Page>::iterator{} : file->second.pages.find(page);
-      if (file == files_.end() || at == file->second.pages.end() || !at->second.current) ++missing;
+    for (std::uint64_t number = op.offset / page_size; number < pages_up_to(op.offset + length); ++number) {
+      const Page* page = file == files_.end() ? nullptr : file->second.pages.find(number);
+      if (!page || !page->current) ++missing;
     }
     if (missing > 0) return Status::no_space;
   }
@@ -190,12 +186,12 @@ Status SimDisk::perform_write(const DiskOp& op, const std::vector<bool>* sectors
 }
 
 void SimDisk::free_file(File& file) {
-  for (auto& [number, page] : file.pages) {
+  file.pages.each([&](std::uint64_t, Page& page) {
     recycle(std::move(page.current));
     recycle(std::move(page.base));
     recycle(std::move(page.middle));
-  }
-  file.pages.clear();
+  });
+  file.pages = {};
 }
 
 void SimDisk::perform_remove(FileId id) {
@@ -221,9 +217,9 @@ void SimDisk::begin_sync(File& file, std::uint32_t slot) {
 void SimDisk::forget_sync(File& file) {
   file.running_sync = 0;
   for (const std::uint64_t number : file.dirty) {
-    const auto at = file.pages.find(number);
-    if (at == file.pages.end()) continue;
-    Page& page = at->second;
+    Page* const at = file.pages.find(number);
+    if (!at) continue;
+    Page& page = *at;
     page.in_sync = page.has_middle = false;
     recycle(std::move(page.middle));
   }
@@ -236,15 +232,15 @@ void SimDisk::end_sync(File& file, bool ok) {
     file.durable_size = file.sync_size;
     std::size_t kept = 0;
     for (const std::uint64_t number : file.dirty) {
-      const auto at = file.pages.find(number);
-      if (at == file.pages.end()) continue;
-      Page& page = at->second;
+      Page* const at = file.pages.find(number);
+      if (!at) continue;
+      Page& page = *at;
       if (page.in_sync) {
         page.in_sync = false;
         recycle(std::move(page.base));
         if (!page.has_middle) {
           page.dirty = false;
-          if (!page.current) file.pages.erase(at);
+          if (!page.current) file.pages.erase(number);
           continue;
         }
         page.base = std::move(page.middle);
@@ -303,10 +299,10 @@ void SimDisk::settle(File& file, unsigned mode) {
   else if (mode == keep_some && file.size != file.durable_size && decisions_.choose(Site::disk_crash, 2) == 0)
     size = file.durable_size;
   for (const std::uint64_t number : file.dirty) {
-    const auto at = file.pages.find(number);
-    if (at == file.pages.end()) continue;
-    settle_page(at->second, mode);
-    if (!at->second.current) file.pages.erase(at);
+    Page* const at = file.pages.find(number);
+    if (!at) continue;
+    settle_page(*at, mode);
+    if (!at->current) file.pages.erase(number);
   }
   file.dirty.clear();
   file.size = size;
@@ -316,44 +312,35 @@ void SimDisk::settle(File& file, unsigned mode) {
 
 // Only for content that is settled: nothing beyond the end of the file may come back when it grows again.
 void SimDisk::drop_pages_from(File& file, std::uint64_t size) {
-  for (auto at = file.pages.lower_bound(size / page_size); at != file.pages.end();) {
-    const std::uint64_t begin = at->first * page_size;
+  file.pages.each(size / page_size, file.pages.no_end, [&](std::uint64_t number, Page& page) {
+    const std::uint64_t begin = number * page_size;
     if (begin >= size) {
-      recycle(std::move(at->second.current));
-      at = file.pages.erase(at);
-    } else {
-      if (at->second.current && at->second.current.get() != &shared_zeros)
-        std::memset(at->second.current->data() + (size - begin), 0, page_size - (size - begin));
-      ++at;
+      recycle(std::move(page.current));
+      file.pages.erase(number);
+    } else if (!page.reads_as_zeros()) {
+      clear_bytes(page.current->data() + (size - begin), page_size - (size - begin));
     }
-  }
+  });
 }
 
 bool SimDisk::holds_zeros(const File& file, std::uint64_t offset, std::size_t length) const {
-  for (auto at = file.pages.lower_bound(offset / page_size);
-       at != file.pages.end() && at->first * page_size < offset + length; ++at)
-    if (at->second.current && at->second.current.get() != &shared_zeros) return false;
-  return true;
+  bool zeros = true;
+  file.pages.each(offset / page_size, pages_up_to(offset + length),
+                  [&](std::uint64_t, const Page& page) { zeros = zeros && page.reads_as_zeros(); });
+  return zeros;
 }
 
 void SimDisk::read_into(const File& file, std::uint64_t offset, std::byte* out, std::size_t length) const {
-  auto at = file.pages.lower_bound(offset / page_size);
-  while (length > 0) {
-    const std::size_t inside = offset % page_size;
-    const std::size_t n = std::min(length, page_size - inside);
-    const Bytes* bytes = nullptr;
-    if (at != file.pages.end() && at->first == offset / page_size) {
-      bytes = at->second.current.get();
-      ++at;
-    }
-    if (!bytes || bytes == &shared_zeros)
-      std::memset(out, 0, n);
-    else
-      std::memcpy(out, bytes->data() + inside, n);
-    offset += n;
-    out += n;
-    length -= n;
-  }
+  const std::uint64_t end = offset + length;
+  std::uint64_t done = offset;
+  file.pages.each(offset / page_size, pages_up_to(end), [&](std::uint64_t number, const Page& page) {
+    if (page.reads_as_zeros()) return;
+    const std::uint64_t from = std::max(offset, number * page_size), to = std::min(end, (number + 1) * page_size);
+    if (from > done) clear_bytes(out + (done - offset), from - done);
+    copy_bytes(out + (from - offset), page.current->data() + from % page_size, to - from);
+    done = to;
+  });
+  if (end > done) clear_bytes(out + (done - offset), end - done);
 }
 
 // Most of what is read at a start is journal that was never written to; nobody writes to what a disk returned.
@@ -382,8 +369,8 @@ void SimDisk::begin_effect(Slot& slot) {
     // All up to some sector, or from there on.
     const std::uint64_t border = decisions_.choose(Site::disk_time, sectors + 1);
     const bool head = decisions_.choose(Site::disk_time, 2) == 0;
-    std::vector<bool> chosen(sectors);
-    for (std::uint64_t i = 0; i < sectors; ++i) chosen[i] = (i < border) == head;
+    std::vector<bool> chosen(border, head);
+    chosen.resize(sectors, !head);
     perform_write(op, &chosen);
   }
 }
@@ -579,18 +566,18 @@ void SimDisk::kill_in_flight() {
     file.waiting_syncs.clear();
     file.sync_free_at = 0;
     for (const std::uint64_t number : file.dirty) {
-      const auto at = file.pages.find(number);
-      if (at == file.pages.end()) continue;
-      at->second.in_sync = false;
-      if (at->second.has_middle) {
+      Page* const at = file.pages.find(number);
+      if (!at) continue;
+      at->in_sync = false;
+      if (at->has_middle) {
         // The sync may have reached the medium before the process died.
         if (decisions_.choose(Site::disk_crash, 2) == 0) {
-          recycle(std::move(at->second.base));
-          at->second.base = std::move(at->second.middle);
+          recycle(std::move(at->base));
+          at->base = std::move(at->middle);
         } else {
-          recycle(std::move(at->second.middle));
+          recycle(std::move(at->middle));
         }
-        at->second.has_middle = false;
+        at->has_middle = false;
       }
     }
   }
@@ -639,8 +626,9 @@ std::pair<FileId, std::uint64_t> SimDisk::any_stored_page(FileKind kind) {
   std::vector<std::pair<FileId, std::uint64_t>> candidates;
   for (const auto& [id, file] : files_) {
     if (id.kind != kind) continue;
-    for (const auto& [number, page] : file.pages)
+    file.pages.each([&](std::uint64_t number, const Page& page) {
       if (page.current && !page.dirty && number * page_size < file.size) candidates.emplace_back(id, number);
+    });
   }
   if (candidates.empty()) return {};
   return candidates[decisions_.choose(Site::disk_fault, candidates.size())];
@@ -656,25 +644,26 @@ bool SimDisk::flip_bit(FileKind kind) {
   return true;
 }
 
-bool SimDisk::flip_bit_at(FileId id, std::uint64_t offset) {
+// Null where there are only zeros.
+SimDisk::Bytes* SimDisk::stored_page(FileId id, std::uint64_t offset) {
   const auto file = files_.find(id);
-  if (file == files_.end()) return false;
-  const auto page = file->second.pages.find(offset / page_size);
-  if (page == file->second.pages.end() || !page->second.current || page->second.current.get() == &shared_zeros)
-    return false;
-  (*page->second.current)[offset % page_size] ^= std::byte{1};
+  const Page* page = file == files_.end() ? nullptr : file->second.pages.find(offset / page_size);
+  return !page || page->reads_as_zeros() ? nullptr : page->current.get();
+}
+
+bool SimDisk::flip_bit_at(FileId id, std::uint64_t offset) {
+  Bytes* page = stored_page(id, offset);
+  if (!page) return false;
+  (*page)[offset % page_size] ^= std::byte{1};
   ++stats_.flipped_bits;
   return true;
 }
 
 bool SimDisk::overwrite(FileId id, std::uint64_t offset, std::span<const std::byte> bytes) {
-  const auto file = files_.find(id);
-  if (file == files_.end()) return false;
   for (const std::byte byte : bytes) {
-    const auto page = file->second.pages.find(offset / page_size);
-    if (page == file->second.pages.end() || !page->second.current || page->second.current.get() == &shared_zeros)
-      return false;
-    (*page->second.current)[offset++ % page_size] = byte;
+    Bytes* page = stored_page(id, offset);
+    if (!page) return false;
+    (*page)[offset++ % page_size] = byte;
   }
   return true;
 }
@@ -684,13 +673,11 @@ bool SimDisk::flip_bit_held_by(const SimDisk& other) {
   for (const auto& [id, file] : files_) {
     const auto theirs = other.files_.find(id);
     if (id.kind != FileKind::object || theirs == other.files_.end()) continue;
-    for (const auto& [number, page] : file.pages) {
-      const auto twin = theirs->second.pages.find(number);
-      if (!page.current || twin == theirs->second.pages.end() || !twin->second.current ||
-          number * page_size >= file.size)
-        continue;
-      if (*page.current == *twin->second.current && *page.current != Bytes{}) candidates.emplace_back(id, number);
-    }
+    file.pages.each(0, pages_up_to(file.size), [&](std::uint64_t number, const Page& page) {
+      const Page* twin = theirs->second.pages.find(number);
+      if (!page.current || !twin || !twin->current) return;
+      if (*page.current == *twin->current && *page.current != Bytes{}) candidates.emplace_back(id, number);
+    });
   }
   if (candidates.empty()) return false;
   const auto [id, number] = candidates[decisions_.choose(Site::disk_fault, candidates.size())];
@@ -705,8 +692,10 @@ std::shared_ptr<const SimDisk::Image> SimDisk::image() const {
   for (const auto& [id, file] : files_) {
     Image::Content& content = image->files[id];
     content.size = file.size;
-    for (const auto& [number, page] : file.pages)
-      if (page.current) content.pages.emplace(number, *page.current);
+    file.pages.each([&](std::uint64_t number, const Page& page) {
+      if (page.current)
+        content.pages.emplace_back(number, page.reads_as_zeros() ? &shared_zeros : new Bytes(*page.current));
+    });
   }
   return image;
 }
@@ -727,28 +716,24 @@ void SimDisk::restore(const Image& image) {
     file.created = ++stamp_;
     file.entry_durable = true;
     file.size = file.durable_size = content.size;
-    for (const auto& [number, bytes] : content.pages) {
-      Memory memory = new_page();
-      *memory = bytes;
-      file.pages[number].current = std::move(memory);
-    }
+    for (const auto& [number, bytes] : content.pages) file.pages[number].current = copy_page(bytes);
   }
 }
 
 bool SimDisk::spoil_page(FileKind kind) {
   const auto [id, number] = any_stored_page(kind);
   if (id == FileId{}) return false;
-  files_[id].pages[number].unreadable = true;
+  files_[id].spoilt = files_[id].pages[number].unreadable = true;
   return true;
 }
 
 bool SimDisk::readable(FileId id, std::uint64_t offset, std::uint64_t length) const {
   const auto file = files_.find(id);
-  if (file == files_.end()) return true;
-  for (auto at = file->second.pages.lower_bound(offset / page_size);
-       at != file->second.pages.end() && at->first * page_size < offset + length; ++at)
-    if (at->second.unreadable) return false;
-  return true;
+  if (file == files_.end() || !file->second.spoilt) return true;
+  bool all = true;
+  file->second.pages.each(offset / page_size, pages_up_to(offset + length),
+                          [&](std::uint64_t, const Page& page) { all = all && !page.unreadable; });
+  return all;
 }
 
 std::vector<FileId> SimDisk::files() const {

@@ -28,6 +28,7 @@
 #include "core/base/time.hpp"
 #include "core/disk/disk.hpp"
 #include "sim/decision_log.hpp"
+#include "sim/page_table.hpp"
 
 namespace sd::sim {
 
@@ -113,6 +114,7 @@ class SimDisk {
  private:
   static constexpr std::size_t page_size = 4096;
   static constexpr std::size_t sector = 512;
+  static std::uint64_t pages_up_to(std::uint64_t end) { return (end + page_size - 1) / page_size; }
   using Bytes = std::array<std::byte, page_size>;
   // All pages that were written with zeros only share one, which is never written: a journal that was just made takes
   // no memory.
@@ -132,13 +134,15 @@ class SimDisk {
     bool in_sync = false;  // covered by the running sync
     bool has_middle = false;
     bool unreadable = false;  // until it is written
+    bool reads_as_zeros() const { return !current || current.get() == &shared_zeros; }
   };
   struct File {
-    std::map<std::uint64_t, Page> pages;
+    PageTable<Page> pages;
     std::vector<std::uint64_t> dirty;  // numbers of dirty pages
     std::uint64_t size = 0, durable_size = 0, sync_size = 0;
     std::uint64_t created = 0;       // stamp
     bool entry_durable = false;      // a sync_directory has covered its creation
+    bool spoilt = false;             // some page was made unreadable
     Time sync_free_at = 0;           // syncs of one file run one after the other
     std::uint32_t running_sync = 0;  // slot + 1
     std::vector<std::uint32_t> waiting_syncs;
@@ -151,7 +155,7 @@ class SimDisk {
  public:
   struct Image {
     struct Content {
-      std::map<std::uint64_t, Bytes> pages;
+      std::vector<std::pair<std::uint64_t, Memory>> pages;
       std::uint64_t size = 0;
     };
     std::map<FileId, Content> files;
@@ -170,13 +174,14 @@ class SimDisk {
   Time latency(DiskOp::Kind kind);
   void begin_effect(Slot& slot);
   Slice mixed_read(const Slot& slot, const File& file, std::uint64_t offset, std::size_t length);
-  Memory new_page();
+  Memory new_page();  // with any content
   Memory zero_page();
   Memory copy_page(const Memory& page);
   void recycle(Memory&& memory);
   void unshare(Memory& memory);
   Page& page_to_write(File& file, std::uint64_t number, bool whole);
-  Bytes& writable(File& file, std::uint64_t number, bool whole);
+  void write_page(File& file, std::uint64_t at, const std::byte* from, std::size_t length, bool whole, bool zeros);
+  Bytes* stored_page(FileId file, std::uint64_t offset);
   void drop_pages_from(File& file, std::uint64_t size);
   void zero_range(File& file, std::uint64_t begin, std::uint64_t end);
   void write_range(File& file, const DiskOp& op, const std::vector<bool>* sectors);

@@ -1,7 +1,6 @@
 // What happens next: events by time, and among equals in the order in which they were scheduled, so a run has one order
 // only.
 #pragma once
-#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -28,36 +27,34 @@ enum class EventKind : std::uint8_t {
 
 struct Event {
   Time at = 0;
-  std::uint64_t order = 0;
   std::uint32_t a = 0;
   std::uint32_t b = 0;
   std::uint32_t incarnation = 0;
   EventKind kind{};
   std::uint8_t c = 0;
 };
-static_assert(sizeof(Event) == 32);
+static_assert(sizeof(Event) == 24);
 
+// A sorted list whose end comes next. Most events are due soon after they are scheduled, so few are moved for one.
 class EventQueue {
  public:
-  void push(Event event) {
-    event.order = ++orders_;
-    heap_.push_back(event);
-    std::push_heap(heap_.begin(), heap_.end(), later);
+  void push(const Event event) {
+    events_.emplace_back();
+    auto place = events_.end() - 1;
+    for (; place != events_.begin() && place[-1].at <= event.at; --place) *place = place[-1];
+    *place = event;
   }
   Event pop() {
-    std::pop_heap(heap_.begin(), heap_.end(), later);
-    const Event event = heap_.back();
-    heap_.pop_back();
+    const Event event = events_.back();
+    events_.pop_back();
     return event;
   }
-  bool empty() const { return heap_.empty(); }
-  std::size_t size() const { return heap_.size(); }
-  Time next_at() const { return heap_.front().at; }
+  bool empty() const { return events_.empty(); }
+  std::size_t size() const { return events_.size(); }
+  Time next_at() const { return events_.back().at; }
 
  private:
-  static bool later(const Event& x, const Event& y) { return x.at != y.at ? x.at > y.at : x.order > y.order; }
-  std::vector<Event> heap_;
-  std::uint64_t orders_ = 0;
+  std::vector<Event> events_;
 };
 
 }  // namespace sd::sim

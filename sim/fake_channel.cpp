@@ -14,9 +14,7 @@ constexpr std::size_t max_record = 16u << 10;
 constexpr std::size_t most_under_way = 128u << 10;
 
 std::uint32_t checksum(std::uint8_t kind, std::string_view text) {
-  std::string all(1, static_cast<char>(kind));
-  all += text;
-  return crc32c(all.data(), all.size());
+  return crc32c(text.data(), text.size(), crc32c(&kind, 1));
 }
 
 std::uint64_t number_in(std::string_view text) {
@@ -38,13 +36,13 @@ std::string FakeChannel::introduction() const {
 }
 
 void FakeChannel::say(Kind kind, std::string_view text) {
-  std::string record;
-  Writer w(record);
+  std::string head;
+  Writer w(head);
   w.u8(static_cast<std::uint8_t>(kind));
   w.u32(static_cast<std::uint32_t>(text.size()));
   w.u32(checksum(static_cast<std::uint8_t>(kind), text));
-  w.raw(text);
-  out_.append_copy(record);
+  out_.append_copy(head);
+  out_.append_copy(text);
 }
 
 bool FakeChannel::next_record() {
@@ -57,7 +55,7 @@ bool FakeChannel::next_record() {
     return false;
   }
   if (in_end_ - in_begin_ < record_head + size) return false;
-  record_ = in_.substr(in_begin_ + record_head, size);
+  record_.assign(in_, in_begin_ + record_head, size);
   record_at_ = 0;
   in_begin_ += record_head + size;
   kind_ = static_cast<Kind>(kind);
@@ -109,14 +107,13 @@ std::size_t FakeChannel::read(std::span<std::byte> to) {
 }
 
 void FakeChannel::write(OutQueue& from) {
-  std::string text;
   while (state_ == State::open && !from.empty() && out_.size() < most_under_way) {
-    text.clear();
+    plain_.clear();
     from.peek(64, [&](std::span<const std::byte> bytes) {
-      text.append(reinterpret_cast<const char*>(bytes.data()), std::min(bytes.size(), max_record - text.size()));
+      plain_.append(reinterpret_cast<const char*>(bytes.data()), std::min(bytes.size(), max_record - plain_.size()));
     });
-    from.consume(text.size());
-    say(Kind::data, text);
+    from.consume(plain_.size());
+    say(Kind::data, plain_);
   }
 }
 

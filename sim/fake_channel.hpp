@@ -58,6 +58,7 @@ class FakeChannel {
   Kind kind_{};
   std::string record_;  // the last one, from `record_at_` on not read yet
   std::size_t record_at_ = 0;
+  std::string plain_;  // of the record that is being made; kept for its memory
 };
 
 }  // namespace sd::sim

@@ -57,7 +57,7 @@ void Faults::schedule_next() {
   // Troubles come in clusters: the second one before the first is dealt with.
   const bool soon = choose(3) == 0;
   const Time at = world_.now + 1 + choose(soon ? world_.config.fault_gap / 5 : 2 * world_.config.fault_gap);
-  if (at < until_) world_.events.push({at, 0, next_fault, 0, 0, EventKind::fault, 0});
+  if (at < until_) world_.events.push({at, next_fault, 0, 0, EventKind::fault, 0});
 }
 
 bool Faults::any_active(FaultSet classes) const {
@@ -73,7 +73,7 @@ void Faults::keep(FaultClass kind, std::uint32_t targets, std::uint32_t other, T
   while (slot < active_.size() && active_[slot].used) ++slot;
   if (slot == active_.size()) active_.emplace_back();
   active_[slot] = {kind, targets, other, true};
-  world_.events.push({world_.now + length, 0, slot, 0, 0, EventKind::fault, 0});
+  world_.events.push({world_.now + length, slot, 0, 0, EventKind::fault, 0});
 }
 
 void Faults::on_event(const Event& event) {

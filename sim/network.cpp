@@ -27,7 +27,7 @@ MachineId Network::add_machine() {
 }
 
 void Network::schedule(EventKind kind, Time at, std::uint32_t connection, unsigned c) {
-  events_.push({at, 0, connection, connections_[connection]->serial, 0, kind, static_cast<std::uint8_t>(c)});
+  events_.push({at, connection, connections_[connection]->serial, 0, kind, static_cast<std::uint8_t>(c)});
 }
 
 Time Network::latency(MachineId from, MachineId to) {

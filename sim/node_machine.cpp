@@ -121,7 +121,7 @@ void NodeMachine::arm_crash(std::uint32_t effects, bool power) {
   crash_armed_ = true;
   crash_power_ = power;
   crash_in_ = effects;
-  world_.events.push({now() + milliseconds(50), 0, id_, crash_marker, incarnation_, EventKind::node_tick, 0});
+  world_.events.push({now() + milliseconds(50), id_, crash_marker, incarnation_, EventKind::node_tick, 0});
 }
 
 void NodeMachine::crash_if_armed() {
@@ -229,7 +229,7 @@ void NodeMachine::on_disk_done(const Event& event) {
     held_.push_back(std::move(done));
     if (tick_at_ != paused_until_) {
       tick_at_ = paused_until_;
-      world_.events.push({tick_at_, 0, id_, 0, incarnation_, EventKind::node_tick, 0});
+      world_.events.push({tick_at_, id_, 0, incarnation_, EventKind::node_tick, 0});
     }
     return;
   }
@@ -321,7 +321,7 @@ bool NodeMachine::start_all(std::vector<DiskOp>& ops) {
     if (world_.tracing()) world_.trace(name_, "disk " + describe(op));
     world_.hash.fold(op.offset ^ op.file.id << 8 ^ static_cast<std::uint64_t>(op.kind) << 60);
     const auto started = disk.start(now(), std::move(op));
-    world_.events.push({started.done_at, 0, id_, started.slot, incarnation_, EventKind::disk_done, 0});
+    world_.events.push({started.done_at, id_, started.slot, incarnation_, EventKind::disk_done, 0});
   }
   return true;
 }
@@ -384,7 +384,7 @@ void NodeMachine::schedule_tick() {
   const Time at = std::max(wanted, now() + timer_resolution);
   if (at >= tick_at_) return;
   tick_at_ = at;
-  world_.events.push({at, 0, id_, 0, incarnation_, EventKind::node_tick, 0});
+  world_.events.push({at, id_, 0, incarnation_, EventKind::node_tick, 0});
 }
 
 // By the kind of the call.
@@ -413,7 +413,7 @@ void NodeMachine::after_step(unsigned kind) {
   if (!node_->fatal().empty()) {
     world_.checkers->on_fatal(*this);
     die(false);
-    world_.events.push({now() + restart_after, 0, id_, 1, 0, EventKind::fault, 0});  // as a service manager would
+    world_.events.push({now() + restart_after, id_, 1, 0, EventKind::fault, 0});  // as a service manager would
     return;
   }
   if (stopping_ && node_->stopped()) {

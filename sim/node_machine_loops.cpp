@@ -18,7 +18,7 @@ void NodeMachine::wake(std::uint8_t number, Time from) {
   if (from >= loop.wanted_at) return;
   loop.wanted_at = from;
   loop.turn_at = from + delay(world_.decisions);
-  world_.events.push({loop.turn_at, 0, id_, number, incarnation_, EventKind::loop, turn});
+  world_.events.push({loop.turn_at, id_, number, incarnation_, EventKind::loop, turn});
 }
 
 void NodeMachine::send(LoopOrder&& order) {
@@ -45,7 +45,7 @@ void NodeMachine::on_loop(const Event& event) {
     return paused_until_ > now() ? wake(number, paused_until_) : take_turn(number);
   }
   if (paused_until_ > now())
-    return world_.events.push({paused_until_, 0, id_, number, incarnation_, EventKind::loop, report});
+    return world_.events.push({paused_until_, id_, number, incarnation_, EventKind::loop, report});
   node_->on_reports(local(now()), loop.reports.front(), effects_);
   loop.reports.pop_front();
   after_step(15);
@@ -66,7 +66,7 @@ void NodeMachine::take_turn(std::uint8_t number) {
   if (!start_all(effects.disk)) return;
   if (!effects.reports.empty()) {
     loop.reports.push_back(std::move(effects.reports));
-    world_.events.push({now() + delay(d), 0, id_, number, incarnation_, EventKind::loop, report});
+    world_.events.push({now() + delay(d), id_, number, incarnation_, EventKind::loop, report});
   }
   wake(number, left > 0 ? now() : true_time(loop.machine.next_deadline()));
 }

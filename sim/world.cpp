@@ -180,8 +180,7 @@ bool World::clean() const {
   if (!all_up()) return false;
   for (const auto& machine : nodes) {
     // A request may outlive its guest; copies are compared at rest.
-    if (machine->node()->state().epochs.size() != 1 || machine->node()->status(machine->local_time()).requests > 0)
-      return false;
+    if (machine->node()->state().epochs.size() != 1 || machine->standing().requests > 0) return false;
   }
   return true;
 }
@@ -213,7 +212,7 @@ bool World::all_up() const {
   for (const auto& [id, member] : nodes.front()->node()->state().members) up += member.up;
   if (up != config.nodes) return false;
   for (const auto& machine : nodes)
-    if (!machine->node()->status(machine->local_time()).serving) return false;
+    if (!machine->standing().serving) return false;
   return true;
 }
 
@@ -267,7 +266,7 @@ void World::enter(Phase phase, Time limit) {
 }
 
 void World::on_phase() {
-  events.push({now + poll, 0, 0, 0, 0, EventKind::phase, 0});
+  events.push({now + poll, 0, 0, 0, EventKind::phase, 0});
   static constexpr std::string_view late[] = {"the cluster is not ready in time",
                                               "",
                                               "",
@@ -406,7 +405,7 @@ void World::dispatch(const Event& event) {
       break;
     case EventKind::space:
       for (auto& node : nodes) node->tell_space();
-      events.push({now + seconds(1), 0, 0, 0, 0, EventKind::space, 0});
+      events.push({now + seconds(1), 0, 0, 0, EventKind::space, 0});
       break;
     case EventKind::phase: on_phase(); break;
     default: network.handle(event, now); break;
@@ -416,7 +415,7 @@ void World::dispatch(const Event& event) {
 void World::check_copies() {
   const cluster::State state = nodes[0]->node()->state();
   std::vector<NodeId> ids;
-  for (const auto& machine : nodes) ids.push_back(machine->node()->status(machine->local_time()).id);
+  for (const auto& machine : nodes) ids.push_back(machine->standing().id);
   for (const auto& machine : nodes) machine->die(false);
   const std::string trouble = compare_copies(*this, state, ids);
   if (!trouble.empty()) fail(Violation::Class::safety, trouble);
@@ -430,11 +429,11 @@ Report World::run() {
 
 void World::begin(bool scripted) {
   for (std::uint32_t i = 0; i < config.nodes; ++i)
-    events.push({1 + (i < config.starts.size() ? config.starts[i] : 0), 0, i, 1, 0, EventKind::fault, 0});
+    events.push({1 + (i < config.starts.size() ? config.starts[i] : 0), i, 1, 0, EventKind::fault, 0});
   admin->start();
   enter(Phase::setup, setup_limit);
-  if (!scripted) events.push({poll, 0, 0, 0, 0, EventKind::phase, 0});
-  events.push({seconds(1), 0, 0, 0, 0, EventKind::space, 0});
+  if (!scripted) events.push({poll, 0, 0, 0, EventKind::phase, 0});
+  events.push({seconds(1), 0, 0, 0, EventKind::space, 0});
 }
 
 void World::step() {

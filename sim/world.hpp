@@ -87,7 +87,7 @@ class World {
   void trace(std::string_view lane, const std::string& text) {
     if (sink_) sink_->line(now, lane, text);
   }
-  void wake_client(MachineId machine, Time at) { events.push({at, 0, machine, 0, 0, EventKind::client_timer, 0}); }
+  void wake_client(MachineId machine, Time at) { events.push({at, machine, 0, 0, EventKind::client_timer, 0}); }
   void all_lost_power();  // tells the models
   void member_died();     // likewise, if what it alone remembered may have been the last of it
   // Every node runs, knows the same configuration, serves, and no object lacks a copy.

@@ -15,6 +15,7 @@
 #include <random>
 
 #include "apps/dog/client.hpp"
+#include "core/base/add_bytes.hpp"
 #include "core/base/codec.hpp"
 #include "core/http/digest.hpp"
 #include "core/http/text.hpp"
@@ -88,7 +89,7 @@ void make_directory(const fs::path& path) {
 
 std::string exclusive_or(std::string bytes, std::string_view other) {
   const std::size_t both = std::min(bytes.size(), other.size());
-  for (std::size_t i = 0; i < both; ++i) bytes[i] = static_cast<char>(bytes[i] ^ other[i]);
+  add_bytes(reinterpret_cast<std::byte*>(bytes.data()), reinterpret_cast<const std::byte*>(other.data()), both);
   return bytes;
 }
 

@@ -40,18 +40,10 @@ constexpr int connect_timeout_ms = 5000;
 
 // Whether it may leave something changed. Of those that only ask nothing can take effect late.
 bool changes(const client::SdRequest& request) {
-  return std::visit(
-      []<typename T>(const T&) {
-        using namespace client;
-        return !(std::is_same_v<T, ClusterStatus> || std::is_same_v<T, VdiList> || std::is_same_v<T, VdiRead> ||
-                 std::is_same_v<T, NodeDetail> || std::is_same_v<T, ClusterCheck> || std::is_same_v<T, NodeRecovery> ||
-                 std::is_same_v<T, DiskUsers> || std::is_same_v<T, VdiCheck> || std::is_same_v<T, VdiMap> ||
-                 std::is_same_v<T, VdiSources> || std::is_same_v<T, VdiTree> || std::is_same_v<T, VdiTrack> ||
-                 std::is_same_v<T, VdiAttributes> || std::is_same_v<T, StoredObjects> ||
-                 std::is_same_v<T, DiskTraffic> || std::is_same_v<T, DiskCacheHits> || std::is_same_v<T, GetLogLevel> ||
-                 std::is_same_v<T, NodeDisks> || std::is_same_v<T, EntryCheck> || std::is_same_v<T, EntryTrack>);
-      },
-      request);
+  using namespace client;
+  return !request.is<ClusterStatus, VdiList, VdiRead, NodeDetail, ClusterCheck, NodeRecovery, client::DiskUsers,
+                     VdiCheck, VdiMap, VdiSources, VdiTree, VdiTrack, VdiAttributes, StoredObjects, DiskTraffic,
+                     DiskCacheHits, GetLogLevel, NodeDisks, EntryCheck, EntryTrack>();
 }
 
 std::vector<runtime::HostPort> endpoints_of(const Options& options) {

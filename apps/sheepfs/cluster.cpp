@@ -63,7 +63,7 @@ std::expected<client::ResponseResult, int> Cluster::call(const client::SdRequest
       next_ = (next_ + 1) % nodes_.size();
       repeated = sent_;
       if (++silent % nodes_.size() != 0) continue;
-    } else if (repeated && *error == SdError::vdi_exist && std::holds_alternative<client::VdiCreate>(request)) {
+    } else if (repeated && *error == SdError::vdi_exist && request.is<client::VdiCreate>()) {
       return client::Success{};  // the first request was carried out, though its answer was lost
     }
     const bool may_pass = !error || *error == SdError::again;

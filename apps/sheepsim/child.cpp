@@ -1,13 +1,16 @@
 #include "child.hpp"
 
 #include <fcntl.h>
+#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <climits>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -61,8 +64,21 @@ void write_all(int fd, const std::string& text) {
   }
 }
 
+// What one seed frees the next one takes, and huge pages spare the processor its walks through page tables.
+void keep_heap() {
+#ifndef SD_SANITIZES_ADDRESS  // which has a heap of its own
+  constexpr std::size_t most = 512u << 20, page = 4096;
+  ::mallopt(M_MMAP_MAX, 0);
+  ::mallopt(M_TRIM_THRESHOLD, INT_MAX);
+  void* const heap = std::aligned_alloc(page, most);
+  if (heap) ::madvise(heap, most, MADV_HUGEPAGE);
+  std::free(heap);
+#endif
+}
+
 [[noreturn]] void child(std::uint64_t first, std::uint64_t end, const BatchOptions& options, int results, int errors) {
   ::dup2(errors, 2);
+  keep_heap();
   if (options.bug != SimBug::count) plant(options.bug);
   for (std::uint64_t seed = first; seed < end; ++seed) {
     const itimerval limit{{}, {options.seconds_per_seed, 0}};

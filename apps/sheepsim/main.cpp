@@ -19,8 +19,7 @@
 #include "seed_hashes.hpp"
 #include "shrink.hpp"
 #include "sim/data_plane.hpp"
-#include "sim/figure8.hpp"
-#include "sim/reconfiguration.hpp"
+#include "sim/raft_scripts.hpp"
 #include "sim/recorded_history.hpp"
 #include "trace_page.hpp"
 
@@ -204,8 +203,8 @@ std::uint64_t seeds_to_catch(std::uint64_t first, std::uint64_t last, BatchOptio
 
 // A bug that runs of whole clusters cannot reach is looked for by a script, which must notice it and nothing else.
 bool try_script(const SimBugInfo& bug) {
-  std::string (*script)() = bug.id == SimBug::raft_commit_old_term ? figure8
-                            : bug.id == SimBug::raft_config_early  ? early_reconfiguration
+  std::string (*script)() = bug.id == SimBug::raft_commit_old_term ? raft::figure8
+                            : bug.id == SimBug::raft_config_early  ? raft::early_reconfiguration
                                                                    : nullptr;
   if (!script || !script().empty()) return false;
   plant(bug.id);

@@ -274,7 +274,7 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
   }
 }
 
-std::string Collector::check_state() const {
+std::string_view Collector::check_state() const {
   if (running_ && next_ > waiting_.size()) return "the collector looks at what it has found only";
   if (candidates_.size() > max_candidates) return "only so many candidates are looked at";
   if (!running_ && !candidates_.empty()) return "outside of a pass nothing is a candidate";

@@ -51,7 +51,7 @@ class Collector {
   }
   const CollectorStats& stats() const { return stats_; }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   static constexpr std::uint32_t page_entries = limits::block_size / limits::index_entry_size;

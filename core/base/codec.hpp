@@ -33,6 +33,16 @@ constexpr T swap_unless(T value, std::endian order) {
     return static_cast<T>(__builtin_bswap64(value));
 }
 
+// As `append` of a string, which would call memcpy for a few bytes.
+template <WireInteger T>
+[[gnu::noinline]] void append_bytes_of(std::string& out, T value) {
+  const std::size_t at = out.size();
+  out.resize_and_overwrite(at + sizeof value, [&](char* bytes, std::size_t) {
+    std::memcpy(bytes + at, &value, sizeof value);
+    return at + sizeof value;
+  });
+}
+
 // Appends to a string that the caller owns and may reuse.
 template <std::endian Order>
 class BasicWriter {
@@ -41,8 +51,7 @@ class BasicWriter {
 
   template <WireInteger T>
   void put(T value) {
-    value = swap_unless(value, Order);
-    out_.append(reinterpret_cast<const char*>(&value), sizeof value);
+    append_bytes_of(out_, swap_unless(value, Order));
   }
   void u8(std::uint8_t v) { put(v); }
   void u16(std::uint16_t v) { put(v); }
@@ -70,8 +79,9 @@ class BasicReader {
 
   template <WireInteger T>
   T get() {
-    T value{};
-    if (!take(sizeof value)) return value;
+    if (!take(sizeof(T))) [[unlikely]]
+      return 0;
+    T value;
     std::memcpy(&value, in_.data() + at_ - sizeof value, sizeof value);
     return swap_unless(value, Order);
   }

@@ -8,6 +8,7 @@
 //
 // What a later level of the formats brings asks for it: `if (f.level >= 2) f(r.more);` (core/base/level.hpp).
 #pragma once
+#include <array>
 #include <map>
 #include <string>
 #include <type_traits>
@@ -21,34 +22,43 @@
 
 namespace sd {
 
+// Integers are gathered, and reach the Writer together: all of them when this object ends.
 class FieldWriter {
  public:
   FieldWriter(Writer& w, Level at) : level(at), w_(w) {}
+  FieldWriter(const FieldWriter&) = delete;
+  ~FieldWriter() { flush(); }
   const Level level;
   void operator()(const auto&... values) { (one(values), ...); }
   // An enumeration whose last value is `last`.
   template <typename E>
   void choice(const E& value, E) {
-    w_.u8(static_cast<std::uint8_t>(value));
+    one(static_cast<std::uint8_t>(value));
   }
   // A count, then the entries; at most `max` of them.
   void list(const auto& values, std::size_t) {
-    w_.u32(static_cast<std::uint32_t>(values.size()));
+    one(static_cast<std::uint32_t>(values.size()));
     for (const auto& value : values) one(value);
   }
   // Entries that know their own key.
   template <typename K, typename V>
   void values(const std::map<K, V>& map, std::size_t, K V::*) {
-    w_.u32(static_cast<std::uint32_t>(map.size()));
+    one(static_cast<std::uint32_t>(map.size()));
     for (const auto& [key, value] : map) one(value);
   }
   template <typename K, typename V>
   void map(const std::map<K, V>& map, std::size_t) {
-    w_.u32(static_cast<std::uint32_t>(map.size()));
+    one(static_cast<std::uint32_t>(map.size()));
     for (const auto& [key, value] : map) (*this)(key, value);
   }
-  void text(const std::string& text, std::size_t) { w_.string(text); }
-  void rest(const std::string& bytes) { w_.raw(bytes); }
+  void text(const std::string& text, std::size_t) {
+    one(static_cast<std::uint32_t>(text.size()));
+    rest(text);
+  }
+  void rest(const std::string& bytes) {
+    flush();
+    w_.raw(bytes);
+  }
   // The last field of a record that stands alone; left out if it is as usual.
   void last(const auto& value, const auto& usual) {
     if (value != usual) one(value);
@@ -58,13 +68,21 @@ class FieldWriter {
  private:
   template <WireInteger T>
   void one(T value) {
-    w_.put(value);
+    if (sizeof value > gathered_.size() - used_) [[unlikely]]
+      flush();
+    const std::size_t at = used_;
+    value = swap_unless(value, std::endian::little);
+    std::memcpy(gathered_.data() + at, &value, sizeof value);
+    used_ = at + sizeof value;
   }
-  void one(bool value) { w_.boolean(value); }
-  void one(const Oid& oid) { w_.u64(oid.value); }
+  void one(bool value) { one<std::uint8_t>(value); }
+  void one(const Oid& oid) { one(oid.value); }
   void one(const Origin& origin) { (*this)(origin.gateway, origin.number); }
-  void one(const Version& version) { put(w_, version); }
-  void one(const Endpoint& endpoint) { put(w_, endpoint); }
+  void one(const Version& version) { (*this)(version.generation, version.sequence); }
+  void one(const Endpoint& endpoint) {
+    flush();
+    put(w_, endpoint);
+  }
   template <typename A, typename B>
   void one(const std::pair<A, B>& pair) {
     (*this)(pair.first, pair.second);
@@ -74,7 +92,11 @@ class FieldWriter {
   void one(const Record& record) {
     Record::fields(record, *this);
   }
+  [[gnu::noinline]] void flush() { w_.raw({gathered_.data(), std::exchange(used_, 0)}); }
+
   Writer& w_;
+  std::size_t used_ = 0;
+  std::array<char, 256> gathered_;
 };
 
 class FieldReader {

@@ -43,8 +43,8 @@ class FormatList {
   void demand(bool) {}
 
   // Of every alternative, a line each.
-  template <typename... Records>
-  static std::string of(const std::variant<Records...>&, Level level) {
+  template <template <typename...> class List, typename... Records>
+  static std::string of(const List<Records...>&, Level level) {
     std::string lines;
     std::size_t index = 0;
     ((lines += std::to_string(index++) + ":" + of_record<Records>(level) + "\n"), ...);

@@ -1,6 +1,7 @@
 // Names of things: nodes, virtual disks, objects, versions. Plain values, totally ordered, with no padding.
 #pragma once
 #include <array>
+#include <bit>
 #include <compare>
 #include <cstdint>
 #include <string>
@@ -119,7 +120,16 @@ struct Endpoint {
 
   static Endpoint v4(std::uint8_t a, std::uint8_t b, std::uint8_t c, std::uint8_t d, std::uint16_t port);
   bool is_v4() const;
-  friend constexpr auto operator<=>(const Endpoint&, const Endpoint&) = default;
+  friend constexpr bool operator==(const Endpoint&, const Endpoint&) = default;
+  // By the bytes of the address, then by the port. Every message is looked up by it, so it calls no memcmp.
+  friend constexpr std::strong_ordering operator<=>(const Endpoint& a, const Endpoint& b) {
+    using Halves = std::array<std::uint64_t, 2>;
+    const auto x = std::bit_cast<Halves>(a.address), y = std::bit_cast<Halves>(b.address);
+    const std::size_t half = x[0] == y[0];
+    if (x[half] == y[half]) return a.port <=> b.port;
+    return std::endian::native == std::endian::big ? x[half] <=> y[half]
+                                                   : std::byteswap(x[half]) <=> std::byteswap(y[half]);
+  }
 };
 
 // "10.0.0.1:7000" or "[fe80::1]:7000", in the one form that RFC 5952 gives each address.

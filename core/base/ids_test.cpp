@@ -90,5 +90,16 @@ TEST(FirstVid, DependsOnTheNameAlone) {
   EXPECT_NE(first_vid_for("a"), first_vid_for("b"));
 }
 
+TEST(Endpoint, IsOrderedByTheBytesOfItsAddressAndThenByItsPort) {
+  for (std::size_t byte = 0; byte < 16; ++byte) {
+    Endpoint low{{}, 9}, high{{}, 1};
+    high.address[byte] = 1;
+    for (std::size_t later = byte + 1; later < 16; ++later) low.address[later] = 0xff;
+    EXPECT_TRUE(low < high && high > low) << byte;
+    EXPECT_TRUE(low <=> low == 0) << byte;
+    EXPECT_TRUE((high < Endpoint{high.address, 2})) << byte;
+  }
+}
+
 }  // namespace ids_test
 }  // namespace sd

@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -14,7 +15,8 @@ namespace sd {
 template <typename T>
 class SlotTable {
  public:
-  std::uint64_t insert(T value) {
+  template <typename Value = T>
+  std::uint64_t insert(Value&& value) {
     if (free_.empty()) {
       free_.push_back(static_cast<std::uint32_t>(slots_.size()));
       slots_.emplace_back();
@@ -22,7 +24,7 @@ class SlotTable {
     const std::uint32_t index = free_.back();
     free_.pop_back();
     Slot& slot = slots_[index];
-    slot.value = std::move(value);
+    slot.value = std::forward<Value>(value);
     slot.live = true;
     ++live_;
     return id_of(index, next(slot.use));
@@ -37,14 +39,21 @@ class SlotTable {
   }
   // Frees the slot and hands out what was in it; nothing when the id is not in use.
   std::optional<T> take(std::uint64_t id) {
-    if (!find(id)) return std::nullopt;
-    const std::uint32_t index = static_cast<std::uint32_t>(id);
-    slots_[index].live = false;
-    free_.push_back(index);
-    --live_;
-    return std::exchange(slots_[index].value, T{});
+    T* const value = find(id);
+    if (!value) return std::nullopt;
+    std::optional<T> taken(std::move(*value));
+    erase(id);
+    return taken;
   }
-  void erase(std::uint64_t id) { take(id); }
+  void erase(std::uint64_t id) {
+    Slot* const slot = slot_of(slots_, id);
+    if (!slot) return;
+    slot->live = false;
+    --live_;
+    std::destroy_at(&slot->value);  // in place: the values are large
+    std::construct_at(&slot->value);
+    free_.push_back(static_cast<std::uint32_t>(id));
+  }
   // Another number for the same thing, so that answers to the old one are ignored.
   std::uint64_t renumber(std::uint64_t id) {
     const std::uint32_t index = static_cast<std::uint32_t>(id);

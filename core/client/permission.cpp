@@ -1,35 +1,28 @@
 #include "core/client/permission.hpp"
 
-#include <type_traits>
-
 namespace sd::client {
 
 namespace {
 
-template <typename T, typename... Others>
-inline constexpr bool is_one_of = (std::is_same_v<T, Others> || ...);
-
 template <typename T>
 inline constexpr bool only_observes =
-    is_one_of<T, GetVdiInfo, ReadVdis, GetNodeList, StatSheep, StatCluster, GetStoreList, GetClusterInfo, GetRecovery,
-              GetCacheInfo, MdInfo, GetLogLevel, Stat, ClusterStatus, VdiList, NodeDetail, ClusterCheck, NodeRecovery,
-              SecurityStatus, VdiGrants, DiskUsers, StoredObjects, VdiTrack, EntryTrack, DiskTraffic, DiskCacheHits,
-              VdiTree, VdiAttributes, NodeDisks, UpgradeStatus>;
+    among<T, GetVdiInfo, ReadVdis, GetNodeList, StatSheep, StatCluster, GetStoreList, GetClusterInfo, GetRecovery,
+          GetCacheInfo, MdInfo, GetLogLevel, Stat, ClusterStatus, VdiList, NodeDetail, ClusterCheck, NodeRecovery,
+          SecurityStatus, VdiGrants, DiskUsers, StoredObjects, VdiTrack, EntryTrack, DiskTraffic, DiskCacheHits,
+          VdiTree, VdiAttributes, NodeDisks, UpgradeStatus>;
 
 }  // namespace
 
 Need need_of(const SdRequest& request) {
-  return std::visit(
-      []<typename T>(const T& body) {
-        Need need;
-        if constexpr (only_observes<T>) need.operation = access::Operation::observe;
-        if constexpr (is_one_of<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList>) need.use = access::Use::read;
-        if constexpr (is_one_of<T, VdiWrite, VdiDiscard>) need.use = access::Use::write;
-        if constexpr (is_one_of<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiWrite, VdiDiscard>)
-          need.disk = &body.name;
-        return need;
-      },
-      request);
+  return request.visit([]<typename T>(const T& body) {
+    Need need;
+    if constexpr (only_observes<T>) need.operation = access::Operation::observe;
+    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList>) need.use = access::Use::read;
+    if constexpr (among<T, VdiWrite, VdiDiscard>) need.use = access::Use::write;
+    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiWrite, VdiDiscard>)
+      need.disk = &body.name;
+    return need;
+  });
 }
 
 std::string why_forbidden(const SdRequest& request, const access::Principal& who, const Backend& backend) {

@@ -99,21 +99,19 @@ std::string encode_request(const RequestHeader& header, const SdRequest& request
   std::string out;
   Writer writer(out);
   bincode::encode(header, writer);
-  std::visit(
-      [&]<typename T>(const T& body) {
-        if constexpr (std::is_same_v<T, Unsupported>)
-          writer.u32(body.variant);
-        else
-          writer.u32(T::number);
-        bincode::encode(body, writer);
-        if constexpr (carries_data<const T>) {
-          out.reserve(out.size() + 8 + total_size(body.data) + data.size());
-          writer.u64(total_size(body.data) + data.size());
-          for (const Slice& slice : body.data) writer.bytes(slice.bytes());
-          writer.raw(data);
-        }
-      },
-      request);
+  request.visit([&]<typename T>(const T& body) {
+    if constexpr (std::is_same_v<T, Unsupported>)
+      writer.u32(body.variant);
+    else
+      writer.u32(T::number);
+    bincode::encode(body, writer);
+    if constexpr (carries_data<const T>) {
+      out.reserve(out.size() + 8 + total_size(body.data) + data.size());
+      writer.u64(total_size(body.data) + data.size());
+      for (const Slice& slice : body.data) writer.bytes(slice.bytes());
+      writer.raw(data);
+    }
+  });
   return out;
 }
 
@@ -128,16 +126,14 @@ std::string frame(std::string_view body) {
 namespace {
 
 // Calls f with a value-initialised request of this variant number; false if there is none.
-template <typename F, std::size_t... I>
-bool with_variant(std::uint32_t number, F&& f, std::index_sequence<I...>) {
-  return ((std::variant_alternative_t<I, SdRequest>::number == number &&
-           (f(std::variant_alternative_t<I, SdRequest>{}), true)) ||
-          ...);
-}
-template <typename F>
-bool with_variant(std::uint32_t number, F&& f) {
-  if (number == Unsupported::number) return false;
-  return with_variant(number, std::forward<F>(f), std::make_index_sequence<std::variant_size_v<SdRequest>>{});
+bool with_variant(std::uint32_t number, auto&& f) {
+  bool known = false;
+  SdRequest::each_type([&]<typename T> {
+    if (T::number != number || number == Unsupported::number) return;
+    known = true;
+    f(T{});
+  });
+  return known;
 }
 
 }  // namespace

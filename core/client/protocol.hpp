@@ -18,6 +18,7 @@
 
 #include "core/base/ids.hpp"
 #include "core/base/limits.hpp"
+#include "core/base/one_of.hpp"
 #include "core/base/payload.hpp"
 #include "core/base/status.hpp"
 #include "core/client/bincode.hpp"
@@ -524,17 +525,18 @@ using UpgradeStatus = Plain<1110>;    // -> Data(UpgradeReport)
 using UpgradeFinalize = Plain<1111>;  // -> Success; the cluster is at the highest level that all its nodes can do
 using DiskCacheHits = Plain<1120>;    // -> Data(CacheHitList): of the disks that the asked node owns
 
-using SdRequest = std::variant<
-    Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi, GetVdiInfo,
-    ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster, GetStoreList, Snapshot,
-    Cleanup, KillNode, GetClusterInfo, AlterClusterCopy, AlterVdiCopy, EnableRecover, DisableRecover, CompleteRecovery,
-    GetRecovery, SetRecovery, FlushDelCache, DeleteCache, GetCacheInfo, CachePurge, MdInfo, MdPlug, MdUnplug, Reweight,
-    GetLogLevel, SetLogLevel, Stat, ClusterStatus, VdiList, VdiRead, VdiWrite, VdiFlush, NodeDetail, ClusterCheck,
-    VdiCreate, VdiDelete, VdiDiscard, VdiResize, NodeDrain, GraceTime, RecoverForce, NodeRecovery, SetThrottle,
-    VdiCheck, VdiAlterCopy, ClusterAlterCopy, VdiLock, VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack,
-    DiskTraffic, NodeStop, VdiSnapshot, VdiClone, VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure,
-    SecurityStatus, VdiGrant, VdiGrants, VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks,
-    NodeDiskChange, UpgradeStatus, UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack>;
+using SdRequest =
+    OneOf<Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi,
+          GetVdiInfo, ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster,
+          GetStoreList, Snapshot, Cleanup, KillNode, GetClusterInfo, AlterClusterCopy, AlterVdiCopy, EnableRecover,
+          DisableRecover, CompleteRecovery, GetRecovery, SetRecovery, FlushDelCache, DeleteCache, GetCacheInfo,
+          CachePurge, MdInfo, MdPlug, MdUnplug, Reweight, GetLogLevel, SetLogLevel, Stat, ClusterStatus, VdiList,
+          VdiRead, VdiWrite, VdiFlush, NodeDetail, ClusterCheck, VdiCreate, VdiDelete, VdiDiscard, VdiResize, NodeDrain,
+          GraceTime, RecoverForce, NodeRecovery, SetThrottle, VdiCheck, VdiAlterCopy, ClusterAlterCopy, VdiLock,
+          VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack, DiskTraffic, NodeStop, VdiSnapshot, VdiClone,
+          VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
+          VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
+          UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

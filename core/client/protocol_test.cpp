@@ -63,17 +63,14 @@ struct Fill {
   }
 };
 
-template <std::size_t I = 0>
 void for_each_request(BufferPool& pool, auto&& f) {
-  if constexpr (I < std::variant_size_v<SdRequest>) {
-    using T = std::variant_alternative_t<I, SdRequest>;
+  SdRequest::each_type([&]<typename T> {
     T request{};
     Fill fill;
     T::fields(request, [&](auto&... field) { (fill(field), ...); });
     if constexpr (carries_data<T>) request.data = {pool.copy_of("some "), pool.copy_of("data")};
     if constexpr (!std::is_same_v<T, Unsupported>) f(SdRequest(std::move(request)));
-    for_each_request<I + 1>(pool, f);
-  }
+  });
 }
 
 TEST(ClientProtocol, RequestsHaveTheReferencesBytes) {
@@ -141,7 +138,7 @@ TEST(ClientProtocol, EveryRequestComesBackAsItWas) {
     EXPECT_EQ(decoded->request.index(), request.index());
     EXPECT_EQ(encode_request(decoded->header, decoded->request), body);
   });
-  EXPECT_EQ(count, std::variant_size_v<SdRequest> - 1);
+  EXPECT_EQ(count, SdRequest::count - 1);
 }
 
 TEST(ClientProtocol, NoRequestSurvivesBeingCutOrExtended) {
@@ -161,8 +158,8 @@ TEST(ClientProtocol, UnknownAndInternalVariantsAreToldApartFromMalformedOnes) {
     Writer(body).u32(number);
     const auto decoded = decode_whole(body + "whatever follows", pool);
     ASSERT_TRUE(decoded) << number;
-    ASSERT_TRUE(std::holds_alternative<Unsupported>(decoded->request)) << number;
-    EXPECT_EQ(std::get<Unsupported>(decoded->request).variant, number);
+    ASSERT_TRUE(decoded->request.is<Unsupported>()) << number;
+    EXPECT_EQ(decoded->request.get_if<Unsupported>()->variant, number);
   }
 }
 

@@ -54,14 +54,12 @@ void perform(Call& call, Session::Request& request) {
     return call.fail(SdError::ver_mismatch, "this daemon speaks protocol versions up to 16; update it");
   if (request.malformed) return call.fail(SdError::invalid_parms, "the request is malformed");
   Families families(call);
-  std::visit(
-      [&]<typename T>(T& body) {
-        if (T::number >= first_own_variant && !call.own() && !std::is_same_v<T, Unsupported>)
-          call.fail(SdError::no_support, {});
-        else
-          families.on(body);
-      },
-      request.request);
+  request.request.visit([&]<typename T>(T& body) {
+    if (T::number >= first_own_variant && !call.own() && !std::is_same_v<T, Unsupported>)
+      call.fail(SdError::no_support, {});
+    else
+      families.on(body);
+  });
 }
 
 }  // namespace sd::client

@@ -13,7 +13,7 @@ void encode(const Command& command, std::string& out) {
   w.u64(command.proposer);
   w.u64(command.proposer_incarnation);
   w.u64(command.number);
-  std::visit([&](const auto& body) { write_fields(w, body); }, command.body);
+  command.body.visit([&](const auto& body) { write_fields(w, body); });
 }
 
 std::optional<Command> decode_command(std::string_view bytes) {
@@ -23,8 +23,8 @@ std::optional<Command> decode_command(std::string_view bytes) {
   command.proposer = r.u64();
   command.proposer_incarnation = r.u64();
   command.number = r.u64();
-  if (!emplace_alternative(command.body, kind)) return {};
-  std::visit([&](auto& body) { read_fields(r, body); }, command.body);
+  if (!command.body.emplace(kind)) return {};
+  command.body.visit([&](auto& body) { read_fields(r, body); });
   if (!r.complete()) return {};
   return command;
 }

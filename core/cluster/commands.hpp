@@ -2,10 +2,10 @@
 #pragma once
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "core/access/rules.hpp"
+#include "core/base/one_of.hpp"
 #include "core/base/status.hpp"
 #include "core/cluster/records.hpp"
 
@@ -258,10 +258,10 @@ struct FormatTree {
 
 // The index is the value in the log, so alternatives are only ever appended.
 using CommandBody =
-    std::variant<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
-                 SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
-                 SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk,
-                 Secure, SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree>;
+    OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
+          SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
+          SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk, Secure,
+          SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree>;
 
 struct Command {
   NodeId proposer = 0;

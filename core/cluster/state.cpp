@@ -12,7 +12,7 @@ Result State::apply(std::uint64_t index, const Command& command) {
   SD_ASSERT(index > applied, "commands are applied in the order of the log");
   applied = index;
   if (const auto answer = outcomes.admit(command)) return *answer;
-  const Result result = std::visit([&](const auto& body) { return perform(*this, index, body); }, command.body);
+  const Result result = command.body.visit([&](const auto& body) { return perform(*this, index, body); });
   outcomes.note(command, result);
   return result;
 }

@@ -12,7 +12,7 @@ void AddressBook::read_log(const raft::Raft& raft) {
     const raft::Entry& entry = raft.entry(index);
     if (entry.kind != raft::Entry::Kind::command) continue;
     const auto command = cluster::decode_command(entry.data);
-    const auto* join = command ? std::get_if<cluster::Join>(&command->body) : nullptr;
+    const auto* join = command ? command->body.get_if<cluster::Join>() : nullptr;
     if (!join) continue;
     logged_[join->member.id] = join->member.incarnation;
     if (!SD_BUG(call_nobody)) hear(join->member.id, join->member.address);
@@ -61,7 +61,7 @@ std::vector<Incarnation> AddressBook::past_of(NodeId node) const {
   return at == introduced_.end() ? std::vector<Incarnation>{} : at->second.earlier;
 }
 
-std::string AddressBook::check_state() const {
+std::string_view AddressBook::check_state() const {
   if (heard_.size() > limits::max_members || introduced_.size() > limits::max_members)
     return "only so many addresses are remembered";
   return {};

@@ -5,7 +5,7 @@
 #pragma once
 #include <map>
 #include <optional>
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/ids.hpp"
@@ -41,7 +41,7 @@ class AddressBook {
   std::optional<Incarnation> over(NodeId node) const;
 
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   std::map<NodeId, Endpoint> heard_;

@@ -105,7 +105,7 @@ void ControlPlane::apply(raft::Entry& entry, Time now) {
   }
   context_.state.apply(entry.index, *command);
   // Only a node that is part of the cluster now is meant; one that reads an old log is not.
-  if (std::holds_alternative<cluster::Shutdown>(command->body) && context_.is_member() && exit_at_ == never)
+  if (command->body.is<cluster::Shutdown>() && context_.is_member() && exit_at_ == never)
     exit_at_ = now + shutdown_grace;
 }
 
@@ -272,7 +272,7 @@ void ControlPlane::on_propose(Time now, NodeId from, peer::Propose&& proposal) {
   if (context_.stage < Stage::running || !context_.raft->is_leader()) return;
   const auto command = cluster::decode_command(proposal.command);
   if (!command || !may_ask_for(context_.state, from, *command)) return;
-  if (const auto* remove = std::get_if<cluster::Remove>(&command->body);
+  if (const auto* remove = command->body.get_if<cluster::Remove>();
       remove && remove->leave && !leader_.may_leave(*remove))
     return;
   context_.raft->propose(now, std::move(proposal.command), context_.fx.raft);
@@ -331,7 +331,7 @@ std::vector<NodeId> ControlPlane::gone_members() const {
   return gone;
 }
 
-std::string ControlPlane::check_state() const {
+std::string_view ControlPlane::check_state() const {
   if (leader_.began() && !leader_.leads()) return "a leadership ends with its term";
   return context_.book.check_state();
 }

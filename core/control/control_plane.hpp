@@ -98,7 +98,7 @@ class ControlPlane {
   std::vector<NodeId> unreachable_voters() const;  // while there is no leader
   std::vector<NodeId> gone_members() const;        // up in the state, and nobody listens where they listened
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   void apply(raft::Entry& entry, Time now);

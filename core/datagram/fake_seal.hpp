@@ -49,13 +49,15 @@ class FakeSeal final : public Seal {
   }
   void mask(std::uint64_t number, bool opener, std::span<std::byte> bytes) const {
     const std::uint64_t word = mix(number * 4 + 2 + opener);
-    for (std::size_t at = 0; at < bytes.size(); at += sizeof word) {
+    const auto turn = [&](std::size_t at, std::size_t n) {
       std::uint64_t part = 0;
-      const std::size_t n = std::min(sizeof part, bytes.size() - at);
       std::memcpy(&part, &bytes[at], n);
       part ^= word;
       std::memcpy(&bytes[at], &part, n);
-    }
+    };
+    std::size_t at = 0;
+    for (; at + sizeof word <= bytes.size(); at += sizeof word) turn(at, sizeof word);
+    if (at < bytes.size()) turn(at, bytes.size() - at);
   }
 
   const Words secret_;

@@ -95,7 +95,7 @@ void Receiver::note(std::uint64_t number) {
   }
 }
 
-std::string Receiver::check_state() const {
+std::string_view Receiver::check_state() const {
   std::size_t bytes = 0;
   for (const auto& [offset, slice] : kept_) bytes += slice.size();
   if (bytes != kept_bytes_) return "what is kept is counted";

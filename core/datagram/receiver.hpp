@@ -6,7 +6,7 @@
 #pragma once
 #include <map>
 #include <span>
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/slice.hpp"
@@ -41,7 +41,7 @@ class Receiver {
   std::uint64_t delivered() const { return delivered_; }  // bytes, ever
   std::size_t kept() const { return kept_bytes_; }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   bool arrived_before(std::uint64_t number) const;

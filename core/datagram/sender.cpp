@@ -207,7 +207,7 @@ void Sender::on_deadline(Time now) {
   }
 }
 
-std::string Sender::check_state() const {
+std::string_view Sender::check_state() const {
   std::size_t packets = 0, bytes = 0;
   for (std::uint64_t n = first_; n < next_; ++n)
     if (sent(n).waiting) {

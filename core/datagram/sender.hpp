@@ -14,7 +14,7 @@
 #include <deque>
 #include <optional>
 #include <span>
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/out_queue.hpp"
@@ -50,7 +50,7 @@ class Sender {
   Time round_trip() const { return smoothed_; }
   std::size_t window() const { return window_; }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   struct Bytes {

@@ -393,7 +393,7 @@ Counters Sessions::counters() const {
   return c;
 }
 
-std::string Sessions::check_state() const {
+std::string_view Sessions::check_state() const {
   if (in_.size() > options_.max_sessions) return "only so many sessions are begun";
   if (in_.size() != accepted_.size()) return "a session of others has a stream";
   for (const auto& [from, in] : in_) {

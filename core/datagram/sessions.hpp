@@ -20,6 +20,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/dial_result.hpp"
@@ -94,7 +95,7 @@ class Sessions {
   std::size_t opened() const { return out_.size(); }
   std::size_t accepted() const { return in_.size(); }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   struct Key {

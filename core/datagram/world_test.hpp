@@ -186,7 +186,7 @@ class World {
       for (const auto& [machine, stream] : resumed) machine->sessions->resume(stream);
       resumed.clear();
       m->sessions->flush(now);
-      const std::string why = m->sessions->check_state();
+      const std::string_view why = m->sessions->check_state();
       expect(why.empty(), why);
     }
   }
@@ -197,7 +197,7 @@ class World {
     for (const Time end = now + patience; !done() && now < end && wrong.empty();) step();
     return done();
   }
-  void expect(bool holds, const std::string& what) {
+  void expect(bool holds, std::string_view what) {
     if (!holds && wrong.empty()) wrong = what;
   }
 

@@ -14,12 +14,16 @@ Oid spread(Oid oid) { return {oid.value * 0x9e3779b97f4a7c15ull ^ oid.value >> 2
 }  // namespace
 
 void DiskRing::lay_out() {
+  if (all.size() == 1) {
+    ring_ = Ring(std::vector<RingNode>{{all.front().id, all.front().number, 1}});
+    return;
+  }
   std::uint64_t largest = 0;
   for (const Disk& disk : all) largest = std::max(largest, disk.weighed);
   std::vector<RingNode> places;
   for (const bool also_emptied : {false, true}) {
     for (const Disk& disk : all) {
-      if (all.size() > 1 && (!disk.used || (disk.emptying && !also_emptied))) continue;
+      if (!disk.used || (disk.emptying && !also_emptied)) continue;
       const auto vnodes = largest == 0
                               ? most_places
                               : static_cast<std::uint16_t>(std::max<std::uint64_t>(
@@ -39,6 +43,7 @@ Disk* DiskRing::find(std::uint8_t number) {
 const Disk& DiskRing::by_id(std::uint64_t id) const { return *std::ranges::find(all, id, &Disk::id); }
 
 const Disk& DiskRing::home_of(Oid oid) const {
+  if (all.size() == 1) return all.front();
   const ActingSet first = ring_.locate(spread(oid), 1);
   if (first.empty()) return all.front();
   const Disk& disk = by_id(first.front());

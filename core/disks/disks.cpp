@@ -250,7 +250,7 @@ void Disks::each(const std::function<void(std::uint8_t, const Store&)>& look) co
     if (disk.local) look(disk.number, *disk.local);
 }
 
-std::string Disks::check_state() const {
+std::string_view Disks::check_state() const {
   if (disks_.all.size() > 1 && !std::ranges::is_sorted(disks_.all, {}, &Disk::number)) return "disks are in order";
   for (const auto& [ticket, flush] : flushes_)
     if (flush.left == 0) return "a flush ends when all disks have answered";

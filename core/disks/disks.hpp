@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -99,7 +100,7 @@ class Disks final : public StoreCalls {
   // Each that runs in this loop, for those who check or count what is inside.
   void each(const std::function<void(std::uint8_t number, const Store& store)>& look) const;
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   using Disk = disks::Disk;

@@ -80,7 +80,7 @@ bool Mover::on_moving(Time now, StoreDone&& done, StoreEffects& out) {
   return true;
 }
 
-std::string Mover::check_state() const {
+std::string_view Mover::check_state() const {
   return disks_.all.size() == 1 && !doubles_.empty() ? "with one disk no object is on two" : "";
 }
 

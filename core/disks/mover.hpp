@@ -4,7 +4,7 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <string>
+#include <string_view>
 
 #include "core/disks/disk_ring.hpp"
 #include "core/disks/move.hpp"
@@ -36,7 +36,7 @@ class Mover {
   // Likewise, but a search that is under way goes on.
   void try_again() { scanned_ = false; }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   const DiskRing& disks_;

@@ -289,6 +289,8 @@ void NbdFront::carry_out(Time now, StreamId stream, Connection& connection, nbd:
       if (patience_ > 0) connection.waiting.emplace_back(now, request.id);
       submit(connection, std::move(request), more);
     }
+    requests.clear();
+    if (nfx.requests.empty()) nfx.requests.swap(requests);  // for its memory
     if (connection.waiting.size() > 4 * options_.max_in_flight_requests)
       std::erase_if(connection.waiting, [&](const auto& entry) { return !session.is_in_flight(entry.second); });
     if (list) {

@@ -502,7 +502,7 @@ Time Conversion::next_deadline() const {
   return never;
 }
 
-std::string Conversion::check_state() const {
+std::string_view Conversion::check_state() const {
   if (window_end_ < moved_) return "a window begins where the last one ended";
   if (!held_.empty() && window_end_ == moved_ && !over_) return "writes are held for a window";
   for (const Held& held : held_)

@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <deque>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/slot_table.hpp"
@@ -64,7 +65,7 @@ class Conversion {
   // It is over, and nothing waits for it.
   bool over() const { return over_ && requests_.size() == 0 && parts_.size() == 0; }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   enum class Stage : std::uint8_t {

@@ -14,8 +14,8 @@ namespace sd {
 using replication::Attempt;
 
 namespace {
-constexpr Time tick_interval = milliseconds(250);
-constexpr Time repeat_after = seconds(2);
+constexpr Time retry_interval = milliseconds(250);
+constexpr Time forward_again_after = seconds(2);
 constexpr Time ask_again_after = seconds(1);
 constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket
 
@@ -365,7 +365,7 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
   p.process = state_.member(owner)->incarnation;
   p.owner_index = since;
   // What takes long on a slow path would never end if it were always begun anew.
-  p.again_at = now + (repeat_after << std::min(p.repeats++, 4u));
+  p.again_at = now + (forward_again_after << std::min(p.repeats++, 4u));
   peer::GatewayRequest message;
   message.id = p.number;
   message.oldest = p.number;
@@ -468,7 +468,7 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
   if (p.where != Pending::Where::forwarded || p.sent_to != from) return;
   if (reply.status == Status::stale || reply.status == Status::unavailable) {
     // It does not own the disk (any more, or yet), or has no memory for the request: try again soon.
-    p.again_at = now + tick_interval;
+    p.again_at = now + retry_interval;
     p.repeats = 0;
     return;
   }
@@ -661,13 +661,13 @@ void Gateway::tick(Time now, GatewayEffects& out) {
   if (serving_)
     for (auto& [vid, conversion] : conversions_) {
       if (conversion->rests() && has_unconverted(vid) && !SD_BUG(move_under_writes))
-        conversion->rest_until(now + tick_interval);
+        conversion->rest_until(now + retry_interval);
       conversion->tick(now, conversion_fx_);
       carry(now, *conversion, out);
     }
   collect(now, out);
   if (now < next_tick_) return;
-  next_tick_ = now + tick_interval;
+  next_tick_ = now + retry_interval;
   reclaim(now, out);
   std::vector<std::uint64_t> late;
   for (const auto& [number, id] : forwarded_)
@@ -736,11 +736,11 @@ SweepProgress Gateway::sweep() const {
   return sum;
 }
 
-std::string Gateway::check_state() const {
+std::string_view Gateway::check_state() const {
   for (const auto& [vid, volume] : volumes_)
-    if (std::string broken = volume->check_state(); !broken.empty()) return broken;
+    if (std::string_view broken = volume->check_state(); !broken.empty()) return broken;
   for (const auto& [vid, conversion] : conversions_)
-    if (std::string broken = conversion->check_state(); !broken.empty()) return broken;
+    if (std::string_view broken = conversion->check_state(); !broken.empty()) return broken;
   for (const std::uint64_t id : waiting_) {
     const Pending* pending = pending_.find(id);
     if (!pending || pending->where != Pending::Where::waiting) return "what waits is a request that waits";

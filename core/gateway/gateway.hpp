@@ -71,7 +71,7 @@ class Gateway {
   // Deleted snapshots of this node's have nothing that could be given back, as far as is known.
   bool reclaimed() const;
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   struct Pending {

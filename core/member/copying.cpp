@@ -81,7 +81,7 @@ Copying::Next Copying::tick() {
   return {};
 }
 
-std::string Copying::check_state() const {
+std::string_view Copying::check_state() const {
   if (throttled_ && !request_.background) return "only what nobody waits for is throttled";
   return {};
 }

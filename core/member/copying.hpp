@@ -68,7 +68,7 @@ class Copying {
   virtual std::uint64_t digest() const { return 0; }
   Request take_request() { return std::move(request_); }
   // Names an invariant that does not hold; empty if all do.
-  virtual std::string check_state() const;
+  virtual std::string_view check_state() const;
 
  protected:
   virtual bool waits_for_members() const = 0;

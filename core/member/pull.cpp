@@ -245,7 +245,7 @@ void Pull::ask_again() {
   }
 }
 
-std::string Pull::check_state() const {
+std::string_view Pull::check_state() const {
   if (held_.size() > chunks_at_once) return "a pull remembers what it holds of the chunks that it has asked for only";
   if (step_ < Step::copying && storing_ > 0) return "nothing is stored before the object is marked as no copy";
   if (step_ == Step::ending && (fetching() > 0 || storing_ > 0 || !search_->idle()))

@@ -5,7 +5,7 @@
 // Only chunks that changed since the version held here are copied; of those, only the blocks that differ (delta.hpp).
 // Blocks that are damaged at the source are searched for elsewhere; what nobody has is known to be lost.
 #pragma once
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/member/copying.hpp"
@@ -23,7 +23,7 @@ class Pull final : public Copying {
   Next on_reply(NodeId from, Reply&& reply) override;
   Next on_differences(NodeId from, Reply&& reply) override;
   Next go_on() override { return more(); }
-  std::string check_state() const override;
+  std::string_view check_state() const override;
 
  private:
   enum class Step : std::uint8_t { looking, asking, marking, announcing, copying, ending };

@@ -291,7 +291,7 @@ void Rebuild::ask_again() {
     for (const StripAt& source : std::vector(chunk.waiting_for)) ask_for(chunk, source);
 }
 
-std::string Rebuild::check_state() const {
+std::string_view Rebuild::check_state() const {
   if (chunks_.size() > chunks_at_once) return "only so many chunks are asked for at a time";
   if (step_ < Step::copying && storing_ > 0) return "nothing is stored before the strip is marked as no good";
   if (step_ == Step::ending && (!chunks_.empty() || storing_ > 0)) return "a rebuild ends when everything is here";

@@ -7,7 +7,7 @@
 // lost, but not before they were asked some times: a disk that cannot read now may do so later, and a lost block has no
 // checksum by which it could be repaired. A member that cannot be read is replaced by another.
 #pragma once
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/ec/geometry.hpp"
@@ -26,7 +26,7 @@ class Rebuild final : public Copying {
   Next on_reply(NodeId from, Reply&& reply) override;
   Next on_differences(NodeId from, Reply&& reply) override;
   Next go_on() override { return more(); }
-  std::string check_state() const override;
+  std::string_view check_state() const override;
 
  private:
   enum class Step : std::uint8_t { looking, asking, marking, announcing, copying, ending };

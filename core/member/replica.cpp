@@ -320,12 +320,12 @@ void Replica::tick(Time now, ReplicaEffects& out) {
   settle();
 }
 
-std::string Replica::check_state() const {
+std::string_view Replica::check_state() const {
   if (parked_.requests.size() > max_parked || parked_.bytes > max_parked_bytes) return "only so much is parked";
   for (const auto& [oid, id] : context_.copying) {
     const Copying* copy = copying(id);
     if (!copy || copy->request().oid != oid) return "a pull or repair is a job of its object";
-    if (std::string broken = copy->check_state(); !broken.empty()) return broken;
+    if (std::string_view broken = copy->check_state(); !broken.empty()) return broken;
   }
   return server_.check_state();
 }

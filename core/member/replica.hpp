@@ -16,7 +16,7 @@
 // The replica itself lets requests in, and hands each answer to the job that it belongs to: a request that is served
 // (server.hpp), a pull (pull.hpp) or a repair (repair.hpp).
 #pragma once
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/member/context.hpp"
@@ -53,7 +53,7 @@ class Replica {
   std::size_t unreadable() const { return context_.unreadable.size(); }
   const Throttle& throttle() const { return context_.throttle; }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   using Request = peer::ObjectRequest;

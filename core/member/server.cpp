@@ -370,7 +370,7 @@ void Server::answer_fetch(const Request& request, const StoreDone& done, Reply& 
   leave_out(request, done, reply);
 }
 
-std::string Server::check_state() const {
+std::string_view Server::check_state() const {
   if (fences_.size() > max_fences + 1) return "only so many fences are remembered";
   for (const auto& [oid, queued] : looking_)
     for (const auto& [from, request] : queued)

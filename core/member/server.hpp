@@ -22,7 +22,7 @@ class Server {
   // it is over.
   bool on_store(std::uint64_t id, Served& served, StoreDone&& done);
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   bool refused(const Request& request);

@@ -35,7 +35,7 @@ class Chores {
 
   // Fills in what the collector and the scrub have done.
   void describe(RecoveryStatus& status) const;
-  std::string check_state() const { return collector_.check_state(); }
+  std::string_view check_state() const { return collector_.check_state(); }
 
  private:
   void purge_deleted(Time now);

@@ -207,6 +207,15 @@ class Node {
   std::string found_anew(Time now, Effects& effects);
 
   NodeStatus status(Time now) const;
+  // The few things of the status that checkers ask for after every step. Allocates nothing.
+  struct Standing {
+    NodeId id = 0;
+    bool serving = false, leader = false;
+    std::uint64_t term = 0, commit_index = 0;
+    std::uint64_t damaged_blocks = 0;  // repaired or lost
+    std::size_t requests = 0;          // under way
+  };
+  Standing standing(Time now) const;
   NodeMetrics metrics(Time now) const;  // core/node/metrics.hpp
   const cluster::State& state() const;
   LogLine::Level log_level() const;  // what is below is not to be written; clients of the node change it

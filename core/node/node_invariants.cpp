@@ -1,7 +1,7 @@
 #include "core/node/node_invariants.hpp"
 
-#include <map>
 #include <optional>
+#include <vector>
 
 #include "core/base/assert.hpp"
 #include "core/node/node_impl.hpp"
@@ -13,16 +13,20 @@ namespace sd {
 // What the machines were like after the step before, as far as a change is judged by it.
 struct NodeInvariants::Past {
   std::optional<raft::Observation> raft;
-  std::map<std::uint8_t, StoreObservation> stores;  // by disk
+  std::vector<std::optional<StoreObservation>> stores;  // by disk
 };
 
+namespace {
+void demand_none(std::string_view broken) { SD_ASSERT(broken.empty(), std::string(broken).c_str()); }
+}  // namespace
+
 void NodeInvariants::check(std::uint8_t disk, const Store& store) {
+  if (past_->stores.size() <= disk) past_->stores.resize(disk + 1u);
+  std::optional<StoreObservation>& before = past_->stores[disk];
   const StoreObservation seen = observe(store);
-  const auto before = past_->stores.find(disk);
-  std::string broken = before == past_->stores.end() ? "" : check_change(before->second, seen);
-  if (broken.empty()) broken = check_state(store);
-  SD_ASSERT(broken.empty(), broken.c_str());
-  past_->stores[disk] = seen;
+  if (before) demand_none(check_change(*before, seen));
+  demand_none(check_state(store));
+  before = seen;
 }
 
 NodeInvariants::NodeInvariants() : past_(std::make_unique<Past>()) {}
@@ -33,19 +37,18 @@ NodeInvariants& NodeInvariants::operator=(NodeInvariants&&) noexcept = default;
 void NodeInvariants::check(const Node& node) {
   const Node::Impl& n = *node.impl_;
   if (!n.gateway) return;  // its machines do not exist yet
-  const std::string broken_state = raft::check_state(n.control.raft());
-  SD_ASSERT(broken_state.empty(), broken_state.c_str());
   const raft::Observation seen = raft::observe(n.control.raft());
-  if (past_->raft) {
-    const std::string broken_change = raft::check_change(*past_->raft, seen);
-    SD_ASSERT(broken_change.empty(), broken_change.c_str());
+  demand_none(raft::check_all_but_log(n.control.raft(), seen));
+  if (past_->raft != seen) {
+    demand_none(raft::check_log(n.control.raft()));
+    if (past_->raft) demand_none(raft::check_change(*past_->raft, seen));
+    past_->raft = seen;
   }
-  past_->raft = seen;
   n.store->each([this](std::uint8_t disk, const Store& store) { check(disk, store); });
-  for (const std::string& broken :
+  for (const std::string_view broken :
        {n.store->check_state(), n.replica->check_state(), n.gateway->check_state(), n.chores->check_state(),
         n.peers.check_state(), n.control.check_state(), n.places.check_state()})
-    SD_ASSERT(broken.empty(), broken.c_str());
+    demand_none(broken);
   n.fronts.clients.check_invariants();
   n.fronts.nbd.check_invariants();
 }

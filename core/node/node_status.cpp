@@ -117,6 +117,20 @@ NodeMetrics Node::Impl::metrics_at(Time now) const {
 }
 
 NodeStatus Node::status(Time now) const { return impl_->status_at(now); }
+
+Node::Standing Node::standing(Time now) const {
+  const Impl& n = *impl_;
+  if (!n.control.opened()) return {.id = n.identity.id()};
+  const raft::Raft& raft = n.control.raft();
+  return {.id = n.identity.id(),
+          .serving = n.control.may_serve(now),
+          .leader = raft.is_leader(),
+          .term = raft.term(),
+          .commit_index = raft.commit_index(),
+          .damaged_blocks = n.replica->stats().repaired_blocks + n.replica->stats().lost_blocks,
+          .requests = n.gateway->under_way()};
+}
+
 LogLine::Level Node::log_level() const { return impl_->options.log_level; }
 NodeMetrics Node::metrics(Time now) const { return impl_->metrics_at(now); }
 const cluster::State& Node::state() const { return impl_->control.state(); }

@@ -96,8 +96,8 @@ class Peers final : public StreamHandler, private Links::Transport {
   bool has_data_plane() const { return data_address_.port != 0; }
   std::size_t reached_by_datagrams() const;
   const std::string& fatal() const { return fatal_; }  // why this node has to stop; empty if it has not
-  std::string check_state() const {
-    const std::string why = links_.check_state();
+  std::string_view check_state() const {
+    const std::string_view why = links_.check_state();
     return why.empty() ? data_links_.check_state() : why;
   }
 

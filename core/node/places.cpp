@@ -106,7 +106,7 @@ std::vector<StreamId> Places::overdue(Time now, const StreamTable& streams) {
   return late;
 }
 
-std::string Places::check_state() const {
+std::string_view Places::check_state() const {
   std::size_t taken = 0;
   for (const Of& of : services_) {
     if (of.taken > of.quota) return "no service has more streams than places";
@@ -117,7 +117,7 @@ std::string Places::check_state() const {
       if (!places_.contains(stream)) return "a stranger has a place";
     taken += of.taken;
   }
-  return taken == places_.size() ? std::string() : "places are counted by service";
+  return taken == places_.size() ? "" : "places are counted by service";
 }
 
 }  // namespace sd

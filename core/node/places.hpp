@@ -42,7 +42,7 @@ class Places {
   std::size_t taken(Service service) const { return services_[index(service)].taken; }
   std::size_t quota(Service service) const { return services_[index(service)].quota; }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   using Source = std::array<std::uint8_t, 16>;  // all zeros: this machine

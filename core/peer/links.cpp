@@ -196,7 +196,7 @@ bool Links::up(const Endpoint& to) const {
   return link && link->state == OutLink::State::up;
 }
 
-std::string Links::check_state() const {
+std::string_view Links::check_state() const {
   if (links_.size() > max_links) return "only so many addresses are known";
   for (const auto& [to, link] : links_) {
     if ((link.state == OutLink::State::idle) != (link.stream == 0)) return "a connection has a stream";

@@ -14,6 +14,7 @@
 #pragma once
 #include <map>
 #include <string>
+#include <string_view>
 
 #include "core/base/dial_result.hpp"
 #include "core/peer/link.hpp"
@@ -73,7 +74,7 @@ class Links {
   std::size_t size() const { return links_.size(); }
 
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   void dial(Time now, const Endpoint& to, OutLink& link);

@@ -140,10 +140,10 @@ void GoldenWorld::say_what_changed(Node& n) {
   if (n.raft->corrupt()) return say(n, "takes no further part: " + n.raft->reason());
   if (!n.raft->ready()) return;
   const Observation is = observe(*n.raft);
-  std::string broken = check_state(*n.raft);
+  std::string_view broken = check_state(*n.raft);
   if (n.seen && broken.empty()) broken = check_change(*n.seen, is);
   if (!broken.empty()) {
-    say(n, "BROKEN: " + broken);
+    say(n, "BROKEN: " + std::string(broken));
     if (violation_.empty()) violation_ = broken;
   }
   const Observation was = n.seen.value_or(Observation{});

@@ -44,7 +44,7 @@ class PersistentState {
   // --- The log
 
   Index last_index() const { return snapshot_.index + entries_.size(); }
-  Term last_term() const { return term_at(last_index()); }
+  Term last_term() const { return entries_.empty() ? snapshot_.term : entries_.back().term; }
   std::size_t size() const { return entries_.size(); }
   // The term of an entry in [snapshot().index, last_index()].
   Term term_at(Index index) const;

@@ -9,13 +9,15 @@ namespace sd::raft {
 struct Inspection {
   const Raft& node;
 
+  Term last_term() const { return node.state_.last_term(); }
   std::string_view configurations() const {
     const auto& configs = node.state_.configs_;
     if (configs.front().first > node.snapshot_index()) return "the first configuration is that of the snapshot";
-    for (std::size_t i = 1; i < configs.size(); ++i) {
-      if (configs[i].first <= configs[i - 1].first) return "configurations stand in the order of the log";
-      if (configs[i].first <= node.snapshot_index() || configs[i].first > node.last_index() ||
-          node.entry(configs[i].first).kind != Entry::Kind::config)
+    const Index snapshot = node.snapshot_index(), last = node.last_index();
+    Index before = configs.front().first;
+    for (auto at = configs.begin() + 1; at != configs.end(); before = at++->first) {
+      if (at->first <= before) return "configurations stand in the order of the log";
+      if (at->first <= snapshot || at->first > last || node.entry(at->first).kind != Entry::Kind::config)
         return "a configuration counts for as long as it is in the log";
     }
     return {};
@@ -66,12 +68,11 @@ Observation observe(const Raft& node) {
           .durable = node.durable_index(),
           .snapshot = node.snapshot_index(),
           .commit_term = node.term_at(node.commit_index()),
-          .last_term = node.term_at(node.last_index()),
+          .last_term = Inspection{node}.last_term(),
           .config = node.config_index()};
 }
 
-std::string check_state(const Raft& node) {
-  const Observation o = observe(node);
+std::string_view check_all_but_log(const Raft& node, const Observation& o) {
   if (o.snapshot > o.applied || o.applied > o.commit || o.commit > o.last)
     return "snapshot <= applied <= commit <= last";
   if (o.durable > o.last) return "no more is durable than the log holds";
@@ -84,17 +85,24 @@ std::string check_state(const Raft& node) {
   if (o.role == Role::leader && o.last_term != o.term) return "a leader's log ends in its own term";
   if (o.vote != 0 && o.term == 0) return "a vote belongs to a term";
   if (node.config_index() > o.last) return "the configuration in effect is in the log";
-  if (o.last > 0 && !well_formed(node.config())) return "a log has a well-formed configuration";
   if (!node.ready()) return {};
   const Inspection inside{node};
-  for (const auto look :
-       {&Inspection::configurations, &Inspection::votes, &Inspection::durability, &Inspection::peers}) {
-    if (const std::string_view broken = (inside.*look)(); !broken.empty()) return std::string(broken);
-  }
-  return {};
+  if (const std::string_view broken = inside.votes(); !broken.empty()) return broken;
+  if (const std::string_view broken = inside.durability(); !broken.empty()) return broken;
+  return inside.peers();
 }
 
-std::string check_change(const Observation& before, const Observation& after) {
+std::string_view check_log(const Raft& node) {
+  if (node.last_index() > 0 && !well_formed(node.config())) return "a log has a well-formed configuration";
+  return node.ready() ? Inspection{node}.configurations() : "";
+}
+
+std::string_view check_state(const Raft& node) {
+  const std::string_view broken = check_all_but_log(node, observe(node));
+  return broken.empty() ? check_log(node) : broken;
+}
+
+std::string_view check_change(const Observation& before, const Observation& after) {
   if (after.term < before.term) return "the term only grows";
   if (after.commit < before.commit) return "the commit index only grows";
   if (after.applied < before.applied) return "the applied index only grows";
@@ -114,7 +122,7 @@ std::string check_change(const Observation& before, const Observation& after) {
   return {};
 }
 
-std::string check_restart(const Observation& before, const Observation& after) {
+std::string_view check_restart(const Observation& before, const Observation& after) {
   if (before.durable > 0 && after.last < before.durable && after.snapshot < before.durable)
     return "durable entries survive a restart";
   if (after.snapshot > before.snapshot && after.snapshot > before.commit)

@@ -4,7 +4,7 @@
 // Not checked here, because it needs more than one node or the past of a disk: one leader per term, equal logs, nothing
 // committed lost.
 #pragma once
-#include <string>
+#include <string_view>
 
 #include "core/raft/raft.hpp"
 
@@ -30,11 +30,14 @@ struct Observation {
 Observation observe(const Raft& node);
 
 // Empty if all is well, else the invariant that is broken, in words.
-std::string check_state(const Raft& node);
+std::string_view check_state(const Raft& node);
+// Its two halves. The log changes only when the observation does, so it needs no look in between.
+std::string_view check_all_but_log(const Raft& node, const Observation& now);
+std::string_view check_log(const Raft& node);
 // Of two observations of one run of one process.
-std::string check_change(const Observation& before, const Observation& after);
+std::string_view check_change(const Observation& before, const Observation& after);
 // Of the last observation before a crash and the first once the node is ready again: the disk may have lost what was
 // not durable.
-std::string check_restart(const Observation& before, const Observation& after);
+std::string_view check_restart(const Observation& before, const Observation& after);
 
 }  // namespace sd::raft

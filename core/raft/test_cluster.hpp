@@ -351,7 +351,7 @@ class TestCluster {
     if (n.raft->refusals().count > 0)
       return broken(n, "refuses what an honest node said: " + std::string(n.raft->refusals().last_reason));
     if (!n.raft->ready()) return;
-    if (const std::string what = check_state(*n.raft); !what.empty()) return broken(n, what);
+    if (const std::string what(check_state(*n.raft)); !what.empty()) return broken(n, what);
     const Observation o = observe(*n.raft);
     std::string what;
     if (n.observed)

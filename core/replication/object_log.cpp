@@ -49,6 +49,7 @@ Object& ObjectLog::get(Oid oid) {
 }
 
 void ObjectLog::trim() {
+  if (objects_.size() <= context_.limits.objects) return;
   auto at = objects_.upper_bound(trimmed_to_);
   for (std::size_t i = 0; i < trimmed_at_once && objects_.size() > context_.limits.objects; ++i) {
     if (at == objects_.end()) at = objects_.begin();
@@ -402,7 +403,7 @@ void ObjectLog::tick() {
     if (Object* object = find(oid)) peer(*object);
 }
 
-std::string ObjectLog::check_state() const {
+std::string_view ObjectLog::check_state() const {
   for (const auto& [oid, object] : objects_) {
     if (object->ready && object->peering) return "an object that is ready is not being peered";
     if (object->peering && !context_.ops.find(object->peering->op()))

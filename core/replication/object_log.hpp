@@ -19,7 +19,7 @@
 #pragma once
 #include <map>
 #include <memory>
-#include <string>
+#include <string_view>
 
 #include "core/replication/reads.hpp"
 
@@ -65,7 +65,7 @@ class ObjectLog final : private Queues {
   // When an attempt at peering that could not go on wants another tick().
   Time take_next_retry() { return std::exchange(next_retry_, never); }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   using Reply = peer::ObjectReply;

@@ -265,7 +265,7 @@ void Changes::applied(Object& o) {
   o.frozen.removed = o.frozen.in_round = false;
 }
 
-std::string Changes::check_state(std::uint64_t most) const {
+std::string_view Changes::check_state(std::uint64_t most) const {
   if (current_bytes_ > bytes_) return "what no round has taken is part of what is in memory";
   if (bytes_ > most) return "only so much that is not in files is in memory";
   for (const auto* list : {&unapplied_, &dirty_})

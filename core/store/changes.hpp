@@ -51,7 +51,7 @@ class Changes {
   // The frozen overlay is in the object's file.
   void applied(Object& o);
   // Names an invariant that does not hold; empty if all do. `most`: bytes that may be in memory.
-  std::string check_state(std::uint64_t most) const;
+  std::string_view check_state(std::uint64_t most) const;
 
  private:
   void note(Object& o, const journal::Record& record, std::uint64_t sequence);

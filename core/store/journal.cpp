@@ -126,7 +126,7 @@ Slice encode_header(Header& header, const Batch& batch, BufferPool& pool, std::u
   header.record_count = static_cast<std::uint32_t>(batch.records.size());
   header.crc_count = static_cast<std::uint32_t>(batch.crcs.size());
   std::string text;
-  text.reserve(header.header_bytes);
+  text.reserve(fixed_bytes + batch.records.size() * record_bytes + batch.crcs.size() * 4);
   Writer w(text);
   w.u64(batch_magic);
   w.u32(0);

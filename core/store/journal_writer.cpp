@@ -277,7 +277,7 @@ void JournalWriter::drop_waiting(Status update, Status other) {
   flush_waiters_.clear();
 }
 
-std::string JournalWriter::check_state() const {
+std::string_view JournalWriter::check_state() const {
   const StoreOptions& options = context_.options;
   if (durable_ > completed_ || completed_ >= next_sequence_) return "what is durable is in the journal, in order";
   if (tail_ > head_ || used() > super_.capacity) return "the journal holds no more than it has room for";

@@ -116,7 +116,7 @@ class JournalWriter {
   void drop_waiting(Status update, Status other);
 
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   struct Ack {

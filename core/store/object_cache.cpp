@@ -103,7 +103,7 @@ void ObjectCache::lru_remove(Object& o) {
   --idle_;
 }
 
-std::string ObjectCache::check_state() const {
+std::string_view ObjectCache::check_state() const {
   if (idle_ > context_.options.meta_cache) return "only so many idle objects stay in memory";
   if (context_.counts.loaded_objects + spare_.size() != objects_.size()) return "an object is in use or spare";
   if (context_.counts.loaded_objects > entries_.size()) return "every object in memory has an entry";

@@ -30,7 +30,7 @@ class ObjectCache {
   // May forget the object: the last thing that is done with one.
   void settle(Object& o);
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   Object& allocate();

@@ -67,7 +67,8 @@ bool ObjectMeta::all_allocated(std::uint32_t first, std::uint32_t count) const {
 
 std::uint32_t ObjectMeta::allocated_blocks() const {
   std::uint32_t n = 0;
-  for (const auto word : allocated) n += static_cast<std::uint32_t>(std::popcount(word));
+  for (const auto word : allocated)
+    if (word != 0) n += static_cast<std::uint32_t>(std::popcount(word));
   return n;
 }
 

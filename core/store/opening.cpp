@@ -16,9 +16,8 @@ using limits::block_size;
 
 namespace {
 
-constexpr std::uint64_t window_bytes = 1u << 20;
-constexpr std::uint64_t probe_bytes = 16u << 20;
-constexpr unsigned max_reads = 4;  // of one place of the journal
+constexpr std::uint64_t fill_bytes = 1u << 20;  // of a new journal are written at once
+constexpr unsigned max_reads = 4;               // of one place of the journal
 
 }  // namespace
 
@@ -122,7 +121,7 @@ bool Opening::fill_journal() {
   const StoreOptions& options = context_.options;
   if (!options.preallocate_journal || format_.offset >= options.journal_bytes) return false;
   DiskOp op{DiskOp::Kind::write, journal_file(), 0, format_.offset, 0, {}};
-  while (op.length < window_bytes && format_.offset < options.journal_bytes) {
+  while (op.length < fill_bytes && format_.offset < options.journal_bytes) {
     const auto n = static_cast<std::uint32_t>(
         std::min<std::uint64_t>(context_.zeros.size(), options.journal_bytes - format_.offset));
     op.slices.push_back(context_.zeros.part(0, n));
@@ -194,7 +193,7 @@ bool Opening::need_window(std::uint64_t position, std::uint64_t bytes) {
       position + bytes <= window_.position + window_.data.size())
     return true;
   const std::uint64_t left = super_.capacity - position % super_.capacity;
-  window_ = {{}, position, std::min(left, std::max(bytes, window_bytes)), true};
+  window_ = {{}, position, std::min(left, std::max(bytes, context_.options.replay_window_bytes)), true};
   read_window();
   return false;
 }
@@ -523,7 +522,7 @@ void Opening::on_erase(Status status) {
 // If a later batch says that the one which ended the scan had been synced, it was damaged afterwards.
 void Opening::begin_probe() {
   stage_ = Stage::probing;
-  probe_ = {scan_.position, std::min(scan_.position + probe_bytes, journal_.tail() + super_.capacity)};
+  probe_ = {scan_.position, std::min(scan_.position + context_.options.probe_bytes, journal_.tail() + super_.capacity)};
   probe();
 }
 

@@ -159,7 +159,7 @@ void Operations::drop(Status update, Status other) {
   queued_ = 0;
 }
 
-std::string Operations::check_state() const {
+std::string_view Operations::check_state() const {
   // One more for each object that had begun with what it now queues.
   if (queued_ > context_.options.max_queued_ops + context_.counts.loaded_objects) return "only so many calls wait";
   if (queued_ == 0 && !blocked_.empty()) return "an object waits for room with a call that does";

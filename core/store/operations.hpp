@@ -40,7 +40,7 @@ class Operations {
   // Answers everything that waits: updates with `update`, the rest with `other`.
   void drop(Status update, Status other);
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   Executed execute(Object& o, Op& op);

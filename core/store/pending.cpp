@@ -102,7 +102,7 @@ std::vector<std::pair<Oid, Version>> PendingUpdates::name_some() {
   return some;
 }
 
-std::string PendingUpdates::check_state() const {
+std::string_view PendingUpdates::check_state() const {
   if (!has_room(0, 0)) return "only so much is pending";
   if (objects_.size() > updates_) return "an object with pending updates has one";
   std::uint64_t updates = 0;

@@ -19,7 +19,7 @@
 #pragma once
 #include <cstdint>
 #include <span>
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/store/context.hpp"
@@ -58,7 +58,7 @@ class PendingUpdates {
   // See StoreDone::in_the_way.
   std::vector<std::pair<Oid, Version>> name_some();
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const;
+  std::string_view check_state() const;
 
  private:
   struct Shape {

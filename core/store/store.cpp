@@ -405,7 +405,7 @@ StoreObservation observe(const Store& store) {
           journal.tail_sequence()};
 }
 
-std::string check_state(const Store& store) {
+std::string_view check_state(const Store& store) {
   const Store::Impl& impl = *store.impl_;
   if (impl.state == Store::Impl::State::fresh || store.failed()) return {};
   const Parts& parts = *impl.parts;
@@ -413,7 +413,7 @@ std::string check_state(const Store& store) {
   const std::uint64_t most = std::max(impl.context.options.max_dirty_bytes, impl.context.options.max_batch_bytes) +
                              parts.journal.super().capacity;
   if (impl.state == Store::Impl::State::opening) return parts.changes.check_state(most);
-  std::string broken = parts.changes.check_state(most);
+  std::string_view broken = parts.changes.check_state(most);
   if (broken.empty()) broken = parts.journal.check_state();
   if (broken.empty()) broken = parts.write_back.check_state();
   if (broken.empty()) broken = parts.cache.check_state();

@@ -48,6 +48,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/ids.hpp"
@@ -85,8 +86,10 @@ struct StoreOptions {
   // Of all objects: payload, and 4 KB for each record. At most max_pending_bytes_limit; half of max_dirty_bytes and
   // about an eighth of the journal are bounds as well.
   std::uint64_t max_pending_bytes = 32u << 20;
-  std::uint32_t max_queued_ops = 16384;  // waiting operations; beyond it Status::busy
-  std::uint64_t reserve_bytes = 0;       // writes that need new blocks are refused while less than this is free
+  std::uint32_t max_queued_ops = 16384;          // waiting operations; beyond it Status::busy
+  std::uint64_t reserve_bytes = 0;               // writes that need new blocks are refused while less than this is free
+  std::uint64_t replay_window_bytes = 1u << 20;  // of the journal are read at once, or one batch if that is more
+  std::uint64_t probe_bytes = 16u << 20;  // behind the journal's end are searched for a sign that it ended by damage
   // write the whole journal at creation, so that it can hardly run out of space later
   bool preallocate_journal = true;
 };
@@ -382,7 +385,7 @@ class Store final : public DiskStore {
 
  private:
   friend StoreObservation observe(const Store& store);
-  friend std::string check_state(const Store& store);
+  friend std::string_view check_state(const Store& store);
   struct Impl;
   std::unique_ptr<Impl> impl_;
 };

@@ -454,7 +454,7 @@ class CrashRun {
     bench_.collect();
     answers();
     if (is_bug_planted()) return;  // the model has to find it
-    if (const std::string broken = check_state(*bench_.store); !broken.empty()) fail(broken);
+    if (const std::string_view broken = check_state(*bench_.store); !broken.empty()) fail(std::string(broken));
   }
   static bool is_bug_planted() {
 #ifdef SD_SIM_BUGS

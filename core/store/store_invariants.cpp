@@ -2,7 +2,7 @@
 
 namespace sd {
 
-std::string check_change(const StoreObservation& before, const StoreObservation& after) {
+std::string_view check_change(const StoreObservation& before, const StoreObservation& after) {
   if (before.failed && !after.failed) return "a store that has failed stays so";
   if (after.opened < before.opened) return "a store's memory is filled anew, never back";
   if (after.opened != before.opened) return {};

@@ -2,7 +2,7 @@
 // a node. Each part has a check_state() of its own; here is the whole, and what one step may change.
 #pragma once
 #include <cstdint>
-#include <string>
+#include <string_view>
 
 #include "core/store/store.hpp"
 
@@ -22,8 +22,8 @@ struct StoreObservation {
 StoreObservation observe(const Store& store);
 
 // Empty if all is well, else the invariant that is broken, in words.
-std::string check_state(const Store& store);
+std::string_view check_state(const Store& store);
 // Of two observations of one run of one process.
-std::string check_change(const StoreObservation& before, const StoreObservation& after);
+std::string_view check_change(const StoreObservation& before, const StoreObservation& after);
 
 }  // namespace sd

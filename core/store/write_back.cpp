@@ -255,7 +255,7 @@ void WriteBack::retry() {
   if (checkpoint_) checkpoint_->retry();
 }
 
-std::string WriteBack::check_state() const {
+std::string_view WriteBack::check_state() const {
   if (!round_) return checkpoint_ ? "a checkpoint belongs to a round" : "";
   const Round& round = *round_;
   if (round.with_checkpoint != checkpoint_.has_value()) return "a round ends with the checkpoint that it began with";

@@ -15,6 +15,7 @@
 #pragma once
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/cluster/placement.hpp"
@@ -82,7 +83,7 @@ class Volume final : private replication::OpOwner,
   bool changing() const { return requests_.changing(); }  // writes and trims are under way
   std::uint64_t generation() const { return context_.generation; }
   // Names an invariant that does not hold; empty if all do.
-  std::string check_state() const { return objects_.check_state(); }
+  std::string_view check_state() const { return objects_.check_state(); }
 
  private:
   template <typename F>
