@@ -37,7 +37,7 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
   }
   scratch_.clear();
   state.encode(scratch_);
-  const std::uint64_t digest = fnv1a(scratch_.data(), scratch_.size());
+  const std::uint64_t digest = std::hash<std::string>{}(scratch_);
   const auto [at, first] = states_.try_emplace(state.applied, AtIndex{digest, machine.id()});
   if (!first && at->second.digest != digest)
     world_.fail(Violation::Class::safety, machine.name() + " and node" + std::to_string(at->second.node) +

@@ -105,7 +105,7 @@ class DeviceModel {
   OpId lost_write(OpId read, std::uint64_t sector, bool durable) const;
   OpId covering_flush(OpId write) const;
   std::string describe_lost(OpId read, std::uint64_t sector, bool durable) const;
-  void fail(Violation::Class kind, OpId op, std::uint64_t sector, const std::string& what);
+  [[gnu::cold]] void fail(Violation::Class kind, OpId op, std::uint64_t sector, const std::string& what);
   SectorHistory& history(std::uint64_t sector, std::map<std::uint64_t, SectorHistory>::iterator& hint);
 
   std::uint32_t volume_of(OpId op) const;

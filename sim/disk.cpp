@@ -5,6 +5,7 @@
 
 #include "core/base/assert.hpp"
 #include "core/base/limits.hpp"
+#include "core/base/runs.hpp"
 
 namespace sd::sim {
 
@@ -17,10 +18,6 @@ constexpr Time hang = seconds(100'000);
 constexpr std::size_t longest_early_read = 64 << 10;
 
 bool same_directory(const FileId& a, const FileId& b) { return a.kind == b.kind && a.disk == b.disk; }
-
-bool all_zero(const std::byte* bytes, std::size_t n) {
-  return bytes[0] == std::byte{0} && std::memcmp(bytes, bytes + 1, n - 1) == 0;
-}
 
 // A compiler that knows a page to be the most puts string instructions in place of these calls, which are much slower.
 [[gnu::noinline]] void copy_bytes(std::byte* to, const std::byte* from, std::size_t n) { std::memcpy(to, from, n); }
@@ -107,7 +104,7 @@ void SimDisk::write_page(File& file, std::uint64_t at, const std::byte* from, st
                          bool zeros) {
   Memory& current = page_to_write(file, at / page_size, whole).current;
   const bool was_zeros = current.get() == &shared_zeros;
-  if ((whole || was_zeros) && (zeros || all_zero(from, length))) {
+  if ((whole || was_zeros) && (zeros || is_zero({from, length}))) {
     if (!was_zeros) recycle(std::exchange(current, zero_page()));
     return;
   }
@@ -140,7 +137,7 @@ void SimDisk::write_range(File& file, const DiskOp& op, const std::vector<bool>*
   std::span<const std::byte> zeros;  // a new journal is filled with one slice, many times over
   for (const Slice& slice : op.slices) {
     const bool all_zeros = (slice.data() == zeros.data() && slice.size() == zeros.size()) ||
-                           (slice.size() > page_size && all_zero(slice.data(), slice.size()));
+                           (slice.size() > page_size && is_zero(slice.bytes()));
     if (all_zeros) zeros = slice.bytes();
     const std::uint64_t begin = at, end = at + slice.size();
     while (at < end) {

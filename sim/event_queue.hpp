@@ -1,6 +1,7 @@
 // What happens next: events by time, and among equals in the order in which they were scheduled, so a run has one order
 // only.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -39,6 +40,11 @@ static_assert(sizeof(Event) == 24);
 class EventQueue {
  public:
   void push(const Event event) {
+    constexpr std::ptrdiff_t near = 8;
+    if (std::ssize(events_) > near && events_.end()[-near].at <= event.at) {
+      events_.insert(std::ranges::partition_point(events_, [&](const Event& e) { return e.at > event.at; }), event);
+      return;
+    }
     events_.emplace_back();
     auto place = events_.end() - 1;
     for (; place != events_.begin() && place[-1].at <= event.at; --place) *place = place[-1];

@@ -109,6 +109,8 @@ class NodeMachine final : public Host {
     std::deque<LoopOrder> orders;
     std::vector<DiskDone> done;
     std::deque<std::vector<LoopReport>> reports;
+    StoreLoop::Effects effects;     // empty between turns
+    std::vector<LoopReport> spare;  // likewise: its memory is used again
     Time wanted_at = never, turn_at = never;
   };
   void send(LoopOrder&& order);

@@ -47,6 +47,8 @@ void NodeMachine::on_loop(const Event& event) {
   if (paused_until_ > now())
     return world_.events.push({paused_until_, id_, number, incarnation_, EventKind::loop, report});
   node_->on_reports(local(now()), loop.reports.front(), effects_);
+  loop.spare = std::move(loop.reports.front());
+  loop.spare.clear();
   loop.reports.pop_front();
   after_step(15);
 }
@@ -55,8 +57,9 @@ void NodeMachine::take_turn(std::uint8_t number) {
   Loop& loop = loops_.at(number);
   Decisions& d = world_.decisions;
   const Time time = local(now());
-  StoreLoop::Effects effects;
-  for (DiskDone& done : std::exchange(loop.done, {})) loop.machine.on_disk(time, std::move(done), effects);
+  StoreLoop::Effects& effects = loop.effects;
+  for (DiskDone& done : loop.done) loop.machine.on_disk(time, std::move(done), effects);
+  loop.done.clear();
   const std::size_t left = d.chance(Site::loops, 1, 2) ? d.choose(Site::loops, loop.orders.size() + 1) : 0;
   for (; loop.orders.size() > left; loop.orders.pop_front())
     loop.machine.on_order(time, std::move(loop.orders.front()), effects);
@@ -64,8 +67,9 @@ void NodeMachine::take_turn(std::uint8_t number) {
   loop.machine.end_step(time, effects);
   loop.machine.each([&](std::uint8_t of_disk, const Store& store) { invariants_.check(of_disk, store); });
   if (!start_all(effects.disk)) return;
+  effects.disk.clear();
   if (!effects.reports.empty()) {
-    loop.reports.push_back(std::move(effects.reports));
+    loop.reports.push_back(std::exchange(effects.reports, std::move(loop.spare)));
     world_.events.push({now() + delay(d), id_, number, incarnation_, EventKind::loop, report});
   }
   wake(number, left > 0 ? now() : true_time(loop.machine.next_deadline()));

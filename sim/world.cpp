@@ -222,7 +222,7 @@ bool World::collected() {
   const bool first = scrubs_wanted_.empty();
   if (first) checks_wanted_ = admin->passes() + 2;
   bool all = !config.checks || admin->passes() >= checks_wanted_;
-  for (std::size_t i = 0; i < nodes.size(); ++i) {
+  for (std::size_t i = 0; i < nodes.size() && (all || first); ++i) {
     const RecoveryStatus recovery = nodes[i]->node()->status(nodes[i]->local_time()).recovery;
     // A pass that is under way may have been where a block rotted since.
     if (first) scrubs_wanted_.push_back(recovery.scrub_passes + 2);

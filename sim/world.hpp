@@ -81,10 +81,10 @@ class World {
   std::string troubles() const;                      // what each node and guest is at, in words
 
   // --- For the parts of the world
-  void fail(Violation::Class kind, const std::string& what);
+  [[gnu::cold]] void fail(Violation::Class kind, const std::string& what);
   bool failed() const { return outcome_ != Outcome::ok; }
   bool tracing() const { return sink_ != nullptr; }
-  void trace(std::string_view lane, const std::string& text) {
+  [[gnu::cold]] void trace(std::string_view lane, const std::string& text) {
     if (sink_) sink_->line(now, lane, text);
   }
   void wake_client(MachineId machine, Time at) { events.push({at, machine, 0, 0, EventKind::client_timer, 0}); }

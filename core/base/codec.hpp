@@ -58,6 +58,15 @@ class BasicWriter {
   void u32(std::uint32_t v) { put(v); }
   void u64(std::uint64_t v) { put(v); }
   void boolean(bool v) { put<std::uint8_t>(v ? 1 : 0); }
+  // Integers one after the other, without a count.
+  template <typename Values>
+    requires WireInteger<typename Values::value_type>
+  void each(const Values& values) {
+    if constexpr (Order == std::endian::native)
+      bytes(std::as_bytes(std::span(values)));
+    else
+      for (const auto value : values) put(value);
+  }
   void bytes(std::span<const std::byte> b) { out_.append(reinterpret_cast<const char*>(b.data()), b.size()); }
   void raw(std::string_view s) { out_.append(s); }
   // A u32 length, then the bytes.
@@ -94,6 +103,15 @@ class BasicReader {
     const auto v = u8();
     if (v > 1) failed_ = true;
     return v == 1;
+  }
+  // As many integers as `values` holds.
+  template <typename Values>
+    requires WireInteger<typename Values::value_type>
+  void each(Values& values) {
+    const auto in = bytes(std::span(values).size_bytes());
+    if (!in.empty()) std::memcpy(values.data(), in.data(), in.size());
+    if (failed_ || Order != std::endian::native)
+      for (auto& value : values) value = failed_ ? 0 : swap_unless(value, Order);
   }
   std::span<const std::byte> bytes(std::size_t size) {
     return take(size) ? in_.subspan(at_ - size, size) : std::span<const std::byte>{};

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+
 #include "core/base/ids_codec.hpp"
 
 namespace sd {
@@ -15,6 +17,28 @@ std::string hex(const std::string& bytes) {
     out += digits[byte & 15];
   }
   return out;
+}
+
+template <typename W, typename R>
+void expect_rows(const std::string& expected) {
+  using Row = std::array<std::uint16_t, 2>;
+  std::string out;
+  W{out}.each(Row{0x0102, 0x0304});
+  EXPECT_EQ(hex(out), expected);
+  R reader(out);
+  Row row{};
+  reader.each(row);
+  EXPECT_EQ(row, (Row{0x0102, 0x0304}));
+  EXPECT_TRUE(reader.complete());
+  R too_short(std::string_view(out).substr(1));
+  too_short.each(row);
+  EXPECT_TRUE(too_short.failed());
+  EXPECT_EQ(row, Row{});
+}
+
+TEST(Codec, RowsOfIntegersAreAsEachAlone) {
+  expect_rows<Writer, Reader>("02010403");
+  expect_rows<BigEndianWriter, BigEndianReader>("01020304");
 }
 
 template <typename W>

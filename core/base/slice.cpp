@@ -120,19 +120,6 @@ void release(Block* block) {
 
 }  // namespace detail
 
-Slice Slice::part(std::size_t offset, std::size_t size) const {
-  SD_ASSERT(offset <= size_ && size <= size_ - offset, "a part lies inside its slice");
-  Slice result = *this;
-  result.at_ += offset;
-  result.size_ = size;
-  return result;
-}
-
-void Slice::shrink(std::size_t size) {
-  SD_ASSERT(size <= size_, "a slice only shrinks");
-  size_ = size;
-}
-
 BufferPool::BufferPool(std::size_t keep_bytes, std::size_t limit) : impl_(std::make_unique<Impl>()) {
   impl_->keep_bytes = keep_bytes;
   impl_->limit = limit;

@@ -14,6 +14,8 @@
 #include <string_view>
 #include <utility>
 
+#include "core/base/assert.hpp"
+
 namespace sd {
 
 class BufferPool;
@@ -60,9 +62,18 @@ class Slice {
   std::string_view text() const { return {reinterpret_cast<const char*>(at_), size_}; }
 
   // The part [offset, offset + size), which must lie inside; shares the block.
-  Slice part(std::size_t offset, std::size_t size) const;
+  Slice part(std::size_t offset, std::size_t size) const {
+    SD_ASSERT(offset <= size_ && size <= size_ - offset, "a part lies inside its slice");
+    Slice result = *this;
+    result.at_ += offset;
+    result.size_ = size;
+    return result;
+  }
   Slice from(std::size_t offset) const { return part(offset, size_ - offset); }
-  void shrink(std::size_t size);
+  void shrink(std::size_t size) {
+    SD_ASSERT(size <= size_, "a slice only shrinks");
+    size_ = size;
+  }
 
  private:
   friend class BufferPool;

@@ -2,7 +2,6 @@
 // request.
 #pragma once
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -19,22 +18,22 @@ class SlotTable {
   std::uint64_t insert(Value&& value) {
     if (free_.empty()) {
       free_.push_back(static_cast<std::uint32_t>(slots_.size()));
-      slots_.emplace_back();
+      slots_.push_back(std::make_unique<Slot>());
     }
     const std::uint32_t index = free_.back();
     free_.pop_back();
-    Slot& slot = slots_[index];
+    Slot& slot = *slots_[index];
     slot.value = std::forward<Value>(value);
     slot.live = true;
     ++live_;
     return id_of(index, next(slot.use));
   }
   T* find(std::uint64_t id) {
-    Slot* slot = slot_of(slots_, id);
+    Slot* slot = slot_of(id);
     return slot ? &slot->value : nullptr;
   }
   const T* find(std::uint64_t id) const {
-    const Slot* slot = slot_of(slots_, id);
+    const Slot* slot = slot_of(id);
     return slot ? &slot->value : nullptr;
   }
   // Frees the slot and hands out what was in it; nothing when the id is not in use.
@@ -46,7 +45,7 @@ class SlotTable {
     return taken;
   }
   void erase(std::uint64_t id) {
-    Slot* const slot = slot_of(slots_, id);
+    Slot* const slot = slot_of(id);
     if (!slot) return;
     slot->live = false;
     --live_;
@@ -57,19 +56,19 @@ class SlotTable {
   // Another number for the same thing, so that answers to the old one are ignored.
   std::uint64_t renumber(std::uint64_t id) {
     const std::uint32_t index = static_cast<std::uint32_t>(id);
-    return id_of(index, next(slots_[index].use));
+    return id_of(index, next(slots_[index]->use));
   }
   std::size_t size() const { return live_; }
   // f(id, value) for every live slot, in slot order. f may erase that slot; it must not insert or erase others.
   template <typename F>
   void each(F&& f) {
     for (std::uint32_t i = 0; i < slots_.size(); ++i)
-      if (slots_[i].live) f(id_of(i, slots_[i].use), slots_[i].value);
+      if (slots_[i]->live) f(id_of(i, slots_[i]->use), slots_[i]->value);
   }
   template <typename F>
   void each(F&& f) const {
     for (std::uint32_t i = 0; i < slots_.size(); ++i)
-      if (slots_[i].live) f(id_of(i, slots_[i].use), slots_[i].value);
+      if (slots_[i]->live) f(id_of(i, slots_[i]->use), std::as_const(slots_[i]->value));
   }
 
  private:
@@ -79,9 +78,9 @@ class SlotTable {
     bool live = false;
   };
   // The live slot of this id, or nothing.
-  static auto* slot_of(auto& slots, std::uint64_t id) {
+  Slot* slot_of(std::uint64_t id) const {
     const auto index = static_cast<std::uint32_t>(id);
-    auto* slot = index < slots.size() ? &slots[index] : nullptr;
+    Slot* slot = index < slots_.size() ? slots_[index].get() : nullptr;
     return slot && slot->live && slot->use == static_cast<std::uint32_t>(id >> 32) ? slot : nullptr;
   }
   // Never 0, and below 2^31: the top bit of an id is free for others to mark it with.
@@ -91,7 +90,7 @@ class SlotTable {
     return use;
   }
   static std::uint64_t id_of(std::uint32_t index, std::uint32_t use) { return std::uint64_t{use} << 32 | index; }
-  std::deque<Slot> slots_;
+  std::vector<std::unique_ptr<Slot>> slots_;
   std::vector<std::uint32_t> free_;
   std::size_t live_ = 0;
 };

@@ -1,7 +1,7 @@
 // Whoever speaks on byte streams: fronts to clients, the peer port to other nodes. A machine; the driver does the I/O.
 #pragma once
+#include <boost/container/flat_map.hpp>
 #include <cstdint>
-#include <map>
 #include <span>
 #include <vector>
 
@@ -73,7 +73,7 @@ class StreamTable {
   }
 
  private:
-  std::map<StreamId, StreamHandler*> handlers_;
+  boost::container::flat_map<StreamId, StreamHandler*> handlers_;
   StreamId next_ = 1;
 };
 

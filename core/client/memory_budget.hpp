@@ -17,9 +17,9 @@
 //   heads of answers.
 // - A request that is larger than a bound is served when nothing else counts against that bound.
 #pragma once
+#include <boost/container/flat_map.hpp>
 #include <cstddef>
 #include <deque>
-#include <map>
 #include <optional>
 
 #include "core/base/ids.hpp"
@@ -69,7 +69,7 @@ class MemoryBudget {
   std::size_t bytes_;
   std::size_t share_;   // of one session
   std::size_t medium_;  // who holds more is large
-  std::map<StreamId, Member> members_;
+  boost::container::flat_map<StreamId, Member> members_;
   std::deque<StreamId> queue_;  // those that want something, in the order in which they asked
   std::size_t held_ = 0;        // by all, and left behind
   std::size_t held_by_large_ = 0;

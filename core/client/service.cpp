@@ -336,6 +336,7 @@ void Service::answer_sources(const Waiting& waiting, const Payload& data, const 
 
 void Service::check_invariants() const {
   budget_.check_invariants();
+  if (sessions_.empty() && proposals_.empty() && ios_.empty() && doubtful_ == 0) return;
   SD_ASSERT(static_cast<std::size_t>(std::ranges::count_if(
                 sessions_, [](const auto& entry) { return entry.second.doubtful.has_value(); })) == doubtful_,
             "requests that wait for what the node knows are counted");

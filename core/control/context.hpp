@@ -61,7 +61,7 @@ struct Context {
   // Up in the cluster state, in this incarnation.
   bool is_member() const { return state.is_up(identity.id(), identity.incarnation()); }
   void send(NodeId to, peer::Message&& message) { outbox.messages.emplace_back(to, std::move(message)); }
-  void log(LogLine::Level level, std::string text) { fx.log.push_back({level, std::move(text)}); }
+  [[gnu::cold]] void log(LogLine::Level level, std::string text) { fx.log.push_back({level, std::move(text)}); }
 
   // Of the node itself: may be lost, is repeated by whoever needs it, and does no harm twice.
   void propose(Time now, cluster::CommandBody body);

@@ -58,15 +58,16 @@ bool ControlPlane::settle(Time now) {
   raft::Effects& fx = context_.fx.raft;
   const std::uint64_t before = context_.state.applied;
   for (note_leader(now); !fx.messages.empty() || !fx.committed.empty() || fx.install_snapshot; note_leader(now)) {
-    auto messages = std::exchange(fx.messages, {});
+    sending_.swap(fx.messages);
     auto committed = std::exchange(fx.committed, {});
     auto snapshot = std::exchange(fx.install_snapshot, {});
-    for (auto& [to, message] : messages) {
+    for (auto& [to, message] : sending_) {
       peer::RaftFrame frame;
       frame.to = to;
       raft::encode(message, frame.bytes);
       context_.send(to, std::move(frame));
     }
+    sending_.clear();
     if (snapshot) {
       auto state = cluster::State::decode(*snapshot, context_.options.levels);
       if (!state) {

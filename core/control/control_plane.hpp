@@ -115,6 +115,7 @@ class ControlPlane {
   Lease lease_{context_.options.lease};
   std::uint64_t clean_ = 0;  // log index as of which all own disks were redundant
   NodeId noted_leader_ = 0;
+  decltype(raft::Effects::messages) sending_;  // empty between calls
   Time missed_at_ = never;
   Time exit_at_ = never;
   std::uint64_t found_group_ = 0;  // an operator's order: to be founded as soon as the log is applied

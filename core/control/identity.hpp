@@ -99,7 +99,7 @@ class Identity {
   void write(BufferPool& pool, std::vector<DiskOp>& disk);
   void note(BufferPool& pool, std::vector<DiskOp>& disk);
   void on_read(const DiskDone& done, BufferPool& pool, Random& random, std::vector<DiskOp>& disk);
-  void fail(std::string reason);
+  [[gnu::cold]] void fail(std::string reason);
 
   std::uint64_t drawn_;
   NodeId only_;

@@ -56,6 +56,8 @@ class FakeSeal final : public Seal {
       std::memcpy(&bytes[at], &part, n);
     };
     std::size_t at = 0;
+    for (; at + 8 * sizeof word <= bytes.size(); at += 8 * sizeof word)  // of these the compiler makes vectors
+      for (std::size_t i = 0; i < 8; ++i) turn(at + i * sizeof word, sizeof word);
     for (; at + sizeof word <= bytes.size(); at += sizeof word) turn(at, sizeof word);
     if (at < bytes.size()) turn(at, bytes.size() - at);
   }

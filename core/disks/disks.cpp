@@ -245,11 +245,6 @@ std::vector<Disks::Info> Disks::infos() const {
   return infos;
 }
 
-void Disks::each(const std::function<void(std::uint8_t, const Store&)>& look) const {
-  for (const Disk& disk : disks_.all)
-    if (disk.local) look(disk.number, *disk.local);
-}
-
 std::string_view Disks::check_state() const {
   if (disks_.all.size() > 1 && !std::ranges::is_sorted(disks_.all, {}, &Disk::number)) return "disks are in order";
   for (const auto& [ticket, flush] : flushes_)

@@ -56,6 +56,7 @@ class Disks final : public StoreCalls {
   std::vector<std::uint8_t> take_failed() { return std::exchange(failed_, {}); }
   // Likewise, fresh ones that could not be opened. Nothing is lost with them.
   std::vector<std::uint8_t> take_unusable() { return std::exchange(unusable_, {}); }
+  bool has_lost_some() const { return !failed_.empty() || !unusable_.empty(); }
 
   // A disk was lost when this much of the cluster's log had been applied, or is missing at a start (0).
   void miss(std::uint64_t since) { missing_since_ = since; }
@@ -98,7 +99,10 @@ class Disks final : public StoreCalls {
 
   std::vector<Info> infos() const;
   // Each that runs in this loop, for those who check or count what is inside.
-  void each(const std::function<void(std::uint8_t number, const Store& store)>& look) const;
+  void each(auto&& look) const {  // look(disk, store)
+    for (const Disk& disk : disks_.all)
+      if (disk.local) look(disk.number, std::as_const(*disk.local));
+  }
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
 

@@ -119,7 +119,7 @@ class NbdFront final : public Front {
   void give_up_requests(Time now, StreamEffects& fx);
   void close_idlers(Time now, StreamEffects& fx);
   void close(Connection& connection, StreamEffects& fx);
-  void tell(const Connection& connection, const std::string& what, StreamEffects& fx) const;
+  [[gnu::cold]] void tell(const Connection& connection, const std::string& what, StreamEffects& fx) const;
   void carry_out(Time now, StreamId stream, Connection& connection, nbd::Effects& nfx, StreamEffects& fx);
   void submit(Connection& connection, nbd::Request&& request, nbd::Effects& nfx);
   // The names after this one, so many as a session takes at once; `more`: there are others.

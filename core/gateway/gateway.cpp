@@ -601,12 +601,12 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
   for (auto& [vid, volume] : volumes_) volume->on_state(now, out.volume);
   collect(now, out);
   convert(now, out);
-  std::erase_if(volumes_, [&](const auto& entry) {
-    const auto* vdi = state_.find(entry.first);
-    const bool over = !vdi || vdi->deleting || vdi->owner != self_ || !entry.second->usable();
-    if (over) volume_numbers_.erase(entry.first);
-    return over;
-  });
+  for (auto at = volumes_.begin(); at != volumes_.end();) {
+    const auto* vdi = state_.find(at->first);
+    const bool over = !vdi || vdi->deleting || vdi->owner != self_ || !at->second->usable();
+    if (over) volume_numbers_.erase(at->first);
+    at = over ? volumes_.erase(at) : std::next(at);
+  }
   std::erase_if(forwarders_, [&](const auto& entry) { return !state_.member(entry.first); });
   cuts_.keep([&](Vid vid) { return state_.unsealed().contains(vid) && state_.find(vid)->owner == self_; });
   // Forwarded to a node that is not the owner now, or is again and was not in between; or to a process that is over.

@@ -13,6 +13,7 @@
 //   earlier one. It begins nothing under a new one before all changes that it began under earlier ones are over: what
 //   a client that lost the disk has under way is done before the next one sees anything, or never.
 #pragma once
+#include <boost/container/flat_map.hpp>
 #include <map>
 #include <memory>
 #include <set>
@@ -143,7 +144,7 @@ class Gateway {
   BlockCache* cache_;
   bool serving_ = false;
   std::uint64_t member_since_ = 0;  // a log index since which this process is up without a break; 0: none yet
-  std::map<Vid, std::unique_ptr<Volume>> volumes_;
+  boost::container::flat_map<Vid, std::unique_ptr<Volume>> volumes_;
   std::map<Vid, std::uint64_t> volume_numbers_;
   std::uint64_t last_volume_ = 0;
   Cuts cuts_;

@@ -56,8 +56,10 @@ std::uint16_t StripGather::allocated() const {
 
 std::uint16_t StripGather::missing() const {
   std::uint16_t missing = 0;
-  for (std::uint32_t i = 0; i < blocks_per_chunk; ++i)
-    if (!original(i) && good(i).size() < redundancy_.data) missing = static_cast<std::uint16_t>(missing | 1u << i);
+  for (std::uint32_t i = 0; i < blocks_per_chunk; ++i) {
+    const auto whole = std::ranges::count_if(strips_, [i](const Strip& strip) { return (strip.bad >> i & 1) == 0; });
+    if (whole < redundancy_.data && !original(i)) missing = static_cast<std::uint16_t>(missing | 1u << i);
+  }
   return missing;
 }
 

@@ -34,19 +34,25 @@ control::Options control_options(const NodeOptions& options) {
 
 }  // namespace
 
+// visit(&Effects::LIST) for each of the lists.
+static void each_list(auto visit) {
+  [&](auto... lists) { (visit(lists), ...); }(&Effects::disk, &Effects::orders, &Effects::attach, &Effects::detach,
+                                              &Effects::dial, &Effects::output, &Effects::close, &Effects::resume,
+                                              &Effects::secure, &Effects::keys, &Effects::ended_keys, &Effects::log);
+}
+
 void Effects::clear() {
-  disk.clear();
-  orders.clear();
-  attach.clear();
-  detach.clear();
-  dial.clear();
-  output.clear();
-  close.clear();
-  resume.clear();
-  secure.clear();
-  keys.clear();
-  ended_keys.clear();
-  log.clear();
+  each_list([this](auto list) { (this->*list).clear(); });
+}
+
+void Effects::swap(Effects& other) {
+  each_list([&](auto list) { (this->*list).swap(other.*list); });
+}
+
+bool Effects::empty() const {
+  bool empty = true;
+  each_list([&](auto list) { empty &= (this->*list).empty(); });
+  return empty;
 }
 
 Node::Impl::Impl(NodeOptions options_, BufferPool& pool_, std::uint64_t seed)

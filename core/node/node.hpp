@@ -55,6 +55,8 @@ struct Effects : StreamEffects {
   std::vector<Attach> attach;
   std::vector<std::uint8_t> detach;  // disks that are not used any more; what is under way there leads to nothing
   void clear();
+  void swap(Effects& other);
+  bool empty() const;
 };
 
 // Bounds of tables and queues. The simulator draws them small: then what happens at a bound happens all the time.

@@ -127,8 +127,10 @@ struct Node::Impl final : Peers::Sink {
   void stop(Time now, Effects& fx);
   void begin_flush(Time now);
   void advance_stop(Time now);
-  void fail(std::string reason, Effects& fx);
-  void log(StreamEffects& fx, LogLine::Level level, std::string text) { fx.log.push_back({level, std::move(text)}); }
+  [[gnu::cold]] void fail(std::string reason, Effects& fx);
+  [[gnu::cold]] void log(StreamEffects& fx, LogLine::Level level, std::string text) {
+    fx.log.push_back({level, std::move(text)});
+  }
 
   // --- node_route.cpp
   void begin(Time now, Effects& fx);

@@ -17,7 +17,12 @@ struct NodeInvariants::Past {
 };
 
 namespace {
-void demand_none(std::string_view broken) { SD_ASSERT(broken.empty(), std::string(broken).c_str()); }
+[[noreturn]] void is_broken(std::string_view what) {
+  invariant_failed("broken.empty()", std::string(what).c_str(), __FILE__, __LINE__);
+}
+void demand_none(std::string_view broken) {
+  if (!broken.empty()) is_broken(broken);
+}
 }  // namespace
 
 void NodeInvariants::check(std::uint8_t disk, const Store& store) {
@@ -45,10 +50,13 @@ void NodeInvariants::check(const Node& node) {
     past_->raft = seen;
   }
   n.store->each([this](std::uint8_t disk, const Store& store) { check(disk, store); });
-  for (const std::string_view broken :
-       {n.store->check_state(), n.replica->check_state(), n.gateway->check_state(), n.chores->check_state(),
-        n.peers.check_state(), n.control.check_state(), n.places.check_state()})
-    demand_none(broken);
+  demand_none(n.store->check_state());
+  demand_none(n.replica->check_state());
+  demand_none(n.gateway->check_state());
+  demand_none(n.chores->check_state());
+  demand_none(n.peers.check_state());
+  demand_none(n.control.check_state());
+  demand_none(n.places.check_state());
   n.fronts.clients.check_invariants();
   n.fronts.nbd.check_invariants();
 }

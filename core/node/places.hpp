@@ -11,6 +11,7 @@
 //   limit: hypervisors and proxies on it speak for many, and whoever is on it can take its memory anyway.
 #pragma once
 #include <array>
+#include <boost/container/flat_map.hpp>
 #include <map>
 #include <vector>
 
@@ -53,7 +54,7 @@ class Places {
   };
   struct Of {
     std::size_t quota = 0, taken = 0;
-    std::map<Source, std::size_t> by_source;
+    boost::container::flat_map<Source, std::size_t> by_source;
     std::map<StreamId, Time> strangers;  // and since when; ids only grow
   };
   static std::size_t index(Service service) { return static_cast<std::size_t>(service); }

@@ -36,7 +36,9 @@ std::string with_one_copy(const cluster::State& state) {
   return count == 0 ? "" : " (with one copy: " + names + (count > most ? ", and others)" : ")");
 }
 
-void log(Effects& fx, LogLine::Level level, std::string text) { fx.log.push_back({level, std::move(text)}); }
+[[gnu::cold]] void log(Effects& fx, LogLine::Level level, std::string text) {
+  fx.log.push_back({level, std::move(text)});
+}
 
 }  // namespace
 
@@ -132,13 +134,13 @@ void Storage::on_attached(std::uint8_t disk, std::string trouble, Effects& fx) {
 }
 
 bool Storage::end_step(bool log_applied, Effects& fx) {
-  const bool lost = note_lost_disks(log_applied, fx);
+  const bool lost = store_->has_lost_some() && note_lost_disks(log_applied, fx);
   for (Effects::Attach& disk : attach_wanted_) {
     fx.attach.push_back(disk);
     attaching_.push_back(std::move(disk));
   }
   attach_wanted_.clear();
-  fx.detach.insert(fx.detach.end(), detach_wanted_.begin(), detach_wanted_.end());
+  for (const std::uint8_t number : detach_wanted_) fx.detach.push_back(number);
   detach_wanted_.clear();
   return lost;
 }

@@ -67,7 +67,7 @@ class Storage {
   bool note_lost_disks(bool log_applied, Effects& fx);
   void watch_space(Effects& fx);
   std::vector<DiskStatus> list() const;
-  void fail(std::string reason, Effects& fx);
+  [[gnu::cold]] void fail(std::string reason, Effects& fx);
 
   const NodeOptions& options_;
   control::Identity& identity_;

@@ -21,12 +21,12 @@ constexpr std::size_t max_links = 2 * limits::max_members;
 
 OutLink* Links::find(const Endpoint& to) {
   const auto at = links_.find(to);
-  return at == links_.end() ? nullptr : &at->second;
+  return at == links_.end() ? nullptr : at->second.get();
 }
 
 const OutLink* Links::find(const Endpoint& to) const {
   const auto at = links_.find(to);
-  return at == links_.end() ? nullptr : &at->second;
+  return at == links_.end() ? nullptr : at->second.get();
 }
 
 OutLink* Links::get(const Endpoint& to) {
@@ -34,14 +34,14 @@ OutLink* Links::get(const Endpoint& to) {
   if (links_.size() >= max_links) {
     auto oldest = links_.end();
     for (auto at = links_.begin(); at != links_.end(); ++at)
-      if (at->second.state != OutLink::State::up &&
-          (oldest == links_.end() || at->second.used_at < oldest->second.used_at))
+      if (at->second->state != OutLink::State::up &&
+          (oldest == links_.end() || at->second->used_at < oldest->second->used_at))
         oldest = at;
     if (oldest == links_.end()) return nullptr;
-    if (oldest->second.state == OutLink::State::dialing) transport_.close(oldest->second.stream);
+    if (oldest->second->state == OutLink::State::dialing) transport_.close(oldest->second->stream);
     links_.erase(oldest);
   }
-  return &links_.try_emplace(to, pool_).first->second;
+  return links_.emplace(to, std::make_unique<OutLink>(pool_)).first->second.get();
 }
 
 void Links::dial(Time now, const Endpoint& to, OutLink& link) {
@@ -146,7 +146,8 @@ OutQueue* Links::output(const Endpoint& to, StreamId stream) {
 void Links::drop_stuck(Time now) {
   if (now < looked_at_ + lease_ / 8) return;
   looked_at_ = now;
-  for (auto& [to, link] : links_) {
+  for (const auto& [to, each] : links_) {
+    OutLink& link = *each;
     if (link.state != OutLink::State::up) continue;
     const std::uint64_t sent = link.appended - link.waiting();
     if (link.waiting() == 0 || sent != link.sent) {
@@ -175,15 +176,16 @@ bool Links::show(Time now, const Endpoint& to, Incarnation asked_for) {
 }
 
 void Links::introduce_anew(Time now, Incarnation asked_for) {
-  for (auto& [to, link] : links_) {
+  for (const auto& [to, each] : links_) {
+    OutLink& link = *each;
     if (asked_for != 0) link.incarnation_asked_for = asked_for;
     begin_again(now, link);
   }
 }
 
 void Links::forget_refusals_before(Time time) {
-  for (auto& [to, link] : links_)
-    if (link.refused_at < time) link.refused = false;
+  for (const auto& [to, link] : links_)
+    if (link->refused_at < time) link->refused = false;
 }
 
 bool Links::refused(const Endpoint& to) const {
@@ -198,7 +200,8 @@ bool Links::up(const Endpoint& to) const {
 
 std::string_view Links::check_state() const {
   if (links_.size() > max_links) return "only so many addresses are known";
-  for (const auto& [to, link] : links_) {
+  for (const auto& [to, each] : links_) {
+    const OutLink& link = *each;
     if ((link.state == OutLink::State::idle) != (link.stream == 0)) return "a connection has a stream";
     if (link.state == OutLink::State::idle && link.waiting() > 0) return "nothing is queued for who cannot be reached";
     if (link.bulk.empty() != link.frames.empty()) return "bulk is counted in frames";

@@ -12,7 +12,8 @@
 // - Only so many addresses are known: others may say anything about where nodes are. Those that nothing was sent to for
 //   the longest time go first.
 #pragma once
-#include <map>
+#include <boost/container/flat_map.hpp>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -90,7 +91,7 @@ class Links {
   Transport& transport_;
   const std::size_t ahead_;
   const Time lease_;
-  std::map<Endpoint, OutLink> links_;
+  boost::container::flat_map<Endpoint, std::unique_ptr<OutLink>> links_;
   Time looked_at_ = 0;  // for stuck ones
   std::string encoded_;
 };

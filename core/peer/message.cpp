@@ -40,18 +40,15 @@ void encode(const Message& message, std::string& out, Level level) {
     payload_size = total_size(*payload);
   }
   Writer w(out);
-  w.u32(frame_magic);
   const auto* hello = std::get_if<Hello>(&message);
-  w.u8(hello ? hello->level : level);
-  w.u8(static_cast<std::uint8_t>(message.index()));
-  w.u8(hello ? hello->can.oldest : 0);
-  w.u8(hello ? hello->can.newest : 0);
-  w.u32(0);  // header length, below
-  w.u32(static_cast<std::uint32_t>(payload_size));
-  w.u32(payload_crc);
-  w.u32(0);  // CRCs, below
-  w.u32(0);
-  std::visit([&](const auto& m) { write_fields(w, m, level); }, message);
+  {
+    constexpr std::uint32_t below = 0;  // the header's length and two CRCs
+    FieldWriter f(w, level);
+    f(frame_magic, hello ? hello->level : level, static_cast<std::uint8_t>(message.index()));
+    f(hello ? hello->can.oldest : Level{0}, hello ? hello->can.newest : Level{0});
+    f(below, static_cast<std::uint32_t>(payload_size), payload_crc, below, below);
+    std::visit(f, message);
+  }
   const std::uint32_t header_size = static_cast<std::uint32_t>(out.size() - start - frame_header_size);
   std::memcpy(out.data() + start + 8, &header_size, 4);
   const std::uint32_t header_crc = crc32c(out.data() + start + frame_header_size, header_size);

@@ -9,6 +9,21 @@
 
 namespace sd::raft {
 
+namespace {
+using Numbers = boost::container::small_vector<std::uint64_t, 8>;  // one for each voter
+
+// The highest number that so many of them are at or above. For a few, counting is quicker than sorting.
+std::uint64_t reached_by(std::size_t so_many, const Numbers& numbers) {
+  std::uint64_t highest = 0;
+  for (const std::uint64_t one : numbers) {
+    std::size_t count = 0;
+    for (const std::uint64_t other : numbers) count += other >= one;
+    highest = std::max(highest, count >= so_many ? one : 0);
+  }
+  return highest;
+}
+}  // namespace
+
 Leadership::Leadership(const Options& options, const PersistentState& state, Time now, bool took_over)
     : options_(options), state_(state), since_(now), took_over_(took_over) {
   follow_members();
@@ -38,12 +53,10 @@ Time Leadership::contact(NodeId peer, Time now) const {
 }
 
 Time Leadership::quorum_contact(Time now) const {
-  boost::container::small_vector<Time, 8> contacts;  // asked after every step
+  Numbers contacts;
   for (const NodeId id : state_.config().voters) contacts.push_back(contact(id, now));
   SD_ASSERT(!contacts.empty(), "a leader has voters");
-  const auto middle = contacts.begin() + static_cast<std::ptrdiff_t>(contacts.size() / 2);
-  std::nth_element(contacts.begin(), middle, contacts.end(), std::greater<>());
-  return *middle;
+  return reached_by(contacts.size() / 2 + 1, contacts);
 }
 
 Index Leadership::match(NodeId peer) const {
@@ -53,14 +66,12 @@ Index Leadership::match(NodeId peer) const {
 }
 
 Index Leadership::agreed_index() const {
-  std::vector<Index> matches;
+  Numbers matches;
   for (const NodeId id : state_.config().voters) matches.push_back(match(id));
   const std::size_t half = matches.size() / 2;
   if (SD_BUG(raft_learner_counts))
     for (const NodeId id : state_.config().learners) matches.push_back(match(id));
-  const auto middle = matches.begin() + static_cast<std::ptrdiff_t>(half);
-  std::nth_element(matches.begin(), middle, matches.end(), std::greater<>());
-  return *middle;
+  return reached_by(half + 1, matches);
 }
 
 NodeId Leadership::successor(Time now, NodeId to) const {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/fields.hpp"
+
 namespace sd::raft {
 namespace {
 
@@ -80,21 +82,12 @@ std::optional<Config> config_from(std::string_view bytes) {
 }
 
 void encode(const Message& m, std::string& bytes) {
+  constexpr std::size_t without_entries = 3 + 11 * 8 + 4 * 4;
   Writer out(bytes);
-  out.u8(wire_version);
-  out.u8(static_cast<std::uint8_t>(m.type));
-  out.boolean(m.reject);
-  out.u64(m.group);
-  out.u64(m.term);
-  out.u64(m.from);
-  out.u64(m.index);
-  out.u64(m.log_term);
-  out.u64(m.commit);
-  out.u64(m.acknowledged);
-  out.u64(m.hint);
-  out.u64(m.sent);
-  out.u64(m.snapshot_offset);
-  out.u64(m.snapshot_size);
+  bytes.reserve(bytes.size() + without_entries);
+  FieldWriter(out, first_level)(wire_version, static_cast<std::uint8_t>(m.type), m.reject, m.group, m.term, m.from,
+                                m.index, m.log_term, m.commit, m.acknowledged, m.hint, m.sent, m.snapshot_offset,
+                                m.snapshot_size);
   encode(m.config, out);
   out.u32(static_cast<std::uint32_t>(m.entries.size()));
   for (const Entry& e : m.entries) {  // their indices follow from m.index

@@ -92,7 +92,7 @@ class RaftLog {
   enum class Stage : std::uint8_t { idle, writing, syncing, syncing_directory };
   struct Parsed;
 
-  void fail(std::string reason);
+  [[gnu::cold]] void fail(std::string reason);
   void record(std::string_view bytes);
   void read_more(std::size_t file, std::vector<DiskOp>& ops);
   void on_read(std::size_t file, DiskDone&& done, std::vector<DiskOp>& ops);

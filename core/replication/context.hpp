@@ -138,7 +138,7 @@ struct Context {
       baseline.on_change(request.oid.index());
     requests->emplace_back(member, std::move(request));
   }
-  void notice(std::string text) { notices->push_back(std::move(text)); }
+  [[gnu::cold]] void notice(std::string text) { notices->push_back(std::move(text)); }
   void finish(std::uint64_t op, Status status, Payload&& payload = {}) { owner.finish(op, status, std::move(payload)); }
   Payload zeros(std::uint32_t length) const {
     Payload payload;

@@ -64,7 +64,7 @@ struct Context {
   void disk(DiskOp::Kind kind, FileId file, std::uint64_t tag, std::uint64_t offset = 0, std::uint32_t length = 0) {
     disk({kind, file, tag, offset, length, {}});
   }
-  void notice(std::string text) { fx->notices.push_back(std::move(text)); }
+  [[gnu::cold]] void notice(std::string text) { fx->notices.push_back(std::move(text)); }
   void finish(std::uint64_t ticket, Status status) {
     StoreDone& d = fx->done.emplace_back();
     d.ticket = ticket;
@@ -75,7 +75,7 @@ struct Context {
     fx->done.back().info = info;
   }
   // The store can do no more. The first reason counts.
-  void fail(std::string why) {
+  [[gnu::cold]] void fail(std::string why) {
     if (failure.empty()) failure = std::move(why);
   }
   bool failed() const { return !failure.empty(); }

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "core/base/crc32c.hpp"
-#include "core/base/ids_codec.hpp"
+#include "core/base/fields.hpp"
 #include "core/store/object_meta.hpp"
 
 namespace sd::journal {
@@ -128,34 +128,18 @@ Slice encode_header(Header& header, const Batch& batch, BufferPool& pool, std::u
   std::string text;
   text.reserve(fixed_bytes + batch.records.size() * record_bytes + batch.crcs.size() * 4);
   Writer w(text);
-  w.u64(batch_magic);
-  w.u32(0);
-  w.u32(header.header_bytes);
-  w.u32(header.payload_bytes);
-  w.u32(header.record_count);
-  w.u32(header.crc_count);
-  w.u64(header.journal_id);
-  w.u64(header.sequence);
-  w.u64(header.position);
-  w.u64(header.salt);
-  w.u64(header.previous_link);
-  w.u64(header.durable_sequence);
-  w.u32(static_cast<std::uint32_t>(std::min<std::uint64_t>(header.sequence - header.placed_sequence, UINT32_MAX)));
-  for (const auto& r : batch.records) {
-    w.u8(static_cast<std::uint8_t>(r.kind));
-    w.u8(static_cast<std::uint8_t>((r.creates ? flag_creates : 0) | (r.pending ? flag_pending : 0)));
-    w.u16(r.first);
-    w.u16(r.count);
-    w.u16(r.mask);
-    w.u32(r.crc_count);
-    w.u32(r.key.strip);
-    w.u64(r.key.oid.value);
-    put(w, r.version);
-    put(w, r.prev);
-    w.u64(r.origin.gateway);
-    w.u64(r.origin.number);
+  {
+    FieldWriter f(w, first_level);
+    f(batch_magic, std::uint32_t{0}, header.header_bytes, header.payload_bytes, header.record_count, header.crc_count);
+    f(header.journal_id, header.sequence, header.position, header.salt, header.previous_link, header.durable_sequence);
+    f(static_cast<std::uint32_t>(std::min<std::uint64_t>(header.sequence - header.placed_sequence, UINT32_MAX)));
+    for (const auto& r : batch.records) {
+      f(static_cast<std::uint8_t>(r.kind),
+        static_cast<std::uint8_t>((r.creates ? flag_creates : 0) | (r.pending ? flag_pending : 0)));
+      f(r.first, r.count, r.mask, r.crc_count, std::uint32_t{r.key.strip}, r.key.oid, r.version, r.prev, r.origin);
+    }
   }
-  for (const auto crc : batch.crcs) w.u32(crc);
+  w.each(batch.crcs);
   Slice out = pool.allocate(header.header_bytes);
   std::memcpy(out.mutable_data(), text.data(), text.size());
   std::memset(out.mutable_data() + text.size(), 0, out.size() - text.size());

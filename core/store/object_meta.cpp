@@ -5,7 +5,8 @@
 #include <string>
 
 #include "core/base/crc32c.hpp"
-#include "core/base/ids_codec.hpp"
+#include "core/base/fields.hpp"
+#include "core/base/runs.hpp"
 
 namespace sd {
 
@@ -107,9 +108,9 @@ void encode_meta_slot(ObjectKey key, const MetaSlot& slot, const ObjectMeta& met
   w.u64(slot.through);
   put(w, meta.version);
   put(w, meta.base);
-  for (const auto word : meta.allocated) w.u64(word);
-  for (const auto crc : meta.block_crc) w.u32(crc);
-  for (const auto& v : meta.chunk_version) put(w, v);
+  w.each(meta.allocated);
+  w.each(meta.block_crc);
+  for (FieldWriter fields(w, first_level); const auto& v : meta.chunk_version) fields(v);
   put_origins(w, meta.recent.last);
   put_origins(w, meta.recent.forgotten);
   std::memcpy(out.data(), text.data(), text.size());
@@ -139,8 +140,8 @@ std::optional<MetaSlot> decode_meta_slot(std::span<const std::byte> bytes, Objec
   meta.lossy = (flags & flag_lossy) != 0;
   get(r, meta.version);
   get(r, meta.base);
-  for (auto& word : meta.allocated) word = r.u64();
-  for (auto& crc : meta.block_crc) crc = r.u32();
+  r.each(meta.allocated);
+  r.each(meta.block_crc);
   for (auto& v : meta.chunk_version) get(r, v);
   get_origins(r, meta.recent.last, max_recent);
   get_origins(r, meta.recent.forgotten, max_forgotten);
@@ -164,9 +165,7 @@ std::optional<MetaSlot> decode_meta_file(std::span<const std::byte> bytes, Objec
   }
   // The first slot has sequence 1 and the second place: only while nothing was written behind it is the first place
   // empty.
-  if (best && valid == 1)
-    best->other_lost = best->sequence > 1 ||
-                       std::ranges::any_of(bytes.first(meta_slot_bytes), [](std::byte b) { return b != std::byte{}; });
+  if (best && valid == 1) best->other_lost = best->sequence > 1 || !is_zero(bytes.first(meta_slot_bytes));
   return best;
 }
 

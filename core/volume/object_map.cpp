@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "core/base/assert.hpp"
-#include "core/base/codec.hpp"
+#include "core/base/fields.hpp"
 
 namespace sd {
 
@@ -55,11 +55,8 @@ std::string ObjectMap::encode_entry(const Object& object) {
 std::string ObjectMap::encode_answer(const std::vector<Object>& objects) {
   std::string bytes;
   Writer writer(bytes);
-  for (const Object& object : objects) {
-    writer.u32(object.owner);
-    writer.u32(object.base);
-    writer.u32(object.depth);
-  }
+  for (FieldWriter f(writer, first_level); const Object& object : objects)
+    f(object.owner, object.base, std::uint32_t{object.depth});
   return bytes;
 }
 
