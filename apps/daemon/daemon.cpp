@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cctype>
 #include <csignal>
 #include <cstdlib>
 #include <ctime>
@@ -22,143 +21,49 @@ namespace sd::daemon {
 
 namespace {
 
-std::string quoted(const std::string& value) {
-  if (!value.empty() && value.find_first_not_of("0123456789") == value.npos) return value;
-  const char mark = value.find('"') == value.npos ? '"' : '\'';
-  return mark + value + mark;
-}
-
-// Every option with what it does: as a line of a configuration file if it was given, and else as a comment with its
-// default.
-std::string configuration(const CLI::App& app) {
-  std::string out = fmt::format("# Options of {}, one in a line: NAME = VALUE\n", app.get_name());
-  for (const CLI::Option* option : app.get_options()) {
-    if (!option->get_configurable() || option->get_group().empty()) continue;
-    const bool given = option->count() > 0, flag = option->get_expected_max() == 0,
-               list = option->get_expected_max() > 1;
-    std::string value = flag ? "false" : quoted(option->get_default_str());
-    if (given && list) {
-      value.clear();
-      for (const std::string& one : option->results()) value += (value.empty() ? "[" : ", ") + quoted(one);
-      value += "]";
-    } else if (given) {
-      value = flag ? option->results().back() : quoted(option->results().back());
-    }
-    out += fmt::format("\n# {}\n{}{} = {}\n", option->get_description(), given ? "" : "#", option->get_single_name(),
-                       list && !given ? "[]" : value);
-  }
-  return out;
-}
-
-bool is_in_environment(const CLI::Option& option) {
-  const char* value = std::getenv(option.get_envname().c_str());
-  return value && *value;
-}
-
-// The library prefers the file to the environment. But a package brings a file, and a variable is set to change it.
-class FileBelowEnvironment final : public CLI::ConfigTOML {
- public:
-  explicit FileBelowEnvironment(const CLI::App& app) : app_(app) {}
-  std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
-    auto lines = CLI::ConfigTOML::from_config(input);
-    std::erase_if(lines, [this](const CLI::ConfigItem& item) {
-      const CLI::Option* option = app_.get_option_no_throw("--" + item.name);
-      return option && is_in_environment(*option);
-    });
-    return lines;
-  }
-
- private:
-  const CLI::App& app_;
-};
-
-std::string variable_of(const CLI::App& app, const std::string& option) {
-  std::string name = "sheepdog-" + app.get_name() + "-" + option;
-  for (char& c : name) c = c == '-' ? '_' : static_cast<char>(std::toupper(c));
-  return name;
-}
-
 LogLine::Level log_level(const Arguments& a) {
   using enum LogLine::Level;
   return a.log_level == "debug" ? debug : a.log_level == "warning" ? warning : a.log_level == "error" ? error : info;
 }
 
-void define_configuration(CLI::App& app, Arguments& a) {
-  app.set_config("--config", "",
-                 "Read options from this file, one in a line: NAME = VALUE. Variables such as " +
-                     variable_of(app, "log-level") + " count more, and the command line most")
-      ->type_name("FILE");
-  app.config_formatter(std::make_shared<FileBelowEnvironment>(app));
-  app.allow_config_extras(CLI::config_extras_mode::error);
-  app.add_flag_callback(
-         "--print-config", [&app] { throw CLI::CallForVersion(configuration(app), 0); },
-         "Print all options in the form of such a file, and end")
-      ->configurable(false);
-  app.add_flag("--check", a.check_only, "Only say whether the options are right; nothing is started or written")
-      ->configurable(false);
-}
-
 }  // namespace
 
-CLI::Option* define(CLI::App& app, Arguments& a, const std::string& interval_option) {
-  define_configuration(app, a);
-  app.add_option(
-      "-y,--advertise", a.advertise,
-      "ADDR[:PORT] at which others reach this node (default: the listening address, or this machine's first)");
-  app.add_option_function<std::uint32_t>(
-      "-z,--zone", [&a](const std::uint32_t& zone) { a.zone = zone, a.has_zone = true; },
-      "Failure zone; copies and votes go to different zones (default: from the address)");
-  app.add_option("--heartbeat-timeout", a.heartbeat_timeout_ms, "A node silent for this long is taken out, ms")
-      ->capture_default_str()
-      ->check(CLI::Range(300, 600000));
-  app.add_option(interval_option, a.heartbeat_interval_ms, "Time between heartbeats, ms")
-      ->capture_default_str()
-      ->check(CLI::Range(10, 60000));
-  app.add_option("--log-file", a.log_file, "Write the log there instead of the terminal");
-  app.add_option("--log-format", a.log_format, "text, or json: an object in each line")
-      ->capture_default_str()
-      ->check(CLI::IsMember({"text", "json"}));
-  app.add_option("--cluster-key", a.cluster_key,
-                 "File with the key that all nodes share (`dog security key` makes one); nobody is let in without it");
-  app.add_option("--tls-certificates", a.certificates,
-                 "Directory with this node's certificate and the roots to believe (`dog security issue node`)");
-  app.add_option(
-         "--disk-key", a.disk_key,
-         "Encrypt what DIR holds, with the key in this file (`dog security disk-key` makes one); only for a new "
-         "node, and needed at each start from then on")
-      ->type_name("FILE");
-  app.add_flag(
-      "--allow-plain", a.allow_plain,
-      "With keys: take connections without one too, until `dog cluster secure on`, while all nodes get theirs");
-  return app.add_option("--seed", a.seeds, "HOST:PORT of a node of the cluster to join; may be repeated")
-      ->delimiter(',')
-      ->allow_extra_args(false);
+options::Option define(CommandLine& app, Arguments& a, const std::string& interval_option) {
+  app.configuration(a.check_only);
+  app.option("-y,--advertise", a.advertise,
+             "ADDR[:PORT] at which others reach this node (default: the listening address, or this machine's first)");
+  app.option("-z,--zone", a.zone, "Failure zone; copies and votes go to different zones (default: from the address)");
+  app.option("--heartbeat-timeout", a.heartbeat_timeout_ms, "A node silent for this long is taken out, ms")
+      .show_default()
+      .range(300, 600000);
+  app.option(interval_option, a.heartbeat_interval_ms, "Time between heartbeats, ms").show_default().range(10, 60000);
+  app.option("--log-file", a.log_file, "Write the log there instead of the terminal");
+  app.option("--log-format", a.log_format, "text, or json: an object in each line")
+      .show_default()
+      .one_of({"text", "json"});
+  app.option("--cluster-key", a.cluster_key,
+             "File with the key that all nodes share (`dog security key` makes one); nobody is let in without it");
+  app.option("--tls-certificates", a.certificates,
+             "Directory with this node's certificate and the roots to believe (`dog security issue node`)");
+  app.option("--disk-key", a.disk_key,
+             "Encrypt what DIR holds, with the key in this file (`dog security disk-key` makes one); only for a new "
+             "node, and needed at each start from then on")
+      .value_name("FILE");
+  app.flag("--allow-plain", a.allow_plain,
+           "With keys: take connections without one too, until `dog cluster secure on`, while all nodes get theirs");
+  return app.option("--seed", a.seeds, "HOST:PORT of a node of the cluster to join; may be repeated")
+      .split_at(',')
+      .one_at_a_time();
 }
 
-std::optional<int> parse(CLI::App& app, int argc, char** argv, const Arguments& a, const std::function<void()>& check) {
-  for (CLI::Option* option : app.get_options())
-    if (option->get_configurable()) option->envname(variable_of(app, option->get_single_name()));
-  try {
-    app.parse(argc, argv);
+std::optional<int> parse(CommandLine& app, int argc, char** argv, Arguments& a, const std::function<void()>& check) {
+  return app.parse_configured(argc, argv, [&] {
+    a.has_zone = app.given("--zone");
     if (a.heartbeat_timeout_ms < 10 * a.heartbeat_interval_ms)
-      throw CLI::ValidationError("--heartbeat-timeout", fmt::format("must be at least ten heartbeat intervals ({} ms)",
-                                                                    10 * a.heartbeat_interval_ms));
-    if (check) check();
-  } catch (const CLI::ParseError& error) {
-    std::string problem = error.what();
-    for (CLI::Option* option : app.get_options()) {
-      if (is_in_environment(*option) && problem.contains(option->get_name()))
-        problem += " (" + option->get_envname() + " is set)";
-      option->envname("");  // --help states the rule once
-    }
-    if (error.get_exit_code() == 0) return app.exit(error);  // --help, --version
-    constexpr std::string_view of_file = "INI was not able to parse ";
-    if (problem.starts_with(of_file))
-      problem.replace(0, of_file.size(), "the configuration file names an option that there is not: ");
-    fmt::print(stderr, "{0}: {1}; see {0} --help\n", app.get_name(), problem);
-    return exit_usage;
-  }
-  return std::nullopt;
+      throw Misuse("--heartbeat-timeout",
+                   fmt::format("must be at least ten heartbeat intervals ({} ms)", 10 * a.heartbeat_interval_ms));
+    check();
+  });
 }
 
 std::expected<runtime::LoopOptions, std::string> loop_options(const Arguments& a, const Endpoint& client) {

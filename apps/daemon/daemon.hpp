@@ -1,7 +1,6 @@
 // What the programs that run a node share (sheep, shepherd): options that mean the same in each, and the way from a
 // command line to a running loop.
 #pragma once
-#include <CLI/CLI.hpp>
 #include <cstdint>
 #include <expected>
 #include <functional>
@@ -9,11 +8,15 @@
 #include <string_view>
 #include <vector>
 
+#include "apps/options/command_line.hpp"
 #include "runtime/loop.hpp"
 
 namespace sd::daemon {
 
-inline constexpr int exit_cannot_start = 2, exit_usage = 64;
+using options::CommandLine;
+using options::Misuse;
+
+inline constexpr int exit_cannot_start = 2;
 // For --help.
 inline constexpr std::string_view exit_codes =
     "Exit code: 0 stopped; 1 stopped in a hurry; 2 cannot start; 3 gave up (the log says why: its disk failed, its "
@@ -33,13 +36,12 @@ struct Arguments {
 
 // Adds the options that fill `arguments`, except for the directory and the journal, and those that read and show
 // configuration files. Returns the one named --seed. `interval_option` names the time between a node's heartbeats.
-CLI::Option* define(CLI::App& app, Arguments& arguments, const std::string& interval_option = "--heartbeat-interval");
+options::Option define(CommandLine& app, Arguments& arguments,
+                       const std::string& interval_option = "--heartbeat-interval");
 
-// Parses. Returns nothing if the program is to go on, else its exit code: 0 after --help, exit_usage after a complaint.
-// `check` throws a CLI::ValidationError about options that do not go together.
-// The command line counts most, then the environment (SHEEPDOG_PROGRAM_OPTION), then the configuration file.
-std::optional<int> parse(CLI::App& app, int argc, char** argv, const Arguments& arguments,
-                         const std::function<void()>& check = {});
+// As CommandLine::parse_configured, with the checks of the options that `define` has added.
+std::optional<int> parse(CommandLine& app, int argc, char** argv, Arguments& arguments,
+                         const std::function<void()>& check);
 
 // The loop's options as far as they follow from `arguments`, for a node whose clients come to `client`. The error is a
 // sentence for the user.

@@ -1,7 +1,6 @@
 // ecstrip: shows, makes and decodes the strip files of erasure-coded objects, `{oid:016x}_{index:02x}`, index from 1.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <charconv>
 #include <filesystem>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "apps/ecstrip/bench.hpp"
+#include "apps/options/command_line.hpp"
 #include "core/base/ids.hpp"
 #include "core/ec/codec.hpp"
 #include "core/ec/layout.hpp"
@@ -261,19 +261,19 @@ bool show(const Options& options, Oid oid, const std::map<unsigned, fs::path>& f
 
 int main(int argc, char** argv) {
   Options options;
-  CLI::App app("Shows, makes and decodes the strip files of erasure-coded objects.");
-  app.add_option("folders", options.folders, "folders with strip files");
-  app.add_option("--layout", options.layout, "the policy D:P; without it, it is inferred from the strips");
-  app.add_option("--oid", options.oid, "only objects whose number contains this (hexadecimal)");
-  app.add_option("--encode", options.encode, "make strips of this file, of at most 4 MB");
-  app.add_option("--out", options.out, "the folder for --encode")->capture_default_str();
-  app.add_option("--decode", options.decode, "restore the objects into this folder, as OID.bin");
-  app.add_option("--simulate-loss", options.lost, "do without these strips, restore them and compare (as in 1,4)")
-      ->delimiter(',')
-      ->check(CLI::Range(1u, ec::max_strips));
-  app.add_option("--hex-bytes", options.hex_bytes, "how much of each strip to show")->capture_default_str();
-  app.add_flag("--bench", options.bench, "measure the codec against ISA-L alone");
-  CLI11_PARSE(app, argc, argv);
+  sd::options::CommandLine app("Shows, makes and decodes the strip files of erasure-coded objects.");
+  app.option("folders", options.folders, "folders with strip files");
+  app.option("--layout", options.layout, "the policy D:P; without it, it is inferred from the strips");
+  app.option("--oid", options.oid, "only objects whose number contains this (hexadecimal)");
+  app.option("--encode", options.encode, "make strips of this file, of at most 4 MB");
+  app.option("--out", options.out, "the folder for --encode").show_default();
+  app.option("--decode", options.decode, "restore the objects into this folder, as OID.bin");
+  app.option("--simulate-loss", options.lost, "do without these strips, restore them and compare (as in 1,4)")
+      .split_at(',')
+      .range(1, int{ec::max_strips});
+  app.option("--hex-bytes", options.hex_bytes, "how much of each strip to show").show_default();
+  app.flag("--bench", options.bench, "measure the codec against ISA-L alone");
+  if (const auto code = app.parse(argc, argv)) return *code;
 
   if (options.bench) return ecstrip::bench(), 0;
   if (!options.encode.empty()) return encode(options), 0;

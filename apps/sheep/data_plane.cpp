@@ -8,42 +8,37 @@
 
 namespace sd::daemon {
 
-void define(CLI::App& app, DataPlane& p) {
-  app.add_option("--data-plane", p.carrier,
-                 "What carries data between nodes: tcp, or udp, with nodes that have that too (docs/data-plane.md)")
-      ->capture_default_str()
-      ->check(CLI::IsMember({"tcp", "udp"}));
-  app.add_option("--data-port", p.port, "UDP port for that; 0: the client port + 2")
-      ->capture_default_str()
-      ->check(CLI::Range(0, 65535));
-  app.add_flag("--dpdk", p.dpdk, "Carry data between nodes past the kernel, by DPDK");
-  app.add_option("--dpdk-addr", p.dpdk_address, "This node's IPv4 address there; the kernel must not have it");
-  app.add_option("--dpdk-port", p.dpdk_port, "UDP port there")->capture_default_str()->check(CLI::Range(1, 65535));
-  app.add_option("--dpdk-eal-args", p.eal_args, "Arguments for DPDK's environment, such as \"-l 2 -a 0000:03:00.0\"");
-  app.add_option("--dpdk-ports", p.dpdk_devices, "Which of DPDK's devices to use, by number (default: all)")
-      ->delimiter(',');
-  app.add_option("--dpdk-queues", p.dpdk_queues, "Queues of each device; each takes a core of its own")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 64));
-  app.add_option("--dpdk-mtu", p.dpdk_mtu, "Largest packet of that network")
-      ->capture_default_str()
-      ->check(CLI::Range(1280, 9000));
-  app.add_option("--dpdk-neighbour", p.dpdk_neighbours,
-                 "ADDRESS=MAC of another node there, which is then not asked for by ARP; may be repeated");
-  app.add_option("--dpdk-poll-idle", p.poll_idle, "What a polling thread does without packets: spin, or sleep")
-      ->capture_default_str()
-      ->check(CLI::IsMember({"spin", "sleep"}));
+void define(options::CommandLine& app, DataPlane& p) {
+  app.option("--data-plane", p.carrier,
+             "What carries data between nodes: tcp, or udp, with nodes that have that too (docs/data-plane.md)")
+      .show_default()
+      .one_of({"tcp", "udp"});
+  app.option("--data-port", p.port, "UDP port for that; 0: the client port + 2").show_default().range(0, 65535);
+  app.flag("--dpdk", p.dpdk, "Carry data between nodes past the kernel, by DPDK");
+  app.option("--dpdk-addr", p.dpdk_address, "This node's IPv4 address there; the kernel must not have it");
+  app.option("--dpdk-port", p.dpdk_port, "UDP port there").show_default().range(1, 65535);
+  app.option("--dpdk-eal-args", p.eal_args, "Arguments for DPDK's environment, such as \"-l 2 -a 0000:03:00.0\"");
+  app.option("--dpdk-ports", p.dpdk_devices, "Which of DPDK's devices to use, by number (default: all)").split_at(',');
+  app.option("--dpdk-queues", p.dpdk_queues, "Queues of each device; each takes a core of its own")
+      .show_default()
+      .range(1, 64);
+  app.option("--dpdk-mtu", p.dpdk_mtu, "Largest packet of that network").show_default().range(1280, 9000);
+  app.option("--dpdk-neighbour", p.dpdk_neighbours,
+             "ADDRESS=MAC of another node there, which is then not asked for by ARP; may be repeated");
+  app.option("--dpdk-poll-idle", p.poll_idle, "What a polling thread does without packets: spin, or sleep")
+      .show_default()
+      .one_of({"spin", "sleep"});
 }
 
-void check(const CLI::App& app, const DataPlane& p) {
+void check(const options::CommandLine& app, const DataPlane& p) {
   if (p.dpdk && p.carrier == "udp")
-    throw CLI::ValidationError("--dpdk", "takes the place of --data-plane udp: leave one of them out");
+    throw options::Misuse("--dpdk", "takes the place of --data-plane udp: leave one of them out");
   if (p.dpdk && p.dpdk_address.empty())
-    throw CLI::ValidationError("--dpdk", "needs --dpdk-addr, an IPv4 address that nobody else has");
+    throw options::Misuse("--dpdk", "needs --dpdk-addr, an IPv4 address that nobody else has");
   if (p.dpdk) return;
   for (const char* option : {"--dpdk-addr", "--dpdk-port", "--dpdk-eal-args", "--dpdk-ports", "--dpdk-queues",
                              "--dpdk-mtu", "--dpdk-neighbour", "--dpdk-poll-idle"})
-    if (app.count(option) > 0) throw CLI::ValidationError(option, "has no meaning without --dpdk");
+    if (app.given(option)) throw options::Misuse(option, "has no meaning without --dpdk");
 }
 
 namespace {

@@ -1,11 +1,11 @@
 // The options of the data plane: how this node and others tell each other about objects, if not over TCP.
 #pragma once
-#include <CLI/CLI.hpp>
 #include <cstdint>
 #include <expected>
 #include <string>
 #include <vector>
 
+#include "apps/options/command_line.hpp"
 #include "runtime/loop.hpp"
 
 namespace sd::daemon {
@@ -20,9 +20,9 @@ struct DataPlane {
   std::vector<std::string> dpdk_neighbours;
 };
 
-void define(CLI::App& app, DataPlane& plane);
-// Throws a CLI::ValidationError about options that do not go together.
-void check(const CLI::App& app, const DataPlane& plane);
+void define(options::CommandLine& app, DataPlane& plane);
+// Throws a options::Misuse about options that do not go together.
+void check(const options::CommandLine& app, const DataPlane& plane);
 // Opens the port, if there is to be one; `only_check`: not even DPDK's. The error is a sentence for the user.
 std::expected<void, std::string> add_data_plane(const DataPlane& plane, bool only_check, runtime::LoopOptions& options);
 

@@ -39,7 +39,7 @@ struct Arguments : sd::daemon::Arguments {
   std::uint32_t disk_timeout_s = 20, nbd_timeout_s = 0;
   std::uint32_t copies = 0, loops = 0;
   std::uint64_t journal_mb = 256, random_seed = 0, cache_mb = 256, memory_mb = sd::daemon::default_memory() >> 20;
-  mode_t nbd_socket_mode = 0600;
+  std::string nbd_socket_mode = "0600";
   sd::daemon::DataPlane data_plane;
   bool gateway = false, direct = false, cache = false, nbd = false, nfs = false, has_seed = false, existing = false,
        forget_disks = false, take_back_disks = false, next_release = false;
@@ -59,8 +59,8 @@ std::optional<mode_t> octal(std::string_view text) {
   return mode;
 }
 
-void define(CLI::App& app, Arguments& a) {
-  app.set_version_flag("--version", "sheep " + sd::program_version());
+void define(sd::options::CommandLine& app, Arguments& a) {
+  app.version("sheep " + sd::program_version());
   app.footer(
       "Example, three nodes on one machine, and a disk for QEMU:\n"
       "  sheep -b 127.0.0.1 -p 7000 --nbd /var/lib/sheep0\n"
@@ -70,116 +70,99 @@ void define(CLI::App& app, Arguments& a) {
       "  qemu-system-x86_64 -drive file=nbd://127.0.0.1:10809/disk,format=raw,if=virtio\n"
       "Port PORT serves clients, PORT + 1 the other nodes.\n" +
       std::string(sd::daemon::exit_codes));
-  app.add_option("DIR,--directory", a.directory,
-                 "Directory for this node's data; created if missing; its parent must exist. DIR,DISK,... gives it "
-                 "further disks, as --disk does")
-      ->required();
-  app.add_option("--disk", a.disks,
-                 "Directory on a further disk, for objects only; may be repeated. `dog node md` adds and removes disks "
-                 "while the node runs")
-      ->allow_extra_args(false);
-  app.add_flag("--forget-missing-disks", a.forget_disks,
-               "Start although a disk is missing that may hold the only copy of something: that is lost then");
-  app.add_flag("--take-back-disks", a.take_back_disks,
-               "Use disks again that the node has gone on without, if the cluster still misses what is on them");
-  app.add_flag("--existing", a.existing,
-               "Refuse to start unless DIR holds a node already: its disk may not be mounted");
-  app.add_option("-b,--bind-addr", a.bind_address, "Address to listen on")->capture_default_str();
-  app.add_option("-p,--port", a.port, "Client port; other nodes connect to the next one")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 65534));
-  app.add_flag("-g,--gateway", a.gateway, "Serve clients but store no data");
-  app.add_option("-c,--copies", a.copies, "Copies kept of each object unless a format or disk names another number")
-      ->check(CLI::Range(1, 31));
-  app.add_option("-v,--vnodes", a.vnodes,
-                 "Weight of this node: its share of the data; auto: 128 for each TB of its disks")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 65535) | CLI::IsMember({"auto"}));
-  app.add_option("-j,--journal", a.journal, "Directory for the journal (default: inside DIR)");
-  app.add_option("--journal-size", a.journal_mb, "Size of the journal, MB")
-      ->capture_default_str()
-      ->check(CLI::Range(32, 1 << 20));
-  app.add_option("--memory", a.memory_mb,
-                 "Memory for what is on its way between clients, disk and other nodes, MB (default: a quarter of this "
-                 "machine's, 1024 at most)")
-      ->capture_default_str()
-      ->check(CLI::Range(sd::daemon::least_memory >> 20, std::size_t{1} << 20));
-  app.add_flag("-w,--cache", a.cache,
-               "Keep in memory what clients read here and other nodes store, and erasure-coded disks");
-  app.add_option("--cache-size", a.cache_mb, "Size of that cache, MB")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 1 << 20));
-  app.add_option("--cache-dir", a.cache_directory, "Keep that cache in a file in this directory, on a fast disk");
-  app.add_option("--loops", a.loops,
-                 "Event loops: one serves the network, and the disks are dealt out to the others (default: 1 with one "
-                 "disk; else one more than the disks, at most the cores)")
-      ->check(CLI::Range(1, 256));
-  app.add_option("--disk-timeout", a.disk_timeout_s,
-                 "A disk that does not answer for so many seconds counts as failed, and the node stops")
-      ->capture_default_str()
-      ->check(CLI::Range(6, 86400));
-  app.add_option("-l,--log-level", a.log_level, "debug, info, warning or error")
-      ->capture_default_str()
-      ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
-  app.add_option(
-         "--store", a.store,
-         "How objects lie on this node's disks: plain (obj/OID) or tree (obj/VID/OID); disks are converted at the "
-         "start (default: as each is; a new one is plain)")
-      ->check(CLI::IsMember({"plain", "tree"}));
-  app.add_flag("--directio", a.direct, "Bypass the page cache for objects and journal");
-  app.add_option("--io-engine", a.io_engine, "auto, uring or threads")
-      ->capture_default_str()
-      ->check(CLI::IsMember({"auto", "uring", "threads"}));
-  app.add_option("--cluster-driver", a.cluster_driver, "sdcluster: a cluster of many nodes; local: this node alone")
-      ->capture_default_str()
-      ->check(CLI::IsMember({"sdcluster", "local"}));
-  app.add_flag("--nbd", a.nbd, "Serve disks over NBD");
-  app.add_option("--nbd-port", a.nbd_port, "Port for NBD")->capture_default_str()->check(CLI::Range(1, 65535));
-  app.add_option("--nbd-tls", a.nbd_tls,
-                 "TLS for NBD clients: require, allow or off (default: as for all other ports: require with keys, off "
-                 "without)")
-      ->check(CLI::IsMember({"require", "allow", "off"}));
-  app.add_option("--nbd-timeout", a.nbd_timeout_s,
-                 "Requests over NBD that nobody can serve for so many seconds fail; 0: they wait")
-      ->capture_default_str()
-      ->check(CLI::Range(0, 86400));
-  app.add_option("--nbd-socket", a.nbd_socket, "Serve NBD on this Unix socket too");
-  app.add_option_function<std::string>(
-         "--nbd-socket-mode", [&a](const std::string& mode) { a.nbd_socket_mode = octal(mode).value_or(0600); },
-         "Mode of that socket, octal: who may write to it may use every disk")
-      ->default_str("0600")
-      ->check([](const std::string& mode) {
+  app.option("DIR,--directory", a.directory,
+             "Directory for this node's data; created if missing; its parent must exist. DIR,DISK,... gives it "
+             "further disks, as --disk does")
+      .required();
+  app.option("--disk", a.disks,
+             "Directory on a further disk, for objects only; may be repeated. `dog node md` adds and removes disks "
+             "while the node runs")
+      .one_at_a_time();
+  app.flag("--forget-missing-disks", a.forget_disks,
+           "Start although a disk is missing that may hold the only copy of something: that is lost then");
+  app.flag("--take-back-disks", a.take_back_disks,
+           "Use disks again that the node has gone on without, if the cluster still misses what is on them");
+  app.flag("--existing", a.existing, "Refuse to start unless DIR holds a node already: its disk may not be mounted");
+  app.option("-b,--bind-addr", a.bind_address, "Address to listen on").show_default();
+  app.option("-p,--port", a.port, "Client port; other nodes connect to the next one").show_default().range(1, 65534);
+  app.flag("-g,--gateway", a.gateway, "Serve clients but store no data");
+  app.option("-c,--copies", a.copies, "Copies kept of each object unless a format or disk names another number")
+      .range(1, 31);
+  app.option("-v,--vnodes", a.vnodes, "Weight of this node: its share of the data; auto: 128 for each TB of its disks")
+      .show_default()
+      .range_or(1, 65535, "auto");
+  app.option("-j,--journal", a.journal, "Directory for the journal (default: inside DIR)");
+  app.option("--journal-size", a.journal_mb, "Size of the journal, MB").show_default().range(32, 1 << 20);
+  app.option("--memory", a.memory_mb,
+             "Memory for what is on its way between clients, disk and other nodes, MB (default: a quarter of this "
+             "machine's, 1024 at most)")
+      .show_default()
+      .range(int{sd::daemon::least_memory >> 20}, 1 << 20);
+  app.flag("-w,--cache", a.cache,
+           "Keep in memory what clients read here and other nodes store, and erasure-coded disks");
+  app.option("--cache-size", a.cache_mb, "Size of that cache, MB").show_default().range(1, 1 << 20);
+  app.option("--cache-dir", a.cache_directory, "Keep that cache in a file in this directory, on a fast disk");
+  app.option("--loops", a.loops,
+             "Event loops: one serves the network, and the disks are dealt out to the others (default: 1 with one "
+             "disk; else one more than the disks, at most the cores)")
+      .range(1, 256);
+  app.option("--disk-timeout", a.disk_timeout_s,
+             "A disk that does not answer for so many seconds counts as failed, and the node stops")
+      .show_default()
+      .range(6, 86400);
+  app.option("-l,--log-level", a.log_level, "debug, info, warning or error")
+      .show_default()
+      .one_of({"debug", "info", "warning", "error"});
+  app.option("--store", a.store,
+             "How objects lie on this node's disks: plain (obj/OID) or tree (obj/VID/OID); disks are converted at the "
+             "start (default: as each is; a new one is plain)")
+      .one_of({"plain", "tree"});
+  app.flag("--directio", a.direct, "Bypass the page cache for objects and journal");
+  app.option("--io-engine", a.io_engine, "auto, uring or threads").show_default().one_of({"auto", "uring", "threads"});
+  app.option("--cluster-driver", a.cluster_driver, "sdcluster: a cluster of many nodes; local: this node alone")
+      .show_default()
+      .one_of({"sdcluster", "local"});
+  app.flag("--nbd", a.nbd, "Serve disks over NBD");
+  app.option("--nbd-port", a.nbd_port, "Port for NBD").show_default().range(1, 65535);
+  app.option("--nbd-tls", a.nbd_tls,
+             "TLS for NBD clients: require, allow or off (default: as for all other ports: require with keys, off "
+             "without)")
+      .one_of({"require", "allow", "off"});
+  app.option("--nbd-timeout", a.nbd_timeout_s,
+             "Requests over NBD that nobody can serve for so many seconds fail; 0: they wait")
+      .show_default()
+      .range(0, 86400);
+  app.option("--nbd-socket", a.nbd_socket, "Serve NBD on this Unix socket too");
+  app.option("--nbd-socket-mode", a.nbd_socket_mode,
+             "Mode of that socket, octal: who may write to it may use every disk")
+      .show_default()
+      .check([](const std::string& mode) {
         return octal(mode) ? std::string() : mode + " is no mode: give one such as 0660";
       });
-  app.add_option("--http-port", a.http_port, "Serve buckets over HTTP (S3, Swift) on this port; 0: do not")
-      ->capture_default_str()
-      ->check(CLI::Range(0, 65535));
-  app.add_option("--http-domain", a.http_domain, "Hosts BUCKET.DOMAIN name a bucket");
-  app.add_option("--http-log", a.http_log, "Write a line for each HTTP request there");
-  app.add_option("--http-tls", a.http_tls,
-                 "TLS for HTTP clients: require, allow or off (default: require with keys or --http-cert, off without)")
-      ->check(CLI::IsMember({"require", "allow", "off"}));
-  app.add_option("--http-cert", a.http_certificate,
-                 "Certificate chain that HTTP clients are shown, PEM (default: that of --tls-certificates)")
-      ->type_name("FILE");
-  app.add_option("--http-key", a.http_key, "Its private key, PEM")->type_name("FILE");
-  app.add_flag("--nfs", a.nfs, "Serve file systems (dog fs) by NFS, version 3");
-  app.add_option("--nfs-port", a.nfs_port, "Port for NFS")->capture_default_str()->check(CLI::Range(1, 65535));
-  app.add_option("--nfs-mount-port", a.nfs_mount_port, "Port for its MOUNT protocol")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 65535));
-  app.add_option("--metrics-port", a.metrics_port,
-                 "Serve /metrics for Prometheus, and /healthz, over HTTP on this port; 0: do not")
-      ->capture_default_str()
-      ->check(CLI::Range(0, 65535));
-  app.add_option("--metrics-bind", a.metrics_bind, "Address for that port; whoever reaches it may read them")
-      ->capture_default_str();
-  app.add_option_function<std::uint64_t>("--random-seed",
-                                         [&a](const std::uint64_t& seed) { a.random_seed = seed, a.has_seed = true; })
-      ->group("");
-  app.add_flag("--next-release", a.next_release,
-               "For tests: be the release after this one, as core/base/level.hpp says")
-      ->group("");
+  app.option("--http-port", a.http_port, "Serve buckets over HTTP (S3, Swift) on this port; 0: do not")
+      .show_default()
+      .range(0, 65535);
+  app.option("--http-domain", a.http_domain, "Hosts BUCKET.DOMAIN name a bucket");
+  app.option("--http-log", a.http_log, "Write a line for each HTTP request there");
+  app.option("--http-tls", a.http_tls,
+             "TLS for HTTP clients: require, allow or off (default: require with keys or --http-cert, off without)")
+      .one_of({"require", "allow", "off"});
+  app.option("--http-cert", a.http_certificate,
+             "Certificate chain that HTTP clients are shown, PEM (default: that of --tls-certificates)")
+      .value_name("FILE");
+  app.option("--http-key", a.http_key, "Its private key, PEM").value_name("FILE");
+  app.flag("--nfs", a.nfs, "Serve file systems (dog fs) by NFS, version 3");
+  app.option("--nfs-port", a.nfs_port, "Port for NFS").show_default().range(1, 65535);
+  app.option("--nfs-mount-port", a.nfs_mount_port, "Port for its MOUNT protocol").show_default().range(1, 65535);
+  app.option("--metrics-port", a.metrics_port,
+             "Serve /metrics for Prometheus, and /healthz, over HTTP on this port; 0: do not")
+      .show_default()
+      .range(0, 65535);
+  app.option("--metrics-bind", a.metrics_bind, "Address for that port; whoever reaches it may read them")
+      .show_default();
+  app.option("--random-seed", a.random_seed).hidden();
+  app.flag("--next-release", a.next_release, "For tests: be the release after this one, as core/base/level.hpp says")
+      .hidden();
   sd::daemon::define(app, a.data_plane);
   sd::daemon::define(app, a);
 }
@@ -190,9 +173,8 @@ void check_ports(const Arguments& a) {
   const auto take = [&](std::string_view option, int port, std::string_view service) {
     const auto [at, free] = taken.emplace(port, service);
     if (!free)
-      throw CLI::ValidationError(
-          std::string(option),
-          fmt::format("{} is the port for {} already: choose another for {}", port, at->second, service));
+      throw sd::options::Misuse(std::string(option), fmt::format("{} is the port for {} already: choose another for {}",
+                                                                 port, at->second, service));
   };
   if (a.cluster_driver != "local") take("--port", a.port + 1, "nodes");
   if (a.nbd) take("--nbd-port", a.nbd_port, "NBD");
@@ -203,10 +185,9 @@ void check_ports(const Arguments& a) {
     take("--metrics-port", a.metrics_port, "metrics");
 }
 
-void check(const CLI::App& app, const Arguments& a) {
+void check(const sd::options::CommandLine& app, const Arguments& a) {
   const auto needs = [&app](const char* option, const char* other, bool given) {
-    if (app.count(option) > 0 && !given)
-      throw CLI::ValidationError(option, std::string("has no meaning without ") + other);
+    if (app.given(option) && !given) throw sd::options::Misuse(option, std::string("has no meaning without ") + other);
   };
   needs("--nbd-port", "--nbd", a.nbd);
   needs("--nbd-socket-mode", "--nbd-socket", !a.nbd_socket.empty());
@@ -222,9 +203,9 @@ void check(const CLI::App& app, const Arguments& a) {
   needs("--cache-size", "--cache or --cache-dir", a.cache || !a.cache_directory.empty());
   check_ports(a);
   if (a.gateway && !a.disks.empty())
-    throw CLI::ValidationError("--disk", "has no meaning with --gateway, which stores no data");
+    throw sd::options::Misuse("--disk", "has no meaning with --gateway, which stores no data");
   if (a.cluster_driver == "local" && !a.seeds.empty())
-    throw CLI::ValidationError("--seed", "has no meaning with --cluster-driver local: leave one of them out");
+    throw sd::options::Misuse("--seed", "has no meaning with --cluster-driver local: leave one of them out");
   sd::daemon::check(app, a.data_plane);
 }
 
@@ -348,7 +329,7 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   if (auto ok = sd::daemon::use_keys(a, a.nbd_tls, *o); !ok) return std::unexpected(ok.error());
   if (auto ok = sd::daemon::add_data_plane(a.data_plane, a.check_only, *o); !ok) return std::unexpected(ok.error());
   o->nbd_socket = a.nbd_socket;
-  o->nbd_socket_mode = a.nbd_socket_mode;
+  o->nbd_socket_mode = *octal(a.nbd_socket_mode);
   return o;
 }
 
@@ -444,11 +425,12 @@ std::string describe(const Arguments& a, const sd::NodeOptions& node, const std:
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app("sheep: one node of a distributed block store. Serves virtual disks to QEMU and other NBD clients.",
-               "sheep");
+  sd::options::CommandLine app(
+      "sheep: one node of a distributed block store. Serves virtual disks to QEMU and other NBD clients.", "sheep");
   Arguments a;
   define(app, a);
   if (const auto code = sd::daemon::parse(app, argc, argv, a, [&] { split_directory(a), check(app, a); })) return *code;
+  a.has_seed = app.given("--random-seed");
   sd::runtime::ignore_harmless_signals();
   make_whole(a.directory);
   std::ranges::for_each(a.disks, make_whole);

@@ -4,10 +4,10 @@
 #include <fuse3/fuse_lowlevel.h>
 #include <sys/stat.h>
 
-#include <CLI/CLI.hpp>
 #include <string>
 #include <vector>
 
+#include "apps/options/command_line.hpp"
 #include "apps/sheepfs/filesystem.hpp"
 #include "core/base/program_version.hpp"
 #include "runtime/client_connection.hpp"
@@ -21,8 +21,8 @@ struct Arguments {
   bool foreground = false, write_back = false;
 };
 
-void define(CLI::App& app, Arguments& a) {
-  app.set_version_flag("--version", "sheepfs " + sd::program_version());
+void define(sd::options::CommandLine& app, Arguments& a) {
+  app.version("sheepfs " + sd::program_version());
   app.footer(
       "Examples:\n"
       "  sheepfs /mnt/sheep                       the cluster that a node on this machine belongs to\n"
@@ -32,25 +32,19 @@ void define(CLI::App& app, Arguments& a) {
       "In /etc/fstab, with the nodes in the place of a device:\n"
       "  10.0.0.1,10.0.0.2  /mnt/sheep  fuse.sheepfs  allow_other,_netdev  0 0\n"
       "Exit codes: 0 mounted, 1 the cluster or the mount failed, 64 wrong usage.\n");
-  app.add_option("PLACES", a.places, "[NODE,NODE...] MOUNTPOINT; the first form is fstab's")
-      ->required()
-      ->expected(1, 2);
-  app.add_option("-a,--address", a.nodes,
-                 "A node, HOST or HOST:PORT; repeat it, and others are asked when one is gone");
-  app.add_option("-p,--port", a.port, "Client port of nodes that are named without one")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 65535));
-  app.add_option(
-      "--nbd", a.gateways,
-      "Where disks are read and written: HOST[:PORT] or the path of a socket; repeatable (default: port 10809 "
-      "of each node)");
-  app.add_option("-o", a.mount_options,
-                 "Options of the mount, as in fstab: ro, allow_other, nbd=HOST:PORT, write_back, ...")
-      ->delimiter(',');
-  app.add_flag("-f,--foreground", a.foreground, "Stay in the foreground");
-  app.add_flag("--write-back", a.write_back,
-               "Let the kernel collect small writes. They are faster, and lost up to the last fsync when this machine "
-               "fails; other machines see them late");
+  app.option("PLACES", a.places, "[NODE,NODE...] MOUNTPOINT; the first form is fstab's").required().count(1, 2);
+  app.option("-a,--address", a.nodes, "A node, HOST or HOST:PORT; repeat it, and others are asked when one is gone");
+  app.option("-p,--port", a.port, "Client port of nodes that are named without one").show_default().range(1, 65535);
+  app.option("--nbd", a.gateways,
+             "Where disks are read and written: HOST[:PORT] or the path of a socket; repeatable (default: port 10809 "
+             "of each node)");
+  app.option("-o", a.mount_options,
+             "Options of the mount, as in fstab: ro, allow_other, nbd=HOST:PORT, write_back, ...")
+      .split_at(',');
+  app.flag("-f,--foreground", a.foreground, "Stay in the foreground");
+  app.flag("--write-back", a.write_back,
+           "Let the kernel collect small writes. They are faster, and lost up to the last fsync when this machine "
+           "fails; other machines see them late");
 }
 
 int fail(const std::string& text, int code = 1) {
@@ -63,14 +57,11 @@ bool is_source(const std::string& text) { return !text.empty() && text != "none"
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app("Shows the disks of a Sheepdog cluster as files, and what there is to know of its nodes", "sheepfs");
+  sd::options::CommandLine app("Shows the disks of a Sheepdog cluster as files, and what there is to know of its nodes",
+                               "sheepfs");
   Arguments a;
   define(app, a);
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : 64;
-  }
+  if (const auto code = app.parse(argc, argv)) return *code;
   if (a.places.size() == 2 && is_source(a.places.front())) {
     std::string rest = a.places.front();
     for (std::size_t end = 0; end != std::string::npos; rest.erase(0, end + 1)) {

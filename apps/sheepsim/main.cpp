@@ -1,7 +1,6 @@
 // sheepsim: runs the cluster in the simulator. See docs for how to read what it prints.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -12,6 +11,7 @@
 #include <map>
 #include <sstream>
 
+#include "apps/options/command_line.hpp"
 #include "child.hpp"
 #include "core/base/sim_probe.hpp"
 #include "epochs.hpp"
@@ -389,7 +389,7 @@ int check_history(const std::string& file) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app(
+  sd::options::CommandLine app(
       "Runs Sheepdog clusters in a simulated world.\n\nExit: 0 all is well, 1 usage, 10 assertion, 11 safety, 12 "
       "durability, 13 liveness, 14 leak, "
       "15 nondeterminism.");
@@ -415,44 +415,39 @@ int main(int argc, char** argv) {
   bool keep = false;
   bool epochs = false;
   bool packets = false;
-  auto* seed_option = app.add_option("--seed", seed, "run one seed");
-  auto* range_option = app.add_option("--seeds", range, "run many: A..B");
-  app.add_option("--jobs", options.jobs, "processes for --seeds")->check(CLI::Range(1, 64));
-  app.add_option("--timeout", options.seconds_per_seed, "seconds of processor time for a seed");
-  app.add_flag("--first", stop_at_first, "with --seeds: stop at the first failure");
-  app.add_flag("--check-determinism", determinism, "run each seed twice and compare every step");
-  app.add_option("--write-hashes", hashes_to_write, "with --seeds: write the trace hash of each to this file");
-  app.add_option("--compare-hashes", hashes_to_compare,
-                 "with --seeds: compare their traces with those that --write-hashes wrote");
-  app.add_option("--write-decisions", decisions_to_write, "with --seed: write every random choice of the run");
-  app.add_option("--replay-decisions", decisions_to_replay, "run by the choices that --write-decisions wrote");
-  app.add_option("--bug", bug_name, "plant this bug; with --seeds, say how many seeds catch it");
-  app.add_flag("--bugs", bugs, "with --seeds: try every planted bug");
-  app.add_flag("--common", common_bugs, "with --bugs: leave out those that take hundreds of seeds");
-  app.add_flag("--probes", show_probes,
-               "with --seeds: also how many of them reach each rare path of the machines; fails if one is never "
-               "reached that no scenario takes");
-  app.add_flag("--shrink", do_shrink, "with --seed: make the failing run smaller and write a regression file");
-  app.add_flag("--keep", keep, "with --seed: write its configuration, every field, as a regression file");
-  app.add_option("--out", regression_file,
-                 "where --shrink and --keep write (default: sim/regressions/OUTCOME-SEED.txt)");
-  app.add_option("--replay", replay_file, "run a regression file");
-  app.add_option("--check-history", history_file,
-                 "judge what real clients recorded (sim/recorded_history.hpp has the format); - is standard input");
-  app.add_option("--trace", page_file, "with --seed: write the run as a web page");
-  app.add_flag("--epoch-costs", epochs, "measure what a change of the cluster costs a node, at 10, 50 and 200 members");
-  app.add_flag("--packet-costs", packets, "measure how many packets the machine of the data plane handles");
-  app.add_flag("--log", log, "with --seed: print every event");
-  app.add_option(
+  app.option("--seed", seed, "run one seed");
+  app.option("--seeds", range, "run many: A..B");
+  app.option("--jobs", options.jobs, "processes for --seeds").range(1, 64);
+  app.option("--timeout", options.seconds_per_seed, "seconds of processor time for a seed");
+  app.flag("--first", stop_at_first, "with --seeds: stop at the first failure");
+  app.flag("--check-determinism", determinism, "run each seed twice and compare every step");
+  app.option("--write-hashes", hashes_to_write, "with --seeds: write the trace hash of each to this file");
+  app.option("--compare-hashes", hashes_to_compare,
+             "with --seeds: compare their traces with those that --write-hashes wrote");
+  app.option("--write-decisions", decisions_to_write, "with --seed: write every random choice of the run");
+  app.option("--replay-decisions", decisions_to_replay, "run by the choices that --write-decisions wrote");
+  app.option("--bug", bug_name, "plant this bug; with --seeds, say how many seeds catch it");
+  app.flag("--bugs", bugs, "with --seeds: try every planted bug");
+  app.flag("--common", common_bugs, "with --bugs: leave out those that take hundreds of seeds");
+  app.flag("--probes", show_probes,
+           "with --seeds: also how many of them reach each rare path of the machines; fails if one is never "
+           "reached that no scenario takes");
+  app.flag("--shrink", do_shrink, "with --seed: make the failing run smaller and write a regression file");
+  app.flag("--keep", keep, "with --seed: write its configuration, every field, as a regression file");
+  app.option("--out", regression_file, "where --shrink and --keep write (default: sim/regressions/OUTCOME-SEED.txt)");
+  app.option("--replay", replay_file, "run a regression file");
+  app.option("--check-history", history_file,
+             "judge what real clients recorded (sim/recorded_history.hpp has the format); - is standard input");
+  app.option("--trace", page_file, "with --seed: write the run as a web page");
+  app.flag("--epoch-costs", epochs, "measure what a change of the cluster costs a node, at 10, 50 and 200 members");
+  app.flag("--packet-costs", packets, "measure how many packets the machine of the data plane handles");
+  app.flag("--log", log, "with --seed: print every event");
+  app.option(
       "overrides", options.overrides,
       "key=value: nodes, gateways, copies, zones, vdis, guests, ops, depth, regions, chaos_ms, gap_ms, length_ms, "
       "final_power, check_every, data_strips, disks, loops, disk_loss, cache_file, baselines, snapshots, datagrams, "
       "upgrade; faults=a,b or none; mix=a,b");
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : 1;
-  }
+  if (const auto code = app.parse(argc, argv, 1)) return *code;
   if (epochs) return measure_epochs();
   if (packets) return measure_packets();
   if (!history_file.empty()) return check_history(history_file);
@@ -487,7 +482,7 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "this build has no planted bugs; configure with SD_SIM_BUGS=ON\n");
     return 1;
   }
-  if (*range_option) {
+  if (app.given("--seeds")) {
     const std::size_t dots = range.find("..");
     std::uint64_t first = 0;
     std::uint64_t last = 0;
@@ -527,7 +522,7 @@ int main(int argc, char** argv) {
   }
   if (bug) options.bug = bug->id;
   if (!decisions_to_replay.empty()) return replay_decisions(decisions_to_replay, options);
-  if (!*seed_option && replay_file.empty()) {
+  if (!app.given("--seed") && replay_file.empty()) {
     fmt::print("{}", app.help());
     return 1;
   }

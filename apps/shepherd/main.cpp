@@ -31,9 +31,9 @@ struct Arguments : sd::daemon::Arguments {
   bool witness = false;
 };
 
-void define(CLI::App& app, Arguments& a) {
+void define(sd::options::CommandLine& app, Arguments& a) {
   a.directory = default_directory;
-  app.set_version_flag("--version", "shepherd " + sd::program_version());
+  app.version("shepherd " + sd::program_version());
   app.footer(
       "Examples:\n"
       "  shepherd --seed 10.0.0.1:7000      # the page is at http://127.0.0.1:7100/\n"
@@ -41,54 +41,54 @@ void define(CLI::App& app, Arguments& a) {
       "  shepherd --witness -l 10.0.0.3 --seed 10.0.0.1:7000 --seed 10.0.0.2:7000      # a third vote for two sheep\n"
       "It needs some megabytes of disk, and little else. It never holds data of disks.\n" +
       std::string(sd::daemon::exit_codes));
-  app.add_option("DIR,--directory", a.directory,
-                 "Directory for the history, and a witness's copy of the cluster log; created if missing")
-      ->capture_default_str();
-  app.add_option("-b,--bind-addr,--http-bind", a.bind,
-                 "Address of the page; whoever reaches it may read it (default: 127.0.0.1)");
-  app.add_option("-p,--port,--http-port", a.port, "Port of the page, /metrics and /healthz; 0: none")
-      ->capture_default_str()
-      ->check(CLI::Range(0, 65535));
-  app.add_option("--heartbeat-interval", a.interval_s, "Seconds between two looks at all nodes")
-      ->capture_default_str()
-      ->check(CLI::Range(0.1, 60.0));
-  app.add_option("--failure-timeout", a.failure_timeout_s, "What is wrong for so many seconds causes an alert")
-      ->capture_default_str()
-      ->check(CLI::Range(0, 86400));
-  app.add_option("--alert-webhook", a.webhook, "POST alerts there, as JSON; needs curl")->type_name("URL");
-  app.add_option("--alert-command", a.command,
-                 "Run this shell command for alerts: JSON is on its input, the text in $SHEEPDOG_ALERT");
-  app.add_flag("--witness", a.witness, "Also join the cluster, and vote");
-  app.add_option("-l,--listen", a.listen,
-                 "ADDR[:PORT] for clients (dog); other nodes connect to the next port (default: the address of -b if "
-                 "given, else all; port 7102)");
-  app.add_option("--log-level", a.log_level, "debug, info, warning or error")
-      ->capture_default_str()
-      ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
+  app.option("DIR,--directory", a.directory,
+             "Directory for the history, and a witness's copy of the cluster log; created if missing")
+      .show_default();
+  app.option("-b,--bind-addr,--http-bind", a.bind,
+             "Address of the page; whoever reaches it may read it (default: 127.0.0.1)");
+  app.option("-p,--port,--http-port", a.port, "Port of the page, /metrics and /healthz; 0: none")
+      .show_default()
+      .range(0, 65535);
+  app.option("--heartbeat-interval", a.interval_s, "Seconds between two looks at all nodes")
+      .show_default()
+      .range(0.1, 60.0);
+  app.option("--failure-timeout", a.failure_timeout_s, "What is wrong for so many seconds causes an alert")
+      .show_default()
+      .range(0, 86400);
+  app.option("--alert-webhook", a.webhook, "POST alerts there, as JSON; needs curl").value_name("URL");
+  app.option("--alert-command", a.command,
+             "Run this shell command for alerts: JSON is on its input, the text in $SHEEPDOG_ALERT");
+  app.flag("--witness", a.witness, "Also join the cluster, and vote");
+  app.option("-l,--listen", a.listen,
+             "ADDR[:PORT] for clients (dog); other nodes connect to the next port (default: the address of -b if "
+             "given, else all; port 7102)");
+  app.option("--log-level", a.log_level, "debug, info, warning or error")
+      .show_default()
+      .one_of({"debug", "info", "warning", "error"});
   sd::daemon::define(app, a, "--witness-heartbeat")
-      ->description("HOST:PORT of a node of the cluster; may be repeated (default without --witness: 127.0.0.1:7000)");
-  app.get_option("--cluster-key")
-      ->description("File with a monitor's key (`dog security issue monitor`); a witness needs the cluster's");
-  app.get_option("--tls-certificates")
-      ->description("Directory with a monitor's certificate and the roots to believe; a witness needs a node's");
-  for (const char* name : witness_only) app.get_option(name)->group("With --witness");
+      .describe("HOST:PORT of a node of the cluster; may be repeated (default without --witness: 127.0.0.1:7000)");
+  app.find("--cluster-key")
+      .describe("File with a monitor's key (`dog security issue monitor`); a witness needs the cluster's");
+  app.find("--tls-certificates")
+      .describe("Directory with a monitor's certificate and the roots to believe; a witness needs a node's");
+  for (const char* name : witness_only) app.find(name).under("With --witness");
 }
 
-void check(const CLI::App& app, const Arguments& a) {
-  if (std::isnan(a.interval_s)) throw CLI::ValidationError("--heartbeat-interval must be a number");
+void check(const sd::options::CommandLine& app, const Arguments& a) {
+  if (std::isnan(a.interval_s)) throw sd::options::Misuse("--heartbeat-interval must be a number");
   if (!a.webhook.empty() && !a.webhook.starts_with("http://") && !a.webhook.starts_with("https://"))
-    throw CLI::ValidationError("--alert-webhook must begin with http:// or https://");
+    throw sd::options::Misuse("--alert-webhook must begin with http:// or https://");
   if (a.witness) {
-    if (a.seeds.empty()) throw CLI::ValidationError("--witness needs --seed");
+    if (a.seeds.empty()) throw sd::options::Misuse("--witness needs --seed");
     return;
   }
   // The cluster counts on that vote. A monitor in its place would run, and look well.
   if (sd::runtime::has_identity(a.directory))
-    throw CLI::ValidationError(a.directory +
-                               " holds a member of a cluster, or cannot be read: add --witness to let a witness go on "
-                               "voting, or give the monitor another directory");
+    throw sd::options::Misuse(a.directory +
+                              " holds a member of a cluster, or cannot be read: add --witness to let a witness go on "
+                              "voting, or give the monitor another directory");
   for (const char* name : witness_only)
-    if (app.count(name) > 0) throw CLI::ValidationError(std::string(name) + " needs --witness");
+    if (app.given(name)) throw sd::options::Misuse(std::string(name) + " needs --witness");
 }
 
 std::expected<MonitorOptions, std::string> monitor_options(const Arguments& a) {
@@ -196,8 +196,8 @@ int run_monitor(const Arguments& a, const sd::Endpoint& page, MonitorOptions opt
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app("shepherd: the monitor of a Sheepdog cluster. Shows how it is, sends alerts, and may be a witness.",
-               "shepherd");
+  sd::options::CommandLine app(
+      "shepherd: the monitor of a Sheepdog cluster. Shows how it is, sends alerts, and may be a witness.", "shepherd");
   Arguments a;
   define(app, a);
   if (const auto code = sd::daemon::parse(app, argc, argv, a, [&] { check(app, a); })) return *code;

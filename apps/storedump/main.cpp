@@ -6,11 +6,11 @@
 #include <fmt/format.h>
 #include <poll.h>
 
-#include <CLI/CLI.hpp>
 #include <filesystem>
 #include <utility>
 #include <vector>
 
+#include "apps/options/command_line.hpp"
 #include "core/base/crc32c.hpp"
 #include "core/store/store.hpp"
 #include "runtime/data_directory.hpp"
@@ -89,19 +89,15 @@ int fail(const std::string& why) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app(
+  sd::options::CommandLine app(
       "storedump: lists the objects in a sheep's data directory, with versions and checksums, for comparing copies at "
       "rest",
       "storedump");
   std::string path, journal, disk_key;
-  app.add_option("DIR", path, "The data directory; its sheep must not run")->required();
-  app.add_option("-j,--journal", journal, "Directory of its journal, if that is elsewhere");
-  app.add_option("--disk-key", disk_key, "File with the key that the directory is encrypted with");
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : 64;
-  }
+  app.option("DIR", path, "The data directory; its sheep must not run").required();
+  app.option("-j,--journal", journal, "Directory of its journal, if that is elsewhere");
+  app.option("--disk-key", disk_key, "File with the key that the directory is encrypted with");
+  if (const auto code = app.parse(argc, argv)) return *code;
   // Opening would make what is missing, and list it as empty.
   if (!std::filesystem::is_directory(path + "/obj"))
     return fail(path + " is no data directory of a sheep: it has no obj/ in it");
