@@ -26,6 +26,7 @@ if(MOLD)
 endif()
 
 add_compile_options(-Wall -Wextra -Wshadow -Wnon-virtual-dtor -Werror)
+add_compile_options($<$<CONFIG:RelWithDebInfo>:-fno-plt>)  # one jump less to memcpy and malloc
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_compile_options(-Wno-tsan -fpch-preprocess)
 else()

@@ -123,6 +123,7 @@ std::expected<std::shared_ptr<OpenFile>, int> FileCache::open(const FileId& file
     fd = open_path(path(file), O_RDWR | O_NOFOLLOW | O_CREAT);
   }
   if (fd < 0) return std::unexpected(errno);
+  ::fcntl(fd, F_SETFL, O_NOATIME);  // else a read after a write changes the inode; only the file's owner may
   auto opened = std::make_shared<OpenFile>();
   opened->fd = fd;
   if (direct_ && (file.kind == FileKind::object || file.kind == FileKind::journal || file == cache_file))

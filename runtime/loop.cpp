@@ -16,6 +16,7 @@
 #include "runtime/cache_directory.hpp"
 #include "runtime/data_directory.hpp"
 #include "runtime/datagram_driver.hpp"
+#include "runtime/polling.hpp"
 #include "runtime/service_manager.hpp"
 #include "runtime/store_thread.hpp"
 #include "runtime/stream_driver.hpp"
@@ -33,12 +34,6 @@ constexpr auto look_interval = std::chrono::seconds(1);    // of the watchdog, n
 constexpr auto hung_disk = std::chrono::seconds(5);        // what takes longer at the end is not waited for
 constexpr int warn_days = 30;                              // before a certificate expires
 constexpr int joining_patience = 15, joining_repeat = 60;  // seconds: before the log says that it takes long, and then
-
-bool empty(const Effects& e) {
-  return e.disk.empty() && e.orders.empty() && e.attach.empty() && e.detach.empty() && e.output.empty() &&
-         e.dial.empty() && e.close.empty() && e.resume.empty() && e.secure.empty() && e.keys.empty() &&
-         e.ended_keys.empty() && e.log.empty();
-}
 
 // One disk of the node, and its driver.
 struct OpenDisk {
@@ -84,6 +79,7 @@ struct Loop::Impl {
 
   std::expected<void, std::string> open();
   int run();
+  void wait_for_work();
   void settle();
   void perform();
   void send();
@@ -121,6 +117,7 @@ struct Loop::Impl {
                   std::max<std::size_t>(options.memory, 4 * limits::max_nbd_payload)};
   asio::io_context io{BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO};  // one thread runs it
   std::optional<Watchdog> watchdog;                            // until everything else is gone
+  Polling polling{options.poll};
   Effects effects, performing;
   std::unique_ptr<CacheDirectory> cache;
   std::map<std::uint8_t, std::shared_ptr<OpenDisk>> disks;  // by FileId::disk
@@ -136,11 +133,12 @@ struct Loop::Impl {
   bool starved_armed = false;
   asio::signal_set signals{io, SIGTERM, SIGINT}, harmless_signals{io, SIGHUP, SIGUSR1, SIGUSR2};
   bool stopping = false;
-  bool told_secure = false;                // to the inspector
-  int joining_told_in = joining_patience;  // seconds
-  std::time_t keys_looked_at = 0;          // for what expires
-  bool work_left = false;                  // settle gave others a turn before it was through
-  int exit_code = -1;                      // -1: goes on
+  std::optional<LogLine::Level> told_level;  // to the log
+  bool told_secure = false;                  // to the inspector
+  int joining_told_in = joining_patience;    // seconds
+  std::time_t keys_looked_at = 0;            // for what expires
+  bool work_left = false;                    // settle gave others a turn before it was through
+  int exit_code = -1;                        // -1: goes on
   ServiceManager manager;
   Inspector inspector{[this](Inspector::Answer to) { asio::post(io, [this, to = std::move(to)] { answer(to); }); }};
 };
@@ -206,7 +204,7 @@ int Loop::Impl::run() {
     if (work_left)
       io.poll();
     else
-      io.run_one();
+      wait_for_work();
     settle();
   }
   streams.stop_accepting();
@@ -219,6 +217,15 @@ int Loop::Impl::run() {
       std::ranges::any_of(disks, [&](const auto& each) { return hangs(each.second); }))
     end_at_once("", exit_code);
   return exit_code;
+}
+
+// Runs one handler.
+void Loop::Impl::wait_for_work() {
+  const Time began = steady_now(), until = began + polling.window();
+  for (Time now = began; now < until; now = steady_now())
+    if (io.poll_one() > 0) return polling.waited(now - began);
+  io.run_one();
+  polling.waited(steady_now() - began);
 }
 
 // Performs effects, hands back results, and performs what those ask for, until nothing is left that can be done without
@@ -239,12 +246,12 @@ void Loop::Impl::settle() {
       for (DiskDone& d : done) node.on_disk(now, std::move(d), effects);
     } else if (!reported) {
       flush();
-      if (empty(effects) && !disks_pending()) break;
+      if (effects.empty() && !disks_pending()) break;
     }
     if (steady_now() - began > turn_limit) {
       perform();
       flush();
-      work_left = !empty(effects) || disks_pending();
+      work_left = !effects.empty() || disks_pending();
       break;
     }
   }
@@ -380,9 +387,9 @@ void Loop::Impl::drop_retired() {
 }
 
 void Loop::Impl::perform() {
-  if (empty(effects)) return;
-  std::swap(effects, performing);  // what the node adds meanwhile is for the next round
-  log.set_level(node.log_level());
+  if (effects.empty()) return;
+  effects.swap(performing);  // what the node adds meanwhile is for the next round
+  if (told_level != node.log_level()) log.set_level(told_level.emplace(node.log_level()));
   if (node.state().secure != told_secure) tell_trust();
   if (const auto& wanted = options.disk.tree_wanted; wanted && *wanted != node.state().tree)
     *wanted = node.state().tree;

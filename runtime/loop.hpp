@@ -25,6 +25,7 @@ struct LoopOptions {
   NodeOptions node;
   std::uint64_t random_seed = 0;
   std::size_t memory = 1u << 30;  // of payload, all in all
+  Time poll = 0;                  // the longest look for work before the loop sleeps (polling.hpp)
   DiskDriverOptions disk;
   std::string cache_directory;        // if node.cache_in_file
   std::optional<StoreLayout> layout;  // that all disks are given; nothing: its own, or the cluster's

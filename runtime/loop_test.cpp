@@ -96,6 +96,7 @@ class LoopTest : public ::testing::TestWithParam<DiskEngineKind> {
     o.node.journal_bytes = 32u << 20;
     o.node.loops = loops_;
     o.random_seed = 1;
+    o.poll = GetParam() == DiskEngineKind::uring ? microseconds(100) : 0;
     o.disk.directory = path_;
     o.disk.engine = GetParam();
     o.nbd_socket = path_ + "/nbd";

@@ -37,7 +37,8 @@ class Watchdog {
   Watchdog(const Watchdog&) = delete;
   Watchdog& operator=(const Watchdog&) = delete;
 
-  void beat() { beats_.fetch_add(1, std::memory_order_relaxed); }
+  // By one thread only.
+  void beat() { beats_.store(beats_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed); }
 
  private:
   void watch();

@@ -37,7 +37,7 @@ struct Arguments : sd::daemon::Arguments {
   std::uint16_t port = 7000, nbd_port = 10809, http_port = 0, metrics_port = 0;
   std::uint16_t nfs_port = 2049, nfs_mount_port = 2050;
   std::uint32_t disk_timeout_s = 20, nbd_timeout_s = 0;
-  std::uint32_t copies = 0, loops = 0;
+  std::uint32_t copies = 0, loops = 0, poll_us = 100;
   std::uint64_t journal_mb = 256, random_seed = 0, cache_mb = 256, memory_mb = sd::daemon::default_memory() >> 20;
   std::string nbd_socket_mode = "0600";
   sd::daemon::DataPlane data_plane;
@@ -118,6 +118,10 @@ void define(sd::options::CommandLine& app, Arguments& a) {
              "start (default: as each is; a new one is plain)")
       .one_of({"plain", "tree"});
   app.flag("--directio", a.direct, "Bypass the page cache for objects and journal");
+  app.option("--poll-us", a.poll_us,
+             "While requests follow each other this closely, stay awake between them, us; 0: always sleep")
+      .show_default()
+      .range(0, 1000);
   app.option("--io-engine", a.io_engine, "auto, uring or threads").show_default().one_of({"auto", "uring", "threads"});
   app.option("--cluster-driver", a.cluster_driver, "sdcluster: a cluster of many nodes; local: this node alone")
       .show_default()
@@ -315,6 +319,7 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   if (a.has_seed) o->random_seed = a.random_seed;
   o->node.boot = boot_of_machine();
   if (a.next_release) o->node.levels.newest = sd::next_level;
+  o->poll = sd::microseconds(a.poll_us);
   o->disk.direct = a.direct;
   using sd::runtime::StoreLayout;
   if (!a.store.empty()) o->layout = a.store == "tree" ? StoreLayout::tree : StoreLayout::plain;
