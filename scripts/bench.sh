@@ -6,7 +6,8 @@
 #   scripts/bench.sh [options]
 #     --servers LIST   of nbdkit,qemu-nbd,sheep1,sheep3 (default: all four; sheep1 is one node with one copy, sheep3 three with three)
 #     --against DIR    also the sheep and dog in that directory, as old1 and old3, each right before or after its like: prints the ratio
-#                      of the pairs and how sure it is. `--servers sheep1,sheep3 --against DIR` tells what a change has done
+#                      of the pairs and how sure it is. `--servers sheep1,sheep3 --against DIR` tells what a change has done;
+#                      an even number of rounds is fair to both
 #     --rows LIST      of the row names below (default: all); fill-8 writes a new disk from its beginning to its end, with a flush
 #                      at the end, and takes as long as that takes
 #     --rounds N       measurements per cell, of which the median counts (default 3)
@@ -150,8 +151,9 @@ holds_little() { (( $(du -sm "$SD_STATE"/node*/obj | awk '{ sum += $1 } END { pr
 
 phase "$rounds rounds of $seconds s for each of ${#row_list[@]} rows and ${#server_list[@]} servers"
 for (( round = 1; round <= rounds; round++ )); do
-  # Who comes later finds the disk busier, so they take turns in coming first.
-  mapfile -t order < <(printf '%s\n' "${server_list[@]}" | if (( round % 2 )); then cat; else tac; fi)
+  # Who comes first in a row finds the memory cold, who comes later the disk busier. So they take turns; pairs, within the pair.
+  mapfile -t order < <(printf '%s\n' "${server_list[@]}" |
+    if (( round % 2 )); then cat; elif [[ -n $against ]]; then sed -E '/^sheep/ { h; d }; /^old/ G'; else tac; fi)
   for row in "${row_list[@]}"; do
     for server in "${order[@]}"; do
       timed=(--time_based --ramp_time=1 --runtime="$seconds")
