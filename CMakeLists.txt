@@ -238,7 +238,7 @@ if(SD_FUZZ)
   target_compile_options(sim PRIVATE -fno-sanitize=fuzzer-no-link)
 endif()
 
-# apps/NAME/ is the program NAME; apps/daemon/ is what the programs that run a node share, apps/options/ what all do.
+# apps/NAME/ is the program NAME; apps/daemon/ is what the programs that run a node share, apps/options/ what all but dog do.
 add_custom_target(programs)
 sd_folder(options apps/options CLI11::CLI11 fmt::fmt)
 sd_folder(daemon apps/daemon options runtime)

@@ -1,5 +1,5 @@
 // The options of a program without subcommands. CLI11 does the work. Its version in Debian 12 is headers only, and
-// costs each file that includes it eight seconds; behind this header it is compiled once.
+// costs each file that includes it 5 to 8 seconds; behind this header it is compiled once.
 #pragma once
 #include <functional>
 #include <memory>
