@@ -16,7 +16,7 @@
 #include "core/base/slice.hpp"
 #include "runtime/clock.hpp"
 #include "runtime/disk_client.hpp"
-#include "runtime/worker.hpp"
+#include "runtime/fiber.hpp"
 
 namespace sd::sheepfs {
 

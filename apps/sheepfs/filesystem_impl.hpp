@@ -30,8 +30,7 @@ struct Filesystem::Impl {
   explicit Impl(const FilesystemOptions& o) : options(o), cluster(o.nodes) {}
 
   // Runs f(yield) as a fiber, which answers the request itself.
-  template <typename F>
-  void fiber(F f) {
+  void fiber(runtime::FiberBody f) {
     asio::spawn(io, std::move(f), [](std::exception_ptr error) {
       if (error) std::rethrow_exception(error);
     });

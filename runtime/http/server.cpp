@@ -18,6 +18,7 @@
 #include "core/http/digest.hpp"
 #include "core/http/text.hpp"
 #include "runtime/address.hpp"
+#include "runtime/fiber.hpp"
 #include "runtime/http/stream.hpp"
 
 namespace sd::http {
@@ -50,9 +51,8 @@ std::string title_case(std::string_view name) {
   return out;
 }
 
-template <typename F>
-void start_fiber(asio::io_context& io, F&& f) {
-  asio::spawn(io, std::allocator_arg, boost::context::fixedsize_stack(stack_size), std::forward<F>(f),
+void start_fiber(asio::io_context& io, runtime::FiberBody f) {
+  asio::spawn(io, std::allocator_arg, boost::context::fixedsize_stack(stack_size), std::move(f),
               [](const std::exception_ptr&) {});
 }
 

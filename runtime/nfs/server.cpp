@@ -72,8 +72,7 @@ std::string relay_record(const Endpoint& client, const std::string& secret) {
 struct Server::Impl {
   explicit Impl(ServerOptions o) : options(std::move(o)) {}
 
-  template <typename F>
-  void fiber(F f) {
+  void fiber(runtime::FiberBody f) {
     asio::spawn(io, std::allocator_arg, stacks, std::move(f), [](std::exception_ptr error) {
       if (error) std::rethrow_exception(error);
     });

@@ -59,6 +59,21 @@ Service::Volume* Service::volume(std::uint32_t filesystem) {
   return at == volumes_.end() ? nullptr : at->second.get();
 }
 
+Status Service::transact(catalog::Catalog::Work work, asio::yield_context yield, When when) {
+  return asio::async_initiate<asio::yield_context, void(Status)>(
+      [this, when](auto handler, catalog::Catalog::Work job) {
+        auto back = asio::make_work_guard(handler, io_);
+        catalog_->submit(
+            std::move(job),
+            [handler = std::move(handler), back = std::move(back)](Status status) mutable {
+              asio::post(back.get_executor(),
+                         [status, handler = std::move(handler)]() mutable { std::move(handler)(status); });
+            },
+            when);
+      },
+      yield, std::move(work));
+}
+
 // --- File systems
 
 bool Service::refresh(asio::yield_context yield) {

@@ -24,9 +24,9 @@
 #include "core/nfs/rpc.hpp"
 #include "runtime/catalog/catalog.hpp"
 #include "runtime/disk_client.hpp"
+#include "runtime/fiber.hpp"
 #include "runtime/nfs/database_store.hpp"
 #include "runtime/nfs/filesystems.hpp"
-#include "runtime/worker.hpp"
 
 namespace sd::nfs {
 
@@ -67,6 +67,7 @@ class Service {
   };
 
   using When = catalog::Catalog::When;
+  Status transact(catalog::Catalog::Work work, asio::yield_context yield, When when);
   template <typename F>
   auto run(F work, asio::yield_context yield, When when = When::durable);
   // As `run`, and saves what was written before.

@@ -49,24 +49,14 @@ template <typename F>
 auto Service::run(F work, asio::yield_context yield, When when) {
   using Result = decltype(work(std::declval<DatabaseStore&>()));
   using Outcome = std::expected<Result, Error>;
-  return asio::async_initiate<asio::yield_context, void(Outcome)>(
-      [this, when](auto handler, F job) {
-        auto result = std::make_shared<std::optional<Result>>();
-        auto back = asio::make_work_guard(handler, io_);
-        catalog_->submit(
-            [job = std::move(job), result, cluster = cluster_](catalog::Database& db) mutable {
-              DatabaseStore store(db, cluster);
-              result->emplace(job(store));
-            },
-            [this, result, handler = std::move(handler), back = std::move(back)](Status status) mutable {
-              asio::post(back.get_executor(), [this, status, result, handler = std::move(handler)]() mutable {
-                std::move(handler)(status == Status::ok && *result ? Outcome(std::move(**result))
-                                                                   : Outcome(std::unexpected(error_of(status))));
-              });
-            },
-            when);
+  auto result = std::make_shared<std::optional<Result>>();
+  const Status status = transact(
+      [work = std::move(work), result, cluster = cluster_](catalog::Database& db) mutable {
+        DatabaseStore store(db, cluster);
+        result->emplace(work(store));
       },
-      yield, std::move(work));
+      yield, when);
+  return status == Status::ok && *result ? Outcome(std::move(**result)) : Outcome(std::unexpected(error_of(status)));
 }
 
 template <typename F>
