@@ -87,7 +87,7 @@ class BasicReader {
   explicit BasicReader(std::string_view in) : in_(std::as_bytes(std::span(in.data(), in.size()))) {}
 
   template <WireInteger T>
-  T get() {
+  [[gnu::always_inline]] T get() {
     if (!take(sizeof(T))) [[unlikely]]
       return 0;
     T value;

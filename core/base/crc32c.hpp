@@ -1,4 +1,4 @@
-// CRC-32C (Castagnoli, RFC 3720 appendix B.4), computed by ISA-L.
+// CRC-32C (Castagnoli, RFC 3720 appendix B.4), computed by ISA-L unless the input is short.
 #pragma once
 #include <cstddef>
 #include <cstdint>
