@@ -338,13 +338,16 @@ void Conversion::on_work_done(Time now, const Part& part, IoDone&& done, Convers
   }
   if (part.purpose == For::look) {
     for (Copy& copy : copies_) (part.at_disk ? copy.exists : copy.garbage) = bit(done.payload, copy.index - moved_);
-    if (std::exchange(looked_, true)) enter(now, Stage::copying);
+    if (!std::exchange(looked_, true)) return;
+    // A window of a sparse disk spans thousands of objects, and the list is walked after each answer.
+    std::erase_if(copies_, [](const Copy& copy) { return !copy.exists && !copy.garbage; });
+    enter(now, Stage::copying);
     return;
   }
-  if (part.purpose == For::flush || part.first < moved_ || part.first - moved_ >= copies_.size()) return;
-  Copy& copy = copies_[part.first - moved_];
-  if (part.purpose == For::fetch) store(part, done.payload, out);
-  --copy.left;
+  const auto copy = std::ranges::find(copies_, part.first, &Copy::index);
+  if (part.purpose == For::flush || copy == copies_.end()) return;
+  if (part.purpose == For::fetch) store(*copy, part, done.payload, out);
+  --copy->left;
 }
 
 void Conversion::copy_on(ConversionEffects& out) {
@@ -373,12 +376,12 @@ void Conversion::begin_copy(Copy& copy, ConversionEffects& out) {
 }
 
 // What is all zeros stays a hole.
-void Conversion::store(const Part& part, const Payload& payload, ConversionEffects& out) {
+void Conversion::store(Copy& copy, const Part& part, const Payload& payload, ConversionEffects& out) {
   const Slice data = joined(payload, pool_);
   for (const Run& run : runs_of_data(data.bytes(), limits::chunk_size, piece_size)) {
     Payload piece;
     piece.push_back(data.part(run.offset, run.length));
-    ++copies_[part.first - moved_].left;
+    ++copy.left;
     internal(For::store, true, IoRequest::Kind::write, part.first, part.offset + run.offset, run.length,
              std::move(piece), out);
   }

@@ -134,7 +134,7 @@ class Conversion {
   void scout(Time now, ConversionEffects& out);
   void begin_window(Time now, const Payload& map);
   void on_work_done(Time now, const Part& part, IoDone&& done, ConversionEffects& out);
-  void store(const Part& part, const Payload& payload, ConversionEffects& out);
+  void store(Copy& copy, const Part& part, const Payload& payload, ConversionEffects& out);
   void copy_on(ConversionEffects& out);
   void begin_copy(Copy& copy, ConversionEffects& out);
   void propose(Time now, ConversionEffects& out);
