@@ -25,10 +25,6 @@ CommandError file_error(const char* what) {
 
 std::uint64_t step(std::uint64_t at, std::uint64_t end) { return std::min(end - at, object - at % object); }
 
-bool is_zero(std::string_view data) {
-  return data.empty() || (data.front() == 0 && std::memcmp(data.data(), data.data() + 1, data.size() - 1) == 0);
-}
-
 std::vector<Change> changes_of(std::string_view data, std::string_view before, std::size_t block) {
   enum class Kind : std::uint8_t { same, zeros, other };
   const auto kind_at = [&](std::size_t at) {

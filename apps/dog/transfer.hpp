@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "apps/dog/client.hpp"
+#include "core/base/runs.hpp"
 
 namespace sd::dog {
 
@@ -121,7 +122,6 @@ class SparseFile {
   std::uint64_t at_ = 0;  // while it keeps holes
 };
 
-bool is_zero(std::string_view data);
 // Runs of blocks in which `data` differ from `before`, which has zeros behind its end.
 struct Change {
   std::size_t begin = 0, length = 0;

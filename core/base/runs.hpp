@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstring>
 #include <span>
+#include <string_view>
 #include <vector>
 
 namespace sd {
@@ -17,6 +18,7 @@ inline bool is_zero(std::span<const std::byte> bytes) {
   return bytes.empty() ||
          (bytes[0] == std::byte{0} && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0);
 }
+inline bool is_zero(std::string_view bytes) { return is_zero(std::as_bytes(std::span(bytes))); }
 
 // In ascending order, without chunks of `chunk` bytes that are all zeros, and none longer than `longest`, a multiple of
 // it.

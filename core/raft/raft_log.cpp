@@ -7,6 +7,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
+#include "core/base/runs.hpp"
 #include "core/base/sim_bug.hpp"
 
 namespace sd::raft {
@@ -57,13 +58,11 @@ std::optional<Header> header_at(std::string_view bytes, std::size_t at) {
   return h;
 }
 
-bool all_zero(std::string_view bytes) { return bytes.find_first_not_of('\0') == std::string_view::npos; }
-
 // Whether a lost write can be the reason that [at, at + size) is bad: some sector of it is still as it was before,
 // zeros or absent.
 bool has_lost_sector(std::string_view bytes, std::size_t at, std::size_t size) {
   for (std::size_t s = at; s < at + size; s += limits::sector_size) {
-    if (s >= bytes.size() || all_zero(bytes.substr(s, std::min<std::size_t>(limits::sector_size, at + size - s))))
+    if (s >= bytes.size() || is_zero(bytes.substr(s, std::min<std::size_t>(limits::sector_size, at + size - s))))
       return true;
   }
   return false;
@@ -165,7 +164,7 @@ struct RaftLog::Parsed {
       const auto header = header_at(bytes, end);
       const bool expected = header && header->sequence == frames && (frames == 0 || header->file_number == number);
       if (!expected) {
-        damaged = !all_zero(bytes.substr(end, limits::sector_size));
+        damaged = !is_zero(bytes.substr(end, limits::sector_size));
         break;
       }
       number = header->file_number;

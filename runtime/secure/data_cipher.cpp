@@ -7,16 +7,13 @@
 #include <cstring>
 
 #include "core/base/assert.hpp"
+#include "core/base/runs.hpp"
 
 namespace sd::secure {
 
 namespace {
 
 constexpr std::size_t cell = 16;  // what AES encrypts at once
-
-bool is_zero(const std::byte* bytes, std::size_t size) {
-  return bytes[0] == std::byte{0} && std::memcmp(bytes, bytes + 1, size - 1) == 0;
-}
 
 }  // namespace
 
@@ -46,8 +43,8 @@ void DataCipher::decrypt(FileNumber file, std::uint64_t at, std::byte* bytes, st
   while (size > 0) {
     // From hole to hole.
     std::size_t hole = 0, data = 0;
-    while (hole < size && is_zero(bytes + hole, std::min(sector, size - hole))) hole += std::min(sector, size - hole);
-    while (hole + data < size && !is_zero(bytes + hole + data, std::min(sector, size - hole - data)))
+    while (hole < size && is_zero({bytes + hole, std::min(sector, size - hole)})) hole += std::min(sector, size - hole);
+    while (hole + data < size && !is_zero({bytes + hole + data, std::min(sector, size - hole - data)}))
       data += std::min(sector, size - hole - data);
     run(decrypts_.get(), file, at + hole, bytes + hole, bytes + hole, data);
     at += hole + data;
