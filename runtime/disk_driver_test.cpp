@@ -234,6 +234,17 @@ TEST_P(Disk, SyncsFilesAndDirectories) {
     EXPECT_EQ(simple(Kind::sync_directory, {kind, 0, 0}).status, Status::ok);
 }
 
+TEST_P(Disk, AReadLeavesTheTimeOfAccessAlone) {
+  ASSERT_EQ(write(object, 0, {pattern(4096, 1)}).status, Status::ok);
+  const std::string path = path_ + "/obj/" + object_path(layout_of(path_), object);
+  const timespec long_ago[2] = {{1000, 0}, {0, UTIME_OMIT}};
+  ASSERT_EQ(::utimensat(AT_FDCWD, path.c_str(), long_ago, 0), 0);
+  ASSERT_EQ(read(object, 0, 4096).status, Status::ok);
+  struct stat after{};
+  ASSERT_EQ(::stat(path.c_str(), &after), 0);
+  EXPECT_EQ(after.st_atime, 1000);
+}
+
 TEST_P(Disk, FilesHaveTheNamesOfTheLayoutAndAreListedInOrder) {
   const std::vector<FileId> objects = {
       {FileKind::object, 0, 1}, {FileKind::object, 0, 0x80ab000000000000}, {FileKind::object, 2, 1}};

@@ -14,6 +14,9 @@
 
 namespace sd::runtime {
 
+// Else a read after a write changes the inode. Only the file's owner may ask for it, so it is not asked of `open`.
+static void spare_access_time(int fd) { ::fcntl(fd, F_SETFL, ::fcntl(fd, F_GETFL) | O_NOATIME); }
+
 bool is_out_of_descriptors(int error) { return error == EMFILE || error == ENFILE; }
 
 OpenFile::~OpenFile() {
@@ -123,7 +126,7 @@ std::expected<std::shared_ptr<OpenFile>, int> FileCache::open(const FileId& file
     fd = open_path(path(file), O_RDWR | O_NOFOLLOW | O_CREAT);
   }
   if (fd < 0) return std::unexpected(errno);
-  ::fcntl(fd, F_SETFL, O_NOATIME);  // else a read after a write changes the inode; only the file's owner may
+  spare_access_time(fd);
   auto opened = std::make_shared<OpenFile>();
   opened->fd = fd;
   if (direct_ && (file.kind == FileKind::object || file.kind == FileKind::journal || file == cache_file))
@@ -137,7 +140,10 @@ std::expected<std::shared_ptr<OpenFile>, int> FileCache::open(const FileId& file
 void FileCache::open_direct(const FileId& file, OpenFile& opened) const {
   if (std::exchange(opened.direct_tried, true)) return;
   opened.direct_fd = ::open(path(file).c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_DIRECT);
-  if (opened.direct_fd < 0 && is_out_of_descriptors(errno)) opened.direct_tried = false;
+  if (opened.direct_fd >= 0)
+    spare_access_time(opened.direct_fd);
+  else if (is_out_of_descriptors(errno))
+    opened.direct_tried = false;
 }
 
 bool FileCache::is_not_a_file(const FileId& file) const {
