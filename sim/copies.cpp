@@ -96,9 +96,9 @@ class CopyReader {
 
 // What a chunk holds, as one number; zeros for blocks that are not allocated.
 std::uint64_t digest(const StoreDone& chunk) {
-  std::string bytes;
-  for (const Slice& slice : chunk.data) bytes.append(reinterpret_cast<const char*>(slice.data()), slice.size());
-  return crc32c({reinterpret_cast<const std::byte*>(bytes.data()), bytes.size()}) ^ chunk.chunks << 32;
+  std::uint32_t crc = 0;
+  for (const Slice& slice : chunk.data) crc = crc32c(slice.bytes(), crc);
+  return crc ^ chunk.chunks << 32;
 }
 
 // Whether the index, as this store has it, names a data object.

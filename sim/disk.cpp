@@ -19,6 +19,13 @@ constexpr std::size_t longest_early_read = 64 << 10;
 
 bool same_directory(const FileId& a, const FileId& b) { return a.kind == b.kind && a.disk == b.disk; }
 
+// Of a write.
+std::uint64_t end_of(const DiskOp& op) {
+  std::uint64_t end = op.offset;
+  for (const Slice& slice : op.slices) end += slice.size();
+  return end;
+}
+
 // A compiler that knows a page to be the most puts string instructions in place of these calls, which are much slower.
 [[gnu::noinline]] void copy_bytes(std::byte* to, const std::byte* from, std::size_t n) { std::memcpy(to, from, n); }
 [[gnu::noinline]] void clear_bytes(std::byte* bytes, std::size_t n) { std::memset(bytes, 0, n); }
@@ -71,8 +78,7 @@ SimDisk::Memory SimDisk::copy_page(const Memory& page) {
   return memory;
 }
 
-void SimDisk::recycle(Memory&& memory) {
-  if (!memory) return;
+void SimDisk::recycle_page(Memory&& memory) {
   --pages_;
   if (memory.get() != &shared_zeros && spare_.size() < 1024)
     spare_.push_back(std::move(memory));
@@ -100,15 +106,15 @@ SimDisk::Page& SimDisk::page_to_write(File& file, std::uint64_t number, bool who
 }
 
 // Bytes that lie within one page. `zeros`: they are known to be.
-void SimDisk::write_page(File& file, std::uint64_t at, const std::byte* from, std::size_t length, bool whole,
-                         bool zeros) {
+void SimDisk::write_page(File& file, std::uint64_t at, const std::byte* from, std::size_t length, bool zeros) {
+  const bool whole = length == page_size;
   Memory& current = page_to_write(file, at / page_size, whole).current;
   const bool was_zeros = current.get() == &shared_zeros;
   if ((whole || was_zeros) && (zeros || is_zero({from, length}))) {
     if (!was_zeros) recycle(std::exchange(current, zero_page()));
     return;
   }
-  if (was_zeros && length == page_size) recycle(std::exchange(current, new_page()));
+  if (was_zeros && whole) recycle(std::exchange(current, new_page()));
   unshare(current);
   copy_bytes(current->data() + at % page_size, from, length);
 }
@@ -131,26 +137,36 @@ void SimDisk::zero_range(File& file, std::uint64_t begin, std::uint64_t end) {
   });
 }
 
-void SimDisk::write_range(File& file, const DiskOp& op, const std::vector<bool>* sectors) {
-  const auto chosen = [&](std::uint64_t at) { return !sectors || (*sectors)[at / sector - op.offset / sector]; };
-  std::uint64_t at = op.offset;
+// Whole pages at the end of the file, as far as they are new. Returns where that ends.
+std::uint64_t SimDisk::append_zeros(File& file, std::uint64_t at, std::uint64_t end) {
+  for (; at >= file.size && at % page_size == 0 && at + page_size <= end; file.size = at += page_size) {
+    Page& page = file.pages[at / page_size];
+    if (page.dirty || page.current) break;
+    page.dirty = true;
+    page.current = zero_page();
+    file.dirty.push_back(at / page_size);
+  }
+  return at;
+}
+
+// What of the write lies in that range of the file.
+void SimDisk::write_range(File& file, const DiskOp& op, Range range) {
+  std::uint64_t begin = op.offset;
   std::span<const std::byte> zeros;  // a new journal is filled with one slice, many times over
   for (const Slice& slice : op.slices) {
+    std::uint64_t at = std::max(begin, range.begin);
+    const std::uint64_t end = std::min(begin + slice.size(), range.end);
     const bool all_zeros = (slice.data() == zeros.data() && slice.size() == zeros.size()) ||
-                           (slice.size() > page_size && is_zero(slice.bytes()));
+                           (at < end && slice.size() > page_size && is_zero(slice.bytes()));
     if (all_zeros) zeros = slice.bytes();
-    const std::uint64_t begin = at, end = at + slice.size();
+    if (all_zeros) at = append_zeros(file, at, end);
     while (at < end) {
-      // As far as the page goes, and its sectors fare alike.
-      const std::uint64_t most = std::min(end, at - at % page_size + page_size);
-      std::uint64_t to = sectors ? std::min(most, at - at % sector + sector) : most;
-      while (to < most && chosen(to) == chosen(at)) to = std::min(most, to + sector);
-      if (chosen(at)) {
-        write_page(file, at, slice.data() + (at - begin), to - at, !sectors && to - at == page_size, all_zeros);
-        file.size = std::max(file.size, to);
-      }
+      const std::uint64_t to = std::min(end, at - at % page_size + page_size);
+      write_page(file, at, slice.data() + (at - begin), to - at, all_zeros);
+      file.size = std::max(file.size, to);
       at = to;
     }
+    begin += slice.size();
   }
 }
 
@@ -162,12 +178,11 @@ Status SimDisk::write_elsewhere(DiskOp& op) {
     if (id.kind == op.file.kind && id != op.file) others.push_back(id);
   if (others.empty() || decisions_.choose(Site::disk_fault, 2) == 0) return Status::ok;
   op.file = others[decisions_.choose(Site::disk_fault, others.size())];
-  return perform_write(op, nullptr);
+  return perform_write(op);
 }
 
-Status SimDisk::perform_write(const DiskOp& op, const std::vector<bool>* sectors) {
-  std::uint64_t length = 0;
-  for (const Slice& slice : op.slices) length += slice.size();
+Status SimDisk::perform_write(const DiskOp& op, Range range) {
+  const std::uint64_t length = end_of(op) - op.offset;
   if (used() + length > config.capacity) {
     // Rewriting pages that exist needs no space.
     const auto file = files_.find(op.file);
@@ -178,7 +193,8 @@ Status SimDisk::perform_write(const DiskOp& op, const std::vector<bool>* sectors
     }
     if (missing > 0) return Status::no_space;
   }
-  write_range(file_for_write(op.file), op, sectors);
+  before_change(op.file, {op.offset, op.offset + length});
+  write_range(file_for_write(op.file), op, range);
   return Status::ok;
 }
 
@@ -192,6 +208,7 @@ void SimDisk::free_file(File& file) {
 }
 
 void SimDisk::perform_remove(FileId id) {
+  before_change(id, everything);
   const auto at = files_.find(id);
   if (at == files_.end()) return;
   File& file = at->second;
@@ -223,7 +240,8 @@ void SimDisk::forget_sync(File& file) {
   next_sync(file);
 }
 
-void SimDisk::end_sync(File& file, bool ok) {
+void SimDisk::end_sync(FileId id, bool ok) {
+  File& file = files_.at(id);
   file.running_sync = 0;
   if (ok) {
     file.durable_size = file.sync_size;
@@ -247,6 +265,7 @@ void SimDisk::end_sync(File& file, bool ok) {
     }
     file.dirty.resize(kept);
   } else {
+    before_change(id, everything);
     settle(file, keep_some);
   }
   next_sync(file);
@@ -351,25 +370,22 @@ Slice SimDisk::read_slice(const File& file, std::uint64_t offset, std::size_t le
   return data;
 }
 
-// What of the operation happens at its start.
-void SimDisk::begin_effect(Slot& slot) {
-  const DiskOp& op = slot.op;
-  if (op.kind == DiskOp::Kind::read && op.length <= longest_early_read && !slot.fails) {
-    const auto at = files_.find(op.file);
-    if (at == files_.end() || at->second.size <= op.offset) return;
-    slot.early.resize(std::min<std::uint64_t>(op.length, at->second.size - op.offset));
-    read_into(at->second, op.offset, slot.early.data(), slot.early.size());
-  } else if (op.kind == DiskOp::Kind::write && !slot.fails && config.lost_write_per_million == 0) {
-    std::uint64_t length = 0;
-    for (const Slice& slice : op.slices) length += slice.size();
-    const std::uint64_t sectors = (op.offset + length + sector - 1) / sector - op.offset / sector;
-    // All up to some sector, or from there on.
-    const std::uint64_t border = decisions_.choose(Site::disk_time, sectors + 1);
-    const bool head = decisions_.choose(Site::disk_time, 2) == 0;
-    std::vector<bool> chosen(border, head);
-    chosen.resize(sectors, !head);
-    perform_write(op, &chosen);
+// Reads under way keep what is there now.
+void SimDisk::before_change(FileId id, Range range) {
+  if (!config.takes_time) return;
+  for (Slot& slot : slots_) {
+    const DiskOp& op = slot.op;
+    if (!slot.busy || op.kind != DiskOp::Kind::read || op.file != id || op.length > longest_early_read) continue;
+    if (op.offset >= range.end || op.offset + op.length <= range.begin || std::exchange(slot.overtaken, true)) continue;
+    slot.early = peek(id, op.offset, op.length);
   }
+}
+
+// What of a write happens at its start: all up to some sector, or from there on.
+void SimDisk::begin_write(const DiskOp& op) {
+  const std::uint64_t first = op.offset / sector, sectors = (end_of(op) + sector - 1) / sector - first;
+  const std::uint64_t border = (first + decisions_.choose(Site::disk_time, sectors + 1)) * sector;
+  perform_write(op, decisions_.choose(Site::disk_time, 2) == 0 ? Range{0, border} : Range{border, everything.end});
 }
 
 // Some sectors as they were when the read began, the others as they are.
@@ -405,7 +421,9 @@ SimDisk::Started SimDisk::start(Time now, DiskOp&& op) {
     slot.fails = decisions_.chance(Site::disk_fault, config.write_error_per_million, 1'000'000);
   slot.op = std::move(op);
   slot.early.clear();
-  if (config.takes_time) begin_effect(slot);
+  slot.overtaken = false;
+  if (config.takes_time && slot.op.kind == DiskOp::Kind::write && !slot.fails && config.lost_write_per_million == 0)
+    begin_write(slot.op);
   if (slot.op.kind == DiskOp::Kind::sync) {
     ++stats_.syncs;
     const auto at = files_.find(slot.op.file);
@@ -447,7 +465,7 @@ DiskDone SimDisk::finish(std::uint32_t number) {
     ++stats_.injected_errors;
     done.status = Status::io_error;
     if (op.kind == DiskOp::Kind::sync && at != files_.end() && at->second.running_sync == number + 1)
-      end_sync(at->second, false);
+      end_sync(op.file, false);
     return done;
   }
   const bool of_store = op.file.kind >= FileKind::journal;
@@ -469,7 +487,7 @@ DiskDone SimDisk::finish(std::uint32_t number) {
           decisions_.chance(Site::disk_fault, config.lost_write_per_million, 1'000'000))
         done.status = write_elsewhere(op);
       else
-        done.status = perform_write(op, nullptr);
+        done.status = perform_write(op);
       break;
     case DiskOp::Kind::sync:
       if (at == files_.end()) {
@@ -480,7 +498,7 @@ DiskDone SimDisk::finish(std::uint32_t number) {
           break;
         }
         const bool fails = decisions_.chance(Site::disk_fault, config.sync_error_per_thousand, 1000);
-        end_sync(at->second, !fails);
+        end_sync(op.file, !fails);
         if (fails) {
           ++stats_.injected_errors;
           done.status = Status::io_error;
@@ -502,12 +520,14 @@ DiskDone SimDisk::finish(std::uint32_t number) {
       break;
     case DiskOp::Kind::remove: perform_remove(op.file); break;
     case DiskOp::Kind::punch:
+      before_change(op.file, {op.offset, op.offset + op.length});
       if (at == files_.end())
         done.status = Status::not_found;
       else
         zero_range(at->second, op.offset, std::min<std::uint64_t>(op.offset + op.length, at->second.size));
       break;
     case DiskOp::Kind::truncate: {
+      before_change(op.file, {op.offset, everything.end});
       File& file = file_for_write(op.file);
       if (op.offset < file.size) zero_range(file, op.offset, file.size);
       file.size = op.offset;
@@ -536,20 +556,23 @@ void SimDisk::fail_disk(std::uint8_t disk) {
   }
 }
 
+// Each sector of the write happens or not.
+void SimDisk::tear(const DiskOp& op) {
+  if (perform_write(op, {0, 0}) != Status::ok) return;  // makes the file, if there is room for all of it
+  for (std::uint64_t at = op.offset / sector * sector, end = end_of(op); at < end; at += sector)
+    if (decisions_.choose(Site::disk_crash, 2) == 0) write_range(files_.at(op.file), op, {at, at + sector});
+}
+
 // What was asked for but not yet done when the process ended: each operation happens, does not, or stops half-way.
 void SimDisk::kill_in_flight() {
   for (std::uint32_t number = 0; number < slots_.size(); ++number) {
     Slot& slot = slots_[number];
     if (!slot.busy) continue;
     const std::uint64_t outcome = decisions_.choose(Site::disk_crash, 3);
-    if (slot.op.kind == DiskOp::Kind::write && outcome > 0) {
-      std::uint64_t length = 0;
-      for (const Slice& slice : slot.op.slices) length += slice.size();
-      const std::uint64_t sectors = (slot.op.offset + length + sector - 1) / sector - slot.op.offset / sector;
-      std::vector<bool> chosen(sectors, true);
-      if (outcome == 1)
-        for (std::uint64_t i = 0; i < sectors; ++i) chosen[i] = decisions_.choose(Site::disk_crash, 2) == 0;
-      perform_write(slot.op, &chosen);
+    if (slot.op.kind == DiskOp::Kind::write && outcome == 1) {
+      tear(slot.op);
+    } else if (slot.op.kind == DiskOp::Kind::write && outcome == 2) {
+      perform_write(slot.op);
     } else if (outcome == 2 && slot.op.kind == DiskOp::Kind::remove) {
       perform_remove(slot.op.file);
     }

@@ -168,30 +168,40 @@ class SimDisk {
     Time began = 0;
     bool busy = false;
     bool fails = false;
-    std::vector<std::byte> early;  // of a read: what was there when it began
+    bool overtaken = false;        // of a read: its bytes were changed while it was under way
+    std::vector<std::byte> early;  // and then what was there when it began
   };
+  struct Range {  // of bytes of a file
+    std::uint64_t begin, end;
+  };
+  static constexpr Range everything{0, UINT64_MAX};
 
   Time latency(DiskOp::Kind kind);
-  void begin_effect(Slot& slot);
+  void before_change(FileId id, Range range);
+  void begin_write(const DiskOp& op);
   Slice mixed_read(const Slot& slot, const File& file, std::uint64_t offset, std::size_t length);
   Memory new_page();  // with any content
   Memory zero_page();
   Memory copy_page(const Memory& page);
-  void recycle(Memory&& memory);
+  void recycle(Memory&& memory) {
+    if (memory) recycle_page(std::move(memory));
+  }
+  void recycle_page(Memory&& memory);
   void unshare(Memory& memory);
   Page& page_to_write(File& file, std::uint64_t number, bool whole);
-  void write_page(File& file, std::uint64_t at, const std::byte* from, std::size_t length, bool whole, bool zeros);
+  void write_page(File& file, std::uint64_t at, const std::byte* from, std::size_t length, bool zeros);
   Bytes* stored_page(FileId file, std::uint64_t offset);
   void drop_pages_from(File& file, std::uint64_t size);
   void zero_range(File& file, std::uint64_t begin, std::uint64_t end);
-  void write_range(File& file, const DiskOp& op, const std::vector<bool>* sectors);
+  std::uint64_t append_zeros(File& file, std::uint64_t at, std::uint64_t end);
+  void write_range(File& file, const DiskOp& op, Range range);
   File& file_for_write(FileId id);
   std::pair<FileId, std::uint64_t> any_stored_page(FileKind kind);
   Status write_elsewhere(DiskOp& op);
-  Status perform_write(const DiskOp& op, const std::vector<bool>* sectors);
+  Status perform_write(const DiskOp& op, Range range = everything);
   void perform_remove(FileId id);
   void begin_sync(File& file, std::uint32_t slot);
-  void end_sync(File& file, bool ok);
+  void end_sync(FileId id, bool ok);
   void forget_sync(File& file);
   void next_sync(File& file);
   void settle(File& file, unsigned mode);
@@ -200,6 +210,7 @@ class SimDisk {
   Slice read_slice(const File& file, std::uint64_t offset, std::size_t length);
   void read_into(const File& file, std::uint64_t offset, std::byte* out, std::size_t length) const;
   void free_file(File& file);
+  void tear(const DiskOp& op);
   void kill_in_flight();
 
   BufferPool& pool_;

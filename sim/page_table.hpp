@@ -22,11 +22,10 @@ class PageTable {
   }
   // Makes it, if it is not there.
   Page& operator[](std::uint64_t number) {
-    if (number / run_size >= runs_.size()) runs_.resize(number / run_size + 1);
-    std::unique_ptr<Run>& run = runs_[number / run_size];
-    if (!run) run = std::make_unique<Run>();
-    run->there |= bit(number);
-    return run->pages[number % run_size];
+    const std::uint64_t index = number / run_size;
+    Run& run = index < runs_.size() && runs_[index] ? *runs_[index] : add_run(index);
+    run.there |= bit(number);
+    return run.pages[number % run_size];
   }
   // It must be there.
   void erase(std::uint64_t number) {
@@ -54,6 +53,10 @@ class PageTable {
     std::array<Page, run_size> pages;
   };
   static std::uint32_t bit(std::uint64_t number) { return 1u << number % run_size; }
+  [[gnu::noinline]] Run& add_run(std::uint64_t index) {
+    if (index >= runs_.size()) runs_.resize(index + 1);
+    return *(runs_[index] = std::make_unique<Run>());
+  }
 
   std::vector<std::unique_ptr<Run>> runs_;
 };

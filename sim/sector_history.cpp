@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <utility>
+#include <vector>
 
 namespace sd::sim {
 
@@ -148,14 +149,14 @@ void SectorHistory::lose_power(Tick now, Tick flushed_before, bool all) {
     else if (!second || start(cluster) > start(*second))
       second = &cluster;
   }
-  std::vector<OpId> survivors;
+  Values survivors;
   for (const Cluster& cluster : clusters_) {
     const Cluster* later = newest == &cluster ? second : newest;
     const bool older = later && finish(cluster) != no_tick && finish(cluster) < start(*later);
     if (!cluster.base && !older) survivors.push_back(cluster.value);
   }
   if (!newest) {
-    const std::vector<OpId>& base = flushed_before > base_tick_ || volatile_base_.empty() ? base_ : volatile_base_;
+    const Values& base = flushed_before > base_tick_ || volatile_base_.empty() ? base_ : volatile_base_;
     if (base.empty())
       survivors.push_back(0);
     else
@@ -164,12 +165,12 @@ void SectorHistory::lose_power(Tick now, Tick flushed_before, bool all) {
   std::sort(survivors.begin(), survivors.end());
   survivors.erase(std::unique(survivors.begin(), survivors.end()), survivors.end());
   base_ = std::move(survivors);
-  volatile_base_ = all ? std::vector<OpId>() : base_;
+  volatile_base_ = all ? Values() : base_;
   base_tick_ = now;
   pinned_ = base_present_ = guessed_ = searching_ = false;
   // Whether it happened before, or not, or happened and was lost: it may happen now.
-  std::erase_if(clusters_,
-                [&](const Cluster& c) { return all || c.base || c.returned != no_tick || c.limit != no_tick; });
+  const auto over = [&](const Cluster& c) { return all || c.base || c.returned != no_tick || c.limit != no_tick; };
+  clusters_.erase(std::remove_if(clusters_.begin(), clusters_.end(), over), clusters_.end());
   for (Cluster& cluster : clusters_) {
     cluster.start = now;
     cluster.finish = no_tick;
@@ -245,7 +246,7 @@ bool SectorHistory::search() {
   for (const Read& read : reads_) search.ops.push_back({true, read.value, read.invoked, read.returned, false});
   std::sort(search.ops.begin(), search.ops.end(), [](const auto& a, const auto& b) { return a.invoked < b.invoked; });
   search.done.assign(search.ops.size(), false);
-  std::vector<OpId> first = base_;
+  Values first = base_;
   if (first.empty()) first.push_back(0);
   for (const OpId value : first) {
     if (search.run(value)) {

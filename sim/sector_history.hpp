@@ -14,10 +14,10 @@
 // Loss of power: the sector may then hold any value that is not certainly older than a durable one; which one is open
 // until a read pins it. Ticks are event numbers, all different.
 #pragma once
+#include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <optional>
 #include <string_view>
-#include <vector>
 
 namespace sd::sim {
 
@@ -60,6 +60,7 @@ class SectorHistory {
     Tick finish = no_tick;
     std::uint32_t reads = 0;
   };
+  using Values = boost::container::small_vector<OpId, 4>;
   struct Read {
     OpId value;
     Tick invoked, returned;
@@ -75,13 +76,14 @@ class SectorHistory {
   void pin_base(OpId value);
   bool search();
 
-  std::vector<Cluster> clusters_;  // of this period of power
-  std::vector<Read> reads_;
+  // Most sectors see few operations, and there are many sectors.
+  boost::container::small_vector<Cluster, 2> clusters_;  // of this period of power
+  boost::container::small_vector<Read, 2> reads_;
   // The value at the start of the period: one of these; `pinned_` once read. Empty means zeros, a disk's first state.
-  std::vector<OpId> base_;
+  Values base_;
   // What was open before `base_` was pinned. Where only some members had lost power, the value that was read may have
   // been volatile at the others: the next loss opens the choice again, unless a flush came in between.
-  std::vector<OpId> volatile_base_;
+  Values volatile_base_;
   Tick base_tick_ = 0;
   bool pinned_ = true;
   bool base_present_ = false;  // clusters_ has the base

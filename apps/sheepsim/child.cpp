@@ -22,7 +22,12 @@ namespace sd::sim {
 
 namespace {
 
-constexpr std::uint64_t batch = 16;  // seeds of one child: enough to hide the cost of a fork
+// Seeds of one child. Its first few pay for the growth of its heap, so more are cheaper. But the lowest seeds are to
+// run first, and all jobs are to end together.
+std::uint64_t batch_size(std::uint64_t begun, std::uint64_t left, unsigned jobs) {
+  const std::uint64_t wanted = jobs <= 1 ? left : std::min(begun, left / 2) / jobs;
+  return std::min(left, std::clamp<std::uint64_t>(wanted, 16, 512));
+}
 
 struct Worker {
   pid_t pid = 0;
@@ -142,7 +147,7 @@ void run_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
   bool going = true;
   while (true) {
     while (going && workers.size() < std::max(1u, options.jobs) && next <= last) {
-      const std::uint64_t end = std::min(last + 1, next + (options.jobs > 1 ? batch : batch * 4));
+      const std::uint64_t end = next + batch_size(next - first, last + 1 - next, options.jobs);
       workers.push_back(start(next, end, options));
       next = end;
     }
