@@ -48,10 +48,10 @@ Time NodeMachine::local(Time t) const {
 
 Time NodeMachine::true_time(Time deadline) const {
   if (deadline <= local(now())) return now();
-  const auto ahead = static_cast<unsigned __int128>(deadline - local(now())) * 1'000'000 /
-                     static_cast<std::uint64_t>(1'000'000 + drift_ppm_);
-  if (ahead > seconds(100'000)) return never;
-  return now() + static_cast<Time>(ahead) + 1;
+  const Time by_clock = deadline - local(now());
+  const auto rate = static_cast<std::uint64_t>(1'000'000 + drift_ppm_);
+  if (by_clock / rate > seconds(100'000) / 1'000'000) return never;
+  return now() + by_clock / rate * 1'000'000 + by_clock % rate * 1'000'000 / rate + 1;
 }
 
 void NodeMachine::set_drift(std::int64_t ppm) {
@@ -268,8 +268,7 @@ void NodeMachine::received(StreamId stream, std::size_t bytes) {
     at->second.channel.received(bytes);
     return go_on_secure(stream);
   }
-  node_->on_received(local(now()), stream, bytes, effects_);
-  after_step(8);
+  after_call(8, node_->on_received(local(now()), stream, bytes, effects_));
 }
 
 OutQueue* NodeMachine::said(StreamId stream) {
@@ -291,10 +290,7 @@ OutQueue* NodeMachine::output(StreamId stream) {
   return &channel.output();
 }
 
-void NodeMachine::drained(StreamId stream) {
-  node_->on_drained(local(now()), stream, effects_);
-  after_step(9);
-}
+void NodeMachine::drained(StreamId stream) { after_call(9, node_->on_drained(local(now()), stream, effects_)); }
 
 void NodeMachine::closed(StreamId stream, bool in_order) {
   const auto at = secured_.find(stream);
@@ -393,7 +389,7 @@ static constexpr const char* step_names[] = {"",           "start",      "stop",
                                              "received",   "drained",    "closed",   "an operator's order",
                                              "found anew", "disk delay", "datagram", "a store loop's report"};
 
-void NodeMachine::after_step(unsigned kind) {
+void NodeMachine::note_step(unsigned kind) {
   world_.hash.fold(now());
   world_.hash.fold(std::uint64_t{id_} << 8 | kind);
   world_.hash.fold(effects_.disk.size() << 32 | effects_.dial.size() << 24 | effects_.output.size() << 16 |
@@ -405,6 +401,16 @@ void NodeMachine::after_step(unsigned kind) {
   last_step_at_ = now();
   if (steps_at_once_ > most_steps_at_once)
     world_.fail(Violation::Class::liveness, name_ + " takes steps without end, and no time passes");
+}
+
+void NodeMachine::after_call(unsigned kind, bool reached_machines) {
+  if (reached_machines) return after_step(kind);
+  SD_ASSERT(effects_.empty(), "a call that reaches no machine has no effects");
+  note_step(kind);
+}
+
+void NodeMachine::after_step(unsigned kind) {
+  note_step(kind);
   perform();
   settle_data_plane();
   if (!node_) return;

@@ -122,7 +122,9 @@ class NodeMachine final : public Host {
   void perform();
   bool doomed();  // one more effect: does it die before this one?
   void schedule_tick();
-  void after_step(unsigned kind);
+  void note_step(unsigned kind);   // in the trace
+  void after_step(unsigned kind);  // likewise; then its effects are performed, and the node is checked
+  void after_call(unsigned kind, bool reached_machines);
 
   World& world_;
   MachineId id_;

@@ -102,10 +102,7 @@ void NodeMachine::settle_data_plane() {
       if (plane.sessions.close(stream)) node_->on_closed(local(now()), stream, effects_);
     if (const std::string_view why = plane.sessions.check_state(); !why.empty())
       world_.fail(Violation::Class::safety, name_ + ", its data plane: " + std::string(why));
-    const Effects& e = effects_;
-    if (e.disk.empty() && e.dial.empty() && e.output.empty() && e.close.empty() && e.resume.empty() && e.keys.empty() &&
-        e.ended_keys.empty() && e.log.empty())
-      return;
+    if (effects_.empty()) return;
     perform();
   }
 }

@@ -24,8 +24,7 @@ void NodeMachine::go_on_secure(StreamId stream) {
       return closed(stream);
     }
     if (n == 0) return;
-    node_->on_received(local(now()), stream, n, effects_);
-    after_step(8);
+    after_call(8, node_->on_received(local(now()), stream, n, effects_));
   }
 }
 

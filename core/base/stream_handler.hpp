@@ -45,7 +45,8 @@ class StreamHandler {
   virtual void on_secured(Time, StreamId, const access::Principal&, StreamEffects&) {}
   // Where the next bytes of the stream go. Empty: do not read until `resume` names it.
   virtual std::span<std::byte> receive_buffer(StreamId stream) = 0;
-  virtual void on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) = 0;
+  // False: they are only a part of a message, and nothing follows from them yet.
+  virtual bool on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) = 0;
   virtual OutQueue* output(StreamId stream) = 0;  // null: nothing is ever sent on it
   virtual void on_drained(Time now, StreamId stream, StreamEffects& fx) = 0;
   virtual Introduction introduction(StreamId stream) const = 0;              // of an open one that others made

@@ -13,9 +13,10 @@ void ClientFront::carry_out(StreamEffects& fx) {
   scratch_.resume.clear();
 }
 
-void ClientFront::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) {
+bool ClientFront::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) {
   service_.on_received(now, stream, bytes, backend_, scratch_);
   carry_out(fx);
+  return true;
 }
 
 void ClientFront::on_drained(Time, StreamId stream, StreamEffects& fx) {

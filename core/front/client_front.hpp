@@ -15,7 +15,7 @@ class ClientFront final : public Front {
     service_.on_secured(stream, who);
   }
   std::span<std::byte> receive_buffer(StreamId stream) override { return service_.receive_buffer(stream); }
-  void on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) override;
+  bool on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) override;
   OutQueue* output(StreamId stream) override { return service_.output(stream); }
   void on_drained(Time now, StreamId stream, StreamEffects& fx) override;
   void on_closed(Time now, StreamId stream, StreamEffects& fx) override;

@@ -203,14 +203,15 @@ std::span<std::byte> NbdFront::receive_buffer(StreamId stream) {
   return buffer;
 }
 
-void NbdFront::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) {
+bool NbdFront::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) {
   Connection& connection = connections_.at(stream);
-  if (connection.closing) return;
+  if (connection.closing) return true;
   scratch_.clear();
   account(connection);  // what was sent meanwhile
   connection.session.on_received(bytes, scratch_);
   carry_out(now, stream, connection, scratch_, fx);
   serve(now, fx);
+  return true;
 }
 
 OutQueue* NbdFront::output(StreamId stream) { return &connections_.at(stream).session.output(); }

@@ -329,12 +329,14 @@ std::span<std::byte> Node::receive_buffer(StreamId stream) {
   return handler ? handler->receive_buffer(stream) : std::span<std::byte>{};
 }
 
-void Node::on_received(Time now, StreamId stream, std::size_t bytes, Effects& effects) {
-  impl_->begin(now, effects);
+bool Node::on_received(Time now, StreamId stream, std::size_t bytes, Effects& effects) {
   StreamHandler* handler = impl_->streams.find(stream);
-  if (!handler) return;
-  handler->on_received(now, stream, bytes, effects);
+  if (!handler) return false;
+  const bool served = impl_->serving;
+  impl_->begin(now, effects);
+  if (!handler->on_received(now, stream, bytes, effects) && impl_->serving == served) return false;
   impl_->settle(now, effects);
+  return true;
 }
 
 OutQueue* Node::output(StreamId stream) {
@@ -342,12 +344,13 @@ OutQueue* Node::output(StreamId stream) {
   return handler ? handler->output(stream) : nullptr;
 }
 
-void Node::on_drained(Time now, StreamId stream, Effects& effects) {
-  impl_->begin(now, effects);
+bool Node::on_drained(Time now, StreamId stream, Effects& effects) {
   StreamHandler* handler = impl_->streams.find(stream);
-  if (!handler || handler == &impl_->peers) return;
+  if (!handler || handler == &impl_->peers) return false;
+  impl_->begin(now, effects);
   handler->on_drained(now, stream, effects);
   impl_->settle(now, effects);
+  return true;
 }
 
 void Node::on_closed(Time now, StreamId stream, Effects& effects, bool in_order) {

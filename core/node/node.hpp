@@ -185,9 +185,10 @@ class Node {
   bool takes_plain() const;  // from other nodes
   void on_dialed(Time now, StreamId stream, DialResult result, Effects& effects);
   std::span<std::byte> receive_buffer(StreamId stream);
-  void on_received(Time now, StreamId stream, std::size_t bytes, Effects& effects);
+  // False, here and from `on_drained`: no machine was reached, so there are no effects and no new deadline.
+  bool on_received(Time now, StreamId stream, std::size_t bytes, Effects& effects);
   OutQueue* output(StreamId stream);  // nullptr once the node has closed it
-  void on_drained(Time now, StreamId stream, Effects& effects);
+  bool on_drained(Time now, StreamId stream, Effects& effects);
   // By the other side or by an error; forgets the stream. `in_order`: the other side has ended it, and not reset it.
   void on_closed(Time now, StreamId stream, Effects& effects, bool in_order = false);
 

@@ -173,31 +173,33 @@ void Peers::log(std::string text) { fx_->log.push_back({LogLine::Level::debug, s
 
 // --- What others say
 
-void Peers::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) {
+bool Peers::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) {
   const auto at = in_.find(stream);
-  if (at == in_.end()) return;
+  if (at == in_.end()) return true;
   InLink& in = at->second;
   in.receiver.received(bytes);
+  bool whole = false;
   while (auto message = in.receiver.next()) {
+    whole = true;
     if (!in.hello) {
-      if (!introduce(now, stream, in, std::get_if<peer::Hello>(&*message), fx)) return;
+      if (!introduce(now, stream, in, std::get_if<peer::Hello>(&*message), fx)) return true;
       continue;
     }
     if (in.ignored_until != 0 && !std::holds_alternative<peer::KnownIncarnation>(*message)) {
       if (now < in.ignored_until) continue;
-      return drop(stream, fx);
+      drop(stream, fx);
+      return true;
     }
     if (const auto* data = std::get_if<peer::DataAddress>(&*message))
       data_planes_[in.hello->node] = {data->at, stream, in.hello->address, in.who.role != access::Role::unknown};
     else
       sink_.on_message(now, *in.hello, std::move(*message), fx);
   }
-  if (in.receiver.error()) {
-    fx.log.push_back({LogLine::Level::warning, "a peer connection from " + sink_.origin_of(stream) +
-                                                   " sent bad data (" +
-                                                   std::string(peer::to_string(*in.receiver.error())) + "); closed"});
-    drop(stream, fx);
-  }
+  if (!in.receiver.error()) return whole;
+  fx.log.push_back({LogLine::Level::warning, "a peer connection from " + sink_.origin_of(stream) + " sent bad data (" +
+                                                 std::string(peer::to_string(*in.receiver.error())) + "); closed"});
+  drop(stream, fx);
+  return true;
 }
 
 // While this node has a lease there is a leader, who takes out whoever is gone within a lease. So a node that is up is

@@ -57,7 +57,7 @@ class Peers final : public StreamHandler, private Links::Transport {
   void open(StreamId stream, StreamEffects& fx) override;
   void on_secured(Time now, StreamId stream, const access::Principal& who, StreamEffects& fx) override;
   std::span<std::byte> receive_buffer(StreamId stream) override;
-  void on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) override;
+  bool on_received(Time now, StreamId stream, std::size_t bytes, StreamEffects& fx) override;
   OutQueue* output(StreamId stream) override;
   void on_drained(Time, StreamId, StreamEffects&) override {}
   void on_closed(Time now, StreamId stream, StreamEffects& fx) override;

@@ -9,7 +9,7 @@ class Guests final : public StreamHandler {
  public:
   void open(StreamId, StreamEffects&) override {}
   std::span<std::byte> receive_buffer(StreamId) override { return {}; }
-  void on_received(Time, StreamId, std::size_t, StreamEffects&) override {}
+  bool on_received(Time, StreamId, std::size_t, StreamEffects&) override { return true; }
   OutQueue* output(StreamId) override { return nullptr; }
   void on_drained(Time, StreamId, StreamEffects&) override {}
   void on_closed(Time, StreamId, StreamEffects&) override {}

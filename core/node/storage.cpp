@@ -227,10 +227,10 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
   return true;
 }
 
-void Storage::watch_space(Effects& fx) {
+void Storage::watch_space(std::span<const Disks::Info> disks, Effects& fx) {
   if (options_.vnodes == 0) return;
   Disks::Info roomiest;
-  for (const Disks::Info& disk : store_->infos()) {
+  for (const Disks::Info& disk : disks) {
     if (!disk.emptying && disk.free >= roomiest.free) roomiest = disk;
     const Fullness step = fullness(disk.free, disk.total, options_.reserve_bytes);
     if (std::exchange(spaces_[disk.number].told, step) == step) continue;
@@ -248,7 +248,8 @@ void Storage::watch_space(Effects& fx) {
 }
 
 void Storage::tick(Time now, Effects& fx) {
-  watch_space(fx);
+  const std::vector<Disks::Info> disks = store_->infos();
+  watch_space(disks, fx);
   for (FurtherDisks::Entry& disk : further_.entries()) {
     if (disk.use != DiskUse::leaving || disk.state != FurtherDisks::State::used || !store_->is_empty(disk.number))
       continue;
@@ -258,7 +259,7 @@ void Storage::tick(Time now, Effects& fx) {
     detach_wanted_.push_back(disk.number);
   }
   further_.note_uses(fx.disk);
-  identity_.note_first_emptied(store_->infos().front().emptying, pool_, fx.disk);
+  identity_.note_first_emptied(disks.front().emptying, pool_, fx.disk);
   if (!further_.entries().empty() && std::exchange(copies_seen_at_, state_.applied) != state_.applied)
     identity_.note_only_copies(has_only_copies(), pool_, fx.disk);
   if (tell_loss_after_ != 0 && !state_.epochs.empty() && state_.epochs.back().log_index > tell_loss_after_)

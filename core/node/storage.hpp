@@ -65,7 +65,7 @@ class Storage {
   bool has_only_copies() const;
   bool can_do_without_a_disk(bool log_applied) const;
   bool note_lost_disks(bool log_applied, Effects& fx);
-  void watch_space(Effects& fx);
+  void watch_space(std::span<const Disks::Info> disks, Effects& fx);
   std::vector<DiskStatus> list() const;
   [[gnu::cold]] void fail(std::string reason, Effects& fx);
 
