@@ -53,6 +53,7 @@ enum class Site : std::uint8_t {
   datagrams,
   evil,
   loops,
+  replay,
   count
 };
 

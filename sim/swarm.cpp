@@ -432,6 +432,7 @@ void each_number(Config& config, F field) {
   field("journal_bytes", config.journal_bytes);
   field("apply_bytes", config.apply_bytes);
   field("max_dirty_bytes", config.max_dirty_bytes);
+  field("replay_window_bytes", config.replay_window_bytes);
   field("meta_cache", config.meta_cache);
   field("remembered_writes", config.remembered_writes);
   field("send_ahead", config.send_ahead);
@@ -516,6 +517,7 @@ Config draw_config(Decisions& d) {
   draw_upgrade(d, config);
   draw_data_plane(d, config);
   draw_large(d, config);
+  config.replay_window_bytes = 16u << (10 + d.choose(Site::replay, 7));
   return config;
 }
 
@@ -531,6 +533,7 @@ bool apply_override(Config& config, std::string_view word) {
     config.upgrade = Config::Upgrade::none;
     config.disk.takes_time = config.uneven = false;
     config.send_ahead = Config{}.send_ahead;
+    config.replay_window_bytes = Config{}.replay_window_bytes;
     config.limits = {};
     config.loops = 1;
     config.cache_file = config.baselines = false;
@@ -700,7 +703,8 @@ std::string to_text(const Config& config) {
     text += " " + std::to_string(region.first) + "+" + std::to_string(region.sectors);
   text += ", lease " + std::to_string(config.lease / 1'000'000) + "+" +
           std::to_string(config.lease_margin / 1'000'000) + " ms, journal " +
-          std::to_string(config.journal_bytes >> 10) + " KB, meta cache " + std::to_string(config.meta_cache) +
+          std::to_string(config.journal_bytes >> 10) + " KB, read by " +
+          std::to_string(config.replay_window_bytes >> 10) + " KB, meta cache " + std::to_string(config.meta_cache) +
           ", latency up to " + std::to_string(config.network.path.latency_max / 1000) + " us, window " +
           std::to_string(config.network.window) + ", ahead " + std::to_string(config.send_ahead) + ", grace " +
           std::to_string(config.grace_ms) + " ms, drift " + std::to_string(config.drift_ppm) +

@@ -71,6 +71,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.journal_bytes = config.journal_bytes;
   options.apply_bytes = config.apply_bytes;
   options.max_dirty_bytes = config.max_dirty_bytes;
+  options.replay_window_bytes = config.replay_window_bytes;
   options.loops = static_cast<std::uint16_t>(config.loops);
   if (id % 3 == 2 || config.cache_file) options.cache_bytes = 256u << 10;
   options.cache_in_file = config.cache_file;

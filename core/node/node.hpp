@@ -126,15 +126,16 @@ struct NodeOptions {
   Time election_timeout_min = milliseconds(500), election_timeout_max = milliseconds(1000);
   Time disk_patience = seconds(20);  // a disk that does not answer for so long counts as failed
   std::uint64_t journal_bytes = 256u << 20;
-  std::uint64_t apply_bytes = 32u << 20;        // unapplied journal data that starts a write-back
-  std::uint64_t max_dirty_bytes = 96u << 20;    // bound of memory held by unapplied writes
-  std::uint64_t cache_bytes = 0;                // of objects of other nodes, in memory; 0: none
-  bool cache_in_file = false;                   // in `cache_file` instead
-  std::uint32_t min_placed_bytes = 128u << 10;  // see StoreOptions
-  std::uint64_t reserve_bytes = 64u << 20;      // free space below which writes that allocate are refused
-  std::size_t remembered_writes = max_recent;   // to each object, by whose they were
-  std::size_t meta_cache = 2048;                // objects whose checksums stay in memory
-  std::size_t max_streams = 4096;               // that others make: see Places for who has how many of them
+  std::uint64_t apply_bytes = 32u << 20;         // unapplied journal data that starts a write-back
+  std::uint64_t max_dirty_bytes = 96u << 20;     // bound of memory held by unapplied writes
+  std::uint64_t replay_window_bytes = 1u << 20;  // of the journal are read at once; 16 such are probed behind its end
+  std::uint64_t cache_bytes = 0;                 // of objects of other nodes, in memory; 0: none
+  bool cache_in_file = false;                    // in `cache_file` instead
+  std::uint32_t min_placed_bytes = 128u << 10;   // see StoreOptions
+  std::uint64_t reserve_bytes = 64u << 20;       // free space below which writes that allocate are refused
+  std::size_t remembered_writes = max_recent;    // to each object, by whose they were
+  std::size_t meta_cache = 2048;                 // objects whose checksums stay in memory
+  std::size_t max_streams = 4096;                // that others make: see Places for who has how many of them
   // Bounds of what requests of clients hold: from when they are read until their answers are sent.
   std::size_t nbd_memory = 512u << 20, client_memory = 256u << 20;
   NodeLimits limits;

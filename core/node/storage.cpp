@@ -14,6 +14,8 @@ StoreOptions store_options(const NodeOptions& options) {
   s.journal_bytes = options.journal_bytes;
   s.apply_bytes = options.apply_bytes;
   s.max_dirty_bytes = options.max_dirty_bytes;
+  s.replay_window_bytes = options.replay_window_bytes;
+  s.probe_bytes = 16 * options.replay_window_bytes;
   s.min_placed_bytes = options.min_placed_bytes;
   s.meta_cache = static_cast<std::uint32_t>(options.meta_cache);
   s.reserve_bytes = options.reserve_bytes / 4;  // the owner stops at the whole of it; see Replica::set_full
