@@ -184,7 +184,8 @@ timed='^(runtime|secure)'
 # What no clock matters to. It takes the processor time that the others leave.
 builds_and_seeds() {
   (( BASHPID == $$ )) || chrt --idle --pid 0 "$BASHPID"
-  local some=$(( long ? 2000 : 100 )) bugs=(--bugs --seeds 1..4000)
+  # A planted bug can make a node spin, and then only the limit of processor time ends the seed.
+  local some=$(( long ? 2000 : 100 )) bugs=(--bugs --seeds 1..4000 --timeout 20)
   (( long )) || bugs+=(--common)
   step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test core_store_test sim_test
   step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
