@@ -176,7 +176,7 @@ real_programs() {
 
 # Sanitizers make these take minutes. Without --long they run only where the simulator is optimised.
 slow='Scale\.|ColdStart\.|Evil\.|Datagrams\.|World\.(EveryRegression|TheFirstSeeds)|AlteredDisk\.Outlives'
-slow+='|PlantedBugs\.(ShowInSnapshots|MetadataThatRot|AnObjectThatNoIndex|AFirstWriteThat)'
+slow+='|DataPlaneChaos\.PlantedBugsAreFound|PlantedBugs\.(ShowInSnapshots|MetadataThatRot|AnObjectThatNoIndex|AFirstWriteThat)'
 slow="^sim/($slow)|^core_store/StoreCrash\.PlantedBugs|^core_raft/Raft(Chaos|BugDeathTest)\."
 # These have sockets, threads and clocks.
 timed='^(runtime|secure)'
@@ -184,8 +184,7 @@ timed='^(runtime|secure)'
 # What no clock matters to. It takes the processor time that the others leave.
 builds_and_seeds() {
   (( BASHPID == $$ )) || chrt --idle --pid 0 "$BASHPID"
-  # A planted bug can make a node spin, and then only the limit of processor time ends the seed.
-  local some=$(( long ? 2000 : 100 )) bugs=(--bugs --seeds 1..4000 --timeout 20)
+  local some=$(( long ? 2000 : 100 )) bugs=(--bugs --seeds 1..4000)
   (( long )) || bugs+=(--common)
   step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test core_store_test sim_test
   step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"

@@ -95,7 +95,7 @@ void Reads::retry(std::uint64_t id) {
 // and may have dropped one.
 bool Reads::is_overtaken(const Op& read, Version shown) const {
   const Object& object = *read.object;
-  if (shown <= read.version || SD_BUG(read_overtaken)) return false;
+  if (shown <= read.version || SD_BUG(read_overtaken) || SD_BUG(read_past_write)) return false;
   if (object.round != read.round) return true;
   if (!object.ready) return false;  // it is read only, at a version that peering has decided on
   return std::ranges::any_of(object.writes, [&](std::uint64_t id) {
