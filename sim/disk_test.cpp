@@ -76,6 +76,25 @@ TEST(SimDisk, AReadThatTakesTimeMayMixWhatWasThereWithWhatIsWrittenMeanwhile) {
   EXPECT_EQ(seen, (std::set<std::string>{"aa", "ab", "bb"}));
 }
 
+TEST(SimDisk, AReadThatTakesTimeMaySeeWhatASyncThrowsAwayMeanwhile) {
+  bool seen = false;
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    Fixture f(seed);
+    ASSERT_EQ(f.write(journal, 0, 512, 'a'), Status::ok);
+    ASSERT_EQ(f.sync(journal), Status::ok);
+    ASSERT_EQ(f.write(journal, 0, 512, 'b'), Status::ok);
+    f.disk.config.takes_time = true;
+    f.disk.config.sync_error_per_thousand = 1000;
+    DiskOp read = Fixture::simple(DiskOp::Kind::read, journal);
+    read.length = 512;
+    const auto reading = f.disk.start(f.now, std::move(read));
+    ASSERT_EQ(f.sync(journal), Status::io_error);
+    const DiskDone done = f.disk.finish(reading.slot);
+    seen |= done.data.text()[0] == 'b' && f.read(journal, 0, 1) == "a";
+  }
+  EXPECT_TRUE(seen);
+}
+
 TEST(SimDisk, AWriteThatTakesTimeIsThereInPartBeforeItCompletes) {
   std::set<std::string> seen;
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {

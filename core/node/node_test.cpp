@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/peer/message.hpp"
 #include "core/store/memory_disk.hpp"
 
 namespace sd {
@@ -27,6 +28,19 @@ class Starting {
     while (disk_.in_flight() > 0 && step()) {
     }
     return stopped && node_.stopped() && node_.fatal().empty();
+  }
+
+  // Another node sends these bytes one by one. For each: did it reach a machine?
+  std::vector<bool> hear(std::string_view bytes) {
+    while (!node_.status(now_).open && step()) {
+    }
+    const StreamId stream = node_.on_accept(now_, Service::peer, fx_);
+    std::vector<bool> reached;
+    for (const char byte : bytes) {
+      node_.receive_buffer(stream).front() = static_cast<std::byte>(byte);
+      reached.push_back(node_.on_received(now_, stream, 1, fx_));
+    }
+    return reached;
   }
 
  private:
@@ -65,6 +79,21 @@ TEST(Node, StopsWheneverItIsToldTo) {
     Starting node;
     EXPECT_TRUE(node.run(operations)) << "told after " << operations << " operations";
   }
+}
+
+TEST(Node, OnlyTheLastByteOfAPeersMessageReachesAMachine) {
+  peer::Hello hello;
+  hello.node = 7;
+  hello.address = Endpoint::v4(127, 0, 0, 1, 7002);
+  std::string frame;
+  peer::encode(hello, frame);
+  std::vector<bool> expected(frame.size());
+  expected.back() = true;
+  EXPECT_EQ(Starting().hear(frame), expected);
+}
+
+TEST(Node, BadDataOfAPeerReachAMachineAtOnce) {
+  EXPECT_TRUE(Starting().hear(std::string(peer::frame_header_size, 'x')).back());
 }
 
 }  // namespace node_test
