@@ -48,10 +48,10 @@ Time NodeMachine::local(Time t) const {
 
 Time NodeMachine::true_time(Time deadline) const {
   if (deadline <= local(now())) return now();
-  const Time by_clock = deadline - local(now());
-  const auto rate = static_cast<std::uint64_t>(1'000'000 + drift_ppm_);
-  if (by_clock / rate > seconds(100'000) / 1'000'000) return never;
-  return now() + by_clock / rate * 1'000'000 + by_clock % rate * 1'000'000 / rate + 1;
+  const auto ahead = static_cast<unsigned __int128>(deadline - local(now())) * 1'000'000 /
+                     static_cast<std::uint64_t>(1'000'000 + drift_ppm_);
+  if (ahead > seconds(100'000)) return never;
+  return now() + static_cast<Time>(ahead) + 1;
 }
 
 void NodeMachine::set_drift(std::int64_t ppm) {
