@@ -42,6 +42,12 @@ class Twister {
     }
     for (auto& value : values) one(value);
   }
+  void list(OriginQueue& queue, std::size_t max) {
+    std::vector<Origin> origins(queue.begin(), queue.end());
+    list(origins, max);
+    queue = {};
+    for (const Origin& origin : origins) queue.emplace_back() = origin;
+  }
   void text(std::string&, std::size_t) {}
   void rest(std::string&) {}
   void last(auto& value, const auto&) { one(value); }

@@ -7,7 +7,10 @@
 //
 // Promise: a write that was remembered is in `last` or covered by `forgotten`.
 #pragma once
+#include <algorithm>
 #include <cstddef>
+#include <cstdint>
+#include <initializer_list>
 #include <vector>
 
 #include "core/base/ids.hpp"
@@ -17,8 +20,36 @@ namespace sd {
 inline constexpr std::size_t max_recent = 128;  // as many as an owner has under way on one object
 inline constexpr std::size_t max_forgotten = 48;
 
+// Origins, oldest first. Every write to an object passes through its queue, which is seldom in the processor's cache.
+// So adding a higher number than any before, and dropping the oldest, touch only the ends.
+class OriginQueue {
+ public:
+  using value_type = Origin;
+  OriginQueue() = default;
+  OriginQueue(std::initializer_list<Origin> origins) : origins_(origins) {}
+
+  auto begin() const { return origins_.begin() + static_cast<std::ptrdiff_t>(dropped()); }
+  auto end() const { return origins_.end(); }
+  std::size_t size() const { return origins_.size() - dropped(); }
+  bool empty() const { return size() == 0; }
+  friend bool operator==(const OriginQueue& a, const OriginQueue& b) { return std::ranges::equal(a, b); }
+
+  // False if it is there already.
+  bool add(const Origin& origin);
+  Origin pop_front();
+  Origin& emplace_back();  // for decoders
+
+ private:
+  std::size_t dropped() const { return std::min(dropped_, origins_.size()); }  // also after a move
+  Origin& append();
+
+  std::vector<Origin> origins_;
+  std::size_t dropped_ = 0;             // at the front of origins_
+  std::uint64_t highest_ = UINT64_MAX;  // no number in the queue is higher
+};
+
 struct RecentWrites {
-  std::vector<Origin> last;  // oldest first, at most max_recent
+  OriginQueue last;  // at most max_recent
   // for each gateway the highest number that `last` once held, at most max_forgotten; {0, 0}: any number of any
   std::vector<Origin> forgotten;
 

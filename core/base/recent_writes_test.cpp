@@ -30,6 +30,26 @@ TEST(RecentWrites, TooManyGatewaysMeanAnyMayHaveBeenForgotten) {
   EXPECT_FALSE(may_be_forgotten(recent.forgotten, {}));
 }
 
+TEST(OriginQueue, IsAListWithoutRepeats) {
+  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+    Random random(seed);
+    OriginQueue queue;
+    std::vector<Origin> model;
+    for (std::uint64_t step = 0; step < 500; ++step) {
+      const Origin origin{1 + random.below(2), step / 2 + random.below(6)};
+      const bool is_new = std::ranges::find(model, origin) == model.end();
+      if (random.below(20) == 0 && is_new)
+        queue.emplace_back() = origin;
+      else
+        ASSERT_EQ(queue.add(origin), is_new) << "seed " << seed << " step " << step;
+      if (is_new) model.push_back(origin);
+      for (; model.size() > seed; model.erase(model.begin())) ASSERT_EQ(queue.pop_front(), model.front());
+      if (random.below(50) == 0) queue = OriginQueue(queue);
+      ASSERT_TRUE(std::ranges::equal(queue, model)) << "seed " << seed << " step " << step;
+    }
+  }
+}
+
 // Against a model that forgets nothing.
 TEST(RecentWrites, NothingIsForgottenSilentlyWhateverTheOrder) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {

@@ -32,7 +32,7 @@ std::uint64_t mask_in_word(std::uint32_t w, std::uint32_t first, std::uint32_t e
   return below_high & ~((1ull << low) - 1);
 }
 
-void put_origins(Writer& w, const std::vector<Origin>& origins) {
+void put_origins(Writer& w, const auto& origins) {
   w.u16(static_cast<std::uint16_t>(origins.size()));
   for (const Origin& origin : origins) {
     w.u64(origin.gateway);
@@ -40,13 +40,13 @@ void put_origins(Writer& w, const std::vector<Origin>& origins) {
   }
 }
 
-void get_origins(Reader& r, std::vector<Origin>& origins, std::size_t most) {
-  origins.clear();
+void get_origins(Reader& r, auto& origins, std::size_t most) {
+  origins = {};
   const std::size_t count = r.u16();
   if (count > most) r.fail();
   for (std::size_t i = 0; i < count && !r.failed(); ++i) {
     const auto gateway = r.u64();
-    origins.push_back({gateway, r.u64()});
+    origins.emplace_back() = {gateway, r.u64()};
   }
 }
 

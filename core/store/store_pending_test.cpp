@@ -101,7 +101,7 @@ TEST_F(StorePending, WhatIsPreparedIsToldByQueryAndShownByReadsOnly) {
   const auto settled = settle(a, v(2));
   EXPECT_EQ(settled.status, Status::ok);
   EXPECT_EQ(settled.info, (ObjectInfo{true, false, v(2), {}, 3}));
-  EXPECT_EQ(query(a).recent.last, (std::vector<Origin>{{7, 8}}));
+  EXPECT_EQ(query(a).recent.last, (OriginQueue{{7, 8}}));
   EXPECT_TRUE(pending(a).empty());
   store->chunks_since(now, ++ticket, a, v(1), fx);
   EXPECT_EQ(wait(ticket).chunks, 1u);
