@@ -16,6 +16,7 @@
 #include "runtime/cache_directory.hpp"
 #include "runtime/data_directory.hpp"
 #include "runtime/datagram_driver.hpp"
+#include "runtime/huge_pages.hpp"
 #include "runtime/polling.hpp"
 #include "runtime/service_manager.hpp"
 #include "runtime/store_thread.hpp"
@@ -34,6 +35,14 @@ constexpr auto look_interval = std::chrono::seconds(1);    // of the watchdog, n
 constexpr auto hung_disk = std::chrono::seconds(5);        // what takes longer at the end is not waited for
 constexpr int warn_days = 30;                              // before a certificate expires
 constexpr int joining_patience = 15, joining_repeat = 60;  // seconds: before the log says that it takes long, and then
+
+BlockSource* block_source([[maybe_unused]] HugePages& pages) {
+#ifdef SD_SANITIZES_ADDRESS
+  return nullptr;  // it watches the ends of blocks on the heap only
+#else
+  return &pages;
+#endif
+}
 
 // One disk of the node, and its driver.
 struct OpenDisk {
@@ -110,11 +119,12 @@ struct Loop::Impl {
 
   LoopOptions options;
   Log log;
+  HugePages huge_pages;
   // Keeps unused what an applied batch gives back: it is wanted again at once. Connections that end with the loop leave
   // their handlers, and with them their buffers, to `io`.
   // One request of the largest size is taken beyond each share, and what it needs from other nodes must still fit.
   BufferPool pool{options.node.max_dirty_bytes + (32u << 20),
-                  std::max<std::size_t>(options.memory, 4 * limits::max_nbd_payload)};
+                  std::max<std::size_t>(options.memory, 4 * limits::max_nbd_payload), block_source(huge_pages)};
   asio::io_context io{BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO};  // one thread runs it
   std::optional<Watchdog> watchdog;                            // until everything else is gone
   Polling polling{options.poll};

@@ -37,6 +37,7 @@ class SpinLock {
 
 struct BufferPool::Impl {
   SpinLock lock;
+  BlockSource* source = nullptr;
   std::array<detail::Block*, 40> free{};
   std::size_t keep_bytes = 0;
   std::size_t limit = SIZE_MAX;
@@ -86,12 +87,22 @@ struct BufferPool::Impl {
     return dropped;
   }
 
-  static void destroy_all(detail::Block* list) {
+  void destroy_all(detail::Block* list) {
     while (list) destroy(std::exchange(list, list->next_free));
   }
 
-  static void destroy(detail::Block* block) {
-    std::free(block->memory);
+  bool is_of_source(std::size_t capacity) const { return source && source->has(capacity); }
+
+  std::byte* new_memory(std::size_t capacity) {
+    if (is_of_source(capacity)) return source->take(capacity);
+    return static_cast<std::byte*>(std::aligned_alloc(capacity < page ? smallest_block : page, capacity));
+  }
+
+  void destroy(detail::Block* block) {
+    if (is_of_source(block->capacity))
+      source->give_back(block->memory, block->capacity);
+    else
+      std::free(block->memory);
     delete block;
   }
 };
@@ -114,20 +125,22 @@ void release(Block* block) {
     impl.kept_of_class[block->size_class] += block->capacity;
   }
   impl.lock.unlock();
-  if (!keep) BufferPool::Impl::destroy(block);
-  BufferPool::Impl::destroy_all(dropped);
+  if (!keep) impl.destroy(block);
+  impl.destroy_all(dropped);
 }
 
 }  // namespace detail
 
-BufferPool::BufferPool(std::size_t keep_bytes, std::size_t limit) : impl_(std::make_unique<Impl>()) {
+BufferPool::BufferPool(std::size_t keep_bytes, std::size_t limit, BlockSource* source)
+    : impl_(std::make_unique<Impl>()) {
+  impl_->source = source;
   impl_->keep_bytes = keep_bytes;
   impl_->limit = limit;
 }
 
 BufferPool::~BufferPool() {
   SD_ASSERT(impl_->outstanding == 0, "every buffer is returned before its pool ends");
-  for (auto* block : impl_->free) Impl::destroy_all(block);
+  for (auto* block : impl_->free) impl_->destroy_all(block);
 }
 
 Slice BufferPool::allocate(std::size_t size) {
@@ -140,13 +153,13 @@ Slice BufferPool::allocate(std::size_t size) {
   impl_->outstanding_bytes += capacity;
   detail::Block* dropped = impl_->shrink();
   impl_->lock.unlock();
-  Impl::destroy_all(dropped);
+  impl_->destroy_all(dropped);
   if (!block) {
     block = new detail::Block;
     block->size_class = size_class;
     block->capacity = capacity;
     block->pool = this;
-    block->memory = static_cast<std::byte*>(std::aligned_alloc(capacity < page ? smallest_block : page, capacity));
+    block->memory = impl_->new_memory(capacity);
     SD_ASSERT(block->memory != nullptr, "memory is available for a bounded number of buffers");
   }
   block->next_free = nullptr;

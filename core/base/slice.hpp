@@ -82,11 +82,23 @@ class Slice {
   std::size_t size_ = 0;
 };
 
+// Where a pool gets blocks, if not from the heap. Any thread may call. Sizes are powers of two.
+class BlockSource {
+ public:
+  virtual bool has(std::size_t size) const = 0;  // always the same for one size
+  // Starts on a 4 KB boundary. Null: there is no memory.
+  virtual std::byte* take(std::size_t size) = 0;
+  virtual void give_back(std::byte* block, std::size_t size) = 0;
+
+ protected:
+  ~BlockSource() = default;
+};
+
 class BufferPool {
  public:
   // Keeps at most this many bytes of unused blocks for reuse; more are given back to the system. `limit` is for
-  // `has_room`, and with blocks handed out, unused ones never take more.
-  explicit BufferPool(std::size_t keep_bytes = 32u << 20, std::size_t limit = SIZE_MAX);
+  // `has_room`, and with blocks handed out, unused ones never take more. `source` must outlive the pool.
+  explicit BufferPool(std::size_t keep_bytes = 32u << 20, std::size_t limit = SIZE_MAX, BlockSource* source = nullptr);
   ~BufferPool();  // every slice must be gone
   BufferPool(const BufferPool&) = delete;
   BufferPool& operator=(const BufferPool&) = delete;
