@@ -243,13 +243,22 @@ void DiskDriver::begin_transfer(DiskTask* task, std::vector<DiskDone>& done) {
     }
   }
   if (task->remaining == 0) return finish(task, 0, done);
-  const bool direct = options_.direct || task->op.uncached;
-  if (task->op.uncached) files_.open_direct(task->op.file, *task->file);
-  if (direct && task->file->direct_fd >= 0 && aligned(*task))
+  const bool uncached = goes_past_cache(task->op);
+  if (uncached) files_.open_direct(task->op.file, *task->file);
+  if ((options_.direct || uncached) && task->file->direct_fd >= 0 && aligned(*task))
     task->fd = task->file->direct_fd;
   else if (options_.in_place && transfer_in_place(*task))
     return finish(task, task->result < 0 ? -task->result : 0, done);
   to_engine(task);
+}
+
+// A write takes the way of those that are under way in its file. The kernel cannot drop a page that has become dirty
+// during a direct write to another part of it: it keeps the old bytes, and fails the next sync.
+bool DiskDriver::goes_past_cache(const DiskOp& op) const {
+  if (op.kind != DiskOp::Kind::write || op.file.kind != FileKind::object) return false;
+  for (const DiskTask* other : in_flight_)
+    if (other->call == DiskTask::Call::writev && other->op.file == op.file) return other->fd != other->file->fd;
+  return op.uncached;
 }
 
 Slice DiskDriver::encrypted(const DiskOp& write) {
@@ -356,7 +365,7 @@ void DiskDriver::on_ended(DiskTask* task, std::vector<DiskDone>& done) {
 
 void DiskDriver::finish(DiskTask* task, int error, std::vector<DiskDone>& done) {
   if (task->op.kind == DiskOp::Kind::remove && error == ENOENT) error = 0;
-  if (error != 0 && give_up_object(task->op, error)) {
+  if (error != 0 && give_up_object(*task, error)) {
     again_.push_back(std::move(task->op));
     return recycle(task);
   }
@@ -392,13 +401,15 @@ bool DiskDriver::replace_by_file(const FileId& file) {
 // about it, or somebody changed its mode. Then an empty file takes its place, and the operation is repeated on that:
 // the data count as damaged, and others repair them. A disk that has failed refuses that too, or fails again, or fails
 // for many files; that ends the node. True if the operation is to be begun again.
-bool DiskDriver::give_up_object(const DiskOp& op, int error) {
+bool DiskDriver::give_up_object(const DiskTask& task, int error) {
   using Kind = DiskOp::Kind;
+  const DiskOp& op = task.op;
   if (op.file.kind != FileKind::object && op.file.kind != FileKind::object_meta) return false;
   if (op.kind != Kind::write && op.kind != Kind::sync && op.kind != Kind::punch && op.kind != Kind::truncate &&
       op.kind != Kind::remove)
     return false;
   if (error != EIO && error != EACCES && error != EPERM && error != EUCLEAN) return false;
+  if (task.file && task.file->given_up) return true;  // it was under way beside the one that failed first
   if (given_up_.size() >= max_given_up || !given_up_.insert(op.file).second) return false;
   const std::string path = files_.path(op.file);
   files_.forget(op.file);
@@ -406,6 +417,7 @@ bool DiskDriver::give_up_object(const DiskOp& op, int error) {
   if (aside)
     log_.error(fmt::format("{} {}: {}; it is called {} now, and the data of the object are lost here", name_of(op.kind),
                            path, std::strerror(error), *aside));
+  if (aside && task.file) task.file->given_up = true;
   return aside.has_value();
 }
 

@@ -5,8 +5,9 @@
 // place, which saves two switches of thread for each small operation; everything else goes to an engine (io_uring, or
 // threads).
 //
-// With `direct`, object and journal files bypass the page cache, and so do writes marked `uncached` always; operations
-// that are not aligned to 4096 bytes use it all the same, on the same file.
+// With `direct`, object and journal files bypass the page cache, and so do writes to objects that are marked
+// `uncached`. But a write to an object takes the way of those that are under way in its file, and operations that are
+// not aligned to 4096 bytes always use the cache.
 //
 // With `key`, files hold nothing in plain. What is written is encrypted into a buffer of its own, since the caller's
 // may be shared; what is read is decrypted in place. Holes and torn writes look as they do without a key
@@ -80,6 +81,7 @@ class DiskDriver {
   void begin(DiskOp&& op, std::vector<DiskDone>& done);
   void sync_next_directory(DiskTask* task, std::vector<DiskDone>& done);
   void begin_transfer(DiskTask* task, std::vector<DiskDone>& done);
+  bool goes_past_cache(const DiskOp& op) const;
   Slice encrypted(const DiskOp& write);
   bool transfer_in_place(DiskTask& task);
   bool advance(DiskTask& task);
@@ -90,7 +92,7 @@ class DiskDriver {
   void starve(DiskTask* task, int error);
   bool replace_by_file(const FileId& file);
   void begin_again(std::vector<DiskDone>& done);
-  bool give_up_object(const DiskOp& op, int error);
+  bool give_up_object(const DiskTask& task, int error);
   Status status_of(const DiskOp& op, int error);
 
   DiskDriverOptions options_;

@@ -180,6 +180,44 @@ TEST_P(Disk, WritesPastTheCacheAndThroughItGoToTheSameFile) {
   EXPECT_TRUE(same(read(file, 8192, 512).data, unaligned));
 }
 
+// Notes for each task whether it goes past the cache.
+class WatchedEngine final : public DiskEngine {
+ public:
+  explicit WatchedEngine(std::vector<bool>& direct) : direct_(direct) {}
+  const char* name() const override { return engine_->name(); }
+  void queue(DiskTask* task) override {
+    direct_.push_back((::fcntl(task->fd, F_GETFL) & O_DIRECT) != 0);
+    engine_->queue(task);
+  }
+  void submit() override { engine_->submit(); }
+  void reap(std::vector<DiskTask*>& ended) override { engine_->reap(ended); }
+  int wait_fd() const override { return engine_->wait_fd(); }
+
+ private:
+  std::vector<bool>& direct_;
+  std::unique_ptr<DiskEngine> engine_ = make_thread_engine(1);
+};
+
+TEST_P(Disk, NoFileIsWrittenPastTheCacheAndThroughItAtOnce) {
+  std::vector<bool> direct;
+  disk_ = std::make_unique<DiskDriver>(DiskDriverOptions{path_, "", false, DiskEngineKind::threads, 512, false}, pool_,
+                                       Log::none(), std::make_unique<WatchedEngine>(direct));
+  // Pairs of the object's number and `uncached`, all under way at the same time.
+  const auto ways = [&](std::initializer_list<std::pair<std::uint64_t, bool>> writes) {
+    done_.clear();
+    std::uint64_t offset = 0;
+    for (const auto& [id, uncached] : writes)
+      disk_->start({Kind::write, {FileKind::object, 0, id}, 0, offset += 4096, 0, {pattern(4096, 1)}, uncached});
+    wait(writes.size());
+    return std::exchange(direct, {});
+  };
+  const int probe = ::open((path_ + "/probe").c_str(), O_RDWR | O_CREAT | O_DIRECT, 0600);
+  if (probe < 0) GTEST_SKIP() << "this file system has no O_DIRECT";
+  ::close(probe);
+  EXPECT_EQ(ways({{1, true}, {1, false}, {2, false}}), (std::vector{true, true, false}));
+  EXPECT_EQ(ways({{1, false}, {1, true}, {2, true}}), (std::vector{false, false, true}));
+}
+
 TEST_P(Disk, AReadAtTheEndIsShort) {
   const Slice whole = pattern(4096 + (GetParam().encrypted ? 1024 : 700), 5);
   ASSERT_EQ(write(object, 0, {whole}).status, Status::ok);
@@ -554,6 +592,23 @@ TEST_F(SickDisk, AFileThatCannotBeWrittenIsPutAsideOnce) {
   EXPECT_EQ(run(Kind::write, other), Status::ok);
   failures = 1;
   EXPECT_EQ(run(Kind::write, bad), Status::io_error) << "it is the disk";
+}
+
+TEST_F(SickDisk, WritesThatFailTogetherCountOnce) {
+  const FileId bad{FileKind::object, 0, 1};
+  int failures = 3;
+  disk_.reset();
+  disk_ = std::make_unique<DiskDriver>(
+      DiskDriverOptions{path_, path_ + "/journal", false, {}, 512, false}, pool_, Log::none(),
+      std::make_unique<SickEngine>([&](const DiskTask&) { return failures-- > 0 ? EIO : 0; }));
+  for (std::uint64_t i = 0; i < 3; ++i) disk_->start({Kind::write, bad, i, i * 4096, 4096, {pool_.zeros(4096)}});
+  std::vector<DiskDone> done;
+  for (disk_->poll(done, SIZE_MAX); done.size() < 3; disk_->poll(done, SIZE_MAX)) {
+    pollfd p{disk_->wait_fd(), POLLIN, 0};
+    ASSERT_EQ(::poll(&p, 1, 10'000), 1);
+  }
+  for (const DiskDone& each : done) EXPECT_EQ(each.status, Status::ok);
+  EXPECT_EQ(std::filesystem::file_size(path_ + "/obj/0000000000000001"), 3 * 4096u);
 }
 
 TEST_F(SickDisk, ASyncThatFailsLosesOneFileToo) {

@@ -26,6 +26,7 @@ struct OpenFile {
   int fd = -1;         // through the page cache
   int direct_fd = -1;  // the same file opened with O_DIRECT; -1 if nobody asked for it or the file system does without
   bool direct_tried = false;
+  bool given_up = false;  // another file has its name now
 };
 
 // A directory of a tree in which a file was made or removed.

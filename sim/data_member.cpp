@@ -8,9 +8,15 @@ namespace {
 constexpr std::uint64_t plenty = 1ull << 40;
 }  // namespace
 
-StoredMember::StoredMember(NodeId id, BufferPool& pool, const cluster::State& state, std::uint64_t seed,
-                           const Options& options)
-    : id_(id), pool_(pool), state_(state), options_(options), random_(seed), disk_(pool, seed ^ 0xd15c) {
+StoredMember::StoredMember(NodeId id, BufferPool& pool, const cluster::State& state,
+                           const cluster::Placement& placement, std::uint64_t seed, const Options& options)
+    : id_(id),
+      pool_(pool),
+      state_(state),
+      placement_(placement),
+      options_(options),
+      random_(seed),
+      disk_(pool, seed ^ 0xd15c) {
   for (std::uint8_t number = 0; number < options.disks; ++number) numbers_.push_back(number);
 }
 
@@ -27,7 +33,7 @@ void StoredMember::start(Time now) {
   }
   for (const std::uint8_t number : numbers_) disks_->set_space(number, plenty, plenty);
   if (missing_) disks_->miss(0);
-  replica_ = std::make_unique<Replica>(id_, pool_, *disks_, state_);
+  replica_ = std::make_unique<Replica>(id_, pool_, *disks_, state_, placement_);
 }
 
 void StoredMember::stop(bool power) {

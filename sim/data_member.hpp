@@ -59,7 +59,8 @@ class StoredMember final : public DataMember {
     std::uint8_t disks = 1;
   };
   // The state is the node's; it outlives this.
-  StoredMember(NodeId id, BufferPool& pool, const cluster::State& state, std::uint64_t seed, const Options& options);
+  StoredMember(NodeId id, BufferPool& pool, const cluster::State& state, const cluster::Placement& placement,
+               std::uint64_t seed, const Options& options);
   ~StoredMember() override;
 
   void start(Time now) override;
@@ -83,6 +84,7 @@ class StoredMember final : public DataMember {
   NodeId id_;
   BufferPool& pool_;
   const cluster::State& state_;
+  const cluster::Placement& placement_;
   Options options_;
   Random random_;
   testing::MemoryDisk disk_;

@@ -295,7 +295,7 @@ DataPlane::DataPlane(const DataPlaneOptions& options)
     auto made = std::make_unique<DataNode>();
     made->id = id;
     made->stores = id <= plan_.members;
-    made->member = std::make_unique<StoredMember>(id, pool_, made->state, random_.next(), member);
+    made->member = std::make_unique<StoredMember>(id, pool_, made->state, made->placement, random_.next(), member);
     nodes_.push_back(std::move(made));
   }
   for (auto& one : nodes_) {

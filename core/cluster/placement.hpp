@@ -1,5 +1,6 @@
 // Who holds what, now and in every epoch that still matters: the rings of the cluster state, built once for each epoch.
 #pragma once
+#include <algorithm>
 #include <vector>
 
 #include "core/cluster/state.hpp"
@@ -45,5 +46,11 @@ class Placement {
  private:
   std::vector<Period> periods_;
 };
+
+// Whose copy an owner reads while nothing fails: its own, or else that of the first member. 0 if there is none.
+inline NodeId first_reader(const ActingSet& members, NodeId owner) {
+  if (std::ranges::find(members, owner) != members.end()) return owner;
+  return members.empty() ? 0 : members.front();
+}
 
 }  // namespace sd::cluster

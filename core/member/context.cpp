@@ -6,8 +6,9 @@
 
 namespace sd::member_detail {
 
-Context::Context(NodeId self_id, BufferPool& buffers, Disks& objects, const cluster::State& s)
-    : self(self_id), pool(buffers), store(objects), state(s) {}
+Context::Context(NodeId self_id, BufferPool& buffers, Disks& objects, const cluster::State& s,
+                 const cluster::Placement& p)
+    : self(self_id), pool(buffers), store(objects), state(s), placement(p) {}
 
 Context::~Context() = default;
 

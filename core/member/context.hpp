@@ -11,6 +11,7 @@
 
 #include "core/base/slot_table.hpp"
 #include "core/base/time.hpp"
+#include "core/cluster/placement.hpp"
 #include "core/cluster/state.hpp"
 #include "core/cluster/throttle.hpp"
 #include "core/disks/disks.hpp"
@@ -82,7 +83,7 @@ struct Served {
 using Job = std::variant<Ignored, Moving, Look, Differences, Served, std::unique_ptr<Copying>>;
 
 struct Context {
-  Context(NodeId self_id, BufferPool& buffers, Disks& objects, const cluster::State& s);
+  Context(NodeId self_id, BufferPool& buffers, Disks& objects, const cluster::State& s, const cluster::Placement& p);
   ~Context();
 
   // Whether this is the object of a deleted disk that had the same number.
@@ -142,6 +143,7 @@ struct Context {
   BufferPool& pool;
   Disks& store;
   const cluster::State& state;
+  const cluster::Placement& placement;
   bool full = false;  // this member is short of space
   Throttle throttle;
   ReplicaStats stats;

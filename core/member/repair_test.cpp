@@ -23,7 +23,7 @@ constexpr NodeId owner = 99;
 // Members 1, 2, ... of a cluster whose messages arrive at once.
 class Members {
  public:
-  explicit Members(std::size_t count, std::uint8_t policy = 0) {
+  explicit Members(std::size_t count, std::uint8_t policy = 0, std::uint64_t journal_bytes = 1u << 20) {
     cluster::Vdi vdi;
     vdi.vid = 1;
     vdi.size = limits::object_size * 8;
@@ -36,10 +36,10 @@ class Members {
     state_.epochs.push_back({1, 5, {}});
     for (NodeId id = 1; id <= count; ++id) {
       StoreOptions options;
-      options.journal_bytes = 1u << 20;
+      options.journal_bytes = journal_bytes;
       auto member = std::make_unique<Member>(options);
       member->disks = std::make_unique<Disks>(*member->bench.store, member->bench.pool);
-      member->replica = std::make_unique<Replica>(id, member->bench.pool, *member->disks, state_);
+      member->replica = std::make_unique<Replica>(id, member->bench.pool, *member->disks, state_, placement_);
       members_.emplace(id, std::move(member));
     }
   }
@@ -66,6 +66,7 @@ class Members {
   std::function<void(NodeId from, ObjectReply&)> on_answer = [](NodeId, ObjectReply&) {};
   // Before each answer of a member to another, all earlier ones of this one arrive once more.
   NodeId echoing = 0;
+  NodeId asking = owner;  // who sends the test's requests
 
   void deliver(NodeId from, NodeId to, ObjectReply reply) {
     members_.at(to)->replica->on_reply(now_, from, std::move(reply), members_.at(to)->fx);
@@ -75,6 +76,14 @@ class Members {
   void set_rate(std::uint64_t rate) { state_.recovery_rates = {rate, rate}; }
   void set_size(std::uint64_t size) { state_.vdis.at(1).size = size; }
   void begin_generation() { ++state_.vdis.at(1).owner_index; }
+  // Puts all members on the ring, each with a copy of the object. Their order there.
+  ActingSet place() {
+    for (const auto& [id, member] : members_)
+      state_.epochs.back().members.push_back({id, 1, static_cast<std::uint32_t>(id), 8, true});
+    state_.vdis.at(1).copies = static_cast<std::uint8_t>(members_.size());
+    placement_.follow(state_);
+    return placement_.acting(oid, members_.size());
+  }
   Time now() const { return now_; }
 
   // Its answer is not waited for, and not looked at.
@@ -82,7 +91,7 @@ class Members {
     request.vid = 1;
     request.generation = 5;
     request.oid = oid;
-    members_.at(id)->replica->on_request(now_, owner, std::move(request), true, members_.at(id)->fx);
+    members_.at(id)->replica->on_request(now_, asking, std::move(request), true, members_.at(id)->fx);
   }
   // `patience`: so many times half a second.
   ObjectReply ask(NodeId id, ObjectRequest request, int patience = 20) {
@@ -133,7 +142,7 @@ class Members {
     }
     for (auto& [to, reply] : std::exchange(member.fx.replies, {})) {
       moved = true;
-      if (to == owner) {
+      if (to == asking) {
         if (reply.id != 0) answer = std::move(reply);
         continue;
       }
@@ -146,12 +155,49 @@ class Members {
   }
 
   cluster::State state_;
+  cluster::Placement placement_;
   std::map<NodeId, std::unique_ptr<Member>> members_;
   std::vector<Said> said_;
   Time now_ = seconds(1);
 };
 
 constexpr Version v1{5ull << Version::round_bits, 1}, v2{5ull << Version::round_bits, 2};
+
+TEST(PageCache, LargeWritesPassItAtMembersThatAreNotRead) {
+  constexpr std::uint32_t large = 256u << 10;
+  Members m(3, 0, 4u << 20);
+  const ActingSet members = m.place();
+  ASSERT_EQ(members.size(), 3u);
+  Version version;
+  // What each member takes past its cache in a round with writes of these sizes.
+  const auto uncached = [&](std::initializer_list<std::uint32_t> sizes) {
+    std::vector<std::uint64_t> bytes;
+    for (const std::uint32_t size : sizes) {
+      ObjectRequest request;
+      request.op = ObjectRequest::Op::write;
+      request.previous = version;
+      request.version = version = {v1.generation, version.sequence + 1};
+      request.length = size;
+      for (const NodeId id : members) {
+        request.payload.assign(1, m.at(id).pattern(size, version.sequence));
+        EXPECT_EQ(m.ask(id, request).status, Status::ok);
+      }
+    }
+    for (const NodeId id : members) {
+      m.at(id).checkpoint();
+      bytes.push_back(std::exchange(m.at(id).uncached_bytes, 0));
+    }
+    return bytes;
+  };
+  using Bytes = std::vector<std::uint64_t>;
+  EXPECT_EQ(uncached({large - block}), (Bytes{0, 0, 0}));
+  EXPECT_EQ(uncached({large, large}), (Bytes{0, large, large})) << "an owner that is no member reads from the first";
+  EXPECT_EQ(uncached({block, large}), (Bytes{0, 0, 0}));
+  EXPECT_EQ(uncached({large, block}), (Bytes{0, 0, 0}));
+  EXPECT_EQ(uncached({large + 512}), (Bytes{0, 0, 0}));
+  m.asking = members[2];
+  EXPECT_EQ(uncached({large}), (Bytes{large, large, 0})) << "a member reads its own copy";
+}
 
 TEST(BlockMaps, TellWhichBlocksOfACopyHoldData) {
   Members m(1);

@@ -25,8 +25,9 @@ constexpr Time tick_interval = milliseconds(100);
 
 }  // namespace
 
-Replica::Replica(NodeId self, BufferPool& pool, Disks& store, const cluster::State& state)
-    : context_(self, pool, store, state), server_(context_) {}
+Replica::Replica(NodeId self, BufferPool& pool, Disks& store, const cluster::State& state,
+                 const cluster::Placement& placement)
+    : context_(self, pool, store, state, placement), server_(context_) {}
 
 void Replica::enter(Time now, ReplicaEffects& out) {
   context_.now = now;

@@ -27,7 +27,8 @@ namespace sd {
 
 class Replica {
  public:
-  Replica(NodeId self, BufferPool& pool, Disks& store, const cluster::State& state);
+  Replica(NodeId self, BufferPool& pool, Disks& store, const cluster::State& state,
+          const cluster::Placement& placement);
 
   // `member`: this node is up in the cluster state, in this incarnation.
   void on_request(Time now, NodeId from, peer::ObjectRequest&& request, bool member, ReplicaEffects& out);

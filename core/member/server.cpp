@@ -18,6 +18,8 @@ using Step = Served::Step;
 namespace {
 
 constexpr std::size_t max_fences = 65536;  // swept beyond this
+// Smaller writes are better off in the page cache, which joins them.
+constexpr std::size_t min_uncached_bytes = 256u << 10;
 
 // An owner numbers the writes of its generation one by one. Any other version would make what honest owners write later
 // look like something that is there already.
@@ -42,6 +44,10 @@ std::uint32_t blocks_of(const cluster::State& state, ObjectKey key) {
 }
 
 bool changes(const Request& request) { return request.op == Request::Op::write || request.op == Request::Op::zero; }
+
+bool is_read_elsewhere(const Context& context, NodeId owner, Oid oid) {
+  return cluster::first_reader(context.placement.acting(oid, context.redundancy(oid).size()), owner) != context.self;
+}
 
 // The first epoch that counts began before the loss: a later clean one would have ended it. If everything was redundant
 // at the loss, that is the only one.
@@ -198,7 +204,9 @@ void Server::write(std::uint64_t id, Served& served) {
   SD_ASSERT(r.payload.size() <= 1, "a write carries one slice");
   Slice data = r.payload.empty() ? Slice{} : std::move(r.payload.front());
   r.payload.clear();
-  context_.store.write(context_.now, id, r.oid, r.version, r.previous, r.offset, std::move(data), out, r.origin);
+  const bool uncached = data.size() >= min_uncached_bytes && is_read_elsewhere(context_, served.from, r.oid);
+  context_.store.write(context_.now, id, r.oid, r.version, r.previous, r.offset, std::move(data), out, r.origin,
+                       uncached);
 }
 
 // What is settled already is mentioned once more with each write: the word that it is may have been lost.

@@ -87,7 +87,7 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   const cluster::State& state = control.state();
   const std::uint64_t log_seed = rng.next();
   store = &storage.open(now, fx);
-  replica = std::make_unique<Replica>(identity.id(), pool, *store, state);
+  replica = std::make_unique<Replica>(identity.id(), pool, *store, state, placement);
   const replication::Limits limits{options.limits.known_objects, options.limits.writes_per_object,
                                    options.baseline_objects, options.baseline_every, options.limits.forwarded_kb << 10};
   if (options.cache_bytes > 0)

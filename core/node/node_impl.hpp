@@ -180,11 +180,11 @@ struct Node::Impl final : Peers::Sink {
   control::ControlPlane control;
   Storage storage;
   Disks* store = nullptr;  // the storage's, once that is open
+  cluster::Placement placement;
   std::unique_ptr<Replica> replica;
   std::unique_ptr<BlockCache> cache;
   std::unique_ptr<Gateway> gateway;
   std::optional<Chores> chores;
-  cluster::Placement placement;
   Fronts fronts{*this};
 
   // --- What it remembers itself

@@ -14,7 +14,7 @@ using member_set::take;
 NodeId Reads::reader_for(const Object& object, const Op& op) const {
   const ActingSet& members = object.readers();
   const auto untried = [&](NodeId member) { return !contains(op.failures.tried, member); };
-  if (contains(members, context_.self) && untried(context_.self)) return context_.self;
+  if (const NodeId first = cluster::first_reader(members, context_.self); untried(first)) return first;
   const auto at = std::ranges::find_if(members, untried);
   return at == members.end() ? 0 : *at;
 }

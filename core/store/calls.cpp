@@ -9,8 +9,9 @@ namespace sd {
 using Kind = StoreCall::Kind;
 
 void StoreCalls::write(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev,
-                       std::uint32_t offset, Slice data, StoreEffects& effects, Origin origin) {
+                       std::uint32_t offset, Slice data, StoreEffects& effects, Origin origin, bool uncached) {
   StoreCall made{Kind::write, ticket, key, version, prev, offset};
+  made.uncached = uncached;
   made.length = static_cast<std::uint32_t>(std::min<std::size_t>(data.size(), UINT32_MAX));
   made.data = std::move(data);
   made.origin = origin;

@@ -241,6 +241,7 @@ void Changes::freeze(std::vector<Object*>& round) {
     o->frozen.in_round = true;
     o->frozen.overlay.swap(o->current);
     o->frozen.removed = std::exchange(o->current_removed, false);
+    o->frozen.uncached = std::exchange(o->current_uncached, false);
     o->reads.newest ^= 1;
     if (o->frozen.removed) {  // a new object of this name begins with new files
       o->slots = {};

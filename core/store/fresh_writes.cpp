@@ -15,6 +15,8 @@ namespace {
 constexpr std::uint32_t most_followers = 1024;
 constexpr std::uint32_t enough_followers = 64;  // said ahead: until it is durable, writes go through the journal
 constexpr std::size_t max_announced = 64;
+// An object's writes go one after the other. Smaller ones would leave the device idle, if each waited for it.
+constexpr std::uint32_t min_uncached_bytes = 1u << 20;
 
 }  // namespace
 
@@ -35,10 +37,11 @@ bool FreshWrites::may_write(const Object& o, const Op& op) const {
   return o.entry->meta_file || (is_announced(o.key) && (o.exists || !checkpoint_waits_));
 }
 
-void FreshWrites::write(Object& o, const Op& op) {
+void FreshWrites::write(Object& o, const Op& op, bool others_wait) {
   if (!o.exists) begun_.push_back(&o);
   DiskOp write{DiskOp::Kind::write, object_file(o.key), make_tag(Tag::place, o.id), op.offset, op.length, {}};
   write.slices.push_back(aligned_for_disk(op.data, context_.pool));
+  write.uncached = op.uncached && others_wait && op.length >= min_uncached_bytes;
   placer_.start(o, std::move(write));
 }
 

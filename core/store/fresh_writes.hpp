@@ -28,8 +28,9 @@ class FreshWrites {
       : context_(context), cache_(cache), journal_(journal), placer_(placer) {}
 
   bool may_write(const Object& o, const Op& op) const;
-  // The object is busy until the data are in its file.
-  void write(Object& o, const Op& op);
+  // The object is busy until the data are in its file. Past the page cache that includes the device's time, which a
+  // client with a single request under way would lose: so `uncached` counts only if `others_wait` in the store.
+  void write(Object& o, const Op& op, bool others_wait);
   // The payload of the record that follows: one block.
   Slice checksums(const Op& op) const;
   // What a record of the pending batch, which creates this object by a large write, is to say of the next ones.

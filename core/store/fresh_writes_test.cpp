@@ -56,6 +56,25 @@ TEST_F(FreshWrites, WhoWritesADiskInOrderWritesEveryByteOnce) {
   for (std::uint32_t i = 0; i <= 8; ++i) EXPECT_TRUE(holds(i, 0));
 }
 
+TEST_F(FreshWrites, PassThePageCacheOnlyWhileOthersWait) {
+  constexpr std::uint32_t size = 1u << 20;
+  fill(0, 1);
+  t.flush();
+  // So many writes at once, of a new object. What of them goes past the cache.
+  auto uncached = [&, i = 0u](std::uint32_t writes, std::uint32_t length, bool marked) mutable {
+    ++i;
+    for (std::uint32_t p = 0; p < writes; ++p)
+      t.store->write(t.now, ++t.ticket, object(i), {1, p + 1}, p == 0 ? Version{} : Version{1, p}, p * length,
+                     t.pattern(length, p), t.fx, {}, marked);
+    EXPECT_EQ(t.wait(t.ticket).status, Status::ok);
+    return std::exchange(t.uncached_bytes, 0);
+  };
+  EXPECT_EQ(uncached(1, size, true), 0u);
+  EXPECT_EQ(uncached(4, size, false), 0u);
+  EXPECT_EQ(uncached(4, size - block, true), 0u);
+  EXPECT_EQ(uncached(4, size, true), 2 * size) << "the first is alone when it begins, and so is the last";
+}
+
 TEST_F(FreshWrites, WhatWasFlushedOutlivesAPowerFailure) {
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     StoreBench s(options(), seed);

@@ -80,6 +80,7 @@ struct PendingUpdate {
 struct Frozen {
   Overlay overlay;
   bool removed = false;  // the files are to be removed first
+  bool uncached = false;
   bool in_round = false;
   bool waits = false;     // for reads of the older generation
   bool failed = false;    // for lack of space; tried again
@@ -155,6 +156,7 @@ struct Object {
 
   Overlay current;                     // what no round has taken yet
   bool current_removed = false;        // its files are to be removed before `current` is applied
+  bool current_uncached = false;       // see StoreCalls::write
   std::vector<PendingUpdate> pending;  // oldest first
   bool in_unapplied = false;
   bool dirty = false;       // changed since the last checkpoint began

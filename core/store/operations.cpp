@@ -374,7 +374,7 @@ Executed Operations::execute_write(Object& o, Op& op) {
   if (o.placing.step == Placing::Step::written) return finish_fresh_write(o, op);
   if (refuse_for_space(o, range.first, count)) return refuse(o, op, Status::no_space);
   if (fresh_writes_.may_write(o, op)) {
-    fresh_writes_.write(o, op);
+    fresh_writes_.write(o, op, queued_ > (o.queue.empty() ? 0u : 1u));  // `op` may be in the queue itself
     return Executed::waiting;
   }
   if (!range.edges.empty() && !reads_.fetch_edges(o, range.edges)) return Executed::waiting;
@@ -388,6 +388,8 @@ Executed Operations::execute_write(Object& o, Op& op) {
   record.mask = op.mask;
   if (!o.exists && op.length >= context_.options.min_placed_bytes) record.mask = fresh_writes_.announce(o.key);
   if (!o.meta.all_allocated(range.first, count)) context_.space.spent += std::uint64_t{count} * block_size;
+  const bool whole_pages = range.edges.empty() && reinterpret_cast<std::uintptr_t>(op.data.data()) % block_size == 0;
+  o.current_uncached = op.uncached && whole_pages && (o.current_uncached || o.current.empty());
   emit(o, record, result(o, op, range.edges));
   return acknowledge(o, op);
 }

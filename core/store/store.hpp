@@ -224,6 +224,7 @@ struct StoreCall {
   Origin origin{};                         // write, zero, prepare
   RecentWrites recent{};                   // end_sync
   Prepare mode{};                          // prepare
+  bool uncached = false;                   // write
 
   bool changes() const { return kind <= Kind::repair; }
 };
@@ -246,8 +247,10 @@ class StoreCalls {
   // An empty range changes the version only. Any byte range will do; multiples of 4096 are quick: such data is never
   // copied.
   // `origin`: whose write it is; remembered with the object.
+  // `uncached`: nobody is expected to read it here. A round in which all writes of the object are such, and of whole
+  // blocks on page boundaries, takes it to its file as DiskOp::uncached. See also fresh_writes.hpp.
   void write(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
-             Slice data, StoreEffects& effects, Origin origin = {});
+             Slice data, StoreEffects& effects, Origin origin = {}, bool uncached = false);
   // As a write that creates the object, but nobody knows what is in it: its `blocks` are lost (see LostBlocks).
   void lose(Time now, std::uint64_t ticket, ObjectKey key, Version version, std::uint32_t blocks,
             StoreEffects& effects);

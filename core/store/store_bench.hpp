@@ -51,7 +51,10 @@ class StoreBench {
   }
 
   void collect() {
-    for (auto& op : fx.disk) disk.submit(std::move(op));
+    for (auto& op : fx.disk) {
+      if (op.uncached) uncached_bytes += op.length;
+      disk.submit(std::move(op));
+    }
     fx.disk.clear();
     for (auto& d : fx.done) done.insert_or_assign(d.ticket, std::move(d));
     fx.done.clear();
@@ -160,6 +163,7 @@ class StoreBench {
   StoreEffects fx;
   std::map<std::uint64_t, StoreDone> done;
   std::vector<std::string> notices;
+  std::uint64_t uncached_bytes = 0;  // written as DiskOp::uncached
   Time now = seconds(1);
   std::uint64_t ticket = 0;
   std::unique_ptr<Store> store;

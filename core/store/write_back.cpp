@@ -163,6 +163,7 @@ DiskOp WriteBack::take_extents(Object& o, std::size_t& next) const {
   const std::uint32_t first = extents[next].first;
   DiskOp op{
       DiskOp::Kind::write, object_file(o.key), make_tag(Tag::apply, o.id), std::uint64_t{first} * block_size, 0, {}};
+  op.uncached = o.frozen.uncached;
   std::uint32_t end = first;
   while (next < extents.size() && extents[next].first == end && !extents[next].is_hole() &&
          op.slices.size() < max_slices_per_op && end - first < max_blocks_per_op) {
