@@ -190,6 +190,7 @@ void run_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
       const bool slow = WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF;
       result.report.outcome = slow ? Outcome::liveness : Outcome::assertion;
       result.report.what = slow ? "takes too much processor time" : worker.error_text;
+      result.out_of_time = slow;
       if (!slow && result.report.what.empty() && WIFSIGNALED(status))
         result.report.what = std::string("killed by ") + ::strsignal(WTERMSIG(status));
       while (result.report.what.ends_with('\n')) result.report.what.pop_back();

@@ -13,7 +13,8 @@ namespace sd::sim {
 
 struct SeedResult {
   std::uint64_t seed = 0;
-  Report report;  // without hashes
+  Report report;             // without hashes
+  bool out_of_time = false;  // it was stopped; no checker has said anything
 };
 
 struct BatchOptions {

@@ -181,7 +181,7 @@ int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
 }
 
 // How many seeds it takes to catch a planted bug; 0 if none of them does. A seed that fails without the bug proves
-// nothing.
+// nothing, and neither does one that runs out of time.
 std::uint64_t seeds_to_catch(std::uint64_t first, std::uint64_t last, BatchOptions options, const SimBugInfo& bug,
                              Report& report, std::uint64_t& seed) {
   options.bug = bug.id;
@@ -189,7 +189,7 @@ std::uint64_t seeds_to_catch(std::uint64_t first, std::uint64_t last, BatchOptio
   bool caught = false;
   run_seeds(first, last, options, [&](const SeedResult& result) {
     ++runs;
-    if (result.report.outcome == Outcome::ok) return true;
+    if (result.report.outcome == Outcome::ok || result.out_of_time) return true;
     BatchOptions without = options;
     without.bug = SimBug::count;
     if (run_one(result.seed, without).outcome != Outcome::ok) return true;
