@@ -7,7 +7,7 @@
 #     --servers LIST   of nbdkit,qemu-nbd,sheep1,sheep3 (default: all four; sheep1 is one node with one copy, sheep3 three with three)
 #     --against DIR    also the sheep and dog in that directory, as old1 and old3, each right before or after its like: prints the ratio
 #                      of the pairs and how sure it is. `--servers sheep1,sheep3 --against DIR` tells what a change has done;
-#                      an even number of rounds is fair to both
+#                      an even number of rounds is fair to both. In rows of reads the two take turns every 100 ms
 #     --rows LIST      of the row names below (default: all); fill-8 writes a new disk from its beginning to its end, with a flush
 #                      at the end, and takes as long as that takes
 #     --rounds N       measurements per cell, of which the median counts (default 3)
@@ -118,22 +118,39 @@ for server in "${server_list[@]}"; do
 done
 
 # fio writes its JSON to a file; errors go to the terminal.
+# run_fio "SERVER..." OPTION...: a job for each name, one after the other.
 run_fio() {
-  local server=$1 output=$2; shift 2
-  fio --name=bench --ioengine=nbd --uri="${uri[$server]}" --size="${size}M" --randrepeat=0 --norandommap --thread --output-format=json \
-    --output="$output" "$@" || { cat "$output" >&2; die "fio failed on $server: $*"; }
+  local server jobs=()
+  for server in $1; do jobs+=(--name="$server" --uri="${uri[$server]}" --stonewall); done
+  fio --output-format=json --output="$top/fio.json" --ioengine=nbd --size="${size}M" --randrepeat=0 --norandommap --thread \
+    "${@:2}" "${jobs[@]}" || { cat "$top/fio.json" >&2; die "fio failed on $*"; }
 }
 for server in "${server_list[@]}"; do
   step "filling $server"
-  run_fio "$server" "$top/fio.json" --rw=write --bs=1M --iodepth=8 --end_fsync=1
+  run_fio "$server" --rw=write --bs=1M --iodepth=8 --end_fsync=1
 done
 
+files_of() { if is_cluster "$1"; then printf '%s\n' "$top/$1"/node*/{obj,journal}/*; else echo "$top/$1.raw"; fi; }
+
 # Every server begins with its data in the page cache: a machine that gives idle pages back would else decide who has to read the disk.
-warm() {
-  if is_cluster "$1"; then cat "$top/$1"/node*/{obj,journal}/* >/dev/null
-  else cat "$top/$1.raw" >/dev/null
-  fi
+warm() { files_of "$1" | xargs -d '\n' cat >/dev/null; }
+
+# Some machines take such pages within seconds, unless they are mapped. Not for writes, which a mapping would slow.
+hold() {
+  local server files=()
+  for server; do mapfile -t -O ${#files[@]} files < <(files_of "$server" | grep -v /journal/); done
+  coproc HOLDER { "$SD_PYTHON" -c '
+import mmap, os, resource, sys
+resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
+maps = []
+for name in filter(os.path.getsize, sys.argv[1:]):
+    with open(name, "rb") as file:
+        maps.append(mmap.mmap(file.fileno(), 0, mmap.MAP_SHARED | mmap.MAP_POPULATE, mmap.PROT_READ))
+print(flush=True)
+sys.stdin.read()' "${files[@]}"; }
+  read -r -u "${HOLDER[0]}" || die "the files of $* cannot be mapped"
 }
+let_go() { local pid=$HOLDER_PID input=${HOLDER[1]}; exec {input}>&-; wait "$pid"; }
 
 # As if the disk had never been written.
 empty() {
@@ -149,27 +166,45 @@ empty() {
 }
 holds_little() { (( $(du -sm "$SD_STATE"/node*/obj | awk '{ sum += $1 } END { print sum }') < 16 )); }
 
+# measure ROW SERVER...: one server, or a pair that takes turns. A machine's speed changes from second to second, and so both
+# meet the same. Only for reads: writes leave work behind, which would fall into the other's turn.
+measure() {
+  local row=$1 turns=$2 options i
+  read -ra options <<<"$(job "$row")"
+  if (( $# == 3 )); then
+    turns=$(for (( i = 0; i < 10 * seconds; i += 2 )); do echo "$2 $3 $3 $2"; done)
+    options+=(--time_based --ramp_time=20ms --runtime=100ms)
+  elif [[ $row == fill-* ]]; then warm "$2"; empty "$2"  # so each frees as much memory right before it needs it
+  else options+=(--time_based --ramp_time=1 --runtime="$seconds")
+  fi
+  sync  # what one left to be written must not slow the next
+  case $row in *read*) hold "${@:2}" ;; *write*) warm "$2" ;; esac
+  run_fio "$turns" "${options[@]}"
+  [[ $row != *read* ]] || let_go
+  "$SD_PYTHON" - "$top/fio.json" "$round" "$@" >>"$measurements" <<'PY' || die "fio's output is unreadable: $top/fio.json"
+import json, statistics, sys
+path, number, row, *servers = sys.argv[1:]
+text = open(path).read()
+jobs = json.loads(text[text.index('{'):])['jobs']
+for server in servers:
+    turns = [job['read' if 'read' in row else 'write'] for job in jobs if job['jobname'] == server]
+    latencies = [statistics.median(turn['clat_ns'].get('percentile', {}).get(p, 0) for turn in turns) / 1e3
+                 for p in ('50.000000', '99.000000')]
+    print(number, row, server, statistics.fmean(turn['iops'] for turn in turns),
+          statistics.fmean(turn['bw_bytes'] for turn in turns) / 1e6, *latencies, sep='\t')
+PY
+}
+
 phase "$rounds rounds of $seconds s for each of ${#row_list[@]} rows and ${#server_list[@]} servers"
 for (( round = 1; round <= rounds; round++ )); do
   # Who comes first in a row finds the memory cold, who comes later the disk busier. So they take turns; pairs, within the pair.
   mapfile -t order < <(printf '%s\n' "${server_list[@]}" |
     if (( round % 2 )); then cat; elif [[ -n $against ]]; then sed -E '/^sheep/ { h; d }; /^old/ G'; else tac; fi)
   for row in "${row_list[@]}"; do
-    for server in "${order[@]}"; do
-      timed=(--time_based --ramp_time=1 --runtime="$seconds")
-      if [[ $row == fill-* ]]; then timed=(); empty "$server"; fi
-      sync  # what one left to be written must not slow the next
-      [[ $row == fill-* ]] || warm "$server"
-      # shellcheck disable=SC2046
-      run_fio "$server" "$top/fio.json" $(job "$row") "${timed[@]}"
-      "$SD_PYTHON" - "$top/fio.json" "$round" "$row" "$server" >>"$measurements" <<'PY' || die "fio's output is unreadable: $top/fio.json"
-import json, sys
-text = open(sys.argv[1]).read()
-job = json.loads(text[text.index('{'):])['jobs'][0]
-side = job['read'] if 'read' in sys.argv[3] else job['write']
-percentile = side['clat_ns'].get('percentile', {})
-print(*sys.argv[2:], side['iops'], side['bw_bytes'] / 1e6, percentile.get('50.000000', 0) / 1e3, percentile.get('99.000000', 0) / 1e3, sep='\t')
-PY
+    for (( at = 0; at < ${#order[@]}; at += together )); do
+      together=1
+      if [[ -n $against && $row == *read* ]] && is_cluster "${order[at]}"; then together=2; fi
+      measure "$row" "${order[@]:at:together}"
     done
     tail -n ${#server_list[@]} "$measurements" | awk -F'\t' -v row="$row" -v round="$round" 'BEGIN { printf "round %d %-13s", round, row }
       { printf "  %s %s", $3, row ~ /^(seq|fill)/ ? int($5) " MB/s" : int($4) " IOPS" } END { print "" }'

@@ -172,6 +172,9 @@ real_programs() {
     step "test-$name" "scripts/test-$name.sh"
   done
   for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
+  # Only that it runs: its figures mean nothing beside other tests.
+  step 'bench' scripts/bench.sh --servers sheep1 --against build/release/bin --rows randread-1,seqwrite-8,fill-8 \
+    --rounds 1 --seconds 1 --size 32 --sheep-args --poll-us=0
 }
 
 # Sanitizers make these take minutes. Without --long they run only where the simulator is optimised.
