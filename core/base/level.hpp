@@ -36,7 +36,9 @@ inline constexpr Level lost_disk_level = 3;
 // An owner can tell a client from an heir (GatewayRequest::of_client). A clone that nobody has used yet is converted
 // like others, and a rollback keeps the disk's redundancy and an operator's lock.
 inline constexpr Level heirs_level = 3;
-inline constexpr Level newest_level = 3;  // that this release can do
+// Locks have named holders, and outlast a clean restart of their node: core/cluster/holders.hpp.
+inline constexpr Level holders_level = 4;
+inline constexpr Level newest_level = 4;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It
 // brings LeaseRequest::applied and State::level_since.
 inline constexpr Level next_level = newest_level + 1;
