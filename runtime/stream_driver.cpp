@@ -110,6 +110,8 @@ struct StreamDriver::Stream {
   bool noted = false;       // in to_write_
   bool closing = false;     // the node has closed it; output is still being sent
   bool gone = false;
+  bool watched = false;  // by hang_ups_
+  bool hung_up = false;  // the node has all its input
 
   Endpoint from;                             // of the other side, for messages
   bool undecided = false;                    // its first byte tells whether it is under TLS
@@ -244,6 +246,8 @@ void StreamDriver::adopt(int fd, const Listener& listener, const Endpoint& from)
   stream->from = from;
   stream->undecided = keys_ && listener.service != Service::nbd;
   streams_[id] = stream;
+  stream->watched = listener.service == Service::nbd;
+  if (stream->watched && !hang_ups_.watch(fd, id)) return end(stream);
   // The file system has let it in: whoever may write to the socket is trusted.
   if (listener.family == AF_UNIX) node_.on_secured(steady_now(), id, user_of(fd), effects_);
   wait_read(stream);
@@ -349,7 +353,8 @@ void StreamDriver::read_soon(const StreamPtr& stream) {
 
 void StreamDriver::read(const StreamPtr& stream) {
   stream->reading = false;
-  if (stream->closing) return;
+  if (stream->watched) hang_ups_.poll();
+  if (stream->closing || stream->hung_up || stream->gone) return;
   if (stream->undecided && !begins_with_tls(stream)) return;
   if (stream->channel) return read_secure(stream);
   std::size_t taken = 0;
@@ -375,6 +380,38 @@ void StreamDriver::read(const StreamPtr& stream) {
                        "says why; or it is no node of this version");
     return end(stream, n == 0);
   }
+}
+
+// The rest of the input is in the socket's buffer, which bounds its size.
+void StreamDriver::on_hang_up(StreamId id) {
+  constexpr std::size_t piece = 64u << 10;
+  const StreamPtr stream = find(id);
+  if (!stream || stream->closing) return;
+  // Nothing was asked for yet, and reading finds the reason for a failed TLS handshake.
+  if (stream->channel && !stream->proved) return;
+  stream->hung_up = true;
+  secure::Channel* channel = stream->channel.get();
+  const auto receive = [&](std::span<std::byte> to) {
+    return static_cast<std::size_t>(std::max<ssize_t>(::recv(stream->fd(), to.data(), to.size(), MSG_DONTWAIT), 0));
+  };
+  const auto decrypt = [&](std::span<std::byte> to) {
+    for (;;) {
+      const std::size_t plain = channel->read(to);
+      if (plain > 0 || channel->state() != secure::Channel::State::open) return plain;
+      const std::size_t n = receive(channel->receive_buffer());
+      if (n == 0) return n;
+      channel->received(n);
+    }
+  };
+  std::vector<std::byte> rest;
+  for (std::size_t n = 1; n > 0;) {
+    const std::size_t before = rest.size();
+    rest.resize(before + piece);
+    const std::span<std::byte> to = std::span(rest).subspan(before);
+    n = channel ? decrypt(to) : receive(to);
+    rest.resize(before + n);
+  }
+  node_.on_hung_up(steady_now(), id, std::move(rest), effects_);
 }
 
 void StreamDriver::note_resume(StreamId id) {

@@ -21,6 +21,7 @@
 
 #include "core/node/node.hpp"
 #include "runtime/clock.hpp"
+#include "runtime/hang_up_watch.hpp"
 #include "runtime/log.hpp"
 #include "runtime/secure/keys.hpp"
 
@@ -76,6 +77,7 @@ class StreamDriver {
   void wait_read_after_flush(const StreamPtr& stream);
   void read_soon(const StreamPtr& stream);
   void read(const StreamPtr& stream);
+  void on_hang_up(StreamId id);
   void write(const StreamPtr& stream);
   void wait_write(const StreamPtr& stream);
   void begin_close(const StreamPtr& stream);
@@ -106,6 +108,7 @@ class StreamDriver {
   std::vector<StreamPtr> to_write_, writing_;  // the second is the one being worked on
   std::vector<StreamPtr> to_wait_;             // for input, once the replies of this turn are out
   std::vector<StreamId> to_close_;
+  HangUpWatch hang_ups_{io_, [this](StreamId id) { on_hang_up(id); }};  // of NBD clients
 };
 
 }  // namespace sd::runtime

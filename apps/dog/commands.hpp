@@ -118,6 +118,10 @@ struct DiskUsers {
 };
 DiskUsers users_of_disks(const Options& options, Client& client, const std::string& disk = {});
 std::string user_text(const DiskUsers::User& user);
+// Who holds a locked VDI, in words.
+std::string lock_text(Client& client, const client::VdiEntry& vdi);
+// Sends a request that nodes refuse on a locked VDI, or with `force` the form of it that they do not refuse.
+void call_destructive(Client& client, const client::SdRequest& plain, bool force, const client::SdRequest& forced);
 // Throws if it is locked, or if somebody has it attached, or might: whoever does gets errors when it is deleted or
 // changed as a whole.
 void expect_unused(const Options& options, Client& client, const std::string& vdi);

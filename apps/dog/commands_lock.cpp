@@ -2,47 +2,119 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
+#include "core/cluster/holders.hpp"
 
 namespace sd::dog {
 
 namespace {
 
-std::string holder_text(const client::VdiEntry& vdi) {
-  if (vdi.lock_client == 0) return "an operator";
-  return fmt::format("client {} of {}", vdi.lock_client, vdi.lock_address);
+// A VDI's lock, and what the cluster knows of its holders.
+struct Lock {
+  client::VdiEntry vdi;
+  client::HolderEntry holders;
+};
+
+// Of the named VDI, or of all that are locked; by the VDI's name. A node of an older release knows of none.
+std::map<std::string, client::HolderEntry> holders_of(Client& client, const std::string& name) try {
+  std::map<std::string, client::HolderEntry> all;
+  std::uint32_t next = 0;
+  do {
+    const auto page = client.report<client::HolderPage>(client::VdiHolders{next, name});
+    for (const auto& entry : page.entries) all[entry.vdi] = entry;
+    next = page.next_vid > next ? page.next_vid : 0;
+  } while (next != 0);
+  return all;
+} catch (const NotSupported&) {
+  return {};
 }
 
-json lock_json(const client::VdiEntry& vdi) {
+Lock lock_of(Client& client, const std::string& name) {
+  return {find_vdi(client, name), holders_of(client, name)[name]};
+}
+
+std::string holder_text(const Lock& lock) {
+  if (lock.vdi.lock == 0) return "nobody";
+  if (!lock.holders.holder.empty()) return fmt::format("holder '{}'", lock.holders.holder);
+  if (lock.vdi.lock_client == 0) return "an operator";
+  if (lock.holders.reserved) return fmt::format("a client of {}, until it reconnects", lock.vdi.lock_address);
+  return fmt::format("client {} of {}", lock.vdi.lock_client, lock.vdi.lock_address);
+}
+
+json lock_json(const Lock& lock) {
+  const auto& [vdi, holders] = lock;
+  const bool named = !holders.holder.empty();
   json out = {{"name", vdi.name}, {"locked", vdi.lock != 0}};
-  out["by"] = vdi.lock == 0 ? json() : json(vdi.lock_client == 0 ? "operator" : "client");
+  out["by"] = vdi.lock == 0 ? json() : json(named ? "holder" : vdi.lock_client == 0 ? "operator" : "client");
   out["node"] = vdi.lock_address.empty() ? json() : json(vdi.lock_address);
   out["client"] = vdi.lock_client == 0 ? json() : json(vdi.lock_client);
   out["since_index"] = vdi.lock == 0 ? json() : json(vdi.lock);
+  out["holder"] = named ? json(holders.holder) : json();
+  out["connections"] = json::array();
+  for (const auto& each : holders.connections) out["connections"].push_back({{"node", each.node}, {"client", each.id}});
+  out["reserved"] = holders.reserved;
+  out["fenced"] = holders.fenced;
   return out;
 }
 
+// The lock as it is now in JSON, or else the text.
+void print_lock(const Options& options, Client& client, const std::string& name, const std::string& text) {
+  fmt::print("{}\n", options.json ? lock_json(lock_of(client, name)).dump(2) : client::printable(text));
+}
+
 void list_locks(const Options& options, Client& client) {
-  auto vdis = all_vdis(client);
-  std::erase_if(vdis, [](const auto& vdi) { return vdi.lock == 0; });
+  std::vector<Lock> locks;
+  auto holders = holders_of(client, {});
+  for (const auto& vdi : all_vdis(client))
+    if (vdi.lock != 0 && !vdi.deleting) locks.push_back({vdi, holders[vdi.name]});
   if (options.json) {
     json out = json::array();
-    for (const auto& vdi : vdis) out.push_back(lock_json(vdi));
+    for (const Lock& lock : locks) out.push_back(lock_json(lock));
     fmt::print("{}\n", out.dump(2));
     return;
   }
-  if (vdis.empty()) {
+  if (locks.empty()) {
     fmt::print("No VDI is attached exclusively.\n");
     return;
   }
   Table table({{"NAME"}, {"HELD BY"}});
-  for (const auto& vdi : vdis) table.add({{vdi.name}, {holder_text(vdi)}});
+  for (const Lock& lock : locks) table.add({{lock.vdi.name}, {holder_text(lock)}});
   fmt::print("{}", table.text());
+}
+
+void show_lock(const Options& options, Client& client, const std::string& name) {
+  const Lock lock = lock_of(client, name);
+  if (options.json) return fmt::print("{}\n", lock_json(lock).dump(2));
+  fmt::print("Held by:    {}\n", client::printable(holder_text(lock)));
+  if (!lock.holders.holder.empty() && lock.holders.connections.empty()) fmt::print("Connection: none\n");
+  for (const auto& each : lock.holders.connections)
+    fmt::print("Connection: client {} of {}\n", each.id, client::printable(each.node));
+  for (const std::string& holder : lock.holders.fenced) fmt::print("Fenced:     {}\n", client::printable(holder));
+}
+
+void expect_holder(const std::string& holder) {
+  if (!cluster::valid_holder_name(holder)) throw CommandError(exit_code::usage, std::string(cluster::holder_name_rule));
+}
+
+void transfer_lock(const Options& options, Client& client, const std::string& name, const std::string& to,
+                   const std::optional<std::string>& from) {
+  expect_holder(to);
+  if (from) expect_holder(*from);  // an empty shell variable must not drop the condition
+  client.call(client::VdiTransferLock{name, to, from.value_or("")});
+  print_lock(options, client, name,
+             fmt::format("VDI '{}' is held by '{}'. The previous holder, if there was one, is fenced.", name, to));
+}
+
+void readmit_holder(const Options& options, Client& client, const std::string& name, const std::string& holder) {
+  expect_holder(holder);
+  client.call(client::VdiReadmitHolder{name, holder});
+  print_lock(options, client, name, fmt::format("Holder '{}' may attach VDI '{}' again.", holder, name));
 }
 
 void take(const Options& options, Client& client, const std::string& name) {
@@ -50,21 +122,15 @@ void take(const Options& options, Client& client, const std::string& name) {
     throw CommandError(exit_code::failed,
                        fmt::format("'{}' is a snapshot, which never changes; it needs no lock", name));
   client.call(client::VdiLock{name});
-  if (options.json)
-    fmt::print("{}\n", lock_json(find_vdi(client, name)).dump(2));
-  else
-    fmt::print("Nobody can change or attach VDI '{}' until: dog vdi lock unlock {}\n", client::printable(name),
-               client::printable(name));
+  print_lock(options, client, name,
+             fmt::format("Nobody can change or attach VDI '{}' until: dog vdi lock unlock {}", name, name));
 }
 
 void unlock(const Options& options, Client& client, const std::string& name) {
-  const auto before = find_vdi(client, name);
+  const Lock before = lock_of(client, name);
   client.call(client::VdiUnlock{name});
-  if (options.json)
-    fmt::print("{}\n", lock_json(find_vdi(client, name)).dump(2));
-  else
-    fmt::print("VDI '{}' was held by {}, who can change nothing of it any more.\n", client::printable(name),
-               client::printable(holder_text(before)));
+  print_lock(options, client, name,
+             fmt::format("VDI '{}' was held by {}, who can change nothing of it any more.", name, holder_text(before)));
 }
 
 }  // namespace
@@ -80,6 +146,19 @@ DiskUsers users_of_disks(const Options& options, Client& client, const std::stri
       if (disk.empty() || user.disk == disk) found.users.push_back({answer.node.address, std::move(user)});
   }
   return found;
+}
+
+std::string lock_text(Client& client, const client::VdiEntry& vdi) {
+  return holder_text({vdi, holders_of(client, vdi.name)[vdi.name]});
+}
+
+void call_destructive(Client& client, const client::SdRequest& plain, bool force, const client::SdRequest& forced) {
+  try {
+    client.call(force ? forced : plain);
+  } catch (const NotSupported&) {
+    if (!force) throw;
+    client.call(plain);  // an older node does not look at the lock
+  }
 }
 
 std::string user_text(const DiskUsers::User& user) {
@@ -101,9 +180,26 @@ void add_lock_commands(CLI::App& app, const Options& options, Client& client) {
   sub = named("take", "Keep everybody from changing and attaching a VDI, until it is unlocked");
   sub->footer(examples({{"dog vdi lock take disk", "refused while somebody holds it; reads go on"}}));
   sub->callback([&options, &client, name] { take(options, client, *name); });
-  sub = named("unlock", "Take a VDI from whoever holds it");
+  sub = named("unlock", "Break the lock of a VDI; a named holder stays fenced");
   sub->footer(examples({{"dog vdi lock unlock disk", "what the holder has under way can change nothing any more"}}));
   sub->callback([&options, &client, name] { unlock(options, client, *name); });
+  sub = named("show", "Show the holder of a VDI, its connections, and the holders that are fenced");
+  sub->footer(examples({{"dog vdi lock show disk", "also of a VDI that is not locked"}}));
+  sub->callback([&options, &client, name] { show_lock(options, client, *name); });
+  auto holder = std::make_shared<std::string>();
+  auto from = std::make_shared<std::optional<std::string>>();
+  sub = named("transfer", "Give the lock to a new holder and fence the previous one, in one step");
+  sub->add_option("holder", *holder, "The new holder, which then attaches NAME?exclusive=HOLDER")->required();
+  sub->add_option_function<std::string>(
+      "--from", [from](const std::string& value) { *from = value; },
+      "The holder to replace; exit code 9 if somebody else has the lock or has already replaced it");
+  sub->footer(
+      examples({{"dog vdi lock transfer disk vm7-b --from vm7-a", "before a VM is restarted on another host"}}));
+  sub->callback([&options, &client, name, holder, from] { transfer_lock(options, client, *name, *holder, *from); });
+  sub = named("readmit", "Let a fenced holder attach again");
+  sub->add_option("holder", *holder, "The fenced holder")->required();
+  sub->footer(examples({{"dog vdi lock readmit disk vm7-a", "only when the process that had this name is gone"}}));
+  sub->callback([&options, &client, name, holder] { readmit_holder(options, client, *name, *holder); });
 }
 
 }  // namespace sd::dog

@@ -74,7 +74,8 @@ void rollback(const Options& options, Client& client, const SnapshotArguments& a
     return print_made(options, client, arguments.name,
                       fmt::format("VDI '{}' would lose what was written since '{}'.",
                                   find_vdi(client, arguments.name).name, arguments.tag));
-  client.call(client::VdiRollback{arguments.name, arguments.tag});
+  call_destructive(client, client::VdiRollback{arguments.name, arguments.tag}, arguments.force,
+                   client::VdiForceRollback{arguments.name, arguments.tag});
   print_made(options, client, arguments.name,
              fmt::format("VDI '{}' is what '{}@{}' is. Whoever used it has to connect anew.", arguments.name,
                          arguments.name, arguments.tag));

@@ -136,7 +136,9 @@ void resize(const Options& options, Client& client, const VdiArguments& argument
                                                         "may: --allow-shrink",
                                                         arguments.name, client::format_size(before), arguments.size));
     if (!arguments.force) expect_unused(options, client, arguments.name);
-    if (!arguments.dry_run) client.call(client::VdiShrink{arguments.name, size});
+    if (!arguments.dry_run)
+      call_destructive(client, client::VdiShrink{arguments.name, size}, arguments.force,
+                       client::VdiForceShrink{arguments.name, size});
   } else if (!arguments.dry_run) {
     client.call(client::VdiResize{arguments.name, size});
   }
@@ -278,7 +280,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   fmt::print("Used:       {}, {} on the nodes\nShared:     {}\nRedundancy: {}\nServed by:  {}\n",
              client::format_size(used.data), client::format_size(used.raw), known_size_cell(shared).text,
              redundancy_text(vdi), vdi.owner_address.empty() ? "nobody yet" : client::printable(vdi.owner_address));
-  if (vdi.lock != 0 && vdi.lock_client == 0) fmt::print("Locked:     by an operator\n");
+  if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
 }
 

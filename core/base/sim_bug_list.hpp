@@ -110,6 +110,10 @@
   X(write_frozen, "a write that comes late is carried out on the snapshot instead of the disk")                       \
   X(collect_copies, "a member takes the copy of an ancestor's object for an orphan while it is being made")           \
   X(take_fenced_writes, "an owner carries out what a client wrote that has lost the disk since")                      \
+  X(forget_fenced_holder, "a holder whose lock was broken may attach again")                                          \
+  X(reconnect_without_barrier, "a write of a holder's lost connection may land after the holder has reconnected")     \
+  X(write_after_hang_up, "a node starts the unread writes of a client that has hung up")                              \
+  X(keep_clients_when_removed, "a node that was removed from the cluster keeps its clients' requests")                \
   X(lock_over_writes, "a client that attaches a disk exclusively is served while writes of others are under way")     \
   X(pending_shown, "what is copied to others shows what is pending")                                                  \
   X(tail_over_pending, "the journal's tail moves over a pending update")                                              \

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/client/cluster_view.hpp"
+#include "core/client/lock_requests.hpp"
 #include "core/client/snapshot_requests.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/cluster/vdi_name.hpp"
@@ -95,25 +96,6 @@ void DiskRequests::on(ReleaseVdi& request) {
   call_.done(Success{});
 }
 
-void DiskRequests::on(VdiLock& request) {
-  const cluster::Vdi* vdi = call_.live(request.name);
-  if (!vdi) return;
-  Waiting waiting;
-  waiting.what = "lock VDI " + quoted(request.name);
-  // A number of its own: who locks a disk twice is told so.
-  const std::uint64_t attachment = call_.backend.random().next() | 1;
-  call_.propose(cluster::LockDisk{vdi->vid, vdi->known_as, {0, 0, attachment, 0}}, std::move(waiting));
-}
-
-void DiskRequests::on(VdiUnlock& request) {
-  const cluster::Vdi* vdi = call_.live(request.name);
-  if (!vdi) return;
-  if (!vdi->lock.held()) return call_.fail(SdError::vdi_not_locked, "VDI " + quoted(request.name) + " is not locked");
-  Waiting waiting;
-  waiting.what = "unlock VDI " + quoted(request.name);
-  call_.propose(cluster::UnlockDisk{vdi->vid, vdi->known_as, vdi->lock.index}, std::move(waiting));
-}
-
 void DiskRequests::on(VdiTrack& request) {
   if (const cluster::Vdi* vdi = call_.live(request.name)) track(*vdi, request.object);
 }
@@ -175,7 +157,7 @@ void DiskRequests::on(VdiList& request) {
     entry.ready = !entry.snapshot || vdi.sealed;
     if (vdi.lock.held()) {
       const cluster::Member* holder = state.member(vdi.lock.node);
-      entry.lock = vdi.lock.index;
+      entry.lock = vdi.lock.since();
       entry.lock_address = holder ? to_string(holder->address) : std::string();
       entry.lock_client = vdi.lock.node == 0 ? 0 : vdi.lock.attachment;
     }
@@ -250,13 +232,10 @@ void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint
 void DiskRequests::remove(const std::string& name, bool force) {
   const cluster::Vdi* vdi = call_.live(name);
   if (!vdi) return;
-  if (vdi->lock.held() && !force)
-    return call_.fail(SdError::vdi_locked,
-                      "VDI " + quoted(name) + " is attached exclusively; `dog vdi lock list` shows by whom");
-  call_.locks().release(vdi->vid);
+  if (force || !vdi->lock.held()) call_.locks().release(vdi->vid);
   Waiting waiting;
   waiting.what = "delete VDI " + quoted(name);
-  call_.propose(cluster::DeleteVdi{vdi->disk()}, std::move(waiting));
+  propose_destructive(call_, *vdi, force, cluster::DeleteVdi{vdi->disk()}, std::move(waiting));
 }
 
 bool DiskRequests::named_well(const std::string& name) {

@@ -17,8 +17,6 @@ class DiskRequests {
   void on(AlterVdiCopy& request);
   void on(LockVdi& request);
   void on(ReleaseVdi& request);
-  void on(VdiLock& request);
-  void on(VdiUnlock& request);
   void on(VdiTrack& request);
   void on(EntryTrack& request);
   void on(GetVdiInfo& request);

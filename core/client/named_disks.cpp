@@ -2,12 +2,15 @@
 
 namespace sd::client {
 
-bool only_asks(const SdRequest& request) { return request.is<GetVdiInfo, ReadVdis, VdiList, VdiTree, VdiAttributes>(); }
+bool only_asks(const SdRequest& request) {
+  return request.is<GetVdiInfo, ReadVdis, VdiList, VdiTree, VdiAttributes, VdiHolders>();
+}
 
 bool names_disks(const SdRequest& request) {
   return request.is<NewVdi, DelVdi, LockVdi, ReleaseVdi, GetVdiInfo, ReadVdis, VdiList, VdiCreate, VdiDelete, VdiResize,
                     Snapshot, VdiSnapshot, VdiShrink, VdiClone, VdiRollback, VdiRename, VdiTree, VdiLock, VdiUnlock,
-                    VdiGrant, VdiSetAttribute, VdiAttributes>();
+                    VdiGrant, VdiSetAttribute, VdiAttributes, VdiHolders, VdiTransferLock, VdiReadmitHolder,
+                    VdiForceRollback, VdiForceShrink>();
 }
 
 }  // namespace sd::client

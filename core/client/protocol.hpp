@@ -525,6 +525,40 @@ using UpgradeStatus = Plain<1110>;    // -> Data(UpgradeReport)
 using UpgradeFinalize = Plain<1111>;  // -> Success; the cluster is at the highest level that all its nodes can do
 using DiskCacheHits = Plain<1120>;    // -> Data(CacheHitList): of the disks that the asked node owns
 
+// --- Locks (docs/locks.md)
+
+// -> Data(HolderPage): the named VDI, or without a name all that are locked
+struct VdiHolders {
+  static constexpr std::uint32_t number = 1150;
+  std::uint32_t first_vid = 0;  // only from this number on
+  std::string name;
+  static void fields(auto& s, auto&& f) { f(s.first_vid, s.name); }
+};
+// -> Success; see cluster::TransferLock
+struct VdiTransferLock {
+  static constexpr std::uint32_t number = 1151;
+  std::string name, to, from;
+  static void fields(auto& s, auto&& f) { f(s.name, s.to, s.from); }
+};
+// -> Success; a fenced holder may attach again
+struct VdiReadmitHolder {
+  static constexpr std::uint32_t number = 1152;
+  std::string name, holder;
+  static void fields(auto& s, auto&& f) { f(s.name, s.holder); }
+};
+// As VdiRollback and VdiShrink, which are refused while the VDI is locked. These are not.
+struct VdiForceRollback {
+  static constexpr std::uint32_t number = 1153;
+  std::string name, tag;
+  static void fields(auto& s, auto&& f) { f(s.name, s.tag); }
+};
+struct VdiForceShrink {
+  static constexpr std::uint32_t number = 1154;
+  std::string name;
+  std::uint64_t size = 0;
+  static void fields(auto& s, auto&& f) { f(s.name, s.size); }
+};
+
 using SdRequest =
     OneOf<Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi,
           GetVdiInfo, ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster,
@@ -536,7 +570,8 @@ using SdRequest =
           VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack, DiskTraffic, NodeStop, VdiSnapshot, VdiClone,
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
-          UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack>;
+          UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
+          VdiForceRollback, VdiForceShrink>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -736,7 +771,7 @@ struct VdiEntry {
   bool snapshot = false;          // its name is NAME@TAG
   bool ready = true;              // of a snapshot: it is complete and durable
   std::uint64_t lock = 0;         // log index since which it is attached exclusively; 0: it is not
-  std::string lock_address = {};  // of the node whose client holds it; empty: an operator does
+  std::string lock_address = {};  // of the node whose client holds it; empty: an operator or a named holder does
   std::uint64_t lock_client = 0;  // DiskUser::id there
   // The log index at which a snapshot was taken, or a disk was made or rolled back. It tells the entry from all others
   // that have had its name. Older nodes say 0 of a disk.
@@ -754,6 +789,24 @@ struct DiskUser {
   bool exclusive = false;
   std::uint64_t seconds = 0;  // since it came
   static void fields(auto& s, auto&& f) { f(s.id, s.disk, s.address, s.exclusive, s.seconds); }
+};
+struct HolderConnectionEntry {
+  std::string node;      // its address
+  std::uint64_t id = 0;  // DiskUser::id there
+  static void fields(auto& s, auto&& f) { f(s.node, s.id); }
+};
+struct HolderEntry {
+  std::string vdi;
+  std::string holder;     // empty: no named holder has the lock
+  bool reserved = false;  // see cluster::DiskLock
+  std::vector<HolderConnectionEntry> connections;
+  std::vector<std::string> fenced;
+  static void fields(auto& s, auto&& f) { f(s.vdi, s.holder, s.reserved, s.connections, s.fenced); }
+};
+struct HolderPage {
+  std::vector<HolderEntry> entries;  // by vid
+  std::uint32_t next_vid = 0;        // ask again from here; 0: that was all
+  static void fields(auto& s, auto&& f) { f(s.entries, s.next_vid); }
 };
 struct AttributeEntry {
   std::string key, value;

@@ -5,6 +5,7 @@
 #include "core/client/cluster_requests.hpp"
 #include "core/client/data_requests.hpp"
 #include "core/client/disk_requests.hpp"
+#include "core/client/lock_requests.hpp"
 #include "core/client/node_requests.hpp"
 #include "core/client/object_requests.hpp"
 #include "core/client/recovery_requests.hpp"
@@ -20,6 +21,7 @@ namespace {
 struct Families : ClusterRequests,
                   DataRequests,
                   DiskRequests,
+                  LockRequests,
                   NodeRequests,
                   ObjectRequests,
                   RecoveryRequests,
@@ -30,6 +32,7 @@ struct Families : ClusterRequests,
       : ClusterRequests(call),
         DataRequests(call),
         DiskRequests(call),
+        LockRequests(call),
         NodeRequests(call),
         ObjectRequests(call),
         RecoveryRequests(call),
@@ -39,6 +42,7 @@ struct Families : ClusterRequests,
   using ClusterRequests::on;
   using DataRequests::on;
   using DiskRequests::on;
+  using LockRequests::on;
   using NodeRequests::on;
   using ObjectRequests::on;
   using RecoveryRequests::on;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/client/lock_requests.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::client {
@@ -50,14 +51,14 @@ void SnapshotRequests::on(VdiClone& request) {
   call_.propose(cluster::CloneVdi{source->disk(), request.name}, std::move(waiting));
 }
 
-void SnapshotRequests::on(VdiRollback& request) {
+void SnapshotRequests::roll_back(const VdiRollback& request, bool force) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   const cluster::Vdi* snapshot = vdi ? call_.live(request.name + "@" + request.tag) : nullptr;
   if (!snapshot) return;
   Waiting waiting;
   waiting.answer = Waiting::Answer::vdi;
   waiting.what = "roll VDI " + quoted(request.name) + " back";
-  call_.propose(cluster::RollbackVdi{vdi->disk(), snapshot->disk()}, std::move(waiting));
+  propose_destructive(call_, *vdi, force, cluster::RollbackVdi{vdi->disk(), snapshot->disk()}, std::move(waiting));
 }
 
 void SnapshotRequests::on(VdiRename& request) {
@@ -68,7 +69,7 @@ void SnapshotRequests::on(VdiRename& request) {
   call_.propose(cluster::RenameVdi{vdi->disk(), request.new_name}, std::move(waiting));
 }
 
-void SnapshotRequests::on(VdiShrink& request) {
+void SnapshotRequests::shrink(const VdiShrink& request, bool force) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || is_changing(*vdi)) return;
   if (request.size == 0 || request.size % limits::sector_size != 0 || request.size > vdi->size)
@@ -76,7 +77,7 @@ void SnapshotRequests::on(VdiShrink& request) {
                                                   std::to_string(vdi->size) + " bytes");
   Waiting waiting;
   waiting.what = "shrink VDI " + quoted(request.name);
-  call_.propose(cluster::ShrinkVdi{vdi->disk(), request.size}, std::move(waiting));
+  propose_destructive(call_, *vdi, force, cluster::ShrinkVdi{vdi->disk(), request.size}, std::move(waiting));
 }
 
 void SnapshotRequests::on(VdiTree& request) {

@@ -7,6 +7,7 @@
 #include "core/access/rules.hpp"
 #include "core/base/one_of.hpp"
 #include "core/base/status.hpp"
+#include "core/cluster/holders.hpp"
 #include "core/cluster/records.hpp"
 
 namespace sd::cluster {
@@ -148,7 +149,7 @@ struct LockDisk {
   DiskLock holder;  // its index is not looked at
   static void fields(auto& c, auto& f) { f(c.vid, c.known_as, c.holder); }
 };
-// Ends the lock that is held since that log index, and no other.
+// Ends the lock that is held since that log index (DiskLock::since), and no other. A named holder is fenced.
 struct UnlockDisk {
   Vid vid = 0;
   std::uint64_t known_as = 0;
@@ -257,11 +258,12 @@ struct FormatTree {
 };
 
 // The index is the value in the log, so alternatives are only ever appended.
-using CommandBody =
-    OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
-          SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
-          SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk, Secure,
-          SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree>;
+using CommandBody = OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean,
+                          Shutdown, SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi,
+                          MoveOn, AlterDefault, SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi,
+                          ShrinkVdi, LockDisk, UnlockDisk, Secure, SetGrant, SetAttribute, SetWeights, LoseDisk,
+                          RaiseLevel, FormatTree, AttachHolder, DetachHolder, TransferLock, ReadmitHolder, ReserveLock,
+                          UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>, UnlessLocked<ShrinkVdi>>;
 
 struct Command {
   NodeId proposer = 0;

@@ -42,14 +42,27 @@ Result perform(State& state, std::uint64_t index, const ResizeVdi&);
 Result perform(State& state, std::uint64_t index, const TakeOwnership&);
 Result perform(State& state, std::uint64_t index, const AlterVdi&);
 Result perform(State& state, std::uint64_t index, const MoveOn&);
-Result perform(State& state, std::uint64_t index, const LockDisk&);
-Result perform(State& state, std::uint64_t index, const UnlockDisk&);
 Result perform(State& state, std::uint64_t index, const SetGrant&);
 Result perform(State& state, std::uint64_t index, const SetAttribute&);
 Vdi* entry_of(State& state, const DiskId& disk);  // null: it is gone
 Vid free_vid(const State& state, const std::string& name);
 void begin_deleting(State& state, Vdi& vdi);
+
+// --- perform_locks.cpp
+
+Result perform(State& state, std::uint64_t index, const LockDisk&);
+Result perform(State& state, std::uint64_t index, const UnlockDisk&);
+Result perform(State& state, std::uint64_t index, const ReserveLock&);
+Result perform(State& state, std::uint64_t index, const AttachHolder&);
+Result perform(State& state, std::uint64_t index, const DetachHolder&);
+Result perform(State& state, std::uint64_t index, const TransferLock&);
+Result perform(State& state, std::uint64_t index, const ReadmitHolder&);
+Result perform(State& state, std::uint64_t index, const UnlessLocked<DeleteVdi>&);
+Result perform(State& state, std::uint64_t index, const UnlessLocked<RollbackVdi>&);
+Result perform(State& state, std::uint64_t index, const UnlessLocked<ShrinkVdi>&);
 void set_lock(State& state, Vdi& vdi, const DiskLock& lock);
+// After a change of the members: drops the connections and unnamed locks of nodes that are gone.
+void end_locks_of_absent(State& state, std::uint64_t index);
 
 // --- perform_snapshots.cpp
 

@@ -50,6 +50,7 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   for (auto& [vid, vdi] : state.vdis)
     if (!vdi.deleting) begin_deleting(state, vdi);
   state.grants.clear();
+  state.holders.clear();
   state.attributes.clear();
   return {};
 }

@@ -16,6 +16,7 @@ bool size_is_valid(std::uint64_t size) {
 // What is kept about a disk beside its entry.
 void forget_notes(State& state, std::uint64_t known_as) {
   state.grants.erase(known_as);
+  state.holders.erase(known_as);
   state.attributes.erase(state.attributes.lower_bound({known_as, {}}),
                          state.attributes.lower_bound({known_as + 1, {}}));
 }
@@ -48,14 +49,6 @@ void begin_deleting(State& state, Vdi& vdi) {
     next.deleting = true;
     parent = next.parent;
   }
-}
-
-void set_lock(State& state, Vdi& vdi, const DiskLock& lock) {
-  vdi.lock = lock;
-  if (lock.held())
-    state.lookup.locked.insert(vdi.vid);
-  else
-    state.lookup.locked.erase(vdi.vid);
 }
 
 Result perform(State& state, std::uint64_t index, const CreateVdi& create) {
@@ -185,30 +178,6 @@ Result perform(State& state, std::uint64_t index, const MoveOn& move) {
   successor.lock = vdi->lock;
   state.lookup.add(successor);
   return {Status::ok, vid};
-}
-
-// --- Exclusive attachment
-
-Result perform(State& state, std::uint64_t index, const LockDisk& take) {
-  const Vdi* found = state.disk(take.vid, take.known_as);
-  if (!found) return {Status::not_found};
-  if (found->frozen != 0) return {Status::read_only};  // nobody changes a snapshot, so nobody has to be kept from it
-  Vdi& vdi = state.vdis.at(found->vid);
-  if (!take.holder.held()) return {Status::invalid};
-  if (!vdi.is_disk()) return {Status::read_only};
-  if (take.holder.node != 0 && !state.is_up(take.holder.node, take.holder.incarnation)) return {Status::stale};
-  if (vdi.lock.held()) return {vdi.lock.same_holder(take.holder) ? Status::ok : Status::locked};
-  DiskLock lock = take.holder;
-  lock.index = index;
-  set_lock(state, vdi, lock);
-  return {};
-}
-
-Result perform(State& state, std::uint64_t index, const UnlockDisk& unlock) {
-  const Vdi* found = state.disk(unlock.vid, unlock.known_as);
-  if (!found || !found->lock.held() || found->lock.index != unlock.index) return {Status::not_found};
-  set_lock(state, state.vdis.at(found->vid), {0, 0, 0, index});
-  return {};
 }
 
 // --- Notes about disks

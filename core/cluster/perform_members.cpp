@@ -31,11 +31,7 @@ void begin_epoch(State& state, std::uint64_t index) {
       record.members.push_back({id, member.incarnation, member.zone, member.vnodes, member.up, false});
   if (!state.formatted) state.epochs.clear();  // no data yet, so no history either
   state.epochs.push_back(std::move(record));
-  // Whoever is not up holds nothing.
-  for (const Vid vid : std::vector(state.lookup.locked.begin(), state.lookup.locked.end())) {
-    Vdi& vdi = state.vdis.at(vid);
-    if (vdi.lock.node != 0 && !state.is_up(vdi.lock.node, vdi.lock.incarnation)) set_lock(state, vdi, {0, 0, 0, index});
-  }
+  end_locks_of_absent(state, index);
 }
 
 }  // namespace
@@ -99,6 +95,7 @@ Result perform(State& state, std::uint64_t index, const Expel& expel) {
   if (!has_room_for_epoch(state, EpochReason::join)) return {Status::busy};
   member.placed = false;
   if (member.vnodes > 0 && !member.draining) begin_epoch(state, index);
+  end_locks_of_absent(state, index);
   return {};
 }
 
@@ -123,12 +120,13 @@ Result perform(State& state, std::uint64_t index, const Drain& drain) {
   return {};
 }
 
-Result perform(State& state, std::uint64_t, const Forget& forget) {
+Result perform(State& state, std::uint64_t index, const Forget& forget) {
   const auto found = state.members.find(forget.id);
   if (found == state.members.end()) return {Status::not_found};
   if (found->second.incarnation != forget.incarnation || !state.is_forgettable(found->second)) return {Status::stale};
   state.members.erase(found);
   state.outcomes.forget(forget.id);
+  end_locks_of_absent(state, index);
   return {};
 }
 

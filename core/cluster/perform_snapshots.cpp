@@ -55,6 +55,11 @@ void hand_on_notes(State& state, std::uint64_t from, std::uint64_t to) {
     list.key() = to;
     state.grants.insert(std::move(list));
   }
+  if (auto holders = state.holders.extract(from); !holders.empty()) {
+    holders.key() = to;
+    holders.mapped().connections.clear();  // they were attached to the discarded entry
+    state.holders.insert(std::move(holders));
+  }
   for (auto at = state.attributes.lower_bound({from, {}});
        at != state.attributes.end() && at->first.known_as == from;) {
     auto attribute = state.attributes.extract(at++);

@@ -62,20 +62,28 @@ struct DiskId {
   static void fields(auto& d, auto& f) { f(d.vid, d.created_index); }
 };
 
-// Who has attached a disk exclusively: a client's connection, or an operator, who holds it until it is unlocked. A lock
-// ends at the latest when its node is not up in that incarnation any more.
+// Who has attached a disk exclusively: a client's connection, an operator, or a named holder (holders.hpp). The lock of
+// a connection ends when its node is not up in that incarnation any more, unless it is reserved.
 struct DiskLock {
-  NodeId node = 0;  // 0: an operator's
+  NodeId node = 0;  // 0: an operator's or a named holder's
   Incarnation incarnation = 0;
   std::uint64_t attachment = 0;  // which of the node's connections; 0: nobody holds the disk
   // Log index since which that is so. It grows with each change, so it fences: see Gateway.
   std::uint64_t index = 0;
+  std::uint64_t first_index = 0;  // `index` when the present holder took the lock; 0: it has not changed since
+  // The node stopped cleanly. The first client that asks for an unnamed lock through its next process gets this one.
+  bool reserved = false;
   bool held() const { return attachment != 0; }
+  std::uint64_t since() const { return first_index != 0 ? first_index : index; }
+  bool reserved_for(const DiskLock& o) const { return reserved && node == o.node && incarnation != o.incarnation; }
   bool same_holder(const DiskLock& o) const {
     return node == o.node && incarnation == o.incarnation && attachment == o.attachment;
   }
   friend bool operator==(const DiskLock&, const DiskLock&) = default;
-  static void fields(auto& l, auto& f) { f(l.node, l.incarnation, l.attachment, l.index); }
+  static void fields(auto& l, auto& f) {
+    f(l.node, l.incarnation, l.attachment, l.index);
+    if (f.level >= holders_level) f(l.first_index, l.reserved);
+  }
 };
 
 struct Vdi {

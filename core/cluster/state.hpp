@@ -45,6 +45,7 @@ class State {
   std::map<std::uint64_t, access::DiskList> grants;    // by Vdi::known_as; of disks that have a list
   std::uint64_t access_index = 0;                      // log index of the last change to the two before
   std::map<AttributeName, AttributeValue> attributes;  // of all disks
+  std::map<std::uint64_t, Holders> holders;            // by Vdi::known_as; from holders_level on
   Level level = first_level;                           // of everything that the cluster's nodes say and store
   std::uint64_t level_since = 0;                       // log index; known from next_level on
   Outcomes outcomes;
@@ -84,6 +85,8 @@ class State {
   // Who may share something of the hidden entry: its children, and, of those that are hidden too, theirs.
   std::vector<Vid> heirs(Vid hidden) const;
   const std::set<Vid>& locked() const { return lookup.locked; }  // disks that somebody has attached exclusively
+  const Holders& holders_of(const Vdi& disk) const;
+  bool can_fence(const Vdi& disk) const;  // one more holder of it fits on the lists
   const Member* member(NodeId id) const;
   bool is_up(NodeId id, Incarnation incarnation) const;
   // Whether every object has all its copies without this member: it was drained, and what it held is elsewhere.
@@ -119,6 +122,7 @@ class State {
     f.map(s.grants, limits::max_disk_lists);
     f.map(s.attributes, limits::max_attributes);
     if (f.level >= tree_level) f(s.tree);
+    if (f.level >= holders_level) f.map(s.holders, limits::max_vdis);
     if (f.level >= next_level) f(s.level_since);
   }
 };

@@ -42,6 +42,7 @@ struct Effects {
   std::vector<LogLine> log;
   std::string fatal;            // the log cannot be followed any further; empty if it can
   bool hurry = false;           // tick as soon as possible
+  bool removed = false;         // this node was a member and was removed; it may have joined again since
   bool introduce_anew = false;  // no connection goes on as one of the log that was
 };
 

@@ -74,7 +74,11 @@ bool ControlPlane::settle(Time now) {
         context_.fx.fatal = "the cluster log holds a snapshot that cannot be read";
         return false;
       }
+      // A snapshot can hide a removal that was followed by a new join. The lease has lapsed then.
+      const bool was_member = context_.is_member(),
+                 lapsed = state->epoch() != context_.state.epoch() && !may_serve(now);
       context_.state = std::move(*state);
+      if (was_member && (lapsed || !context_.is_member())) context_.fx.removed = true;
     }
     for (auto& entry : committed) apply(entry, now);
     if (raft.wants_compaction(now) && !committed.empty()) {
@@ -104,7 +108,9 @@ void ControlPlane::apply(raft::Entry& entry, Time now) {
     context_.fx.fatal = "the cluster log holds a command that this version does not know; upgrade this node";
     return;
   }
+  const bool was_member = context_.is_member();
   context_.state.apply(entry.index, *command);
+  if (was_member && !context_.is_member()) context_.fx.removed = true;
   // Only a node that is part of the cluster now is meant; one that reads an old log is not.
   if (command->body.is<cluster::Shutdown>() && context_.is_member() && exit_at_ == never)
     exit_at_ = now + shutdown_grace;
@@ -183,7 +189,8 @@ void ControlPlane::tell_refusals(Time now) {
 
 bool ControlPlane::may_serve(Time now) const {
   return context_.stage == Stage::running && context_.state.formatted && !context_.state.shut_down &&
-         context_.is_member() && (lease_.holds(now) || SD_BUG(serve_without_lease));
+         context_.is_member() && lease_.caught_up(context_.state.applied) &&
+         (lease_.holds(now) || SD_BUG(serve_without_lease));
 }
 
 void ControlPlane::ask_for_lease(Time now) {
@@ -229,6 +236,7 @@ void ControlPlane::on_lease_request(Time now, NodeId from, peer::LeaseRequest&& 
 void ControlPlane::on_lease_grant(Time now, NodeId from, const peer::LeaseGrant& grant) {
   if (!opened() || from != context_.raft->leader()) return;  // nobody else gives any
   if (grant.incarnation != context_.identity.incarnation() || grant.sent > now) return;
+  lease_.on_grant(now, grant.committed);
   lease_.extend_from(SD_BUG(lease_from_grant) ? now : grant.sent);
   lease_.on_answer(grant.sent, grant.committed, context_.state.applied);
 }

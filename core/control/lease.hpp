@@ -20,6 +20,12 @@ class Lease {
   Time until() const { return until_; }
   void extend_from(Time from) { until_ = std::max(until_, from + length_); }
   void give_up() { until_ = 0; }
+  // A grant has come, with the leader's commit index. If the lease had run out, the node may have been removed and
+  // readmitted meanwhile, and must apply the log that far before it serves the requests that it has kept.
+  void on_grant(Time now, std::uint64_t committed) {
+    if (until_ != 0 && !holds(now)) resumes_at_ = committed;
+  }
+  bool caught_up(std::uint64_t applied) const { return applied >= resumes_at_; }
 
   bool renewal_due(Time now) const { return now - asked_ >= length_ / 6; }
   // A question was sent a moment ago: its answer will wake those who wait for a fresh state.
@@ -41,6 +47,7 @@ class Lease {
  private:
   Time length_;
   Time until_ = 0, asked_ = 0, current_as_of_ = 0;
+  std::uint64_t resumes_at_ = 0;
   struct {
     Time sent = 0;
     std::uint64_t committed = 0;

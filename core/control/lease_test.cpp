@@ -14,6 +14,16 @@ TEST(Lease, IsNotShortenedByAnAnswerThatWasOvertaken) {
   EXPECT_FALSE(lease.holds(seconds(5)));
 }
 
+TEST(Lease, ThatHasLapsedResumesOnlyWithTheLeadersLog) {
+  Lease lease(seconds(3));
+  lease.extend_from(seconds(1));
+  lease.on_grant(seconds(2), 50);
+  EXPECT_TRUE(lease.caught_up(10)) << "a renewal in time";
+  lease.on_grant(seconds(9), 60);
+  EXPECT_FALSE(lease.caught_up(59));
+  EXPECT_TRUE(lease.caught_up(60));
+}
+
 // At time t the leader has committed t entries, and this node has applied five fewer.
 TEST(Lease, AStateThatAlwaysLagsBecomesCurrentButNeverEarly) {
   Lease lease(seconds(3));

@@ -19,17 +19,10 @@ constexpr Time look_interval = seconds(1);      // at those that keep memory fro
 constexpr Time export_patience = seconds(15);   // a client that connects while the cluster cannot serve waits so long
 // ... and so long for whoever holds the disk: longer than it takes to remove a node that died, and with it the leader
 constexpr Time lock_patience = seconds(10);
-constexpr Time ask_for_lock_again = milliseconds(500);
-constexpr std::string_view exclusive_suffix = "?exclusive";
+constexpr Time lock_round_trip = milliseconds(500);  // left for taking a lock that was waited for
 
 // The number alone could come to mean another disk, once this one is deleted.
 std::uint64_t export_id(const cluster::Vdi& vdi) { return vdi.known_as << 24 | vdi.vid; }
-
-bool wants_exclusively(std::string_view name) { return name.ends_with(exclusive_suffix); }
-std::string_view disk_name(std::string_view name) {
-  if (wants_exclusively(name)) name.remove_suffix(exclusive_suffix.size());
-  return name;
-}
 
 constexpr std::size_t objects_in_detail = 32;  // in one reply; the client asks again for more
 constexpr std::uint32_t nothing_there = nbd::state_hole | nbd::state_zero;
@@ -155,7 +148,11 @@ void NbdFront::close_idlers(Time now, StreamEffects& fx) {
 }
 
 void NbdFront::close(Connection& connection, StreamEffects& fx) {
-  connection.closing = true;
+  if (std::exchange(connection.closing, true)) return;
+  nbd::Effects ignored;
+  connection.session.close({}, ignored);
+  if (connection.submitted > 0) host_.abandon(*this, connection.stream);
+  connection.waiting.clear();
   budget_.withdraw(connection.stream);
   connection.granted = 0;
   fx.close.push_back(connection.stream);
@@ -197,7 +194,7 @@ void NbdFront::on_secured(Time now, StreamId stream, const access::Principal& wh
 
 std::span<std::byte> NbdFront::receive_buffer(StreamId stream) {
   Connection& connection = connections_.at(stream);
-  if (connection.closing) return {};
+  if (connection.closing || connection.hung_up) return {};
   const auto buffer = connection.session.receive_buffer();
   connection.stalled = buffer.empty();
   return buffer;
@@ -243,8 +240,49 @@ void NbdFront::on_closed(Time now, StreamId stream, StreamEffects& fx) {
     host_.abandon(*this, stream);
   }
   budget_.close(stream, left_behind);
-  if (connection.lock != 0) looked_at_locks_ = 0;
+  locks_.on_closed(stream, connection.session.client_disconnected());
   connections_.erase(stream);
+  serve(now, fx);
+}
+
+void NbdFront::on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, StreamEffects& fx) {
+  Connection& connection = connections_.at(stream);
+  if (connection.closing) return;
+  connection.hung_up = true;
+  connection.stalled = false;
+  if (connection.session.disconnects_within(rest) || SD_BUG(write_after_hang_up)) {
+    connection.rest = std::move(rest);
+    nbd::Effects nfx;
+    carry_out(now, stream, connection, nfx, fx);
+  } else {
+    close(connection, fx);
+  }
+  serve(now, fx);
+}
+
+void NbdFront::receive_rest(Connection& connection, nbd::Effects& nfx) {
+  while (connection.rest_taken < connection.rest.size()) {
+    const std::span<std::byte> buffer = connection.session.receive_buffer();
+    const std::size_t n = std::min(buffer.size(), connection.rest.size() - connection.rest_taken);
+    if (n == 0) return;
+    std::copy_n(connection.rest.data() + connection.rest_taken, n, buffer.data());
+    connection.rest_taken += n;
+    connection.session.on_received(n, nfx);
+  }
+}
+
+// A client with an unnamed lock has lost it with the removal. It stays connected and gets EPERM: after a reconnect it
+// could take the lock again and resend its old writes.
+void NbdFront::on_removed(Time now, StreamEffects& fx) {
+  std::size_t closed = 0;
+  for (auto& [stream, connection] : connections_) {
+    if (!connection.attached || connection.closing || connection.unnamed_lock) continue;
+    close(connection, fx);
+    ++closed;
+  }
+  if (closed > 0)
+    fx.log.push_back({LogLine::Level::info,
+                      "this node was removed from the cluster; NBD connections closed: " + std::to_string(closed)});
   serve(now, fx);
 }
 
@@ -257,6 +295,7 @@ Introduction NbdFront::introduction(StreamId stream) const {
 }
 
 void NbdFront::stop(Time now, StreamEffects& fx) {
+  locks_.stop(now);
   for (auto& [stream, connection] : connections_) {
     nbd::Effects nfx;
     connection.session.shutdown(nfx);
@@ -304,7 +343,7 @@ void NbdFront::carry_out(Time now, StreamId stream, Connection& connection, nbd:
       connection.wanted = std::move(*wanted);
       connection.attaches = nfx.will_serve;
       connection.since = nfx.since;
-      connection.locked_until = connection.lock_asked = 0;
+      connection.locked_until = 0;
       connection.wanted_deadline = now + export_patience;
       resolving_.push_back(stream);
       resolve(now, stream, connection, fx);
@@ -313,6 +352,7 @@ void NbdFront::carry_out(Time now, StreamId stream, Connection& connection, nbd:
       close(connection, fx);
       break;
     }
+    if (connection.hung_up) receive_rest(connection, more);
     if (more.requests.empty() && !more.list_exports && !more.open_export && !more.close) break;
     std::swap(nfx, more);
     more.clear();
@@ -359,16 +399,15 @@ void NbdFront::judge_anew(StreamEffects& fx) {
 }
 
 // The default export is the only disk there is.
-const cluster::Vdi* NbdFront::disk_of(const std::string& wanted) const {
+const cluster::Vdi* NbdFront::disk_of(std::string_view name) const {
   const cluster::State& state = host_.state();
-  const std::string_view name = disk_name(wanted);
   if (!name.empty()) return state.find(name);
   return state.live_disks().size() == 1 ? state.find(state.live_disks().begin()->second) : nullptr;
 }
 
-std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& who, const std::string& name) const {
+std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& who, const ExportName& name) const {
   if (!host_.state().formatted) return std::unexpected(Status::not_formatted);
-  const cluster::Vdi* vdi = disk_of(name);
+  const cluster::Vdi* vdi = disk_of(name.vdi);
   // A client does not learn which names there are.
   if (!vdi) return std::unexpected(who.role == access::Role::client ? Status::forbidden : Status::not_found);
   const access::Use use = use_of(who, *vdi);
@@ -376,6 +415,7 @@ std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& w
   nbd::ExportInfo info;
   info.name = vdi->full_name();
   info.read_only = use == access::Use::read || vdi->frozen != 0;
+  info.multi_conn = info.read_only || !name.exclusive || !name.holder.empty();
   info.size = vdi->size;
   info.description = to_string(redundancy_of(vdi->copies, vdi->policy));
   info.export_id = export_id(*vdi);
@@ -387,50 +427,53 @@ void NbdFront::resolve(Time now, StreamId stream, Connection& connection, Stream
   if (connection.wanted_deadline == 0) return;
   const bool known = host_.knows_disks(connection.wanted_deadline - export_patience);
   if (!known && now < connection.wanted_deadline) return;
-  const auto attached = known ? attach(now, connection) : Status::unavailable;
+  const auto name = parse_export_name(connection.wanted);
+  std::string why(name ? "" : name.error());
+  const auto attached = !name ? Status::not_found : known ? attach(now, connection, *name, why) : Status::unavailable;
   if (!attached) return;
   connection.wanted_deadline = 0;
   connection.attached_at = now;
   nbd::Effects nfx;
-  if (attached == Status::ok) {
-    auto info = find(connection.who, connection.wanted);
-    if (info && !connection.since.empty()) {
-      const std::string snapshot = info->name.substr(0, info->name.find('@')) + "@" + connection.since;
-      const cluster::Vdi* vdi = host_.state().find(std::string_view(snapshot));
-      info->has_since = vdi != nullptr;
-      if (vdi) connection.compared = {vdi->vid, vdi->known_as};
-    }
-    connection.session.on_export(info, nfx);
-  } else
-    connection.session.on_export(std::unexpected(*attached), nfx);
+  if (attached == Status::ok)
+    open_export(connection, *name, nfx);
+  else
+    connection.session.on_export(std::unexpected(*attached), nfx, why);
+  if (connection.lock == 0) locks_.cancel(stream);
   carry_out(now, stream, connection, nfx, fx);
 }
 
-// --- Exclusive attachment
+void NbdFront::open_export(Connection& connection, const ExportName& name, nbd::Effects& nfx) {
+  auto info = find(connection.who, name);
+  if (info && !connection.since.empty()) {
+    const std::string snapshot = info->name.substr(0, info->name.find('@')) + "@" + connection.since;
+    const cluster::Vdi* vdi = host_.state().find(std::string_view(snapshot));
+    info->has_since = vdi != nullptr;
+    if (vdi) connection.compared = {vdi->vid, vdi->known_as};
+  }
+  connection.session.on_export(info, nfx);
+}
 
-std::optional<Status> NbdFront::attach(Time now, Connection& connection) {
-  const cluster::Vdi* vdi = disk_of(connection.wanted);
+std::optional<Status> NbdFront::attach(Time now, Connection& connection, const ExportName& name, std::string& why) {
+  using Kind = Locks::Verdict::Kind;
+  const cluster::Vdi* vdi = disk_of(name.vdi);
   // Who may not write to it has no business to keep others from it; find() says what such a client gets.
   if (!connection.attaches || !vdi || use_of(connection.who, *vdi) < access::Use::write) return Status::ok;
-  if (!vdi->is_disk()) return wants_exclusively(connection.wanted) ? Status::read_only : Status::ok;  // a snapshot
-  const cluster::DiskLock wanted = host_.holder(connection.stream);
-  if (vdi->lock.held() && !vdi->lock.same_holder(wanted)) {
-    if (connection.locked_until == 0) connection.locked_until = now + lock_patience;
-    if (now >= connection.locked_until) return Status::locked;
-    // It is known by now which disks there are; only the holder is waited for.
-    connection.wanted_deadline = std::max(connection.wanted_deadline, now + ask_for_lock_again);
-    return std::nullopt;
-  }
-  if (!wants_exclusively(connection.wanted)) return Status::ok;
-  if (vdi->lock.held()) {
-    connection.lock = vdi->lock.index;
+  if (!vdi->is_disk()) return name.exclusive ? Status::read_only : Status::ok;  // a snapshot
+  if (connection.session.closed()) return Status::shutting_down;
+  Locks::Verdict verdict = locks_.acquire(now, connection.stream, *vdi, name);
+  why = std::move(verdict.why);
+  if (verdict.kind == Kind::granted) {
+    connection.lock = verdict.lock;
+    connection.unnamed_lock = name.exclusive && name.holder.empty();
     return Status::ok;
   }
-  if (connection.lock_asked == 0 || now >= connection.lock_asked + ask_for_lock_again) {
-    connection.lock_asked = now;
-    host_.suggest(cluster::LockDisk{vdi->vid, vdi->known_as, wanted});
-  }
-  return now < connection.wanted_deadline ? std::nullopt : std::optional(Status::unavailable);
+  if (verdict.kind == Kind::pending)
+    return now < connection.wanted_deadline ? std::nullopt : std::optional(Status::unavailable);
+  if (connection.locked_until == 0) connection.locked_until = now + lock_patience;
+  if (verdict.kind == Kind::refused || now >= connection.locked_until) return Status::locked;
+  // It is known by now which disks there are; only the holder is waited for.
+  connection.wanted_deadline = std::max(connection.wanted_deadline, now + lock_round_trip);
+  return std::nullopt;
 }
 
 std::vector<NbdFront::Attachment> NbdFront::attachments() const {
@@ -443,22 +486,6 @@ std::vector<NbdFront::Attachment> NbdFront::attachments() const {
   return all;
 }
 
-// What this node's connections hold that are gone, or that have lost it before: asking for a lock can come too late.
-void NbdFront::end_locks(Time now) {
-  if (now < looked_at_locks_ + ask_for_lock_again) return;
-  looked_at_locks_ = now;
-  const std::set<Vid> locked = host_.state().locked();
-  for (const Vid vid : locked) {
-    const cluster::Vdi& vdi = *host_.state().find(vid);
-    const auto stream = static_cast<StreamId>(vdi.lock.attachment);
-    if (!vdi.lock.same_holder(host_.holder(stream))) continue;
-    const auto at = connections_.find(stream);
-    const bool wanted =
-        at != connections_.end() && (at->second.wanted_deadline != 0 || at->second.lock == vdi.lock.index);
-    if (!wanted) host_.suggest(cluster::UnlockDisk{vid, vdi.known_as, vdi.lock.index});
-  }
-}
-
 void NbdFront::tick(Time now, StreamEffects& fx) {
   for (const StreamId stream : std::exchange(resolving_, {})) {
     const auto at = connections_.find(stream);
@@ -467,7 +494,7 @@ void NbdFront::tick(Time now, StreamEffects& fx) {
     if (at->second.wanted_deadline != 0 && std::ranges::find(resolving_, stream) == resolving_.end())
       resolving_.push_back(stream);
   }
-  end_locks(now);
+  locks_.tick(now);
   judge_anew(fx);
   close_idlers(now, fx);
   if (patience_ > 0) give_up_requests(now, fx);
@@ -661,7 +688,7 @@ void NbdFront::on_io(Time now, Ticket ticket, IoDone&& done, StreamEffects& fx) 
   --at->second.submitted;
   nbd::Session& session = at->second.session;
   nbd::Effects nfx;
-  if (!session.is_in_flight(ticket.id)) return;  // it was given up
+  if (at->second.closing || !session.is_in_flight(ticket.id)) return;  // it was given up
   if (const auto zeroing = at->second.zeroings.find(ticket.id); zeroing != at->second.zeroings.end()) {
     zeroing->second.in_flight -= ticket.length;
     on_zeroed(at->second, ticket.id, done.status, nfx);

@@ -3,11 +3,12 @@
 // serve it: without end, or for `patience`; then it and whatever else the connection has in flight fails. Whether such
 // a write was carried out is not known, as after a connection that broke.
 //
-// An export is a disk by its name. `NAME?exclusive` attaches it exclusively: as long as the connection lasts, and its
-// node is a member of the cluster, nobody else can change the disk or attach it. Whoever wants to attach a disk that is
-// held waits 10 s for the holder to go, since one that died holds it until its node is removed. A client that loses the
-// disk (an operator unlocked it, or its node was cut off) gets EPERM for whatever it asks for; it has to connect anew,
-// and to read anew what it knew.
+// An export is a VDI by its name, with or without a lock (export_name.hpp, locks.hpp). A client that finds the VDI
+// locked waits 10 s, since the lock of a connection whose node died lasts until that node is removed. A client that
+// has lost its lock gets EPERM for every request.
+//
+// No request starts once its connection is closed or has hung up without NBD_CMD_DISC: the client may have been
+// replaced by then.
 //
 // The context sheepdog:changed-since:TAG tells which objects may hold something else than the snapshot TAG of the disk.
 // qemu:allocation-depth tells which ancestor is the nearest that has written to each object.
@@ -27,6 +28,7 @@
 #include "core/client/memory_budget.hpp"
 #include "core/client/patience.hpp"
 #include "core/front/front.hpp"
+#include "core/front/locks.hpp"
 #include "core/nbd/session.hpp"
 
 namespace sd::front {
@@ -48,6 +50,13 @@ class NbdFront final : public Front {
   void on_io(Time now, Ticket ticket, IoDone&& done, StreamEffects& fx) override;
   void tick(Time now, StreamEffects& fx) override;
   void stop(Time now, StreamEffects& fx) override;
+
+  // The client sends no more, and `rest` is what has not been received yet. The driver reads no further.
+  void on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, StreamEffects& fx);
+  // The node was removed from the cluster. Its clients may have been replaced, so their connections are closed and
+  // their requests dropped; a client that still lives reconnects and resends.
+  void on_removed(Time now, StreamEffects& fx);
+  bool locks_settled() const { return locks_.settled(); }
 
   std::size_t connections() const { return connections_.size(); }
   struct Attachment {
@@ -107,8 +116,11 @@ class NbdFront final : public Front {
     std::string since;         // ... the tag of the snapshot that it is to be compared with; or nothing
     cluster::DiskId compared;  // that snapshot, as clients know it
     Time locked_until = 0;     // ... and whoever else holds it is waited for until then
-    Time lock_asked = 0;
-    std::uint64_t lock = 0;  // IoRequest::lock
+    std::uint64_t lock = 0;    // IoRequest::lock
+    bool unnamed_lock = false;
+    bool hung_up = false;
+    std::vector<std::byte> rest;  // the last bytes of a client that hung up in order ...
+    std::size_t rest_taken = 0;   // ... and how many of them the session has
     Time attached_at = 0;
     bool attached = false;  // it has begun to use its disk
   };
@@ -119,6 +131,7 @@ class NbdFront final : public Front {
   void give_up_requests(Time now, StreamEffects& fx);
   void close_idlers(Time now, StreamEffects& fx);
   void close(Connection& connection, StreamEffects& fx);
+  void receive_rest(Connection& connection, nbd::Effects& nfx);
   [[gnu::cold]] void tell(const Connection& connection, const std::string& what, StreamEffects& fx) const;
   void carry_out(Time now, StreamId stream, Connection& connection, nbd::Effects& nfx, StreamEffects& fx);
   void submit(Connection& connection, nbd::Request&& request, nbd::Effects& nfx);
@@ -139,14 +152,14 @@ class NbdFront final : public Front {
   void on_sources(Connection& connection, const Ticket& ticket, const IoDone& done, nbd::Effects& nfx);
   void zero_on(Connection& connection, std::uint64_t id);
   void on_zeroed(Connection& connection, std::uint64_t id, Status status, nbd::Effects& nfx);
-  const cluster::Vdi* disk_of(const std::string& wanted) const;
+  const cluster::Vdi* disk_of(std::string_view name) const;
   const cluster::Vdi* disk_of_export(std::uint64_t export_id) const;
-  std::expected<nbd::ExportInfo, Status> find(const access::Principal& who, const std::string& name) const;
+  std::expected<nbd::ExportInfo, Status> find(const access::Principal& who, const ExportName& name) const;
   void on_orphan(Time now, StreamId stream, IoDone&& done, StreamEffects& fx);
   void resolve(Time now, StreamId stream, Connection& connection, StreamEffects& fx);
-  // Whether the client may use the disk: ok, locked, or nothing while that is to be waited for.
-  std::optional<Status> attach(Time now, Connection& connection);
-  void end_locks(Time now);
+  // Whether the client may use the disk, or nothing while that is to be waited for. `why` may explain a refusal.
+  std::optional<Status> attach(Time now, Connection& connection, const ExportName& name, std::string& why);
+  void open_export(Connection& connection, const ExportName& name, nbd::Effects& nfx);
 
   Host& host_;
   BufferPool& pool_;
@@ -164,7 +177,7 @@ class NbdFront final : public Front {
   Time last_look_ = 0;               // at those that keep it, while watching
   std::uint64_t judged_index_ = 0;   // State::access_index by which the connections are as they are
   std::vector<StreamId> resolving_;  // those whose export is being looked up
-  Time looked_at_locks_ = 0;
+  Locks locks_{host_};
   nbd::Effects scratch_;
 };
 

@@ -290,6 +290,40 @@ TEST_F(NbdFrontTest, ALockEndsWithItsConnection) {
   EXPECT_FALSE(lock.held());
 }
 
+// The payload of the first write is cut in two, and ends like a request to disconnect.
+TEST_F(NbdFrontTest, WritesBeforeAHangUpStartOnlyIfTheClientDisconnectsInOrder) {
+  using namespace nbd::test;
+  const std::string disconnect = command(nbd::Command::disconnect, 9, 0, 0);
+  const std::string write =
+      command(nbd::Command::write, 1, 0, 512) + std::string(512 - disconnect.size(), 'x') + disconnect;
+  for (const bool orderly : {false, true}) {
+    front_.open(1, fx_);
+    say(std::string(client_flags_bytes) + option(nbd::Option::go, go_data("a")));
+    say(write.substr(0, 100));
+    const std::string rest = write.substr(100) + write + (orderly ? disconnect : "");
+    const auto bytes = std::as_bytes(std::span(rest));
+    fx_ = {};
+    front_.on_hung_up(0, 1, {bytes.begin(), bytes.end()}, fx_);
+    EXPECT_EQ(host_.requests.size(), orderly ? 2u : 0u);
+    EXPECT_EQ(fx_.close.empty(), orderly);
+    front_.on_closed(0, 1, fx_);
+  }
+}
+
+// An error would reach the guest. A closed connection makes QEMU resend.
+TEST_F(NbdFrontTest, ARemovedNodeClosesConnectionsAndFailsNoRequest) {
+  using namespace nbd::test;
+  front_.open(1, fx_);
+  say(std::string(client_flags_bytes) + option(nbd::Option::go, go_data("a")));
+  say(command(nbd::Command::trim, 1, 0, 4096));
+  heard();
+  front_.on_removed(0, fx_);
+  EXPECT_EQ(fx_.close, std::vector<StreamId>{1});
+  EXPECT_EQ(host_.abandoned, std::vector<StreamId>{1});
+  answer(0, {}, Status::unavailable);
+  EXPECT_EQ(heard(), "");
+}
+
 TEST_F(NbdFrontTest, TheEmptyNameIsTheOnlyDiskIfThereIsOne) {
   EXPECT_TRUE(Peer(front_, pool_, 1, "").client.ready());
   host_.create("b");

@@ -30,6 +30,12 @@ bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& reques
   return request.kind != IoRequest::Kind::check && state.hidden().contains(request.vid) &&
          state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
 }
+// Such a gateway drops its clients' requests as soon as it finds out, and the clients may have been replaced by now.
+bool was_removed(const cluster::State& state, NodeId gateway) {
+  if (SD_BUG(keep_clients_when_removed) || SD_BUG(carry_out_late) || SD_BUG(number_is_disk)) return false;
+  const cluster::Member* member = state.member(gateway);
+  return !member || !member->up;
+}
 // As the pool hands it out. What a disk asks of its ancestor does not count: a request that holds memory waits for it.
 std::uint64_t memory_for(const peer::GatewayRequest& message) {
   using Op = peer::GatewayRequest::Op;
@@ -135,7 +141,7 @@ Status Gateway::judge_lock(Pending& p, const cluster::Vdi& vdi) const {
   const bool writes = changes(p.request.kind), exclusive = p.request.lock != 0;
   if (p.from != 0 && p.lock_index > lock.index) return Status::stale;  // this node has yet to hear of it
   if (SD_BUG(take_fenced_writes) && p.from != 0) return Status::ok;
-  if (exclusive ? p.request.lock != lock.index || !lock.held() : writes && lock.held()) return Status::locked;
+  if (exclusive ? p.request.lock < lock.since() || !lock.held() : writes && lock.held()) return Status::locked;
   // It may be late: its client may be gone since, and others have had the disk.
   if (p.from != 0 && writes && p.lock_index < lock.index) return Status::stale;
   p.lock_index = lock.index;
@@ -193,6 +199,10 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   }
   if (const Status judged = judge_lock(p, *vdi); judged != Status::ok) {
     finish(now, id, judged, {}, out);
+    return;
+  }
+  if (p.from != 0 && changes(r.kind) && was_removed(state_, p.from)) {
+    finish(now, id, Status::stale, {}, out);
     return;
   }
   if (serving_) {
@@ -466,7 +476,9 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
   const std::uint64_t id = at->second;
   Pending& p = *pending_.find(id);
   if (p.where != Pending::Where::forwarded || p.sent_to != from) return;
-  if (reply.status == Status::stale || reply.status == Status::unavailable) {
+  // Without a lease this node may have been removed, which closes a named holder's connection instead of failing it.
+  if (reply.status == Status::stale || reply.status == Status::unavailable ||
+      (reply.status == Status::locked && !serving_)) {
     // It does not own the disk (any more, or yet), or has no memory for the request: try again soon.
     p.again_at = now + retry_interval;
     p.repeats = 0;
@@ -680,7 +692,7 @@ void Gateway::tick(Time now, GatewayEffects& out) {
       route(now, id, out);
     else if (const Status judged = judge_lock(p, *vdi); judged != Status::ok)
       finish(now, id, judged, {}, out);
-    else
+    else if (serving_ || !changes(p.request.kind))
       forward(now, id, p, p.sent_to, out);
   }
   route_waiting(now, out);

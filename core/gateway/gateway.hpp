@@ -8,10 +8,13 @@
 // - Forwarded reads and writes hold only so much memory, or there is one alone; others are sent back, and come again.
 //   Else they could take all that their members' answers need.
 // - What was asked for by a client that is gone takes effect, if at all, before the disk has its next owner.
+// - An owner starts no write for a gateway that was removed, and a gateway without a lease sends none.
 // - A disk that a client has attached exclusively is changed by nobody else. Each request says under which lock it was
 //   made (cluster::DiskLock::index, which grows with each change of the lock). The owner refuses changes made under an
 //   earlier one. It begins nothing under a new one before all changes that it began under earlier ones are over: what
-//   a client that lost the disk has under way is done before the next one sees anything, or never.
+//   a client that lost the disk has under way is done before the next one sees anything, or never. The index also
+//   grows when a named holder attaches or detaches: writes of its open connections are then sent again under the new
+//   index, and those of a closed connection are not.
 #pragma once
 #include <boost/container/flat_map.hpp>
 #include <map>

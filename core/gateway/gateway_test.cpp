@@ -223,6 +223,28 @@ TEST_F(GatewayTest, AnOwnerTakesChangesFromTheHolderOfTheDiskAlone) {
   EXPECT_EQ(answer(sent_under(7, 0, false)), Status::stale) << "older than a lock that was: whose is it?";
 }
 
+TEST_F(GatewayTest, AnOwnerStartsNoWriteForARemovedGateway) {
+  owned_by(self, 10);
+  state_.members[other].up = false;
+  gateway_.on_request(now_, other, sent_under(1, 0, false), fx_);
+  ASSERT_EQ(fx_.messages.size(), 1u);
+  EXPECT_EQ(std::get<peer::GatewayReply>(fx_.messages.front().second).status, Status::stale);
+}
+
+TEST_F(GatewayTest, WithoutALeaseAWriteIsNeitherResentNorFailed) {
+  owned_by(other, 10);
+  gateway_.submit(now_, 1, write_request(), fx_);
+  const std::uint64_t id = sent().at(0).id;
+  gateway_.set_serving(now_, false, fx_);
+  gateway_.on_reply(now_, other, peer::GatewayReply{id, Status::locked, {}}, fx_);
+  pass(seconds(3));
+  EXPECT_TRUE(fx_.done.empty());
+  EXPECT_TRUE(sent().empty());
+  gateway_.set_serving(now_, true, fx_);
+  pass(seconds(1));
+  EXPECT_EQ(sent().size(), 1u);
+}
+
 TEST_F(GatewayTest, NothingBeginsUnderALockBeforeEarlierChangesAreOver) {
   owned_by(self, 10);
   gateway_.on_request(now_, other, sent_under(1, 0, false), fx_);

@@ -16,6 +16,7 @@ struct ExportInfo {
   bool read_only = false;
   std::string description;
   std::uint64_t export_id = 0;  // the driver's own; comes back in every request
+  bool multi_conn = true;       // the client may open more connections to it
   bool has_since = false;       // there is a snapshot of the tag that Effects::since named
 };
 

@@ -238,7 +238,7 @@ void Handshake::ask_for_names(Effects& effects) {
   effects.list_exports = effects.list_goes_on = true;
 }
 
-void Handshake::on_export(const std::expected<ExportInfo, Status>& info, Effects& effects) {
+void Handshake::on_export(const std::expected<ExportInfo, Status>& info, Effects& effects, std::string_view why) {
   SD_ASSERT(state_ == State::await_export, "an export is described when asked for");
   state_ = State::option;
   const bool by_name_only = pending_option_ == Option::export_name;
@@ -250,7 +250,8 @@ void Handshake::on_export(const std::expected<ExportInfo, Status>& info, Effects
     const auto type = info.error() == Status::not_found       ? OptionReply::error_unknown
                       : info.error() == Status::shutting_down ? OptionReply::error_shutdown
                                                               : OptionReply::error_policy;
-    refuse_option(type, info.error() != Status::not_found ? to_string(info.error())
+    refuse_option(type, !why.empty()                        ? why
+                        : info.error() != Status::not_found ? to_string(info.error())
                         : pending_name_.empty()
                             ? "name a disk: there is a default only while there is one disk; `dog vdi list` shows them"
                             : "no disk has this name; `dog vdi list` shows those there are");
@@ -339,7 +340,8 @@ std::uint32_t Handshake::minimum_block_for(const ExportInfo& info) const {
 
 std::uint16_t Handshake::transmission_flags(const ExportInfo& info) const {
   namespace f = transmission_flag;
-  std::uint16_t flags = f::has_flags | f::send_flush | f::send_fua | f::can_multi_conn | f::send_cache;
+  std::uint16_t flags = f::has_flags | f::send_flush | f::send_fua | f::send_cache;
+  if (info.multi_conn) flags |= f::can_multi_conn;
   flags |= info.read_only ? f::read_only : f::send_trim | f::send_write_zeroes | f::send_fast_zero;
   if (agreed_.structured) flags |= f::send_df;
   return flags;

@@ -38,7 +38,7 @@ class Handshake {
   void on_tls();
   void admit_without_tls() { options_.demands_tls = false; }
   void on_export_list(std::span<const std::string> names, Effects& effects, bool more);
-  void on_export(const std::expected<ExportInfo, Status>& info, Effects& effects);
+  void on_export(const std::expected<ExportInfo, Status>& info, Effects& effects, std::string_view why);
   // Goes on with a long list, if there is room for more of it.
   void ask_for_names(Effects& effects);
 

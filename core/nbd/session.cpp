@@ -37,6 +37,33 @@ std::size_t cost_of(Command command, std::uint16_t flags, std::uint64_t length, 
   }
 }
 
+struct RequestHeader {
+  bool magic_is_right = false;
+  std::uint16_t flags = 0, type = 0;
+  std::uint64_t cookie = 0, offset = 0, length = 0;
+  Command command{};
+  bool has_payload = false;
+};
+
+std::size_t request_size(const Agreement& agreed) {
+  return agreed.extended ? extended_header_size : request_header_size;
+}
+
+RequestHeader read_request(std::span<const std::byte> bytes, const Agreement& agreed) {
+  BigEndianReader in(bytes.first(request_size(agreed)));
+  RequestHeader h;
+  h.magic_is_right = in.u32() == (agreed.extended ? extended_request_magic : request_magic);
+  h.flags = in.u16();
+  h.type = in.u16();
+  h.cookie = in.u64();
+  h.offset = in.u64();
+  h.length = agreed.extended ? in.u64() : in.u32();
+  h.command = static_cast<Command>(std::min<std::uint16_t>(h.type, 0xff));
+  // The standard wants the flag with every extended WRITE. QEMU 10 sends none.
+  h.has_payload = h.command == Command::write || (agreed.extended && (h.flags & command_flag::payload_length));
+  return h;
+}
+
 }  // namespace
 
 Session::Session(const SessionOptions& options, BufferPool& pool, Allowance* allowance)
@@ -162,37 +189,30 @@ void Session::on_export_list(std::span<const std::string> names, Effects& effect
   if (!more) parse(effects);
 }
 
-void Session::on_export(const std::expected<ExportInfo, Status>& info, Effects& effects) {
+void Session::on_export(const std::expected<ExportInfo, Status>& info, Effects& effects, std::string_view why) {
   if (state_ == State::closed) return;
-  handshake_.on_export(info, effects);
+  handshake_.on_export(info, effects, why);
   after_handshake();
   if (state_ != State::closed) parse(effects);
 }
 
 bool Session::on_request_header(Effects& effects) {
   const Agreement& agreed = handshake_.agreement();
-  const std::size_t header_size = agreed.extended ? extended_header_size : request_header_size;
+  const std::size_t header_size = request_size(agreed);
   if (staging_.size() < header_size) return false;
-  BigEndianReader in(staging_.readable().first(header_size));
-  const auto magic = in.u32();
-  const auto flags = in.u16();
-  const auto type = in.u16();
-  const auto cookie = in.u64();
-  const auto offset = in.u64();
-  const std::uint64_t length = agreed.extended ? in.u64() : in.u32();
-  if (magic != (agreed.extended ? extended_request_magic : request_magic)) {
+  const auto [magic_is_right, flags, type, cookie, offset, length, command, has_payload] =
+      read_request(staging_.readable(), agreed);
+  if (!magic_is_right) {
     close_misbehaved("a request with a wrong magic number", effects);
     return false;
   }
-  const auto command = static_cast<Command>(std::min<std::uint16_t>(type, 0xff));
   if (command == Command::disconnect) {
+    client_disconnected_ = true;
     staging_.consume(header_size);
     state_ = State::disconnecting;
     after_reply(effects);
     return false;
   }
-  // The standard wants the flag with every extended WRITE. QEMU 10 sends none.
-  const bool has_payload = command == Command::write || (agreed.extended && (flags & command_flag::payload_length));
   if (has_payload && length > limits::max_nbd_payload) {
     close_misbehaved("a write of " + std::to_string(length) + " bytes, and " + std::to_string(limits::max_nbd_payload) +
                          " are the maximum",
@@ -227,6 +247,24 @@ bool Session::on_request_header(Effects& effects) {
   staging_.consume(header_size);
   admit(slot, flags, length, effects);
   return true;
+}
+
+bool Session::disconnects_within(std::span<const std::byte> rest) const {
+  if (client_disconnected_ || !in_transmission() || state_ == State::disconnecting) return client_disconnected_;
+  const Agreement& agreed = handshake_.agreement();
+  std::vector<std::byte> bytes(staging_.readable().begin(), staging_.readable().end());
+  bytes.insert(bytes.end(), rest.begin(), rest.end());
+  std::size_t at = state_ == State::payload ? pending_write_.length - payload_filled_
+                   : state_ == State::drain ? drain_left_
+                                            : 0;
+  while (at + request_size(agreed) <= bytes.size()) {
+    const RequestHeader header = read_request(std::span(bytes).subspan(at), agreed);
+    if (!header.magic_is_right) return false;
+    if (header.command == Command::disconnect) return true;
+    if (header.has_payload && header.length > limits::max_nbd_payload) return false;
+    at += request_size(agreed) + (header.has_payload ? header.length : 0);
+  }
+  return false;
 }
 
 // A request that is refused, or asks for nothing. Its payload is dropped first.

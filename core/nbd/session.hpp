@@ -88,9 +88,9 @@ class Session {
 
   // Answers to list_exports and open_export. If there are `more` names, list_exports asks again once the client has
   // taken these: a list may be longer than what is kept for a client. not_found tells the client that there is no such
-  // export, shutting_down to go away; other failures count as refusals by policy, with the status as text.
+  // export, shutting_down to go away; other failures count as refusals by policy, with the status as text, or `why` if given.
   void on_export_list(std::span<const std::string> names, Effects& effects, bool more = false);
-  void on_export(const std::expected<ExportInfo, Status>& info, Effects& effects);
+  void on_export(const std::expected<ExportInfo, Status>& info, Effects& effects, std::string_view why = {});
 
   // Answers a request; resumes a paused session, so new requests may come out. The id must be in flight. `data` of a
   // successful read holds exactly `length` bytes in all, or nothing, which means zeros; it is ignored for other
@@ -115,6 +115,13 @@ class Session {
   // Clients that reconnect (QEMU's reconnect-delay, nbd-client -persist) then ask elsewhere, or here again. The
   // standard allows ESHUTDOWN as an answer to new requests; clients pass that on to whoever asked, as an I/O error.
   void shutdown(Effects& effects);
+  // Ends the session at once: nothing more is parsed, and requests in flight get no reply.
+  void close(std::string_view reason, Effects& effects);
+
+  // The client has sent NBD_CMD_DISC.
+  bool client_disconnected() const { return client_disconnected_; }
+  // Whether NBD_CMD_DISC has come, or will if `rest` is all that is still to be received. Changes nothing.
+  bool disconnects_within(std::span<const std::byte> rest) const;
 
   // Requests the driver has not yet answered.
   std::size_t in_flight() const { return slots_.size(); }
@@ -143,7 +150,6 @@ class Session {
   Error check(std::uint16_t flags, std::uint16_t type, std::uint64_t offset, std::uint64_t length) const;
   bool has_room_for(std::size_t cost) const;
   void dispatch(Request request, Slot slot, Effects& effects);
-  void close(std::string_view reason, Effects& effects);
   void close_misbehaved(std::string_view reason, Effects& effects);
   std::optional<Slot> finish(std::uint64_t id);
   void after_reply(Effects& effects);
@@ -161,7 +167,8 @@ class Session {
   Handshake handshake_;
   Replies replies_;
   State state_ = State::handshake;
-  bool paused_ = false;             // a whole request is staged, but there is no room for it
+  bool paused_ = false;  // a whole request is staged, but there is no room for it
+  bool client_disconnected_ = false;
   bool receiving_payload_ = false;  // the span last handed out lies in payload_
 
   ExportInfo export_;

@@ -209,8 +209,7 @@ void Node::Impl::stop(Time now, Effects& fx) {
   }
   log(fx, LogLine::Level::info, "stopping");
   phase = Phase::leaving;
-  control.leave();
-  due.next_phase = now + seconds(3);
+  due.leave = now + seconds(2);
   fronts.nbd.stop(now, fx);
   fronts.clients.stop(now, fx);
   advance_stop(now);
@@ -228,6 +227,13 @@ void Node::Impl::begin_flush(Time now) {
 
 void Node::Impl::advance_stop(Time now) {
   if (phase == Phase::running && now >= control.exit_at()) begin_flush(now);
+  if (phase == Phase::leaving && due.leave != never) {
+    // Leaving ends the unnamed locks that are not reserved by then, and hides which holders disconnected in order.
+    if (now < due.leave && control.is_member() && !fronts.nbd.locks_settled()) return;
+    due.leave = never;
+    control.leave();
+    due.next_phase = now + seconds(3);
+  }
   if (phase == Phase::leaving) {
     if (!control.others_can_go_on() || !control.is_member() || now >= due.next_phase) begin_flush(now);
   }
@@ -362,6 +368,13 @@ void Node::on_closed(Time now, StreamId stream, Effects& effects, bool in_order)
   impl_->places.remove(stream);
   if (!handler) return;
   impl_->streams.erase(stream);
+  impl_->settle(now, effects);
+}
+
+void Node::on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, Effects& effects) {
+  if (impl_->streams.find(stream) != &impl_->fronts.nbd) return;
+  impl_->begin(now, effects);
+  impl_->fronts.nbd.on_hung_up(now, stream, std::move(rest), effects);
   impl_->settle(now, effects);
 }
 

@@ -193,6 +193,10 @@ class Node {
   // By the other side or by an error; forgets the stream. `in_order`: the other side has ended it, and not reset it.
   void on_closed(Time now, StreamId stream, Effects& effects, bool in_order = false);
 
+  // An NBD client has stopped sending. `rest` is all that was not yet received; do not read the stream any more. Say it
+  // before any of those bytes are delivered: the node drops them unless they end in order. It then closes the stream.
+  void on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, Effects& effects);
+
   // What an operator should know of this node's keys, in sentences; they are shown by `cluster check`.
   void set_key_findings(std::vector<std::string> findings);
 

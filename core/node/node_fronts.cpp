@@ -35,6 +35,12 @@ void Node::Impl::Fronts::on_done(Time now, IoDone&& done, Effects& fx) {
     node_.chores->on_compared(done);
 }
 
+void Node::Impl::Fronts::on_removed(Time now, Effects& fx) {
+  if (SD_BUG(keep_clients_when_removed)) return;
+  nbd.on_removed(now, fx);
+  abandon(clients, 0);
+}
+
 std::vector<NodeId> Node::Impl::Fronts::voters() const {
   return node_.control.opened() ? node_.control.raft().config().voters : std::vector<NodeId>{};
 }

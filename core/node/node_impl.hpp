@@ -55,6 +55,9 @@ struct Node::Impl final : Peers::Sink {
     // The gateway's answer goes to whoever asked.
     void on_done(Time now, IoDone&& done, Effects& fx);
 
+    // The node was removed from the cluster: no request that its clients made before may start.
+    void on_removed(Time now, Effects& fx);
+
     // client::Backend and front::Host
     std::string origin_of(StreamId stream) const override { return node_.origin_of(stream); }
     const cluster::State& state() const override { return node_.control.state(); }
@@ -110,6 +113,7 @@ struct Node::Impl final : Peers::Sink {
   struct Due {
     Time housekeeping = 0;
     Time places = 0;          // connections that hold a place in vain are looked for
+    Time leave = never;       // a node that stops asks to leave, even if the log has not confirmed its locks
     Time next_phase = never;  // a node that stops goes on, whatever is left of this phase
   };
 

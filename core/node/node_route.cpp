@@ -57,6 +57,7 @@ void Node::Impl::take_control_effects(Time now, Effects& fx) {
   for (LogLine& line : from.log) fx.log.push_back(std::move(line));
   from.log.clear();
   if (std::exchange(from.hurry, false)) due.housekeeping = std::min(due.housekeeping, now);
+  if (std::exchange(from.removed, false)) fronts.on_removed(now, fx);
   if (!from.fatal.empty()) fail(std::exchange(from.fatal, {}), fx);
 }
 

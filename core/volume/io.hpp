@@ -45,7 +45,7 @@ struct IoRequest {
   std::uint64_t offset = 0;
   std::uint64_t length = 0;     // bytes; of a map, check, owners or blocks: objects
   bool keep_allocated = false;  // of a zero: write zeros instead of giving space back
-  // Of a client that has attached the disk exclusively: cluster::DiskLock::index of its lock; 0: of any other.
+  // Of a client that has attached the disk exclusively: cluster::DiskLock::since of its lock; 0: of any other.
   std::uint64_t lock = 0;
   Origin origin;  // of a write, zero or recall
   // What had been applied of the log when an owner was first asked for this write; 0: it is for the first time.

@@ -1,0 +1,156 @@
+// Named holders and reserved locks, as the cluster's state knows them.
+#include <gtest/gtest.h>
+
+#include "core/cluster/some_members.hpp"
+
+namespace sd::cluster {
+namespace holders_test {
+
+using How = DetachHolder::How;
+
+class HeldState : public ::testing::Test {
+ protected:
+  HeldState() {
+    run(Format{1, 2, true});
+    for (auto& [id, member] : state.members) member.newest = holders_level;
+    run(RaiseLevel{holders_level});
+    run(CreateVdi{"a", 1u << 20});
+  }
+  Status run(CommandBody body) { return state.apply(state.applied + 1, {0, 0, 0, std::move(body)}).status; }
+  const Vdi& a() const { return *state.find("a"); }
+  const Holders& holders() const { return state.holders_of(a()); }
+  AttachHolder attachment(const std::string& holder, NodeId node) const {
+    return {a().vid, a().known_as, holder, {node, 1, 7}, a().lock.index};
+  }
+  Status attach(const std::string& holder, NodeId node) { return run(attachment(holder, node)); }
+  Status detach(NodeId node, How how) { return run(DetachHolder{a().vid, a().known_as, {node, 1, 7}, how}); }
+  Status transfer(const std::string& to, const std::string& from = {}) {
+    return run(TransferLock{a().vid, a().known_as, to, from});
+  }
+  Status unlock() { return run(UnlockDisk{a().vid, a().known_as, a().lock.since()}); }
+  void reserve(NodeId node) {
+    ASSERT_EQ(run(LockDisk{a().vid, a().known_as, {node, 1, 7, 0}}), Status::ok);
+    ASSERT_EQ(run(ReserveLock{a().vid, a().known_as, a().lock.index}), Status::ok);
+    ASSERT_EQ(run(Remove{node, 1, true, {}}), Status::ok);
+    ASSERT_TRUE(a().lock.held());
+  }
+  void rejoin(NodeId node) {
+    Member again = *state.member(node);
+    ++again.incarnation;
+    ASSERT_EQ(run(Join{again, again.incarnation - 1}), Status::ok);
+  }
+
+  State state = testing::some_members(4);
+};
+
+TEST_F(HeldState, IsReleasedOnlyByAnOrderlyLastDisconnect) {
+  ASSERT_EQ(attach("vm", 1), Status::ok);
+  const std::uint64_t since = a().lock.since();
+  ASSERT_EQ(attach("vm", 2), Status::ok);
+  EXPECT_GT(a().lock.index, since);
+  EXPECT_EQ(attach("other", 3), Status::locked);
+  EXPECT_EQ(run(LockDisk{a().vid, a().known_as, {0, 0, 1, 0}}), Status::locked);
+  EXPECT_EQ(detach(1, How::orderly), Status::ok);
+  EXPECT_EQ(detach(2, How::lost), Status::ok);
+  ASSERT_EQ(attach("vm", 3), Status::ok);
+  EXPECT_EQ(detach(3, How::unused), Status::ok);
+  ASSERT_EQ(attach("vm", 4), Status::ok);
+  run(Remove{4, 1, false, {}});
+  EXPECT_EQ(a().lock.since(), since);
+  ASSERT_EQ(attach("vm", 1), Status::ok);
+  EXPECT_EQ(detach(1, How::orderly), Status::ok);
+  EXPECT_FALSE(a().lock.held());
+  EXPECT_TRUE(state.holders.empty());
+}
+
+TEST_F(HeldState, IsNotKeptForAClientThatNeverAttached) {
+  const AttachHolder late = attachment("vm", 1);
+  ASSERT_EQ(run(late), Status::ok);
+  EXPECT_EQ(detach(1, How::unused), Status::ok);
+  EXPECT_EQ(run(late), Status::stale) << "a duplicate";
+  EXPECT_FALSE(a().lock.held());
+}
+
+TEST_F(HeldState, HasOneWinnerOfTwoTransfers) {
+  ASSERT_EQ(attach("one", 1), Status::ok);
+  EXPECT_EQ(transfer("two", "one"), Status::ok);
+  EXPECT_EQ(transfer("two", "one"), Status::ok) << "a retry";
+  EXPECT_EQ(transfer("three", "one"), Status::locked);
+  EXPECT_EQ(attach("one", 2), Status::forbidden);
+  ASSERT_EQ(attach("two", 2), Status::ok);
+  ASSERT_EQ(detach(2, How::orderly), Status::ok);
+  EXPECT_EQ(transfer("three", "one"), Status::locked) << "also after the winner has left";
+  EXPECT_EQ(transfer("three", "two"), Status::ok);
+  EXPECT_TRUE(holders().is_fenced("two")) << "although the lock was free";
+  EXPECT_EQ(transfer("one"), Status::ok);
+  EXPECT_EQ(attach("one", 1), Status::ok);
+  EXPECT_TRUE(holders().is_fenced("three"));
+  for (const char* bad : {"", "a b", "a?b"}) EXPECT_EQ(transfer(bad), Status::invalid);
+}
+
+TEST_F(HeldState, NeverDropsAFencedHolder) {
+  for (std::size_t i = 0; i <= max_fenced; ++i) ASSERT_EQ(transfer("vm" + std::to_string(i)), Status::ok);
+  EXPECT_EQ(transfer("next"), Status::no_space);
+  EXPECT_EQ(unlock(), Status::no_space);
+  EXPECT_EQ(run(ReadmitHolder{a().vid, a().known_as, "vm5"}), Status::ok);
+  EXPECT_EQ(unlock(), Status::ok);
+  EXPECT_EQ(attach("vm0", 1), Status::forbidden);
+}
+
+TEST_F(HeldState, KeepsItsHoldersThroughSnapshotsRenamesAndEncoding) {
+  ASSERT_EQ(attach("old", 1), Status::ok);
+  ASSERT_EQ(unlock(), Status::ok);
+  ASSERT_EQ(attach("vm", 1), Status::ok);
+  ASSERT_EQ(attach("vm", 2), Status::ok);
+  const DiskLock lock = a().lock;
+  ASSERT_EQ(run(SnapshotVdi{a().disk(), "s"}), Status::ok);
+  ASSERT_EQ(run(CloneVdi{a().disk(), "clone"}), Status::ok);
+  ASSERT_EQ(run(RenameVdi{a().disk(), "b"}), Status::ok);
+  std::string bytes;
+  state.encode(bytes);
+  const auto read = State::decode(bytes);
+  ASSERT_TRUE(read);
+  const Holders& kept = read->holders_of(*read->find("b"));
+  EXPECT_EQ(read->find("b")->lock, lock);
+  EXPECT_EQ(kept.current, "vm");
+  EXPECT_EQ(kept.connections.size(), 2u);
+  EXPECT_TRUE(kept.is_fenced("old"));
+  EXPECT_FALSE(read->find("clone")->lock.held());
+}
+
+TEST_F(HeldState, RefusesADestructiveCommandThatALockOvertook) {
+  ASSERT_EQ(run(SnapshotVdi{a().disk(), "s"}), Status::ok);
+  ASSERT_EQ(attach("vm", 1), Status::ok);
+  EXPECT_EQ(run(UnlessLocked<DeleteVdi>{{a().disk()}}), Status::locked);
+  EXPECT_EQ(run(UnlessLocked<ShrinkVdi>{{a().disk(), 512}}), Status::locked);
+  EXPECT_EQ(run(UnlessLocked<RollbackVdi>{{a().disk(), state.find("a@s")->disk()}}), Status::locked);
+  ASSERT_EQ(detach(1, How::orderly), Status::ok);
+  EXPECT_EQ(run(UnlessLocked<DeleteVdi>{{a().disk()}}), Status::ok);
+}
+
+TEST_F(HeldState, ReservesALockForTheNextProcessOfItsNode) {
+  reserve(1);
+  EXPECT_EQ(run(LockDisk{a().vid, a().known_as, {2, 1, 7, 0}}), Status::locked);
+  rejoin(1);
+  EXPECT_EQ(run(LockDisk{a().vid, a().known_as, {1, 2, 3, 0}}), Status::ok);
+  EXPECT_EQ(run(LockDisk{a().vid, a().known_as, {1, 2, 4, 0}}), Status::locked);
+}
+
+TEST_F(HeldState, EndsAReservationWhenTheNodeDiesOrStaysAway) {
+  reserve(1);
+  rejoin(1);
+  run(Remove{1, 2, false, {}});
+  EXPECT_FALSE(a().lock.held());
+  reserve(2);
+  ASSERT_EQ(run(Expel{2, 1}), Status::ok);
+  EXPECT_FALSE(a().lock.held());
+}
+
+TEST_F(HeldState, HasNoHoldersBelowTheirLevel) {
+  state.level = holders_level - 1;
+  EXPECT_EQ(attach("vm", 1), Status::not_supported);
+  EXPECT_EQ(transfer("vm"), Status::not_supported);
+}
+
+}  // namespace holders_test
+}  // namespace sd::cluster
