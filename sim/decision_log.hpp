@@ -54,6 +54,7 @@ enum class Site : std::uint8_t {
   evil,
   loops,
   replay,
+  holders,
   count
 };
 

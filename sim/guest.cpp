@@ -126,6 +126,7 @@ void Guest::drop(const char* why) {
   for (const Op& op : open_) {
     model_->unknown(op.id);
     leave(op);
+    if (vm_.standing != Vm::Standing::no_holder) lose_as_holder(op);
     if (op.asked != no_ask) answers_[op.asked] = Answer::unknown;
     if (op.scripted) script_.push_back({op.kind, op.first, op.count});
     ++errors_;
@@ -146,11 +147,13 @@ void Guest::leave(const Op& op) {
 
 void Guest::far_end_told(StreamId stream) {
   told_ = stream;
+  gateway_knows([&](const Vm::Lost& lost) { return lost.stream == stream; });
   for (Left& left : left_)
     if (left.stream == stream && left.owner_index == 0) left.owner_index = world_.checkers->owner_index(export_name_);
 }
 
 void Guest::node_died(MachineId node) {
+  gateway_knows([&](const Vm::Lost& lost) { return lost.gateway == node; });
   for (Left& left : left_)
     if (left.gateway == node && left.owner_index == 0) left.owner_index = world_.checkers->owner_index(export_name_);
 }
@@ -186,6 +189,7 @@ void Guest::change_gateway(MachineId to) {
 void Guest::on_timer() {
   if (world_.now < wake_at_) return;
   wake_at_ = never;
+  if (vm_.standing == Vm::Standing::off) return;
   if (stream_ == 0) {
     if (world_.now >= retry_at_)
       connect();
@@ -249,6 +253,8 @@ void Guest::issue(Task task, bool scripted) {
         task.kind,  task.first,
         task.count, scripted,
         world_.now, task.asked};
+  op.after_fence = vm_.standing == Vm::Standing::fenced;
+  if (op.after_fence) model_->fence(op.id);
   const std::uint64_t offset = task.first * sector_size;
   const std::uint32_t length = task.count * sector_size;
   switch (task.kind) {
@@ -287,7 +293,10 @@ void Guest::work() {
   if (stream_ == 0 || !client_->ready()) return;
   const Workload& load = world_.config.workload;
   while (client_->can_submit() && open_.size() < load.depth) {
-    if (!script_.empty()) {
+    if (!vm_.resends.empty()) {
+      issue(vm_.resends.front(), false);
+      vm_.resends.pop_front();
+    } else if (!script_.empty()) {
       if (world_.now < retry_at_ || open_.size() >= script_depth_) break;
       Task task = script_.back();
       script_.pop_back();
@@ -359,6 +368,7 @@ void Guest::complete(nbd::Completion& completion) {
       model_->unknown(op.id);  // says nothing of what is there
     else
       model_->end(op.id, completion.data.bytes());
+    succeeded_as_holder(op);
     if (op.asked != no_ask) extents_ = completion.extents;
     if (op.asked != no_ask) answers_[op.asked] = Answer::ok;
     return;
@@ -368,10 +378,13 @@ void Guest::complete(nbd::Completion& completion) {
   ++errors_;
   model_->unknown(op.id);
   if (op.asked != no_ask) answers_[op.asked] = Answer::error;
-  if ((op.asked == no_ask || judges_asks_) && !lied_to)  // scenarios judge for themselves
+  const bool refused = vm_.standing >= Vm::Standing::doomed && completion.status == Status::read_only;
+  if ((op.asked == no_ask || judges_asks_) && !lied_to && !refused)  // scenarios judge for themselves
     if (const auto why = judge_guest_error(world_.config, op.kind, completion.status, world_.now - op.began);
         !why.empty())
       world_.fail(Violation::Class::safety, name_ + ": " + why);
+  if (vm_.standing == Vm::Standing::holds || vm_.standing == Vm::Standing::doomed)
+    vm_.lost.push_back({op.id, export_name_, gateway_, stream_, 0});
   if (op.scripted && !world_.config.break_plan) {
     script_.push_back({op.kind, op.first, op.count});
     retry_at_ = world_.now + retry_pause;
@@ -387,6 +400,8 @@ void Guest::take(nbd::ClientEffects& effects) {
   const bool ready = effects.ready.has_value();
   if (ready && !model_->has_been(effects.ready->size / sector_size))
     world_.fail(Violation::Class::safety, name_ + " is shown a disk of another size");
+  if (ready && vm_.standing == Vm::Standing::fenced && vm_.fenced_at < stream_)
+    world_.fail(Violation::Class::safety, name_ + " was replaced, and has attached " + export_name_ + " again");
   effects.clear();
   if (ended) return drop(reason.c_str());
   work();

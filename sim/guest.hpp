@@ -3,6 +3,7 @@
 // Everything it does and sees is told to the VDI's model.
 #pragma once
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,7 +30,9 @@ class Guest final : public Host {
   void begin_read_back();
   void begin_flush();    // likewise one flush
   void begin_rewrite();  // likewise writes to all of the regions
-  bool idle() const { return open_.empty() && script_.empty() && asks_.empty() && (!working_ || issued_ >= quota_); }
+  bool idle() const {
+    return open_.empty() && script_.empty() && asks_.empty() && vm_.resends.empty() && (!working_ || issued_ >= quota_);
+  }
   void change_gateway();  // drops the connection, whatever is in flight
   void change_gateway(MachineId to);
   void take_nothing(bool on);  // of what is sent to it, while on
@@ -39,6 +42,13 @@ class Guest final : public Host {
   void node_died(MachineId node);
   void served(const std::string& disk, std::uint64_t owner_index);
   bool script_done() const;  // what it was told to do once more has been answered
+
+  // --- As a virtual machine with a named holder (guest_holder.cpp)
+  void run_as(const std::string& holder);  // switches it off, and starts it under that name
+  void switch_off();
+  void doom();  // its lock is about to be taken: requests may be refused
+  // The next holder has had its first reply: no request of an earlier one may take effect from now on.
+  void fence_replaced();
 
   // --- For scripts: this guest does nothing by itself
   // Speaks with this node only, of the disk of that name, whatever happens.
@@ -88,6 +98,7 @@ class Guest final : public Host {
     bool scripted = false;
     Time began = 0;
     std::size_t asked = no_ask;
+    bool after_fence = false;
   };
   struct Task {
     OpClass kind{};
@@ -103,6 +114,22 @@ class Guest final : public Host {
     // What the gateway can know of the disk's owner when it learns that the guest is gone; 0: it has not learnt it yet.
     std::uint64_t owner_index = 0;
   };
+  struct Vm {
+    enum class Standing : std::uint8_t { no_holder, off, holds, doomed, fenced };
+    // Without a successful reply. It cannot take effect once a connection has been served that was opened after its
+    // gateway had learned that its own was closed.
+    struct Lost {
+      OpId op = 0;
+      std::string export_name;
+      MachineId gateway = 0;
+      StreamId stream = 0;
+      StreamId fenced_by = 0;  // the first such connection; 0: the gateway has not learned it yet
+    };
+    Standing standing = Standing::no_holder;
+    StreamId fenced_at = 0;  // its last connection when it was fenced
+    std::deque<Task> resends;
+    std::vector<Lost> lost;
+  };
   static constexpr std::size_t no_ask = SIZE_MAX;
   static constexpr std::uint32_t read_back_piece = 256, least_piece = 8;  // sectors
 
@@ -117,6 +144,9 @@ class Guest final : public Host {
   void complete(nbd::Completion& completion);
   void wake(Time at);
   void leave(const Op& op);
+  void lose_as_holder(const Op& op);
+  void succeeded_as_holder(const Op& op);
+  void gateway_knows(const std::function<bool(const Vm::Lost&)>& of);
 
   World& world_;
   MachineId id_;
@@ -141,6 +171,7 @@ class Guest final : public Host {
   std::uint32_t issued_ = 0;
   std::vector<Op> open_;
   std::vector<Left> left_;
+  Vm vm_;
   StreamId told_ = 0;         // the last of its streams of whose end the other side knows
   bool fences_ = false;       // its disk is one of the run's own, and the plan is kept
   std::vector<Task> script_;  // from the back ...

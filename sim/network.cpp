@@ -203,9 +203,10 @@ void Network::pump(std::uint32_t id, unsigned side, bool everything) {
 void Network::schedule_delivery(std::uint32_t id, unsigned to) {
   Connection& c = *connections_[id];
   Direction& d = c.from[1 - to];
-  if (d.delivering || d.receiver_full || !c.end[to].attached || !c.end[to].established) return;
+  const bool hangs_up = c.service == Service::nbd && to == 1 && d.fin;  // noticed without reading
+  if (d.delivering || (d.receiver_full && !hangs_up) || !c.end[to].attached || !c.end[to].established) return;
   Time at = 0;
-  if (d.first < d.chunks.size())
+  if (d.first < d.chunks.size() && !d.receiver_full)
     at = d.chunks[d.first].arrives;
   else if (d.fin)
     at = d.fin_arrives;
@@ -247,12 +248,16 @@ void Network::deliver(std::uint32_t id, unsigned to) {
     schedule(EventKind::net_deliver, machines_[machine].paused_until, id, to);
     return;
   }
+  if (c.service == Service::nbd && to == 1 && d.fin && d.fin_arrives <= now_) {
+    tell_hang_up(c);
+    if (!c.used || c.serial != serial || !c.end[to].attached) return;
+  }
   while (d.first < d.chunks.size() && d.chunks[d.first].arrives <= now_) {
     Host* host = machines_[machine].host;
     const std::span<std::byte> buffer = host->receive_buffer(stream);
     if (buffer.empty()) {
       d.receiver_full = true;
-      return;
+      return schedule_delivery(id, to);
     }
     Slice& bytes = d.chunks[d.first].bytes;
     std::size_t n = std::min(buffer.size(), bytes.size());
@@ -300,6 +305,18 @@ void Network::deliver(std::uint32_t id, unsigned to) {
     return;
   }
   schedule_delivery(id, to);
+}
+
+void Network::tell_hang_up(Connection& c) {
+  Direction& d = c.from[0];
+  std::vector<std::byte> rest;
+  for (; d.first < d.chunks.size(); ++d.first)
+    rest.insert(rest.end(), d.chunks[d.first].bytes.bytes().begin(), d.chunks[d.first].bytes.bytes().end());
+  d.chunks.clear();
+  d.first = 0;
+  const End far = c.end[0];
+  machines_[c.end[1].machine].host->hung_up(c.end[1].stream, std::move(rest));
+  if (Host* other = machines_[far.machine].host; other && far.stream != 0) other->far_end_told(far.stream);
 }
 
 void Network::tell_closed(MachineId machine, StreamId stream, const End& far, bool over) {

@@ -47,6 +47,8 @@ class Host {
   virtual void drained(StreamId stream) = 0;
   virtual void closed(StreamId stream) = 0;                          // by the other side or an error
   virtual void closed_in_order(StreamId stream) { closed(stream); }  // by the system of a process that is over
+  // Of an NBD client whose end of stream has arrived: the bytes that were not received yet. `closed` follows.
+  virtual void hung_up(StreamId, std::vector<std::byte>) {}
   // For the simulator alone: the process at the other end of this stream has been told that it is over.
   virtual void far_end_told(StreamId) {}
 };
@@ -181,6 +183,7 @@ class Network {
   Time latency(MachineId from, MachineId to);
   void pump(std::uint32_t id, unsigned side, bool everything);
   void deliver(std::uint32_t id, unsigned to);
+  void tell_hang_up(Connection& c);
   void schedule_delivery(std::uint32_t id, unsigned to);
   void acknowledge(std::uint32_t id, unsigned from, std::size_t bytes);
   void on_syn(std::uint32_t id);

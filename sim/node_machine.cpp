@@ -292,6 +292,11 @@ OutQueue* NodeMachine::output(StreamId stream) {
 
 void NodeMachine::drained(StreamId stream) { after_call(9, node_->on_drained(local(now()), stream, effects_)); }
 
+void NodeMachine::hung_up(StreamId stream, std::vector<std::byte> rest) {
+  node_->on_hung_up(local(now()), stream, std::move(rest), effects_);
+  after_step(10);
+}
+
 void NodeMachine::closed(StreamId stream, bool in_order) {
   const auto at = secured_.find(stream);
   const bool unknown = at != secured_.end() && at->second.dialled;

@@ -81,6 +81,7 @@ class NodeMachine final : public Host {
   OutQueue* output(StreamId stream) override;
   void drained(StreamId stream) override;
   void closed(StreamId stream) override { closed(stream, false); }
+  void hung_up(StreamId stream, std::vector<std::byte> rest) override;
   void closed_in_order(StreamId stream) override { closed(stream, true); }
 
  private:

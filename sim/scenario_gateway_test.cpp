@@ -166,7 +166,7 @@ TEST(Gateways, TwoThatWriteOneDiskDoNotUndoEachOther) {
 
 // Node 0 owns the disk; nodes 3 and 4 store nothing.
 struct Forwarding : Scenario {
-  Forwarding() : Scenario({.nodes = 5, .copies = 3, .gateways = 2, .lease = seconds(3)}) {
+  explicit Forwarding(Time lease = seconds(3)) : Scenario({.nodes = 5, .copies = 3, .gateways = 2, .lease = lease}) {
     for (const std::uint32_t node : {0u, 3u, 4u}) EXPECT_EQ(write(node, 0, 8), Answer::ok);
   }
   // Members forget whose the writes so far were; then they are asked anew.
@@ -225,7 +225,7 @@ TEST(ForwardedWrite, ThatWasLostWithAConnectionAndOvertakenDoesNotFail) {
 }
 
 TEST(ForwardedWrite, ThatAnEarlierProcessCarriedOutIsKnownThoughMembersForgetIt) {
-  Forwarding s;
+  Forwarding s(seconds(15));  // outlasts the pause: a gateway that is removed drops its requests
   s.one_way({0}, {3});
   const auto unanswered = s.ask(OpClass::write, 3, 0, 8);
   s.run(milliseconds(20));
@@ -235,6 +235,7 @@ TEST(ForwardedWrite, ThatAnEarlierProcessCarriedOutIsKnownThoughMembersForgetIt)
   s.restart(0);
   s.bury(4);
   s.heal_network();
+  EXPECT_EQ(s.answer(unanswered), Answer::pending);
   EXPECT_EQ(s.wait(unanswered), Answer::ok);
   EXPECT_EQ(s.settle(), "");
 }

@@ -69,7 +69,8 @@ TEST(Partition, AMemberThatWasCutOffDoesNotAnswerFromItsOldCopy) {
     s.partition({away}, {other, (away + 2) % 3});
     ASSERT_TRUE(s.write_all(other, 4));
     s.heal_network();
-    EXPECT_EQ(s.read(away, 0, 8), Answer::ok);
+    const Answer first = s.read(away, 0, 8);  // a node that was removed closes the connections that it had
+    EXPECT_EQ(first == Answer::unknown ? s.read(away, 0, 8) : first, Answer::ok);
     EXPECT_EQ(s.settle(), "");
   }
 }

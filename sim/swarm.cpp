@@ -448,6 +448,7 @@ void each_number(Config& config, F field) {
   field("disks", config.disks);
   field("cache_file", config.cache_file);
   field("baselines", config.baselines);
+  field("holders", config.holders);
   field("latency_min", config.network.path.latency_min);
   field("latency_max", config.network.path.latency_max);
   field("ns_per_kilobyte", config.network.path.ns_per_kilobyte);

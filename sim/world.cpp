@@ -8,6 +8,7 @@
 #include "sim/evil.hpp"
 #include "sim/faults.hpp"
 #include "sim/guest.hpp"
+#include "sim/ha_manager.hpp"
 #include "sim/node_machine.hpp"
 #include "sim/operator.hpp"
 #include "sim/snapshots.hpp"
@@ -154,6 +155,7 @@ World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remem
     op = std::make_unique<Operator>(*this, operators, network.add_machine());
   }
   if (config.snapshots) snapshots = std::make_unique<Snapshots>(*this, network.add_machine());
+  if (config.holders) ha = std::make_unique<HaManager>(*this);
   if (config.upgrade != Config::Upgrade::none) upgrade = std::make_unique<Upgrade>(*this);
   if (config.faults & bit(FaultClass::evil)) evil = std::make_unique<Evil>(*this);
   faults = std::make_unique<Faults>(*this);
@@ -254,6 +256,7 @@ std::string World::troubles() const {
   for (const auto& guest : guests) text += "; " + guest->waiting_for();
   if (op) text += "; " + op->waiting_for();
   if (snapshots) text += "; " + snapshots->waiting_for();
+  if (ha) text += "; " + ha->waiting_for();
   return text;
 }
 
@@ -283,10 +286,12 @@ void World::on_phase() {
   for (const auto& guest : guests) all_idle = all_idle && guest->idle();
   if (op) op->poll();
   if (snapshots) snapshots->poll();
+  if (ha) ha->poll();
   if (upgrade && phase_ != Phase::setup) upgrade->poll();
   if (evil && phase_ == Phase::chaos) evil->poll();
   if (op && phase_ == Phase::drain) all_idle = all_idle && op->idle();
   if (snapshots && phase_ == Phase::drain) all_idle = all_idle && snapshots->idle();
+  if (ha && phase_ == Phase::drain) all_idle = all_idle && ha->idle();
   // Without a majority, or with the index gone, silence and errors are all that is left.
   if (now >= phase_limit_ && phase_ == Phase::read_back && config.break_plan) return enter(Phase::over, 0);
   if (now >= phase_limit_ && phase_ == Phase::drain && loses_only_copies(config)) return enter(Phase::over, 0);
@@ -304,7 +309,10 @@ void World::on_phase() {
       nodes[0]->order(cluster::SetGrace{config.grace_ms});
       nodes[0]->order(cluster::SetThrottle{{8u << 20, 64u << 20}});
       if (config.checks) admin->keep_checking();
-      for (auto& guest : guests) guest->start();
+      if (ha)
+        ha->begin();
+      else
+        for (auto& guest : guests) guest->start();
       if (op) op->begin();
       if (snapshots) snapshots->begin();
       faults->begin(now + config.chaos);
@@ -324,6 +332,7 @@ void World::on_phase() {
       for (auto& guest : guests) guest->stop_new_work();
       if (op) op->finish();
       if (snapshots) snapshots->finish();
+      if (ha) ha->finish();
       enter(Phase::drain, drain_limit(config));
       break;
     case Phase::drain:

@@ -26,6 +26,7 @@ class Guest;
 class Admin;
 class Operator;
 class Snapshots;
+class HaManager;
 class Upgrade;
 class Evil;
 class Faults;
@@ -120,6 +121,7 @@ class World {
   std::unique_ptr<Admin> admin;
   std::unique_ptr<Operator> op;          // in some runs
   std::unique_ptr<Snapshots> snapshots;  // likewise
+  std::unique_ptr<HaManager> ha;         // likewise
   std::unique_ptr<Upgrade> upgrade;      // likewise
   std::unique_ptr<Evil> evil;            // if one node lies
   std::unique_ptr<Faults> faults;
