@@ -54,10 +54,10 @@ boot_guest() {
 type_line() { echo "$1" >"$work/keys"; }
 saw() { wait_until "${2:-60}" "the guest to say '$1'" grep -q -- "$1" "$work/console"; }
 
-# guest_disk NODE DISK: `options` of a machine that has this disk, served by that node. QEMU connects again when the node comes back.
+# guest_disk NODE DISK [HOLDER]: `options` of a machine that has this disk, served by that node. QEMU connects again when the node comes back.
 guest_disk() {
   options+=(-device "virtio-blk-pci,drive=$2" -blockdev "driver=nbd,node-name=$2,server.type=inet,server.host=$SD_BIND,\
-server.port=$(node_nbd_port "$1"),export=$2,reconnect-delay=120")
+server.port=$(node_nbd_port "$1"),export=$2${3:+?exclusive=$3},reconnect-delay=120")
 }
 
 # For the script in the guest. begin DIRECTORY...: from then on files are written to each, until end, and each is read back from the disk and

@@ -168,10 +168,11 @@ real_programs() {
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
   if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
-  for name in recovery ec vdi dog md failover members http security flood upgrade full start monitor sheepfs ec-decode; do
+  for name in recovery ec vdi dog fencing md failover members http security flood upgrade full start monitor sheepfs ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
+  (( ! long )) || step 'test-vm' scripts/test-vm.sh
   # Only that it runs: its figures mean nothing beside other tests.
   step 'bench' scripts/bench.sh --servers sheep1 --against build/release/bin --rows randread-1,seqwrite-8,fill-8 \
     --rounds 1 --seconds 1 --size 32 --sheep-args --poll-us=0
