@@ -38,6 +38,8 @@ class Driver {
         act(blocked);
         if (blocked) continue;
       }
+      if (!foreseen_ && session_.in_transmission() && random_.below(4) == 0)
+        foreseen_ = session_.disconnects_within(input);
       if (input.empty()) break;
       const auto again = session_.receive_buffer();
       if (again.empty()) continue;
@@ -50,6 +52,8 @@ class Driver {
     }
     while (!requests_.empty()) answer();
     SD_ASSERT(session_.in_flight() == 0, "every request can be answered");
+    SD_ASSERT(!foreseen_ || !session_.closed() || shut_down_ || *foreseen_ == session_.client_disconnected(),
+              "looking ahead finds the disconnect that parsing finds");
   }
 
  private:
@@ -80,7 +84,10 @@ class Driver {
       session_.on_sent(1 + random_.below(session_.output().size()), effects_);
     } else {
       SD_ASSERT(!must || session_.closed(), "a session that does not receive waits for something");
-      if (random_.below(1000) == 0) session_.shutdown(effects_);
+      if (random_.below(1000) == 0) {
+        shut_down_ = true;
+        session_.shutdown(effects_);
+      }
     }
     check();
   }
@@ -146,6 +153,8 @@ class Driver {
   std::vector<Request> requests_;
   bool awaiting_list_ = false;
   bool secured_ = false;
+  bool shut_down_ = false;
+  std::optional<bool> foreseen_;
   bool awaiting_export_ = false;
 };
 
