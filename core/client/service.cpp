@@ -9,6 +9,7 @@
 #include "core/client/named_disks.hpp"
 #include "core/client/permission.hpp"
 #include "core/client/requests.hpp"
+#include "core/cluster/sources.hpp"
 #include "core/volume/check.hpp"
 #include "core/volume/object_map.hpp"
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/cluster/some_members.hpp"
+#include "core/cluster/sources.hpp"
 
 namespace sd::cluster {
 namespace snapshots_test {

@@ -127,14 +127,4 @@ Level State::possible_level() const {
   return std::max(lowest, level);
 }
 
-void correct_sources(const State& state, Vid vid, std::uint64_t first, std::span<Vid> sources) {
-  const Vdi* disk = state.find(vid);
-  if (disk && disk->successor != 0) std::ranges::fill(sources, vid);
-  for (const Vdi* each = disk; each && each->parent != 0; each = state.find(each->parent)) {
-    const std::uint64_t index = each->inherited / limits::object_size;
-    if (each->inherited % limits::object_size == 0 || each->inherited >= disk->size) continue;
-    if (index >= first && index - first < sources.size() && sources[index - first] != 0) sources[index - first] = vid;
-  }
-}
-
 }  // namespace sd::cluster

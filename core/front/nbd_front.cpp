@@ -5,6 +5,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/sources.hpp"
 #include "core/volume/object_map.hpp"
 
 namespace sd::front {
@@ -588,7 +589,7 @@ void NbdFront::ask_sources(Connection& connection, std::uint64_t id, std::uint64
   io.offset = offset / limits::object_size * limits::object_size;
   io.length = std::min(objects_of(offset, length), disk.objects() - offset / limits::object_size);
   ++connection.submitted;
-  host_.submit({this, connection.stream, id, io.kind, offset, length}, std::move(io));
+  host_.submit({this, connection.stream, id, io.kind, offset, length, disk.vid}, std::move(io));
 }
 
 void NbdFront::on_sources(Connection& connection, const Ticket& ticket, const IoDone& done, nbd::Effects& nfx) {
@@ -603,9 +604,13 @@ void NbdFront::on_sources(Connection& connection, const Ticket& ticket, const Io
     connection.session.reply(ticket.id, done.status == Status::ok ? Status::not_found : done.status, nfx);
     return;
   }
-  std::vector<Vid> sources = ObjectMap::decode_owners(done.payload), before;
   const bool of_disk = now.empty();
-  cluster::correct_sources(state, of_disk ? disk->vid : snapshot->vid, first, sources);
+  const cluster::Vdi& asked = of_disk ? *disk : *snapshot;
+  // A snapshot or a conversion replaced the entry while the request was in flight: the reply may be of either one.
+  if (asked.vid != ticket.part && first < asked.objects())
+    return ask_sources(connection, ticket.id, ticket.offset, ticket.length, asked);
+  std::vector<Vid> sources = ObjectMap::decode_owners(done.payload), before;
+  cluster::correct_sources(state, asked.vid, first, sources);
   if (of_disk) {
     now = std::move(sources);
     if (comparison.with_snapshot && first < snapshot->objects())
@@ -617,7 +622,10 @@ void NbdFront::on_sources(Connection& connection, const Ticket& ticket, const Io
   now.resize(objects_of(ticket.offset, ticket.length));
   before.resize(now.size());
   const auto data = extents(ticket, [&](std::uint64_t i) { return now[i] != 0 ? 0 : nothing_there; });
-  const auto changes = extents(ticket, [&](std::uint64_t i) { return now[i] != before[i] ? nbd::state_changed : 0; });
+  const std::uint64_t compared_size = snapshot ? std::min(snapshot->size, disk->size) : 0;
+  const auto changes = extents(ticket, [&](std::uint64_t i) {
+    return cluster::same_view({now[i], disk->size}, {before[i], compared_size}, first + i) ? 0 : nbd::state_changed;
+  });
   const auto depth_of = depths_of(state, *disk, now);
   const auto depths = extents(ticket, [&](std::uint64_t i) { return depth_of.at(now[i]); });
   connection.comparisons.erase(ticket.id);

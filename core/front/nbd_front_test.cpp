@@ -179,6 +179,32 @@ TEST_F(NbdFrontTest, AClientMayAskWhatHasChangedSinceASnapshot) {
   EXPECT_EQ(heard().substr(0, 8), chunk(nbd::Chunk::error, true, 8, "").substr(0, 8));
 }
 
+TEST_F(NbdFrontTest, AnObjectHasChangedIfTheSnapshotEndsInsideIt) {
+  using namespace nbd::test;
+  host_.apply(cluster::SnapshotVdi{host_.state().find("a")->disk(), "large"});
+  host_.apply(cluster::ShrinkVdi{host_.state().find("a")->disk(), 5u << 20});
+  host_.apply(cluster::SnapshotVdi{host_.state().find("a")->disk(), "small"});
+  host_.apply(cluster::RollbackVdi{host_.state().find("a")->disk(), host_.state().find("a@large")->disk()});
+  const Vid owner = host_.state().find("a@large")->vid;
+  front_.open(1, fx_);
+  say(std::string(client_flags_bytes) + option(nbd::Option::structured_reply));
+  say(option(nbd::Option::set_meta_context, context_data("a", {"sheepdog:changed-since:small"})));
+  say(option(nbd::Option::go, go_data("a")));
+  heard();
+  say(command(nbd::Command::block_status, 7, 0, 8u << 20));
+  host_.apply(cluster::SnapshotVdi{host_.state().find("a")->disk(), "meanwhile"});
+  answer(0, sources({owner, owner}));
+  ASSERT_EQ(host_.requests.size(), 2u);
+  EXPECT_EQ(host_.requests[1].second.vid, host_.state().find("a")->vid) << "the new entry is asked";
+  answer(1, sources({owner, owner}));
+  ASSERT_EQ(host_.requests.size(), 3u);
+  answer(2, sources({owner, owner}));
+  std::string changes;
+  BigEndianWriter out(changes);
+  for (const std::uint32_t word : {nbd::changes_context_id, 4u << 20, 0u, 4u << 20, 1u}) out.u32(word);
+  EXPECT_EQ(heard(), chunk(nbd::Chunk::block_status, true, 7, changes));
+}
+
 TEST_F(NbdFrontTest, DepthsCountAncestors) {
   using namespace nbd::test;
   for (const char* tag : {"1", "2"}) host_.apply(cluster::SnapshotVdi{host_.state().find("a")->disk(), tag});
