@@ -28,7 +28,7 @@ namespace fs = std::filesystem;
 using Hash = Content::Hash;
 
 constexpr std::string_view archive_magic = "sheepdog archive 1 ";
-constexpr std::size_t most_bytes = 256u << 20;
+constexpr std::size_t max_line_file_bytes = 256;  // the file "archive", and those in saves/
 constexpr std::uint32_t skippable = 0x184D2A50;
 constexpr std::size_t head_bytes = 8 + sizeof(Hash);  // of a skippable frame with a hash
 
@@ -56,11 +56,12 @@ std::optional<Hash> hash_from(std::string_view text) {
 }
 std::string name_of(const Hash& hash) { return http::to_hex({hash.data(), hash.size()}); }
 
-std::string read_file(const fs::path& path) {
-  const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+// A longer file is cut off after `max_bytes` + 1, which no caller accepts.
+std::string read_file(const fs::path& path, std::size_t max_bytes = max_line_file_bytes) {
+  const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));  // a FIFO must not block
   struct stat about{};
   if (file.fd < 0 || ::fstat(file.fd, &about) != 0) throw refused(path);
-  std::string bytes(static_cast<std::size_t>(about.st_size), '\0');
+  std::string bytes(std::min(static_cast<std::size_t>(about.st_size), max_bytes + 1), '\0');
   bytes.resize(read_fully(file.fd, bytes.data(), bytes.size()));
   return bytes;
 }
@@ -210,14 +211,16 @@ std::optional<Content> Archive::find(const Hash& hash) const {
   return std::nullopt;
 }
 
-std::string Archive::get(const Content& content) const { return load(content.hash, true); }
+std::string Archive::get(const Content& content, std::size_t max_bytes) const {
+  return load(content.hash, max_bytes, true);
+}
 
-std::string Archive::load(const Hash& hash, bool may_have_base) const {
+std::string Archive::load(const Hash& hash, std::size_t max_bytes, bool may_have_base) const {
   std::error_code error;
   fs::path path = place(hash);
   if (!fs::exists(path, error)) path = path_ / "new" / name_of(hash);
   if (!fs::exists(path, error)) throw damaged(hash, "is missing");
-  const std::string file = read_file(path);
+  const std::string file = read_file(path, head_bytes + ZSTD_compressBound(max_bytes));
   std::string_view frame = file;
   std::optional<Hash> base;
   if (Reader(frame).u32() == skippable && frame.size() >= head_bytes) {
@@ -225,18 +228,18 @@ std::string Archive::load(const Hash& hash, bool may_have_base) const {
     frame.remove_prefix(head_bytes);
   }
   const auto size = ZSTD_getFrameContentSize(frame.data(), frame.size());
-  if (size > most_bytes || (base && !may_have_base)) throw damaged(hash, "makes no sense");  // errors are large numbers
+  if (size > max_bytes || (base && !may_have_base)) throw damaged(hash, "makes no sense");  // errors are large numbers
   std::string bytes(size, '\0');
   const std::size_t got = ZSTD_decompress(bytes.data(), bytes.size(), frame.data(), frame.size());
   if (ZSTD_isError(got) != 0) throw damaged(hash, fmt::format("cannot be read: {}", ZSTD_getErrorName(got)));
-  if (base) bytes = exclusive_or(std::move(bytes), load(*base, false));
+  if (base) bytes = exclusive_or(std::move(bytes), load(*base, max_bytes, false));
   if (got != size || hash_of(bytes) != hash) throw damaged(hash, "is not what was put there");
   return bytes;
 }
 
 std::string Archive::compressed(std::string_view bytes, const Hash& base) const {
   std::string changes;
-  if (base != Hash{}) bytes = changes = exclusive_or(std::string(bytes), load(base, false));
+  if (base != Hash{}) bytes = changes = exclusive_or(std::string(bytes), load(base, max_content_bytes, false));
   const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(), ZSTD_freeCCtx);
   ZSTD_CCtx_setParameter(context.get(), ZSTD_c_compressionLevel, level_);
   ZSTD_CCtx_setParameter(context.get(), ZSTD_c_checksumFlag, 1);
@@ -248,7 +251,7 @@ std::string Archive::compressed(std::string_view bytes, const Hash& base) const 
 }
 
 Content Archive::put(std::string_view bytes, const Content& like) {
-  if (bytes.size() > most_bytes)
+  if (bytes.size() > max_content_bytes)
     throw CommandError(exit_code::failed, "so many VDIs do not fit into one save; name some of them");
   Content content{hash_of(bytes), {}};
   if (const auto found = find(content.hash)) return *found;

@@ -20,7 +20,8 @@
 #include <string_view>
 #include <vector>
 
-#include "apps/dog/transfer.hpp"
+#include "apps/dog/file_io.hpp"
+#include "core/base/limits.hpp"
 
 namespace sd::dog {
 
@@ -51,9 +52,10 @@ class Archive {
   bool has(const std::string& save) const;
   Content description(const std::string& save) const;
 
-  // The same bytes that were put there.
-  std::string get(const Content& content) const;
-  // At most 256 MB. `like`: contents that may differ little. Several threads may call it at the same time.
+  static constexpr std::size_t max_content_bytes = 256u << 20;
+  // The same bytes that were put there. More than `max_bytes` counts as damage.
+  std::string get(const Content& content, std::size_t max_bytes = limits::object_size) const;
+  // At most max_content_bytes. `like`: contents that may differ little. Several threads may call it at the same time.
   Content put(std::string_view bytes, const Content& like = {});
   std::uint64_t added() const { return added_; }  // bytes that this object has put on the disk
   // All that was put stays, and `save` is described by `description`.
@@ -66,7 +68,7 @@ class Archive {
  private:
   void make(const std::filesystem::path& head) const;
   std::filesystem::path place(const Content::Hash& hash) const;
-  std::string load(const Content::Hash& hash, bool may_have_base) const;
+  std::string load(const Content::Hash& hash, std::size_t max_bytes, bool may_have_base) const;
   std::optional<Content> find(const Content::Hash& hash) const;
   std::string compressed(std::string_view bytes, const Content::Hash& base) const;
   void lock(const std::filesystem::path& path, int how);

@@ -12,11 +12,12 @@
 #include <thread>
 
 #include "apps/dog/archive_tasks.hpp"
+#include "apps/dog/changes.hpp"
 #include "apps/dog/interruption.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/transfer.hpp"
-#include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
+#include "core/cluster/sources.hpp"
 
 namespace sd::dog {
 
@@ -66,14 +67,20 @@ class Cuts {
   std::vector<std::string> disks_;
 };
 
+// A disk in an earlier save.
+struct EarlierDisk {
+  SavedDisk saved;
+  bool exact_sources = false;  // see Save
+};
+
 // What is to be saved, and from where it is read.
 struct Subject {
   SavedDisk saved;
-  std::string snapshot;               // to read
-  std::uint64_t taken = 0;            // log index
-  const SavedDisk* before = nullptr;  // the disk in an earlier save
-  const Subject* base = nullptr;      // one that is saved before and shares data with it
-  bool gone = false;                  // somebody has deleted it meanwhile
+  std::string snapshot;                 // to read
+  client::VdiEntry entry;               // of that snapshot
+  const EarlierDisk* before = nullptr;  // the disk in an earlier save
+  const Subject* base = nullptr;        // one that is saved before and shares data with it
+  bool gone = false;                    // somebody has deleted it meanwhile
 };
 
 class Saving {
@@ -87,11 +94,14 @@ class Saving {
  private:
   struct Found {
     SavedObject object;
+    Vid vid = 0;  // of the source
     bool known = false;
     Content like;  // what the object was before
   };
   std::vector<Found> objects_now(const std::string& snapshot, std::uint64_t size, std::uint64_t page);
-  static void recognise(std::vector<Found>& found, const Page& page);
+  void confirm_sources(std::vector<Found>& found);
+  static void recognise(std::vector<Found>& found, std::uint64_t size, const Page& page, std::uint64_t page_disk_size);
+  Page page_before(const Subject& subject, std::uint64_t number) const;
   std::uint64_t count_new(const Subject& subject);
   void read_new(const Subject& subject, std::vector<Found>& found, Progress& progress);
   void save(Subject& subject, Progress& progress);
@@ -106,30 +116,48 @@ class Saving {
 std::vector<Saving::Found> Saving::objects_now(const std::string& snapshot, std::uint64_t size, std::uint64_t page) {
   stop_if_interrupted();
   const std::uint64_t first = page * SavedDisk::page_objects;
-  const std::uint64_t objects = (size + object_size - 1) / object_size;
+  const std::vector<Vid> sources = read_sources(client_, {snapshot, size}, first);
   std::vector<Found> found;
-  if (first >= objects) return found;
-  const auto count = static_cast<std::uint32_t>(std::min(SavedDisk::page_objects, objects - first));
-  const std::string bytes = client_.bytes(client_.call_until_done(client::VdiSources{snapshot, first, count}));
-  Reader reader(bytes);
-  for (std::uint32_t i = 0; i < count; ++i)
-    if (const Vid vid = reader.u32(); vid != 0) {
+  for (std::size_t i = 0; i < sources.size(); ++i)
+    if (const Vid vid = sources[i]; vid != 0) {
       const auto source = frozen_.find(vid);
-      found.push_back({{first + i, source == frozen_.end() ? 0 : source->second, {}}, false, {}});
+      found.push_back({{first + i, source == frozen_.end() ? 0 : source->second, {}}, vid, false, {}});
     }
-  if (!reader.complete())
-    throw CommandError(exit_code::system, "the sheep sent a map of another size than was asked for");
   return found;
 }
 
-void Saving::recognise(std::vector<Found>& found, const Page& page) {
+// Vids are reused, and a snapshot gets another one when its redundancy changes. A source counts only if its vid still
+// names the entry that it named when the save began.
+void Saving::confirm_sources(std::vector<Found>& found) {
+  std::map<Vid, std::uint64_t> frozen_now;
+  for (const Found& each : found) frozen_now.emplace(each.vid, 0);
+  for (auto next = frozen_now.begin(); next != frozen_now.end();) {
+    const auto page = client_.report_until_done<client::VdiTreePage>(client::VdiTree{next->first});
+    for (const auto& node : page.nodes)
+      if (const auto wanted = frozen_now.find(node.vid); wanted != frozen_now.end()) wanted->second = node.order;
+    next = page.next_vid <= next->first ? frozen_now.end() : frozen_now.lower_bound(page.next_vid);
+  }
+  for (Found& each : found)
+    if (frozen_now.at(each.vid) != each.object.source) each.object.source = 0;
+}
+
+Page Saving::page_before(const Subject& subject, std::uint64_t number) const {
+  Page page = read_page(archive_, subject.before->saved, number);
+  if (!subject.before->exact_sources)
+    for (SavedObject& object : page) object.source = 0;
+  return page;
+}
+
+// Takes over the contents that `page` has of the same objects. The sizes are those of the two disks.
+void Saving::recognise(std::vector<Found>& found, std::uint64_t size, const Page& page, std::uint64_t page_disk_size) {
   auto at = page.begin();
   for (Found& each : found) {
     while (at != page.end() && at->index < each.object.index) ++at;
     if (at == page.end()) return;
     if (at->index != each.object.index || each.known) continue;
     each.like = at->content;
-    if (at->source != each.object.source || at->source == 0) continue;
+    if (at->source == 0 || !cluster::same_view({each.object.source, size}, {at->source, page_disk_size}, at->index))
+      continue;
     each.object.content = at->content;
     each.known = true;
   }
@@ -140,12 +168,12 @@ std::uint64_t Saving::count_new(const Subject& subject) {
   for (std::uint64_t number = 0; number < subject.saved.page_count(); ++number) {
     auto found = objects_now(subject.snapshot, subject.saved.size, number);
     if (found.empty()) continue;
-    if (subject.before) recognise(found, read_page(archive_, *subject.before, number));
+    if (subject.before) recognise(found, subject.saved.size, page_before(subject, number), subject.before->saved.size);
     if (subject.base) {
       Page page;
       for (const Found& each : objects_now(subject.base->snapshot, subject.base->saved.size, number))
         page.push_back(each.object);
-      recognise(found, page);
+      recognise(found, subject.saved.size, page, subject.base->saved.size);
     }
     count += static_cast<std::uint64_t>(std::ranges::count(found, false, &Found::known));
   }
@@ -186,11 +214,14 @@ void Saving::save(Subject& subject, Progress& progress) {
     auto found = objects_now(subject.snapshot, disk.size, number);
     if (found.empty()) continue;
     Content like;
-    for (const SavedDisk* other : {subject.before, subject.base ? &subject.base->saved : nullptr}) {
-      if (!other) continue;
-      recognise(found, read_page(archive_, *other, number));
-      if (const auto same = other->pages.find(number); same != other->pages.end()) like = same->second;
-    }
+    const auto reuse = [&](const SavedDisk& other, const Page& objects) {
+      recognise(found, disk.size, objects, other.size);
+      if (const auto same = other.pages.find(number); same != other.pages.end()) like = same->second;
+    };
+    confirm_sources(found);
+    if (subject.before) reuse(subject.before->saved, page_before(subject, number));
+    if (subject.base && !subject.base->gone)
+      reuse(subject.base->saved, read_page(archive_, subject.base->saved, number));
     read_new(subject, found, progress);
     Page page;
     for (const Found& each : found) {
@@ -199,6 +230,11 @@ void Saving::save(Subject& subject, Progress& progress) {
     }
     disk.pages.emplace(number, write_page(archive_, page, like));
   }
+  // Reads go by name. If the tag has passed to another snapshot, they have returned a mix of the two.
+  if (disk.tag().empty())
+    expect_still_there(client_, subject.entry);
+  else
+    subject.gone = !is_still_there(client_, subject.entry);
 }
 
 void Saving::run(std::vector<Subject>& subjects, Cuts& cuts) {
@@ -221,20 +257,20 @@ void Saving::run(std::vector<Subject>& subjects, Cuts& cuts) {
 }
 
 // What the latest saves have of this cluster's disks.
-std::map<std::string, SavedDisk> saved_before(const Archive& archive, const std::string& cluster) {
+std::map<std::string, EarlierDisk> saved_before(const Archive& archive, const std::string& cluster) {
   constexpr std::size_t enough = 10;
-  std::map<std::string, SavedDisk> disks;
+  std::map<std::string, EarlierDisk> disks;
   for (const std::string& name : archive.saves() | std::views::reverse | std::views::take(enough)) {
     Save save = read_save(archive, name);
     if (save.cluster != cluster) continue;
-    for (SavedDisk& disk : save.disks) disks.emplace(disk.name, std::move(disk));
+    for (const SavedDisk& disk : save.disks) disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources});
   }
   return disks;
 }
 
 // In the order in which they were frozen; each one knows an earlier one with which it shares data.
 void relate(std::vector<Subject>& subjects, const std::vector<client::VdiTreeNode>& tree) {
-  std::ranges::sort(subjects, {}, &Subject::taken);
+  std::ranges::sort(subjects, {}, [](const Subject& subject) { return subject.entry.taken; });
   std::map<Vid, const client::VdiTreeNode*> by_vid;
   std::map<std::string_view, Vid> vids;
   for (const auto& node : tree) {
@@ -264,7 +300,7 @@ bool describe(Client& client, Subject& subject) try {
     stop_if_interrupted();
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
-  subject.taken = entry.taken;
+  subject.entry = entry;
   subject.saved.size = entry.size;
   if (!subject.saved.tag().empty()) return true;
   subject.saved.attributes = attributes_of(client, subject.saved.name);

@@ -9,20 +9,22 @@
 #include <cstring>
 #include <vector>
 
+#include "apps/dog/backup_header.hpp"
 #include "apps/dog/client.hpp"
-#include "apps/dog/transfer.hpp"
+#include "apps/dog/file_io.hpp"
 #include "core/base/codec.hpp"
+#include "core/base/crc32c.hpp"
 #include "core/base/limits.hpp"
 
 namespace sd::dog {
 
 namespace {
-constexpr std::string_view backup_magic = "sheepdog backup 1\n";
+constexpr std::string_view backup_magic = "sheepdog backup 2\n", version_1_magic = "sheepdog backup 1\n";
 constexpr std::string_view no_backup = "it is no backup that dog has made";
 constexpr std::size_t record_bytes = 13;
-constexpr std::size_t longest_about = 64u << 10;
+constexpr int max_window_log = 27;                // 128 MiB: the most memory that a frame may demand
 constexpr std::uint64_t frame_bytes = 16u << 20;  // twice the window of the highest level
-enum Kind : std::uint8_t { end = 0, data_follow = 1, zeros_only = 2 };
+enum RecordKind : std::uint8_t { end = 0, data_follow = 1, zeros_only = 2, checkpoint = 3 };
 
 CommandError damaged(std::string_view why) {
   return {exit_code::failed, fmt::format("the backup cannot be used: {}", why)};
@@ -38,7 +40,7 @@ struct BackupWriter::Zstd {
 };
 
 BackupWriter::BackupWriter(int fd, int level, std::string_view about, const BackupPlace& from)
-    : fd_(fd), zstd_(std::make_unique<Zstd>()), records_(from.records), written_(from.bytes) {
+    : fd_(fd), zstd_(std::make_unique<Zstd>()), records_(from.records), written_(from.bytes), crc_(from.crc) {
   ZSTD_CCtx_setParameter(zstd_->context, ZSTD_c_compressionLevel, level);
   ZSTD_CCtx_setParameter(zstd_->context, ZSTD_c_checksumFlag, 1);
   if (from.bytes > 0) return;
@@ -51,6 +53,7 @@ BackupWriter::~BackupWriter() = default;
 
 void BackupWriter::put(std::string_view bytes, bool last) {
   in_frame_ = last ? 0 : in_frame_ + bytes.size();
+  crc_ = crc32c(bytes.data(), bytes.size(), crc_);
   ZSTD_inBuffer in{bytes.data(), bytes.size(), 0};
   for (std::size_t left = 1; in.pos < in.size || (last && left > 0);) {
     ZSTD_outBuffer out{zstd_->out.data(), zstd_->out.size(), 0};
@@ -68,7 +71,7 @@ void BackupWriter::record(std::uint64_t offset, std::uint32_t length, std::uint8
   writer.u32(length);
   writer.u8(kind);
   put(bytes);
-  ++records_;
+  if (kind != checkpoint) ++records_;
 }
 
 void BackupWriter::data(std::uint64_t offset, std::string_view data) {
@@ -81,13 +84,18 @@ void BackupWriter::zeros(std::uint64_t offset, std::uint64_t length) {
     record(offset, static_cast<std::uint32_t>(step(offset, end)), zeros_only);
 }
 
-void BackupWriter::end_of_object() {
-  if (in_frame_ >= frame_bytes) put({}, true);
+void BackupWriter::end_of_object(const ContentDigest& running) {
+  if (in_frame_ < frame_bytes) return;
+  record(0, 0, checkpoint);
+  put(running.bytes(), true);
 }
 
-void BackupWriter::finish() {
-  record(records_, 0, Kind::end);
-  put({}, true);
+void BackupWriter::finish(const ContentDigest& contents) {
+  record(records_, 0, RecordKind::end);
+  put(contents.bytes());
+  std::string crc;
+  Writer(crc).u32(crc_);
+  put(crc, true);
 }
 
 // --- Reading
@@ -100,7 +108,11 @@ struct BackupReader::Zstd {
 };
 
 BackupReader::BackupReader(int fd) : fd_(fd), zstd_(std::make_unique<Zstd>()) {
-  if (take(backup_magic.size()) != backup_magic) throw damaged(no_backup);
+  ZSTD_DCtx_setParameter(zstd_->context, ZSTD_d_windowLogMax, max_window_log);
+  const std::string magic = take(backup_magic.size());
+  has_digest_ = magic == backup_magic;
+  if (!has_digest_ && magic != version_1_magic)
+    throw damaged(magic.starts_with("sheepdog backup ") ? "a newer version of dog wrote it" : no_backup);
   about_ = line();
 }
 
@@ -131,6 +143,7 @@ std::string BackupReader::take(std::size_t bytes) {
   while (ready_.size() - used_ < bytes) fill();
   std::string taken = ready_.substr(used_, bytes);
   used_ += bytes;
+  crc_ = crc32c(taken.data(), taken.size(), crc_);
   return taken;
 }
 
@@ -138,33 +151,49 @@ std::string BackupReader::line() {
   std::string text;
   for (std::string c = take(1); c != "\n"; c = take(1)) {
     text += c;
-    if (text.size() > longest_about) throw damaged("its head is too long");
+    if (text.size() > max_backup_header_bytes) throw damaged("its head is too long");
   }
   return text;
 }
 
+void BackupReader::read_end(std::uint64_t records) {
+  if (has_digest_) {
+    digest_ = ContentDigest::from_bytes(take(ContentDigest::size));
+    const std::uint32_t expected = crc_;
+    if (Reader(take(sizeof expected)).u32() != expected) throw damaged("its checksum is wrong");
+  }
+  while (!over_ && used_ == ready_.size()) fill();  // the frame's checksum comes last
+  if (records != records_ || used_ != ready_.size()) throw damaged("records are missing");
+}
+
 std::optional<BackupRecord> BackupReader::next() {
   constexpr std::uint64_t object = limits::object_size;
-  for (; used_ == ready_.size(); fill())
-    if (over_) verified_ = {consumed_, records_, (end_ + object - 1) / object * object};
-  const std::string head = take(record_bytes);
-  Reader reader(head);
-  BackupRecord record;
-  record.offset = reader.u64();
-  record.length = reader.u32();
-  const std::uint8_t kind = reader.u8();
-  if (kind == Kind::end) {
-    while (!over_ && used_ == ready_.size()) fill();  // the checksum comes last
-    if (record.offset != records_ || used_ != ready_.size()) throw damaged("records are missing");
-    return std::nullopt;
+  // A backup that was compressed again has frames that end anywhere. Only the writer's own are places to resume.
+  for (bool resumable = !has_digest_ || records_ == 0;; resumable = true) {
+    for (; used_ == ready_.size(); fill())
+      if (over_ && resumable) verified_ = {consumed_, records_, (end_ + object - 1) / object * object, crc_, digest_};
+    const std::string head = take(record_bytes);
+    Reader reader(head);
+    BackupRecord record;
+    record.offset = reader.u64();
+    record.length = reader.u32();
+    const std::uint8_t kind = reader.u8();
+    if (kind == RecordKind::end) {
+      read_end(record.offset);
+      return std::nullopt;
+    }
+    if (kind == checkpoint && has_digest_ && !resumable) {
+      digest_ = ContentDigest::from_bytes(take(ContentDigest::size));
+      continue;
+    }
+    const bool ordered = record.offset >= end_ && record.offset <= limits::max_vdi_size;
+    if (kind > zeros_only || record.length == 0 || record.offset % object + record.length > object || !ordered)
+      throw damaged("a record makes no sense");
+    if (kind == data_follow) record.data = take(record.length);
+    end_ = record.offset + record.length;
+    ++records_;
+    return record;
   }
-  const bool ordered = record.offset >= end_ && record.offset <= limits::max_vdi_size;
-  if (kind > zeros_only || record.length == 0 || record.length > limits::object_size || !ordered)
-    throw damaged("a record makes no sense");
-  if (kind == data_follow) record.data = take(record.length);
-  end_ = record.offset + record.length;
-  ++records_;
-  return record;
 }
 
 void BackupReader::expect_end() {

@@ -15,10 +15,13 @@
 #include <random>
 #include <sstream>
 
+#include "apps/dog/backup_header.hpp"
 #include "apps/dog/backup_stream.hpp"
+#include "apps/dog/changes.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/interruption.hpp"
 #include "apps/dog/progress.hpp"
+#include "apps/dog/snapshot_digests.hpp"
 #include "apps/dog/transfer.hpp"
 #include "core/base/crc32c.hpp"
 #include "core/client/printable_text.hpp"
@@ -34,7 +37,7 @@ struct BackupArguments {
   int level = 1;
   unsigned copies = 0;
   std::string policy;
-  bool check = false, resume = false;
+  bool check = false, resume = false, read_all = false;
 };
 
 // Standard input or output, or a file that is closed in the end.
@@ -73,53 +76,57 @@ void say(const Options& options, bool aside, const json& answer, const std::stri
 
 // --- Saving
 
-// What a snapshot is called, and by what it is known from every other, also of other clusters.
-struct SnapshotMark {
-  std::string tag, id;
-};
 json as_json(const SnapshotMark& mark) { return {{"tag", mark.tag}, {"id", mark.id}}; }
 
 SnapshotMark mark_of(Client& client, const client::VdiEntry& snapshot) {
-  return {snapshot.name.substr(snapshot.name.find('@') + 1),
-          fmt::format("{}-{}", id_text(cluster_report(client).uuid), snapshot.taken)};
+  return {snapshot.name.substr(snapshot.name.find('@') + 1), snapshot_id(client, snapshot)};
 }
 
-std::uint64_t save_changes(BackupWriter& writer, const DiskReader::Piece& piece) {
+// Writes the records for one object. Returns their bytes of data.
+std::uint64_t save_object(BackupWriter& writer, const ChangeReader::Object& object, bool only_changes) {
+  if (!only_changes) {
+    if (is_zero(object.now)) return 0;
+    writer.data(object.offset, object.now);
+    return object.now.size();
+  }
   std::uint64_t bytes = 0;
-  for (const Change& change : changes_of(piece.data, piece.before, limits::block_size)) {
+  for (const Change& change : changes_of(object.now, object.before, limits::block_size)) {
     if (change.zeros) {
-      writer.zeros(piece.offset + change.begin, change.length);
+      writer.zeros(object.offset + change.begin, change.length);
       continue;
     }
-    writer.data(piece.offset + change.begin, std::string_view(piece.data).substr(change.begin, change.length));
+    writer.data(object.offset + change.begin, std::string_view(object.now).substr(change.begin, change.length));
     bytes += change.length;
   }
   return bytes;
 }
 
-// Returns how many bytes of data that are.
-std::uint64_t save(BackupWriter& writer, const DiskReader::Piece& piece, bool only_changes) {
-  if (piece.same || (!only_changes && is_zero(piece.data))) return 0;
-  if (piece.data.empty()) {
-    writer.zeros(piece.offset, piece.length);
-    return 0;
+struct Saved {
+  std::uint64_t bytes = 0;   // of data, in this run
+  ContentDigest difference;  // between the two sides; of a full backup that is the content digest
+};
+
+Saved save_from(const Options& options, BackupWriter& writer, const Side& now, const Side& since,
+                const BackupPlace& from) {
+  ChangeReader reader(options, now, since, "Saving", from.offset / limits::object_size);
+  Saved saved{0, from.digest};
+  while (const auto object = reader.next()) {
+    saved.bytes += save_object(writer, *object, !since.name.empty());
+    saved.difference ^= object->difference;
+    writer.end_of_object(saved.difference);
   }
-  if (only_changes) return save_changes(writer, piece);
-  writer.data(piece.offset, piece.data);
-  return piece.length;
+  return saved;
 }
 
-std::uint64_t save_from(const Options& options, BackupWriter& writer, const client::VdiEntry& vdi, std::uint64_t begin,
-                        const Baseline& since) {
-  Progress progress("Saving", vdi.size - begin);
-  DiskReader reader(options, vdi.name, begin, vdi.size, since);
-  std::uint64_t bytes = 0;
-  while (const auto piece = reader.next()) {
-    bytes += save(writer, *piece, !since.disk.empty());
-    writer.end_of_object();
-    progress.add(piece->length);
-  }
-  return bytes;
+// The content digest for an incremental backup. It is derived from that of the base, if the VDI remembers it.
+ContentDigest digest_after_changes(const Options& options, Client& client, const client::VdiEntry& vdi,
+                                   const client::VdiEntry& base, const ContentDigest& difference, bool read_all) {
+  if (const auto known = read_all ? std::nullopt : remembered_digest(client, base)) return *known ^ difference;
+  const ContentDigest digest = read_digest(options, {vdi.name, vdi.size});
+  if (read_all && (read_digest(options, {base.name, base.size}) ^ difference) != digest)
+    throw CommandError(exit_code::failed,
+                       fmt::format("the changes found since '{}' are incomplete; make a full backup", base.name));
+  return digest;
 }
 
 void cut_to(const File& file, const std::string& path, std::uint64_t bytes) {
@@ -135,7 +142,7 @@ std::optional<BackupPlace> cut_back(const File& file, const std::string& path, c
     throw CommandError(exit_code::usage, fmt::format("--resume needs a regular file, and {} is none", path));
   if (status.st_size == 0) return BackupPlace{};
   BackupReader reader(file.fd());
-  if (reader.about() != about)
+  if (!same_subject(parse_backup_header(reader.about()), parse_backup_header(about)))
     throw CommandError(exit_code::exists, fmt::format("{} is a backup of something else; name another file", path));
   try {
     while (reader.next()) {
@@ -144,8 +151,9 @@ std::optional<BackupPlace> cut_back(const File& file, const std::string& path, c
   } catch (const CommandError& error) {
     if (error.code != exit_code::failed) throw;  // a file that cannot be read need not be damaged
   }
-  cut_to(file, path, reader.verified().bytes);
-  return reader.verified();
+  const BackupPlace good = reader.has_digest() ? reader.verified() : BackupPlace{};  // version 1 starts over
+  cut_to(file, path, good.bytes);
+  return good;
 }
 
 void backup(const Options& options, Client& client, const BackupArguments& arguments) {
@@ -153,7 +161,7 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
   const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
   json about = {{"name", disk}, {"size", vdi.size}, {"copies", vdi.copies}, {"policy", vdi.policy}};
   if (vdi.snapshot) about["snapshot"] = as_json(mark_of(client, vdi));
-  Baseline since;
+  Side since;
   std::vector<client::VdiEntry> sources{vdi};
   if (!arguments.since.empty()) {
     if (!vdi.snapshot)
@@ -165,7 +173,7 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
     since = {before.name, before.size};
     sources.push_back(before);
   }
-  const bool only_changes = !since.disk.empty();
+  const bool only_changes = !since.name.empty();
   if (arguments.resume && (!vdi.snapshot || arguments.file == "-"))
     throw CommandError(exit_code::usage, "--resume needs a snapshot and a file: dog vdi backup NAME@TAG FILE --resume");
   const File file(arguments.file, O_CREAT | (arguments.resume ? O_RDWR : O_WRONLY | O_EXCL));
@@ -173,17 +181,22 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
     throw CommandError(exit_code::in_use, fmt::format("another dog writes {}; wait until it ends", arguments.file));
   const auto from = arguments.resume ? cut_back(file, arguments.file, about.dump()) : BackupPlace{};
   const Interruptible interruptible;
-  std::uint64_t bytes = 0, written = 0;
+  Saved saved;
+  std::optional<ContentDigest> digest;
+  std::uint64_t written = 0;
   try {
     if (from) {
       BackupWriter writer(file.fd(), arguments.level, about.dump(), *from);
-      bytes = save_from(options, writer, vdi, std::min(from->offset, vdi.size), since);
+      saved = save_from(options, writer, {vdi.name, vdi.size}, since, *from);
+      digest = only_changes
+                   ? digest_after_changes(options, client, vdi, sources.back(), saved.difference, arguments.read_all)
+                   : saved.difference;
       // Without its end record nobody takes a mix for a backup. Nor may --resume go on from one.
       if (arguments.resume &&
           !std::ranges::all_of(sources, [&](const auto& each) { return is_still_there(client, each); }))
         cut_to(file, arguments.file, from->bytes);
       for (const auto& each : sources) expect_still_there(client, each);
-      writer.finish();
+      writer.finish(*digest);
       written = writer.written() - from->bytes;
     }
     if (arguments.file != "-" && ::fsync(file.fd()) != 0)
@@ -194,61 +207,27 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
     if (arguments.file != "-") ::unlink(arguments.file.c_str());
     throw;
   }
+  if (digest && only_changes) remember_digest(client, sources.back(), *digest ^ saved.difference);
+  if (digest && vdi.snapshot) remember_digest(client, vdi, *digest);
   say(options, arguments.file == "-",
       {{"name", vdi.name},
-       {"since", only_changes ? json(since.disk) : json()},
+       {"since", only_changes ? json(since.name) : json()},
        {"size", vdi.size},
-       {"data", bytes},
-       {"compressed", written}},
+       {"data", saved.bytes},
+       {"compressed", written},
+       {"digest", digest ? json(digest->hex()) : json()}},
       fmt::format("Saved {} '{}': {} of data in {}.",
                   !from || from->records > 0 ? "the rest of"
                   : only_changes             ? "what has changed until"
                                              : "VDI",
-                  client::printable(vdi.name), client::format_size(bytes), client::format_size(written)));
+                  client::printable(vdi.name), client::format_size(saved.bytes), client::format_size(written)));
 }
 
 // --- Restoring
 
-struct About {
-  std::string name;
-  std::uint64_t size = 0;
-  std::uint8_t copies = 0, policy = 0;
-  std::optional<SnapshotMark> snapshot;  // that it is of
-  std::optional<SnapshotMark> since;     // it holds only what has changed since then
-};
-About read_about(const std::string& line) {
-  const json about = json::parse(line, nullptr, false);
-  const auto senseless = [] {
-    return CommandError(exit_code::failed, "the backup cannot be used: it does not say what it is of");
-  };
-  const auto number = [&](const char* key, std::uint64_t most) {
-    if (!about.is_object() || !about.contains(key) || !about[key].is_number_unsigned() ||
-        about[key].get<std::uint64_t>() > most)
-      throw senseless();
-    return about[key].get<std::uint64_t>();
-  };
-  const auto text = [&](const json& in, const char* key) {
-    if (!in.is_object() || !in.contains(key) || !in[key].is_string()) throw senseless();
-    return in[key].get<std::string>();
-  };
-  const auto mark = [&](const char* key) -> std::optional<SnapshotMark> {
-    if (!about.contains(key)) return std::nullopt;
-    return SnapshotMark{text(about[key], "tag"), text(about[key], "id")};
-  };
-  About result;
-  result.size = number("size", limits::max_vdi_size);
-  result.copies = static_cast<std::uint8_t>(number("copies", limits::max_copies));
-  result.policy = static_cast<std::uint8_t>(number("policy", 255));
-  result.name = text(about, "name");
-  result.snapshot = mark("snapshot");
-  result.since = mark("since");
-  if (result.since && !result.snapshot) throw senseless();
-  return result;
-}
-
 // Reads all of it, and hands each record on.
 template <typename F>
-std::uint64_t read_records(BackupReader& reader, const About& about, const char* what, F&& use) {
+std::uint64_t read_records(BackupReader& reader, const BackupHeader& about, const char* what, F&& use) {
   Progress progress(what, about.size);
   std::uint64_t bytes = 0, at = 0;
   while (auto record = reader.next()) {
@@ -261,6 +240,23 @@ std::uint64_t read_records(BackupReader& reader, const About& about, const char*
   }
   reader.expect_end();
   return bytes;
+}
+
+void expect_digest(const BackupReader& reader, const ContentDigest& found) {
+  if (found != reader.digest())
+    throw CommandError(exit_code::failed,
+                       fmt::format("the data do not match the content digest of the backup ({} instead of {})",
+                                   found.hex(), reader.digest().hex()));
+}
+
+// Reads a restored VDI back and compares it with the digest of the backup. If the digest of `base` is remembered, only
+// the objects that may differ from `base` are read.
+void verify_restored(const Options& options, Client& client, const BackupReader& reader, const Side& restored,
+                     const std::optional<client::VdiEntry>& base = {}) {
+  if (!reader.has_digest()) return;
+  const auto known = base ? remembered_digest(client, *base) : std::nullopt;
+  expect_digest(reader, known ? *known ^ read_digest(options, restored, {base->name, base->size})
+                              : read_digest(options, restored));
 }
 
 // A tag may be given anew, so it does not say what a snapshot holds. A restored disk remembers which of its snapshots
@@ -283,7 +279,7 @@ std::optional<client::VdiEntry> look_for(Client& client, const std::string& name
   return page.vdis.empty() ? std::nullopt : std::optional(page.vdis.front());
 }
 
-void keep_as_snapshot(Client& client, const std::string& name, const SnapshotMark& mark) {
+void keep_as_snapshot(Client& client, const std::string& name, const SnapshotMark& mark, const BackupReader& reader) {
   std::set<std::string> there;  // the TAKEN of the disk's snapshots
   for (const auto& vdi : all_vdis(client))
     if (vdi.name.starts_with(name + "@")) there.insert(std::to_string(vdi.taken));
@@ -300,9 +296,11 @@ void keep_as_snapshot(Client& client, const std::string& name, const SnapshotMar
     client.call(client::VdiDelete{snapshot.name, true});  // its tag would be in the way of the next attempt
     throw;
   }
+  if (reader.has_digest()) remember_digest(client, snapshot, reader.digest());
 }
 
-std::uint64_t write_records(const Options& options, BackupReader& reader, const About& about, const std::string& name) {
+std::uint64_t write_records(const Options& options, BackupReader& reader, const BackupHeader& about,
+                            const std::string& name) {
   DiskWriter writer(options, name);
   const std::uint64_t bytes = read_records(reader, about, "Restoring", [&](BackupRecord&& record) {
     if (!record.data.empty())
@@ -314,7 +312,7 @@ std::uint64_t write_records(const Options& options, BackupReader& reader, const 
   return bytes;
 }
 
-client::VdiEntry create_for(Client& client, const About& about, const std::string& name,
+client::VdiEntry create_for(Client& client, const BackupHeader& about, const std::string& name,
                             const BackupArguments& arguments) {
   RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   if (wish.copies == 0 && wish.policy == 0) wish = {about.policy == 0 ? about.copies : std::uint8_t{0}, about.policy};
@@ -322,13 +320,14 @@ client::VdiEntry create_for(Client& client, const About& about, const std::strin
   return find_changed(client, name, "the VDI was created");
 }
 
-std::uint64_t restore_whole(const Options& options, Client& client, BackupReader& reader, const About& about,
+std::uint64_t restore_whole(const Options& options, Client& client, BackupReader& reader, const BackupHeader& about,
                             const std::string& name, const BackupArguments& arguments) {
   const auto vdi = create_for(client, about, name, arguments);
   try {
     const std::uint64_t bytes = write_records(options, reader, about, name);
+    verify_restored(options, client, reader, {name, about.size});
     expect_still_there(client, vdi);
-    if (about.snapshot) keep_as_snapshot(client, name, *about.snapshot);
+    if (about.snapshot) keep_as_snapshot(client, name, *about.snapshot, reader);
     return bytes;
   } catch (const CommandError& error) {
     if (is_still_there(client, vdi)) client.call(client::VdiDelete{name, true});
@@ -342,9 +341,9 @@ struct Unfinished {
   std::string disk;
   std::uint64_t offset = 0;  // what lies before it is right and durable
 };
-std::string unfinished_text(const About& about) { return about.snapshot->id + " until "; }
+std::string unfinished_text(const BackupHeader& about) { return about.snapshot->id + " until "; }
 
-Unfinished take_unfinished(Client& client, const About& about, const std::string& name,
+Unfinished take_unfinished(Client& client, const BackupHeader& about, const std::string& name,
                            const BackupArguments& arguments) {
   const std::string front = fmt::format(".restore-{:08x}-", std::random_device()());
   // A name that does not fit behind that is known by its checksum.
@@ -374,15 +373,15 @@ Unfinished take_unfinished(Client& client, const About& about, const std::string
   return taken;
 }
 
-std::uint64_t write_rest(const Options& options, Client& client, BackupReader& reader, const About& about,
+std::uint64_t write_rest(const Options& options, Client& client, BackupReader& reader, const BackupHeader& about,
                          const Unfinished& from) {
   using Clock = std::chrono::steady_clock;
   constexpr auto note_interval = std::chrono::seconds(10);
   DiskWriter writer(options, from.disk);
   // What lies behind may have come from a damaged frame.
   Contents contents(options, from.disk, about.size);
-  for (std::uint64_t at = from.offset; at < about.size; at += step(at, about.size))
-    if (contents.of(at / limits::object_size) == Contents::Kind::data) writer.zeros(at, step(at, about.size));
+  for (std::uint64_t i = from.offset / limits::object_size; (i = contents.next_data(i)) != Contents::none; ++i)
+    writer.zeros(i * limits::object_size, step(i * limits::object_size, about.size));
   writer.finish();
   std::uint64_t bytes = 0, noted = from.offset;
   auto next_note = Clock::now();
@@ -402,26 +401,35 @@ std::uint64_t write_rest(const Options& options, Client& client, BackupReader& r
   return bytes;
 }
 
-std::uint64_t restore_rest(const Options& options, Client& client, BackupReader& reader, const About& about,
+std::uint64_t restore_rest(const Options& options, Client& client, BackupReader& reader, const BackupHeader& about,
                            const std::string& name, const BackupArguments& arguments) {
   if (!about.snapshot)
     throw CommandError(exit_code::usage, "--resume needs the backup of a snapshot; restore this one without");
   const Unfinished unfinished = take_unfinished(client, about, name, arguments);
   std::uint64_t bytes = 0;
+  ContentDigest digest;
   try {
     bytes = write_rest(options, client, reader, about, unfinished);
+    if (reader.has_digest()) digest = read_digest(options, {unfinished.disk, about.size});
   } catch (const CommandError& error) {
     throw CommandError(error.code,
                        fmt::format("{}; what was restored is kept for --resume. To give it up: dog vdi delete {}",
                                    error.what(), unfinished.disk));
   }
+  try {
+    if (reader.has_digest()) expect_digest(reader, digest);
+  } catch (const CommandError& error) {
+    client.call(client::VdiDelete{unfinished.disk, true});  // resuming again would keep the wrong data
+    throw CommandError(error.code, fmt::format("{}; nothing was restored", error.what()));
+  }
   client.call(client::VdiRename{unfinished.disk, name});
-  keep_as_snapshot(client, name, *about.snapshot);
+  keep_as_snapshot(client, name, *about.snapshot, reader);
   return bytes;
 }
 
-// The disk must be what the changes begin with; and is that again if anything goes wrong.
-void expect_base(const Options& options, Client& client, const About& about, const client::VdiEntry& vdi) {
+// The disk must be what the changes begin with; and is that again if anything goes wrong. Returns the base snapshot.
+client::VdiEntry expect_base(const Options& options, Client& client, const BackupHeader& about,
+                             const client::VdiEntry& vdi) {
   const std::string& name = vdi.name;
   const SnapshotMark& since = *about.since;
   const auto snapshot = look_for(client, name + "@" + since.tag);
@@ -431,11 +439,7 @@ void expect_base(const Options& options, Client& client, const About& about, con
         fmt::format("the backup has only what changed since '{}@{}', and VDI '{}' has no snapshot that is "
                     "known to be restored from that; nothing was done",
                     about.name, since.tag, name));
-  Contents contents(options, name, vdi.size, snapshot->name, snapshot->size);
-  bool same = vdi.size == snapshot->size;
-  for (std::uint64_t i = 0; same && i * limits::object_size < vdi.size; ++i)
-    same = contents.of(i) == Contents::Kind::same;
-  if (!same)
+  if (!same_contents(options, {name, vdi.size}, {snapshot->name, snapshot->size}))
     throw CommandError(
         exit_code::failed,
         fmt::format("VDI '{}' was changed since it was restored; nothing was done. To lose these changes: "
@@ -445,18 +449,20 @@ void expect_base(const Options& options, Client& client, const About& about, con
     throw CommandError(exit_code::in_use,
                        fmt::format("VDI '{}' is in use: {}; nothing was done", name, user_text(users.front())));
   if (vdi.lock != 0) throw CommandError(exit_code::in_use, fmt::format("VDI '{}' is locked; nothing was done", name));
+  return *snapshot;
 }
 
-std::uint64_t restore_changes(const Options& options, Client& client, BackupReader& reader, const About& about,
-                              const std::string& name) {
+std::uint64_t restore_changes(const Options& options, Client& client, BackupReader& reader, const BackupHeader& about,
+                              const std::string& name, bool read_all) {
   const auto vdi = find_vdi(client, name);
-  expect_base(options, client, about, vdi);
+  const auto base = expect_base(options, client, about, vdi);
   try {
     if (about.size > vdi.size) client.call(client::VdiResize{name, about.size});
     if (about.size < vdi.size) client.call(client::VdiShrink{name, about.size});
     const std::uint64_t bytes = write_records(options, reader, about, name);
+    verify_restored(options, client, reader, {name, about.size}, read_all ? std::nullopt : std::optional(base));
     expect_still_there(client, vdi);
-    keep_as_snapshot(client, name, *about.snapshot);
+    keep_as_snapshot(client, name, *about.snapshot, reader);
     return bytes;
   } catch (const CommandError& error) {
     if (!is_still_there(client, vdi)) throw;  // another disk is not ours to roll back
@@ -465,19 +471,27 @@ std::uint64_t restore_changes(const Options& options, Client& client, BackupRead
   }
 }
 
+json digest_json(const BackupReader& reader) { return reader.has_digest() ? json(reader.digest().hex()) : json(); }
+
 void restore(const Options& options, Client& client, const BackupArguments& arguments) {
   const File file(arguments.file, O_RDONLY);
   BackupReader reader(file.fd());
-  const About about = read_about(reader.about());
+  const BackupHeader about = parse_backup_header(reader.about());
   if (arguments.check) {
-    const std::uint64_t bytes = read_records(reader, about, "Checking", [](BackupRecord&&) {});
+    const bool has_all_data = reader.has_digest() && !about.since;
+    ContentDigest digest;
+    const std::uint64_t bytes = read_records(reader, about, "Checking", [&](BackupRecord&& record) {
+      if (has_all_data) digest ^= ContentDigest::of_object(record.offset, record.data);
+    });
+    if (has_all_data) expect_digest(reader, digest);
     return say(options, false,
                {{"name", about.name},
                 {"snapshot", about.snapshot ? json(about.snapshot->tag) : json()},
                 {"since", about.since ? json(about.since->tag) : json()},
                 {"size", about.size},
                 {"data", bytes},
-                {"good", true}},
+                {"good", true},
+                {"digest", digest_json(reader)}},
                fmt::format("The backup of VDI '{}' ({}{}) is whole: {} of data.", client::printable(about.name),
                            client::format_size(about.size),
                            about.since ? ", changes since " + client::printable(about.since->tag) : "",
@@ -492,10 +506,10 @@ void restore(const Options& options, Client& client, const BackupArguments& argu
     throw CommandError(exit_code::exists,
                        fmt::format("there is a snapshot '{}@{}' already; nothing was done", name, about.snapshot->tag));
   const Interruptible interruptible;
-  const std::uint64_t bytes = about.since        ? restore_changes(options, client, reader, about, name)
+  const std::uint64_t bytes = about.since ? restore_changes(options, client, reader, about, name, arguments.read_all)
                               : arguments.resume ? restore_rest(options, client, reader, about, name, arguments)
                                                  : restore_whole(options, client, reader, about, name, arguments);
-  say(options, false, {{"name", name}, {"size", about.size}, {"data", bytes}},
+  say(options, false, {{"name", name}, {"size", about.size}, {"data", bytes}, {"digest", digest_json(reader)}},
       fmt::format("Restored VDI '{}' ({}): {} of data.", client::printable(name), client::format_size(about.size),
                   client::format_size(bytes)));
 }
@@ -515,6 +529,7 @@ void add_backup_commands(CLI::App& app, const Options& options, Client& client) 
   sub->add_option("-s,--snapshot", arguments->tag, "The same as NAME@TAG")->type_name("TAG");
   sub->add_option("-F,--since", arguments->since, "Only what has changed since this snapshot")->type_name("TAG");
   sub->add_flag("--resume", arguments->resume, "Go on with a file that was begun; keep it if this fails");
+  sub->add_flag("--read-all", arguments->read_all, "With --since: read both snapshots in full to confirm the changes");
   sub->add_option("--level", arguments->level, "Of zstd: 1 is quick, 19 small")
       ->capture_default_str()
       ->check(CLI::Range(1, 19))
@@ -531,6 +546,8 @@ void add_backup_commands(CLI::App& app, const Options& options, Client& client) 
   sub->add_option("name", arguments->name, "Name of the VDI to make; default: that of the backup")->type_name("NAME");
   sub->add_flag("--check", arguments->check, "Change nothing, and say whether the backup is whole");
   sub->add_flag("--resume", arguments->resume, "Of a full backup: keep what is done if this fails; go on with that");
+  sub->add_flag("--read-all", arguments->read_all,
+                "After an incremental backup, verify the whole VDI, not only changes");
   add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as it was");
   sub->callback([&options, &client, arguments] { restore(options, client, *arguments); });
 }

@@ -1,9 +1,7 @@
 // dog vdi read, write, export, import: the bytes of disks, to and from files and programs.
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <spawn.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,14 +15,14 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/image_format.hpp"
 #include "apps/dog/interruption.hpp"
 #include "apps/dog/output_file.hpp"
 #include "apps/dog/progress.hpp"
+#include "apps/dog/qemu_image.hpp"
 #include "apps/dog/transfer.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
-
-extern char** environ;
 
 namespace sd::dog {
 
@@ -160,56 +158,6 @@ void write(const Options& options, Client& client, const DataArguments& argument
 
 // --- Images
 
-// Runs a program to its end. Its standard output, if it is wanted.
-std::string run(const std::vector<std::string>& words, bool wants_output = false) {
-  std::vector<char*> argv;
-  for (const std::string& word : words) argv.push_back(const_cast<char*>(word.c_str()));
-  argv.push_back(nullptr);
-  int ends[2] = {-1, -1};
-  if (wants_output && ::pipe2(ends, O_CLOEXEC) != 0)
-    throw CommandError(exit_code::system, fmt::format("cannot make a pipe: {}", std::strerror(errno)));
-  const FileDescriptor from(ends[0]);
-  posix_spawn_file_actions_t actions;
-  ::posix_spawn_file_actions_init(&actions);
-  if (wants_output) ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-  pid_t child = 0;
-  const int error = ::posix_spawnp(&child, argv.front(), &actions, nullptr, argv.data(), environ);
-  ::posix_spawn_file_actions_destroy(&actions);
-  if (wants_output) ::close(ends[1]);
-  if (error != 0)
-    throw CommandError(exit_code::system,
-                       fmt::format("cannot run {}: {}{}", words.front(), std::strerror(error),
-                                   error == ENOENT ? "; it is part of qemu-utils. Raw images need none" : ""));
-  std::string output;
-  char buffer[4096];
-  while (wants_output) {
-    const std::size_t n = read_fully(from.fd, buffer, sizeof buffer);
-    output.append(buffer, n);
-    if (n < sizeof buffer) break;
-  }
-  int status = 0;
-  while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
-  }
-  if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
-    throw CommandError(exit_code::failed, fmt::format("{} failed; what it said is above", words.front()));
-  return output;
-}
-
-// How qemu-img reaches the disk: by NBD, at a node that serves it.
-std::string nbd_options(const Options& options, Client& client, const std::string& disk) {
-  for (const auto& answer : ask_all_nodes<client::NodeReport>(options, cluster_report(client), client::NodeDetail{})) {
-    if (!answer.report || answer.report->nbd_port == 0 || !answer.report->serving) continue;
-    const auto host = runtime::split_address(answer.node.address, {}).value().host;
-    // A comma ends a value, unless there are two.
-    std::string name;
-    for (const char c : disk) name += c == ',' ? std::string(",,") : std::string(1, c);
-    return fmt::format("driver=raw,file.driver=nbd,file.host={},file.port={},file.reconnect-delay=60,file.export={}",
-                       host, answer.report->nbd_port, name);
-  }
-  throw CommandError(exit_code::failed,
-                     "no node serves NBD, which qemu-img needs; start one with --nbd, or use --format raw");
-}
-
 bool is_raw(const std::string& format) { return format == "raw"; }
 
 void export_image(const Options& options, Client& client, const DataArguments& arguments) {
@@ -226,8 +174,7 @@ void export_image(const Options& options, Client& client, const DataArguments& a
   if (is_raw(format))
     copy_out(options, arguments.name, {0, vdi.size}, file.fd(), arguments.skip_lost);
   else
-    run({"qemu-img", "convert", "--image-opts", "-O", format, nbd_options(options, client, arguments.name),
-         file.path()});
+    copy_vdi_to_image(options, client, arguments.name, {file.path(), format});
   expect_still_there(client, vdi);
   file.commit();
   struct stat made{};
@@ -245,63 +192,62 @@ void export_image(const Options& options, Client& client, const DataArguments& a
                client::format_size(vdi.size), arguments.file, client::format_size(taken));
 }
 
-// As qemu-img calls it, by the first sector of an image.
-std::string format_of(std::string_view head) {
-  using namespace std::string_view_literals;
-  struct Magic {
-    std::size_t at;
-    std::string_view bytes, format;
+// Without --format: refuses whatever is neither raw nor qcow2. Other formats must be named, since a guest can make its
+// raw disk look like any of them.
+std::string detected_format(const std::string& file, std::string_view head, std::string_view tail, bool is_file) {
+  using Kind = ImageFormat::Kind;
+  const auto refuse = [&](const std::string& why) {
+    return CommandError(exit_code::usage, fmt::format("{} {}. To take the bytes as they are: --format raw",
+                                                      file == "-" ? "standard input" : file, why));
   };
-  static constexpr Magic magics[] = {{0, "QFI\xfb\0\0\0\1"sv, "qcow"},
-                                     {0, "QFI\xfb", "qcow2"},
-                                     {0, "QED\0"sv, "qed"},
-                                     {0, "KDMV", "vmdk"},
-                                     {0, "COWD", "vmdk"},
-                                     {0, "# Disk DescriptorFile", "vmdk"},
-                                     {0, "vhdxfile", "vhdx"},
-                                     {0, "conectix", "vpc"},
-                                     {64, "\x7f\x10\xda\xbe", "vdi"}};
-  for (const Magic& magic : magics)
-    if (head.size() > magic.at && head.substr(magic.at).starts_with(magic.bytes)) return std::string(magic.format);
-  return "raw";
+  const auto [kind, name] = detect_format(head, tail);
+  if (kind == Kind::packed) throw refuse(fmt::format("is packed ({}): unpack it and import the image", name));
+  if (kind == Kind::document) throw refuse(fmt::format("is a document ({}), not a disk image", name));
+  if (name != "raw" && !is_file) throw refuse(fmt::format("is not a raw image, and {} needs a file", name));
+  if (name != "raw" && name != "qcow2") throw refuse(fmt::format("looks like a {0} image: say --format {0}", name));
+  if (const auto suffix = non_raw_suffix(file); name == "raw" && !suffix.empty())
+    throw refuse(fmt::format("ends in {}, but has no known header: it may be damaged or incomplete", suffix));
+  return std::string(name);
 }
 
-// Of the formats that qemu-img reads, only qcow2 is taken unasked: a guest can make its raw disk look like any.
-std::string import_format(const DataArguments& arguments, std::string_view head, bool is_file) {
-  const std::string format = arguments.format.empty() ? format_of(head) : arguments.format;
-  if (!is_raw(format) && !is_file)
-    throw CommandError(exit_code::usage,
-                       fmt::format("only a raw image can come from standard input or a pipe: {} needs a file. To take "
-                                   "the bytes as they are: --format raw",
-                                   format));
-  if (arguments.format.empty() && !is_raw(format) && format != "qcow2")
-    throw CommandError(exit_code::usage,
-                       fmt::format("{0} looks like a {1} image: say --format {1}, or --format raw to take the bytes as "
-                                   "they are",
-                                   arguments.file, format));
-  return format;
-}
-
-// Another file that the image gets data from, as `qemu-img info` describes it; empty: none.
-std::string other_file_of(const json& image, const std::string& path) {
-  if (image.contains("backing-filename")) return image.value("backing-filename", "");
-  const json details = image.value(json::json_pointer("/format-specific/data"), json::object());
-  if (details.contains("data-file")) return details.value("data-file", "");
-  for (const json& extent : details.value("extents", json::array()))
-    if (extent.value("filename", path) != path) return extent.value("filename", path);
-  return {};
-}
-
-// How large the disk in the image is. Throws if the image names other files, and may not.
-std::uint64_t examine_image(const DataArguments& arguments, const std::string& path, const std::string& format) {
-  const auto image = json::parse(run({"qemu-img", "info", "--output=json", "-f", format, path}, true), nullptr, false);
-  if (!image.is_object() || !image.contains("virtual-size"))
-    throw CommandError(exit_code::system, "qemu-img does not say how large the image is");
-  if (const std::string other = other_file_of(image, path); !other.empty() && !arguments.allow_backing)
+// Without --format: refuses a raw image of `bytes` that is known to be truncated. A pipe that `ended_early`, short of
+// --size, must also end with a whole sector.
+void expect_whole_raw(std::string_view head, std::uint64_t bytes, bool ended_early) {
+  const std::uint64_t whole_sectors = (bytes + limits::sector_size - 1) / limits::sector_size * limits::sector_size;
+  const std::uint64_t needed = std::max(size_by_layout(head), ended_early ? whole_sectors : 0);
+  if (bytes < needed)
     throw CommandError(exit_code::failed,
-                       fmt::format("{} takes data from another file, {}; if that may be read: --allow-backing",
-                                   arguments.file, other));
-  return image["virtual-size"].get<std::uint64_t>();
+                       fmt::format("the image is incomplete: it ends after {} bytes and needs at least {}. To import "
+                                   "it anyway: --format raw",
+                                   bytes, needed));
+}
+
+// The last sector before `end`.
+std::string tail_of_file(int fd, off_t begin, off_t end) {
+  std::string tail(limits::sector_size, '\0');
+  ::lseek(fd, std::max<off_t>(begin, end - limits::sector_size), SEEK_SET);
+  tail.resize(read_fully(fd, tail.data(), tail.size()));
+  return tail;
+}
+std::string tail_of_vdi(const Options& options, const std::string& name, std::uint64_t end) {
+  std::string tail;
+  DiskReader reader(options, name, end - std::min<std::uint64_t>(end, limits::sector_size), end);
+  while (const auto piece = reader.next()) tail += piece->data.empty() ? std::string(piece->length, '\0') : piece->data;
+  return tail;
+}
+
+// What a file is checked for before the import, a pipe is checked for when its `bytes` have arrived.
+void check_piped_image(const Options& options, const DataArguments& arguments, std::string_view head,
+                       std::uint64_t bytes, std::uint64_t size) {
+  if (arguments.format.empty()) {
+    detected_format(arguments.file, head, tail_of_vdi(options, arguments.name, bytes), false);
+    expect_whole_raw(head, bytes, bytes < size_argument(arguments.length, "size"));
+  }
+  if (size - bytes >= limits::sector_size)
+    fmt::print(stderr,
+               "warning: the input ended after {} of {} bytes; the rest of the VDI is zeros. If the image is larger, "
+               "the import is incomplete\n",
+               bytes, size);
 }
 
 // `holds`: the bytes of the image, if they are known beforehand.
@@ -327,18 +273,28 @@ void import_image(const Options& options, Client& client, const DataArguments& a
   const bool seekable = S_ISREG(about.st_mode) || S_ISBLK(about.st_mode);
   if (!seekable) import_size(arguments, std::nullopt);  // complains before anything is waited for
   const off_t begin = ::lseek(file.fd, 0, SEEK_CUR);
-  std::string head(limits::sector_size, '\0');
+  std::string head(image_head_bytes, '\0');
   head.resize(read_fully(file.fd, head.data(), head.size()));
-  const std::string format = import_format(arguments, head, seekable && !from_stdin);
+  if (head.empty())
+    throw CommandError(exit_code::usage, fmt::format("{} is empty", from_stdin ? "standard input" : arguments.file));
+  const off_t end = seekable ? ::lseek(file.fd, 0, SEEK_END) : 0;
+  const bool is_file = seekable && !from_stdin;
+  const std::string format =
+      !arguments.format.empty()
+          ? arguments.format
+          : detected_format(arguments.file, head, seekable ? tail_of_file(file.fd, begin, end) : "", is_file);
+  if (!is_raw(format) && !is_file)
+    throw CommandError(exit_code::usage,
+                       fmt::format("only a raw image can come from standard input or a pipe: {} needs a file", format));
+  const QemuImage image{std::filesystem::absolute(arguments.file), format};
   std::optional<std::uint64_t> holds;
-  if (seekable) {
-    holds = static_cast<std::uint64_t>(::lseek(file.fd, 0, SEEK_END) - begin);
+  if (!is_raw(format)) {
+    holds = examine_image(image, arguments.allow_backing);
+  } else if (seekable) {
+    holds = static_cast<std::uint64_t>(end - begin);
+    if (arguments.format.empty()) expect_whole_raw(head, *holds, false);
     ::lseek(file.fd, begin, SEEK_SET);
-    head.clear();
   }
-  // qemu-img takes what stands before a colon for a protocol, unless the path is absolute.
-  const std::string path = std::filesystem::absolute(arguments.file);
-  if (!is_raw(format)) holds = examine_image(arguments, path, format);
   const std::uint64_t size = import_size(arguments, holds);
 
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
@@ -346,12 +302,20 @@ void import_image(const Options& options, Client& client, const DataArguments& a
   client.call(client::VdiCreate{arguments.name, size, wish.copies, wish.policy});
   const auto vdi = find_changed(client, arguments.name, "the VDI was created");
   try {
-    if (!is_raw(format))
-      run({"qemu-img", "convert", "-n", "--target-image-opts", "-f", format, path,
-           nbd_options(options, client, arguments.name)});
-    else if (copy_in(options, client, vdi, {0, size}, file.fd, size, head) == size && has_more(file.fd))
-      throw CommandError(exit_code::full,
-                         fmt::format("the image holds more than {}; nothing was imported", client::format_size(size)));
+    if (is_raw(format)) {
+      const std::string unwritten = seekable ? "" : head;
+      const std::uint64_t bytes = copy_in(options, client, vdi, {0, size}, file.fd, size, unwritten.substr(0, size));
+      if (bytes == size && (unwritten.size() > size || has_more(file.fd)))
+        throw CommandError(exit_code::full, fmt::format("the image holds more than {}; nothing was imported",
+                                                        client::format_size(size)));
+      if (!seekable) check_piped_image(options, arguments, head, bytes, size);
+    } else {
+      copy_image_to_vdi(options, client, image, arguments.name);
+      expect_still_there(client, vdi);
+    }
+    if (seekable && ::lseek(file.fd, 0, SEEK_END) != end)
+      throw CommandError(exit_code::failed,
+                         fmt::format("{} changed its size during the import; nothing was imported", arguments.file));
   } catch (const CommandError&) {
     if (is_still_there(client, vdi))
       client.call(client::VdiDelete{arguments.name, true});  // half of an image is worth nothing

@@ -8,8 +8,8 @@
 #include <thread>
 #include <vector>
 
+#include "apps/dog/changes.hpp"
 #include "apps/dog/commands.hpp"
-#include "apps/dog/transfer.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 
@@ -33,16 +33,19 @@ void print_made(const Options& options, Client& client, const std::string& name,
   fmt::print("{}\n", json({{"name", vdi.name}, {"vid", vdi.vid}, {"size", vdi.size}}).dump(2));
 }
 
-// The snapshot that the disk has gone on from, if it still holds the same; else nothing.
+// The last snapshot of the VDI if it has the VDI's contents; else empty. The last one is the nearest ancestor, or the
+// newest if a change of redundancy has left the VDI without one. Snapshots of the system are temporary and do not count.
 std::string same_as_now(const Options& options, Client& client, const std::string& disk) {
   const std::vector<VdiTreeNode> nodes = vdi_tree(client);
   const auto now = std::ranges::find(nodes, disk, &VdiTreeNode::name);
-  const auto before = now == nodes.end() ? now : std::ranges::find(nodes, now->parent, &VdiTreeNode::vid);
-  if (before == nodes.end() || !before->name.starts_with(disk + "@") || before->size != now->size) return {};
-  DiskReader reader(options, disk, 0, now->size, {before->name, before->size});
-  while (const auto piece = reader.next())
-    if (!piece->same && (piece->data.empty() || piece->data != piece->before)) return {};
-  return before->name;
+  if (now == nodes.end()) return {};
+  std::vector<VdiTreeNode> candidates = ancestors_of(nodes, now->vid);
+  candidates.insert(candidates.end(), nodes.rbegin(), nodes.rend());
+  const auto last = std::ranges::find_if(candidates, [&](const VdiTreeNode& node) {
+    return node.name.starts_with(disk + "@") && !node.name.starts_with(disk + "@.");
+  });
+  if (last == candidates.end()) return {};
+  return same_contents(options, {disk, now->size}, {last->name, last->size}) ? last->name : "";
 }
 
 void snapshot(const Options& options, Client& client, const SnapshotArguments& arguments) {

@@ -11,6 +11,8 @@
 #include <cstring>
 #include <vector>
 
+#include "apps/dog/client.hpp"
+
 namespace sd::dog {
 
 namespace {
@@ -22,11 +24,6 @@ CommandError cannot_make(const std::string& path, int error) {
 }
 
 }  // namespace
-
-OutputFile::Directory::~Directory() {
-  std::error_code ignored;
-  if (!path.empty()) std::filesystem::remove_all(path, ignored);
-}
 
 OutputFile::OutputFile(const std::string& path, bool replace)
     : given_(path), replace_(replace), target_(std::filesystem::absolute(path)), written_(target_) {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "apps/dog/transfer.hpp"
+#include "apps/dog/file_io.hpp"
 
 namespace sd::dog {
 
@@ -21,15 +21,10 @@ class OutputFile {
   void commit();                                 // the file is durable, and has its name
 
  private:
-  struct Directory {
-    ~Directory();                // removes it with what it holds
-    std::filesystem::path path;  // empty: none
-  };
-
   const std::string given_;
   const bool replace_;
   std::filesystem::path target_, written_;
-  Directory temporary_;
+  TemporaryDirectory temporary_;
   std::optional<FileDescriptor> file_;
 };
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "apps/dog/client.hpp"
 #include "core/base/codec.hpp"
@@ -32,26 +33,34 @@ json as_json(const SavedDisk& disk) {
   return out;
 }
 
-// Throws a json::exception, too.
-SavedDisk disk_from(const json& in) {
+constexpr std::size_t saved_object_bytes = 2 * sizeof(std::uint64_t) + 2 * sizeof(Content::Hash);
+
+std::uint64_t number_from(const nlohmann::json& in, const char* key, std::uint64_t most) {
+  const auto& value = in.at(key);
+  if (!value.is_number_unsigned() || value.get<std::uint64_t>() > most)
+    throw senseless(fmt::format("the field '{}'", key));
+  return value.get<std::uint64_t>();
+}
+
+// Throws a json::exception, too. Input is not parsed as ordered_json, whose objects take quadratic time to build.
+SavedDisk disk_from(const nlohmann::json& in) {
   SavedDisk disk;
   in.at("name").get_to(disk.name);
-  in.at("size").get_to(disk.size);
-  in.at("copies").get_to(disk.copies);
-  in.at("policy").get_to(disk.policy);
-  in.at("objects").get_to(disk.objects);
+  disk.size = number_from(in, "size", limits::max_vdi_size);
+  disk.copies = static_cast<std::uint8_t>(number_from(in, "copies", limits::max_copies));
+  disk.policy = static_cast<std::uint8_t>(number_from(in, "policy", UINT8_MAX));
+  disk.objects = number_from(in, "objects", limits::max_vdi_size / limits::object_size);
   in.at("base").get_to(disk.base);
-  if (disk.size > limits::max_vdi_size) throw senseless("the size of " + disk.name);
-  for (const json& page : in.at("pages")) {
+  for (const auto& page : in.at("pages")) {
     const auto content = content_from(page.at(1).get<std::string>());
-    const auto number = page.at(0).get<std::uint64_t>();
+    const auto number = page.at(0).is_number_unsigned() ? page[0].get<std::uint64_t>() : UINT64_MAX;
     if (!content || number >= disk.page_count()) throw senseless("a page of " + disk.name);
     disk.pages.emplace(number, *content);
   }
   if (in.contains("attributes")) in["attributes"].get_to(disk.attributes);
   if (in.contains("clients")) {
     auto& clients = disk.clients.emplace();
-    for (const json& grant : in["clients"])
+    for (const auto& grant : in["clients"])
       clients.push_back({grant.at(0).get<std::string>(), grant.at(1).get<bool>()});
   }
   return disk;
@@ -67,18 +76,31 @@ std::uint64_t SavedDisk::page_count() const {
 Content write_save(Archive& archive, const Save& save) {
   json out = {{"time", save.time}, {"cluster", save.cluster}, {"added", save.added}, {"disks", json::array()}};
   for (const SavedDisk& disk : save.disks) out["disks"].push_back(as_json(disk));
-  return archive.put(out.dump());
+  out["exact_sources"] = save.exact_sources;
+  const std::string text = out.dump();
+  if (!within_limits(text, save_limits))
+    throw CommandError(exit_code::failed, "so many VDIs do not fit into one save; name some of them");
+  return archive.put(text);
 }
 
 Save read_save(const Archive& archive, const std::string& name) {
-  const std::string text = archive.get(archive.description(name));
+  return parse_save(archive.get(archive.description(name), Archive::max_content_bytes), name);
+}
+
+Save parse_save(std::string_view text, const std::string& name) {
+  if (!within_limits(text, save_limits)) throw senseless(fmt::format("the save '{}'", name));
   try {
-    const json in = json::parse(text);
+    const auto in = nlohmann::json::parse(text);
     Save save;
-    in.at("time").get_to(save.time);
+    save.time = static_cast<std::int64_t>(number_from(in, "time", INT64_MAX));
     in.at("cluster").get_to(save.cluster);
-    in.at("added").get_to(save.added);
-    for (const json& disk : in.at("disks")) save.disks.push_back(disk_from(disk));
+    save.added = number_from(in, "added", UINT64_MAX);
+    save.exact_sources = in.value("exact_sources", false);
+    std::set<std::string> names;
+    for (const auto& disk : in.at("disks")) {
+      save.disks.push_back(disk_from(disk));
+      if (!names.insert(save.disks.back().name).second) throw senseless(fmt::format("the save '{}'", name));
+    }
     return save;
   } catch (const json::exception&) {
     throw senseless(fmt::format("the save '{}'", name));
@@ -98,10 +120,13 @@ Content write_page(Archive& archive, const Page& page, const Content& like) {
 }
 
 Page read_page(const Archive& archive, const SavedDisk& disk, std::uint64_t number) {
-  Page page;
   const auto found = disk.pages.find(number);
-  if (found == disk.pages.end()) return page;
-  const std::string bytes = archive.get(found->second);
+  if (found == disk.pages.end()) return {};
+  return parse_page(archive.get(found->second, SavedDisk::page_objects * saved_object_bytes), disk, number);
+}
+
+Page parse_page(std::string_view bytes, const SavedDisk& disk, std::uint64_t number) {
+  Page page;
   Reader reader(bytes);
   const std::uint64_t begin = number * SavedDisk::page_objects;
   const std::uint64_t end =

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "apps/dog/archive.hpp"
+#include "apps/dog/json_limits.hpp"
 #include "core/client/protocol.hpp"
 
 namespace sd::dog {
@@ -14,8 +15,8 @@ namespace sd::dog {
 // An object of 4 MB that was written to.
 struct SavedObject {
   std::uint64_t index = 0;
-  // By what the same data are known without reading them: the log index at which the entry was frozen that they belong
-  // to (docs/disks.md). What was frozen never changes, and no other entry of the cluster has that index. 0: not known.
+  // Identifies the data without reading them, together with the size of the disk (cluster::same_view): the log index at
+  // which the source was frozen. A frozen entry never changes, and no other entry has that index. 0: not known.
   std::uint64_t source = 0;
   Content content;  // without zeros at its end
 };
@@ -43,6 +44,8 @@ struct Save {
   std::string cluster;           // its id
   std::uint64_t added = 0;       // bytes that the save has put on the disk
   std::vector<SavedDisk> disks;  // each one after its base
+  // False for saves by versions that compared sources without sizes: their contents may not be what the sources say.
+  bool exact_sources = true;
 };
 
 // Those that read throw a CommandError if it makes no sense.
@@ -50,5 +53,10 @@ Content write_save(Archive& archive, const Save& save);
 Save read_save(const Archive& archive, const std::string& name);
 Content write_page(Archive& archive, const Page& page, const Content& like);
 Page read_page(const Archive& archive, const SavedDisk& disk, std::uint64_t number);
+
+// The parsers behind the two. A description has at most Archive::max_content_bytes, and these limits.
+inline constexpr JsonLimits save_limits{.depth = 8, .values = 1u << 24};
+Save parse_save(std::string_view text, const std::string& name);
+Page parse_page(std::string_view bytes, const SavedDisk& disk, std::uint64_t number);
 
 }  // namespace sd::dog

@@ -1,13 +1,6 @@
 #include "apps/dog/transfer.hpp"
 
-#include <fcntl.h>
-#include <fmt/format.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 
 #include "apps/dog/interruption.hpp"
 #include "core/base/limits.hpp"
@@ -17,18 +10,12 @@ namespace sd::dog {
 namespace {
 constexpr std::uint64_t object = limits::object_size, block = limits::block_size;
 constexpr std::uint32_t mapped_at_once = client::max_mapped_objects;
-
-CommandError file_error(const char* what) {
-  return {errno == ENOSPC ? exit_code::full : exit_code::system, fmt::format("{}: {}", what, std::strerror(errno))};
-}
 }  // namespace
 
-std::uint64_t step(std::uint64_t at, std::uint64_t end) { return std::min(end - at, object - at % object); }
-
-std::vector<Change> changes_of(std::string_view data, std::string_view before, std::size_t block) {
+std::vector<Change> changes_of(std::string_view data, std::string_view before, std::size_t grain) {
   enum class Kind : std::uint8_t { same, zeros, other };
   const auto kind_at = [&](std::size_t at) {
-    const std::string_view now = data.substr(at, block), old = before.substr(std::min(at, before.size()), block);
+    const std::string_view now = data.substr(at, grain), old = before.substr(std::min(at, before.size()), grain);
     if (is_zero(now)) return is_zero(old) ? Kind::same : Kind::zeros;
     return now == old ? Kind::same : Kind::other;
   };
@@ -36,7 +23,7 @@ std::vector<Change> changes_of(std::string_view data, std::string_view before, s
   for (std::size_t at = 0; at < data.size();) {
     const std::size_t begin = at;
     const Kind kind = kind_at(at);
-    do at = std::min(at + block, data.size());
+    do at = std::min(at + grain, data.size());
     while (at < data.size() && kind_at(at) == kind);
     if (kind != Kind::same) changes.push_back({begin, at - begin, kind == Kind::zeros});
   }
@@ -49,61 +36,31 @@ Workers::Workers(const Options& options) {
 
 // --- Reading
 
-Contents::Contents(const Options& options, std::string disk, std::uint64_t size, std::string other,
-                   std::uint64_t other_size)
-    : disk_(std::move(disk)),
-      other_(std::move(other)),
-      objects_((size + object - 1) / object),
-      other_objects_((other_size + object - 1) / object),
-      client_(options) {}
-
-// Behind the end there is nothing.
-std::string Contents::sources(const std::string& disk, std::uint64_t objects) {
-  const std::uint64_t inside = begin_ >= objects ? 0 : std::min(count_, objects - begin_);
-  std::string found;
-  if (inside > 0)
-    found =
-        client_.bytes(client_.call_until_done(client::VdiSources{disk, begin_, static_cast<std::uint32_t>(inside)}));
-  if (found.size() != inside * sizeof(Vid))
-    throw CommandError(exit_code::system, "the sheep sent a map of another size than was asked for");
-  found.resize(count_ * sizeof(Vid));
-  return found;
-}
+Contents::Contents(const Options& options, std::string disk, std::uint64_t size)
+    : disk_(std::move(disk)), objects_((size + object - 1) / object), client_(options) {}
 
 void Contents::load(std::uint64_t first) {
-  begin_ = first;
-  count_ = std::min<std::uint64_t>(objects_ - first, mapped_at_once);
-  if (!other_.empty()) {
-    own_ = sources(disk_, objects_);
-    others_ = sources(other_, other_objects_);
-    return;
-  }
-  bits_ = client_.bytes(client_.call_until_done(client::VdiMap{disk_, begin_, static_cast<std::uint32_t>(count_)}));
-  if (bits_.size() != (count_ + 7) / 8)
+  stop_if_interrupted();
+  const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(objects_ - first, mapped_at_once));
+  bits_ = client_.bytes(client_.call_until_done(client::VdiMap{disk_, first, count}));
+  if (bits_.size() != (count + 7) / 8)
     throw CommandError(exit_code::system, "the sheep sent a map of another size than was asked for");
+  begin_ = first;
+  end_ = first + count;
 }
 
-Contents::Kind Contents::of(std::uint64_t index) {
-  if (index >= begin_ + count_) load(index);
-  at_ = index - begin_;
-  if (other_.empty())
-    return (static_cast<unsigned char>(bits_[at_ / 8]) >> (at_ % 8) & 1) != 0 ? Kind::data : Kind::zeros;
-  const auto source = std::string_view(own_).substr(at_ * sizeof(Vid), sizeof(Vid));
-  if (source == std::string_view(others_).substr(at_ * sizeof(Vid), sizeof(Vid))) return Kind::same;
-  return is_zero(source) ? Kind::zeros : Kind::data;
+std::uint64_t Contents::next_data(std::uint64_t from) {
+  for (at_ = std::max(at_, from); at_ < objects_; ++at_) {
+    if (at_ >= end_) load(at_);
+    const std::uint64_t bit = at_ - begin_;
+    if ((static_cast<unsigned char>(bits_[bit / 8]) >> (bit % 8) & 1) != 0) return at_;
+    if (bit == 0 && is_zero(bits_)) at_ = end_ - 1;
+  }
+  return none;
 }
 
-bool Contents::other_has() const {
-  return !other_.empty() && !is_zero(std::string_view(others_).substr(at_ * sizeof(Vid), sizeof(Vid)));
-}
-
-DiskReader::DiskReader(const Options& options, std::string disk, std::uint64_t begin, std::uint64_t end, Baseline since)
-    : disk_(std::move(disk)),
-      since_(std::move(since)),
-      at_(begin),
-      end_(end),
-      workers_(options),
-      contents_(options, disk_, end, since_.disk, since_.size) {}
+DiskReader::DiskReader(const Options& options, std::string disk, std::uint64_t begin, std::uint64_t end)
+    : disk_(std::move(disk)), at_(begin), end_(end), workers_(options), contents_(options, disk_, end) {}
 
 std::string read_range(Client& client, const std::string& disk, std::uint64_t offset, std::uint64_t length) {
   std::string data =
@@ -150,27 +107,21 @@ std::string read_around(Client& client, const std::string& disk, std::uint64_t o
 }
 
 void DiskReader::ask_ahead() {
-  using Kind = Contents::Kind;
   while (at_ < end_ && asked_.size() < Workers::count) {
-    const Kind kind = contents_.of(at_ / object);
-    Piece piece{at_, 0, {}, kind == Kind::same, {}};
-    if (kind != Kind::data) {
-      do {
-        piece.length += step(at_, end_);
-        at_ += step(at_, end_);
-      } while (at_ < end_ && contents_.of(at_ / object) == kind);
+    const std::uint64_t data = contents_.next_data(at_ / object);
+    Piece piece{at_, step(at_, end_), {}};
+    if (data != at_ / object) {
+      piece.length = (data == Contents::none ? end_ : data * object) - at_;
+      at_ += piece.length;
       std::promise<Piece> known;
       known.set_value(std::move(piece));
       asked_.push_back(known.get_future());
       continue;
     }
-    piece.length = step(at_, end_);
-    const std::uint64_t before = contents_.other_has() ? std::min(since_.size, at_ + piece.length) - at_ : 0;
     at_ += piece.length;
-    asked_.push_back(std::async(std::launch::async, [this, piece, before, &client = workers_.next()]() mutable {
+    asked_.push_back(std::async(std::launch::async, [this, piece, &client = workers_.next()]() mutable {
       piece.data = lost_ ? read_around(client, disk_, piece.offset, piece.length, *lost_)
                          : read_range(client, disk_, piece.offset, piece.length);
-      if (before > 0) piece.before = read_range(client, since_.disk, piece.offset, before);
       return std::move(piece);
     }));
   }
@@ -216,92 +167,6 @@ void DiskWriter::zeros(std::uint64_t offset, std::uint64_t length) {
 void DiskWriter::finish() {
   for (; !asked_.empty(); asked_.pop_front()) asked_.front().get();
   workers_.next().call_until_done(client::VdiFlush{disk_});
-}
-
-// --- Files
-
-FileDescriptor::~FileDescriptor() {
-  if (fd >= 0) ::close(fd);
-}
-
-void write_fully(int fd, std::string_view data) {
-  while (!data.empty()) {
-    const ssize_t n = ::write(fd, data.data(), data.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) throw file_error("cannot write");
-    data.remove_prefix(static_cast<std::size_t>(n));
-  }
-}
-
-SparseFile::SparseFile(int fd) : fd_(fd) {
-  struct stat file{};
-  const off_t at = ::lseek(fd, 0, SEEK_CUR);
-  const int flags = ::fcntl(fd, F_GETFL);
-  keeps_holes_ = ::fstat(fd, &file) == 0 && S_ISREG(file.st_mode) && at >= 0 && at >= file.st_size && flags >= 0 &&
-                 (flags & O_APPEND) == 0;
-  at_ = keeps_holes_ ? static_cast<std::uint64_t>(at) : 0;
-}
-
-void SparseFile::put(std::string_view data) {
-  at_ += data.size();
-  write_fully(fd_, data);
-}
-
-void SparseFile::write(std::string_view data) {
-  if (!keeps_holes_) return put(data);
-  while (!data.empty()) {
-    // Runs of blocks that are all zeros, or that are not.
-    std::size_t size = 0;
-    const bool hole = is_zero(data.substr(0, block - at_ % block));
-    do size = std::min<std::size_t>(data.size(), size == 0 ? block - at_ % block : size + block);
-    while (size < data.size() && is_zero(data.substr(size, block)) == hole);
-    if (hole)
-      zeros(size);
-    else
-      put(data.substr(0, size));
-    data.remove_prefix(size);
-  }
-}
-
-void SparseFile::zeros(std::uint64_t length) {
-  if (keeps_holes_) {
-    at_ += length;
-    if (::lseek(fd_, static_cast<off_t>(at_), SEEK_SET) < 0) throw file_error("cannot write");
-    return;
-  }
-  static const std::string some(object, '\0');
-  for (; length > 0; length -= std::min<std::uint64_t>(length, object))
-    put(std::string_view(some).substr(0, std::min<std::uint64_t>(length, object)));
-}
-
-void SparseFile::finish() {
-  if (keeps_holes_ && ::ftruncate(fd_, static_cast<off_t>(at_)) != 0) throw file_error("cannot write");
-}
-
-std::uint64_t skip_hole(int fd, std::uint64_t most) {
-  struct stat file{};
-  const off_t at = ::lseek(fd, 0, SEEK_CUR);
-  if (at < 0 || ::fstat(fd, &file) != 0 || !S_ISREG(file.st_mode) || at >= file.st_size) return 0;
-  off_t data = ::lseek(fd, at, SEEK_DATA);
-  if (data < 0 && errno == ENXIO) data = file.st_size;  // nothing but a hole is left
-  const std::uint64_t length = data > at ? std::min(static_cast<std::uint64_t>(data - at), most) : 0;
-  ::lseek(fd, at + static_cast<off_t>(length), SEEK_SET);
-  return length;
-}
-
-std::size_t read_fully(int fd, char* to, std::size_t size) {
-  std::size_t have = 0;
-  while (have < size) {
-    const ssize_t n = ::read(fd, to + have, size - have);
-    if (n < 0 && errno == EINTR) {
-      stop_if_interrupted();
-      continue;
-    }
-    if (n < 0) throw file_error("cannot read");
-    if (n == 0) break;
-    have += static_cast<std::size_t>(n);
-  }
-  return have;
 }
 
 }  // namespace sd::dog

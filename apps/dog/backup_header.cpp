@@ -1,0 +1,40 @@
+#include "apps/dog/backup_header.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include "apps/dog/client.hpp"
+#include "core/base/limits.hpp"
+
+namespace sd::dog {
+
+BackupHeader parse_backup_header(std::string_view line) {
+  const auto invalid = [] {
+    return CommandError(exit_code::failed, "the backup cannot be used: it does not say what it is of");
+  };
+  if (line.size() > max_backup_header_bytes || !within_limits(line, backup_header_limits)) throw invalid();
+  const auto header = nlohmann::json::parse(line, nullptr, false);
+  const auto number = [&](const char* key, std::uint64_t most) {
+    if (!header.contains(key) || !header[key].is_number_unsigned() || header[key].get<std::uint64_t>() > most)
+      throw invalid();
+    return header[key].get<std::uint64_t>();
+  };
+  const auto text = [&](const nlohmann::json& in, const char* key) {
+    if (!in.contains(key) || !in[key].is_string()) throw invalid();
+    return in[key].get<std::string>();
+  };
+  const auto mark = [&](const char* key) -> std::optional<SnapshotMark> {
+    if (!header.contains(key)) return std::nullopt;
+    return SnapshotMark{text(header[key], "tag"), text(header[key], "id")};
+  };
+  BackupHeader result;
+  result.size = number("size", limits::max_vdi_size);
+  result.copies = static_cast<std::uint8_t>(number("copies", limits::max_copies));
+  result.policy = static_cast<std::uint8_t>(number("policy", UINT8_MAX));
+  result.name = text(header, "name");
+  result.snapshot = mark("snapshot");
+  result.since = mark("since");
+  if (result.since && !result.snapshot) throw invalid();
+  return result;
+}
+
+}  // namespace sd::dog

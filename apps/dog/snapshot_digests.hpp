@@ -1,0 +1,20 @@
+// A cache of the content digests of snapshots, so that an incremental backup or restore need not read unchanged data.
+//
+// It is the attribute "backup-digests" of the VDI: words ID=HEX, most recently used first, as many as fit. An entry
+// that is missing or cannot be stored costs one read of all data and nothing else, so neither function reports that.
+#pragma once
+#include <optional>
+#include <string>
+
+#include "apps/dog/client.hpp"
+#include "apps/dog/content_digest.hpp"
+
+namespace sd::dog {
+
+// Unique among the snapshots of all clusters. It outlasts renames and changes of redundancy.
+std::string snapshot_id(Client& client, const client::VdiEntry& snapshot);
+
+std::optional<ContentDigest> remembered_digest(Client& client, const client::VdiEntry& snapshot);
+void remember_digest(Client& client, const client::VdiEntry& snapshot, const ContentDigest& digest);
+
+}  // namespace sd::dog
