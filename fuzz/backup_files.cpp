@@ -1,4 +1,4 @@
-// The files that dog reads: backups, the descriptions and pages of `dog cluster snapshot`, and the heads of images. Each
+// The files that dog reads: backups, the descriptions and pages of `dog cluster snapshot`, and image headers. Each
 // is accepted or refused with a CommandError, on a stack as small as a fiber's.
 //
 // Input: a byte that chooses the parser, then its text. With the high bit of that byte set, the first byte of the text

@@ -187,7 +187,7 @@ dd if=disk.qcow2 of=disk.qcow2 bs=8 skip=32768 seek=32769 count=1 conv=notrunc s
 check_exit 5 '' "none of them left a VDI" vdi info refused
 
 phase "Random chains"
-for seed in $(seq 2 $(( long ? 12 : 2 ))); do check "seed $seed" model "$seed" $(( long ? 24 : 12 )); done
+for seed in $(seq 5 $(( long ? 15 : 5 ))); do check "seed $seed" model "$seed" $(( long ? 24 : 12 )); done
 converted() { wait "$converting" || { cat model.log; return 1; }; }
 check "seed 1, with a change of redundancy" converted
 check "the nodes stop" stop_all

@@ -34,7 +34,7 @@ void print_made(const Options& options, Client& client, const std::string& name,
 }
 
 // The last snapshot of the VDI if it has the VDI's contents; else empty. The last one is the nearest ancestor, or the
-// newest if a change of redundancy has left the VDI without one. Snapshots of the system are temporary and do not count.
+// newest if a change of redundancy has left the VDI without one. System snapshots are temporary and do not count.
 std::string same_as_now(const Options& options, Client& client, const std::string& disk) {
   const std::vector<VdiTreeNode> nodes = vdi_tree(client);
   const auto now = std::ranges::find(nodes, disk, &VdiTreeNode::name);
