@@ -123,10 +123,4 @@ class State {
   }
 };
 
-// `sources` says for the objects of a disk, from this one on, which entry has the data that it shows. Of an object that
-// it shares only the front of, that is not the whole truth, and the disk itself is named instead; likewise while the
-// disk moves to another redundancy.
-// So two disks that name the same entry for an object show the same.
-void correct_sources(const State& state, Vid vid, std::uint64_t first, std::span<Vid> sources);
-
 }  // namespace sd::cluster
