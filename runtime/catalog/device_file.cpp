@@ -100,14 +100,26 @@ Status DeviceFile::write_back(bool durably) {
   return Status::ok;
 }
 
-Status DeviceFile::truncate(std::uint64_t bytes) {
-  if (bytes >= size_) return Status::ok;
-  const std::uint64_t begin = (bytes + block_size - 1) / block_size, end = (size_ + block_size - 1) / block_size;
+void DeviceFile::truncate(std::uint64_t bytes) {
+  if (bytes >= size_) return;
+  const std::uint64_t begin = (bytes + block_size - 1) / block_size;
   blocks_.erase(blocks_.lower_bound(begin), blocks_.end());
   dirty_.erase(dirty_.lower_bound(begin), dirty_.end());
   window_.clear();
   size_ = bytes;
+}
+
+Status DeviceFile::trim(std::uint64_t from, std::uint64_t to) {
+  const std::uint64_t begin = (from + block_size - 1) / block_size;
+  const std::uint64_t end = (std::min(to, capacity_) + block_size - 1) / block_size;
   return begin < end ? device_.trim(begin_ + begin * block_size, (end - begin) * block_size) : Status::ok;
+}
+
+std::expected<bool, Status> DeviceFile::has_stale_head() {
+  if (size_ > 0) return false;
+  Block head;
+  if (const Status status = device_.read(begin_, head); status != Status::ok) return std::unexpected(status);
+  return head != Block{};
 }
 
 }  // namespace sd::catalog

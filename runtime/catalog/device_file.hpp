@@ -3,6 +3,7 @@
 #pragma once
 #include <array>
 #include <cstdint>
+#include <expected>
 #include <map>
 #include <memory>
 #include <set>
@@ -26,7 +27,12 @@ class DeviceFile {
   // Bytes past the end read as zeros.
   Status read(std::uint64_t offset, std::span<std::byte> to);
   Status write(std::uint64_t offset, std::span<const std::byte> from);
-  Status truncate(std::uint64_t bytes);
+  // Changes nothing on the device: `trim` does, once the new size is durable.
+  void truncate(std::uint64_t bytes);
+  // Zeroes whole blocks on the device, from the first one that begins at or after `from` up to `to` or the capacity.
+  Status trim(std::uint64_t from, std::uint64_t to);
+  // Whether the file is empty while its first block on the device holds data.
+  std::expected<bool, Status> has_stale_head();
   // Sends everything to the device, which has it durably after its next flush, or at once.
   Status write_back(bool durably = false);
   bool is_dirty() const { return !dirty_.empty(); }

@@ -21,6 +21,11 @@ constexpr std::uint64_t size_step = 1ull << 20;
 constexpr std::size_t record_size = 8 + 3 * 8 + 4;
 static_assert(record_size <= 512, "one sector is written whole or not at all");
 
+// The size that block 0 records for a file of `size` bytes.
+std::uint64_t recorded_size(Vfs::File file, std::uint64_t size) {
+  return file == Vfs::journal ? size : (size + size_step - 1) / size_step * size_step;
+}
+
 }  // namespace
 
 struct Vfs::Registered {
@@ -57,8 +62,7 @@ struct VfsMethods {
   }
   static int truncate(sqlite3_file* f, sqlite3_int64 size) {
     OpenFile& open = open_file(f);
-    return open.vfs->result(size == 0 ? open.vfs->remove(open.file)
-                                      : file(f).truncate(static_cast<std::uint64_t>(size)));
+    return open.vfs->result(open.vfs->truncate(open.file, static_cast<std::uint64_t>(size)));
   }
   static int sync(sqlite3_file* f, int) { return open_file(f).vfs->result(open_file(f).vfs->sync(open_file(f).file)); }
   static int file_size(sqlite3_file* f, sqlite3_int64* size) {
@@ -109,7 +113,9 @@ struct VfsMethods {
     if (out_flags) *out_flags = flags;
     return SQLITE_OK;
   }
-  static int remove(sqlite3_vfs* vfs, const char* name, int) { return of(vfs).result(of(vfs).remove(by_name(name))); }
+  static int remove(sqlite3_vfs* vfs, const char* name, int) {
+    return of(vfs).result(of(vfs).truncate(by_name(name), 0));
+  }
   static int access(sqlite3_vfs* vfs, const char* name, int, int* result) {
     *result = of(vfs).files_[by_name(name)].size() > 0;
     return SQLITE_OK;
@@ -170,16 +176,17 @@ std::expected<std::unique_ptr<Vfs>, std::string> Vfs::open(BlockDevice& device) 
   if (!known || in.u32() != crc32c(bytes.data(), record_size - 4))
     return std::unexpected("the disk holds something else than a catalog, or one of another version");
   for (std::size_t i = 0; i < files; ++i) vfs->files_[i].set_size(vfs->kept_[i]);
+  if (const Status status = vfs->finish_log_deletion(); status != Status::ok)
+    return std::unexpected(fmt::format("the old write-ahead log cannot be erased: {}", to_string(status)));
   return vfs;
 }
 
 std::array<std::uint64_t, Vfs::files> Vfs::sizes_to_keep() const {
-  const auto rounded = [](std::uint64_t size) { return (size + size_step - 1) / size_step * size_step; };
-  return {files_[journal].size(), rounded(files_[log].size()), rounded(files_[database].size())};
+  return {recorded_size(journal, files_[journal].size()), recorded_size(log, files_[log].size()),
+          recorded_size(database, files_[database].size())};
 }
 
-Status Vfs::write_sizes() {
-  const auto sizes = sizes_to_keep();
+Status Vfs::write_sizes(const std::array<std::uint64_t, files>& sizes) {
   if (sizes == kept_) return Status::ok;
   std::string record;
   Writer out(record);
@@ -205,7 +212,7 @@ Status Vfs::sync(File synced) {
   // A journal counts once its size is known, so that comes after it.
   if (files_[journal].size() > kept_[journal])
     if (const Status status = device_.flush(); status != Status::ok) return status;
-  if (const Status status = write_sizes(); status != Status::ok) return status;
+  if (const Status status = write_sizes(sizes_to_keep()); status != Status::ok) return status;
   unflushed_ = true;
   return commits && !flushes_commits_ ? Status::ok : flush();
 }
@@ -217,11 +224,36 @@ Status Vfs::flush() {
   return status;
 }
 
-Status Vfs::remove(File file) {
-  if (files_[file].size() == 0) return Status::ok;
-  if (const Status status = files_[file].truncate(0); status != Status::ok) return status;
-  if (const Status status = write_sizes(); status != Status::ok) return status;
-  return device_.flush();
+Status Vfs::truncate(File file, std::uint64_t size) {
+  size = recorded_size(file, size);
+  if (size >= files_[file].size()) return Status::ok;
+  const std::uint64_t end = std::max(files_[file].size(), kept_[file]);
+  auto sizes = kept_;  // the other files may have grown by data that are not durable yet
+  sizes[file] = std::min(sizes[file], size);
+  if (const Status status = write_sizes(sizes); status != Status::ok) return status;
+  files_[file].truncate(size);
+  if (const Status status = device_.flush(); status != Status::ok) return status;
+  if (size == 0) return erase(file, end);
+  const Status status = files_[file].trim(size, end);
+  return status == Status::ok ? device_.flush() : status;
+}
+
+// Zeroes the first `end` bytes of a file whose size 0 is durable.
+Status Vfs::erase(File file, std::uint64_t end) {
+  Status status = files_[file].trim(block_size, end);
+  if (status == Status::ok) status = device_.flush();
+  if (status == Status::ok) status = files_[file].trim(0, block_size);
+  return status == Status::ok ? device_.flush() : status;
+}
+
+// Otherwise a power cut could keep the size of the next log and lose its header, which would revive the old log. The
+// other files need no such care: a journal is durable before its size is, and a journal covers the database's creation.
+Status Vfs::finish_log_deletion() {
+  const auto stale = files_[log].has_stale_head();
+  if (!stale) return stale.error();
+  if (!*stale) return Status::ok;
+  const Status status = device_.flush();  // the previous holder may have died before its size 0 was durable
+  return status == Status::ok ? erase(log, database_begin - log_begin) : status;
 }
 
 int Vfs::result(Status status) {

@@ -8,7 +8,11 @@
 //   64 GB      database, to the end of the device
 //
 // Sizes of database and log are rounded up to 1 MB there, as SQLite allows (SQLITE_FCNTL_CHUNK_SIZE): a commit need not
-// write block 0. A file that is deleted is trimmed, so that what it held is never taken for a new log.
+// write block 0.
+//
+// SQLite requires deletion to be atomic: the beginning of an old log, replayed over the checkpointed database, corrupts
+// it. So a file shrinks by one durable write of its size, and is trimmed only afterwards. Its first block is trimmed
+// last. An empty log whose first block holds data therefore marks an interrupted deletion, which `open` finishes.
 #pragma once
 #include <array>
 #include <expected>
@@ -50,8 +54,10 @@ class Vfs {
 
   explicit Vfs(BlockDevice& device);
   Status sync(File file);
-  Status remove(File file);
-  Status write_sizes();
+  Status truncate(File file, std::uint64_t size);
+  Status erase(File file, std::uint64_t end);
+  Status finish_log_deletion();
+  Status write_sizes(const std::array<std::uint64_t, files>& sizes);
   std::array<std::uint64_t, files> sizes_to_keep() const;
   int result(Status status);  // SQLite's code
 
