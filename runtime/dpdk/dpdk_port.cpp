@@ -27,14 +27,14 @@
 #include <thread>
 
 #include "core/datagram/packet.hpp"
+#include "runtime/dpdk/pool_size.hpp"
 
 namespace sd::runtime {
 
 namespace {
 
-constexpr std::uint16_t burst = 32;
-constexpr unsigned ring_size = 4096, pool_size = 16383;
-constexpr std::uint16_t descriptors = 1024;
+using dpdk::burst, dpdk::descriptors, dpdk::ring_size;
+
 constexpr unsigned idle_polls = 200;  // before a thread sleeps
 constexpr auto nap = std::chrono::microseconds(20);
 constexpr std::size_t ip_header = sizeof(rte_ipv4_hdr), udp_header = sizeof(rte_udp_hdr);
@@ -54,9 +54,32 @@ bool has_huge_pages() {
   return false;
 }
 
-std::vector<std::string> arguments_of(const std::string& text) {
+std::size_t buffer_room(const DpdkOptions& options) {
+  return RTE_PKTMBUF_HEADROOM + std::max<std::size_t>(options.mtu + 64u, RTE_MBUF_DEFAULT_DATAROOM);
+}
+
+struct Descriptors {
+  std::uint16_t in = descriptors, out = descriptors;
+};
+// Of each queue, within the device's limits.
+Descriptors descriptors_of(std::uint16_t device) {
+  Descriptors count;
+  rte_eth_dev_adjust_nb_rx_tx_desc(device, &count.in, &count.out);
+  return count;
+}
+
+// DPDK takes its memory before it finds the devices, so their number is estimated from the arguments.
+std::size_t default_memory_mb(const DpdkOptions& options, const std::vector<std::string>& arguments) {
+  const auto named = static_cast<std::size_t>(std::ranges::count_if(arguments, [](const std::string& a) {
+    return a.starts_with("--vdev") || a.starts_with("--allow") || a.starts_with("-a");
+  }));
+  const std::size_t devices = options.devices.empty() ? std::max<std::size_t>(named, 1) : options.devices.size();
+  return dpdk::memory_mb(dpdk::pool_size(options.queues, devices * 2 * descriptors), buffer_room(options));
+}
+
+std::vector<std::string> arguments_of(const DpdkOptions& options) {
   std::vector<std::string> arguments = {"sheep"};
-  std::istringstream words(text);
+  std::istringstream words(options.eal_args);
   for (std::string word; words >> word;) arguments.push_back(word);
   const auto given = [&](std::string_view option) {
     return std::ranges::any_of(arguments, [&](const std::string& a) { return a.starts_with(option); });
@@ -65,7 +88,8 @@ std::vector<std::string> arguments_of(const std::string& text) {
     arguments.push_back(fmt::format("--file-prefix=sheep-{}", ::getpid()));
   if (!given("--no-huge") && !given("--huge") && !has_huge_pages()) {
     arguments.emplace_back("--no-huge");
-    if (!given("-m") && !given("--socket-mem")) arguments.insert(arguments.end(), {"-m", "256"});
+    if (!given("-m") && !given("--socket-mem"))
+      arguments.insert(arguments.end(), {"-m", std::to_string(default_memory_mb(options, arguments))});
   }
   return arguments;
 }
@@ -85,8 +109,8 @@ class DpdkPort final : public PacketPort {
   }
   std::size_t window() const override { return descriptors * largest(); }
   std::string description() const override {
-    return fmt::format("DPDK at {}, {} devices with {} queues each, datagrams of up to {} bytes{}",
-                       to_string(options_.address), devices_.size(), options_.queues, largest(),
+    return fmt::format("DPDK at {}, {} devices with {} queues each, {} packet buffers, datagrams of up to {} bytes{}",
+                       to_string(options_.address), devices_.size(), options_.queues, pool_->size, largest(),
                        rte_eal_has_hugepages() ? "" : "; no huge pages");
   }
 
@@ -148,7 +172,7 @@ DpdkPort::~DpdkPort() {
 }
 
 void DpdkPort::run(std::promise<std::string>& started) {
-  auto arguments = arguments_of(options_.eal_args);
+  auto arguments = arguments_of(options_);
   std::vector<char*> words;
   for (std::string& argument : arguments) words.push_back(argument.data());
   if (rte_eal_init(static_cast<int>(words.size()), words.data()) < 0)
@@ -192,16 +216,22 @@ std::string DpdkPort::start() {
         "{} queues need as many cores, and DPDK was given {}: name more of them with -l in "
         "--dpdk-eal-args",
         options_.queues, rte_lcore_count());
-  const std::size_t room = RTE_PKTMBUF_HEADROOM + std::max<std::size_t>(options_.mtu + 64u, RTE_MBUF_DEFAULT_DATAROOM);
-  pool_ = rte_pktmbuf_pool_create("sheep", pool_size, 256, 0, static_cast<std::uint16_t>(room), SOCKET_ID_ANY);
+  std::size_t descriptors_per_queue = 0;
+  for (const std::uint16_t number : wanted) {
+    if (std::ranges::find(there, number) == there.end())
+      return fmt::format("DPDK has no device {}: it has {} of them, from 0", number, there.size());
+    const auto [in, out] = descriptors_of(number);
+    descriptors_per_queue += in + out;
+  }
+  const std::size_t room = buffer_room(options_), pool_size = dpdk::pool_size(options_.queues, descriptors_per_queue);
+  pool_ = rte_pktmbuf_pool_create("sheep", static_cast<unsigned>(pool_size), dpdk::pool_cache, 0,
+                                  static_cast<std::uint16_t>(room), SOCKET_ID_ANY);
   arrived_ = rte_ring_create("sheep-in", ring_size, SOCKET_ID_ANY, RING_F_SC_DEQ);
   leaving_ = rte_ring_create("sheep-out", ring_size, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
   if (!pool_ || !arrived_ || !leaving_)
     return fmt::format("DPDK has too little memory for {} packets of {} bytes: give it more (-m in --dpdk-eal-args)",
                        pool_size, room);
   for (const std::uint16_t number : wanted) {
-    if (std::ranges::find(there, number) == there.end())
-      return fmt::format("DPDK has no device {}: it has {} of them, from 0", number, there.size());
     if (std::string error = start_device(number); !error.empty()) return error;
     devices_.push_back(number);
   }
@@ -239,8 +269,7 @@ std::string DpdkPort::start_device(std::uint16_t device) {
   if (const int code = options_.mtu > 1500 ? rte_eth_dev_set_mtu(device, options_.mtu) : 0;
       code != 0 && code != -ENOTSUP)
     return failed(fmt::format("does not take packets of {} bytes (--dpdk-mtu)", options_.mtu), code);
-  std::uint16_t in = descriptors, out = descriptors;
-  rte_eth_dev_adjust_nb_rx_tx_desc(device, &in, &out);
+  const auto [in, out] = descriptors_of(device);
   for (std::uint16_t queue = 0; queue < options_.queues; ++queue) {
     int code = rte_eth_rx_queue_setup(device, queue, in, SOCKET_ID_ANY, nullptr, pool_);
     if (code == 0) code = rte_eth_tx_queue_setup(device, queue, out, SOCKET_ID_ANY, nullptr);
@@ -393,7 +422,7 @@ void DpdkPort::receive(const Take& take) {
   std::uint64_t ignored = 0;
   [[maybe_unused]] const auto got = ::read(event_, &ignored, sizeof ignored);
   woken_ = false;
-  std::array<void*, 256> packets;
+  std::array<void*, dpdk::receive_batch> packets;
   const unsigned n = rte_ring_dequeue_burst(arrived_, packets.data(), packets.size(), nullptr);
   for (unsigned i = 0; i < n; ++i) {
     auto* packet = static_cast<rte_mbuf*>(packets[i]);
@@ -443,7 +472,7 @@ void DpdkPort::send(const Endpoint& to, std::string_view head, std::span<const S
     at += slice.size();
   }
   to_send_.push_back(packet);
-  if (to_send_.size() >= 64) flush();
+  if (to_send_.size() >= dpdk::send_batch) flush();
 }
 
 void DpdkPort::flush() {
