@@ -244,6 +244,8 @@ def zeroes_and_trims(h):
     h.zero(8 * MB, 12 * MB, nbd.CMD_FLAG_FAST_ZERO)
     check('WRITE_ZEROES with FAST_ZERO is read back as zeros', zeros_at(h, 12 * MB, 8 * MB))
     fill()
+    refused('FAST_ZERO with NO_HOLE', {errno.ENOTSUP}, lambda: h.zero(8 * MB, 12 * MB, nbd.CMD_FLAG_FAST_ZERO | nbd.CMD_FLAG_NO_HOLE))
+    same('a refused FAST_ZERO changes nothing', bytes(h.pread(8 * MB, 12 * MB)), data)
     h.zero(64 * KB, 12 * MB + 512, nbd.CMD_FLAG_FUA)
     expected = data[:512] + bytes(64 * KB) + data[512 + 64 * KB:]
     same('zeroing a part leaves the rest', bytes(h.pread(8 * MB, 12 * MB)), expected)

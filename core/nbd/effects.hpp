@@ -26,12 +26,11 @@ struct Request {
   std::uint64_t offset = 0;
   // at most max_nbd_payload for reads and writes, below 2^32 for a block_status; 0 for a flush only
   std::uint64_t length = 0;
-  bool fua = false;        // durable before the reply; only with write, trim and write_zeroes
-  bool no_hole = false;    // write_zeroes: keep the space allocated
-  bool fast_zero = false;  // write_zeroes: only a hint here, since zeroing is always fast
-  bool changes = false;    // block_status: also what has changed since the snapshot that was named
-  bool depths = false;     // block_status: also which ancestor has the data
-  Slice data;              // write: `length` bytes, starting on a 4 KB boundary in memory when that long
+  bool fua = false;      // durable before the reply; only with write, trim and write_zeroes
+  bool no_hole = false;  // write_zeroes: keep the space allocated
+  bool changes = false;  // block_status: also what has changed since the snapshot that was named
+  bool depths = false;   // block_status: also which ancestor has the data
+  Slice data;            // write: `length` bytes, starting on a 4 KB boundary in memory when that long
 };
 
 // A stretch of a read: bytes, or that many zeros when `data` is empty.

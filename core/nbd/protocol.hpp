@@ -126,7 +126,7 @@ enum class Error : std::uint32_t {
   eshutdown = 108
 };
 
-// What a failed request is told. ENOTSUP is reserved for fast zeroing by the standard, and not used.
+// What a failed request is told. ENOTSUP is reserved for refusing FAST_ZERO, which the session does itself.
 constexpr Error to_error(Status status) {
   switch (status) {
     case Status::ok: return Error::ok;

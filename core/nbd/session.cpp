@@ -16,6 +16,7 @@ std::string_view explanation(Error error) {
     case Error::eperm: return "the export is read-only";
     case Error::enospc: return "beyond the end of the export";
     case Error::eoverflow: return "longer than the maximum payload";
+    case Error::enotsup: return "zeroing with NO_HOLE is no faster than writing";
     case Error::eshutdown: return "shutting down";
     default: return "unknown, out of range, misaligned or not negotiated";
   }
@@ -253,7 +254,6 @@ void Session::admit(const Slot& slot, std::uint16_t flags, std::uint64_t length,
   request.length = command == Command::block_status ? slot.length : length;
   request.fua = (flags & command_flag::fua) && changes_data(command);
   request.no_hole = flags & command_flag::no_hole;
-  request.fast_zero = flags & command_flag::fast_zero;
   request.changes = command == Command::block_status && agreed.tells_changes;
   request.depths = command == Command::block_status && agreed.tells_depth;
   if (command == Command::write) {
@@ -285,6 +285,8 @@ Error Session::check(std::uint16_t flags, std::uint16_t type, std::uint64_t offs
   if (offset > export_.size || length > export_.size - offset)
     return command == Command::write || command == Command::write_zeroes ? Error::enospc : Error::einval;
   if ((offset | length) & (agreed.minimum_block - 1)) return Error::einval;
+  // NO_HOLE writes the zeros as data.
+  if ((flags & command_flag::fast_zero) && (flags & command_flag::no_hole)) return Error::enotsup;
   if (command == Command::read && length > limits::max_nbd_payload)
     return agreed.structured || agreed.block_size_told ? Error::eoverflow : Error::einval;
   return Error::ok;

@@ -58,8 +58,7 @@ TEST(SimpleReplies, all_other_commands) {
   s.serve(disk(), false);
   const std::string in = command(Command::write, 1, 512, 5) + "hello" + command(Command::flush, 2, 0, 0) +
                          command(Command::trim, 3, 0, 4096) +
-                         command(Command::write_zeroes, 4, 4096, 4096,
-                                 command_flag::no_hole | command_flag::fast_zero | command_flag::fua) +
+                         command(Command::write_zeroes, 4, 4096, 4096, command_flag::no_hole | command_flag::fua) +
                          command(Command::cache, 5, 0, 1u << 20) + command(Command::write, 6, 0, 1, command_flag::fua) +
                          "x";
   s.feed(in);
@@ -71,7 +70,7 @@ TEST(SimpleReplies, all_other_commands) {
   EXPECT_EQ(r[1].command, Command::flush);
   EXPECT_EQ(r[2].command, Command::trim);
   EXPECT_EQ(r[3].command, Command::write_zeroes);
-  EXPECT_TRUE(r[3].no_hole && r[3].fast_zero && r[3].fua);
+  EXPECT_TRUE(r[3].no_hole && r[3].fua);
   EXPECT_EQ(r[4].command, Command::cache);
   EXPECT_EQ(r[4].length, 1u << 20);
   EXPECT_TRUE(r[5].fua);
@@ -292,6 +291,8 @@ TEST(Refusals, follow_the_standard) {
       {"cache beyond the end", 5, size - 512, 1024, 0, Error::einval},
       {"zeroes beyond the end", 6, size - 512, 1024, 0, Error::enospc},
       {"zeroes misaligned", 6, 100, 512, 0, Error::einval},
+      {"fast zeroes that must stay allocated", 6, 0, 512, command_flag::fast_zero | command_flag::no_hole,
+       Error::enotsup},
       {"block status beyond the end", 7, size, 512, 0, Error::einval},
       {"block status of nothing", 7, 0, 0, 0, Error::einval},
       {"an unknown command", 8, 0, 512, 0, Error::einval},
