@@ -379,6 +379,7 @@ std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& w
   info.size = vdi->size;
   info.description = to_string(redundancy_of(vdi->copies, vdi->policy));
   info.export_id = export_id(*vdi);
+  info.identity = vdi->known_as;
   return info;
 }
 

@@ -17,6 +17,7 @@ struct ExportInfo {
   std::string description;
   std::uint64_t export_id = 0;  // the driver's own; comes back in every request
   bool has_since = false;       // there is a snapshot of the tag that Effects::since named
+  std::uint64_t identity = 0;   // stays with the VDI through renames and snapshots, and is never reused
 };
 
 struct Request {

@@ -7,7 +7,10 @@ namespace sd::nbd {
 
 namespace {
 
-constexpr std::uint32_t bit(Info info) { return 1u << static_cast<std::uint32_t>(info); }
+// 0 for a type that this server does not know.
+constexpr std::uint32_t bit(Info info) {
+  return info <= Info::block_size ? 1u << static_cast<std::uint32_t>(info) : info == Info::identity ? 1u << 31 : 0;
+}
 
 // Strings of the standard hold no zero bytes and at most 4096 others.
 bool is_name(std::string_view name) { return name.size() <= max_string && name.find('\0') == std::string_view::npos; }
@@ -169,10 +172,7 @@ void Handshake::on_go(std::span<const std::byte> data, Effects& effects) {
   std::string name = in.string(max_string);
   const auto count = in.u16();
   wanted_infos_ = 0;
-  for (std::uint32_t i = 0; i < count && !in.failed(); ++i) {
-    const auto info = in.u16();
-    if (info < 32) wanted_infos_ |= 1u << info;
-  }
+  for (std::uint32_t i = 0; i < count && !in.failed(); ++i) wanted_infos_ |= bit(static_cast<Info>(in.u16()));
   if (!in.complete() || !is_name(name)) {
     refuse_option(OptionReply::error_invalid, "malformed option data");
     return;
@@ -295,6 +295,11 @@ void Handshake::answer_info(const ExportInfo& info) {
     out.u32(minimum_block_for(info));
     out.u32(options_.preferred_block);
     out.u32(limits::max_nbd_payload);
+    send_option_reply(OptionReply::info, data);
+  }
+  if (wanted_infos_ & bit(Info::identity)) {
+    begin(Info::identity);
+    out.u64(info.identity);
     send_option_reply(OptionReply::info, data);
   }
   send_option_reply(OptionReply::ack, {});

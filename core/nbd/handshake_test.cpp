@@ -98,6 +98,16 @@ TEST_F(HandshakeTest, info_describes_and_stays_in_negotiation) {
   EXPECT_FALSE(server.session.in_transmission());
 }
 
+TEST_F(HandshakeTest, identity_is_sent_on_request) {
+  ExportInfo info = disk();
+  info.identity = 0x0102030405;
+  server.feed(option(Option::info, go_data("disk", {0x5344})));
+  server.session.on_export(info, server.effects);
+  EXPECT_BYTES(server.sent(), hex("0003e889045565a9 00000006 00000003 0000000c 0000 0000000000100000 0d6d"
+                                  "0003e889045565a9 00000006 00000003 0000000a 5344 0000000102030405"
+                                  "0003e889045565a9 00000006 00000001 00000000"));
+}
+
 TEST_F(HandshakeTest, go_enters_transmission) {
   ask(option(Option::structured_reply));
   server.feed(option(Option::go, go_data("disk")));

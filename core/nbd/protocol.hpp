@@ -84,7 +84,8 @@ enum class OptionReply : std::uint32_t {
   error_extended_headers_required = 0x8000000a,
 };
 
-enum class Info : std::uint16_t { export_ = 0, name = 1, description = 2, block_size = 3 };
+// `identity` is this server's extension, sent only on request: 64 bits, ExportInfo::identity.
+enum class Info : std::uint16_t { export_ = 0, name = 1, description = 2, block_size = 3, identity = 0x5344 };
 
 // The numbers are the wire's; `disconnect` never reaches a driver.
 enum class Command : std::uint8_t {
