@@ -64,7 +64,8 @@ struct DiskClient::Impl : std::enable_shared_from_this<Impl> {
                  .gateways = options.gateways.size(),
                  .reconnect = options.reconnect,
                  .max_in_flight_requests = options.max_in_flight,
-                 .patience = milliseconds(static_cast<std::uint64_t>(options.patience.count()))},
+                 .patience = milliseconds(static_cast<std::uint64_t>(options.patience.count())),
+                 .identity = options.identity},
                 pool),
         timer(executor) {}
 
@@ -120,12 +121,13 @@ struct DiskClient::Impl : std::enable_shared_from_this<Impl> {
   Time armed = never;
 
   std::atomic<std::uint64_t> size = 0;
-  std::atomic<bool> read_only = false;
+  std::atomic<bool> read_only = false, ended = false;
 };
 
 void DiskClient::Impl::settle() {
   settling = true;
   for (;;) {
+    if (machine.ended()) ended = true;
     if (std::exchange(effects.close, false)) forget_stream();
     if (effects.dial) dial(*std::exchange(effects.dial, std::nullopt));
     if (effects.opened || effects.not_opened) tell_opened();
@@ -291,6 +293,8 @@ DiskClient::~DiskClient() {
 }
 
 DiskInfo DiskClient::info() const { return {.size = impl_->size, .read_only = impl_->read_only}; }
+
+bool DiskClient::ended() const { return impl_->ended; }
 
 void DiskClient::start_open(asio::any_completion_handler<void(Opened)> done) {
   asio::dispatch(impl_->executor,

@@ -46,6 +46,7 @@ struct DiskClientOptions {
   bool reconnect = true;             // false: the end of the connection is the end of this client
   std::uint32_t max_in_flight = 64;  // requests at the gateway; what is asked beyond that waits its turn
   std::chrono::milliseconds patience = std::chrono::seconds(60);  // with no answer at all, before requests fail
+  std::uint64_t identity = 0;  // that the VDI must have (client::VdiEntry::taken); 0: whichever has the name at open
 };
 
 struct DiskInfo {
@@ -84,6 +85,8 @@ class DiskClient {
   }
   // As the last gateway described it, once it is open.
   DiskInfo info() const;
+  // True once no request can succeed any more, for example because a reconnect found another VDI under the name.
+  bool ended() const;
 
   template <typename Token>
   auto read(std::uint64_t offset, std::uint32_t length, Token&& token) {

@@ -112,8 +112,9 @@ void Client::send_go() {
   std::string data;
   BigEndianWriter out(data);
   out.string(options_.export_name);
-  out.u16(options_.block_size ? 1 : 0);
+  out.u16(static_cast<std::uint16_t>(options_.block_size + options_.identity));
   if (options_.block_size) out.u16(static_cast<std::uint16_t>(Info::block_size));
+  if (options_.identity) out.u16(static_cast<std::uint16_t>(Info::identity));
   send_option(Option::go, data);
 }
 
@@ -188,6 +189,8 @@ void Client::on_info(std::span<const std::byte> data) {
     served_.minimum_block = in.u32();
     served_.preferred_block = in.u32();
     served_.maximum_payload = in.u32();
+  } else if (type == Info::identity && data.size() == 10) {
+    served_.identity = in.u64();
   }
 }
 

@@ -33,6 +33,7 @@ struct ClientOptions {
   bool block_status = true;  // needs structured_replies
   bool block_size = true;    // ask for block sizes, and so promise to keep to them
   std::uint32_t max_in_flight_requests = 256;
+  bool identity = false;  // ask for ServedExport::identity
 };
 
 struct ServedExport {
@@ -43,6 +44,7 @@ struct ServedExport {
   std::uint32_t maximum_payload = limits::max_nbd_payload;
   bool structured_replies = false;
   bool block_status = false;
+  std::uint64_t identity = 0;  // see ExportInfo::identity; 0: the server did not send one
 };
 
 struct Completion {

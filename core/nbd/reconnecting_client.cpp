@@ -30,7 +30,7 @@ bool conflict(const DiskRequest& a, const DiskRequest& b) {
 }  // namespace
 
 ReconnectingClient::ReconnectingClient(const ReconnectingOptions& options, BufferPool& pool)
-    : options_(options), pool_(pool), silence_limit_(first_silence_limit) {
+    : options_(options), pool_(pool), identity_(options.identity), silence_limit_(first_silence_limit) {
   SD_ASSERT(options.gateways > 0, "a disk is reached through some gateway");
 }
 
@@ -55,7 +55,8 @@ void ReconnectingClient::on_connected(Time now, bool connected, const std::strin
   heard_ = false;
   client_.emplace(ClientOptions{.export_name = options_.export_name,
                                 .block_size = false,  // so that any byte may be written on its own
-                                .max_in_flight_requests = options_.max_in_flight_requests},
+                                .max_in_flight_requests = options_.max_in_flight_requests,
+                                .identity = true},
                   pool_);
 }
 
@@ -85,6 +86,11 @@ void ReconnectingClient::on_sent(Time now, std::size_t n) {
 void ReconnectingClient::carry_on(Time now, ReconnectingEffects& fx) {
   ClientEffects& done = client_effects_;
   if (done.ready) {
+    if (identity_ == 0) identity_ = done.ready->identity;
+    if (done.ready->identity != 0 && done.ready->identity != identity_) {
+      problem_ = "the name now belongs to another VDI";
+      return end(Status::not_found, fx);
+    }
     served_ = *done.ready;
     state_ = State::serving;
     deadline_ = never;

@@ -7,6 +7,8 @@
 //    one is sent when the earlier one is answered. So a repeated write never undoes a later write of this client, and a
 //    read shows all that was asked for before it.
 //  - A flush covers what was answered before it was made, also by other gateways: they serve the same disk.
+//  - All requests go to one VDI. Every handshake checks its identity; if the name has passed to another VDI, the client
+//    ends with Status::not_found and sends nothing. Gateways of older releases send no identity, and are trusted.
 //
 // What it does not promise
 //  - Of a write whose connection ended, a first copy may still be on its way from the former gateway to the disk's
@@ -40,6 +42,7 @@ struct ReconnectingOptions {
   bool reconnect = true;                      // false: the end of the first connection that served is the end
   std::uint32_t max_in_flight_requests = 64;  // what is asked beyond that waits here
   Time patience = seconds(60);                // how long nothing at all is answered before everything that waits fails
+  std::uint64_t identity = 0;                 // that the VDI must have; 0: taken from the first gateway that sends one
 };
 
 struct DiskRequest {
@@ -100,6 +103,7 @@ class ReconnectingClient {
   void tick(Time now, ReconnectingEffects& fx);
 
   bool serving() const { return state_ == State::serving; }
+  bool ended() const { return state_ == State::ended; }
   const ServedExport& served() const { return served_; }   // as the last gateway described it
   const std::string& problem() const { return problem_; }  // why the last connection failed or ended
   std::size_t waiting() const { return entries_.size(); }  // requests without an answer
@@ -142,6 +146,7 @@ class ReconnectingClient {
   std::optional<Client> client_;  // of the stream
   ClientEffects client_effects_;
   ServedExport served_;
+  std::uint64_t identity_;  // of the VDI; 0: not known yet
   std::string problem_ = "no gateway was asked yet";
 
   SlotTable<Entry> entries_;

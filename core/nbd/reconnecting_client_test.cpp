@@ -71,8 +71,10 @@ struct World {
     }
     if (server->effects.open_export) {
       const std::string name = *std::exchange(server->effects.open_export, std::nullopt);
+      ExportInfo info = test::disk(disk_size);
+      info.identity = identity;
       if (name == "disk")
-        server->session.on_export(test::disk(disk_size), server->effects);
+        server->session.on_export(info, server->effects);
       else
         server->session.on_export(std::unexpected(Status::not_found), server->effects);
       moved = true;
@@ -137,8 +139,9 @@ struct World {
   BufferPool pool;
   std::string content;
   std::vector<bool> up;
-  bool stopped = false;     // the gateway takes bytes, and does nothing
-  bool refuse_all = false;  // it says that it is shutting down
+  std::uint64_t identity = 5;  // of the VDI that has the name now
+  bool stopped = false;        // the gateway takes bytes, and does nothing
+  bool refuse_all = false;     // it says that it is shutting down
   ReconnectingClient client;
   std::unique_ptr<Server> server;
   ReconnectingEffects fx;
@@ -271,6 +274,40 @@ TEST(ReconnectingClient, AMissingDiskIsSaidAtOnceAndFailsWhatWaits) {
   EXPECT_EQ(world.answers.at(id).status, Status::not_found);
   EXPECT_EQ(world.answers.at(world.read(0, 1)).status, Status::unavailable) << "the end is the end";
   EXPECT_EQ(world.client.next_deadline(), never);
+}
+
+TEST(ReconnectingClient, SendsNothingToAnotherVdiThatHasTakenTheName) {
+  World world({.export_name = "disk", .gateways = 2});
+  world.open();
+  world.identity = 6;
+  world.break_stream();
+  const auto id = world.write(0, "mine");
+  world.settle();
+  EXPECT_EQ(world.answers.at(id).status, Status::not_found);
+  EXPECT_TRUE(world.client.ended());
+  EXPECT_TRUE(world.content == std::string(disk_size, '\0'));
+}
+
+TEST(ReconnectingClient, OpensOnlyTheVdiWithTheExpectedIdentity) {
+  World right({.export_name = "disk", .identity = 5}), wrong({.export_name = "disk", .identity = 4});
+  right.open();
+  wrong.open();
+  EXPECT_TRUE(right.fx.opened);
+  EXPECT_FALSE(wrong.fx.opened);
+  EXPECT_EQ(wrong.fx.not_opened, Status::not_found);
+}
+
+TEST(ReconnectingClient, UsesAGatewayThatSendsNoIdentityAndStillChecksTheNextOne) {
+  World world({.export_name = "disk", .gateways = 3});
+  world.open();
+  world.identity = 0;
+  world.break_stream();
+  world.settle();
+  EXPECT_TRUE(world.client.serving());
+  world.identity = 6;
+  world.break_stream();
+  world.settle();
+  EXPECT_TRUE(world.client.ended());
 }
 
 TEST(ReconnectingClient, WithoutReconnectingTheFirstEndIsTheEnd) {
