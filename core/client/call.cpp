@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/base/assert.hpp"
+#include "core/client/bound_name.hpp"
 #include "core/client/printable_text.hpp"
 
 namespace sd::client {
@@ -43,7 +44,7 @@ const cluster::Vdi* Call::live(Vid vid) {
 
 const cluster::Vdi* Call::live(const std::string& name) {
   if (!usable()) return nullptr;
-  const cluster::Vdi* vdi = backend.state().find(std::string_view(name));
+  const cluster::Vdi* vdi = find_by_name(backend.state(), name);
   if (!vdi && name.find('@') != std::string::npos)
     fail(SdError::no_tag, "there is no snapshot " + quoted(name) + "; `dog vdi tree` shows those there are");
   else if (!vdi)
