@@ -7,6 +7,7 @@
 
 #include "core/client/cluster_view.hpp"
 #include "core/client/fullness.hpp"
+#include "core/client/internal_vdis.hpp"
 
 namespace sd::client {
 
@@ -45,6 +46,7 @@ class Check {
   void each_disk();
   void own_disk();
   void access();
+  void orphans();
   void advice();
   CheckReport sorted() const;
 
@@ -221,6 +223,19 @@ void Check::access() {
   if (status_.exposed) add(Severity::note, no_keys.data(), open_ports(self_, 0), self_);
 }
 
+// Only a note: `dog fs create` and `dog fs delete` pass through this state.
+void Check::orphans() {
+  constexpr std::size_t max_listed = 8;  // the text must fit into a string of the protocol
+  const std::vector<std::string> names = orphaned_vdis(state_);
+  if (names.empty()) return;
+  std::string list;
+  for (std::size_t i = 0; i < std::min(names.size(), max_listed); ++i) list += (i == 0 ? "" : ", ") + names[i];
+  if (names.size() > max_listed) list += " and " + std::to_string(names.size() - max_listed) + " more";
+  add(Severity::note, "ORPHANED_VDIS",
+      "orphaned internal VDIs, which no file system or S3 catalog uses: " + list +
+          "; `dog vdi delete` frees their space");
+}
+
 void Check::advice() {
   if (const Level possible = state_.possible_level(); possible > state_.level)
     add(Severity::note, "NOT_FINALIZED",
@@ -254,6 +269,7 @@ CheckReport check_cluster(const cluster::State& state, const NodeStatus& status,
   check.each_disk();
   check.own_disk();
   check.access();
+  check.orphans();
   check.advice();
   return check.sorted();
 }
