@@ -54,6 +54,42 @@ check_exit 5 '' "... in the cluster" dog_on 2 vdi info model
 check_exit 1 'No such file' "a file that is not there is not there" cat "$mnt/vdi/nothing"
 check_exit 1 '' "directories cannot be made" mkdir "$mnt/vdi/directory"
 
+phase "O_TRUNC"
+check "a file is copied there" cp "$work/data" "$mnt/vdi/over"
+check "a sparse file is copied over it" cp "$work/sparse" "$mnt/vdi/over"
+check "... and its holes show no old data" eval 'dog_on 1 vdi read over | cmp - "$work/sparse"'
+check "a redirection empties it" eval ': >"$mnt/vdi/over" && same "$(stat -c %s "$mnt/vdi/over")" 0'
+check "another client writes behind the end of the file" eval 'dog_on 1 vdi write over 0 10M <"$work/data"'
+check "... which the next O_TRUNC erases too" eval ': >"$mnt/vdi/over" && dog_on 1 vdi read over | cmp -n 50M - /dev/zero'
+check_exit 1 'Read-only' "a snapshot cannot be truncated" cp "$work/sparse" "$mnt/vdi/holes@before"
+
+phase "An open file stays with its VDI"
+identity() { "$SD_PYTHON" "$SD_ROOT/scripts/sheepfs-identity.py" "$1" "$mnt/vdi" "$dog" -a "$(node_address 1)" -p "$(node_port 1)"; }
+check "it fails when mv replaces the VDI" identity mv
+check "it fails when the VDI is removed and created again" identity rm
+check "it fails when the VDI is rolled back" identity rollback
+check "it follows a rename by dog" identity rename
+check "it survives a snapshot" identity snapshot
+check "a cached path does not lead to a renamed VDI" identity cached
+check_exit 1 'exists' "mv is refused if the tags of snapshots collide" mv "$mnt/vdi/snapshot" "$mnt/vdi/holes"
+check "... and deletes nothing" dog_on 1 vdi info holes
+size_is() { same "$(stat -c %s "$mnt/vdi/$1")" "$2"; }
+check "a file shrinks with its VDI" eval 'dog_on 1 vdi resize snapshot 1K --allow-shrink --force && wait_until 10 "the size" size_is snapshot 1024'
+
+phase "Internal VDIs"
+check "a file system is created" dog_on 0 fs create home
+check "its VDIs are not listed" eval '! grep "^\.fs" <<<"$(ls -A "$mnt/vdi")"'
+check_exit 1 'No such file' "... cannot be read" cat "$mnt/vdi/.fs.home"
+check_exit 1 'No such file' "... nor removed" rm "$mnt/vdi/.fs.home"
+check_exit 1 'not permitted' "... nor overwritten" cp "$work/data" "$mnt/vdi/.fs.home"
+check_exit 1 'not permitted' "... nor replaced" mv "$mnt/vdi/over" "$mnt/vdi/.fs.home"
+check_exit 1 'not permitted' "the name of the S3 catalog cannot be taken" touch "$mnt/vdi/.http.catalog"
+check "the file system is intact" dog_on 0 fs info home
+check "a temporary dot file works, as rsync needs it" eval '
+  cp "$work/data" "$mnt/vdi/.over.tmp" && mv "$mnt/vdi/.over.tmp" "$mnt/vdi/over" && cmp "$work/data" "$mnt/vdi/over"'
+check "dog creates a hidden VDI" dog_on 0 vdi create .private 1M
+check_exit 1 'exists' "mv does not replace it" mv "$mnt/vdi/over" "$mnt/vdi/.private"
+
 phase "Programs"
 check "fio writes and verifies" fio --name=verify --verify_state_save=0 --filename="$mnt/vdi/first" --size=16M --bs=4k --rw=randwrite --ioengine=psync \
   --verify=crc32c --do_verify=1 --verify_fatal=1 --fsync=64 --randrepeat=1
@@ -79,11 +115,17 @@ check_exit 1 'Invalid' "... and not to nonsense" eval 'echo much >"$mnt/config/k
 
 phase "A node is killed while files are written"
 check "a disk is created" dog_on 0 vdi create busy 64M
+mkfifo "$work/killed"
+exec 3<>"$work/killed"
+identity reconnect <&3 >"$work/reconnect" 2>&1 & renamed=$!
+check "an open file's name passes to another VDI" wait_until 60 "the rename" grep -q ready "$work/reconnect"
 fio --name=load --verify_state_save=0 --filename="$mnt/vdi/busy" --size=64M --bs=16k --rw=randwrite --ioengine=psync --verify=crc32c --do_verify=1 \
   --verify_fatal=1 --fsync=32 --rate=8m --output="$work/fio" & load=$!
 sleep 1.5
 kill_node 0
 check "fio goes on, and finds what it wrote" wait $load
+echo >&3
+check "the renamed file has reconnected to its own VDI" eval 'wait $renamed || { cat "$work/reconnect"; false; }'
 check "the list of disks is there" eval 'ls "$mnt/vdi" | grep -qx busy'
 check "it is unmounted" umount "$mnt"
 

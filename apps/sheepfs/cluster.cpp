@@ -1,9 +1,11 @@
 #include "apps/sheepfs/cluster.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <thread>
 
+#include "core/client/bound_name.hpp"
 #include "core/client/cluster_view.hpp"
 
 namespace sd::sheepfs {
@@ -91,6 +93,51 @@ std::expected<client::VdiEntry, int> Cluster::disk(const std::string& name) {
   for (auto& vdi : page->vdis)
     if (!vdi.deleting && vdi.name == name) return std::move(vdi);
   return std::unexpected(ENOENT);
+}
+
+std::expected<client::VdiEntry, int> Cluster::locate(const VdiRef& vdi) {
+  auto named = disk(vdi.name);
+  if (named ? vdi.is(*named) : named.error() != ENOENT) return named;
+  auto all = disks();
+  if (!all) return std::unexpected(all.error());
+  for (client::VdiEntry& entry : *all)
+    if (vdi.is(entry)) return std::move(entry);
+  return std::unexpected(ESTALE);
+}
+
+int Cluster::call_on(const VdiRef& vdi, const std::function<client::SdRequest(std::string)>& make,
+                     std::string_view data) {
+  const auto send = [&](std::string name) {
+    const auto reply = call(make(std::move(name)), data);
+    return reply ? 0 : reply.error();
+  };
+  std::string name = vdi.name;
+  for (int attempt = 0; attempt < max_renames; ++attempt) {
+    if (const int error = send(client::bound_name(name, vdi.identity)); error != ENOENT) return error;
+    auto entry = locate(vdi);
+    if (!entry) return entry.error();
+    // The name was right before and after the request, so the node is of a release without bound names.
+    if (attempt > 0 && entry->name == name) return send(name);
+    name = std::move(entry->name);
+  }
+  return ESTALE;
+}
+
+int Cluster::rename(const std::string& name, const std::string& new_name, bool replaces) {
+  auto renamed = call(client::VdiRename{name, new_name});
+  if (renamed || renamed.error() != EEXIST || !replaces) return renamed ? 0 : renamed.error();
+  const auto all = disks();
+  if (!all) return all.error();
+  const auto exists = [&](const std::string& one) {
+    return std::ranges::count(*all, one, &client::VdiEntry::name) > 0;
+  };
+  if (!exists(name)) return ENOENT;
+  // Snapshots are renamed too. If a tag is taken, the rename would fail after the deletion.
+  for (const client::VdiEntry& entry : *all)
+    if (entry.name.starts_with(name + "@") && exists(new_name + entry.name.substr(name.size()))) return EEXIST;
+  if (const auto deleted = call(client::VdiDelete{new_name}); !deleted) return deleted.error();
+  renamed = call(client::VdiRename{name, new_name});
+  return renamed ? 0 : renamed.error();
 }
 
 std::expected<std::vector<client::NodeEntry>, int> Cluster::nodes() {

@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,6 +13,21 @@
 #include "runtime/client_connection.hpp"
 
 namespace sd::sheepfs {
+
+// How often one request follows a VDI that keeps being renamed.
+inline constexpr int max_renames = 4;
+
+// One particular VDI, whatever becomes of its name.
+struct VdiRef {
+  explicit VdiRef(const client::VdiEntry& entry) : name(entry.name), identity(entry.taken), vid(entry.vid) {}
+  bool is(const client::VdiEntry& entry) const {
+    return identity != 0 && entry.taken != 0 ? entry.taken == identity : entry.vid == vid;
+  }
+
+  std::string name;        // when it was last seen
+  std::uint64_t identity;  // 0 from the oldest nodes, where the vid has to do
+  std::uint32_t vid;       // changes with every snapshot
+};
 
 // Blocking, and for one thread at a time.
 class Cluster {
@@ -37,6 +53,12 @@ class Cluster {
 
   std::expected<std::vector<client::VdiEntry>, int> disks();
   std::expected<client::VdiEntry, int> disk(const std::string& name);
+  // The current entry of that VDI, also if it was renamed. ESTALE if it was deleted or rolled back.
+  std::expected<client::VdiEntry, int> locate(const VdiRef& vdi);
+  // Sends the request that `make` builds from a name, so that it reaches that VDI or fails. Returns 0 or an errno.
+  int call_on(const VdiRef& vdi, const std::function<client::SdRequest(std::string)>& make, std::string_view data = {});
+  // With `replaces`, a VDI that has the new name is deleted first. Returns 0 or an errno.
+  int rename(const std::string& name, const std::string& new_name, bool replaces);
   // In the order in which they are numbered below /node.
   std::expected<std::vector<client::NodeEntry>, int> nodes();
 

@@ -38,7 +38,7 @@ int to_errno(Status status) {
 }
 
 DiskFile::DiskFile(Disks& disks, const client::VdiEntry& entry, std::uint64_t number)
-    : name(entry.name), inode(number), vid(entry.vid), disks_(disks), size_(entry.size) {
+    : name(entry.name), inode(number), disks_(disks), vdi_(entry), size_(entry.size) {
   snapshot = entry.snapshot;
   if (snapshot) mode = 0400;
   modified = accessed = now_of_day();
@@ -47,23 +47,50 @@ DiskFile::DiskFile(Disks& disks, const client::VdiEntry& entry, std::uint64_t nu
 }
 
 void DiskFile::update(const client::VdiEntry& entry) {
-  // Somebody else has made the disk larger: whatever length it had here is over.
-  if (entry.size > size_ && length_) length_.reset();
-  size_ = std::max(size_, entry.size);
+  // Shrinking gives a VDI that was ever used a new vid. Any other smaller size is an outdated reply.
+  const bool shrunk = entry.size < size_ && (entry.vid != vdi_.vid || entry.owner == 0);
+  if (shrunk) client_.reset();
+  // Somebody else has resized the disk: whatever length it had here is over.
+  if (shrunk || entry.size > size_) {
+    length_.reset();
+    size_ = entry.size;
+  }
+  vdi_ = VdiRef(entry);
+  locked_ = entry.lock != 0;
   updated_at = runtime::steady_now();
+}
+
+int DiskFile::check_name(asio::yield_context yield) {
+  const auto entry = disks_.worker.run([&cluster = disks_.cluster, path = name] { return cluster.disk(path); }, yield);
+  if (!entry && entry.error() != ENOENT) return entry.error();
+  if (!entry || !is(*entry)) return ESTALE;
+  update(*entry);
+  return 0;
+}
+
+int DiskFile::refresh(asio::yield_context yield) {
+  const auto entry = disks_.worker.run([&cluster = disks_.cluster, vdi = vdi_] { return cluster.locate(vdi); }, yield);
+  if (entry) update(*entry);
+  return entry ? 0 : entry.error();
 }
 
 int DiskFile::reach(std::uint64_t end, asio::yield_context yield) {
   touched_at = runtime::steady_now();
   if (reaches(end)) return 0;
-  auto made = std::make_shared<runtime::DiskClient>(
-      disks_.io.get_executor(), disks_.pool,
-      runtime::DiskClientOptions{.export_name = name, .gateways = disks_.gateways, .max_in_flight = 128});
-  const auto opened = made->open(yield);
-  if (!opened) return to_errno(opened.error().status);
-  if (!reaches(end)) client_ = std::move(made);  // another fiber may have been faster
-  size_ = std::max(size_, opened->size);
-  return 0;
+  for (int attempt = 0; attempt < max_renames; ++attempt) {
+    if (const int error = refresh(yield)) return error;
+    auto made = std::make_shared<runtime::DiskClient>(
+        disks_.io.get_executor(), disks_.pool,
+        runtime::DiskClientOptions{
+            .export_name = vdi_.name, .gateways = disks_.gateways, .max_in_flight = 128, .identity = vdi_.identity});
+    const auto opened = made->open(yield);
+    if (!opened && opened.error().status == Status::not_found) continue;
+    if (!opened) return to_errno(opened.error().status);
+    if (!reaches(end)) client_ = std::move(made);  // another fiber may have been faster
+    size_ = std::max(size_, opened->size);
+    return 0;
+  }
+  return ESTALE;
 }
 
 void DiskFile::close_if_idle(Time now) {
@@ -79,16 +106,15 @@ void DiskFile::wrote(std::uint64_t end) {
 int DiskFile::extend(std::uint64_t end, std::uint64_t offset, Slice data, asio::yield_context yield) {
   const std::uint64_t wanted = whole_sectors(end);
   const int error = disks_.worker.run(
-      [&cluster = disks_.cluster, disk = name, wanted, offset, data, grows = wanted > size_]() -> int {
-        if (grows) {
-          const auto resized = cluster.call(client::VdiResize{disk, wanted});
+      [&cluster = disks_.cluster, vdi = vdi_, wanted, offset, data, grows = wanted > size_]() -> int {
+        const auto resize = [&](std::string disk) { return client::VdiResize{std::move(disk), wanted}; };
+        const auto write = [&](std::string disk) { return client::VdiWrite{std::move(disk), offset, false, {}}; };
+        if (const int refused = grows ? cluster.call_on(vdi, resize) : 0) {
           // Refused if it is larger already: another write was faster.
-          const auto entry = resized ? std::unexpected(0) : cluster.disk(disk);
-          if (!resized && !(entry && entry->size >= wanted)) return resized.error() == EINVAL ? EFBIG : resized.error();
+          const auto entry = cluster.locate(vdi);
+          if (!entry || entry->size < wanted) return refused == EINVAL ? EFBIG : refused;
         }
-        if (data.empty()) return 0;
-        const auto written = cluster.call(client::VdiWrite{disk, offset, false, {}}, data.text());
-        return written ? 0 : written.error();
+        return data.empty() ? 0 : cluster.call_on(vdi, write, data.text());
       },
       yield);
   if (error != 0) return error;
@@ -106,11 +132,12 @@ int DiskFile::append(std::uint64_t offset, Slice data, asio::yield_context yield
 }
 
 int DiskFile::truncate(std::uint64_t to, asio::yield_context yield) {
-  const std::uint64_t from = length();
-  if (to > from) {
-    if (const int error = to > size_ ? extend(to, 0, {}, yield) : 0) return error;
-  } else if (to < from) {
-    if (const int error = zero(to, from - to, true, yield)) return error;
+  if (const int error = refresh(yield)) return error;
+  if (to > size_) {
+    if (const int error = extend(to, 0, {}, yield)) return error;
+  } else if (to <= length() && to < size_) {
+    // Up to the end of the VDI, because other clients may have written behind the end of the file.
+    if (const int error = zero(to, size_ - to, true, yield)) return error;
   }
   length_ = to;
   if (length_ == size_) length_.reset();
@@ -154,7 +181,7 @@ std::expected<std::uint64_t, int> DiskFile::seek(std::uint64_t offset, bool data
 std::uint64_t DiskFile::used(asio::yield_context yield) {
   const Time now = runtime::steady_now();
   if (used_at_ != 0 && now < used_at_ + used_limit) return std::min(used_, length());
-  if (reach(length(), yield) != 0) return length();
+  if ((locked_ && !is_open()) || reach(length(), yield) != 0) return length();
   const auto client = client_;
   std::uint64_t count = 0, offset = 0;
   for (std::size_t i = 0; offset < length() && i < max_counting; ++i) {

@@ -3,6 +3,9 @@
 // A disk's size is a multiple of 512 and never shrinks; a file's is any number. So the file has a length of its own as
 // soon as something here cuts it off or makes it, for as long as sheepfs is mounted. Behind that length the disk holds
 // zeros, so that it reads as zeros when the file is extended again.
+//
+// A file is bound to its VDI's identity. It follows the VDI through renames and snapshots, and fails with ESTALE or EIO
+// once the VDI is deleted or rolled back. It never reaches another VDI that has taken the name.
 #pragma once
 #include <time.h>
 
@@ -38,8 +41,11 @@ class DiskFile {
  public:
   DiskFile(Disks& disks, const client::VdiEntry& entry, std::uint64_t inode);
 
+  bool is(const client::VdiEntry& entry) const { return vdi_.is(entry); }
   // What the cluster says of the disk now.
   void update(const client::VdiEntry& entry);
+  // Updates the file if `name` still belongs to its VDI. ESTALE if not, on which the kernel looks the path up again.
+  int check_name(asio::yield_context yield);
   // A file that was just made is empty, though its disk is not.
   void begin_empty() { length_ = 0; }
 
@@ -49,10 +55,10 @@ class DiskFile {
   // Connects, unless there is a connection that knows the disk up to `end`: one that is older than a new size refuses
   // what lies behind the old one.
   int reach(std::uint64_t end, asio::yield_context yield);
-  bool reaches(std::uint64_t end) const { return client_ && client_->info().size >= end; }
+  bool reaches(std::uint64_t end) const { return is_open() && client_->info().size >= end; }
   // Whoever has something under way keeps it: there may be another one later.
   const std::shared_ptr<runtime::DiskClient>& client() const { return client_; }
-  bool is_open() const { return client_ != nullptr; }
+  bool is_open() const { return client_ && !client_->ended(); }
   void close_if_idle(Time now);
   void close() { client_.reset(); }
 
@@ -66,9 +72,8 @@ class DiskFile {
   // Bytes that are no holes, as of some seconds ago at most.
   std::uint64_t used(asio::yield_context yield);
 
-  std::string name;
+  std::string name;  // in /vdi; the VDI's own name differs after a rename by another client
   const std::uint64_t inode;
-  const std::uint32_t vid;
   std::uint64_t lookups = 0;  // that the kernel has yet to forget
   std::uint32_t opens = 0;
   Time updated_at = 0, touched_at = 0;
@@ -79,9 +84,12 @@ class DiskFile {
   timespec modified{}, accessed{};
 
  private:
+  int refresh(asio::yield_context yield);
   int extend(std::uint64_t end, std::uint64_t offset, Slice data, asio::yield_context yield);
 
   Disks& disks_;
+  VdiRef vdi_;
+  bool locked_ = false;                  // a connection would have to wait for the holder
   std::uint64_t size_;                   // of the disk
   std::optional<std::uint64_t> length_;  // of the file, if it is not the disk's; never more than that
   std::shared_ptr<runtime::DiskClient> client_;

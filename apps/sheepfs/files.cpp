@@ -1,4 +1,7 @@
 // What is done with files: disks, reports and settings.
+//
+// A connection ends when it has to reconnect and its VDI no longer has the name. Reads, writes and flushes that fail
+// for that reason are retried, which finds the VDI under its new name or fails with ESTALE.
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/statvfs.h>
@@ -22,7 +25,9 @@ void Filesystem::Impl::open(fuse_req_t req, fuse_ino_t inode, fuse_file_info inf
   if (const auto file = disk(inode)) {
     fiber([this, req, file, info](asio::yield_context yield) mutable {
       ++file->opens;
-      const int error = file->reach(0, yield);
+      // The kernel may have found the inode under a cached name.
+      int error = file->check_name(yield);
+      if (error == 0) error = file->reach(0, yield);
       info.keep_cache = keep_cache;
       if (error != 0) fuse_reply_err(req, error);
       if (error != 0 || fuse_reply_open(req, &info) != 0) --file->opens;
@@ -58,7 +63,7 @@ void Filesystem::Impl::open(fuse_req_t req, fuse_ino_t inode, fuse_file_info inf
 // Without `info` it is only made.
 void Filesystem::Impl::create(fuse_req_t req, fuse_ino_t parent, std::string name, mode_t mode,
                               std::optional<fuse_file_info> info) {
-  if (parent != vdi_dir) {
+  if (parent != vdi_dir || client::is_internal_name(name)) {
     fuse_reply_err(req, EPERM);
     return;
   }
@@ -106,7 +111,7 @@ void Filesystem::Impl::release(fuse_req_t req, fuse_ino_t inode, const fuse_file
 }
 
 void Filesystem::Impl::unlink(fuse_req_t req, fuse_ino_t parent, std::string name) {
-  if (parent != vdi_dir) {
+  if (parent != vdi_dir || !shows(name)) {
     fuse_reply_err(req, EPERM);
     return;
   }
@@ -125,18 +130,14 @@ void Filesystem::Impl::unlink(fuse_req_t req, fuse_ino_t parent, std::string nam
   });
 }
 
-// What has the new name is deleted first, since the cluster replaces no disk by another one.
 void Filesystem::Impl::rename(fuse_req_t req, const std::string& name, const std::string& new_name, bool replaces) {
-  fiber([this, req, name, new_name, replaces](asio::yield_context yield) {
-    const int error = worker.run(
-        [this, name, new_name, replaces] {
-          auto renamed = cluster.call(client::VdiRename{name, new_name});
-          if (!renamed && renamed.error() == EEXIST && replaces && cluster.disk(name) &&
-              cluster.call(client::VdiDelete{new_name}))
-            renamed = cluster.call(client::VdiRename{name, new_name});
-          return renamed ? 0 : renamed.error();
-        },
-        yield);
+  if (!shows(name) || client::is_internal_name(new_name)) {
+    fuse_reply_err(req, EPERM);
+    return;
+  }
+  fiber([this, req, name, new_name, replaces = replaces && shows(new_name)](asio::yield_context yield) {
+    const int error =
+        worker.run([this, name, new_name, replaces] { return cluster.rename(name, new_name, replaces); }, yield);
     if (error == 0) {
       if (const auto replaced = by_name.find(new_name); replaced != by_name.end()) detach(replaced->second);
       if (const auto at = by_name.find(name); at != by_name.end()) {
@@ -166,10 +167,12 @@ void Filesystem::Impl::read(fuse_req_t req, fuse_ino_t inode, std::size_t size, 
     fuse_reply_buf(req, nullptr, 0);
     return;
   }
-  const auto pass = [req, offset, size](const std::shared_ptr<runtime::DiskClient>& client) {
-    client->read(offset, static_cast<std::uint32_t>(size), [req, client](const runtime::DiskClient::Data& data) {
+  const auto pass = [=, this](const std::shared_ptr<runtime::DiskClient>& client) {
+    client->read(offset, static_cast<std::uint32_t>(size), [=, this](const runtime::DiskClient::Data& data) {
       if (data)
         fuse_reply_buf(req, reinterpret_cast<const char*>(data->data()), data->size());
+      else if (client->ended())
+        read(req, inode, size, offset, {});
       else
         fuse_reply_err(req, to_errno(data.error()));
     });
@@ -189,9 +192,16 @@ void Filesystem::Impl::write(fuse_req_t req, fuse_ino_t inode, const char* bytes
   kept = size >= kept_write;
   Slice data =
       kept ? buffer.part(static_cast<std::size_t>(first - buffer.data()), size) : pool.copy_of(std::span(first, size));
-  const auto pass = [req, file, offset, size](Slice payload) {
+  write_disk(req, file, offset, std::move(data));
+}
+
+void Filesystem::Impl::write_disk(fuse_req_t req, const std::shared_ptr<DiskFile>& file, std::uint64_t offset,
+                                  Slice data) {
+  const std::size_t size = data.size();
+  const auto pass = [this, req, file, offset, size](Slice payload) {
     const auto client = file->client();
-    client->write(offset, std::move(payload), [req, file, client, offset, size](Status status) {
+    client->write(offset, payload, [this, req, file, client, offset, size, payload](Status status) {
+      if (status != Status::ok && client->ended()) return write_disk(req, file, offset, payload);
       if (status == Status::ok) file->wrote(offset + size);
       status == Status::ok ? fuse_reply_write(req, size) : fuse_reply_err(req, to_errno(status));
     });
@@ -230,8 +240,11 @@ void Filesystem::Impl::fsync(fuse_req_t req, fuse_ino_t inode) {
     fuse_reply_err(req, 0);
     return;
   }
-  const auto pass = [req](const std::shared_ptr<runtime::DiskClient>& client) {
-    client->flush([req, client](Status status) { fuse_reply_err(req, to_errno(status)); });
+  const auto pass = [this, req, inode](const std::shared_ptr<runtime::DiskClient>& client) {
+    client->flush([this, req, inode, client](Status status) {
+      if (status != Status::ok && client->ended()) return fsync(req, inode);
+      fuse_reply_err(req, to_errno(status));
+    });
   };
   if (file->is_open()) return pass(file->client());
   fiber([pass, req, file](asio::yield_context yield) {

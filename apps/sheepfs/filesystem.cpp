@@ -12,10 +12,15 @@ namespace sd::sheepfs {
 
 std::shared_ptr<DiskFile> Filesystem::Impl::known(const client::VdiEntry& entry) {
   auto& file = by_name[entry.name];
-  if (file && file->vid != entry.vid) detach(std::exchange(file, nullptr));  // deleted, and made anew by somebody
-  if (!file) file = std::make_shared<DiskFile>(disks, entry, ++last_inode);
+  if (!file || !file->is(entry)) file = std::make_shared<DiskFile>(disks, entry, ++last_inode);
   file->update(entry);
   return file;
+}
+
+bool Filesystem::Impl::shows(const client::VdiEntry& entry) const {
+  if (!client::is_hidden_name(entry.name)) return true;
+  const auto at = by_name.find(entry.name);
+  return at != by_name.end() && at->second->is(entry);
 }
 
 // It has no name any more; whoever has it open keeps it.
@@ -108,7 +113,8 @@ void Filesystem::Impl::lookup(fuse_req_t req, fuse_ino_t parent, std::string nam
       fuse_reply_entry(req, &e);
       return;
     }
-    const auto found = worker.run([this, name] { return cluster.disk(name); }, yield);
+    auto found = worker.run([this, name] { return cluster.disk(name); }, yield);
+    if (found && !shows(*found)) found = std::unexpected(ENOENT);
     if (!found) {
       if (const auto at = by_name.find(name); found.error() == ENOENT && at != by_name.end()) detach(at->second);
       fuse_reply_err(req, found.error());
@@ -134,16 +140,14 @@ void Filesystem::Impl::getattr(fuse_req_t req, fuse_ino_t inode) {
     return;
   }
   fiber([this, req, file](asio::yield_context yield) {
-    if (runtime::steady_now() > file->updated_at + milliseconds(attribute_ms)) {
-      const auto found = worker.run([this, name = file->name] { return cluster.disk(name); }, yield);
-      if (found && found->vid == file->vid) file->update(*found);
-    }
+    // An open file keeps its attributes when it has lost its name.
+    if (runtime::steady_now() > file->updated_at + milliseconds(attribute_ms)) file->check_name(yield);
     const auto s = disk_attributes(*file, yield);
     fuse_reply_attr(req, &s, timeout());
   });
 }
 
-void Filesystem::Impl::setattr(fuse_req_t req, fuse_ino_t inode, const struct stat& wanted, int which) {
+void Filesystem::Impl::setattr(fuse_req_t req, fuse_ino_t inode, const struct stat& wanted, int which, bool by_path) {
   const auto file = disk(inode);
   if (!file) {  // a shell cuts a file off before it writes to it
     const bool config = inode == keep_cache_file || inode == attribute_file;
@@ -154,9 +158,11 @@ void Filesystem::Impl::setattr(fuse_req_t req, fuse_ino_t inode, const struct st
     }
     return getattr(req, inode);
   }
-  fiber([this, req, file, wanted, which](asio::yield_context yield) {
+  fiber([this, req, file, wanted, which, by_path](asio::yield_context yield) {
     if (which & FUSE_SET_ATTR_SIZE) {
-      if (const int error = file->truncate(static_cast<std::uint64_t>(wanted.st_size), yield)) {
+      int error = by_path ? file->check_name(yield) : 0;
+      if (error == 0) error = file->truncate(static_cast<std::uint64_t>(wanted.st_size), yield);
+      if (error != 0) {
         fuse_reply_err(req, error);
         return;
       }
@@ -191,6 +197,7 @@ void Filesystem::Impl::opendir(fuse_req_t req, fuse_ino_t inode, fuse_file_info 
       if (!all) error = all.error();
       if (all)
         for (const auto& vdi : *all) {
+          if (!shows(vdi)) continue;
           const auto at = by_name.find(vdi.name);
           listing->push_back({vdi.name, at == by_name.end() ? first_disk : at->second->inode, false});
         }

@@ -16,6 +16,7 @@
 #include "apps/sheepfs/disk_file.hpp"
 #include "apps/sheepfs/filesystem.hpp"
 #include "apps/sheepfs/tree.hpp"
+#include "core/client/internal_vdis.hpp"
 
 namespace sd::sheepfs {
 
@@ -40,6 +41,9 @@ struct Filesystem::Impl {
     return at == by_inode.end() ? nullptr : at->second;
   }
   std::shared_ptr<DiskFile> known(const client::VdiEntry& entry);
+  // Hidden VDIs are left out, except for dot files made through this mount, such as the temporary files of rsync.
+  bool shows(const std::string& name) const { return !client::is_hidden_name(name) || by_name.contains(name); }
+  bool shows(const client::VdiEntry& entry) const;
   void detach(const std::shared_ptr<DiskFile>& file);
   void forget(fuse_ino_t inode, std::uint64_t count);
   double timeout() const { return attribute_ms / 1000.0; }
@@ -51,7 +55,7 @@ struct Filesystem::Impl {
 
   void lookup(fuse_req_t req, fuse_ino_t parent, std::string name);
   void getattr(fuse_req_t req, fuse_ino_t inode);
-  void setattr(fuse_req_t req, fuse_ino_t inode, const struct stat& wanted, int which);
+  void setattr(fuse_req_t req, fuse_ino_t inode, const struct stat& wanted, int which, bool by_path);
   void opendir(fuse_req_t req, fuse_ino_t inode, fuse_file_info info);
   void readdir(fuse_req_t req, std::size_t size, std::size_t from, const Listing& listing);
   void open(fuse_req_t req, fuse_ino_t inode, fuse_file_info info);
@@ -61,6 +65,7 @@ struct Filesystem::Impl {
   void rename(fuse_req_t req, const std::string& name, const std::string& new_name, bool replaces);
   void read(fuse_req_t req, fuse_ino_t inode, std::size_t size, std::uint64_t offset, const fuse_file_info& info);
   void write(fuse_req_t req, fuse_ino_t inode, const char* bytes, std::size_t size, std::uint64_t offset);
+  void write_disk(fuse_req_t req, const std::shared_ptr<DiskFile>& file, std::uint64_t offset, Slice data);
   void configure(fuse_req_t req, fuse_ino_t inode, std::string_view text);
   void fsync(fuse_req_t req, fuse_ino_t inode);
   void fallocate(fuse_req_t req, fuse_ino_t inode, int mode, std::uint64_t offset, std::uint64_t length);

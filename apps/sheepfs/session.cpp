@@ -58,7 +58,9 @@ struct Filesystem::Operations {
   static fuse_file_info copy(const fuse_file_info* info) { return info ? *info : fuse_file_info{}; }
 
   static void init(void* self, fuse_conn_info* connection) {
-    connection->want &= ~static_cast<unsigned>(FUSE_CAP_SPLICE_READ | FUSE_CAP_AUTO_INVAL_DATA);
+    // Without ATOMIC_O_TRUNC the kernel turns O_TRUNC into a setattr.
+    connection->want &=
+        ~static_cast<unsigned>(FUSE_CAP_SPLICE_READ | FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_ATOMIC_O_TRUNC);
     connection->want |= connection->capable & (FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO | FUSE_CAP_PARALLEL_DIROPS);
     if (static_cast<Filesystem*>(self)->options_.write_back)
       connection->want |= connection->capable & FUSE_CAP_WRITEBACK_CACHE;
@@ -74,8 +76,8 @@ struct Filesystem::Operations {
       fuse_reply_none(req);
     };
     ops.getattr = [](fuse_req_t req, fuse_ino_t inode, fuse_file_info*) { of(req).getattr(req, inode); };
-    ops.setattr = [](fuse_req_t req, fuse_ino_t inode, struct stat* wanted, int which, fuse_file_info*) {
-      of(req).setattr(req, inode, *wanted, which);
+    ops.setattr = [](fuse_req_t req, fuse_ino_t inode, struct stat* wanted, int which, fuse_file_info* info) {
+      of(req).setattr(req, inode, *wanted, which, info == nullptr);
     };
     ops.opendir = [](fuse_req_t req, fuse_ino_t inode, fuse_file_info* info) { of(req).opendir(req, inode, *info); };
     ops.readdir = [](fuse_req_t req, fuse_ino_t, std::size_t size, off_t offset, fuse_file_info* info) {
