@@ -129,6 +129,12 @@ void write(Client& client, const std::string& name, const nfs::Label& label) {
   client.call_until_done(client::VdiWrite{nfs::disk_of(name), 0, true, {}}, encode(label));
 }
 
+bool has_orphaned_data(Client& client, const std::string& name) {
+  const auto all = all_vdis(client);
+  const auto exists = [&](const std::string& vdi) { return std::ranges::count(all, vdi, &client::VdiEntry::name) > 0; };
+  return exists(nfs::data_disk_of(name)) && !exists(nfs::disk_of(name));
+}
+
 void create_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
   if (const auto problem = nfs::filesystem_name_problem(arguments.name); !problem.empty())
     throw CommandError(exit_code::usage, problem);
@@ -136,6 +142,11 @@ void create_filesystem(const Options& options, Client& client, const FsArguments
   nfs::Label label;
   apply(arguments, label);
   label.id = drawn_id();
+  if (has_orphaned_data(client, arguments.name))
+    throw CommandError(exit_code::exists,
+                       fmt::format("an earlier file system of this name left its data behind; to delete them: "
+                                   "dog vdi delete {}",
+                                   nfs::data_disk_of(arguments.name)));
   // The data disk first: its redundancy may be refused, and then nothing is left behind.
   client.call(client::VdiCreate{nfs::data_disk_of(arguments.name), nfs::data_disk_size, wish.copies, wish.policy});
   client.call(client::VdiCreate{nfs::disk_of(arguments.name), nfs::label_disk_size, 0, 0});

@@ -1,0 +1,39 @@
+#include "apps/dog/internal_guard.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "apps/dog/commands.hpp"
+#include "core/client/internal_vdis.hpp"
+#include "core/nfs/label.hpp"
+
+namespace sd::dog {
+
+void expect_not_internal(Client& client, const std::string& vdi, bool force) {
+  if (!client::is_internal_name(vdi)) return;
+  const auto all = all_vdis(client);
+  const auto entry = [&](std::string_view name) { return std::ranges::find(all, name, &client::VdiEntry::name); };
+  const std::string required = client::required_vdi(vdi);
+  if (entry(vdi) == all.end() || (!required.empty() && entry(required) == all.end())) return;
+
+  std::string filesystem = client::filesystem_of_vdi(vdi);
+  if (vdi == nfs::catalog_disk)
+    for (const client::VdiEntry& other : all) filesystem = nfs::filesystem_on(other.name).value_or(filesystem);
+  if (!filesystem.empty())
+    throw CommandError(exit_code::in_use,
+                       fmt::format("VDI '{}' is part of the file system '{}'; use `dog fs` to change or delete that",
+                                   vdi, filesystem));
+
+  const std::string catalog = client::is_s3_data_vdi(vdi) ? required : vdi;
+  if (catalog != client::s3_catalog_vdi && catalog != nfs::catalog_disk) return;
+  const char* service = catalog == nfs::catalog_disk ? "NFS server" : "S3 gateway";
+  if (entry(catalog)->lock != 0)
+    throw CommandError(exit_code::in_use,
+                       fmt::format("VDI '{}' is in use by the {}; stop that on all nodes first", vdi, service));
+  if (!force)
+    throw CommandError(exit_code::in_use,
+                       fmt::format("VDI '{}' holds the data of the {}; to lose them, pass --force", vdi, service));
+}
+
+}  // namespace sd::dog
