@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/internal_guard.hpp"
 #include "apps/dog/interruption.hpp"
 #include "apps/dog/output_file.hpp"
 #include "apps/dog/progress.hpp"
@@ -137,6 +138,7 @@ void write(const Options& options, Client& client, const DataArguments& argument
                        fmt::format("'{}' is a snapshot, which never changes; `dog vdi clone` makes a "
                                    "disk of it that can be written",
                                    arguments.name));
+  expect_not_internal(client, vdi.name, true);
   const Range range = range_of(vdi, arguments);
   const std::uint64_t room = range.end - range.begin;
   if (room == 0 && arguments.length.empty())

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/internal_guard.hpp"
 #include "apps/dog/transfer.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
@@ -69,6 +70,7 @@ void clone(const Options& options, Client& client, const SnapshotArguments& argu
 
 void rollback(const Options& options, Client& client, const SnapshotArguments& arguments) {
   find_vdi(client, arguments.name + "@" + arguments.tag);
+  expect_not_internal(client, arguments.name, arguments.force);
   if (!arguments.force) expect_unused(options, client, arguments.name);
   if (arguments.dry_run)
     return print_made(options, client, arguments.name,
@@ -82,6 +84,7 @@ void rollback(const Options& options, Client& client, const SnapshotArguments& a
 
 void rename(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.other);
+  expect_not_internal(client, arguments.name, true);
   client.call(client::VdiRename{arguments.name, arguments.other});
   print_made(options, client, arguments.other,
              fmt::format("VDI '{}' is called '{}' now.", arguments.name, arguments.other));

@@ -13,9 +13,11 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/internal_guard.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
+#include "core/client/internal_vdis.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/cluster/vdi_name.hpp"
@@ -108,6 +110,7 @@ void remove(const Options& options, Client& client, const VdiArguments& argument
   }
   for (const std::string& name : names) {
     if (!arguments.force || arguments.dry_run || names.size() > 1) find_vdi(client, name);
+    expect_not_internal(client, name, arguments.force);
     if (!arguments.force) expect_unused(options, client, name);
   }
   json out = json::array();
@@ -135,6 +138,7 @@ void resize(const Options& options, Client& client, const VdiArguments& argument
       throw CommandError(exit_code::failed, fmt::format("VDI '{}' holds {}, and would lose what lies behind {}; if it "
                                                         "may: --allow-shrink",
                                                         arguments.name, client::format_size(before), arguments.size));
+    expect_not_internal(client, arguments.name, arguments.force);
     if (!arguments.force) expect_unused(options, client, arguments.name);
     if (!arguments.dry_run) client.call(client::VdiShrink{arguments.name, size});
   } else if (!arguments.dry_run) {
@@ -358,15 +362,13 @@ std::uint64_t size_argument(const std::string& text, const char* what) {
                   what));
 }
 
-// A disk of the system, or a snapshot that is there for a while.
-static bool is_hidden(const std::string& name) { return name.starts_with('.') || name.contains("@."); }
-
 std::vector<client::VdiEntry> all_vdis(Client& client, bool hidden) {
   std::vector<client::VdiEntry> vdis;
   for (std::uint32_t next = 0;;) {
     auto page = client.report<client::VdiPage>(client::VdiList{next, {}});
-    std::ranges::copy_if(page.vdis, std::back_inserter(vdis),
-                         [&](const auto& vdi) { return !vdi.deleting && (hidden || !is_hidden(vdi.name)); });
+    std::ranges::copy_if(page.vdis, std::back_inserter(vdis), [&](const auto& vdi) {
+      return !vdi.deleting && (hidden || !client::is_hidden_name(vdi.name));
+    });
     if (page.next_vid <= next) break;
     next = page.next_vid;
   }
