@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "core/access/principal.hpp"
 #include "core/base/log_line.hpp"
 #include "core/base/payload.hpp"
 #include "core/base/random.hpp"
@@ -42,6 +43,7 @@ class Backend {
   virtual void forget_proposal(std::uint64_t) {}
   virtual std::uint64_t io(IoRequest request) = 0;                 // then Service::on_io
   virtual std::vector<DiskUser> disk_users() const { return {}; }  // NBD connections of this node
+  virtual access::Principal principal_of(const DiskUser&) const { return {}; }
   virtual UsageReport stored_objects() const { return {}; }
   virtual TrafficReport traffic() const { return {}; }
   virtual CacheHitList cache_hits() const { return {}; }

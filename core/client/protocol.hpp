@@ -502,6 +502,8 @@ struct VdiGrants {  // -> Data(GrantsReport)
   static void fields(auto& s, auto&& f) { f(s.name); }
 };
 
+using DiskUserKeys = Plain<1094>;  // -> Data(UserKeyList): how the NBD clients of the asked node authenticated
+
 // A variant that this daemon does not take from clients: internal ones of the reference, and unknown ones. Its fields
 // were not read.
 struct Unsupported {
@@ -536,7 +538,7 @@ using SdRequest =
           VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack, DiskTraffic, NodeStop, VdiSnapshot, VdiClone,
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
-          UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack>;
+          UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, DiskUserKeys>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -917,6 +919,15 @@ struct SecurityReport {
   std::string asker;                      // who asked, as the node has seen it proved
   std::vector<std::string> without_keys;  // addresses of members that have none
   static void fields(auto& s, auto&& f) { f(s.secure, s.takes_plain, s.asker, s.without_keys); }
+};
+struct UserKey {
+  std::uint64_t id = 0;  // DiskUser::id
+  std::string key;       // as in the audit log: "client vm1"; empty: it has none
+  static void fields(auto& s, auto&& f) { f(s.id, s.key); }
+};
+struct UserKeyList {
+  std::vector<UserKey> users;
+  static void fields(auto& s, auto&& f) { f(s.users); }
 };
 struct GrantEntry {
   std::string client;

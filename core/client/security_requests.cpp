@@ -39,6 +39,15 @@ void SecurityRequests::on(SecurityStatus&) {
   call_.done(Data{bincode::to_bytes(report)});
 }
 
+void SecurityRequests::on(DiskUserKeys&) {
+  UserKeyList list;
+  for (const DiskUser& user : call_.backend.disk_users()) {
+    const access::Principal who = call_.backend.principal_of(user);
+    list.users.push_back({user.id, who.role == access::Role::unknown ? std::string() : access::to_string(who)});
+  }
+  call_.done(Data{bincode::to_bytes(list)});
+}
+
 void SecurityRequests::on(VdiGrant& request) {
   const cluster::Vdi* vdi = call_.live(request.name);
   if (!vdi) return;

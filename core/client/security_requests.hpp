@@ -10,6 +10,7 @@ class SecurityRequests {
 
   void on(ClusterSecure& request);
   void on(SecurityStatus&);
+  void on(DiskUserKeys&);
   void on(VdiGrant& request);
   void on(VdiGrants& request);
 

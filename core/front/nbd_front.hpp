@@ -49,6 +49,7 @@ class NbdFront final : public Front {
   void tick(Time now, StreamEffects& fx) override;
   void stop(Time now, StreamEffects& fx) override;
 
+  const access::Principal& principal_of(StreamId stream) const { return connections_.at(stream).who; }
   std::size_t connections() const { return connections_.size(); }
   struct Attachment {
     StreamId stream = 0;

@@ -66,6 +66,7 @@ struct Node::Impl final : Peers::Sink {
     void forget_proposal(std::uint64_t number) override { node_.control.forget_proposal(number); }
     std::uint64_t io(client::IoRequest request) override;
     std::vector<client::DiskUser> disk_users() const override;
+    access::Principal principal_of(const client::DiskUser& user) const override { return nbd.principal_of(user.id); }
     client::UsageReport stored_objects() const override;
     client::CacheHitList cache_hits() const override;
     client::TrafficReport traffic() const override { return counters.by_disk(node_.now_, state()); }
