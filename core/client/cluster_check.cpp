@@ -26,8 +26,8 @@ constexpr std::string_view no_keys = "NO_KEYS";
 std::string open_ports(const std::string& node, std::size_t more) {
   return "whoever reaches the ports of node " + node +
          (more == 0 ? "" : " or of " + counted(more, "other node", "other nodes")) +
-         " may read, change and delete everything: give the cluster a key (`dog security key`), or keep its ports in a "
-         "network of their own";
+         " may read, change and delete everything: give the cluster a key (`dog security key`) and require it "
+         "(`dog cluster secure on`), or keep its ports in a network of their own";
 }
 
 class Check {

@@ -68,7 +68,7 @@ struct NodeStatus {
   std::uint64_t cache_size = 0, cache_used = 0, cache_hit = 0, cache_missed = 0;  // bytes; size 0: there is none
   Levels levels;                                                                  // that its program can do
   std::string trouble;                    // why it does not serve, in words; empty if it does
-  bool exposed = false;                   // others than this machine reach it, and it takes connections without a key
+  bool exposed = false;                   // it accepts keyless connections, though it has keys or is not on loopback
   std::vector<std::string> key_findings;  // what an operator should know of its keys
 };
 

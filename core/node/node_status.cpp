@@ -63,7 +63,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.trouble = trouble_at(now);
   s.nbd_port = options.nbd_port;
   s.levels = options.levels;
-  s.exposed = options.security.exposed && fronts.takes_plain();
+  s.exposed = (options.security.exposed || options.security.has_keys) && fronts.takes_plain();
   s.key_findings = key_findings;
   if (!control.opened()) return s;
   const raft::Raft& raft = control.raft();
