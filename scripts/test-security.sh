@@ -201,6 +201,38 @@ check "the node says why" is_logged 'refused a connection.*revoked'
 check_exit 0 'revoked' "and the authority lists it" "$dog" security list --ca ca
 check "the node stops" stop_node 0
 
+phase "A running cluster becomes secure"
+rm -rf "$SD_STATE"/node[0-9]*
+SD_NODES=2
+check "a key, and one for a client" eval '"$dog" security key late.key && "$dog" --cluster-key late.key security issue client vm2'
+check "two nodes with --allow-plain, one with the S3 gateway" eval '
+  start_node 0 --cluster-key late.key --allow-plain --journal-size 32 --http-port "$(http_port 0)" &&
+  start_node 1 --cluster-key late.key --allow-plain --journal-size 32 && dog_on 0 cluster format --nodes 2'
+check "two VDIs" eval 'dog_on 0 vdi create keyless 4M && dog_on 0 vdi create keyed 4M && dog_on 0 vdi acl keyed allow vm2'
+check_exit '[06]' 'NO_KEYS' "cluster check still says that no key is needed" dog_on 0 --json cluster check
+# start_guest NAME QEMU_IO_ARGUMENTS...: runs the commands that are written to NAME.in, and prints to NAME.out.
+start_guest() { local name=$1; shift; timeout 120 qemu-io "$@" <>"$name.in" >"$name.out" 2>&1 & }
+guest_writes() { echo "write $2 512" 1<>"$1.in" && wait_until 20 "a write" grep -q "wrote 512/512 bytes at offset $2" "$1.out"; }
+mkfifo keyless.in keyed.in
+start_guest keyless -f raw "$(nbd_uri 1 keyless)"
+start_guest keyed --object "tls-creds-psk,dir=$SD_STATE/vm2,username=$(cut -d: -f1 vm2/keys.psk),id=tls0,endpoint=client" \
+  --image-opts "driver=nbd,host=$address,port=$(node_nbd_port 0),export=keyed,tls-creds=tls0"
+check "a guest without a key and one with a key write" eval 'guest_writes keyless 0 && guest_writes keyed 0'
+check "the S3 gateway serves" wait_until 60 "the catalog" dog_on 0 http user list
+check_exit 0 '^keyless .* none$' "vdi clients shows who has no key" dog_on 0 vdi clients
+check_exit 0 '"key": "client vm2"' "and who has one" dog_on 1 --json vdi clients keyed
+check_exit 9 "^  keyless: .* at $address:$(node_port 1)" "secure on is refused, and lists the guest at the other node" with_key late.key cluster secure on
+check "it lists nobody else" eval '[[ $(with_key late.key cluster secure on 2>&1 | grep -c "^  ") == 1 ]]'
+check "the guest still writes" guest_writes keyless 512
+check "--force switches it on" with_key late.key cluster secure on --force
+check "the guest without a key is disconnected" wait_until 20 "its end" eval '[[ $(with_key late.key vdi clients keyless) == Nobody* ]]'
+check "the note is gone" eval '[[ $(with_key late.key --json cluster check) != *NO_KEYS* ]]'
+check "clients with keys do not block the switch" eval 'with_key late.key cluster secure off && with_key late.key cluster secure on'
+check "and are not disturbed" guest_writes keyed 512
+for name in keyless keyed; do echo quit 1<>"$name.in"; done
+check "the nodes stop" stop_all
+SD_NODES=1
+
 phase "Data at rest: a node whose disk says nothing"
 rm -rf "$SD_STATE"/node[0-9]*
 start_with() { start_node 0 --journal-size 32 "$@"; }

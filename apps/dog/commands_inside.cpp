@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "apps/dog/client_keys.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/codec.hpp"
@@ -373,25 +374,33 @@ void stat(const Options& options, Client& client, const InsideArguments& argumen
 void clients(const Options& options, Client& client, const InsideArguments& arguments) {
   if (!arguments.name.empty()) find_vdi(client, arguments.name);
   const auto found = users_of_disks(options, client, arguments.name);
+  const ClientKeys keys(options, client);
   if (options.json) {
     json out = json::array();
-    for (const auto& [node, user] : found.users)
+    for (const auto& [node, user] : found.users) {
+      const auto key = keys.of({node, user});
       out.push_back({{"disk", user.disk},
                      {"address", user.address.empty() ? json() : json(user.address)},
                      {"node", node},
                      {"client", user.id},
                      {"exclusive", user.exclusive},
-                     {"seconds", user.seconds}});
+                     {"seconds", user.seconds},
+                     {"has_key", key ? json(!key->empty()) : json()},
+                     {"key", key && !key->empty() ? json(*key) : json()}});
+    }
     fmt::print("{}\n", out.dump(2));
     return;
   }
-  Table table({{"NAME"}, {"CLIENT"}, {"NODE"}, {"EXCLUSIVE"}, {"SINCE", Table::Align::right}});
-  for (const auto& [node, user] : found.users)
+  Table table({{"NAME"}, {"CLIENT"}, {"NODE"}, {"EXCLUSIVE"}, {"SINCE", Table::Align::right}, {"KEY"}});
+  for (const auto& [node, user] : found.users) {
+    const std::string key = keys.of({node, user}).value_or("unknown");
     table.add({{user.disk},
                {user.address.empty() ? "on the node's machine" : user.address},
                {node},
                {user.exclusive ? "yes" : "no"},
-               {duration_text(user.seconds)}});
+               {duration_text(user.seconds)},
+               {key.empty() ? "none" : key}});
+  }
   if (found.users.empty())
     fmt::print("Nobody is connected.\n");
   else

@@ -9,6 +9,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "apps/dog/client_keys.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/table.hpp"
 #include "core/access/names.hpp"
@@ -45,7 +46,7 @@ struct SecurityArguments {
   int days = -1;
   bool finish = false;
   std::string disk, action, client;
-  bool read_only = false, off = false;
+  bool read_only = false, off = false, force = false;
 };
 
 // --- Shared keys
@@ -285,7 +286,14 @@ void show_security(const Options& options, Client& client) {
   for (const std::string& address : report.without_keys) fmt::print("{} has no keys.\n", client::printable(address));
 }
 
-void set_security(const Options& options, Client& client, bool on) {
+// False if the cluster is secure already, or if the node will refuse the switch and say why.
+bool would_become_secure(Client& client) {
+  const auto report = client.report<client::SecurityReport>(client::SecurityStatus{});
+  return !report.secure && report.without_keys.empty() && report.asker != access::to_string(access::Principal{});
+}
+
+void set_security(const Options& options, Client& client, bool on, bool force) {
+  if (on && !force && would_become_secure(client)) expect_no_keyless_clients(options, client);
   client.call(client::ClusterSecure{on});
   say(options, {{"secure", on}},
       on ? "The cluster is secure: no node takes anything without a key, on any port."
@@ -400,12 +408,14 @@ void add_security_commands(CLI::App& app, const Options& options, Client& client
     if (secure->get_subcommands().empty()) show_security(options, client);
   });
   auto* on = secure->add_subcommand("on", "Take nothing without a key, on any port of any node");
-  on->footer(examples({{"dog --cluster-key cluster.key cluster secure on", "refused while some node has no keys"}}));
-  on->callback([&options, &client] { set_security(options, client, true); });
+  on->footer(examples(
+      {{"dog --cluster-key cluster.key cluster secure on", "refused while a node or an attached client has no key"}}));
+  on->add_flag("--force", a->force, "Disconnect attached clients that have no key");
+  on->callback([&options, &client, a] { set_security(options, client, true, a->force); });
   auto* off = secure->add_subcommand("off", "Let nodes that were started with --allow-plain take plain connections");
   off->footer(
       examples({{"dog --cluster-key cluster.key cluster secure off", "nodes without that option stay as they are"}}));
-  off->callback([&options, &client] { set_security(options, client, false); });
+  off->callback([&options, &client] { set_security(options, client, false, false); });
 }
 
 }  // namespace sd::dog
