@@ -71,7 +71,9 @@ class SimDevice final : public catalog::BlockDevice {
   }
   Status trim(std::uint64_t offset, std::uint64_t length) override {
     if (!usable()) return Status::unavailable;
-    user_.trim(offset, static_cast<std::uint32_t>(length));
+    constexpr std::uint64_t step = 1u << 30;
+    for (std::uint64_t done = 0; done < length; done += step)
+      user_.trim(offset + done, static_cast<std::uint32_t>(std::min(step, length - done)));
     return wait();
   }
 
@@ -190,6 +192,51 @@ void lose_power_at_every_sync(std::uint32_t nodes, std::int64_t count, std::uint
       lose_power(nodes, count, at, seed);
       if (testing::Test::HasFailure()) return;
     }
+}
+
+// Closing deletes a log of three objects, which one copy spreads over the nodes. Power fails at the given sync of the
+// closing. Returns whether there were so many.
+bool lose_power_while_closing(std::uint64_t at, std::uint64_t seed) {
+  constexpr std::uint32_t nodes = 3;
+  constexpr std::int64_t rows = 200, versions = 12;
+  sim::Scenario s({.nodes = nodes, .copies = 1, .objects = 1, .seed = seed});
+  EXPECT_EQ(s.order(client::VdiCreate{"catalog", catalog::least_device}), "");
+  const auto open = [](Power& power) {
+    const auto table = [](Database& db) {
+      db.run("CREATE TABLE IF NOT EXISTS t (n INTEGER PRIMARY KEY, version, filler)");
+    };
+    return Catalog::open(std::make_unique<SimDevice>(power, "catalog"), table).value();
+  };
+  Power power(s, never, seed);
+  const auto before = open(power);
+  for (std::int64_t version = 1; version <= versions; ++version) {
+    const auto rewrite = [&](Database& db) {
+      for (std::int64_t n = 0; n < rows; ++n) db.run("REPLACE INTO t VALUES (?, ?, zeroblob(3000))", n, version);
+    };
+    EXPECT_EQ(do_now(*before, rewrite), Status::ok);
+  }
+  power.last = power.begun() + at;
+  before->close();
+  if (!power.off) return false;
+  for (std::uint32_t node = 0; node < nodes; ++node) s.start({node});
+  EXPECT_TRUE(s.until([&] { return s.serving() == nodes; })) << s.troubles();
+  Power steady(s, never, seed);
+  std::int64_t current = 0;
+  const auto count = [&](Database& db) {
+    auto row = db.query("SELECT count(*) FROM t WHERE version = ?", versions);
+    if (row.next()) current = row.integer(0);
+  };
+  EXPECT_EQ(do_now(*open(steady), count), Status::ok);
+  EXPECT_EQ(current, rows) << "sync " << at << ", seed " << seed;
+  return true;
+}
+
+TEST(CatalogPower, MayFailWhileALogOfSeveralObjectsIsDeleted) {
+  for (std::uint64_t seed = 1; seed <= 16; ++seed) {
+    std::uint64_t at = 1;
+    while (lose_power_while_closing(at, seed)) ++at;
+    EXPECT_GT(at, 2u);
+  }
 }
 
 TEST(CatalogPower, MayFailAtEverySyncOfOneNode) { lose_power_at_every_sync(1, 18, 4); }
