@@ -58,6 +58,7 @@ class NbdFront final : public Front {
   void on_removed(Time now, StreamEffects& fx);
   bool locks_settled() const { return locks_.settled(); }
 
+  const access::Principal& principal_of(StreamId stream) const { return connections_.at(stream).who; }
   std::size_t connections() const { return connections_.size(); }
   struct Attachment {
     StreamId stream = 0;

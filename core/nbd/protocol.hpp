@@ -84,7 +84,8 @@ enum class OptionReply : std::uint32_t {
   error_extended_headers_required = 0x8000000a,
 };
 
-enum class Info : std::uint16_t { export_ = 0, name = 1, description = 2, block_size = 3 };
+// `identity` is this server's extension, sent only on request: 64 bits, ExportInfo::identity.
+enum class Info : std::uint16_t { export_ = 0, name = 1, description = 2, block_size = 3, identity = 0x5344 };
 
 // The numbers are the wire's; `disconnect` never reaches a driver.
 enum class Command : std::uint8_t {
@@ -126,7 +127,7 @@ enum class Error : std::uint32_t {
   eshutdown = 108
 };
 
-// What a failed request is told. ENOTSUP is reserved for fast zeroing by the standard, and not used.
+// What a failed request is told. ENOTSUP is reserved for refusing FAST_ZERO, which the session does itself.
 constexpr Error to_error(Status status) {
   switch (status) {
     case Status::ok: return Error::ok;
