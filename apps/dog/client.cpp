@@ -43,7 +43,7 @@ bool changes(const client::SdRequest& request) {
   using namespace client;
   return !request.is<ClusterStatus, VdiList, VdiRead, NodeDetail, ClusterCheck, NodeRecovery, client::DiskUsers,
                      VdiCheck, VdiMap, VdiSources, VdiTree, VdiTrack, VdiAttributes, StoredObjects, DiskTraffic,
-                     DiskCacheHits, GetLogLevel, NodeDisks, EntryCheck, EntryTrack, DiskUserKeys>();
+                     DiskCacheHits, GetLogLevel, NodeDisks, EntryCheck, EntryTrack, DiskUserKeys, VdiHolders>();
 }
 
 std::vector<runtime::HostPort> endpoints_of(const Options& options) {
