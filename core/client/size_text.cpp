@@ -9,6 +9,15 @@ namespace sd::client {
 std::expected<std::uint64_t, NoSize> parse_size(std::string_view text) {
   constexpr auto malformed = std::unexpected(NoSize::malformed);
   constexpr auto too_large = std::unexpected(NoSize::too_large);
+  const auto skip_spaces = [&text] {
+    constexpr std::string_view no_break_space = "\xc2\xa0";
+    for (;;) {
+      text.remove_prefix(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
+      if (!text.starts_with(no_break_space)) return;
+      text.remove_prefix(no_break_space.size());
+    }
+  };
+  skip_spaces();
   const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
   std::uint64_t whole = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + digits, whole);
@@ -25,6 +34,7 @@ std::expected<std::uint64_t, NoSize> parse_size(std::string_view text) {
     }
     if (unit == 1000) return malformed;
   }
+  skip_spaces();
   constexpr std::string_view prefixes = "kmgtp";
   const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
   unsigned shift = 0;
@@ -34,6 +44,7 @@ std::expected<std::uint64_t, NoSize> parse_size(std::string_view text) {
     if (!text.empty() && lower(text.front()) == 'i') text.remove_prefix(1);
   }
   if (!text.empty() && lower(text.front()) == 'b') text.remove_prefix(1);
+  skip_spaces();
   if (!text.empty() || (thousandths > 0 && shift == 0)) return malformed;
   const std::uint64_t part = (thousandths << shift) / 1000;
   if (error != std::errc{} || whole > UINT64_MAX >> shift || (whole << shift) > UINT64_MAX - part) return too_large;

@@ -25,8 +25,14 @@ TEST(SizeText, PartsOfAUnitAreExact) {
   EXPECT_EQ(parse_size("15.999P"), (15ull << 50) + (999ull << 50) / 1000);
 }
 
+TEST(SizeText, SpacesMaySurroundTheUnit) {
+  for (const auto* text : {"20 G", "20.0 GiB", " 20G ", "20\tGB\r\n", "20\u00a0GiB"})
+    EXPECT_EQ(parse_size(text), 20ull << 30) << text;
+  for (const std::uint64_t bytes : {512ull, 3ull << 29, 16ull << 50}) EXPECT_EQ(parse_size(format_size(bytes)), bytes);
+}
+
 TEST(SizeText, AnythingElseIsNoSize) {
-  for (const auto* text : {"", "K", "-1", "+1", " 1", "1 G", "1X", "1Gx", "1GiBs", "1.G", ".5G", "1.5", "1.5B",
+  for (const auto* text : {"", "K", "-1", "+1", " ", "1 0", "1 G B", "1X", "1Gx", "1GiBs", "1.G", ".5G", "1.5", "1.5B",
                            "1.2345G", "1,5G", "1i", "0x10", "1e3"})
     EXPECT_EQ(parse_size(text), std::unexpected(NoSize::malformed)) << text;
   for (const auto* text : {"18446744073709551616", "17179869184G", "16384P", "99999999999999999999K"})
