@@ -79,9 +79,15 @@ void warn_of_absent_zones(Client& client, Redundancy redundancy) {
                to_string(redundancy), counted(zones - redundancy.data, "more loss", "more losses"));
 }
 
+// A fraction such as 2.2T is rounded up to whole sectors. A number of bytes is taken as it is.
+std::uint64_t vdi_size_argument(const std::string& text) {
+  const std::uint64_t size = size_argument(text, "size");
+  return text.contains('.') ? (size + limits::sector_size - 1) / limits::sector_size * limits::sector_size : size;
+}
+
 void create(const Options& options, Client& client, const VdiArguments& arguments) {
   expect_name(arguments.name);
-  const std::uint64_t size = size_argument(arguments.size, "size");
+  const std::uint64_t size = vdi_size_argument(arguments.size);
   expect_disk_size(size);
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   const auto result = client.call(client::VdiCreate{arguments.name, size, wish.copies, wish.policy});
@@ -123,7 +129,7 @@ void remove(const Options& options, Client& client, const VdiArguments& argument
 void resize(const Options& options, Client& client, const VdiArguments& arguments) {
   const std::uint64_t before = find_vdi(client, arguments.name).size;
   const bool more = arguments.size.starts_with('+');
-  const std::uint64_t size = size_argument(arguments.size.substr(more ? 1 : 0), "size") + (more ? before : 0);
+  const std::uint64_t size = vdi_size_argument(arguments.size.substr(more ? 1 : 0)) + (more ? before : 0);
   expect_disk_size(size);
   if (size == before && !options.json) {
     fmt::print("VDI '{}' holds {} already: nothing to do.\n", client::printable(arguments.name),
