@@ -24,12 +24,6 @@ using Wrapped = std::array<unsigned char, wrapped_size>;
 
 std::string header_path(const std::string& directory) { return directory + "/key"; }
 
-// Text that ends with white space or not, as echo and openssl write it.
-std::string_view trimmed(std::string_view text) {
-  while (!text.empty() && (text.back() == '\n' || text.back() == '\r' || text.back() == ' ')) text.remove_suffix(1);
-  return text;
-}
-
 std::expected<Secret, std::string> read_disk_key(const std::string& path) {
   auto text = read_private_file(path);
   if (!text) return std::unexpected(std::move(text.error()));
@@ -38,7 +32,9 @@ std::expected<Secret, std::string> read_disk_key(const std::string& path) {
   OPENSSL_cleanse(text->data(), text->size());
   if (!good)
     return std::unexpected(fmt::format(
-        "{} holds no disk key, which is 64 hexadecimal digits: `dog security disk-key FILE` makes one", path));
+        "{} holds no disk key, which is 64 hexadecimal digits: copy the original file again. Only a new node can use a "
+        "new key (`dog security disk-key FILE`)",
+        path));
   return secret;
 }
 

@@ -58,18 +58,42 @@ bool parse_hex(std::string_view text, std::span<unsigned char> bytes) {
   return true;
 }
 
+std::string_view trimmed(std::string_view text) {
+  for (std::size_t before = 0; before != text.size();) {
+    before = text.size();
+    for (const std::string_view blank : {" ", "\t", "\r", "\n", "\xc2\xa0", "\xef\xbb\xbf"}) {
+      if (text.starts_with(blank)) text.remove_prefix(blank.size());
+      if (text.ends_with(blank)) text.remove_suffix(blank.size());
+    }
+  }
+  return text;
+}
+
 std::expected<std::string, std::string> read_private_file(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return std::unexpected(fmt::format("cannot read the key file {}: {}", path, cause()));
   struct stat about{};
-  std::string text(max_file, '\0');
+  std::string text(max_file + 1, '\0');
   const bool known = ::fstat(fd, &about) == 0;
-  const ssize_t n = ::read(fd, text.data(), text.size());
+  std::size_t size = 0;
+  ssize_t n = 0;
+  do {  // a pipe delivers in pieces
+    n = ::read(fd, text.data() + size, text.size() - size);
+    if (n > 0) size += static_cast<std::size_t>(n);
+  } while (n > 0 || (n < 0 && errno == EINTR));
   ::close(fd);
   if (!known || n < 0) return std::unexpected(fmt::format("cannot read the key file {}: {}", path, cause()));
   if ((about.st_mode & S_IRWXO) != 0)
     return std::unexpected(fmt::format("everybody may read or write the key file {}: chmod 600 it", path));
-  text.resize(static_cast<std::size_t>(n));
+  if (size > max_file) {
+    OPENSSL_cleanse(text.data(), text.size());
+    return std::unexpected(fmt::format("the key file {} is larger than {} KiB", path, max_file >> 10));
+  }
+  text.resize(size);
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
+    OPENSSL_cleanse(text.data(), text.size());
+    return std::unexpected(fmt::format("the key file {} is in UTF-16: save it as UTF-8", path));
+  }
   return text;
 }
 
@@ -78,19 +102,22 @@ std::expected<std::vector<SharedKey>, std::string> read_key_file(const std::stri
   if (!read) return std::unexpected(std::move(read.error()));
   std::string& text = *read;
   std::vector<SharedKey> keys;
+  unsigned number = 0;
   for (std::string_view rest = text; !rest.empty();) {
-    const std::size_t end = std::min(rest.find('\n'), rest.size());
-    const std::string_view line = rest.substr(0, end);
-    rest.remove_prefix(std::min(end + 1, rest.size()));
+    const std::size_t end = std::min(rest.find_first_of("\r\n"), rest.size());
+    const std::string_view line = trimmed(rest.substr(0, end));
+    rest.remove_prefix(std::min(end + (rest.substr(end).starts_with("\r\n") ? 2 : 1), rest.size()));
+    ++number;
     if (line.empty() || line.front() == '#') continue;
     const std::size_t colon = line.find(':');
-    const auto name = access::parse_key_name(line.substr(0, std::min(colon, line.size())));
+    const auto name = access::parse_key_name(trimmed(line.substr(0, colon)));
     SharedKey key;
     if (!name || colon == std::string_view::npos ||
-        !parse_hex(line.substr(colon + 1), {key.secret.data(), Secret::size})) {
+        !parse_hex(trimmed(line.substr(colon + 1)), {key.secret.data(), Secret::size})) {
       OPENSSL_cleanse(text.data(), text.size());
-      return std::unexpected(
-          fmt::format("line {} of {} is no key: `dog security key FILE` makes a file of them", keys.size() + 1, path));
+      return std::unexpected(fmt::format(
+          "line {} of {} is not a key (NAME, a colon and 64 hexadecimal digits): copy the original file again", number,
+          path));
     }
     key.name = *name;
     keys.push_back(std::move(key));

@@ -57,7 +57,10 @@ std::expected<std::vector<SharedKey>, std::string> rotated(const std::vector<Sha
 std::string hex(std::span<const unsigned char> bytes);
 bool parse_hex(std::string_view text, std::span<unsigned char> bytes);
 
-// The first 64 KB of a file, which not everybody may read.
+// Without the white space and byte order marks that editors leave at either end.
+std::string_view trimmed(std::string_view text);
+
+// A file of at most 64 KiB, which not everybody may read.
 std::expected<std::string, std::string> read_private_file(const std::string& path);
 
 // A whole file at once, or an error; `mode` from its first moment on.
