@@ -84,8 +84,8 @@ int Channel::put(BIO* bio, const char* from, std::size_t size, std::size_t* put)
   return 1;
 }
 
-Channel::Channel(std::shared_ptr<const Keys> keys, Side side, BufferPool& pool)
-    : keys_(std::move(keys)), pool_(pool), side_(side) {
+Channel::Channel(std::shared_ptr<const Keys> keys, Side side, BufferPool& pool, std::uint64_t records_per_key)
+    : keys_(std::move(keys)), pool_(pool), side_(side), key_limit_bytes_(records_per_key * max_record) {
   ssl_ = SSL_new(side != Side::client ? keys_->server_context() : keys_->client_context());
   BIO* bio = ssl_ ? BIO_new(memory()) : nullptr;
   if (!bio) {
@@ -204,8 +204,29 @@ void Channel::write(OutQueue& from) {
   }
 }
 
+// Accounts for a record of `size` bytes that is about to be sent. False: the channel has failed.
+bool Channel::charge_key(std::size_t size) {
+  const bool updates = SSL_version(ssl_) >= TLS1_3_VERSION;
+  if (key_used_bytes_ >= key_limit_bytes_) {
+    if (updates) {
+      // The update goes out before the record. OpenSSL declines it while it has read a part of a peer's handshake
+      // message; the next record tries again.
+      if (SSL_key_update(ssl_, SSL_KEY_UPDATE_NOT_REQUESTED) == 1) key_used_bytes_ = 0;
+    } else if (SSL_CIPHER_get_cipher_nid(SSL_get_current_cipher(ssl_)) == NID_chacha20_poly1305) {
+      key_used_bytes_ = 0;  // this cipher has no such limit
+    } else {
+      fail_because("its TLS 1.2 key has reached the usage limit; the client must reconnect, or use TLS 1.3");
+      return false;
+    }
+  }
+  // The limit is really one of cipher blocks. Ending a connection is costly, so TLS 1.2 is charged only for those used:
+  // the data, a partial block and the tag.
+  key_used_bytes_ += updates ? max_record : std::min(size + 32, max_record);
+  return true;
+}
+
 std::size_t Channel::write(std::span<const std::byte> from) {
-  if (state_ != State::open || out_size - out_end_ < record_room) return 0;
+  if (state_ != State::open || out_size - out_end_ < record_room || !charge_key(from.size())) return 0;
   std::size_t n = 0;
   ERR_clear_error();
   const int result = SSL_write_ex(ssl_, from.data(), std::min(from.size(), max_record), &n);

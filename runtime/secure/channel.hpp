@@ -8,6 +8,9 @@
 //
 // Memory: a connection that is idle keeps no buffer. One that is busy has one of 64 KB for what came, and one of 128 KB
 // for what goes; what does not fit waits where it is. Every byte that comes costs work once.
+//
+// Key lifetime: one AES-GCM key is safe for about 2^24.5 full records (RFC 8446, 5.5), and OpenSSL does not count them.
+// Under TLS 1.3 the channel updates its sending key in time. TLS 1.2 has no key update, so the channel fails instead.
 #pragma once
 #include <openssl/types.h>
 
@@ -28,8 +31,8 @@ class Channel {
   enum class Side : std::uint8_t { server, client, open_server /* its clients prove nothing */ };
   enum class State : std::uint8_t { shaking, open, ended /* by the other side */, failed };
 
-  // The pool must outlive the channel.
-  Channel(std::shared_ptr<const Keys> keys, Side side, BufferPool& pool);
+  // The pool must outlive the channel. Only tests lower `records_per_key`.
+  Channel(std::shared_ptr<const Keys> keys, Side side, BufferPool& pool, std::uint64_t records_per_key = 1u << 23);
   ~Channel();
   Channel(const Channel&) = delete;
   Channel& operator=(const Channel&) = delete;
@@ -59,12 +62,15 @@ class Channel {
   static const bio_method_st* memory();
   static int take(BIO* bio, char* to, std::size_t size, std::size_t* taken);
   static int put(BIO* bio, const char* from, std::size_t size, std::size_t* put);
+  bool charge_key(std::size_t size);
   void fail(int result);
   void fail_because(std::string reason);
 
   std::shared_ptr<const Keys> keys_;
   BufferPool& pool_;
   const Side side_;
+  const std::uint64_t key_limit_bytes_;
+  std::uint64_t key_used_bytes_ = 0;  // charged to the current sending key
   SSL* ssl_ = nullptr;
   State state_ = State::shaking;
   std::string reason_;
