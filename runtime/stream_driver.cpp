@@ -620,7 +620,7 @@ void StreamDriver::write_secure(const StreamPtr& stream) {
     stream->channel->write(*queue);
     took = true;
     if (stream->channel->state() == secure::Channel::State::open) continue;
-    return end(stream);
+    return stream->channel->state() == secure::Channel::State::failed ? refuse(stream) : end(stream);
   }
   if (took) node_.on_drained(steady_now(), stream->id, effects_);
 }
