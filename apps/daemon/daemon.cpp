@@ -29,31 +29,40 @@ LogLine::Level log_level(const Arguments& a) {
 }  // namespace
 
 options::Option define(CommandLine& app, Arguments& a, const std::string& interval_option) {
-  app.configuration(a.check_only);
   app.option("-y,--advertise", a.advertise,
-             "ADDR[:PORT] at which others reach this node (default: the listening address, or this machine's first)");
-  app.option("-z,--zone", a.zone, "Failure zone; copies and votes go to different zones (default: from the address)");
+             "ADDR[:PORT] at which others reach this node (default: the listening address, or this machine's first)")
+      .may_be_empty(Empty::anywhere);
+  app.option("-z,--zone", a.zone, "Failure zone; copies and votes go to different zones (default: from the address)")
+      .may_be_empty(Empty::nowhere);
   app.option("--heartbeat-timeout", a.heartbeat_timeout_ms, "A node silent for this long is taken out, ms")
       .show_default()
-      .range(300, 600000);
-  app.option(interval_option, a.heartbeat_interval_ms, "Time between heartbeats, ms").show_default().range(10, 60000);
-  app.option("--log-file", a.log_file, "Write the log there instead of the terminal");
+      .range(300, 600000)
+      .unit(Unit::milliseconds);
+  app.option(interval_option, a.heartbeat_interval_ms, "Time between heartbeats, ms")
+      .show_default()
+      .range(10, 60000)
+      .unit(Unit::milliseconds);
+  app.option("--log-file", a.log_file, "Write the log there instead of the terminal").may_be_empty(Empty::anywhere);
   app.option("--log-format", a.log_format, "text, or json: an object in each line")
       .show_default()
       .one_of({"text", "json"});
   app.option("--cluster-key", a.cluster_key,
-             "File with the key that all nodes share (`dog security key` makes one); nobody is let in without it");
+             "File with the key that all nodes share (`dog security key` makes one); nobody is let in without it")
+      .may_be_empty(Empty::nowhere);
   app.option("--tls-certificates", a.certificates,
-             "Directory with this node's certificate and the roots to believe (`dog security issue node`)");
+             "Directory with this node's certificate and the roots to believe (`dog security issue node`)")
+      .may_be_empty(Empty::nowhere);
   app.option("--disk-key", a.disk_key,
              "Encrypt what DIR holds, with the key in this file (`dog security disk-key` makes one); only for a new "
              "node, and needed at each start from then on")
-      .value_name("FILE");
+      .value_name("FILE")
+      .may_be_empty(Empty::nowhere);
   app.flag("--allow-plain", a.allow_plain,
            "With keys: take connections without one too, until `dog cluster secure on`, while all nodes get theirs");
   return app.option("--seed", a.seeds, "HOST:PORT of a node of the cluster to join; may be repeated")
       .split_at(',')
-      .one_at_a_time();
+      .one_at_a_time()
+      .may_be_empty(Empty::nowhere);
 }
 
 std::optional<int> parse(CommandLine& app, int argc, char** argv, Arguments& a, const std::function<void()>& check) {

@@ -14,7 +14,9 @@
 namespace sd::daemon {
 
 using options::CommandLine;
+using options::Empty;
 using options::Misuse;
+using options::Unit;
 
 inline constexpr int exit_cannot_start = 2;
 // For --help.
@@ -34,8 +36,8 @@ struct Arguments {
   bool check_only = false;
 };
 
-// Adds the options that fill `arguments`, except for the directory and the journal, and those that read and show
-// configuration files. Returns the one named --seed. `interval_option` names the time between a node's heartbeats.
+// Adds the options that fill `arguments`, except for the directory and the journal. Returns the one named --seed.
+// `interval_option` names the time between a node's heartbeats.
 options::Option define(CommandLine& app, Arguments& arguments,
                        const std::string& interval_option = "--heartbeat-interval");
 

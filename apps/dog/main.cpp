@@ -14,6 +14,7 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/complete.hpp"
 #include "apps/dog/terminal.hpp"
+#include "apps/options/settings.hpp"
 #include "core/base/program_version.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
@@ -103,7 +104,8 @@ int report(bool as_json, int code, std::string_view message) {
 }
 
 // What is wrong with the command line, and whose --help says more: that of the innermost command that was recognised.
-std::string usage_problem(const CLI::App& app, const CLI::ParseError& error) {
+std::string usage_problem(const CLI::App& app, const sd::options::Settings& settings, const CLI::ParseError& error) {
+  if (dynamic_cast<const CLI::ConfigError*>(&error)) return error.what();
   const CLI::App* innermost = &app;
   std::string command = app.get_name();
   while (!innermost->get_subcommands().empty()) {
@@ -139,8 +141,8 @@ std::string usage_problem(const CLI::App& app, const CLI::ParseError& error) {
   const std::string option = problem.substr(0, problem.find(':'));
   if (const CLI::Option* common = app.get_option_no_throw(option); common && !innermost->get_option_no_throw(option)) {
     command = app.get_name();
-    const char* value = common->get_envname().empty() ? nullptr : std::getenv(common->get_envname().c_str());
-    if (value && problem.contains(fmt::format("'{}'", value))) problem += " (from " + common->get_envname() + ")";
+    if (const auto variable = settings.variable_that_set(common); !variable.empty())
+      problem += " (from " + variable + ")";
   }
   return fmt::format("{}; see {} --help", problem, command);
 }
@@ -162,24 +164,27 @@ std::string configuration_file() {
   return "";
 }
 
-// The parser's own order is: command line, file, environment. Here the environment comes before the file.
-class OptionsFile final : public CLI::ConfigBase {
- public:
-  explicit OptionsFile(const CLI::App& app) : app_(app) {}
-  std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
-    auto found = CLI::ConfigBase::from_config(input);
-    std::erase_if(found, [&](const CLI::ConfigItem& item) {
-      const CLI::Option* option = app_.get_option_no_throw("--" + item.name);
-      return option && !option->get_envname().empty() && std::getenv(option->get_envname().c_str());
-    });
-    return found;
-  }
+// The file to read if --config names none.
+std::string default_file(const CLI::App& app) {
+  for (const char* command : {"help", "version", "manual", "completion"})
+    if (app.got_subcommand(command)) return "";
+  const std::string path = configuration_file();
+  // A file that only root may read must not lock out a user who names the cluster in another way.
+  return ::access(path.c_str(), R_OK) != 0 && app.count("--address") > 0 ? "" : path;
+}
 
- private:
-  const CLI::App& app_;
-};
+// Any other empty argument is refused, so that `vdi write NAME "$UNSET"` does not overwrite offset 0.
+void allow_empty_arguments(const CLI::App& command, sd::options::Settings& settings) {
+  for (const char* name : {"value", "words", "--prefix", "--name", "--email", "--since"})
+    if (const CLI::Option* option = command.get_option_no_throw(name))
+      settings.rule(option).empty = sd::options::Empty::anywhere;
+  for (const CLI::App* inner : command.get_subcommands({})) allow_empty_arguments(*inner, settings);
+}
 
-void add_options(CLI::App& app, Options& options) {
+void add_options(CLI::App& app, sd::options::Settings& settings, Options& options) {
+  using sd::options::Empty, sd::options::Kind, sd::options::Unit;
+  const std::vector<std::string> forms{"wide", "plain", "json"};
+  settings.add_config_option("A file with defaults for these options", [&app] { return default_file(app); });
   app.add_option("-a,--address", options.addresses,
                  "Addresses of sheep, tried in turn: HOST, HOST:PORT or [IPv6]:PORT, separated by commas")
       ->envname("SHEEPDOG_DOG_ADDR")
@@ -207,12 +212,14 @@ void add_options(CLI::App& app, Options& options) {
            options.json = options.json || form == "json";
          },
          "wide (more columns), plain (for programs) or json")
-      ->check(CLI::IsMember({"wide", "plain", "json"}))
+      ->check(CLI::IsMember(forms))
       ->type_name("FORM");
   app.add_flag("--json", options.json, "Answers for programs");
   app.add_flag("-v,--verbose", options.verbose, "Show each request on standard error");
-  app.set_config("--config", configuration_file(), "A file with defaults for these options")->type_name("FILE");
-  app.config_formatter(std::make_shared<OptionsFile>(app));
+  settings.rule(app.get_option("--address")) = {.kind = Kind::names, .empty = Empty::nowhere};
+  settings.rule(app.get_option("--port")) = {.kind = Kind::integer};
+  settings.rule(app.get_option("--timeout")) = {.kind = Kind::integer, .unit = Unit::seconds};
+  settings.rule(app.get_option("--output")) = {.kind = Kind::choice, .words = forms};
 }
 
 int run(int argc, char** argv) {
@@ -223,7 +230,8 @@ int run(int argc, char** argv) {
   // Options may also stand behind the command.
   app.fallthrough();
   Options options;
-  add_options(app, options);
+  sd::options::Settings settings(app);
+  add_options(app, settings, options);
 
   Client client(options);
   add_cluster_commands(app, options, client);
@@ -246,6 +254,7 @@ int run(int argc, char** argv) {
   add_fs_commands(app, options, client);
   add_check_commands(app, options, client);
   add_documentation_commands(app, options, client);
+  allow_empty_arguments(app, settings);
   app.footer(footer);  // last: commands inherit it
 
   std::vector<std::string> words(argv + 1, argv + argc);
@@ -256,13 +265,14 @@ int run(int argc, char** argv) {
     for (const std::string& word : words)
       if (!client::bincode::valid_utf8(word))
         throw CommandError(exit_code::usage, fmt::format("'{}' is not valid UTF-8", word));
+    sd::options::refuse_empty_assignments({argv, argv + argc});
     std::ranges::reverse(words);  // as the parser wants them
     app.parse(std::move(words));
     if (std::fflush(stdout) != 0) throw CommandError(exit_code::system, "cannot write to standard output");
     return exit_code::ok;
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app.exit(error);  // --help, --version
-    return report(as_json, exit_code::usage, usage_problem(app, error));
+    return report(as_json, exit_code::usage, usage_problem(app, settings, error));
   } catch (const CommandError& error) {
     return report(as_json || options.json, error.code, error.what());
   } catch (const std::exception& error) {

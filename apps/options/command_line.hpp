@@ -8,12 +8,16 @@
 #include <string>
 #include <vector>
 
+#include "apps/options/value_rule.hpp"
+
 namespace CLI {
 class App;
 class Option;
 }  // namespace CLI
 
 namespace sd::options {
+
+class Settings;
 
 inline constexpr int exit_usage = 64;  // EX_USAGE of sysexits.h
 
@@ -26,7 +30,7 @@ struct Misuse : std::runtime_error {
 // One option, for as long as its CommandLine lives. Each call says more of it.
 class Option {
  public:
-  explicit Option(CLI::Option* option) : option_(option) {}
+  Option(CLI::Option* option, ValueRule& rule) : option_(option), rule_(&rule) {}
 
   Option required();
   Option range(int least, int most);
@@ -35,6 +39,9 @@ class Option {
   Option one_of(const std::vector<std::string>& words);
   // `complaint` returns what is wrong with a value; empty: nothing.
   Option check(std::function<std::string(const std::string&)> complaint);
+  // These two take effect after CommandLine::configuration.
+  Option unit(Unit unit);
+  Option may_be_empty(Empty where);
   // Of lists.
   Option count(int least, int most);
   Option split_at(char delimiter);
@@ -49,6 +56,7 @@ class Option {
 
  private:
   CLI::Option* option_;
+  ValueRule* rule_;
 };
 
 class CommandLine {
@@ -64,7 +72,7 @@ class CommandLine {
   Option option(const std::string& names, T& value, const std::string& help = "");
   Option flag(const std::string& names, bool& value, const std::string& help);
   Option find(const std::string& name);  // it must be there
-  // Adds --config, --print-config and --check, which sets `check_only`.
+  // Adds --config, --print-config and --check, which sets `check_only`. Call it before adding the other options.
   void configuration(bool& check_only);
 
   // Nothing if the program is to go on. Else its exit code: 0 after --help, `misused` after a complaint.
@@ -77,7 +85,10 @@ class CommandLine {
   std::string help() const;
 
  private:
+  Option wrap(CLI::Option* option);
+
   std::unique_ptr<CLI::App> app_;
+  std::unique_ptr<Settings> settings_;
 };
 
 }  // namespace sd::options

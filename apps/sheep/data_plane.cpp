@@ -17,7 +17,8 @@ void define(options::CommandLine& app, DataPlane& p) {
   app.flag("--dpdk", p.dpdk, "Carry data between nodes past the kernel, by DPDK");
   app.option("--dpdk-addr", p.dpdk_address, "This node's IPv4 address there; the kernel must not have it");
   app.option("--dpdk-port", p.dpdk_port, "UDP port there").show_default().range(1, 65535);
-  app.option("--dpdk-eal-args", p.eal_args, "Arguments for DPDK's environment, such as \"-l 2 -a 0000:03:00.0\"");
+  app.option("--dpdk-eal-args", p.eal_args, "Arguments for DPDK's environment, such as \"-l 2 -a 0000:03:00.0\"")
+      .may_be_empty(options::Empty::anywhere);
   app.option("--dpdk-ports", p.dpdk_devices, "Which of DPDK's devices to use, by number (default: all)").split_at(',');
   app.option("--dpdk-queues", p.dpdk_queues, "Queues of each device; each takes a core of its own")
       .show_default()

@@ -28,6 +28,9 @@
 
 namespace {
 
+using sd::options::Empty;
+using sd::options::Unit;
+
 struct Arguments : sd::daemon::Arguments {
   std::string bind_address = "0.0.0.0", io_engine = "auto", cluster_driver = "sdcluster", nbd_socket;
   std::string http_domain, http_log, http_tls, http_certificate, http_key;
@@ -53,6 +56,7 @@ std::uint64_t boot_of_machine() {
 }
 
 std::optional<mode_t> octal(std::string_view text) {
+  if (text.starts_with("0o")) text.remove_prefix(2);  // as TOML writes it
   mode_t mode = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), mode, 8);
   if (error != std::errc() || end != text.data() + text.size() || mode > 0777) return std::nullopt;
@@ -61,6 +65,7 @@ std::optional<mode_t> octal(std::string_view text) {
 
 void define(sd::options::CommandLine& app, Arguments& a) {
   app.version("sheep " + sd::program_version());
+  app.configuration(a.check_only);
   app.footer(
       "Example, three nodes on one machine, and a disk for QEMU:\n"
       "  sheep -b 127.0.0.1 -p 7000 --nbd /var/lib/sheep0\n"
@@ -77,13 +82,14 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.option("--disk", a.disks,
              "Directory on a further disk, for objects only; may be repeated. `dog node md` adds and removes disks "
              "while the node runs")
-      .one_at_a_time();
+      .one_at_a_time()
+      .may_be_empty(Empty::nowhere);
   app.flag("--forget-missing-disks", a.forget_disks,
            "Start although a disk is missing that may hold the only copy of something: that is lost then");
   app.flag("--take-back-disks", a.take_back_disks,
            "Use disks again that the node has gone on without, if the cluster still misses what is on them");
   app.flag("--existing", a.existing, "Refuse to start unless DIR holds a node already: its disk may not be mounted");
-  app.option("-b,--bind-addr", a.bind_address, "Address to listen on").show_default();
+  app.option("-b,--bind-addr", a.bind_address, "Address to listen on").show_default().may_be_empty(Empty::nowhere);
   app.option("-p,--port", a.port, "Client port; other nodes connect to the next one").show_default().range(1, 65534);
   app.flag("-g,--gateway", a.gateway, "Serve clients but store no data");
   app.option("-c,--copies", a.copies, "Copies kept of each object unless a format or disk names another number")
@@ -91,17 +97,26 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.option("-v,--vnodes", a.vnodes, "Weight of this node: its share of the data; auto: 128 for each TB of its disks")
       .show_default()
       .range_or(1, 65535, "auto");
-  app.option("-j,--journal", a.journal, "Directory for the journal (default: inside DIR)");
-  app.option("--journal-size", a.journal_mb, "Size of the journal, MB").show_default().range(32, 1 << 20);
+  app.option("-j,--journal", a.journal, "Directory for the journal (default: inside DIR)")
+      .may_be_empty(Empty::if_quoted);
+  app.option("--journal-size", a.journal_mb, "Size of the journal, MB")
+      .show_default()
+      .range(32, 1 << 20)
+      .unit(Unit::mebibytes);
   app.option("--memory", a.memory_mb,
              "Memory for what is on its way between clients, disk and other nodes, MB (default: a quarter of this "
              "machine's, 1024 at most)")
       .show_default()
-      .range(int{sd::daemon::least_memory >> 20}, 1 << 20);
+      .range(int{sd::daemon::least_memory >> 20}, 1 << 20)
+      .unit(Unit::mebibytes);
   app.flag("-w,--cache", a.cache,
            "Keep in memory what clients read here and other nodes store, and erasure-coded disks");
-  app.option("--cache-size", a.cache_mb, "Size of that cache, MB").show_default().range(1, 1 << 20);
-  app.option("--cache-dir", a.cache_directory, "Keep that cache in a file in this directory, on a fast disk");
+  app.option("--cache-size", a.cache_mb, "Size of that cache, MB")
+      .show_default()
+      .range(1, 1 << 20)
+      .unit(Unit::mebibytes);
+  app.option("--cache-dir", a.cache_directory, "Keep that cache in a file in this directory, on a fast disk")
+      .may_be_empty(Empty::anywhere);
   app.option("--loops", a.loops,
              "Event loops: one serves the network, and the disks are dealt out to the others (default: 1 with one "
              "disk; else one more than the disks, at most the cores)")
@@ -109,7 +124,8 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.option("--disk-timeout", a.disk_timeout_s,
              "A disk that does not answer for so many seconds counts as failed, and the node stops")
       .show_default()
-      .range(6, 86400);
+      .range(6, 86400)
+      .unit(Unit::seconds);
   app.option("-l,--log-level", a.log_level, "debug, info, warning or error")
       .show_default()
       .one_of({"debug", "info", "warning", "error"});
@@ -121,7 +137,8 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.option("--poll-us", a.poll_us,
              "While requests follow each other this closely, stay awake between them, us; 0: always sleep")
       .show_default()
-      .range(0, 1000);
+      .range(0, 1000)
+      .unit(Unit::microseconds);
   app.option("--io-engine", a.io_engine, "auto, uring or threads").show_default().one_of({"auto", "uring", "threads"});
   app.option("--cluster-driver", a.cluster_driver, "sdcluster: a cluster of many nodes; local: this node alone")
       .show_default()
@@ -131,12 +148,14 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.option("--nbd-tls", a.nbd_tls,
              "TLS for NBD clients: require, allow or off (default: as for all other ports: require with keys, off "
              "without)")
-      .one_of({"require", "allow", "off"});
+      .one_of({"require", "allow", "off"})
+      .may_be_empty(Empty::nowhere);
   app.option("--nbd-timeout", a.nbd_timeout_s,
              "Requests over NBD that nobody can serve for so many seconds fail; 0: they wait")
       .show_default()
-      .range(0, 86400);
-  app.option("--nbd-socket", a.nbd_socket, "Serve NBD on this Unix socket too");
+      .range(0, 86400)
+      .unit(Unit::seconds);
+  app.option("--nbd-socket", a.nbd_socket, "Serve NBD on this Unix socket too").may_be_empty(Empty::anywhere);
   app.option("--nbd-socket-mode", a.nbd_socket_mode,
              "Mode of that socket, octal: who may write to it may use every disk")
       .show_default()
@@ -146,15 +165,17 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.option("--http-port", a.http_port, "Serve buckets over HTTP (S3, Swift) on this port; 0: do not")
       .show_default()
       .range(0, 65535);
-  app.option("--http-domain", a.http_domain, "Hosts BUCKET.DOMAIN name a bucket");
-  app.option("--http-log", a.http_log, "Write a line for each HTTP request there");
+  app.option("--http-domain", a.http_domain, "Hosts BUCKET.DOMAIN name a bucket").may_be_empty(Empty::anywhere);
+  app.option("--http-log", a.http_log, "Write a line for each HTTP request there").may_be_empty(Empty::anywhere);
   app.option("--http-tls", a.http_tls,
              "TLS for HTTP clients: require, allow or off (default: require with keys or --http-cert, off without)")
-      .one_of({"require", "allow", "off"});
+      .one_of({"require", "allow", "off"})
+      .may_be_empty(Empty::nowhere);
   app.option("--http-cert", a.http_certificate,
              "Certificate chain that HTTP clients are shown, PEM (default: that of --tls-certificates)")
-      .value_name("FILE");
-  app.option("--http-key", a.http_key, "Its private key, PEM").value_name("FILE");
+      .value_name("FILE")
+      .may_be_empty(Empty::nowhere);
+  app.option("--http-key", a.http_key, "Its private key, PEM").value_name("FILE").may_be_empty(Empty::nowhere);
   app.flag("--nfs", a.nfs, "Serve file systems (dog fs) by NFS, version 3");
   app.option("--nfs-port", a.nfs_port, "Port for NFS").show_default().range(1, 65535);
   app.option("--nfs-mount-port", a.nfs_mount_port, "Port for its MOUNT protocol").show_default().range(1, 65535);
@@ -235,11 +256,12 @@ std::expected<void, std::string> guess_address(Arguments& a, const sd::Endpoint&
 // DIR,DISK,... as the original has it, unless there is a directory of that very name.
 void split_directory(Arguments& a) {
   if (std::error_code ignored; std::filesystem::exists(a.directory, ignored)) return;
+  if (a.directory.starts_with(',')) throw sd::options::Misuse("--directory", "the name before the comma is empty");
   std::vector<std::string> names;
   for (std::size_t at = 0; at <= a.directory.size();) {
     const std::size_t end = std::min(a.directory.find(',', at), a.directory.size());
     if (end > at) names.push_back(a.directory.substr(at, end - at));
-    at = end + 1;
+    at = a.directory.find_first_not_of(' ', end + 1);
   }
   if (names.empty()) return;
   a.directory = names.front();

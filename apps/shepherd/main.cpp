@@ -17,6 +17,8 @@ namespace {
 
 using sd::monitor::ClusterServer;
 using sd::monitor::MonitorOptions;
+using sd::options::Empty;
+using sd::options::Unit;
 
 constexpr std::uint16_t witness_port = 7102;
 constexpr const char* default_directory = "/var/lib/shepherd";
@@ -34,6 +36,7 @@ struct Arguments : sd::daemon::Arguments {
 void define(sd::options::CommandLine& app, Arguments& a) {
   a.directory = default_directory;
   app.version("shepherd " + sd::program_version());
+  app.configuration(a.check_only);
   app.footer(
       "Examples:\n"
       "  shepherd --seed 10.0.0.1:7000      # the page is at http://127.0.0.1:7100/\n"
@@ -43,25 +46,33 @@ void define(sd::options::CommandLine& app, Arguments& a) {
       std::string(sd::daemon::exit_codes));
   app.option("DIR,--directory", a.directory,
              "Directory for the history, and a witness's copy of the cluster log; created if missing")
-      .show_default();
+      .show_default()
+      .may_be_empty(Empty::nowhere);
   app.option("-b,--bind-addr,--http-bind", a.bind,
-             "Address of the page; whoever reaches it may read it (default: 127.0.0.1)");
+             "Address of the page; whoever reaches it may read it (default: 127.0.0.1)")
+      .may_be_empty(Empty::anywhere);
   app.option("-p,--port,--http-port", a.port, "Port of the page, /metrics and /healthz; 0: none")
       .show_default()
       .range(0, 65535);
   app.option("--heartbeat-interval", a.interval_s, "Seconds between two looks at all nodes")
       .show_default()
-      .range(0.1, 60.0);
+      .range(0.1, 60.0)
+      .unit(Unit::seconds);
   app.option("--failure-timeout", a.failure_timeout_s, "What is wrong for so many seconds causes an alert")
       .show_default()
-      .range(0, 86400);
-  app.option("--alert-webhook", a.webhook, "POST alerts there, as JSON; needs curl").value_name("URL");
+      .range(0, 86400)
+      .unit(Unit::seconds);
+  app.option("--alert-webhook", a.webhook, "POST alerts there, as JSON; needs curl")
+      .value_name("URL")
+      .may_be_empty(Empty::if_quoted);
   app.option("--alert-command", a.command,
-             "Run this shell command for alerts: JSON is on its input, the text in $SHEEPDOG_ALERT");
+             "Run this shell command for alerts: JSON is on its input, the text in $SHEEPDOG_ALERT")
+      .may_be_empty(Empty::if_quoted);
   app.flag("--witness", a.witness, "Also join the cluster, and vote");
   app.option("-l,--listen", a.listen,
              "ADDR[:PORT] for clients (dog); other nodes connect to the next port (default: the address of -b if "
-             "given, else all; port 7102)");
+             "given, else all; port 7102)")
+      .may_be_empty(Empty::anywhere);
   app.option("--log-level", a.log_level, "debug, info, warning or error")
       .show_default()
       .one_of({"debug", "info", "warning", "error"});
