@@ -13,6 +13,7 @@ packages=(
   # libraries of the programs
   libboost1.81-dev libboost-context1.81-dev liburing-dev libisal-dev libxxhash-dev libzstd-dev libssl-dev libcli11-dev libspdlog-dev libfmt-dev
   nlohmann-json3-dev libfuse3-dev fuse3 libsqlite3-dev libpugixml-dev libdpdk-dev dpdk
+  libtomlplusplus-dev
   # libraries of the tests
   libgtest-dev libgmock-dev librapidcheck-dev
   # real clients to test with, servers to compare with, and what the scripts call
