@@ -656,8 +656,7 @@ void StreamDriver::write_secure(const StreamPtr& stream) {
     if (!queue || queue->empty()) break;
     stream->channel->write(*queue);
     took = true;
-    if (stream->channel->state() == secure::Channel::State::open) continue;
-    return stream->channel->state() == secure::Channel::State::failed ? refuse(stream) : end(stream);
+    if (!stream->channel->may_write()) return refuse(stream);
   }
   if (took) node_.on_drained(steady_now(), stream->id, effects_);
 }

@@ -188,7 +188,7 @@ std::size_t Channel::read(std::span<std::byte> to) {
 // Small pieces travel together: each record costs some microseconds at both ends.
 void Channel::write(OutQueue& from) {
   std::array<std::byte, max_record> gathered;
-  while (state_ == State::open && !from.empty() && out_size - out_end_ >= record_room) {
+  while (may_write() && !from.empty() && out_size - out_end_ >= record_room) {
     std::span<const std::byte> piece;
     from.peek(1, [&](std::span<const std::byte> first) { piece = first; });
     if (piece.size() < max_record && piece.size() < from.size()) {
@@ -226,7 +226,7 @@ bool Channel::charge_key(std::size_t size) {
 }
 
 std::size_t Channel::write(std::span<const std::byte> from) {
-  if (state_ != State::open || out_size - out_end_ < record_room || !charge_key(from.size())) return 0;
+  if (!may_write() || out_size - out_end_ < record_room || !charge_key(from.size())) return 0;
   std::size_t n = 0;
   ERR_clear_error();
   const int result = SSL_write_ex(ssl_, from.data(), std::min(from.size(), max_record), &n);
@@ -236,7 +236,7 @@ std::size_t Channel::write(std::span<const std::byte> from) {
 }
 
 void Channel::say_goodbye() {
-  if (state_ != State::open && state_ != State::ended) return;
+  if (!may_write()) return;
   ERR_clear_error();
   SSL_shutdown(ssl_);
   ERR_clear_error();

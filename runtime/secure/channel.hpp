@@ -49,6 +49,8 @@ class Channel {
   // Fills `to` as far as what came allows. 0: nothing more for now, or ever, as `state` says.
   std::size_t read(std::span<std::byte> to);
 
+  // The other side may still read after it has ended its own direction.
+  bool may_write() const { return state_ == State::open || state_ == State::ended; }
   // Takes from the queue what fits into the output.
   void write(OutQueue& from);
   // Makes one record of the beginning of `from`; returns how much that took. 0: the output is full, or as `state` says.

@@ -124,6 +124,10 @@ TEST_F(SecureTest, BytesArriveAsTheyWereHoweverTheyAreCut) {
   std::byte none[1];
   EXPECT_EQ(server->read(none), 0u);
   EXPECT_EQ(server->state(), Channel::State::ended);
+  // An NBD client says goodbye right after NBD_CMD_DISC, and then waits for the replies that are still due.
+  EXPECT_EQ(server->write(std::span<const std::byte>(none)), 1u);
+  carry(*server, *client, SIZE_MAX);
+  EXPECT_EQ(client->read(none), 1u);
 }
 
 TEST_F(SecureTest, AnIdleChannelKeepsNoBuffer) {
