@@ -11,11 +11,15 @@ nfs-check.py HOST:PORT[,HOST:PORT...] FILESYSTEM COMMAND
   count STOPFILE          counts in a large file, a small file and a name, in this order, until STOPFILE exists
   counted                 of a snapshot of that: the three show one moment, and cannot be changed. Prints the count
   once XID                makes, renames and removes a directory, by calls with these numbers. Prints its handle
+  paused PID              the first server serves and is this process. After a pause it must not serve old contents, and
+                          the second server must close the connections that it had passed on to it
   full STATUS             writes until that is refused with STATUS, and makes room again
   small FILES             seconds for creating, writing, committing and removing so many small files
 """
 import os
 import random
+import select
+import signal
 import socket
 import sys
 import time
@@ -216,6 +220,24 @@ def once(client, root, xid):
     client.rmdir(root, "twice")
 
 
+def paused(client, root, pid):
+    direct, relayed = nfs.Client(client.servers[:1]), nfs.Client(client.servers[1:])
+    file = direct.create(root, "paused")
+    direct.write(file, 0, b"old", 2)
+    assert relayed.read(file, 0, 3) == b"old"
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        assert select.select([relayed.socket], [], [], 60)[0], "the relayed connection stays open"
+        relayed.write(file, 0, b"new", 2)
+        # The read is sent first, so it is waiting when the node resumes.
+        real_receive = direct.receive
+        direct.receive = lambda size: os.kill(pid, signal.SIGCONT) or real_receive(size)
+        assert direct.read(file, 0, 3) == b"new"
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    relayed.remove(root, "paused")
+
+
 def full(client, root, status):
     file, data, written = client.create(root, "full"), random.randbytes(1 << 20), []
 
@@ -243,7 +265,7 @@ def main():
     client = nfs.Client(nfs.servers_of(servers))
     root = client.mount("/" + filesystem)
     work = {"model": model, "bad": bad, "moved": moved, "many": many, "load": load, "small": small,
-            "count": counting, "counted": counted, "once": once, "full": full}[command]
+            "count": counting, "counted": counted, "once": once, "paused": paused, "full": full}[command]
     work(client, root, *(int(word) if word.isdigit() else word for word in rest))
 
 

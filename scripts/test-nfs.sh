@@ -86,6 +86,12 @@ check "... also to libnfs" eval 'nfs-cat "$(url 1 @then/data)" | cmp - "$work/da
 check "the file system is consistent" dog_on 0 --timeout 120 fs check home
 check "and so is its snapshot" dog_on 0 --timeout 120 fs check home@then
 
+phase "The node that serves is paused"
+holder=$(holder)
+check "relayed connections close, and it serves no old contents when it resumes" \
+  client "$(servers "$holder" $(( (holder + 1) % SD_NODES )))" home paused "$(node_pid "$holder")"
+check "the cluster recovers" eval 'wait_healthy 0 && wait_until 30 "all nodes to serve" served_by_all'
+
 # ---- Linux's client ------------------------------------------------------------------------------------------------------------
 
 # The guest mounts 10.0.2.100. As an address that moves does, it leads to the first of these nodes that lives.

@@ -32,6 +32,8 @@ class BlockDevice {
   }
   // The range reads as zeros afterwards.
   virtual Status trim(std::uint64_t offset, std::uint64_t length) = 0;
+  // Ok if nobody else had taken the device when this call began.
+  virtual Status check_attached() { return Status::ok; }
 };
 
 }  // namespace sd::catalog

@@ -9,9 +9,14 @@
 #include <utility>
 #include <vector>
 
+#include "runtime/clock.hpp"
+
 namespace sd::catalog {
 
 namespace {
+
+// An idle holder renews its lease this often, only to notice a loss and step down.
+constexpr auto idle_check_interval = std::chrono::seconds(1);
 
 struct Job {
   Catalog::Work work;
@@ -39,9 +44,11 @@ struct Catalog::Impl {
   bool stopping = false;
 
   std::atomic<bool> lost = false;
+  std::atomic<Time> lease_end = 0;
   std::thread thread;  // last: it uses all the others
 
   void run();
+  void renew_lease();
   void carry_out(std::vector<Job>& batch);
 };
 
@@ -50,16 +57,17 @@ void Catalog::Impl::run() {
   for (;;) {
     {
       std::unique_lock lock(mutex);
-      changed.wait(lock, [&] { return stopping || !waiting.empty(); });
-      if (waiting.empty()) break;
+      changed.wait_for(lock, idle_check_interval, [&] { return stopping || !waiting.empty(); });
+      if (stopping && waiting.empty()) break;
       while (!waiting.empty() && batch.size() < options.max_batch) {
         batch.push_back(std::move(waiting.front()));
         waiting.pop_front();
       }
     }
+    renew_lease();
     if (lost)
       for (Job& job : batch) job.status = Status::unavailable;
-    else
+    else if (!batch.empty())
       carry_out(batch);
     for (Job& job : batch) job.done(job.status);
     batch.clear();
@@ -67,6 +75,15 @@ void Catalog::Impl::run() {
   database.reset();  // it may have to write
   vfs.reset();
   device.reset();  // who else wants it may have it now
+}
+
+void Catalog::Impl::renew_lease() {
+  const Time now = runtime::steady_now();
+  if (lost || now < lease_end) return;
+  if (device->check_attached() == Status::ok)
+    lease_end = now + lease_time;
+  else
+    lost = true;
 }
 
 // Runs everything in one transaction. What fails for reasons of its own is undone alone.
@@ -152,5 +169,14 @@ void Catalog::submit(Work work, Done done, When when) {
 }
 
 bool Catalog::lost() const { return impl_->lost; }
+
+bool Catalog::has_lease() const { return !lost() && runtime::steady_now() < impl_->lease_end; }
+
+void Catalog::confirm(Done done) {
+  // Other work of the same transaction may run out of space; the lease was renewed before that.
+  submit([](Database&) {},
+         [done = std::move(done)](Status status) mutable { done(status == Status::no_space ? Status::ok : status); },
+         When::stored);
+}
 
 }  // namespace sd::catalog

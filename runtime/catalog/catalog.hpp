@@ -10,6 +10,10 @@
 //      them may, with all that followed it. The next work that is to be durable makes that durable, too.
 //   4. A failure of `work` (see Database) undoes this work alone. `lost` after a failure of the disk: nothing is served
 //      any more, make a new Catalog, here or on another node.
+//
+// Another node may take the disk while this one is paused or cut off, and caches would go on serving old data. So the
+// holder has a lease: BlockDevice::check_attached proves that it still has the disk, and the proof counts
+// for `lease_time` from the start of that call. A new holder waits longer than that before it changes anything.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -19,10 +23,13 @@
 #include <string>
 
 #include "core/base/status.hpp"
+#include "core/base/time.hpp"
 #include "runtime/catalog/block_device.hpp"
 #include "runtime/catalog/database.hpp"
 
 namespace sd::catalog {
+
+inline constexpr Time lease_time = milliseconds(100);
 
 struct CatalogOptions {
   std::size_t cache_bytes = 16u << 20;  // for pages; the log takes as much again
@@ -47,6 +54,11 @@ class Catalog {
   void submit(Work work, Done done, When when = When::durable);
   // The disk failed, or is attached elsewhere: all work is refused with `unavailable`.
   bool lost() const;
+
+  // Before a request is served from a cache, either has_lease() must be true or confirm() must report ok. Submitted
+  // work needs neither: it runs only under the lease. Any thread may call them.
+  bool has_lease() const;
+  void confirm(Done done);
 
  private:
   struct Impl;

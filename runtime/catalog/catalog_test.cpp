@@ -2,8 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <future>
 #include <set>
+#include <thread>
 
 #include "runtime/catalog/crash_disk_test.hpp"
 
@@ -25,7 +27,9 @@ struct Borrowed final : BlockDevice {
   Status write_durably(std::span<const Piece> pieces) override { return disk.write_durably(pieces); }
   Status flush() override { return disk.flush(); }
   Status trim(std::uint64_t offset, std::uint64_t length) override { return disk.trim(offset, length); }
+  Status check_attached() override { return taken ? Status::read_only : Status::ok; }
   CrashDisk& disk;
+  std::atomic<bool> taken = false;
 };
 
 auto open_on(CrashDisk& disk) { return Catalog::open(std::make_unique<Borrowed>(disk), schema); }
@@ -69,6 +73,27 @@ TEST(Catalog, KeepsWhatWasCommittedAndAnswersWhatWasAsked) {
   auto again = open_on(disk);
   ASSERT_TRUE(again) << again.error();
   EXPECT_EQ(rows_of(**again).a, std::set<std::int64_t>{7});
+}
+
+TEST(Catalog, RunsNoWorkOnceAnotherNodeHasTheDisk) {
+  CrashDisk disk({}, CrashDisk::never, 1);
+  auto device = std::make_unique<Borrowed>(disk);
+  std::atomic<bool>& taken = device->taken;
+  const auto catalog = Catalog::open(std::move(device), schema);
+  ASSERT_TRUE(catalog) << catalog.error();
+  EXPECT_TRUE(rows_of(**catalog).sound);  // every page is cached now
+  const auto confirm = [&] {
+    std::promise<Status> promise;
+    (*catalog)->confirm([&](Status status) { promise.set_value(status); });
+    return promise.get_future().get();
+  };
+  EXPECT_EQ(confirm(), Status::ok);
+  taken = true;
+  std::this_thread::sleep_for(std::chrono::nanoseconds(lease_time));  // as the next holder does
+  EXPECT_FALSE((*catalog)->has_lease());
+  EXPECT_EQ(do_now(**catalog, [](Database&) { ADD_FAILURE() << "a read ran"; }), Status::unavailable);
+  EXPECT_EQ(confirm(), Status::unavailable);
+  EXPECT_TRUE((*catalog)->lost());
 }
 
 TEST(Catalog, WorkThatFailsIsUndoneAlone) {

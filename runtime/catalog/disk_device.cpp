@@ -1,6 +1,7 @@
 #include "runtime/catalog/disk_device.hpp"
 
 #include <algorithm>
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <cstring>
 #include <utility>
@@ -121,6 +122,12 @@ Status DiskDevice::trim(std::uint64_t offset, std::uint64_t length) {
     length -= n;
   }
   return Status::ok;
+}
+
+// The VDI's owner refuses a read that is made under a lock which has ended.
+Status DiskDevice::check_attached() {
+  std::array<std::byte, block_size> block;
+  return read(0, block);
 }
 
 // One request to a node's client port.

@@ -32,6 +32,7 @@ class DiskDevice final : public BlockDevice {
   Status flush() override;
   Status write_durably(std::span<const Piece> pieces) override;
   Status trim(std::uint64_t offset, std::uint64_t length) override;
+  Status check_attached() override;
 
  private:
   struct Impl;

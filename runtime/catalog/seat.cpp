@@ -103,6 +103,9 @@ std::shared_ptr<Catalog> Seat::Impl::take() {
     return stopping;
   });
   if (!device) return nullptr;
+  // Once this check has passed, the previous holder cannot renew its lease. The extra tenth allows for clock drift.
+  if ((*device)->check_attached() != Status::ok) return nullptr;
+  std::this_thread::sleep_for(std::chrono::nanoseconds(lease_time + lease_time / 10));
   secret = fresh_secret();
   const std::string record = encode_holder({options.address, secret});
   const BlockDevice::Piece piece{holder_offset, std::as_bytes(std::span(record))};
@@ -161,7 +164,7 @@ Seat::~Seat() {
 
 Seat::Role Seat::role() const {
   const std::lock_guard lock(impl_->mutex);
-  return impl_->role;
+  return impl_->role.catalog && impl_->role.catalog->lost() ? Role() : impl_->role;
 }
 
 void Seat::look_again() {

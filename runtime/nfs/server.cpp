@@ -6,6 +6,7 @@
 #include <boost/asio.hpp>
 #include <boost/asio/spawn.hpp>
 #include <boost/context/pooled_fixedsize_stack.hpp>
+#include <list>
 #include <thread>
 
 #include "core/base/out_queue.hpp"
@@ -86,6 +87,7 @@ struct Server::Impl {
   void send(const ConnectionPtr& connection, const Reply& reply);
   void flush(const ConnectionPtr& connection);
   void relay(tcp::socket& client, const Endpoint& from, const catalog::Seat::Role& role, asio::yield_context yield);
+  void copy_both_ways(tcp::socket& client, tcp::socket& server, asio::yield_context yield);
   void keep_role(asio::yield_context yield);
 
   ServerOptions options;
@@ -97,6 +99,11 @@ struct Server::Impl {
   std::unique_ptr<Service> service;  // while this node holds the catalog
   bool serving = false;              // ... and knows the file systems
   std::vector<std::weak_ptr<Connection>> served;
+  struct Relay {
+    tcp::socket& upstream;
+    std::string secret;  // of the holder that it leads to
+  };
+  std::list<Relay> relays;
   std::size_t connections = 0, calls = 0, held = 0;
   std::thread thread;
 };
@@ -173,9 +180,15 @@ void Server::Impl::relay(tcp::socket& client, const Endpoint& from, const catalo
   std::memcpy(to.data(), &raw, to.size());
   tcp::socket server(io);
   boost::system::error_code error;
+  const auto listed = relays.insert(relays.end(), {server, role.secret});
   server.async_connect(to, yield[error]);
   if (!error) asio::async_write(server, asio::buffer(relay_record(from, role.secret)), yield[error]);
-  if (error) return;
+  if (!error) copy_both_ways(client, server, yield);
+  relays.erase(listed);
+}
+
+void Server::Impl::copy_both_ways(tcp::socket& client, tcp::socket& server, asio::yield_context yield) {
+  boost::system::error_code error;
   server.set_option(tcp::no_delay(true), error);
   const auto pass = [](tcp::socket& source, tcp::socket& sink, asio::yield_context own) {
     std::vector<char> buffer(256u << 10);
@@ -317,6 +330,9 @@ void Server::Impl::keep_role(asio::yield_context yield) {
     pause.expires_after(role_interval);
     pause.async_wait(yield[ignored]);
     const auto role = seat->role();
+    // A former holder that hangs or has lost power closes nothing by itself.
+    for (Relay& one : relays)
+      if (!role.secret.empty() && one.secret != role.secret) one.upstream.close(ignored);
     if (service && (service->lost() || !role.catalog)) {
       serving = false;
       options.log("NFS: this node does not hold the catalog any more");

@@ -59,19 +59,21 @@ Service::Volume* Service::volume(std::uint32_t filesystem) {
   return at == volumes_.end() ? nullptr : at->second.get();
 }
 
-Status Service::transact(catalog::Catalog::Work work, asio::yield_context yield, When when) {
+// Waits until the catalog calls the function that `start` is given.
+Status Service::await_catalog(std::move_only_function<void(catalog::Catalog::Done)> start, asio::yield_context yield) {
   return asio::async_initiate<asio::yield_context, void(Status)>(
-      [this, when](auto handler, catalog::Catalog::Work job) {
+      [this, &start](auto handler) {
         auto back = asio::make_work_guard(handler, io_);
-        catalog_->submit(
-            std::move(job),
-            [handler = std::move(handler), back = std::move(back)](Status status) mutable {
-              asio::post(back.get_executor(),
-                         [status, handler = std::move(handler)]() mutable { std::move(handler)(status); });
-            },
-            when);
+        start([handler = std::move(handler), back = std::move(back)](Status status) mutable {
+          asio::post(back.get_executor(),
+                     [status, handler = std::move(handler)]() mutable { std::move(handler)(status); });
+        });
       },
-      yield, std::move(work));
+      yield);
+}
+
+Status Service::transact(catalog::Catalog::Work work, asio::yield_context yield, When when) {
+  return await_catalog([&](auto done) { catalog_->submit(std::move(work), std::move(done), when); }, yield);
 }
 
 // --- File systems
@@ -183,6 +185,10 @@ void Service::write_used(asio::yield_context yield) {
 
 std::optional<Reply> Service::answer(const Call& call, const Slice& record, const Endpoint& client,
                                      asio::yield_context yield) {
+  // Hot files and exports are caches of the catalog.
+  if (!catalog_->has_lease() &&
+      await_catalog([&](auto done) { catalog_->confirm(std::move(done)); }, yield) != Status::ok)
+    return std::nullopt;
   const auto procedure = static_cast<Procedure>(call.procedure);
   const bool changes = call.program == nfs_program && (procedure == Procedure::write || is_change(procedure));
   XdrReader in(record.bytes().subspan(call.arguments_at));

@@ -67,6 +67,7 @@ class Service {
   };
 
   using When = catalog::Catalog::When;
+  Status await_catalog(std::move_only_function<void(catalog::Catalog::Done)> start, asio::yield_context yield);
   Status transact(catalog::Catalog::Work work, asio::yield_context yield, When when);
   template <typename F>
   auto run(F work, asio::yield_context yield, When when = When::durable);
