@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Buckets through other people's clients, on three real nodes: aws-cli, boto3, s3cmd, rclone and swiftclient, each against another node,
-# and the node that serves killed in between.
+# requests that must be refused, and the node that serves paused and killed in between.
 #
 #   scripts/test-http.sh [--keep] [--preset NAME]
 set -uo pipefail
@@ -32,6 +32,7 @@ rclone_on() {
     RCLONE_CONFIG_SD_SECRET_ACCESS_KEY=$secret RCLONE_CONFIG_SD_ENDPOINT=$(url "$i") rclone "$@"
 }
 python_check() { "$SD_PYTHON" "$SD_ROOT/scripts/http-check.py" "$@"; }
+guards() { "$SD_PYTHON" "$SD_ROOT/scripts/http-guards.py" "$@"; }
 serves() { [[ $(curl -s -m 5 -o /dev/null -w '%{http_code}' "$(url "$1")/") == 200 ]]; }
 
 all_serve() { local i; for i in $(all_nodes); do wait_until 30 "node $i to serve" serves "$i" || return 1; done; }
@@ -80,8 +81,27 @@ check "python-swiftclient: accounts, containers, objects, large ones" python_che
 check "the swift command" eval 'swift -A "$(url 2)/auth/v1.0" -U test:tester -K testing upload --object-name s cont "$work/small" &&
   swift -A "$(url 0)/auth/v1.0" -U test:tester -K testing download -o "$work/s" cont s && cmp "$work/s" "$work/small"'
 
+phase "Requests that must be refused"
+check "a second user and a bucket with a quota are made" eval 'dog_on 0 http user add guest --access-key GUESTKEY --secret-key guest-secret &&
+  dog_on 0 bucket create limited --owner tester && dog_on 0 bucket quota limited --bytes 1M'
+check "a signed link does only what was signed" guards unsigned_headers "$(url 0)"
+check "unknown operations change nothing" guards unknown_operations "$(url 1)"
+check "every body is checked against its hash and checksums" guards bodies "$(url 2)"
+check "policies grant what they say, through Swift too" guards policies "$(url 0)"
+check "user text stays inside its header or element" guards user_text "$(url 1)"
+check "unfinished uploads count against quotas" guards quota "$(url 2)"
+check "nested and oversized documents are refused" guards nested_input "$(url 0)"
+
+phase "The node that serves is paused"
+# The last node that said so.
+holder() { grep -H 'http.catalog is served by this node' "$SD_STATE"/node?.log | sed 's/.*node\(.\)\.log:/\1 /' | sort -k 2 | tail -n 1 | cut -c 1; }
+first=$(holder)
+other=$(( (first + 1) % 3 ))
+check "relayed connections close, and node $first serves no old data or keys when it resumes" guards former_holder "$(url "$first")" \
+  "$(node_pid "$first")" "$(url $other)" "$dog" -a "$SD_BIND" -p "$(node_port $other)" http user key remove GUESTKEY
+check "the cluster recovers" eval 'wait_healthy 0 && all_serve'
+
 phase "The node that serves is killed while clients write"
-holder() { grep -l 'http.catalog is served by this node' "$SD_STATE"/node?.log | tail -n 1 | sed 's/.*node\(.\).log/\1/'; }
 first=$(holder)
 other=$(( (first + 1) % 3 ))
 check "node $first dies, and others take over within seconds; nothing that was acknowledged is missing or torn" eval '

@@ -27,6 +27,24 @@ void Headers::remove(std::string_view name) {
   std::erase_if(list_, [&](const Header& header) { return header.first == name; });
 }
 
+static bool breaks_header(char c) { return (static_cast<unsigned char>(c) < 0x20 && c != '\t') || c == 0x7f; }
+
+bool is_header_name(std::string_view name) {
+  return !name.empty() && std::ranges::none_of(name, [](char c) {
+    return breaks_header(c) || std::string_view(" \t\"(),/:;<=>?@[\\]{}").contains(c);
+  });
+}
+
+bool is_header_value(std::string_view value) { return std::ranges::none_of(value, breaks_header); }
+
+void append_header_line(std::string& head, std::string_view name, std::string_view value) {
+  if (!is_header_name(name)) return;
+  head += name;
+  head += ": ";
+  std::ranges::replace_copy_if(value, std::back_inserter(head), breaks_header, ' ');
+  head += "\r\n";
+}
+
 std::string to_text(const Headers& headers) {
   std::string text;
   for (const auto& [name, value] : headers) {

@@ -34,6 +34,12 @@ class Headers {
   std::vector<Header> list_;
 };
 
+// RFC 9110, 5.1 and 5.5: a name is a token, and a value has no control character other than tab.
+bool is_header_name(std::string_view name);
+bool is_header_value(std::string_view value);
+// Appends "name: value" and CR LF, with spaces for control characters. A header with an invalid name is left out.
+void append_header_line(std::string& head, std::string_view name, std::string_view value);
+
 // "name: value" lines, as they are stored. Values hold no line breaks: the parser of HTTP lets none through.
 std::string to_text(const Headers& headers);
 Headers headers_of_text(std::string_view text);

@@ -1,11 +1,14 @@
 #include <algorithm>
 
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
 #include "core/http/chunks.hpp"
 #include "core/http/conditions.hpp"
 #include "core/http/digest.hpp"
 #include "core/http/form.hpp"
+#include "core/http/json.hpp"
+#include "core/http/limits.hpp"
 #include "core/http/listing.hpp"
 #include "core/http/text.hpp"
 
@@ -23,7 +26,30 @@ TEST(Text, EncodesAndDecodes) {
   EXPECT_FALSE(from_base64("abc"));
   EXPECT_FALSE(from_base64("a=bc"));
   EXPECT_EQ(from_hex("00ff7"), std::string("\0\xff", 2));
-  EXPECT_EQ(xml_escape("<a&\"\x01>"), "&lt;a&amp;&quot;?&gt;");
+  EXPECT_EQ(xml_escape("<a&\"\x01>"), "&lt;a&amp;&quot;&#1;&gt;");
+}
+
+TEST(Headers, NoTextLeavesItsLine) {
+  std::string head;
+  append_header_line(head, "A", std::string_view("b\r\nC: d\0\tü", 11));
+  for (const auto* name : {"", "a b", "a:b", "a\rb", "a\nb"}) append_header_line(head, name, "left out");
+  EXPECT_EQ(head, "A: b  C: d \tü\r\n");
+}
+
+TEST(Json, IsCheckedAgainstItsLimits) {
+  const auto nested = [](std::size_t depth) { return std::string(depth, '[') + std::string(depth, ']'); };
+  EXPECT_TRUE(parse_json(nested(max_document_depth), 100));
+  EXPECT_FALSE(parse_json(nested(max_document_depth + 1), 100));
+  EXPECT_TRUE(parse_json('"' + nested(40) + '"', 100));
+  EXPECT_FALSE(parse_json("[1]", 2));
+  EXPECT_FALSE(parse_json("[1", 100));
+  std::string many = "[0";
+  for (std::size_t i = 2; i < max_json_values; ++i) many += ",0";
+  EXPECT_TRUE(parse_json(many + "]", SIZE_MAX));
+  EXPECT_FALSE(parse_json(many + ",0]", SIZE_MAX));
+  EXPECT_TRUE(parse_json(R"({"a": 1, "a": 2})", 100));
+  EXPECT_FALSE(parse_json(R"({"a": {}, "a": 2})", 100, DuplicateKeys::refuse));
+  EXPECT_TRUE(parse_json(R"({"a": {"a": 1, "b": 2}, "b": 3})", 100, DuplicateKeys::refuse));
 }
 
 TEST(Text, KnowsUtf8) {

@@ -174,10 +174,11 @@ std::string xml_escape(std::string_view text) {
       case '<': out += "&lt;"; break;
       case '>': out += "&gt;"; break;
       case '"': out += "&quot;"; break;
-      case '\t': out += "&#9;"; break;
-      case '\n': out += "&#10;"; break;
-      case '\r': out += "&#13;"; break;
-      default: out += static_cast<unsigned char>(c) < 0x20 ? '?' : c;
+      default:
+        if (static_cast<unsigned char>(c) < 0x20)
+          out += "&#" + std::to_string(c) + ";";
+        else
+          out += c;
     }
   return out;
 }

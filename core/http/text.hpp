@@ -38,7 +38,8 @@ struct Query {
   std::optional<std::string_view> find(std::string_view name) const;
 };
 
-// For content and attributes. What XML 1.0 cannot hold becomes '?'.
+// For content and attributes. Control characters become character references, as in S3: a strict XML 1.0 parser
+// refuses most of them, but no client mistakes the text for another one.
 std::string xml_escape(std::string_view text);
 bool is_utf8(std::string_view text);
 

@@ -37,6 +37,22 @@ bool is_bucket_name(std::string_view name) {
          !std::ranges::all_of(parts, [](auto part) { return http::parse_number(part).has_value(); });
 }
 
+std::optional<CopySource> parse_copy_source(std::string_view header) {
+  constexpr std::string_view version_mark = "?versionId=";
+  CopySource source;
+  if (const auto mark = header.rfind(version_mark); mark != std::string_view::npos) {
+    source.version = header.substr(mark + version_mark.size());
+    header = header.substr(0, mark);
+  }
+  std::string path = http::percent_decode(header);
+  if (path.starts_with('/')) path.erase(0, 1);
+  const auto slash = path.find('/');
+  if (slash == std::string::npos || slash + 1 == path.size()) return std::nullopt;
+  source.bucket = path.substr(0, slash);
+  source.key = path.substr(slash + 1);
+  return source;
+}
+
 std::optional<Error> check_tags(const Tags& tags, std::size_t most) {
   if (tags.size() > most) return Error{"InvalidTag", "There are too many tags"};
   for (std::size_t i = 0; i < tags.size(); ++i) {
@@ -122,7 +138,9 @@ std::expected<std::vector<PartClaim>, Error> parse_complete(std::string_view xml
 
 std::expected<bool, Error> parse_versioning(std::string_view xml) {
   pugi::xml_document document;
-  const std::string status = text_of(parse_xml(document, xml, "VersioningConfiguration"), "Status");
+  const auto root = parse_xml(document, xml, "VersioningConfiguration");
+  if (text_of(root, "MfaDelete") == "Enabled") return failure("NotImplemented", "MFA delete is not supported");
+  const std::string status = text_of(root, "Status");
   if (status != "Enabled" && status != "Suspended") return failure("MalformedXML");
   return status == "Enabled";
 }

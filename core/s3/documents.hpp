@@ -20,6 +20,13 @@ inline constexpr std::uint64_t max_part = 5ull << 30, least_part = 5u << 20;
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html
 bool is_bucket_name(std::string_view name);
 
+// x-amz-copy-source: "/BUCKET/KEY?versionId=VERSION".
+struct CopySource {
+  std::string bucket, key;
+  std::optional<std::string> version;
+};
+std::optional<CopySource> parse_copy_source(std::string_view header);
+
 using Tags = std::vector<std::pair<std::string, std::string>>;
 // At most 10, or 50 of a bucket; keys of 128 and values of 256 characters, no key twice.
 std::optional<Error> check_tags(const Tags& tags, std::size_t most = 10);

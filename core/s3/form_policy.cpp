@@ -1,9 +1,11 @@
 #include "core/s3/form_policy.hpp"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <string>
 
+#include "core/http/json.hpp"
 #include "core/http/text.hpp"
 
 namespace sd::s3 {
@@ -11,6 +13,7 @@ namespace sd::s3 {
 namespace {
 
 using nlohmann::json;
+constexpr std::size_t max_form_policy = 64u << 10;
 
 // Fields that no condition has to name.
 bool is_free(std::string_view name) {
@@ -26,7 +29,9 @@ std::expected<FormLimits, Error> check_form(std::string_view policy, const http:
     return std::unexpected(Error{"InvalidPolicyDocument", std::move(message)});
   };
   const auto denied = [](std::string message) { return std::unexpected(Error{"AccessDenied", std::move(message)}); };
-  const json document = json::parse(policy, nullptr, false);
+  const auto parsed = http::parse_json(policy, max_form_policy);
+  if (!parsed) return bad(parsed.error());
+  const json& document = *parsed;
   if (!document.is_object()) return bad("A policy is a JSON object");
   if (!document.contains("expiration") || !document["expiration"].is_string()) return bad("A policy has an expiration");
   const std::string expiration = document["expiration"];
@@ -60,7 +65,8 @@ std::expected<FormLimits, Error> check_form(std::string_view policy, const http:
     if (function == "content-length-range") {
       if (!condition[1].is_number_unsigned() || !condition[2].is_number_unsigned())
         return bad("content-length-range has two numbers");
-      limits = {condition[1].get<std::uint64_t>(), condition[2].get<std::uint64_t>()};
+      limits = {std::max(limits.least, condition[1].get<std::uint64_t>()),
+                std::min(limits.most, condition[2].get<std::uint64_t>())};
       continue;
     }
     if ((function != "eq" && function != "starts-with") || !condition[1].is_string() || !condition[2].is_string())

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "core/http/date.hpp"
+#include "core/http/json.hpp"
 #include "core/http/text.hpp"
 
 namespace sd::s3 {
@@ -11,8 +11,8 @@ namespace sd::s3 {
 namespace {
 
 using nlohmann::json;
-constexpr std::string_view arn = "arn:aws:s3:::";
-constexpr std::size_t max_policy = 20 << 10;
+
+std::unexpected<Error> malformed(std::string message) { return failure("MalformedPolicy", std::move(message)); }
 
 // One text or a list of texts.
 std::optional<std::vector<std::string>> texts_of(const json& value) {
@@ -41,6 +41,8 @@ std::optional<std::vector<std::string>> principals_of(const json& value) {
   for (const auto& [kind, list] : value.items()) {
     auto texts = texts_of(list);
     if (!texts) return std::nullopt;
+    // Services and federated identities never send requests here.
+    if (kind == "Service" || kind == "Federated") continue;
     all.insert(all.end(), texts->begin(), texts->end());
   }
   return all;
@@ -57,167 +59,117 @@ bool is_meant(std::string_view principal, std::string_view user) {
   return last == "root" ? parts[4] == user : last.starts_with("user/") && last.substr(5) == user;
 }
 
-std::optional<std::uint32_t> parse_ipv4(std::string_view text) {
-  std::uint32_t address = 0;
-  const auto parts = http::split(text, '.');
-  if (parts.size() != 4) return std::nullopt;
-  for (const std::string_view part : parts) {
-    const auto number = http::parse_number(part);
-    if (!number || *number > 255) return std::nullopt;
-    address = address << 8 | static_cast<std::uint32_t>(*number);
+// "arn:aws:s3::ACCOUNT:NAME", where the account is usually empty and the name may contain colons.
+std::optional<std::string_view> resource_name(std::string_view resource) {
+  constexpr std::string_view front = "arn:aws:s3::";
+  if (resource == "*") return resource;
+  const auto colon = resource.find(':', front.size());
+  if (!resource.starts_with(front) || colon == std::string_view::npos) return std::nullopt;
+  return resource.substr(colon + 1);
+}
+
+std::optional<std::string> unknown_element(const json& object, std::initializer_list<std::string_view> known) {
+  for (const auto& [name, value] : object.items())
+    if (std::ranges::find(known, name) == known.end()) return "The policy element " + name + " is unknown";
+  return std::nullopt;
+}
+
+// Mistakes in a statement's structure that would otherwise change what it grants.
+std::optional<std::string> structure_problem(const json& statement) {
+  if (auto problem = unknown_element(statement, {"Sid", "Effect", "Principal", "NotPrincipal", "Action", "NotAction",
+                                                 "Resource", "NotResource", "Condition"}))
+    return problem;
+  for (const std::string name : {"Principal", "Action", "Resource"}) {
+    const std::string opposite = "Not" + name;
+    if (statement.contains(name) == statement.contains(opposite))
+      return "A statement has either " + name + " or " + opposite;
+    const json& value = statement[statement.contains(name) ? name : opposite];
+    if (value.empty()) return name + " must not be empty";
+    if (value.is_object())
+      if (auto problem = unknown_element(value, {"AWS", "CanonicalUser", "Service", "Federated"})) return problem;
   }
-  return address;
-}
-
-bool is_in_network(std::string_view network, std::string_view address) {
-  const auto slash = network.find('/');
-  const auto base = parse_ipv4(network.substr(0, slash)), own = parse_ipv4(address);
-  const auto bits = slash == std::string_view::npos ? 32 : http::parse_number(network.substr(slash + 1)).value_or(33);
-  if (!base || !own || bits > 32) return network == address;
-  return bits == 0 || (*base ^ *own) >> (32 - bits) == 0;
-}
-
-std::optional<std::int64_t> number_of(std::string_view text, bool date) {
-  if (date) return http::parse_iso_date(text);
-  const bool negative = text.starts_with('-');
-  const auto number = http::parse_number(text.substr(negative ? 1 : 0));
-  if (!number) return std::nullopt;
-  return negative ? -static_cast<std::int64_t>(*number) : static_cast<std::int64_t>(*number);
-}
-
-// "NumericLessThan", "DateGreaterThanEquals" and the like.
-bool compare(std::string_view function, std::string_view wanted, std::string_view value) {
-  const bool date = function.starts_with("Date");
-  const auto a = number_of(value, date), b = number_of(wanted, date);
-  if (!a || !b) return false;
-  function.remove_prefix(date ? 4 : 7);
-  if (function == "LessThan") return *a < *b;
-  if (function == "LessThanEquals") return *a <= *b;
-  if (function == "GreaterThan") return *a > *b;
-  if (function == "GreaterThanEquals") return *a >= *b;
-  return *a == *b;
-}
-
-bool is_true_of(std::string_view function, std::string_view wanted, std::string_view value) {
-  if (function == "StringEquals" || function == "ArnEquals") return wanted == value;
-  if (function == "StringEqualsIgnoreCase" || function == "Bool") return http::equal_ignoring_case(wanted, value);
-  if (function == "StringLike" || function == "ArnLike") return matches(wanted, value);
-  if (function == "IpAddress") return is_in_network(wanted, value);
-  return compare(function, wanted, value);
-}
-
-// Those that say "not" are the opposite of another.
-std::string positive(std::string_view function, bool& negated) {
-  std::string name(function);
-  const auto at = name.find("Not");
-  negated = at != std::string::npos;
-  if (negated) name.erase(at, 3);
-  return name;
-}
-
-bool is_known(std::string_view function) {
-  bool negated;
-  const std::string name = positive(function, negated);
-  static constexpr std::string_view known[] = {
-      "StringEquals", "StringEqualsIgnoreCase", "StringLike", "Bool", "IpAddress", "Null", "ArnEquals", "ArnLike"};
-  static constexpr std::string_view comparisons[] = {"Equals", "LessThan", "LessThanEquals", "GreaterThan",
-                                                     "GreaterThanEquals"};
-  if (std::ranges::find(known, name) != std::end(known)) return true;
-  const std::string_view view = name;
-  const std::size_t prefix = view.starts_with("Numeric") ? 7 : view.starts_with("Date") ? 4 : 0;
-  return prefix > 0 && std::ranges::find(comparisons, view.substr(prefix)) != std::end(comparisons);
+  return std::nullopt;
 }
 
 }  // namespace
 
-bool matches(std::string_view pattern, std::string_view text) {
-  std::size_t p = 0, t = 0, star = std::string_view::npos, after = 0;
-  while (t < text.size()) {
-    if (p < pattern.size() && pattern[p] == '*') {
-      star = p++;
-      after = t;
-    } else if (p < pattern.size() && (pattern[p] == '?' || pattern[p] == text[t])) {
-      ++p;
-      ++t;
-    } else if (star != std::string_view::npos) {
-      p = star + 1;
-      t = ++after;
-    } else {
-      return false;
+std::expected<Policy::Statement, Error> Policy::read_statement(const json& from, std::string_view bucket) {
+  if (!from.is_object()) return malformed("A statement is an object");
+  const auto part = [&](const char* name) -> const json& {
+    static const json absent;
+    return from.contains(name) ? from[name] : absent;
+  };
+  if (part("Effect") != "Allow" && part("Effect") != "Deny") return malformed("Effect is Allow or Deny");
+  Statement s{.allow = part("Effect") == "Allow",
+              .not_principal = from.contains("NotPrincipal"),
+              .not_action = from.contains("NotAction"),
+              .not_resource = from.contains("NotResource")};
+  if (s.not_principal && s.allow) return malformed("Allow and NotPrincipal do not go together");
+  const auto principals = principals_of(part(s.not_principal ? "NotPrincipal" : "Principal"));
+  const auto actions = texts_of(part(s.not_action ? "NotAction" : "Action"));
+  const auto resources = texts_of(part(s.not_resource ? "NotResource" : "Resource"));
+  if (!principals || !actions || !resources) return malformed("A statement has a Principal, an Action and a Resource");
+  s.principals = *principals;
+  s.actions = *actions;
+  s.problem = structure_problem(from);
+  for (const std::string& action : s.actions)
+    if (action != "*" && !http::to_lower(action).starts_with("s3:")) s.problem = action + " is not an S3 action";
+  for (const std::string& resource : *resources) {
+    const auto name = resource_name(resource);
+    if (!name || !(matches(name->substr(0, name->find('/')), bucket) || matches(*name, bucket)))
+      s.problem = "A resource of the policy is not this bucket, nor in it";
+    if (has_unknown_variable(resource)) s.problem = "The only variables are ${aws:username} and ${aws:userid}";
+    if (name) s.resources.emplace_back(*name);
+  }
+  if (!from.contains("Condition")) return s;
+  if (!from["Condition"].is_object()) return malformed("Condition is an object");
+  for (const auto& [name, keys] : from["Condition"].items()) {
+    if (!keys.is_object()) return malformed("A condition names its keys");
+    for (const auto& [key, values] : keys.items()) {
+      const auto texts = texts_of(values);
+      auto condition = texts ? Condition::make(name, key, *texts) : std::nullopt;
+      if (!condition) return malformed("The condition " + name + " is unknown or has invalid values");
+      if (auto problem = condition->problem()) s.problem = std::move(problem);
+      s.conditions.push_back(std::move(*condition));
     }
   }
-  while (p < pattern.size() && pattern[p] == '*') ++p;
-  return p == pattern.size();
+  return s;
 }
 
-std::expected<Policy, Error> Policy::parse(std::string_view text, std::string_view bucket) {
-  const auto bad = [](std::string message) { return std::unexpected(Error{"MalformedPolicy", std::move(message)}); };
-  if (text.size() > max_policy) return bad("A policy has at most 20 KB");
-  const json document = json::parse(text, nullptr, false);
-  if (!document.is_object() || !document.contains("Statement")) return bad("A policy is an object with a Statement");
-  json list = document["Statement"];
-  if (list.is_object()) list = json::array({list});
-  if (!list.is_array() || list.empty()) return bad("Statement is a list");
+std::expected<Policy, Error> Policy::read(const json& document, std::string_view bucket) {
+  if (!document.is_object() || !document.contains("Statement"))
+    return malformed("A policy is an object with a Statement");
+  const json& list = document["Statement"];
+  if (!list.is_structured() || list.empty()) return malformed("Statement is a list");
   Policy policy;
-  for (const json& from : list) {
-    if (!from.is_object()) return bad("A statement is an object");
-    Statement s;
-    const std::string effect = from.contains("Effect") && from["Effect"].is_string() ? from["Effect"] : "";
-    if (effect != "Allow" && effect != "Deny") return bad("Effect is Allow or Deny");
-    s.allow = effect == "Allow";
-    s.not_principal = from.contains("NotPrincipal");
-    s.not_action = from.contains("NotAction");
-    s.not_resource = from.contains("NotResource");
-    if (s.not_principal && s.allow) return bad("Allow and NotPrincipal do not go together");
-    const auto part = [&](const char* name, const char* opposite, bool is_opposite) {
-      const char* key = is_opposite ? opposite : name;
-      return from.contains(key) ? from[key] : json();
-    };
-    const auto principals = principals_of(part("Principal", "NotPrincipal", s.not_principal));
-    const auto actions = texts_of(part("Action", "NotAction", s.not_action));
-    const auto resources = texts_of(part("Resource", "NotResource", s.not_resource));
-    if (!principals || !actions || !resources) return bad("A statement has a Principal, an Action and a Resource");
-    s.principals = *principals;
-    s.actions = *actions;
-    for (const std::string_view resource : *resources) {
-      const bool known = resource.starts_with(arn) || resource.starts_with("arn:aws:s3::") || resource == "*";
-      const std::string_view name = resource.substr(resource.rfind(':') + 1);
-      if (!known || !(matches(name.substr(0, name.find('/')), bucket) || matches(name, bucket)))
-        return bad("A resource of the policy is not this bucket, nor in it");
-      s.resources.emplace_back(name);
-    }
-    if (from.contains("Condition")) {
-      if (!from["Condition"].is_object()) return bad("Condition is an object");
-      for (const auto& [function, keys] : from["Condition"].items()) {
-        if (!keys.is_object()) return bad("A condition names its keys");
-        for (const auto& [key, values] : keys.items()) {
-          Condition condition{.function = function, .key = key};
-          for (const std::string_view prefix : {"ForAnyValue:", "ForAllValues:"})
-            if (condition.function.starts_with(prefix)) condition.function.erase(0, prefix.size());
-          condition.if_exists = condition.function.ends_with("IfExists");
-          if (condition.if_exists) condition.function.resize(condition.function.size() - 8);
-          const auto texts = texts_of(values);
-          if (!texts || !is_known(condition.function)) return bad("A condition is not known");
-          condition.values = *texts;
-          s.conditions.push_back(std::move(condition));
-        }
-      }
-    }
-    policy.statements_.push_back(std::move(s));
+  for (std::size_t i = 0; i < (list.is_array() ? list.size() : 1); ++i) {
+    auto statement = read_statement(list.is_array() ? list[i] : list, bucket);
+    if (!statement) return std::unexpected(statement.error());
+    policy.statements_.push_back(std::move(*statement));
   }
   return policy;
 }
 
-bool Policy::holds(const Condition& condition, const PolicyRequest& request) {
-  const auto value = request.value ? request.value(condition.key) : std::nullopt;
-  if (condition.function == "Null")
-    return !condition.values.empty() && (condition.values.front() == "true") == !value.has_value();
-  bool negated;
-  const std::string function = positive(condition.function, negated);
-  if (!value) return condition.if_exists || negated;
-  return negated != std::ranges::any_of(condition.values, [&](const std::string& wanted) {
-           return is_true_of(function, wanted, *value);
-         });
+std::expected<Policy, Error> Policy::parse(std::string_view text, std::string_view bucket) {
+  const auto document = http::parse_json(text, max_policy, http::DuplicateKeys::refuse);
+  if (!document) return malformed(document.error());
+  auto policy = read(*document, bucket);
+  if (!policy) return policy;
+  if (const auto problem = unknown_element(*document, {"Version", "Id", "Statement"})) return malformed(*problem);
+  for (const Statement& statement : policy->statements_)
+    if (statement.problem) return malformed(*statement.problem);
+  return policy;
+}
+
+Policy Policy::load(std::string_view text, std::string_view bucket) {
+  const auto document = http::parse_json(text, max_policy);
+  if (auto policy = document ? read(*document, bucket) : malformed({})) {
+    std::erase_if(policy->statements_, [](const Statement& s) { return s.allow && s.problem; });
+    return std::move(*policy);
+  }
+  Policy denies_all;
+  denies_all.statements_.push_back({.principals = {"*"}, .actions = {"*"}, .resources = {"*"}});
+  return denies_all;
 }
 
 bool Policy::applies(const Statement& s, const PolicyRequest& request) {
@@ -225,11 +177,14 @@ bool Policy::applies(const Statement& s, const PolicyRequest& request) {
   const auto acts = [&](const std::string& action) {
     return matches(http::to_lower(action), http::to_lower(request.action));
   };
-  const auto lies = [&](const std::string& resource) { return matches(resource, request.resource); };
+  const auto lies = [&](const std::string& resource) {
+    const auto pattern = expand_variables(resource, request.user);
+    return pattern && matches(*pattern, request.resource);
+  };
   return std::ranges::any_of(s.principals, meant) != s.not_principal &&
          std::ranges::any_of(s.actions, acts) != s.not_action &&
          std::ranges::any_of(s.resources, lies) != s.not_resource &&
-         std::ranges::all_of(s.conditions, [&](const Condition& c) { return holds(c, request); });
+         std::ranges::all_of(s.conditions, [&](const Condition& c) { return c.holds(request); });
 }
 
 Policy::Effect Policy::evaluate(const PolicyRequest& request) const {
@@ -244,7 +199,8 @@ Policy::Effect Policy::evaluate(const PolicyRequest& request) const {
 
 bool Policy::is_public() const {
   return std::ranges::any_of(statements_, [](const Statement& s) {
-    return s.allow && s.conditions.empty() && std::ranges::find(s.principals, "*") != s.principals.end();
+    return s.allow && std::ranges::find(s.principals, "*") != s.principals.end() &&
+           std::ranges::none_of(s.conditions, &Condition::restricts_source);
   });
 }
 

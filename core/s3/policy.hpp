@@ -3,47 +3,42 @@
 #pragma once
 #include <cstdint>
 #include <expected>
-#include <functional>
+#include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "core/s3/condition.hpp"
 #include "core/s3/error.hpp"
 
 namespace sd::s3 {
 
-// `*` stands for any text, `?` for one character.
-bool matches(std::string_view pattern, std::string_view text);
-
-struct PolicyRequest {
-  std::string_view user;      // id; empty: anonymous
-  std::string_view action;    // "s3:GetObject"
-  std::string_view resource;  // "bucket" or "bucket/key"
-  // The value of a condition's key, such as "aws:SourceIp" or "s3:prefix"; nothing if it has none.
-  std::function<std::optional<std::string>(std::string_view)> value;
-};
+inline constexpr std::size_t max_policy = 20 << 10;  // bytes
 
 class Policy {
  public:
   enum class Effect : std::uint8_t { none, allow, deny };
 
+  // For a new policy. Fails with MalformedPolicy on anything that would be ignored or misread: a misspelt "Condition"
+  // must not leave an unconditional grant.
   static std::expected<Policy, Error> parse(std::string_view json, std::string_view bucket);
+  // For a stored policy, which an older release may have accepted. A statement that `parse` refuses grants nothing but
+  // still denies. A policy that cannot be read at all denies everything.
+  static Policy load(std::string_view json, std::string_view bucket);
+
   Effect evaluate(const PolicyRequest& request) const;  // a denial beats all else
-  bool is_public() const;                               // it allows something to everybody, unconditionally
+  bool is_public() const;  // it grants something to everybody, not only to fixed users or networks
 
  private:
-  struct Condition {
-    std::string function{}, key{};
-    bool if_exists = false;
-    std::vector<std::string> values{};
-  };
   struct Statement {
     bool allow = false, not_principal = false, not_action = false, not_resource = false;
-    std::vector<std::string> principals, actions, resources;
-    std::vector<Condition> conditions;
+    std::vector<std::string> principals{}, actions{}, resources{};
+    std::vector<Condition> conditions{};
+    std::optional<std::string> problem{};  // why `parse` refuses it
   };
-  static bool holds(const Condition& condition, const PolicyRequest& request);
+  static std::expected<Statement, Error> read_statement(const nlohmann::json& from, std::string_view bucket);
+  static std::expected<Policy, Error> read(const nlohmann::json& document, std::string_view bucket);
   static bool applies(const Statement& statement, const PolicyRequest& request);
   std::vector<Statement> statements_;
 };

@@ -2,6 +2,7 @@
 
 #include <tuple>
 
+#include "core/http/limits.hpp"
 #include "core/s3/acl.hpp"
 #include "core/s3/checksum.hpp"
 #include "core/s3/cors.hpp"
@@ -51,6 +52,12 @@ TEST(Signature, OfAQueryIsThatOfTheDocumentation) {
   ASSERT_TRUE(claim);
   EXPECT_FALSE(verify(*claim, request, secret, may_24 + 1000));
   EXPECT_EQ(verify(*claim, request, secret, may_24 + 86401 * 1000)->code, "AccessDenied");
+  http::Headers more = headers;
+  more.add("range", "bytes=0-1");
+  EXPECT_FALSE(verify(*claim, {"GET", request.path, request.query, more}, secret, may_24));
+  more.add("x-amz-acl", "public-read");
+  EXPECT_EQ(verify(*claim, {"GET", request.path, request.query, more}, secret, may_24).value_or(Error{}).code,
+            "AccessDenied");
 }
 
 TEST(Signature, OfChunksIsThatOfTheDocumentation) {
@@ -153,6 +160,20 @@ TEST(Documents, AreReadOrRefused) {
   EXPECT_FALSE(check_tags({{"a", "1"}, {"b", ""}}));
   const Tags tags{{"a b", "c&d"}, {"ü", "="}};
   EXPECT_EQ(tags_of_text(to_text(tags)), tags);
+}
+
+TEST(Documents, AreRefusedIfTooDeepOrIfAKeyWouldBeCutShort) {
+  const auto with = [](const std::string& key, std::size_t depth = 1) {
+    std::string inner;
+    for (std::size_t i = 1; i < depth; ++i) inner = "<a>" + inner + "</a>";
+    return parse_delete("<Delete>\n<Object> <Key>" + key + "</Key></Object>" + inner + "</Delete>");
+  };
+  EXPECT_TRUE(with("k", http::max_document_depth));
+  EXPECT_FALSE(with("k", http::max_document_depth + 1));
+  EXPECT_EQ(with("a&#1;&#x41;&amp;#0;").value().entries[0].key, "a\1A&#0;");
+  EXPECT_EQ(with("<![CDATA[<k>]]>").value().entries[0].key, "<k>");
+  for (const auto* key : {"a&#0;b", "a&#x00;b", "a&#4294967296;b", "a<!-- -->b", "a<![CDATA[b]]>"})
+    EXPECT_FALSE(with(key)) << key;
 }
 
 TEST(Checksum, OfPartsIsThatOfTheWholeOrOfTheirs) {

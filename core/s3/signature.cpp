@@ -200,6 +200,15 @@ std::string canonical_value(std::string_view value) {
   return out;
 }
 
+// Version 4 signs only the headers that it lists. x-amz-content-sha256 is part of the canonical request in any case.
+std::optional<Error> check_signed_headers(const Claim& claim, const http::Headers& headers) {
+  for (const auto& [name, value] : headers)
+    if ((name == "host" || (name.starts_with("x-amz-") && name != "x-amz-content-sha256")) &&
+        std::ranges::find(claim.signed_headers, name) == claim.signed_headers.end())
+      return Error{"AccessDenied", "The header " + name + " must be signed"};
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::expected<Claim, Error> parse_claim(const SignedRequest& request, http::Moment now) {
@@ -268,6 +277,7 @@ std::optional<Error> verify(const Claim& claim, const SignedRequest& request, st
     const bool bucket_alone = request.host_bucket.empty() && request.path.rfind('/') == 0;
     right = signs("") || (bucket_alone && signs("/"));
   } else {
+    if (auto error = check_signed_headers(claim, request.headers)) return error;
     right = http::equal_secrets(
         signature_v4(signing_key(secret, claim.scope), claim, canonical_request(claim, request)), claim.signature);
   }

@@ -40,7 +40,7 @@ struct Claim {
 };
 
 std::expected<Claim, Error> parse_claim(const SignedRequest& request, http::Moment now);
-// Nothing: the signature is right.
+// Nothing: the signature is right, and covers every x-amz- header.
 std::optional<Error> verify(const Claim& claim, const SignedRequest& request, std::string_view secret,
                             http::Moment now);
 

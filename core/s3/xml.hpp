@@ -7,8 +7,10 @@
 
 namespace sd::s3 {
 
-// The root element if the text is well-formed and the root has this name; else an empty node. Entities of a document's
-// own are not expanded.
+inline constexpr std::size_t max_xml = 4u << 20;  // bytes
+
+// The root element if the text is well-formed, within max_xml and http::max_document_depth, and the root has this name;
+// else an empty node. Entities of a document's own are not expanded.
 pugi::xml_node parse_xml(pugi::xml_document& document, std::string_view text, const char* root);
 
 class XmlWriter {

@@ -44,10 +44,10 @@ std::expected<std::string, std::string> clean_list(std::string_view list, bool f
   return out;
 }
 
-bool names_user(std::string_view list, std::string_view account, std::string_view user) {
+bool names_user(std::string_view list, std::string_view account, std::string_view user, bool ignore_public) {
   for (const std::string_view one : http::split(list, ',')) {
     if (one.empty() || one.starts_with('.')) continue;
-    if (one == account || one == user || one == "*" || one == "*:*") return true;
+    if (one == account || one == user || (!ignore_public && (one == "*" || one == "*:*"))) return true;
     if (one == std::string(account) + ":*") return true;
   }
   return false;
@@ -68,6 +68,12 @@ bool names_referrer(std::string_view list, std::string_view referrer) {
       allowed = !negated;
   }
   return allowed;
+}
+
+bool is_public_list(std::string_view list) {
+  for (const std::string_view one : http::split(list, ','))
+    if (one == "*" || one == "*:*" || (one.starts_with(".r:") && !one.starts_with(".r:-"))) return true;
+  return false;
 }
 
 bool allows_listings(std::string_view list) {

@@ -10,8 +10,10 @@ namespace sd::swift {
 // The list as it is stored. The error is a sentence. Referrers stand in lists for reading only.
 std::expected<std::string, std::string> clean_list(std::string_view list, bool for_reading);
 
-// `user` is ACCOUNT:NAME, or an account of its own.
-bool names_user(std::string_view list, std::string_view account, std::string_view user);
+// `user` is ACCOUNT:NAME, or an account of its own. `ignore_public`: "*" does not count.
+bool names_user(std::string_view list, std::string_view account, std::string_view user, bool ignore_public = false);
+// It grants access to all users or to a referrer, which any client can claim.
+bool is_public_list(std::string_view list);
 // Whether a page at `referrer` may show objects, and whether it may list them.
 bool names_referrer(std::string_view list, std::string_view referrer);
 bool allows_listings(std::string_view list);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "core/http/json.hpp"
 #include "core/http/text.hpp"
 
 namespace sd::swift {
@@ -29,8 +30,9 @@ bool split_path(std::string_view path, Segment& segment) {
 }  // namespace
 
 std::expected<std::vector<Segment>, std::string> parse_manifest(std::string_view text) {
-  const json list = json::parse(text, nullptr, false);
-  if (!list.is_array()) return std::unexpected("Manifest must be valid JSON.\n");
+  const auto parsed = http::parse_json(text, max_manifest);
+  if (!parsed || !parsed->is_array()) return std::unexpected("Manifest must be valid JSON.\n");
+  const json& list = *parsed;
   if (list.size() > max_segments) return std::unexpected("Number of object-backed segments must be <= 1000\n");
   std::vector<Segment> segments;
   std::string errors;
@@ -105,9 +107,9 @@ std::string render_manifest(const std::vector<Segment>& segments) {
 
 std::vector<Segment> manifest_of_text(std::string_view text) {
   std::vector<Segment> segments;
-  const json list = json::parse(text, nullptr, false);
-  if (!list.is_array()) return segments;
-  for (const json& from : list) {
+  const auto list = http::parse_json(text, max_stored_manifest);
+  if (!list || !list->is_array()) return segments;
+  for (const json& from : *list) {
     Segment s;
     if (from.contains("data")) {
       s.data = http::from_base64(text_of(from, "data")).value_or("");

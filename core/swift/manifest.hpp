@@ -11,6 +11,9 @@
 namespace sd::swift {
 
 inline constexpr std::size_t max_segments = 1000;
+inline constexpr std::size_t max_manifest = 8u << 20;  // bytes, as a client sends it
+// Bytes of a stored manifest together with all manifests nested in it, each counted as often as it is used.
+inline constexpr std::size_t max_stored_manifest = 64u << 20;
 
 struct Segment {
   std::string container{}, object{};

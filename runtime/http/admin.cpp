@@ -8,6 +8,7 @@
 
 #include "core/base/assert.hpp"
 #include "core/http/disks.hpp"
+#include "core/http/json.hpp"
 #include "core/s3/documents.hpp"
 
 namespace sd::http {
@@ -16,6 +17,7 @@ namespace {
 
 using catalog::Database;
 using nlohmann::json;
+constexpr std::size_t max_admin_request = 64u << 10;
 
 std::string random_text(std::size_t size, std::string_view letters) {
   std::string text;
@@ -79,7 +81,7 @@ json add_user(Database& db, const json& request) {
   user.email = text_of(request, "email");
   // "test:tester" is somebody of the account test.
   user.account = user.id.substr(0, user.id.find(':'));
-  user.owner = !request.value("member", false);
+  user.owner = !request.contains("member") || request["member"] != true;
   if (user.id.empty() || user.account.empty() || user.id.size() > 255 ||
       user.id.find_first_of("/\n\r ") != std::string::npos)
     return {{"error", "a user's id has 1 to 255 characters, no spaces and no slashes"}, {"status", 400}};
@@ -148,7 +150,9 @@ json list_buckets(Database& db, const json& request) {
 json bucket_info(Database& db, const json& request) {
   const auto bucket = store::find_bucket(db, text_of(request, "name"));
   if (!bucket) return {{"error", "there is no such bucket"}, {"status", 404}};
-  return as_json(*bucket);
+  json info = as_json(*bucket);
+  info["upload_bytes"] = store::upload_bytes(db, bucket->id);
+  return info;
 }
 
 json create_bucket(Database& db, const json& request) {
@@ -201,7 +205,8 @@ json carry_out(Database& db, const json& request, store::FreedList& freed) {
 }  // namespace
 
 void administrate(Exchange& exchange, ObjectStore& store) {
-  const json request = json::parse(exchange.read_text(64u << 10).value_or(""), nullptr, false);
+  const json request =
+      parse_json(exchange.read_text(max_admin_request).value_or(""), max_admin_request).value_or(json());
   json answer = {{"error", "a request is a JSON object"}, {"status", 400}};
   // dog has made the disk for a bucket's own redundancy.
   const std::string disk = request.is_object() ? text_of(request, "disk") : std::string();

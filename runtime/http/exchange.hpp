@@ -28,8 +28,10 @@ struct Request {
   Headers headers;
   std::optional<std::uint64_t> length;  // of the body; nothing: it is chunked, or there is none
   bool chunked = false;
-  std::string peer;  // the client's address, without its port
-  std::string id;    // of this request, in the log and in errors
+  bool http_1_0 = false;
+  bool keep_alive = false;  // the client wants the connection to stay open
+  std::string peer;         // the client's address, without its port
+  std::string id;           // of this request, in the log and in errors
   Via via = Via::http;
 
   // Where the client has found this server: "https://host:port".

@@ -43,9 +43,14 @@ std::vector<swift::Segment> read_manifest(Exchange& exchange, ObjectStore& store
   return swift::manifest_of_text(text);
 }
 
-std::optional<Leaves> leaves_of_static(Exchange& exchange, ObjectStore& store, const Bucket& bucket,
-                                       const Object& object, const MayRead& may_read, int depth) {
-  if (depth > max_depth) return std::nullopt;
+// `budget`: bytes of manifests that may still be read. Ten levels of 1000 references to the next level are ten small
+// objects, so the depth alone bounds nothing.
+static std::optional<Leaves> expand_manifest(Exchange& exchange, ObjectStore& store, const Bucket& bucket,
+                                             const Object& object, const MayRead& may_read, int depth,
+                                             std::uint64_t& budget) {
+  const std::uint64_t bytes = parse_number(object.headers.get(manifest_size)).value_or(0);
+  if (depth > max_depth || bytes > budget) return std::nullopt;
+  budget -= bytes;
   Leaves leaves;
   leaves.etag = object.headers.get(static_etag);
   for (const swift::Segment& segment : read_manifest(exchange, store, object)) {
@@ -54,15 +59,15 @@ std::optional<Leaves> leaves_of_static(Exchange& exchange, ObjectStore& store, c
       own.push_back({.data = segment.data});
     } else {
       const auto container = store.container(exchange, bucket.owner, segment.container);
-      if (!container || !may_read(*container)) return std::nullopt;
+      if (!container || !may_read(*container, segment.object)) return std::nullopt;
       const std::uint64_t size = segment.size.value_or(0);
       if (segment.is_manifest) {
         const auto nested = store.run(
             exchange, [&](catalog::Database& db) { return store::find_object(db, container->id, segment.object); });
         if (!nested || !is_static_manifest(*nested)) return std::nullopt;
-        const auto inner = leaves_of_static(exchange, store, *container, *nested, may_read, depth + 1);
+        auto inner = expand_manifest(exchange, store, *container, *nested, may_read, depth + 1, budget);
         if (!inner) return std::nullopt;
-        own = inner->list;
+        own = std::move(inner->list);
       } else {
         own.push_back({.bucket = container->id, .key = segment.object, .etag = segment.etag, .range = {0, size}});
       }
@@ -78,6 +83,12 @@ std::optional<Leaves> leaves_of_static(Exchange& exchange, ObjectStore& store, c
   return leaves;
 }
 
+std::optional<Leaves> leaves_of_static(Exchange& exchange, ObjectStore& store, const Bucket& bucket,
+                                       const Object& object, const MayRead& may_read) {
+  std::uint64_t budget = swift::max_stored_manifest;
+  return expand_manifest(exchange, store, bucket, object, may_read, 0, budget);
+}
+
 std::optional<Leaves> leaves_of_dynamic(Exchange& exchange, ObjectStore& store, const Bucket& bucket,
                                         const Object& object, const MayRead& may_read) {
   std::string path = percent_decode(object.headers.get(dynamic_mark));
@@ -85,7 +96,7 @@ std::optional<Leaves> leaves_of_dynamic(Exchange& exchange, ObjectStore& store, 
   const auto slash = path.find('/');
   if (slash == std::string::npos) return std::nullopt;
   const auto container = store.container(exchange, bucket.owner, path.substr(0, slash));
-  if (!container || !may_read(*container)) return std::nullopt;
+  if (!container || !may_read(*container, path.substr(slash + 1))) return std::nullopt;
   Leaves leaves;
   Digest etags(Algorithm::md5);
   ListQuery query{.prefix = path.substr(slash + 1), .most = segments_per_page};
@@ -93,6 +104,7 @@ std::optional<Leaves> leaves_of_dynamic(Exchange& exchange, ObjectStore& store, 
     const auto listing =
         store.run(exchange, [&](catalog::Database& db) { return store::list_objects(db, container->id, query); });
     for (const auto& [prefix, segment] : listing.entries) {
+      if (!may_read(*container, segment.key)) return std::nullopt;
       etags.update(segment.etag);
       if (segment.size == 0) continue;
       leaves.list.push_back(

@@ -31,11 +31,11 @@ struct Leaves {
   std::string etag;  // of all together, without quotes
 };
 
-// May this container be read for that?
-using MayRead = std::function<bool(const Bucket&)>;
-// Nothing if a segment is missing, not readable, or nested too deep.
+// Whether the client may read this segment.
+using MayRead = std::function<bool(const Bucket&, std::string_view key)>;
+// Nothing if a segment is missing or not readable, or if the manifests exceed 10 levels or swift::max_stored_manifest.
 std::optional<Leaves> leaves_of_static(Exchange& exchange, ObjectStore& store, const Bucket& bucket,
-                                       const Object& object, const MayRead& may_read, int depth = 0);
+                                       const Object& object, const MayRead& may_read);
 std::optional<Leaves> leaves_of_dynamic(Exchange& exchange, ObjectStore& store, const Bucket& bucket,
                                         const Object& object, const MayRead& may_read);
 std::vector<swift::Segment> read_manifest(Exchange& exchange, ObjectStore& store, const Object& object);

@@ -43,6 +43,7 @@ struct ObjectServer::Impl final : Application {
 
   Place place() override;
   void look_again() override { seat->look_again(); }
+  bool confirm_here(Exchange& exchange) override;
   Door door() override;
   void on_refused(const std::string& peer, std::string_view why) override {
     log.warning(fmt::format("the object store refused a connection from {}: {}", peer, why));
@@ -75,6 +76,20 @@ Application::Place ObjectServer::Impl::place() {
   if (store && store->catalog() != role.catalog) store.reset();
   if (role.catalog && !store && !attaching) attach(role.catalog);
   return {role.catalog && store, role.holder, role.secret};
+}
+
+// Buckets, users and keys are cached, and another node may have changed them if this one has lost the catalog.
+bool ObjectServer::Impl::confirm_here(Exchange& exchange) {
+  const auto catalog = store->catalog();
+  if (catalog->has_lease()) return true;
+  Status status = Status::ok;
+  exchange.await([&](Exchange::Resume resume) {
+    catalog->confirm([&status, resume = std::move(resume)](Status result) {
+      status = result;
+      resume();
+    });
+  });
+  return status == Status::ok;
 }
 
 Application::Door ObjectServer::Impl::door() {

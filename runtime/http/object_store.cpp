@@ -66,6 +66,8 @@ std::shared_ptr<const Bucket> ObjectStore::bucket(Exchange& exchange, const std:
   const std::uint64_t before = changes_;
   auto found = run(exchange, [&](catalog::Database& db) { return store::find_bucket(db, name); });
   if (!found) return nullptr;
+  if (const std::string* policy = found->setting("policy"))
+    found->policy = std::make_shared<const s3::Policy>(s3::Policy::load(*policy, name));
   auto bucket = std::make_shared<const Bucket>(std::move(*found));
   if (before == changes_ && buckets_.size() < max_cached) buckets_.emplace(name, bucket);
   return bucket;

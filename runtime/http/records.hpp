@@ -2,6 +2,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "core/http/date.hpp"
 #include "core/http/headers.hpp"
 #include "core/s3/acl.hpp"
+#include "core/s3/policy.hpp"
 
 namespace sd::http {
 
@@ -36,6 +38,7 @@ struct Bucket {
   s3::Acl acl;
   Headers headers;                              // Swift's metadata of the container
   std::map<std::string, std::string> settings;  // "policy", "cors" and so on: what a client sent
+  std::shared_ptr<const s3::Policy> policy;     // the setting "policy", parsed by ObjectStore::bucket
   const std::string* setting(const std::string& which) const {
     const auto at = settings.find(which);
     return at == settings.end() ? nullptr : &at->second;

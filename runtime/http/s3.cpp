@@ -1,7 +1,6 @@
 #include "runtime/http/s3.hpp"
 
 #include <algorithm>
-#include <array>
 
 #include "core/s3/cors.hpp"
 #include "core/s3/xml.hpp"
@@ -9,6 +8,8 @@
 namespace sd::http {
 
 using s3::Error;
+
+constexpr std::size_t max_ignored_body = 64u << 10;  // of an operation that takes none
 
 S3::S3(Exchange& exchange, std::shared_ptr<ObjectStore> store, const S3Options& options)
     : exchange_(exchange),
@@ -45,12 +46,16 @@ void S3::answer_xml(const std::string& xml, int status, Headers headers) {
 void S3::fail(const Error& error) {
   const int status = s3::status_of(error.code);
   if (status == 304) return answer(status);
+  // A client must be able to parse the error whatever the request contained.
+  const auto readable = [](std::string_view text) {
+    return is_header_value(text) && is_utf8(text) ? std::string(text) : percent_encode(text, true);
+  };
   s3::XmlWriter out("Error", false);
   out.text("Code", error.code)
-      .text("Message", error.message.empty() ? s3::message_of(error.code) : std::string_view(error.message));
-  if (!bucket_name_.empty()) out.text("BucketName", bucket_name_);
-  if (!key_.empty()) out.text("Key", key_);
-  answer_xml(out.text("Resource", percent_decode(request_.path))
+      .text("Message", readable(error.message.empty() ? s3::message_of(error.code) : std::string_view(error.message)));
+  if (!bucket_name_.empty()) out.text("BucketName", readable(bucket_name_));
+  if (!key_.empty()) out.text("Key", readable(key_));
+  answer_xml(out.text("Resource", readable(percent_decode(request_.path)))
                  .text("RequestId", request_.id)
                  .text("HostId", "sheep")
                  .finish(),
@@ -78,15 +83,19 @@ void S3::find_names() {
 
 void S3::authenticate() {
   const Moment now = wall_clock();
-  const s3::SignedRequest signed_request{request_.method, request_.path, request_.query, request_.headers,
-                                         host_bucket_};
-  auto claim = s3::parse_claim(signed_request, now);
+  const auto with = [&](const Headers& headers) {
+    return s3::SignedRequest{request_.method, request_.path, request_.query, headers, host_bucket_};
+  };
+  auto claim = s3::parse_claim(with(exchange_.request.headers), now);
   if (!claim) throw claim.error();
   claim_ = std::move(*claim);
   if (claim_.kind == s3::Claim::Kind::anonymous) return;
   const auto identity = store_->identity(exchange_, claim_.access_key);
   if (!identity) throw Error{"InvalidAccessKeyId", {}};
-  if (auto error = s3::verify(claim_, signed_request, identity->secret, now)) throw *error;
+  // Version 4 signs the whole query. Version 2 signs x-amz- parameters as the headers that they stand for.
+  const bool v4 = claim_.kind == s3::Claim::Kind::v4_header || claim_.kind == s3::Claim::Kind::v4_query;
+  if (auto error = s3::verify(claim_, with(v4 ? exchange_.request.headers : request_.headers), identity->secret, now))
+    throw *error;
   user_ = identity->user;
   secret_ = identity->secret;
 }
@@ -104,17 +113,40 @@ void S3::dispatch() {
         extra_ = *headers;
     }
   }
-  const bool form = request_.method == "POST" && key_.empty() &&
-                    request_.headers.get("content-type").starts_with("multipart/form-data");
-  if (form) return post_form();
+  if (bucket_name_.empty() && !key_.empty()) throw Error{"NoSuchBucket", {}};
+  if (auto error = s3::add_query_headers(query_, request_.headers)) throw *error;
+  using enum s3::Target;
+  const auto route = s3::find_route(bucket_name_.empty() ? service
+                                    : key_.empty()       ? bucket
+                                                         : object,
+                                    request_.method, query_, request_.headers);
+  if (route && (*route)->operation == s3::Operation::post_form) return post_form();  // the form has the signature
   authenticate();
+  if (!route) throw route.error();
   if (const auto owner = request_.headers.find("x-amz-expected-bucket-owner");
       owner && bucket_ && *owner != bucket_->owner)
     throw Error{"AccessDenied", "The bucket belongs to somebody else"};
-  if (bucket_name_.empty()) {
-    if (!key_.empty()) throw Error{"NoSuchBucket", {}};
-    // Clients of IAM and of other services ask like this, and understand errors of this form only.
-    if (request_.method == "POST")
+  read_document(**route);
+  run(**route);
+}
+
+// The only place where a body other than object data is read, so none escapes its signed hash and its checksums.
+void S3::read_document(const s3::Route& route) {
+  if (route.max_document == s3::streamed_body || request_.method == "GET" || request_.method == "HEAD") return;
+  // Otherwise these headers describe the object that is being copied or assembled, not the body.
+  const bool has_document = route.max_document > 0;
+  if (!has_document) request_.headers.remove("content-md5");
+  const bool has_checksum = has_document && route.operation != s3::Operation::complete_upload;
+  S3Body body(exchange_, request_.headers, claim_, secret_,
+              has_checksum ? s3::checksum_wish(request_.headers) : std::nullopt);
+  document_ = body.read_document(has_document ? route.max_document : max_ignored_body);
+}
+
+void S3::run(const s3::Route& route) {
+  using Op = s3::Operation;
+  switch (route.operation) {
+    case Op::list_buckets: return list_buckets();
+    case Op::other_service:  // clients of IAM and of other services understand errors of this form only
       return answer_xml(s3::XmlWriter("ErrorResponse", false)
                             .open("Error")
                             .text("Type", "Sender")
@@ -124,153 +156,46 @@ void S3::dispatch() {
                             .text("RequestId", request_.id)
                             .finish(),
                         400);
-    if (request_.method != "GET") throw Error{"MethodNotAllowed", {}};
-    return list_buckets();
+    case Op::create_bucket: return create_bucket();
+    case Op::delete_bucket: return delete_bucket();
+    case Op::head_bucket: return head_bucket();
+    case Op::list_objects: return list_objects(query_.get("list-type") == "2");
+    case Op::list_versions: return list_versions();
+    case Op::list_uploads: return list_uploads();
+    case Op::delete_objects: return delete_objects();
+    case Op::post_form: return post_form();
+    case Op::get_setting: return get_setting(route);
+    case Op::put_setting:
+    case Op::delete_setting: return change_setting(route);
+    case Op::get_empty_setting:
+      need_bucket_owner(need_bucket(), route.action);
+      return answer_xml(s3::XmlWriter(route.if_unset).finish());
+    case Op::get_bucket_acl: return get_bucket_acl();
+    case Op::put_bucket_acl: return put_bucket_acl();
+    case Op::get_versioning: return get_versioning();
+    case Op::put_versioning: return put_versioning();
+    case Op::get_policy_status: return get_policy_status();
+    case Op::get_location: return get_location();
+    case Op::get_request_payment:
+      need_bucket_owner(need_bucket(), "s3:GetBucketRequestPayment");
+      return answer_xml(s3::XmlWriter("RequestPaymentConfiguration").text("Payer", "BucketOwner").finish());
+    case Op::get_object: return get_object();
+    case Op::put_object: return put_object();
+    case Op::copy_object: return copy_object();
+    case Op::delete_object: return delete_object();
+    case Op::get_attributes: return get_attributes();
+    case Op::get_object_acl: return get_object_acl();
+    case Op::put_object_acl: return put_object_acl();
+    case Op::get_tagging: return get_tagging();
+    case Op::put_tagging: return put_tagging();
+    case Op::get_torrent: throw Error{"NoSuchKey", "No object has a torrent here"};
+    case Op::start_upload: return start_upload();
+    case Op::put_part: return put_part();
+    case Op::copy_part: return copy_part();
+    case Op::list_parts: return list_parts();
+    case Op::complete_upload: return complete_upload();
+    case Op::abort_upload: return abort_upload();
   }
-  key_.empty() ? dispatch_bucket() : dispatch_object();
-}
-
-void S3::dispatch_bucket() {
-  const std::string& method = request_.method;
-  const auto has = [&](std::string_view name) { return query_.has(name); };
-  // What is kept as it was sent, under which name, and what is said if there is none.
-  struct Setting {
-    std::string_view query, get, put, missing;
-  };
-  static constexpr std::array settings = {
-      Setting{"cors", "s3:GetBucketCORS", "s3:PutBucketCORS", "NoSuchCORSConfiguration"},
-      Setting{"tagging", "s3:GetBucketTagging", "s3:PutBucketTagging", "NoSuchTagSet"},
-      Setting{"policy", "s3:GetBucketPolicy", "s3:PutBucketPolicy", "NoSuchBucketPolicy"},
-      Setting{"publicAccessBlock", "s3:GetBucketPublicAccessBlock", "s3:PutBucketPublicAccessBlock",
-              "NoSuchPublicAccessBlockConfiguration"},
-      Setting{"ownershipControls", "s3:GetBucketOwnershipControls", "s3:PutBucketOwnershipControls",
-              "OwnershipControlsNotFoundError"}};
-  for (const Setting& setting : settings) {
-    if (!has(setting.query)) continue;
-    const std::string name(setting.query);
-    if (method == "GET") return get_setting(setting.get, name, setting.missing);
-    need_bucket_owner(need_bucket(), setting.put);
-    if (method == "DELETE") return keep_setting(name, std::nullopt, 204);
-    if (method != "PUT") throw Error{"MethodNotAllowed", {}};
-    const auto text = exchange_.read_text(64u << 10);
-    if (!text) throw Error{"MaxMessageLengthExceeded", {}};
-    if (name == "policy") {
-      const auto policy = s3::Policy::parse(*text, bucket_name_);
-      if (!policy) throw policy.error();
-      if (policy->is_public() && access_block(*bucket_).block_policy) throw Error{"AccessDenied", {}};
-      return keep_setting(name, text, 204);
-    }
-    std::optional<Error> error;
-    std::string kept = *text;
-    if (name == "cors") {
-      const auto rules = s3::parse_cors(*text);
-      if (!rules) throw rules.error();
-      kept = s3::render_cors(*rules);
-    } else if (name == "tagging") {
-      const auto tags = s3::parse_tagging(*text, 50);
-      if (!tags) throw tags.error();
-      kept = s3::render_tagging(*tags);
-      return keep_setting(name, kept, 204);
-    } else if (name == "publicAccessBlock") {
-      const auto block = s3::parse_public_access_block(*text);
-      if (!block) throw block.error();
-      kept = s3::render(*block);
-    } else {
-      const auto rule = s3::parse_ownership(*text);
-      if (!rule) throw rule.error();
-      if (*rule == "BucketOwnerEnforced" && !is_private(*bucket_))
-        throw Error{"InvalidBucketAclWithObjectOwnership", {}};
-    }
-    return keep_setting(name, kept, 200);
-  }
-  if (has("acl")) {
-    if (method == "GET") return get_bucket_acl();
-    if (method == "PUT") return put_bucket_acl();
-  } else if (has("versioning")) {
-    if (method == "GET") return get_versioning();
-    if (method == "PUT") return put_versioning();
-  } else if (has("policyStatus") && method == "GET") {
-    return get_policy_status();
-  } else if (has("location") && method == "GET") {
-    need_bucket_owner(need_bucket(), "s3:GetBucketLocation");
-    const std::string* location = bucket_->setting("location");
-    return answer_xml(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<LocationConstraint "
-        "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">" +
-        xml_escape(location ? *location : "") + "</LocationConstraint>");
-  } else if (has("requestPayment") && method == "GET") {
-    need_bucket_owner(need_bucket(), "s3:GetBucketRequestPayment");
-    return answer_xml(s3::XmlWriter("RequestPaymentConfiguration").text("Payer", "BucketOwner").finish());
-  } else if (has("uploads") && method == "GET") {
-    return list_uploads();
-  } else if (has("versions") && method == "GET") {
-    return list_versions();
-  } else if (has("delete") && method == "POST") {
-    return delete_objects();
-  } else {
-    // What there is none of here, as a bucket says that has none of it.
-    static constexpr std::array<std::pair<std::string_view, std::string_view>, 5> absent = {
-        {{"lifecycle", "NoSuchLifecycleConfiguration"},
-         {"website", "NoSuchWebsiteConfiguration"},
-         {"encryption", "ServerSideEncryptionConfigurationNotFoundError"},
-         {"object-lock", "ObjectLockConfigurationNotFoundError"},
-         {"replication", "ReplicationConfigurationNotFoundError"}}};
-    for (const auto& [name, code] : absent)
-      if (has(name)) {
-        need_bucket();
-        if (method == "DELETE") return answer(204);
-        throw Error{method == "GET" ? code : "NotImplemented", {}};
-      }
-    static constexpr std::array<std::pair<std::string_view, std::string_view>, 3> empty = {
-        {{"logging", "BucketLoggingStatus"},
-         {"notification", "NotificationConfiguration"},
-         {"accelerate", "AccelerateConfiguration"}}};
-    for (const auto& [name, document] : empty)
-      if (has(name) && method == "GET") {
-        need_bucket();
-        return answer_xml(s3::XmlWriter(document).finish());
-      }
-    static constexpr std::array<std::string_view, 8> unknown = {
-        "logging", "notification", "accelerate", "analytics", "inventory", "metrics", "intelligent-tiering", "torrent"};
-    for (const std::string_view name : unknown)
-      if (has(name)) throw Error{"NotImplemented", {}};
-    if (method == "GET") return list_objects(query_.get("list-type") == "2");
-    if (method == "HEAD") return head_bucket();
-    if (method == "PUT") return create_bucket();
-    if (method == "DELETE") return delete_bucket();
-  }
-  throw Error{"MethodNotAllowed", {}};
-}
-
-void S3::dispatch_object() {
-  const std::string& method = request_.method;
-  const auto has = [&](std::string_view name) { return query_.has(name); };
-  for (const auto& [name, value] : request_.headers)
-    if (name.starts_with("x-amz-server-side-encryption"))
-      throw Error{"NotImplemented", "Encryption is not offered here"};
-  if (has("retention") || has("legal-hold") || has("restore") || has("select")) throw Error{"NotImplemented", {}};
-  if (has("torrent")) throw Error{"NoSuchKey", "No object has a torrent here"};
-  if (has("acl")) {
-    if (method == "GET") return get_object_acl();
-    if (method == "PUT") return put_object_acl();
-  } else if (has("tagging")) {
-    if (method == "GET") return get_tagging();
-    if (method == "PUT" || method == "DELETE") return put_tagging();
-  } else if (has("attributes") && method == "GET") {
-    return get_attributes();
-  } else if (has("uploads") && method == "POST") {
-    return start_upload();
-  } else if (has("uploadId")) {
-    if (method == "GET") return list_parts();
-    if (method == "PUT") return put_part();
-    if (method == "POST") return complete_upload();
-    if (method == "DELETE") return abort_upload();
-  } else {
-    if (method == "GET" || method == "HEAD") return get_object();
-    if (method == "PUT") return put_object();
-    if (method == "DELETE") return delete_object();
-  }
-  throw Error{"MethodNotAllowed", {}};
 }
 
 }  // namespace sd::http

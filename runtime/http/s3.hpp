@@ -11,9 +11,11 @@
 #include "core/http/text.hpp"
 #include "core/s3/acl.hpp"
 #include "core/s3/documents.hpp"
-#include "core/s3/policy.hpp"
+#include "core/s3/operations.hpp"
 #include "core/s3/signature.hpp"
+#include "runtime/http/bucket_policy.hpp"
 #include "runtime/http/object_store.hpp"
+#include "runtime/http/s3_body.hpp"
 
 namespace sd::http {
 
@@ -34,8 +36,8 @@ class S3 {
   void dispatch();
   void find_names();
   void authenticate();
-  void dispatch_bucket();
-  void dispatch_object();
+  void read_document(const s3::Route& route);
+  void run(const s3::Route& route);
   void fail(const s3::Error& error);
   void answer(int status, Headers headers = {}, std::string_view body = {});
   void answer_xml(const std::string& xml, int status = 200, Headers headers = {});
@@ -50,13 +52,14 @@ class S3 {
     const Object* object = nullptr;
     bool object_list = false;            // the object's list counts, also if there is no object
     std::string_view request_tags = {};  // of what is being stored
+    std::string_view version = {};       // that the request names
+    const Query* listing = nullptr;      // the parameters of a listing
   };
   bool may(const Bucket& bucket, std::string_view key, const Wish& wish);
-  bool may_list(const Bucket& bucket, std::string_view key) const;
+  PolicyEffect policy_effect(const Bucket& bucket, std::string_view key, const Wish& wish);
   void need(const Bucket& bucket, std::string_view key, const Wish& wish);  // throws AccessDenied
   void need_bucket_owner(const Bucket& bucket, std::string_view action);
-  std::optional<std::string> condition_value(std::string_view name, const Wish& wish);
-  s3::PublicAccessBlock access_block(const Bucket& bucket) const;
+  void need_put(const Bucket& bucket, std::string_view tags);  // to store key_ with the request's ACL and these tags
   std::string ownership(const Bucket& bucket) const;
   std::string owner_of_new(const Bucket& bucket) const;  // of an object that this request stores
   static bool is_private(const Bucket& bucket);          // its list grants nothing to others than its owner
@@ -68,14 +71,15 @@ class S3 {
   void delete_bucket();
   void head_bucket();
   void change_bucket(const std::function<void(Bucket&)>& change);
-  void keep_setting(const std::string& name, const std::optional<std::string>& value, int status);
-  void get_setting(std::string_view action, const std::string& name, std::string_view missing);
+  void get_setting(const s3::Route& route);
+  void change_setting(const s3::Route& route);         // PUT or DELETE
+  std::string checked_setting(std::string_view name);  // the document as it is to be stored
+  void get_location();
   void get_bucket_acl();
   void put_bucket_acl();
   void get_versioning();
   void put_versioning();
   void get_policy_status();
-  void put_policy();
   void preflight();
 
   // --- s3_listing.cpp
@@ -100,7 +104,7 @@ class S3 {
   Found need_object(Wish wish, std::string_view range = {}, std::optional<std::uint32_t> part = {});
   void get_object();
   void put_object();
-  void copy_object(const Bucket& bucket);
+  void copy_object();
   void delete_object();
   void delete_objects();
   void get_attributes();
@@ -108,7 +112,8 @@ class S3 {
   void put_object_acl();
   void get_tagging();
   void put_tagging();
-  Headers headers_to_store() const;
+  static Headers headers_to_store(const Headers& from);
+  S3Body open_upload(std::optional<s3::ChecksumWish> checksum);  // the body of an object or a part
   std::string tags_of_request() const;
   store::WriteConditions write_conditions() const;
   // Stores a new object, or one whose content exists, and answers with its headers.
@@ -118,7 +123,8 @@ class S3 {
   // --- s3_upload.cpp
   void start_upload();
   void put_part();
-  void copy_part(const Upload& upload, std::uint32_t number);
+  void copy_part();
+  std::uint32_t part_number() const;
   void store_part(const Upload& upload, const Part& part, const ObjectStore::Incoming& incoming);
   void list_parts();
   void complete_upload();
@@ -136,12 +142,13 @@ class S3 {
   Exchange& exchange_;
   std::shared_ptr<ObjectStore> store_;
   const S3Options& options_;
-  const Request& request_;
+  Request request_;  // with the x-amz- parameters of the query, or the fields of a form, among its headers
   Query query_;
   std::string bucket_name_, key_, host_bucket_;
   s3::Claim claim_;
   User user_;  // without an id: anonymous
   std::string secret_;
+  std::string document_;  // the verified body of a request that is no upload
   std::shared_ptr<const Bucket> bucket_;
   Headers extra_;  // for every answer, also for errors
 };

@@ -26,11 +26,6 @@ s3::Directory S3::users() {
           [this](std::string_view id) { return store_->display_name(exchange_, std::string(id)); }};
 }
 
-s3::PublicAccessBlock S3::access_block(const Bucket& bucket) const {
-  const std::string* text = bucket.setting("publicAccessBlock");
-  return text ? s3::parse_public_access_block(*text).value_or(s3::PublicAccessBlock{}) : s3::PublicAccessBlock{};
-}
-
 std::string S3::ownership(const Bucket& bucket) const {
   const std::string* text = bucket.setting("ownershipControls");
   return text ? s3::parse_ownership(*text).value_or("ObjectWriter") : "ObjectWriter";
@@ -50,54 +45,25 @@ bool S3::is_private(const Bucket& bucket) {
   });
 }
 
-std::optional<std::string> S3::condition_value(std::string_view name, const Wish& wish) {
-  const std::string lower = to_lower(name);
-  const auto tag = [](std::string_view tags, std::string_view key) -> std::optional<std::string> {
-    for (const auto& [own, value] : s3::tags_of_text(tags))
-      if (own == key) return value;
-    return std::nullopt;
-  };
-  const auto text = [](std::optional<std::string_view> view) {
-    return view ? std::optional(std::string(*view)) : std::nullopt;
-  };
-  if (lower == "aws:sourceip") return request_.peer;
-  if (lower == "aws:securetransport") return request_.via == Via::http ? "false" : "true";
-  if (lower == "aws:useragent") return text(request_.headers.find("user-agent"));
-  if (lower == "aws:referer") return text(request_.headers.find("referer"));
-  if (lower == "aws:currenttime") return iso_date(wall_clock());
-  if (lower.starts_with("s3:existingobjecttag/"))
-    return wish.object ? tag(wish.object->tags, name.substr(21)) : std::nullopt;
-  if (lower.starts_with("s3:requestobjecttag/")) return tag(wish.request_tags, name.substr(20));
-  if (!lower.starts_with("s3:")) return std::nullopt;
-  const std::string own = lower.substr(3);
-  if (const auto header = request_.headers.find(own)) {
-    // A source is named without its leading slash and its version.
-    if (own != "x-amz-copy-source") return std::string(*header);
-    std::string_view source = header->substr(0, header->find('?'));
-    if (source.starts_with('/')) source.remove_prefix(1);
-    return percent_decode(source);
-  }
-  return text(query_.find(own));
+PolicyEffect S3::policy_effect(const Bucket& bucket, std::string_view key, const Wish& wish) {
+  return ask_policy(
+      exchange_, *store_, bucket,
+      {user_, wish.action, key, wish.version, wish.object, wish.request_tags, wish.listing, &request_.headers});
 }
 
 // The policy says yes or no, or leaves it to the lists. Owners may do everything that no policy denies.
 bool S3::may(const Bucket& bucket, std::string_view key, const Wish& wish) {
-  const s3::PublicAccessBlock block = access_block(bucket);
-  const bool is_owner = user_.owner && !user_.id.empty() && user_.account == bucket.owner;
-  if (const std::string* text = bucket.setting("policy")) {
-    if (const auto policy = s3::Policy::parse(*text, bucket.name)) {
-      const std::string resource = key.empty() ? bucket.name : bucket.name + "/" + std::string(key);
-      const auto effect = policy->evaluate(
-          {user_.id, wish.action, resource, [&](std::string_view name) { return condition_value(name, wish); }});
-      if (effect == s3::Policy::Effect::deny) return false;
-      if (effect == s3::Policy::Effect::allow && (is_owner || !block.restrict_buckets || !policy->is_public()))
-        return true;
-    }
-  }
-  const bool ignores = block.ignore_acls || ownership(bucket) == "BucketOwnerEnforced";
+  if (const PolicyEffect effect = policy_effect(bucket, key, wish); effect != PolicyEffect::none)
+    return effect == PolicyEffect::allow;
+  const bool is_owner = owns(user_, bucket);
+  const bool ignores = access_block(bucket).ignore_acls || ownership(bucket) == "BucketOwnerEnforced";
   if (wish.object_list) {
     // Whether there is none is for those to know who may list it.
-    if (!wish.object && !key.empty() && may_list(bucket, key)) return true;
+    if (!wish.object) {
+      const Query listing{{{"prefix", std::string(key)}}};
+      if (policy_effect(bucket, {}, {.action = "s3:ListBucket", .listing = &listing}) == PolicyEffect::allow)
+        return true;
+    }
     // An object belongs to whoever stored it, which may be somebody else than the bucket's owner.
     if (!wish.object) return is_owner || bucket.acl.allows(user_.id, Permission::read, ignores);
     if (user_.owner && !user_.id.empty() && wish.object->owner == user_.account) return true;
@@ -107,27 +73,29 @@ bool S3::may(const Bucket& bucket, std::string_view key, const Wish& wish) {
   return is_owner || bucket.acl.allows(user_.id, wish.permission, ignores);
 }
 
-// By a policy that speaks of the prefix, which is the key here.
-bool S3::may_list(const Bucket& bucket, std::string_view key) const {
-  const std::string* text = bucket.setting("policy");
-  const auto policy = text ? s3::Policy::parse(*text, bucket.name) : std::unexpected(Error{});
-  return policy && policy->evaluate({user_.id, "s3:ListBucket", bucket.name, [&](std::string_view name) {
-                                       return name == "s3:prefix" ? std::optional(std::string(key)) : std::nullopt;
-                                     }}) == s3::Policy::Effect::allow;
-}
-
 void S3::need(const Bucket& bucket, std::string_view key, const Wish& wish) {
   if (!may(bucket, key, wish)) throw Error{"AccessDenied", {}};
 }
 
+// No ACL grants these actions; a policy may.
 void S3::need_bucket_owner(const Bucket& bucket, std::string_view action) {
-  Wish wish{.action = action};
-  const bool is_owner = user_.owner && !user_.id.empty() && user_.account == bucket.owner;
-  // Nobody's list grants this; a policy may.
-  Bucket without_list = bucket;
-  without_list.acl = {};
-  if (is_owner && action == "s3:PutBucketPolicy") return;  // so that nobody locks himself out
-  need(without_list, {}, wish);
+  const bool is_owner = owns(user_, bucket);
+  if (is_owner && (action == "s3:PutBucketPolicy" || action == "s3:DeleteBucketPolicy")) return;  // no lockout
+  const PolicyEffect effect = policy_effect(bucket, {}, {.action = action});
+  if (effect == PolicyEffect::deny || (effect == PolicyEffect::none && !is_owner)) throw Error{"AccessDenied", {}};
+}
+
+// A policy that denies setting ACLs or tags also denies setting them with the upload.
+void S3::need_put(const Bucket& bucket, std::string_view tags) {
+  need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write, .request_tags = tags});
+  const auto denies = [&](std::string_view action) {
+    return policy_effect(bucket, key_, {.action = action, .request_tags = tags}) == PolicyEffect::deny;
+  };
+  const bool grants = std::ranges::any_of(request_.headers, [](const Headers::Header& header) {
+    return header.first.starts_with("x-amz-grant-") || (header.first == "x-amz-acl" && header.second != "private");
+  });
+  if ((grants && denies("s3:PutObjectAcl")) || (!tags.empty() && denies("s3:PutObjectTagging")))
+    throw Error{"AccessDenied", {}};
 }
 
 s3::Acl S3::acl_of_request(const Bucket& bucket, const std::string& owner, bool of_object) {

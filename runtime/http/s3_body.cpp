@@ -1,5 +1,7 @@
 #include "runtime/http/s3_body.hpp"
 
+#include <algorithm>
+#include <array>
 #include <cstring>
 
 #include "core/http/text.hpp"
@@ -9,15 +11,30 @@ namespace sd::http {
 namespace {
 
 constexpr std::size_t chunk_buffer = 64u << 10;
+constexpr std::string_view payload_modes[] = {"UNSIGNED-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
+                                              "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
+                                              "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"};
 using s3::Error;
 
 }  // namespace
 
-S3Body::S3Body(Exchange& exchange, const s3::Claim& claim, std::string_view secret,
+S3Body::S3Body(Exchange& exchange, const Headers& headers, const s3::Claim& claim, std::string_view secret,
                std::optional<s3::ChecksumWish> checksum)
     : exchange_(exchange), length_(exchange.request.length), checksum_(std::move(checksum)) {
-  const Headers& headers = exchange.request.headers;
-  const std::string_view hash = claim.payload_hash;
+  // Only version 4 puts the hash into the claim.
+  const std::string_view hash =
+      claim.payload_hash.empty() ? headers.get("x-amz-content-sha256") : std::string_view(claim.payload_hash);
+  if (hash.size() == 64 && from_hex(hash).size() == 32) {
+    wanted_sha256_ = to_lower(hash);
+    sha256_.emplace(Algorithm::sha256);
+  } else if (!hash.empty() && std::ranges::find(payload_modes, hash) == std::end(payload_modes)) {
+    throw Error{hash.starts_with("STREAMING-") ? "NotImplemented" : "InvalidArgument",
+                "x-amz-content-sha256 is neither a SHA-256 nor a supported payload mode"};
+  }
+  if (std::ranges::count_if(headers, [](const auto& one) { return s3::algorithm_of_header(one.first).has_value(); }) +
+          headers.has("x-amz-trailer") >
+      1)
+    throw Error{"InvalidRequest", "A request has at most one x-amz-checksum- header or trailer"};
   // Some clients name the coding without using it.
   chunked_ =
       hash.starts_with("STREAMING-") || (headers.has("x-amz-decoded-content-length") &&
@@ -29,26 +46,26 @@ S3Body::S3Body(Exchange& exchange, const s3::Claim& claim, std::string_view secr
     if (hash.starts_with("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")) signatures_.emplace(claim, secret);
     signed_trailers_ = hash == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER";
     buffer_.resize(chunk_buffer);
-  } else if (!length_ && !exchange.request.chunked) {
-    throw Error{"MissingContentLength", {}};
   }
   if (const auto md5 = headers.find("content-md5")) {
     const auto bytes = from_base64(*md5);
     if (!bytes || bytes->size() != 16) throw Error{"InvalidDigest", {}};
     wanted_md5_ = *bytes;
   }
-  if (!chunked_ && hash.size() == 64) {
-    wanted_sha256_ = hash;
-    sha256_.emplace(Algorithm::sha256);
-  }
   if (checksum_) own_.emplace(checksum_->algorithm);
 }
 
+// x-amz-content-sha256 covers the bytes as they are sent, chunk framing included.
+std::size_t S3Body::read_wire(std::span<std::byte> to) {
+  const std::size_t n = exchange_.read(to);
+  if (sha256_) sha256_->update(to.first(n));
+  return n;
+}
+
 std::size_t S3Body::read(std::span<std::byte> to) {
-  const std::size_t n = chunked_ ? read_chunks(to) : exchange_.read(to);
+  const std::size_t n = chunked_ ? read_chunks(to) : read_wire(to);
   const auto bytes = to.first(n);
   md5_.update(bytes);
-  if (sha256_) sha256_->update(bytes);
   if (own_) own_->update(bytes);
   received_ += n;
   if (length_ && received_ > *length_)
@@ -59,7 +76,7 @@ std::size_t S3Body::read(std::span<std::byte> to) {
 std::size_t S3Body::read_chunks(std::span<std::byte> to) {
   while (!ended_) {
     if (pending_.empty()) {
-      const std::size_t n = exchange_.read(buffer_);
+      const std::size_t n = read_wire(buffer_);
       if (n == 0) {
         if (!chunks_.complete()) throw Error{"IncompleteBody", {}};
         ended_ = true;
@@ -116,10 +133,23 @@ S3Body::Summary S3Body::finish() {
     summary.checksum = to_base64(own_->finish());
     std::string wanted = checksum_->value;
     if (checksum_->in_trailer) wanted = chunks_.trailers().get(s3::header_of(checksum_->algorithm));
+    if (checksum_->in_trailer && wanted.empty()) throw Error{"InvalidRequest", "The announced trailer is missing"};
     if (!wanted.empty() && wanted != summary.checksum) throw Error{"BadDigest", {}};
   }
   summary.md5 = to_hex(md5);
   return summary;
+}
+
+std::string S3Body::read_document(std::size_t most) {
+  if (length_.value_or(0) > most) throw Error{"MaxMessageLengthExceeded", {}};
+  std::string text;
+  std::array<char, 4096> piece;
+  while (const std::size_t n = read(std::as_writable_bytes(std::span(piece)))) {
+    if (text.size() + n > most) throw Error{"MaxMessageLengthExceeded", {}};
+    text.append(piece.data(), n);
+  }
+  finish();
+  return text;
 }
 
 }  // namespace sd::http

@@ -1,4 +1,4 @@
-// The body of an upload as S3 sends it: plain, or in chunks that may be signed and end with trailers; with its length,
+// The body of a request as S3 sends it: plain, or in chunks that may be signed and end with trailers; with its length,
 // its digests and its checksums compared with what was announced.
 #pragma once
 #include <optional>
@@ -17,10 +17,12 @@ namespace sd::http {
 class S3Body {
  public:
   // Throws s3::Error for headers that contradict themselves. `secret` is the signer's.
-  S3Body(Exchange& exchange, const s3::Claim& claim, std::string_view secret, std::optional<s3::ChecksumWish> checksum);
+  S3Body(Exchange& exchange, const Headers& headers, const s3::Claim& claim, std::string_view secret,
+         std::optional<s3::ChecksumWish> checksum);
 
   // Bytes of the object that will come, if that is known.
   std::optional<std::uint64_t> length() const { return length_; }
+  bool is_framed() const { return length_ || chunked_ || exchange_.request.chunked; }
   std::size_t read(std::span<std::byte> to);  // for ObjectStore::receive; throws s3::Error
 
   struct Summary {
@@ -29,8 +31,11 @@ class S3Body {
   };
   // After the end. Throws s3::Error if anything is not as it was announced.
   Summary finish();
+  // Reads all of it and finishes. Throws MaxMessageLengthExceeded if it is longer than `most`.
+  std::string read_document(std::size_t most);
 
  private:
+  std::size_t read_wire(std::span<std::byte> to);
   std::size_t read_chunks(std::span<std::byte> to);
   void end_chunk();
 

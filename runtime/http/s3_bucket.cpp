@@ -32,12 +32,8 @@ void S3::list_buckets() {
 void S3::create_bucket() {
   if (user_.id.empty() || !user_.owner) throw Error{"AccessDenied", {}};
   if (!s3::is_bucket_name(bucket_name_)) throw Error{"InvalidBucketName", {}};
-  const auto text = exchange_.read_text(16u << 10);
-  if (!text) throw Error{"MaxMessageLengthExceeded", {}};
-  const auto location = s3::parse_create_bucket(*text);
+  const auto location = s3::parse_create_bucket(document_);
   if (!location) throw location.error();
-  if (request_.headers.get("x-amz-bucket-object-lock-enabled") == "true")
-    throw Error{"NotImplemented", "Object lock is not offered here"};
   Bucket bucket;
   bucket.name = bucket_name_;
   bucket.owner = user_.account;
@@ -103,18 +99,44 @@ void S3::change_bucket(const std::function<void(Bucket&)>& change) {
   store_->forget();
 }
 
-void S3::keep_setting(const std::string& name, const std::optional<std::string>& value, int status) {
-  store_->run(exchange_, [&](catalog::Database& db) { store::set_setting(db, bucket_->id, name, value); });
-  store_->forget();
-  answer(status);
+void S3::get_setting(const s3::Route& route) {
+  need_bucket_owner(need_bucket(), route.action);
+  const std::string* value = bucket_->setting(std::string(route.subresource));
+  if (!value) throw Error{route.if_unset, {}};
+  if (route.subresource == "policy") return answer(200, {{"content-type", "application/json"}}, *value);
+  answer_xml(*value);
 }
 
-void S3::get_setting(std::string_view action, const std::string& name, std::string_view missing) {
-  need_bucket_owner(need_bucket(), action);
-  const std::string* value = bucket_->setting(name);
-  if (!value) throw Error{missing, {}};
-  if (name == "policy") return answer(200, {{"content-type", "application/json"}}, *value);
-  answer_xml(*value);
+void S3::change_setting(const s3::Route& route) {
+  need_bucket_owner(need_bucket(), route.action);
+  const std::string name(route.subresource);
+  const auto value = route.method == "PUT" ? std::optional(checked_setting(name)) : std::nullopt;
+  store_->run(exchange_, [&](catalog::Database& db) { store::set_setting(db, bucket_->id, name, value); });
+  store_->forget();
+  answer(!value || name == "policy" || name == "tagging" ? 204 : 200);
+}
+
+std::string S3::checked_setting(std::string_view name) {
+  const auto parsed = [](auto result) {
+    if (!result) throw result.error();
+    return std::move(*result);
+  };
+  if (name == "cors") return s3::render_cors(parsed(s3::parse_cors(document_)));
+  if (name == "tagging") return s3::render_tagging(parsed(s3::parse_tagging(document_, 50)));
+  if (name == "publicAccessBlock") return s3::render(parsed(s3::parse_public_access_block(document_)));
+  if (name == "policy") {
+    if (parsed(s3::Policy::parse(document_, bucket_name_)).is_public() && access_block(*bucket_).block_policy)
+      throw Error{"AccessDenied", {}};
+  } else if (parsed(s3::parse_ownership(document_)) == "BucketOwnerEnforced" && !is_private(*bucket_)) {
+    throw Error{"InvalidBucketAclWithObjectOwnership", {}};
+  }
+  return document_;
+}
+
+void S3::get_location() {
+  need_bucket_owner(need_bucket(), "s3:GetBucketLocation");
+  const std::string* location = bucket_->setting("location");
+  answer_xml(s3::XmlWriter("LocationConstraint").raw(xml_escape(location ? *location : "")).finish());
 }
 
 void S3::get_bucket_acl() {
@@ -126,14 +148,12 @@ void S3::get_bucket_acl() {
 void S3::put_bucket_acl() {
   const Bucket& bucket = need_bucket();
   need(bucket, {}, {.action = "s3:PutBucketAcl", .permission = Permission::write_acp});
-  const auto text = exchange_.read_text(256u << 10);
-  if (!text) throw Error{"MaxMessageLengthExceeded", {}};
   if (ownership(bucket) == "BucketOwnerEnforced") throw Error{"AccessControlListNotSupported", {}};
   s3::Acl acl;
-  if (trim(*text).empty()) {
+  if (trim(document_).empty()) {
     acl = acl_of_request(bucket, bucket.owner, false);
   } else {
-    const auto parsed = s3::parse_acl(*text, bucket.owner, users());
+    const auto parsed = s3::parse_acl(document_, bucket.owner, users());
     if (!parsed) throw parsed.error();
     acl = *parsed;
     if (acl.is_public() && access_block(bucket).block_acls) throw Error{"AccessDenied", {}};
@@ -152,8 +172,7 @@ void S3::get_versioning() {
 
 void S3::put_versioning() {
   need_bucket_owner(need_bucket(), "s3:PutBucketVersioning");
-  const auto text = exchange_.read_text(16u << 10);
-  const auto on = s3::parse_versioning(text.value_or(""));
+  const auto on = s3::parse_versioning(document_);
   if (!on) throw on.error();
   change_bucket([&](Bucket& b) { b.versioning = *on ? Versioning::on : Versioning::suspended; });
   answer(200);
@@ -161,9 +180,7 @@ void S3::put_versioning() {
 
 void S3::get_policy_status() {
   need_bucket_owner(need_bucket(), "s3:GetBucketPolicyStatus");
-  bool is_public = bucket_->acl.is_public();
-  if (const std::string* text = bucket_->setting("policy"))
-    if (const auto policy = s3::Policy::parse(*text, bucket_name_)) is_public |= policy->is_public();
+  const bool is_public = bucket_->acl.is_public() || (bucket_->policy && bucket_->policy->is_public());
   answer_xml(s3::XmlWriter("PolicyStatus").boolean("IsPublic", is_public).finish());
 }
 

@@ -38,6 +38,12 @@ std::optional<Error> verify_policy(const Headers& fields, std::string_view secre
 }  // namespace
 
 void S3::post_form() {
+  if (!request_.headers.get("content-type").starts_with("multipart/form-data")) throw Error{"MethodNotAllowed", {}};
+  // A form's signature covers its fields only.
+  for (const auto& [name, value] : request_.headers)
+    if (name.starts_with("x-amz-") && name != "x-amz-date" && name != "x-amz-content-sha256" &&
+        name != "x-amz-user-agent")
+      throw Error{"AccessDenied", "The header " + name + " is not signed; send it as a field of the form"};
   const Bucket& bucket = need_bucket();
   FormReader form(request_.headers.get("content-type"));
   std::vector<std::byte> buffer(64u << 10);
@@ -62,6 +68,9 @@ void S3::post_form() {
   key_ = fields.get("key");
   if (key_.empty()) throw Error{"InvalidArgument", "The form has no key"};
   replace_all(key_, "${filename}", form.file_name());
+  if (key_.size() > s3::max_key) throw Error{"KeyTooLongError", {}};
+  if (key_.empty() || !is_utf8(key_) || key_.contains('\0'))
+    throw Error{"InvalidArgument", "The form's key is not valid"};
   fields.set("key", key_);
   fields.set("bucket", bucket.name);  // the policy is about the bucket that is meant, whatever the form says
 
@@ -87,17 +96,19 @@ void S3::post_form() {
     if (!parsed) throw parsed.error();
     tags = s3::to_text(*parsed);
   }
-  need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write, .request_tags = tags});
+  if (auto error = s3::check_form_fields(fields)) throw *error;
+  // Policy conditions name the fields as headers.
+  for (const auto& [name, value] : fields)
+    if (name == "acl" || name.starts_with("x-amz-")) request_.headers.set(name == "acl" ? "x-amz-acl" : name, value);
+  need_put(bucket, tags);
 
   Object object;
   object.key = key_;
   object.tags = tags;
-  for (const auto& [name, value] : fields)
-    if (name.starts_with("x-amz-meta-") || name == "content-type" || name == "cache-control" || name == "expires" ||
-        name == "content-disposition" || name == "content-encoding")
-      object.headers.set(name, value);
-  if (!object.headers.has("content-type"))
-    object.headers.set("content-type", form.type().empty() ? "binary/octet-stream" : form.type());
+  if (!fields.has("content-type")) fields.set("content-type", form.type());
+  object.headers = headers_to_store(fields);
+  if (!is_header_value(fields.get("success_action_redirect")))
+    throw Error{"InvalidArgument", "success_action_redirect contains a control character"};
   const std::string owner = user_.id.empty() ? bucket.owner : user_.account;
   const auto acl = s3::canned_acl(fields.has("acl") ? fields.get("acl") : "private", owner, bucket.owner);
   if (!acl) throw Error{"InvalidArgument", "There is no such canned ACL"};
@@ -132,7 +143,10 @@ void S3::post_form() {
       std::nullopt);
   if (size < limits.least) throw Error{"EntityTooSmall", {}};
   object.size = size;
-  object.etag = to_hex(md5.finish());
+  const std::string digest = md5.finish();
+  if (const auto wanted = fields.find("content-md5"); wanted && *wanted != to_base64(digest))
+    throw Error{"BadDigest", {}};
+  object.etag = to_hex(digest);
   if (checksum) {
     const std::string value = to_base64(checksum->finish());
     if (!wish->value.empty() && wish->value != value) throw Error{"BadDigest", {}};

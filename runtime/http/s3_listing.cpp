@@ -68,7 +68,7 @@ void render_object(s3::XmlWriter& out, const Page& page, const Object& object) {
 
 void S3::list_objects(bool second_version) {
   const Bucket& bucket = need_bucket();
-  need(bucket, {}, {.action = "s3:ListBucket"});
+  need(bucket, {}, {.action = "s3:ListBucket", .listing = &query_});
   Page page(query_);
   const std::string token(query_.get("continuation-token"));
   const std::string start(second_version ? query_.get("start-after") : query_.get("marker"));
@@ -110,7 +110,7 @@ void S3::list_objects(bool second_version) {
 
 void S3::list_versions() {
   const Bucket& bucket = need_bucket();
-  need(bucket, {}, {.action = "s3:ListBucketVersions"});
+  need(bucket, {}, {.action = "s3:ListBucketVersions", .listing = &query_});
   Page page(query_);
   const std::string key_marker(query_.get("key-marker"));
   const std::string version(query_.get("version-id-marker"));
@@ -159,7 +159,7 @@ void S3::list_versions() {
 
 void S3::list_uploads() {
   const Bucket& bucket = need_bucket();
-  need(bucket, {}, {.action = "s3:ListBucketMultipartUploads"});
+  need(bucket, {}, {.action = "s3:ListBucketMultipartUploads", .listing = &query_});
   Page page(query_, "max-uploads");
   const std::string key_marker(query_.get("key-marker")), id_marker(query_.get("upload-id-marker"));
   if (!key_marker.empty()) page.query.after = store::upload_marker(key_marker, parse_version(id_marker));

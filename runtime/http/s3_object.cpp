@@ -5,7 +5,6 @@
 #include "core/s3/xml.hpp"
 #include "runtime/http/large_object.hpp"
 #include "runtime/http/s3.hpp"
-#include "runtime/http/s3_body.hpp"
 
 namespace sd::http {
 
@@ -15,7 +14,6 @@ using s3::Permission;
 namespace {
 
 constexpr std::size_t max_metadata = 8u << 10;
-constexpr std::uint64_t max_put = 5ull << 30;
 // Headers of an upload that come back with the object.
 constexpr std::array<std::string_view, 8> kept_headers = {"content-type",
                                                           "cache-control",
@@ -26,18 +24,24 @@ constexpr std::array<std::string_view, 8> kept_headers = {"content-type",
                                                           "x-amz-website-redirect-location",
                                                           "x-amz-storage-class"};
 
+// Headers of a GET's reply that the query parameter "response-NAME" replaces.
+constexpr std::array<std::string_view, 6> replaceable_headers = {
+    "content-type", "cache-control", "content-disposition", "content-encoding", "content-language", "expires"};
+
 bool is_checksum(std::string_view header) { return header.starts_with("x-amz-checksum-"); }
 
 }  // namespace
 
 // --- What is stored with an object
 
-Headers S3::headers_to_store() const {
+Headers S3::headers_to_store(const Headers& from) {
   Headers kept;
   std::size_t size = 0;
-  for (const auto& [name, value] : request_.headers) {
+  for (const auto& [name, value] : from) {
     const bool own = name.starts_with("x-amz-meta-");
     if (!own && std::ranges::find(kept_headers, name) == kept_headers.end()) continue;
+    if (!is_header_name(name) || !is_header_value(value))
+      throw Error{"InvalidArgument", "The metadata contains characters that a header cannot"};
     std::string text = value;
     if (name == "content-encoding" && value.find("aws-chunked") != std::string::npos) {
       // The coding of the transfer is none of the object's.
@@ -87,19 +91,24 @@ Headers S3::store_object(const Bucket& bucket, Object object, const ObjectStore:
 
 // --- PUT
 
+S3Body S3::open_upload(std::optional<s3::ChecksumWish> checksum) {
+  S3Body body(exchange_, request_.headers, claim_, secret_, std::move(checksum));
+  if (!body.is_framed()) throw Error{"MissingContentLength", {}};
+  if (body.length().value_or(0) > s3::max_part) throw Error{"EntityTooLarge", {}};
+  return body;
+}
+
 void S3::put_object() {
   const Bucket& bucket = need_bucket();
   const std::string tags = tags_of_request();
-  need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write, .request_tags = tags});
-  if (request_.headers.has("x-amz-copy-source")) return copy_object(bucket);
+  need_put(bucket, tags);
   Object object;
   object.key = key_;
-  object.headers = headers_to_store();
+  object.headers = headers_to_store(request_.headers);
   object.acl = acl_of_request(bucket, user_.id.empty() ? bucket.owner : user_.account, true);
   object.tags = tags;
   const auto checksum = s3::checksum_wish(request_.headers);
-  S3Body body(exchange_, claim_, secret_, checksum);
-  if (body.length().value_or(0) > max_put) throw Error{"EntityTooLarge", {}};
+  S3Body body = open_upload(checksum);
   const auto incoming =
       store_->receive(exchange_, bucket, [&](std::span<std::byte> to) { return body.read(to); }, body.length());
   const S3Body::Summary summary = body.finish();
@@ -113,28 +122,24 @@ void S3::put_object() {
 }
 
 S3::Source S3::find_copy_source(std::string_view range) {
-  std::string_view text = request_.headers.get("x-amz-copy-source");
-  std::optional<std::int64_t> version;
-  if (const auto mark = text.rfind("?versionId="); mark != std::string_view::npos) {
-    version = parse_version(text.substr(mark + 11));
-    if (!version) throw Error{"NoSuchVersion", {}};
-    text = text.substr(0, mark);
-  }
-  const std::string decoded = percent_decode(text);
-  std::string_view path = decoded;
-  if (path.starts_with('/')) path.remove_prefix(1);
-  const auto slash = path.find('/');
-  if (slash == std::string_view::npos || slash + 1 == path.size())
-    throw Error{"InvalidArgument", "x-amz-copy-source is BUCKET/KEY"};
-  const std::string key(path.substr(slash + 1));
+  const auto named = s3::parse_copy_source(request_.headers.get("x-amz-copy-source"));
+  if (!named) throw Error{"InvalidArgument", "x-amz-copy-source is BUCKET/KEY"};
+  const std::string& key = named->key;
+  const std::string version_name = named->version.value_or("");
+  const auto version = parse_version(version_name);
+  if (named->version && !version) throw Error{"NoSuchVersion", {}};
   Source source;
-  source.bucket = store_->bucket(exchange_, std::string(path.substr(0, slash)));
+  source.bucket = store_->bucket(exchange_, named->bucket);
   if (!source.bucket) throw Error{"NoSuchBucket", {}};
+  if (const auto owner = request_.headers.find("x-amz-source-expected-bucket-owner");
+      owner && *owner != source.bucket->owner)
+    throw Error{"AccessDenied", "The source bucket belongs to somebody else"};
   source.found = find(*source.bucket, key, version, range);
   const auto& object = source.found.object;
   const Wish wish{.action = version ? "s3:GetObjectVersion" : "s3:GetObject",
                   .object = object ? &*object : nullptr,
-                  .object_list = true};
+                  .object_list = true,
+                  .version = version_name};
   need(*source.bucket, key, wish);
   if (!object || object->delete_marker) throw Error{version ? "NoSuchVersion" : "NoSuchKey", {}};
   const auto verdict = check_conditions(request_.headers, {object->etag, object->modified}, "x-amz-copy-source-");
@@ -143,7 +148,11 @@ S3::Source S3::find_copy_source(std::string_view range) {
 }
 
 // A copy shares the body of its source, unless its bucket keeps bodies elsewhere.
-void S3::copy_object(const Bucket& bucket) {
+void S3::copy_object() {
+  const Bucket& bucket = need_bucket();
+  const bool new_tags = equal_ignoring_case(request_.headers.get("x-amz-tagging-directive"), "REPLACE");
+  const std::string tags = new_tags ? tags_of_request() : std::string();
+  need_put(bucket, tags);
   const Source source = find_copy_source({});
   const Object& from = *source.found.object;
   const std::string directive(request_.headers.get("x-amz-metadata-directive"));
@@ -153,15 +162,18 @@ void S3::copy_object(const Bucket& bucket) {
   if (source.bucket->id == bucket.id && from.key == key_ && from.latest && !replaces &&
       !request_.headers.has("x-amz-storage-class") && !request_.headers.has("x-amz-website-redirect-location"))
     throw Error{"InvalidRequest", "An object is copied to itself only to change its metadata"};
+  // The stored body is the manifest, which means the same only with its headers, and in the same account.
+  if (is_static_manifest(from) &&
+      (replaces || source.bucket->owner != bucket.owner || !ObjectStore::share_disk(*source.bucket, bucket)))
+    throw Error{"NotImplemented", "The source is a Swift large object; copy it with Swift"};
   Object object;
   object.key = key_;
-  object.headers = replaces ? headers_to_store() : from.headers;
+  object.headers = replaces ? headers_to_store(request_.headers) : from.headers;
   if (replaces)
     for (const auto& [name, value] : from.headers)
       if (is_checksum(name)) object.headers.set(name, value);
   object.acl = acl_of_request(bucket, user_.id.empty() ? bucket.owner : user_.account, true);
-  object.tags =
-      equal_ignoring_case(request_.headers.get("x-amz-tagging-directive"), "REPLACE") ? tags_of_request() : from.tags;
+  object.tags = new_tags ? tags : from.tags;
   object.etag = from.etag;
   object.size = from.size;
   const Moment now = wall_clock();
@@ -231,6 +243,7 @@ S3::Found S3::need_object(Wish wish, std::string_view range, std::optional<std::
   const bool deleted = object && object->delete_marker, exists = object && !deleted;
   wish.object = exists ? &*object : nullptr;
   wish.object_list = true;
+  wish.version = query_.get("versionId");
   need(bucket, key_, wish);
   if (exists) return found;
   extra_.set("x-amz-delete-marker", deleted ? "true" : "false");
@@ -277,6 +290,8 @@ void S3::get_object() {
   for (const auto& [name, value] : query_.parts) {
     if (!name.starts_with("response-")) continue;
     if (user_.id.empty()) throw Error{"InvalidRequest", "Only signed requests may replace headers"};
+    if (std::ranges::find(replaceable_headers, name.substr(9)) == replaceable_headers.end() || !is_header_value(value))
+      throw Error{"InvalidArgument", "The parameter " + name + " is unknown or contains a control character"};
     headers.set(name.substr(9), value);
   }
   ByteRange range{0, object.size};
@@ -298,15 +313,19 @@ void S3::get_object() {
       (found.extents.empty() || (found.extents.size() == 1 && !found.extents.front().text.empty())))
     return exchange_.begin(status, headers, range.size(),
                            found.extents.empty() ? std::string_view() : found.extents.front().text);
-  exchange_.begin(status, headers, range.size());
   if (is_static_manifest(object)) {
-    const auto leaves = leaves_of_static(exchange_, *store_, bucket, object,
-                                         [&](const Bucket& other) { return other.owner == bucket.owner; });
-    if (!leaves || !read_leaves(exchange_, store_, *leaves, range,
-                                [&](std::span<const std::byte> bytes) { exchange_.send(bytes); }))
+    const auto may_read = [&](const Bucket& other, std::string_view key) {
+      return other.owner == bucket.owner && policy_effect(other, key, {.action = "s3:GetObject"}) != PolicyEffect::deny;
+    };
+    const auto leaves = leaves_of_static(exchange_, *store_, bucket, object, may_read);
+    if (!leaves) throw Error{"AccessDenied", "A segment of this large object is missing or may not be read"};
+    exchange_.begin(status, headers, range.size());
+    if (!read_leaves(exchange_, store_, *leaves, range,
+                     [&](std::span<const std::byte> bytes) { exchange_.send(bytes); }))
       throw Disconnected();
     return;
   }
+  exchange_.begin(status, headers, range.size());
   store_->read(exchange_, std::move(found.extents), [&](std::span<const std::byte> bytes) { exchange_.send(bytes); });
 }
 
@@ -361,12 +380,17 @@ void S3::delete_object() {
   const Bucket& bucket = need_bucket();
   const auto version = wanted_version();
   need(bucket, key_,
-       {.action = version ? "s3:DeleteObjectVersion" : "s3:DeleteObject", .permission = Permission::write});
+       {.action = version ? "s3:DeleteObjectVersion" : "s3:DeleteObject",
+        .permission = Permission::write,
+        .version = query_.get("versionId")});
   s3::DeleteConditions conditions;
   if (const auto etag = request_.headers.find("if-match")) conditions.etag = *etag;
-  if (const auto date = request_.headers.find("x-amz-if-match-last-modified-time"))
-    conditions.modified = parse_http_date(*date);
-  if (const auto size = request_.headers.find("x-amz-if-match-size")) conditions.size = parse_number(*size);
+  const auto date = request_.headers.find("x-amz-if-match-last-modified-time");
+  const auto size = request_.headers.find("x-amz-if-match-size");
+  if (date) conditions.modified = parse_http_date(*date);
+  if (size) conditions.size = parse_number(*size);
+  if ((date && !conditions.modified) || (size && !conditions.size))
+    throw Error{"InvalidArgument", "An x-amz-if-match- header is malformed"};
   store::FreedList freed;
   const auto deleted = store_->run(exchange_, [&](catalog::Database& db) {
     return store::delete_object(db, bucket, key_, version, conditions, user_.account, wall_clock(), freed);
@@ -381,15 +405,14 @@ void S3::delete_object() {
 
 void S3::delete_objects() {
   const Bucket& bucket = need_bucket();
-  const auto text = exchange_.read_text(4u << 20);
-  if (!text) throw Error{"MaxMessageLengthExceeded", {}};
-  const auto list = s3::parse_delete(*text);
+  const auto list = s3::parse_delete(document_);
   if (!list) throw list.error();
   std::vector<bool> allowed;
   for (const auto& entry : list->entries)
     allowed.push_back(may(bucket, entry.key,
                           {.action = entry.version.empty() ? "s3:DeleteObject" : "s3:DeleteObjectVersion",
-                           .permission = Permission::write}));
+                           .permission = Permission::write,
+                           .version = entry.version}));
   store::FreedList freed;
   const auto results = store_->run(exchange_, [&](catalog::Database& db) {
     std::vector<store::Result<store::Deleted>> all;
@@ -444,15 +467,13 @@ void S3::get_object_acl() {
 }
 
 void S3::put_object_acl() {
-  const auto text = exchange_.read_text(256u << 10);
-  if (!text) throw Error{"MaxMessageLengthExceeded", {}};
   const auto change = [&](Object& object) {
     if (ownership(*bucket_) == "BucketOwnerEnforced") throw Error{"AccessControlListNotSupported", {}};
-    if (trim(*text).empty()) {
+    if (trim(document_).empty()) {
       object.acl = acl_of_request(*bucket_, object.owner, true);
       return;
     }
-    const auto acl = s3::parse_acl(*text, object.owner, users());
+    const auto acl = s3::parse_acl(document_, object.owner, users());
     if (!acl) throw acl.error();
     if (acl->is_public() && access_block(*bucket_).block_acls) throw Error{"AccessDenied", {}};
     object.acl = *acl;
@@ -474,14 +495,14 @@ void S3::put_tagging() {
   const bool removes = request_.method == "DELETE";
   std::string tags;
   if (!removes) {
-    const auto parsed = s3::parse_tagging(exchange_.read_text(64u << 10).value_or(""));
+    const auto parsed = s3::parse_tagging(document_);
     if (!parsed) throw parsed.error();
     tags = s3::to_text(*parsed);
   }
+  const std::string action = std::string(removes ? "s3:DeleteObject" : "s3:PutObject") +
+                             (query_.has("versionId") ? "VersionTagging" : "Tagging");
   update_found([&](Object& object) { object.tags = tags; },
-               {.action = removes ? "s3:DeleteObjectTagging" : "s3:PutObjectTagging",
-                .permission = Permission::write,
-                .request_tags = tags});
+               {.action = action, .permission = Permission::write, .request_tags = tags});
   answer(removes ? 204 : 200);
 }
 

@@ -2,8 +2,8 @@
 
 #include "core/s3/checksum.hpp"
 #include "core/s3/xml.hpp"
+#include "runtime/http/large_object.hpp"
 #include "runtime/http/s3.hpp"
-#include "runtime/http/s3_body.hpp"
 
 namespace sd::http {
 
@@ -24,13 +24,13 @@ std::optional<Algorithm> algorithm_of(const Upload& upload) {
 void S3::start_upload() {
   const Bucket& bucket = need_bucket();
   const std::string tags = tags_of_request();
-  need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write, .request_tags = tags});
+  need_put(bucket, tags);
   Upload upload;
   upload.key = key_;
   upload.owner = owner_of_new(bucket);
   upload.initiator = user_.id.empty() ? bucket.owner : user_.account;
   upload.started = wall_clock();
-  upload.headers = headers_to_store();
+  upload.headers = headers_to_store(request_.headers);
   upload.acl = acl_of_request(bucket, upload.owner, true);
   upload.tags = tags;
   Headers headers;
@@ -64,30 +64,34 @@ Upload S3::need_upload(const Bucket& bucket) {
 
 void S3::store_part(const Upload& upload, const Part& part, const ObjectStore::Incoming& incoming) {
   store::FreedList freed;
-  const bool there = store_->run(
-      exchange_, [&](catalog::Database& db) { return store::put_part(db, upload.id, part, incoming.body, freed); });
-  if (!there) throw Error{"NoSuchUpload", {}};
+  const auto error = store_->run(exchange_, [&](catalog::Database& db) {
+    return store::put_part(db, *bucket_, upload.id, part, incoming.body, freed);
+  });
+  if (error) throw *error;
   incoming.keep();
   store_->free(freed);
+}
+
+std::uint32_t S3::part_number() const {
+  const auto number = parse_number(query_.get("partNumber"));
+  if (!number || *number == 0 || *number > s3::max_parts)
+    throw Error{"InvalidArgument", "A part's number is from 1 to 10000"};
+  return static_cast<std::uint32_t>(*number);
 }
 
 void S3::put_part() {
   const Bucket& bucket = need_bucket();
   need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write});
-  const auto number = parse_number(query_.get("partNumber"));
-  if (!number || *number == 0 || *number > s3::max_parts)
-    throw Error{"InvalidArgument", "A part's number is from 1 to 10000"};
+  const std::uint32_t number = part_number();
   const Upload upload = need_upload(bucket);
-  if (request_.headers.has("x-amz-copy-source")) return copy_part(upload, static_cast<std::uint32_t>(*number));
   auto checksum = s3::checksum_wish(request_.headers);
   // A part without the upload's checksum gets one here.
   if (const auto algorithm = algorithm_of(upload); algorithm && !checksum) checksum = {*algorithm, {}};
-  S3Body body(exchange_, claim_, secret_, checksum);
-  if (body.length().value_or(0) > s3::max_part) throw Error{"EntityTooLarge", {}};
+  S3Body body = open_upload(checksum);
   const auto incoming =
       store_->receive(exchange_, bucket, [&](std::span<std::byte> to) { return body.read(to); }, body.length());
   const S3Body::Summary summary = body.finish();
-  Part part{.number = static_cast<std::uint32_t>(*number),
+  Part part{.number = number,
             .size = incoming.body.size,
             .etag = summary.md5,
             .checksum = summary.checksum,
@@ -99,7 +103,10 @@ void S3::put_part() {
 }
 
 // Reads a stretch of an object and stores it as a part.
-void S3::copy_part(const Upload& upload, std::uint32_t number) {
+void S3::copy_part() {
+  need(need_bucket(), key_, {.action = "s3:PutObject", .permission = Permission::write});
+  const std::uint32_t number = part_number();
+  const Upload upload = need_upload(*bucket_);
   const std::string range(request_.headers.get("x-amz-copy-source-range"));
   if (!range.empty()) {
     const auto dash = range.find('-');
@@ -110,6 +117,7 @@ void S3::copy_part(const Upload& upload, std::uint32_t number) {
   }
   Source source = find_copy_source(range);
   const Object& from = *source.found.object;
+  if (is_static_manifest(from)) throw Error{"NotImplemented", "The source is a Swift large object; copy it with Swift"};
   if (!range.empty()) {
     const auto last = parse_number(std::string_view(range).substr(range.find('-') + 1));
     if (!source.found.ranges || source.found.ranges->empty() || *last >= from.size) throw Error{"InvalidRange", {}};
@@ -172,9 +180,7 @@ void S3::list_parts() {
 void S3::complete_upload() {
   const Bucket& bucket = need_bucket();
   need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write});
-  const auto text = exchange_.read_text(4u << 20);
-  if (!text) throw Error{"MaxMessageLengthExceeded", {}};
-  const auto claims = s3::parse_complete(*text);
+  const auto claims = s3::parse_complete(document_);
   if (!claims) throw claims.error();
   const auto id = parse_version(query_.get("uploadId"));
   struct State {
@@ -227,6 +233,8 @@ void S3::complete_upload() {
     checksums.push_back({part->checksum, part->size});
     etags.update(from_hex(part->etag));
   }
+  if (const auto size = request_.headers.find("x-amz-mp-object-size"); size && parse_number(*size) != object.size)
+    throw Error{"InvalidRequest", "x-amz-mp-object-size is not the size of the parts"};
   object.key = key_;
   object.etag = to_hex(etags.finish()) + "-" + std::to_string(numbers.size());
   object.headers = state.upload->headers;

@@ -16,6 +16,7 @@
 #include "core/http/chunks.hpp"
 #include "core/http/date.hpp"
 #include "core/http/digest.hpp"
+#include "core/http/limits.hpp"
 #include "core/http/text.hpp"
 #include "runtime/address.hpp"
 #include "runtime/fiber.hpp"
@@ -30,7 +31,7 @@ using Clock = std::chrono::steady_clock;
 
 namespace {
 
-constexpr std::size_t stack_size = 256u << 10, read_size = 64u << 10;
+constexpr std::size_t read_size = 64u << 10;
 constexpr auto dial_patience = std::chrono::seconds(2);  // a machine that is off refuses nothing
 constexpr std::uint64_t drained = 1u << 20;  // of a body that nobody wanted; a longer one ends the connection
 
@@ -52,7 +53,7 @@ std::string title_case(std::string_view name) {
 }
 
 void start_fiber(asio::io_context& io, runtime::FiberBody f) {
-  asio::spawn(io, std::allocator_arg, boost::context::fixedsize_stack(stack_size), std::move(f),
+  asio::spawn(io, std::allocator_arg, boost::context::fixedsize_stack(fiber_stack_size), std::move(f),
               [](const std::exception_ptr&) {});
 }
 
@@ -75,7 +76,14 @@ struct Connection {
   bool keyed = false;    // a node or an admin has proved to be at the other end
   bool relayed = false;  // it began with a RelayLine
   bool waiting = true;   // for the head of a request
+  // Of a connection that was passed on, from here or to here: the holder's secret. It ends when that holder does.
+  std::string holder_secret;
+  std::shared_ptr<Stream> upstream;  // to the holder, while this node passes the connection on
 
+  void close() {
+    stream.close();
+    if (upstream) upstream->close();
+  }
   bool let_in_by(const Application::Door& door) const {
     if (keyed) return true;
     return relayed ? door.plain_nodes : stream.channel() || door.plain_clients;
@@ -134,7 +142,7 @@ class FiberExchange final : public Exchange {
       : Exchange(std::move(r)), connection_(connection), yield_(yield), touch_(std::move(touch)) {
     left_ = request.length.value_or(0);
     ended_ = !request.chunked && left_ == 0;
-    awaits_go_ahead_ = equal_ignoring_case(request.headers.get("expect"), "100-continue");
+    awaits_go_ahead_ = !request.http_1_0 && equal_ignoring_case(request.headers.get("expect"), "100-continue");
   }
 
   void await(std::move_only_function<void(Resume)> start) override {
@@ -159,15 +167,21 @@ class FiberExchange final : public Exchange {
     status_ = status;
     const bool no_body = status == 204 || status == 304;
     std::string head = fmt::format("HTTP/1.1 {} {}\r\n", status, reason_of(status));
-    for (const auto& [name, value] : headers) head += fmt::format("{}: {}\r\n", title_case(name), value);
+    for (const auto& [name, value] : headers) append_header_line(head, title_case(name), value);
     if (!headers.has("date")) head += fmt::format("Date: {}\r\n", http_date(wall_now()));
-    chunked_ = !length && !no_body;
+    // HTTP/1.0 has no chunks: the end of the connection ends a body of unknown length.
+    const bool unframed = !length && !no_body;
+    chunked_ = unframed && !request.http_1_0;
     if (chunked_)
       head += "Transfer-Encoding: chunked\r\n";
-    else if (!no_body && !headers.has("content-length"))
+    else if (length && !no_body && !headers.has("content-length"))
       head += fmt::format("Content-Length: {}\r\n", *length);
-    keeps_ = may_keep();
-    head += keeps_ ? "\r\n" : "Connection: close\r\n\r\n";
+    keeps_ = may_keep() && unframed == chunked_;
+    if (!keeps_)
+      head += "Connection: close\r\n";
+    else if (request.http_1_0 || equal_ignoring_case(request.headers.get("connection"), "keep-alive"))
+      head += "Connection: keep-alive\r\n";
+    head += "\r\n";
     silent_ = no_body || request.method == "HEAD";
     if (silent_) first = {};
     sent_ += first.size();
@@ -195,8 +209,7 @@ class FiberExchange final : public Exchange {
  private:
   // A client that waits for a go-ahead which it never got may send its body or not.
   bool may_keep() const {
-    return !equal_ignoring_case(request.headers.get("connection"), "close") && (ended_ || !awaits_go_ahead_) &&
-           (ended_ || request.chunked || left_ <= drained);
+    return request.keep_alive && (ended_ || !awaits_go_ahead_) && (ended_ || request.chunked || left_ <= drained);
   }
 
   template <typename Buffers>
@@ -295,10 +308,12 @@ void Server::Impl::close_unwanted() {
     const auto now = Clock::now();
     const Application::Door door = self->application.door();
     const bool new_keys = std::exchange(self->checked_keys, door.keys) != door.keys;
+    const std::string secret = self->application.place().secret;  // empty while no holder is known
     for (Connection& each : self->connections)
-      if (each.deadline < now || (!each.waiting && !each.let_in_by(door)) ||
+      if (each.deadline < now || (!secret.empty() && !each.holder_secret.empty() && each.holder_secret != secret) ||
+          (!each.waiting && !each.let_in_by(door)) ||
           (new_keys && each.keyed && !each.stream.channel()->believed_by(*door.keys)))
-        each.stream.close();
+        each.close();
     self->close_unwanted();
   });
 }
@@ -343,18 +358,20 @@ bool Server::Impl::take_relay_mark(Connection& connection, const asio::yield_con
   connection.peer = line->peer;
   connection.via = line->via;
   connection.relayed = true;
+  connection.holder_secret = line->secret;
   connection.input.consume(end + 2);
   return true;
 }
 
-// Waits while nobody is known to serve. What was passed on once is not passed on again.
+// Waits while nobody is known to serve. What was passed on once is not passed on again: its client reconnects.
 Application::Place Server::Impl::find_place(const Connection& connection, const asio::yield_context& yield) {
   const auto end = Clock::now() + std::chrono::seconds(limits.takeover_s);
   asio::steady_timer pause(io);
   for (;;) {
     if (stopped) throw Disconnected();
     Application::Place place = application.place();
-    if (place.here || (!place.holder.empty() && !connection.relayed)) return place;
+    if (connection.relayed && (place.secret != connection.holder_secret || !place.holder.empty())) throw Disconnected();
+    if (place.here || !place.holder.empty()) return place;
     if (Clock::now() > end) return {};
     pause.expires_after(std::chrono::milliseconds(20));
     boost::system::error_code ignored;
@@ -387,11 +404,13 @@ bool Server::Impl::serve_one(Connection& connection, const asio::yield_context& 
   }
   connection.waiting = false;
   touch(connection);
-  for (auto place = find_place(connection, yield); !place.here && !place.holder.empty();
-       place = find_place(connection, yield))
-    if (pass_on(connection, place, yield)) return false;
-  connection.input.consume(parsed);
   FiberExchange exchange(request_of(parser, connection), connection, yield, [&] { touch(connection); });
+  for (;;) {
+    const Application::Place place = find_place(connection, yield);
+    if (place.here ? application.confirm_here(exchange) : place.holder.empty()) break;
+    if (!place.here && pass_on(connection, place, yield)) return false;
+  }
+  connection.input.consume(parsed);
   application.handle(exchange);
   return exchange.finish();
 }
@@ -399,9 +418,7 @@ bool Server::Impl::serve_one(Connection& connection, const asio::yield_context& 
 // The last words on a connection.
 void Server::Impl::refuse(Connection& connection, int status, const std::string& text,
                           const asio::yield_context& yield) {
-  Request request;
-  request.headers.set("connection", "close");
-  FiberExchange(std::move(request), connection, yield, [] {}).respond(status, {{"content-type", "text/plain"}}, text);
+  FiberExchange(Request(), connection, yield, [] {}).respond(status, {{"content-type", "text/plain"}}, text);
 }
 
 Request Server::Impl::request_of(const Parser& parser, const Connection& connection) {
@@ -422,6 +439,8 @@ Request Server::Impl::request_of(const Parser& parser, const Connection& connect
   for (const auto& field : head)
     request.headers.add(std::string_view(field.name_string().data(), field.name_string().size()),
                         std::string_view(field.value().data(), field.value().size()));
+  request.http_1_0 = head.version() < 11;
+  request.keep_alive = parser.keep_alive();
   request.chunked = parser.chunked();
   if (const auto length = parser.content_length(); length && !request.chunked) request.length = *length;
   return request;
@@ -454,6 +473,8 @@ bool Server::Impl::pass_on(Connection& connection, const Application::Place& pla
     pause.async_wait(yield[error]);
     return !connection.stream.is_open();
   }
+  connection.holder_secret = place.secret;
+  connection.upstream = holder;
   const std::string line = RelayLine{place.secret, connection.peer, connection.via}.text();
   if (!holder->write(std::array<asio::const_buffer, 2>{asio::buffer(line), connection.input.data()}, yield))
     return true;
@@ -484,7 +505,7 @@ Server::~Server() {
   boost::system::error_code ignored;
   impl_->acceptor.close(ignored);
   impl_->timer.cancel();
-  for (Connection& connection : impl_->connections) connection.stream.close();
+  for (Connection& connection : impl_->connections) connection.close();
 }
 
 std::expected<std::unique_ptr<Server>, std::string> Server::listen(asio::io_context& io, const Endpoint& at,

@@ -29,6 +29,8 @@ class Application {
   };
   virtual Place place() = 0;
   virtual void look_again() = 0;  // the holder does not answer
+  // Called before each request that place() has put here; may wait. False: ask place() again.
+  virtual bool confirm_here(Exchange& /*exchange*/) { return true; }
 
   // Who is let in. Asked for each request, and each second for the connections that there are.
   struct Door {

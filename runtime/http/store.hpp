@@ -121,8 +121,11 @@ std::vector<std::pair<std::int64_t, Object>> expired_objects(Database& db, Momen
 // --- Uploads in parts
 std::int64_t start_upload(Database& db, const Bucket& bucket, const Upload& upload);
 std::optional<Upload> find_upload(Database& db, std::int64_t bucket, std::string_view key, std::int64_t id);
-// Replaces a part of the same number. False: the upload is gone.
-bool put_part(Database& db, std::int64_t upload, Part part, const Body& body, FreedList& freed);
+// Of the parts of a bucket's unfinished uploads. Quotas count them.
+std::uint64_t upload_bytes(Database& db, std::int64_t bucket);
+// Replaces a part of the same number. The error is NoSuchUpload or QuotaExceeded.
+std::optional<Error> put_part(Database& db, const Bucket& bucket, std::int64_t upload, Part part, const Body& body,
+                              FreedList& freed);
 Result<Object> complete_upload(Database& db, const Bucket& bucket, const Upload& upload,
                                const std::vector<std::uint32_t>& numbers, Object object,
                                const WriteConditions& conditions, Moment now, FreedList& freed);

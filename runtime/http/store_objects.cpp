@@ -140,28 +140,29 @@ bool insert_version(Database& db, std::int64_t bucket, const Object& o) {
                 o.size, bucket) > 0;
 }
 
-// The bucket's, or that of a user of its account.
-bool exceeds_quota(Database& db, const Bucket& bucket) {
-  if (bucket.max_bytes > 0 || bucket.max_objects > 0) {
-    auto row = db.query(
-        "SELECT 1 FROM buckets WHERE id = ? AND ((max_bytes > 0 AND bytes > max_bytes) OR"
-        " (max_objects > 0 AND objects > max_objects))",
-        bucket.id);
-    if (row.next()) return true;
-  }
-  auto row = db.query(
-      "SELECT 1 FROM users WHERE account = ? AND max_bytes > 0 AND"
-      " max_bytes < (SELECT sum(bytes) FROM buckets WHERE owner = users.account)",
-      bucket.owner);
-  return row.next();
-}
-
 // A version that is newer than what there is, also if the clock of a former holder was ahead of this one.
 std::int64_t next_version(const std::optional<Object>& newest, Moment now) {
   return std::max<std::int64_t>(now * 1000, newest ? newest->version + 1 : 0);
 }
 
 }  // namespace
+
+bool exceeds_quota(Database& db, const Bucket& bucket) {
+  if (bucket.max_bytes > 0 || bucket.max_objects > 0) {
+    auto row = db.query(
+        "SELECT 1 FROM buckets WHERE id = ? AND ((max_bytes > 0 AND bytes + ? > max_bytes) OR"
+        " (max_objects > 0 AND objects > max_objects))",
+        bucket.id, upload_bytes(db, bucket.id));
+    if (row.next()) return true;
+  }
+  auto row = db.query(
+      "SELECT 1 FROM users WHERE account = ? AND max_bytes > 0 AND"
+      " max_bytes < (SELECT sum(bytes) FROM buckets WHERE owner = users.account) +"
+      " (SELECT coalesce(sum(parts.size), 0) FROM buckets CROSS JOIN uploads CROSS JOIN parts"
+      "  WHERE buckets.owner = users.account AND uploads.bucket = buckets.id AND parts.upload = uploads.id)",
+      bucket.owner);
+  return row.next();
+}
 
 Result<Object> put_object(Database& db, const Bucket& bucket, Object object, const Body* body,
                           const WriteConditions& conditions, Moment now, FreedList& freed) {

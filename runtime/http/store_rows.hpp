@@ -15,5 +15,7 @@ Object read_object(const catalog::Query& row);
 std::int64_t add_content(Database& db, const Body& body);
 // One user less; without any, it is deleted.
 void release_content(Database& db, std::int64_t content, FreedList& freed);
+// The bucket's quota, or that of a user of its account.
+bool exceeds_quota(Database& db, const Bucket& bucket);
 
 }  // namespace sd::http::store

@@ -58,16 +58,26 @@ static void remove_part(Database& db, std::int64_t upload, std::uint32_t number,
   release_content(db, content, freed);
 }
 
-bool put_part(Database& db, std::int64_t upload, Part part, const Body& body, FreedList& freed) {
+std::uint64_t upload_bytes(Database& db, std::int64_t bucket) {
+  auto row = db.query(
+      "SELECT sum(parts.size) FROM uploads CROSS JOIN parts WHERE uploads.bucket = ? AND parts.upload = uploads.id",
+      bucket);
+  return row.next() ? static_cast<std::uint64_t>(row.integer(0)) : 0;
+}
+
+std::optional<Error> put_part(Database& db, const Bucket& bucket, std::int64_t upload, Part part, const Body& body,
+                              FreedList& freed) {
   {
     auto row = db.query("SELECT 1 FROM uploads WHERE id = ?", upload);
-    if (!row.next()) return false;
+    if (!row.next()) return Error{"NoSuchUpload", {}};
   }
   remove_part(db, upload, part.number, freed);
   part.content = add_content(db, body);
   db.run("INSERT INTO parts VALUES (?, ?, ?, ?, ?, ?, ?)", upload, part.number, part.content, part.size, part.etag,
          part.checksum, part.modified);
-  return true;
+  if (!exceeds_quota(db, bucket)) return std::nullopt;
+  db.give_up(Status::invalid);
+  return Error{"QuotaExceeded", {}};
 }
 
 Result<Object> complete_upload(Database& db, const Bucket& bucket, const Upload& upload,
@@ -75,13 +85,16 @@ Result<Object> complete_upload(Database& db, const Bucket& bucket, const Upload&
                                const WriteConditions& conditions, Moment now, FreedList& freed) {
   object.content = upload.id;
   object.parts = static_cast<std::uint32_t>(numbers.size());
+  db.run("DELETE FROM uploads WHERE id = ?", upload.id);  // first, or the quota would count the parts twice
   auto stored = put_object(db, bucket, std::move(object), nullptr, conditions, now, freed);
-  if (!stored) return stored;
+  if (!stored) {
+    db.give_up(Status::invalid);
+    return stored;
+  }
   // The upload's own use of its content ends: the object has it now.
   release_content(db, upload.id, freed);
   for (const Part& part : parts_of(db, upload.id))
     if (!std::ranges::binary_search(numbers, part.number)) remove_part(db, upload.id, part.number, freed);
-  db.run("DELETE FROM uploads WHERE id = ?", upload.id);
   return stored;
 }
 

@@ -60,7 +60,6 @@ void Swift::serve() {
 void Swift::answer(int status, Headers headers, std::string_view body) {
   headers.set("x-trans-id", "tx" + request_.id);
   headers.set("x-openstack-request-id", "tx" + request_.id);
-  if (equal_ignoring_case(request_.headers.get("connection"), "keep-alive")) headers.set("connection", "keep-alive");
   if (status == 204) {  // clients of this protocol look for both
     headers.set("content-length", "0");
     if (!headers.has("content-type")) headers.set("content-type", "text/html; charset=UTF-8");
@@ -90,7 +89,9 @@ void Swift::info() {
         {"strict_cors_mode", true},
         {"policies", json::array({{{"name", "default"}, {"default", true}, {"aliases", "default"}}})}}},
       {"slo",
-       {{"max_manifest_segments", swift::max_segments}, {"max_manifest_size", 8u << 20}, {"min_segment_size", 1}}},
+       {{"max_manifest_segments", swift::max_segments},
+        {"max_manifest_size", swift::max_manifest},
+        {"min_segment_size", 1}}},
       {"dlo", {{"max_segments", 10000}}},
       {"bulk_delete", {{"max_deletes_per_request", 10000}, {"max_failed_deletes", 1000}}},
       {"tempurl",
@@ -161,20 +162,68 @@ void Swift::refuse_access() const {
   throw Refusal{403, "<html><h1>Forbidden</h1><p>Access was denied to this resource.</p></html>"};
 }
 
-bool Swift::may(const Bucket& bucket, bool write, bool listing) {
-  if (signed_by_ == SignedBy::account) return bucket.owner == account_;
-  if (signed_by_ == SignedBy::container) return bucket_ && bucket.id == bucket_->id;
-  if (user_.owner && !user_.id.empty() && user_.account == bucket.owner) return true;
-  const std::string_view list = bucket.headers.get(write ? "x-container-write" : "x-container-read");
-  if (!user_.id.empty() && swift::names_user(list, user_.account, user_.id)) return true;
-  if (write) return false;
-  // What S3 lets everybody read is for everybody here, too.
-  if (listing ? bucket.acl.allows(user_.id, s3::Permission::read) : false) return true;
-  return swift::names_referrer(list, request_.headers.get("referer")) && (!listing || swift::allows_listings(list));
+// A temporary URL acts as the account that signed it.
+PolicyEffect Swift::policy_effect(const Bucket& bucket, std::string_view action, std::string_view key,
+                                  const Query* listing) {
+  User signer;
+  if (signed_by_ != SignedBy::nobody) signer.id = signer.account = account_;
+  return ask_policy(exchange_, *store_, bucket,
+                    {.user = signer.id.empty() ? user_ : signer, .action = action, .key = key, .listing = listing});
 }
 
-void Swift::need(const Bucket& bucket, bool write, bool listing) {
-  if (!may(bucket, write, listing)) refuse_access();
+bool Swift::may(const Bucket& bucket, std::string_view action, std::string_view key, const Query* listing) {
+  const PolicyEffect effect = policy_effect(bucket, action, key, listing);
+  if (effect == PolicyEffect::deny) return false;
+  if (signed_by_ == SignedBy::account) return bucket.owner == account_;
+  if (signed_by_ == SignedBy::container) return bucket_ && bucket.id == bucket_->id;
+  if (effect == PolicyEffect::allow || owns(user_, bucket)) return true;
+  if (action == "s3:DeleteBucket") return false;  // no list grants it
+  const bool lists = action == "s3:ListBucket", reads = lists || action == "s3:GetObject";
+  const bool ignore_public = access_block(bucket).ignore_acls;
+  const std::string_view list = bucket.headers.get(reads ? "x-container-read" : "x-container-write");
+  if (!user_.id.empty() && swift::names_user(list, user_.account, user_.id, ignore_public)) return true;
+  // What S3 lets everybody list is for everybody here, too.
+  if (lists && bucket.acl.allows(user_.id, s3::Permission::read, ignore_public)) return true;
+  return reads && !ignore_public && swift::names_referrer(list, request_.headers.get("referer")) &&
+         (!lists || swift::allows_listings(list));
+}
+
+void Swift::need(const Bucket& bucket, std::string_view action, std::string_view key, const Query* listing) {
+  if (!may(bucket, action, key, listing)) refuse_access();
+}
+
+// An expiry time deletes the object, so it needs that right too.
+void Swift::need_put(const Bucket& bucket, std::string_view key) {
+  need(bucket, "s3:PutObject", key);
+  if (request_.headers.has("x-delete-at") || request_.headers.has("x-delete-after"))
+    need(bucket, "s3:DeleteObject", key);
+}
+
+// Features of Swift's optional middleware that would otherwise run as a plain PUT or DELETE.
+void Swift::refuse_unsupported() const {
+  static constexpr std::string_view parameters[] = {"format", "filename", "inline",     "heartbeat",
+                                                    "async",  "symlink",  "part-number"};
+  static constexpr std::string_view headers[] = {"x-symlink-target",   "x-versions-location", "x-history-location",
+                                                 "x-versions-enabled", "x-container-sync-to", "content-range"};
+  const std::string& method = request_.method;
+  const bool changes = method != "GET" && method != "HEAD";
+  const bool copies = method == "COPY" || request_.headers.has("x-copy-from");
+  const std::string_view manifest = copies ? "get" : method == "DELETE" ? "delete" : "put";
+  for (const auto& [name, value] : query_.parts) {
+    const bool known = std::ranges::find(parameters, name) != std::end(parameters) || name.starts_with("temp_url_") ||
+                       (name == "bulk-delete" && container_.empty()) ||
+                       (name == "multipart-manifest" && !object_.empty() && value == manifest);
+    if (changes ? !known : name == "version-id" || name == "versions")
+      throw Refusal{501, "The query parameter " + percent_encode(name) + " is not supported for this request"};
+  }
+  for (const std::string_view name : headers)
+    if (const auto value = request_.headers.get(name);
+        changes && !value.empty() && !equal_ignoring_case(value, "false"))
+      throw Refusal{501, "The header " + std::string(name) + " is not supported"};
+  // The signature names one object. These would read or delete others.
+  if (signed_by_ != SignedBy::nobody && changes &&
+      (copies || request_.headers.has(dynamic_mark) || query_.has("multipart-manifest")))
+    throw Refusal{400, "Copies and manifests are not allowed with a temporary URL"};
 }
 
 const Bucket& Swift::need_container() {
@@ -208,7 +257,8 @@ Swift::SignedBy Swift::signer_of_url() {
   if (request_.method == "HEAD") methods = {"HEAD", "GET", "PUT", "POST"};
   for (const auto* headers : {&account, bucket_ ? &bucket_->headers : &account})
     for (const auto& [name, key] : *headers) {
-      if (!name.ends_with("-meta-temp-url-key") && !name.ends_with("-meta-temp-url-key-2")) continue;
+      const std::string_view own = std::string_view(name).substr(std::min(name.find("-meta-"), name.size()));
+      if (own != "-meta-temp-url-key" && own != "-meta-temp-url-key-2") continue;
       for (const std::string_view method : methods)
         if (!key.empty() && swift::is_signed_url(key, signature, method, expires, path))
           return headers == &account ? SignedBy::account : SignedBy::container;
@@ -263,6 +313,7 @@ void Swift::dispatch() {
   static constexpr std::string_view methods[] = {"GET", "HEAD", "PUT", "POST", "DELETE", "COPY", "OPTIONS"};
   if (std::ranges::find(methods, request_.method) == std::end(methods)) throw Refusal{405, "Method Not Allowed"};
   if (request_.method == "OPTIONS") return preflight();
+  refuse_unsupported();
   if (container_.empty()) return serve_account();
   object_.empty() ? serve_container() : serve_object();
 }

@@ -10,6 +10,7 @@
 
 #include "core/http/date.hpp"
 #include "core/http/text.hpp"
+#include "runtime/http/bucket_policy.hpp"
 #include "runtime/http/large_object.hpp"
 #include "runtime/http/object_store.hpp"
 
@@ -39,9 +40,15 @@ class Swift {
   void authenticate();
   void answer(int status, Headers headers = {}, std::string_view body = {});
   bool owns_account() const { return user_.owner && !user_.id.empty() && user_.account == account_; }
-  bool may(const Bucket& bucket, bool write, bool listing = false);
-  void need(const Bucket& bucket, bool write, bool listing = false);  // throws 401 or 403
-  const Bucket& need_container();                                     // throws 404
+  void refuse_unsupported() const;
+  // Actions are S3's, such as "s3:GetObject". The bucket's policy decides first, then the container's lists.
+  PolicyEffect policy_effect(const Bucket& bucket, std::string_view action, std::string_view key = {},
+                             const Query* listing = nullptr);
+  bool may(const Bucket& bucket, std::string_view action, std::string_view key = {}, const Query* listing = nullptr);
+  void need(const Bucket& bucket, std::string_view action, std::string_view key = {},
+            const Query* listing = nullptr);  // throws 401 or 403
+  void need_put(const Bucket& bucket, std::string_view key);
+  const Bucket& need_container();  // throws 404
   [[noreturn]] void refuse_access() const;
   SignedBy signer_of_url();
   void preflight();

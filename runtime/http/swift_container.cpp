@@ -216,16 +216,19 @@ void Swift::bulk_delete() {
       ++missing;
       continue;
     }
+    const std::string key = slash == std::string::npos ? "" : path.substr(slash + 1);
+    if (!may(*bucket, key.empty() ? "s3:DeleteBucket" : "s3:DeleteObject", key)) {
+      errors.push_back({percent_encode("/" + path, true), "403 Forbidden"});
+      continue;
+    }
     store::FreedList freed;
     const int status = store_->run(exchange_, [&](catalog::Database& db) {
-      if (slash == std::string::npos || slash + 1 == path.size())
-        return store::remove_bucket(db, bucket->id, freed) ? 409 : 204;
-      const auto result =
-          store::delete_object(db, *bucket, path.substr(slash + 1), {}, {}, account_, wall_clock(), freed);
+      if (key.empty()) return store::remove_bucket(db, bucket->id, freed) ? 409 : 204;
+      const auto result = store::delete_object(db, *bucket, key, {}, {}, account_, wall_clock(), freed);
       return result && result->found ? 204 : 404;
     });
     store_->free(freed);
-    if (slash == std::string::npos) store_->forget();
+    if (key.empty()) store_->forget();
     if (status == 204) ++deleted;
     if (status == 404) ++missing;
     if (status == 409) errors.push_back({percent_encode("/" + path, true), "409 Conflict"});
@@ -279,12 +282,17 @@ void Swift::serve_container() {
         if (!list) continue;
         const auto clean = swift::clean_list(*list, std::string_view(name) == "x-container-read");
         if (!clean) throw Refusal{400, clean.error()};
+        if (bucket_ && access_block(*bucket_).block_acls && swift::is_public_list(*clean)) refuse_access();
         clean->empty() ? kept.remove(name) : kept.set(name, *clean);
       }
     };
     if (!bucket_ && method == "POST") throw Refusal{404, "Not Found"};
     Bucket bucket = bucket_ ? *bucket_ : Bucket();
     apply(bucket.headers);
+    for (const auto* name : {"x-container-read", "x-container-write"})
+      if (bucket_ && bucket.headers.get(name) != bucket_->headers.get(name) &&
+          policy_effect(*bucket_, "s3:PutBucketAcl") == PolicyEffect::deny)
+        refuse_access();
     bucket.headers.set(changed_mark, std::to_string(wall_clock()));
     if (!bucket_) {
       bucket.name = store_->bucket(exchange_, container_) ? account_ + "/" + container_ : container_;
@@ -308,7 +316,7 @@ void Swift::serve_container() {
   }
   if (method == "DELETE") {
     const Bucket& bucket = need_container();
-    if (!owns_account()) refuse_access();
+    need(bucket, "s3:DeleteBucket");
     store::FreedList freed;
     const auto error =
         store_->run(exchange_, [&](catalog::Database& db) { return store::remove_bucket(db, bucket.id, freed); });
@@ -318,11 +326,11 @@ void Swift::serve_container() {
     return answer(204);
   }
   if (method != "GET" && method != "HEAD") throw Refusal{405, "Method Not Allowed"};
-  need(need_container(), false, true);
   list_objects();
 }
 
 void Swift::list_objects() {
+  const Bucket& bucket = need_container();
   const std::string format = listing_format();
   bool reverse = false;
   ListQuery query = list_query(reverse);
@@ -332,6 +340,10 @@ void Swift::list_objects() {
     query.delimiter = "/";
   }
   const std::size_t most = query.most;
+  Query as_s3{{{"max-keys", std::to_string(most)}}};
+  if (path || query_.has("prefix")) as_s3.parts.emplace_back("prefix", query.prefix);
+  if (!query.delimiter.empty()) as_s3.parts.emplace_back("delimiter", query.delimiter);
+  need(bucket, "s3:ListBucket", {}, &as_s3);
   struct Found {
     std::optional<Bucket> bucket;
     std::vector<store::Listing::Entry> entries;

@@ -54,7 +54,7 @@ std::pair<std::string, std::string> split_path(std::string_view text) {
 }  // namespace
 
 MayRead Swift::reader() {
-  return [this](const Bucket& bucket) { return may(bucket, false); };
+  return [this](const Bucket& bucket, std::string_view key) { return may(bucket, "s3:GetObject", key); };
 }
 
 std::optional<Object> Swift::find(const Bucket& bucket, const std::string& key) {
@@ -146,9 +146,7 @@ void Swift::put_object() {
     return copy_object(percent_decode(account), percent_decode(*source), "/" + container_ + "/" + object_);
   }
   const Bucket& bucket = need_container();
-  need(bucket, true);
-  if (signed_by_ != SignedBy::nobody && request_.headers.has(dynamic_mark))
-    throw Refusal{400, "X-Object-Manifest is not allowed with a temporary URL"};
+  need_put(bucket, object_);
   const std::string_view coding = request_.headers.get("transfer-encoding");
   if (!coding.empty() && !equal_ignoring_case(coding, "chunked")) throw Refusal{501, "Unsupported Transfer-Encoding"};
   if (!request_.length && !request_.chunked) throw Refusal{411, "Missing Content-Length header."};
@@ -177,7 +175,7 @@ void Swift::put_object() {
 
 // A static large object: its segments are looked at now, and have to stay as they are.
 void Swift::put_manifest(Object object) {
-  const auto text = exchange_.read_text(8u << 20);
+  const auto text = exchange_.read_text(swift::max_manifest);
   if (!text) throw Refusal{413, "Manifest is too large"};
   auto segments = swift::parse_manifest(*text);
   if (!segments) throw Refusal{400, segments.error()};
@@ -191,7 +189,8 @@ void Swift::put_manifest(Object object) {
     }
     const std::string path = "/" + s.container + "/" + s.object;
     const auto container = store_->container(exchange_, account_, s.container);
-    const auto found = container && may(*container, false) ? find(*container, s.object) : std::nullopt;
+    const auto found =
+        container && may(*container, "s3:GetObject", s.object) ? find(*container, s.object) : std::nullopt;
     if (!found) {
       errors += path + ", 404 Not Found\n";
       continue;
@@ -230,6 +229,7 @@ void Swift::put_manifest(Object object) {
   ObjectStore::Incoming incoming;
   incoming.body.text = swift::render_manifest(*segments);
   incoming.body.size = incoming.body.text.size();
+  if (incoming.body.size > swift::max_stored_manifest) throw Refusal{413, "Manifest is too large"};
   object.etag = to_hex(digest(Algorithm::md5, incoming.body.text));
   object.headers.set(static_mark, "True");
   object.headers.set(static_etag, etag);
@@ -255,11 +255,11 @@ void Swift::copy_object(const std::string& source_account, const std::string& so
     refuse_access();
   };
   if (!from) missing(source_account);
-  need(*from, false);
+  need(*from, "s3:GetObject", from_key);
   const auto found = find(*from, from_key);
   if (!found) throw Refusal{404, "Not Found"};
   if (!to) missing(target_account);
-  need(*to, true);
+  need_put(*to, to_key);
   const ObjectStore::Reading reading(store_, found->content);
 
   Object object;
@@ -273,7 +273,7 @@ void Swift::copy_object(const std::string& source_account, const std::string& so
     for (const swift::Segment& s : read_manifest(exchange_, *store_, *found))
       if (s.data.empty()) {
         const auto container = store_->container(exchange_, to->owner, s.container);
-        const bool readable = container && may(*container, false);
+        const bool readable = container && may(*container, "s3:GetObject", s.object);
         if (!readable || !find(*container, s.object))
           errors += "/" + s.container + "/" + s.object + (readable ? ", 404 Not Found\n" : ", 403 Forbidden\n");
       }
@@ -347,7 +347,7 @@ void Swift::copy_object(const std::string& source_account, const std::string& so
 
 void Swift::get_object() {
   const Bucket& bucket = need_container();
-  need(bucket, false);
+  need(bucket, "s3:GetObject", object_);
   const auto found = find(bucket, object_);
   if (!found) throw Refusal{404, "<html><h1>Not Found</h1><p>The resource could not be found.</p></html>"};
   const Object& object = *found;
@@ -433,7 +433,6 @@ void Swift::send(const Object& object, Headers headers, std::uint64_t size, std:
   add_cors(headers);
   headers.set("x-trans-id", "tx" + request_.id);
   headers.set("x-openstack-request-id", "tx" + request_.id);
-  if (equal_ignoring_case(request_.headers.get("connection"), "keep-alive")) headers.set("connection", "keep-alive");
   const std::string_view plain = etag.starts_with('"') ? etag.substr(1, etag.size() - 2) : etag;
   // Dates of headers are rounded up, so what is compared with them is, too.
   const Moment modified = (object.modified + 999) / 1000 * 1000;
@@ -502,9 +501,7 @@ void Swift::send(const Object& object, Headers headers, std::uint64_t size, std:
 
 void Swift::post_object() {
   const Bucket& bucket = need_container();
-  need(bucket, true);
-  if (signed_by_ != SignedBy::nobody && request_.headers.has(dynamic_mark))
-    throw Refusal{400, "X-Object-Manifest is not allowed with a temporary URL"};
+  need_put(bucket, object_);
   const Headers fresh = headers_to_store(object_, false);
   const auto expires = expiry();
   const bool there = store_->run(exchange_, [&](catalog::Database& db) {
@@ -528,7 +525,7 @@ void Swift::post_object() {
 
 void Swift::delete_object() {
   const Bucket& bucket = need_container();
-  need(bucket, true);
+  need(bucket, "s3:DeleteObject", object_);
   std::vector<std::pair<std::string, std::string>> segments;
   const auto found = find(bucket, object_);
   const auto at = request_.headers.find("x-if-delete-at");
@@ -540,10 +537,13 @@ void Swift::delete_object() {
   if (with_segments)
     for (const swift::Segment& s : read_manifest(exchange_, *store_, *found))
       if (s.data.empty()) segments.emplace_back(s.container, s.object);
+  // All or nothing: without its manifest nobody would find the segments that stay.
+  for (const auto& [container, key] : segments)
+    if (const auto own = store_->container(exchange_, account_, container)) need(*own, "s3:DeleteObject", key);
   segments.emplace_back(container_, object_);
   for (const auto& [container, key] : segments) {
     const auto own = store_->container(exchange_, account_, container);
-    if (!own || !may(*own, true)) continue;
+    if (!own) continue;
     store::FreedList freed;
     store_->run(exchange_, [&](catalog::Database& db) {
       (void)store::delete_object(db, *own, key, {}, {}, account_, wall_clock(), freed);
