@@ -87,6 +87,7 @@ check "the file system is consistent" dog_on 0 --timeout 120 fs check home
 check "and so is its snapshot" dog_on 0 --timeout 120 fs check home@then
 
 phase "The node that serves is paused"
+check "all copies are back" wait_healthy 0
 holder=$(holder)
 check "relayed connections close, and it serves no old contents when it resumes" \
   client "$(servers "$holder" $(( (holder + 1) % SD_NODES )))" home paused "$(node_pid "$holder")"

@@ -165,7 +165,7 @@ bool is_subresource(std::string_view name) {
 std::optional<Error> check_parameters(const Route& route, const http::Query& query) {
   const bool reads = route.method == "GET" || route.method == "HEAD";
   for (const auto& [name, value] : query.parts) {
-    if (name == route.subresource || list_allows(route.parameters, name) ||
+    if ((!name.empty() && name == route.subresource) || list_allows(route.parameters, name) ||
         list_allows(route_table::common_parameters, name))
       continue;
     if (reads && !is_subresource(name) && (!value.empty() || http::parse_number(name))) continue;
