@@ -86,13 +86,6 @@ check "... also to libnfs" eval 'nfs-cat "$(url 1 @then/data)" | cmp - "$work/da
 check "the file system is consistent" dog_on 0 --timeout 120 fs check home
 check "and so is its snapshot" dog_on 0 --timeout 120 fs check home@then
 
-phase "The node that serves is paused"
-check "all copies are back" wait_healthy 0
-holder=$(holder)
-check "relayed connections close, and it serves no old contents when it resumes" \
-  client "$(servers "$holder" $(( (holder + 1) % SD_NODES )))" home paused "$(node_pid "$holder")"
-check "the cluster recovers" eval 'wait_healthy 0 && wait_until 30 "all nodes to serve" served_by_all'
-
 # ---- Linux's client ------------------------------------------------------------------------------------------------------------
 
 # The guest mounts 10.0.2.100. As an address that moves does, it leads to the first of these nodes that lives.
@@ -168,6 +161,16 @@ check "and is not served any more" wait_until 20 "its end" eval '! nfs-ls "$(url
 check "its file system keeps what they shared" eval 'nfs-cat "$(url 1 /data)" | cmp - "$work/data"'
 check "a file system is deleted" dog_on 0 fs delete --yes home
 check "and is not served any more" wait_until 20 "its end" eval '! nfs-ls "$(url 0 /)"'
+check "all nodes stop" stop_all
+
+# A new cluster with three copies: the one above may still be recovering, and could not lose a second node.
+phase "The node that serves is paused"
+for i in $(all_nodes); do rm -rf "$(node_dir "$i")"; check "node $i starts empty" start_serving "$i" || exit 1; done
+for i in $(all_nodes); do wait_until 60 "node $i to see all" sees_nodes "$i" "$SD_NODES"; done
+check "they serve a file system" eval 'format_cluster 3 && dog_on 0 fs create home --root trust && wait_until 60 "all nodes to serve" served_by_all'
+holder=$(holder)
+check "relayed connections close, and node $holder serves no old contents when it resumes" \
+  client "$(servers "$holder" $(( (holder + 1) % SD_NODES )))" home paused "$(node_pid "$holder")"
 check "all nodes stop" stop_all
 
 # A cluster of one node, in the place of the first.
