@@ -87,6 +87,28 @@ TEST(AlteredDisk, DoesNotCarryOutAgainWhatMoved) {
   EXPECT_EQ(s.settle(), "");
 }
 
+// The first write of an object waits for its index entry while one conversion ends and the next one begins.
+TEST(AlteredDisk, WaitsForAWriteFromTheConversionBefore) {
+  Scenario s({.nodes = 3, .copies = 2, .lease = seconds(10)});
+  const std::uint32_t owner = (s.leader() + 1) % 3, slow = (s.leader() + 2) % 3;
+  const auto vdi = [&] { return s.state(owner).find(string_view("vol0")); };
+  ASSERT_TRUE(s.write_all(owner, 1));
+  ASSERT_EQ(alter(s, Redundancy::copies(3), owner), "");
+  ASSERT_TRUE(s.until([&] { return vdi()->moved == vdi()->objects(); }));
+  s.run(milliseconds(9500));
+  ASSERT_NE(vdi()->successor, 0u);
+  s.one_way({owner}, {slow});
+  const auto asked = s.ask(OpClass::write, owner, 3 * Scenario::object, 8);
+  ASSERT_TRUE(s.until([&] { return vdi()->successor == 0; }, seconds(2)));
+  ASSERT_EQ(alter(s, Redundancy::copies(2), owner), "");
+  s.run(seconds(3));
+  ASSERT_EQ(s.answer(asked), Answer::pending);
+  s.heal_network();
+  EXPECT_EQ(s.wait(asked), Answer::ok);
+  s.run(seconds(20));
+  EXPECT_EQ(s.settle(), "");
+}
+
 TEST(AlteredDisk, IsRefusedASecondChangeAndWhatItCannotHave) {
   Scenario s({.nodes = 4, .copies = 2, .zones = 4});
   ASSERT_TRUE(s.write_all(0, 4));

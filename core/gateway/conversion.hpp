@@ -61,6 +61,7 @@ class Conversion {
   void rest_until(Time at) { next_ = std::max(next_, at); }
 
   Vid disk() const { return disk_; }
+  std::uint64_t created_index() const { return created_index_; }
   std::uint64_t known_as() const { return known_as_; }
   // It is over, and nothing waits for it.
   bool over() const { return over_ && requests_.size() == 0 && parts_.size() == 0; }

@@ -69,16 +69,19 @@ Volume& Gateway::volume(Time now, Vid vid, GatewayEffects& out) {
 }
 
 Conversion& Gateway::conversion(Time now, const cluster::Vdi& disk) {
-  auto& slot = conversions_[disk.vid];
+  auto& slot = conversions_[{disk.vid, disk.created_index}];
   if (!slot) slot = std::make_unique<Conversion>(now, disk, pool_, state_);
   return *slot;
 }
 
-// Requests are under way at the disk that its conversion does not know of, since it began later.
-bool Gateway::has_unconverted(Vid disk) const {
+// Requests are under way at the disk that its conversion does not know of, since it began later. They went there
+// directly, or through the conversion before it.
+bool Gateway::has_unconverted(const Conversion& conversion) const {
   bool any = false;
   pending_.each([&](std::uint64_t, const Pending& p) {
-    any = any || (p.where == Pending::Where::volume && !p.converted && p.request.vid == disk);
+    if (p.where != Pending::Where::volume || p.conversion == conversion.created_index()) return;
+    any = any ||
+          (p.conversion == 0 ? p.request.vid == conversion.disk() : p.request.created_index == conversion.known_as());
   });
   return any;
 }
@@ -95,7 +98,9 @@ void Gateway::carry(Time now, Conversion& conversion, GatewayEffects& out) {
   conversion_fx_.notices.clear();
   for (auto& submission : submissions) {
     const Vid vid = submission.request.vid;
-    const std::uint64_t ticket = errands_.insert({conversion.disk(), submission.part}) | errand_bit;
+    const std::uint64_t ticket =
+        errands_.insert({conversion.disk(), submission.part, Errand::For::conversion, conversion.created_index()}) |
+        errand_bit;
     const auto* vdi = state_.find(vid);
     if (vdi && !vdi->deleting && vdi->owner == self_)
       volume(now, vid, out).submit(now, ticket, std::move(submission.request), out.volume);
@@ -106,8 +111,8 @@ void Gateway::carry(Time now, Conversion& conversion, GatewayEffects& out) {
 
 // Starts the conversions of disks that this node owns, and ends those of others.
 void Gateway::convert(Time now, GatewayEffects& out) {
-  for (auto& [vid, conversion] : conversions_) {
-    const auto* vdi = state_.disk(vid, conversion->known_as());
+  for (auto& [entry, conversion] : conversions_) {
+    const auto* vdi = state_.disk(conversion->disk(), conversion->known_as());
     if (vdi && vdi->owner == self_)
       conversion->on_state(now, conversion_fx_);
     else
@@ -235,7 +240,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
     return;
   }
   p.where = Pending::Where::volume;
-  p.converted = false;
+  p.conversion = 0;
   forwarded_.erase(std::exchange(p.number, 0));
   waiting_.erase(id);
   IoRequest copy = r;
@@ -249,7 +254,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
     finish(now, id, Status::ok, {pool_.copy_of(std::string(block_map_bytes, '\xff'))}, out);
     return;
   }
-  p.converted = true;
+  p.conversion = vdi.created_index;
   Conversion& through = conversion(now, vdi);
   through.submit(now, id, std::move(copy), p.first_index < state_.generation(vdi.vid), conversion_fx_);
   carry(now, through, out);
@@ -555,7 +560,7 @@ void Gateway::answer(Time now, IoDone&& done, GatewayEffects& out) {
       ancestor_answers_.push_back({errand->disk, 0, {errand->part, done.status, {}}});
       return;
     }
-    const auto at = conversions_.find(errand->disk);
+    const auto at = conversions_.find({errand->disk, errand->created_index});
     if (at == conversions_.end()) return;
     at->second->on_done(now, errand->part, std::move(done), conversion_fx_);
     carry(now, *at->second, out);
@@ -652,15 +657,15 @@ Time Gateway::next_deadline() const {
   Time next = waiting_.empty() && forwarded_.empty() && state_.hidden().empty() ? never : next_tick_;
   for (const auto& [vid, volume] : volumes_) next = std::min(next, volume->next_deadline());
   if (serving_)
-    for (const auto& [vid, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
+    for (const auto& [entry, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
   return std::min(next, cuts_.next_deadline());
 }
 
 void Gateway::tick(Time now, GatewayEffects& out) {
   for (auto& [vid, volume] : volumes_) volume->tick(now, out.volume);
   if (serving_)
-    for (auto& [vid, conversion] : conversions_) {
-      if (conversion->rests() && has_unconverted(vid) && !SD_BUG(move_under_writes))
+    for (auto& [entry, conversion] : conversions_) {
+      if (conversion->rests() && has_unconverted(*conversion) && !SD_BUG(move_under_writes))
         conversion->rest_until(now + retry_interval);
       conversion->tick(now, conversion_fx_);
       carry(now, *conversion, out);
@@ -739,7 +744,7 @@ SweepProgress Gateway::sweep() const {
 std::string_view Gateway::check_state() const {
   for (const auto& [vid, volume] : volumes_)
     if (std::string_view broken = volume->check_state(); !broken.empty()) return broken;
-  for (const auto& [vid, conversion] : conversions_)
+  for (const auto& [entry, conversion] : conversions_)
     if (std::string_view broken = conversion->check_state(); !broken.empty()) return broken;
   for (const std::uint64_t id : waiting_) {
     const Pending* pending = pending_.find(id);

@@ -94,7 +94,7 @@ class Gateway {
     bool abandoned = false;         // only while a volume has it
     bool interrupted = false;       // a volume of this process gave it back, perhaps carried out
     bool of_client = false;         // `from` has said so
-    bool converted = false;         // it went to the volume through the disk's conversion
+    std::uint64_t conversion = 0;   // Conversion::created_index of the one it went through to the volume; 0: none
     // Of a question that a volume of this node has for an ancestor of its disk: whose it is, which volume's (a disk may
     // get another; 0: the answer is for the reclaiming of that disk), and its number there.
     Vid asker = 0;
@@ -111,6 +111,7 @@ class Gateway {
     Vid disk = 0;
     std::uint64_t part = 0;
     For purpose = For::conversion;
+    std::uint64_t created_index = 0;  // of a conversion's entry
   };
 
   void route(Time now, std::uint64_t id, GatewayEffects& out);
@@ -122,7 +123,7 @@ class Gateway {
   bool earlier_changes_are_over(const cluster::Vdi& vdi);
   Volume& volume(Time now, Vid vid, GatewayEffects& out);
   Conversion& conversion(Time now, const cluster::Vdi& disk);
-  bool has_unconverted(Vid disk) const;
+  bool has_unconverted(const Conversion& conversion) const;
   void carry(Time now, Conversion& conversion, GatewayEffects& out);
   void convert(Time now, GatewayEffects& out);
   void route_waiting(Time now, GatewayEffects& out);
@@ -150,7 +151,9 @@ class Gateway {
   Cuts cuts_;
   std::map<Vid, Reclaim> reclaims_;
   std::vector<AncestorAnswer> ancestor_answers_;
-  std::map<Vid, std::unique_ptr<Conversion>> conversions_;
+  // By the entry's id and created_index. A conversion stays until its requests end, and by then a later entry may have
+  // the same id.
+  std::map<std::pair<Vid, std::uint64_t>, std::unique_ptr<Conversion>> conversions_;
   SlotTable<Errand> errands_;
   ConversionEffects conversion_fx_;
   SlotTable<Pending> pending_;
