@@ -1,5 +1,7 @@
 #include "sim/admin.hpp"
 
+#include <algorithm>
+
 #include "sim/world.hpp"
 
 namespace sd::sim {
@@ -45,11 +47,20 @@ void Admin::on_timer() {
 void Admin::keep_checking() {
   checks_ = true;
   done_ = false;
-  next_ = client::VdiCheck{"vol0", 0};
+  for (std::uint32_t i = 0; i < world_.config.vdis; ++i) to_check_.push_back("vol" + std::to_string(i));
+  next_ = client::VdiCheck{to_check_.front(), 0};
   again(pause);
 }
 
+void Admin::check_all_of(const cluster::State& state) {
+  for (const auto& [name, vid] : state.live_disks())
+    if (std::ranges::find(to_check_, name) == to_check_.end()) to_check_.push_back(name);
+}
+
 void Admin::on_checked(const client::SdResponse& response) {
+  // A repeated order may still delete a VDI that is not one of the guests'.
+  const auto* failure = std::get_if<client::Failure>(&response.result);
+  if (failure && failure->error == client::SdError::no_vdi && checked_ >= world_.config.vdis) return check_next();
   const auto* data = std::get_if<client::Data>(&response.result);
   if (!data) return again(pause);
   const auto report = client::bincode::from_bytes<client::VdiCheckReport>(data->bytes);
@@ -64,12 +75,16 @@ void Admin::on_checked(const client::SdResponse& response) {
   asked.first = report->next;
   if (report->next < report->end) return again(1);
   world_.trace("admin", "checked " + asked.name);
-  if (++checked_ == world_.config.vdis) {
+  check_next();
+}
+
+void Admin::check_next() {
+  if (++checked_ == to_check_.size()) {
     passes_ += all_well_;
     all_well_ = true;
     checked_ = 0;
   }
-  asked = {"vol" + std::to_string(checked_), 0};
+  next_ = client::VdiCheck{to_check_[checked_], 0};
   again(checked_ == 0 ? between_checks : pause);
 }
 

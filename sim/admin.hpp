@@ -3,9 +3,11 @@
 #pragma once
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "core/base/out_queue.hpp"
 #include "core/client/protocol.hpp"
+#include "core/cluster/state.hpp"
 #include "sim/network.hpp"
 
 namespace sd::sim {
@@ -22,6 +24,8 @@ class Admin final : public Host {
   void order(const client::SdRequest& request, std::optional<MachineId> node);
   // Checks all disks again and again from now on, and never is done.
   void keep_checking();
+  // From now on a pass also covers the clones and the other live VDIs of this state.
+  void check_all_of(const cluster::State& state);
   std::uint64_t passes() const { return passes_; }  // over all disks, that left nothing wrong
   const std::optional<client::SdResponse>& reply() const { return reply_; }
   // The last order was carried out once at most: it was not asked for again.
@@ -43,6 +47,7 @@ class Admin final : public Host {
   void answer(const client::SdResponse& response);
   void decide(const client::ClusterReport& report);
   void on_checked(const client::SdResponse& response);
+  void check_next();
   void again(Time pause);
 
   World& world_;
@@ -56,6 +61,7 @@ class Admin final : public Host {
   std::string in_;
   std::vector<std::byte> buffer_;
   std::string trouble_;
+  std::vector<std::string> to_check_;  // the VDIs of one pass
   std::uint32_t made_ = 0;
   bool done_ = false;
   bool ordered_ = false;

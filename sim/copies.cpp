@@ -311,8 +311,8 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
       holders.push_back(i);
     }
     if (known.version == Version{}) continue;
-    // In runs with checks the scrub rests, and nobody checks snapshots or the operator's own disk.
-    const bool unchecked = world.config.checks && (vdi->frozen != 0 || vdi->name.starts_with("scratch"));
+    // In runs with checks the scrub rests, and nobody checks snapshots.
+    const bool unchecked = world.config.checks && vdi->frozen != 0;
     for (std::uint32_t chunk = 0; chunk < limits::chunks_per_object; ++chunk) {
       std::optional<std::uint64_t> content;
       for (const std::uint32_t i : holders) {
