@@ -108,17 +108,21 @@ void Faults::narrow(std::uint32_t node, std::uint32_t kb_per_second) {
   }
 }
 
+bool Faults::permits(bool survivable) {
+  if (!survivable && world_.config.break_plan) exceeded_plan_ = true;
+  return survivable || world_.config.break_plan;
+}
+
 // Nodes lose data only when no object lacks a copy, and one after the other; unless the plan is to be broken.
-bool Faults::may_lose() const { return world_.config.break_plan || (!any_active(losses) && world_.redundant()); }
+bool Faults::may_lose() { return permits(!any_active(losses) && world_.redundant()); }
 
 // A node that comes back as another one takes its vote along for good. While a young cluster still gives out its votes,
 // two nodes may be all that vote; they are promised no more than that either may be away for a while.
-bool Faults::may_forget() const {
-  if (world_.config.break_plan) return true;
+bool Faults::may_forget() {
   std::size_t voters = 0;
   for (const auto& machine : world_.nodes)
     voters += machine->running() && machine->node()->status(machine->local_time()).voter;
-  return may_lose() && voters >= 3;
+  return may_lose() && permits(voters >= 3);
 }
 
 void Faults::lose_nodes(FaultClass kind) {
@@ -510,7 +514,7 @@ bool Faults::apply(FaultClass kind) {
       lose_zone();
       return true;
     case FaultClass::wipe:
-      if (!may_forget() || (wiped_ && !config.break_plan)) return false;
+      if (!may_forget() || !permits(!wiped_)) return false;
       wipe_one();
       return true;
     case FaultClass::disk_loss:
@@ -529,7 +533,7 @@ bool Faults::apply(FaultClass kind) {
       return true;
     case FaultClass::lying_sync:
       if (any_active(bit(kind))) return false;
-      world_.nodes[bad_disk_]->disk.config.lying_sync = true;
+      world_.nodes[bad_disk_]->disk.config.lying_sync = lied_ = true;
       world_.trace("faults", "syncs lie at node " + std::to_string(bad_disk_));
       keep(kind, bad_disk_, 0, any_length());
       return true;
@@ -554,7 +558,7 @@ bool Faults::apply(FaultClass kind) {
       return true;
     }
     case FaultClass::power_all:
-      if (any_active(losses)) return false;
+      if (any_active(losses) || (lied_ && !may_lose())) return false;
       all_lose_power(any_length());
       return true;
     case FaultClass::partition: {

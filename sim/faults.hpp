@@ -2,8 +2,9 @@
 //
 // The plan stays within what must be survivable. Nodes lose data or leave only when no object lacks a copy, and at most
 // copies - 1 of them at once (with one copy, processes may be killed, since their disks keep what they had written);
-// loss of power of all nodes may come at any time and is told to the models. Everything else (cuts, pauses, slowness)
-// may come at any time and in any combination. At most one node of a run has a bad disk.
+// loss of power of all nodes may come at any time and is told to the models; after a drive has lied about a sync, it
+// counts as the loss of that drive. Everything else (cuts, pauses, slowness) may come at any time and in any
+// combination. At most one node of a run has a bad disk.
 //
 // Aimed faults are several faults in the one order that a random plan hardly finds.
 #pragma once
@@ -28,6 +29,8 @@ class Faults {
   void heal_all();  // ends every fault, starts every node
   void all_lose_power(Time longest_outage);
   std::uint32_t bad_disk() const { return bad_disk_; }
+  // With break_plan: a loss was allowed that the cluster need not survive.
+  bool exceeded_plan() const { return exceeded_plan_; }
   std::uint64_t count() const { return count_; }
 
  private:
@@ -42,8 +45,9 @@ class Faults {
   bool apply(FaultClass kind);
   void undo(Active& fault);
   bool any_active(FaultSet classes) const;
-  bool may_lose() const;
-  bool may_forget() const;
+  bool permits(bool survivable);
+  bool may_lose();
+  bool may_forget();
   void lose_zone();
   void wipe_one();
   void lose_disk();
@@ -84,6 +88,8 @@ class Faults {
   std::uint64_t count_ = 0;
   bool rotted_ = false;
   bool wiped_ = false;
+  bool lied_ = false;  // a drive may hold data that it has reported as durable, and that is not
+  bool exceeded_plan_ = false;
   std::shared_ptr<const SimDisk::Image> image_;
 };
 

@@ -221,7 +221,10 @@ bool World::collected() {
   for (const auto& [vid, vdi] : nodes.front()->node()->state().vdis)
     if (vdi.deleting) return false;
   const bool first = scrubs_wanted_.empty();
-  if (first) checks_wanted_ = admin->passes() + 2;
+  if (first && config.checks) {
+    checks_wanted_ = admin->passes() + 2;
+    admin->check_all_of(nodes.front()->node()->state());
+  }
   bool all = !config.checks || admin->passes() >= checks_wanted_;
   for (std::size_t i = 0; i < nodes.size() && (all || first); ++i) {
     const RecoveryStatus recovery = nodes[i]->node()->status(nodes[i]->local_time()).recovery;
@@ -285,12 +288,15 @@ void World::on_phase() {
   if (snapshots) snapshots->poll();
   if (upgrade && phase_ != Phase::setup) upgrade->poll();
   if (evil && phase_ == Phase::chaos) evil->poll();
-  if (op && phase_ == Phase::drain) all_idle = all_idle && op->idle();
-  if (snapshots && phase_ == Phase::drain) all_idle = all_idle && snapshots->idle();
+  // The operator's work needs a majority and all data. After more losses than the plan allows it may never end.
+  const bool work_excused = now >= phase_limit_ && faults->exceeded_plan();
+  if (phase_ == Phase::drain && !work_excused)
+    all_idle = all_idle && (!op || op->idle()) && (!snapshots || snapshots->idle());
   // Without a majority, or with the index gone, silence and errors are all that is left.
   if (now >= phase_limit_ && phase_ == Phase::read_back && config.break_plan) return enter(Phase::over, 0);
   if (now >= phase_limit_ && phase_ == Phase::drain && loses_only_copies(config)) return enter(Phase::over, 0);
-  if (now >= phase_limit_ && !late[static_cast<std::size_t>(phase_)].empty()) {
+  const bool drained = phase_ == Phase::drain && work_excused && all_idle;
+  if (now >= phase_limit_ && !drained && !late[static_cast<std::size_t>(phase_)].empty()) {
     std::string what(late[static_cast<std::size_t>(phase_)]);
     if (phase_ == Phase::setup) what += " (" + admin->trouble() + ")";
     return fail(Violation::Class::liveness, what + troubles());
