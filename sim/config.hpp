@@ -68,9 +68,6 @@ enum class FaultClass : std::uint8_t {
   relay,  // a member is away, another takes its place; when the first is just back, and behind, a third one dies
   count
 };
-// those before this one are drawn one by one
-constexpr std::size_t random_faults = static_cast<std::size_t>(FaultClass::drain);
-constexpr std::size_t simple_faults = static_cast<std::size_t>(FaultClass::lone_witness);
 inline constexpr std::string_view fault_names[] = {
     "kill",          "power",        "power_all",  "stop",        "partition",   "one_way",       "bridge",
     "guest_cut",     "reset",        "flip",       "slow_net",    "pause",       "slow_disk",     "stall",
@@ -185,6 +182,8 @@ Config draw_config(Decisions& decisions);
 // drawn, or all of them as first+sectors with commas), chaos_ms, faults (names with commas, or none), mix (likewise),
 // final_power, check_every, and the keys of full_text. False if it is not understood.
 bool apply_override(Config& config, std::string_view word);
+// The configuration of a seed after these words; a word that does not fit is skipped.
+Config config_of(std::uint64_t seed, const std::vector<std::string>& words);
 // One line of such words (and more, for people) that says what the run is made of.
 std::string to_text(const Config& config);
 // The overrides that say most of it.

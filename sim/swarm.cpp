@@ -6,7 +6,7 @@
 #include <type_traits>
 
 #include "sim/config.hpp"
-#include "sim/upgrade.hpp"
+#include "sim/features.hpp"
 
 namespace sd::sim {
 
@@ -55,284 +55,6 @@ void draw_rare_commands(Decisions& d, Config& config) {
   for (std::size_t i = static_cast<std::size_t>(OpClass::fua_trim); i < std::size(op_names); ++i)
     config.workload.weights[i] =
         d.chance(Site::config, 1, 2) ? static_cast<std::uint32_t>(1 + d.choose(Site::config, 6)) : 0;
-}
-
-// A rotten block counts as a lost copy until it is read or scrubbed; so nothing else may take the others away
-// meanwhile.
-void spare_rotten_objects(Config& config) {
-  if ((config.faults & bit(FaultClass::rot)) == 0) return;
-  config.faults &= ~(bit(FaultClass::partition) | bit(FaultClass::one_way) | bit(FaultClass::bridge) |
-                     bit(FaultClass::slow_net) | bit(FaultClass::pause) | bit(FaultClass::slow_disk) |
-                     bit(FaultClass::stall) | bit(FaultClass::full) | bit(FaultClass::flip) | bit(FaultClass::reset));
-  if (config.copies < 3)
-    config.faults &=
-        ~(bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) | bit(FaultClass::power_all));
-}
-
-void draw_faults(Decisions& d, Config& config) {
-  // One seed in eight knows no faults; the others have each class with a chance that they draw once.
-  if (d.chance(Site::config, 1, 8)) return;
-  const std::uint64_t density = 1 + d.choose(Site::config, 6);
-  for (std::size_t i = 0; i < random_faults; ++i)
-    if (d.chance(Site::config, density, 10)) config.faults |= FaultSet{1} << i;
-  if (config.copies == 1) config.faults &= ~(bit(FaultClass::power) | bit(FaultClass::rot) | bit(FaultClass::stop));
-  if (config.copies == 1 && config.nodes > 1) config.faults &= ~bit(FaultClass::kill);
-  spare_rotten_objects(config);
-  config.fault_gap = milliseconds(100) << d.choose(Site::config, 5);
-  config.fault_length = milliseconds(200) << d.choose(Site::config, 6);
-  if (config.faults & bit(FaultClass::drift)) {
-    const std::uint64_t bound = config.lease_margin * 1'000'000 / config.lease / 2 * 9 / 10;
-    config.drift_ppm = static_cast<std::uint32_t>(d.chance(Site::config, 1, 2) ? 200 : bound);
-  }
-}
-
-// Some seeds are made for one of the aimed faults: what is at stake there must be probable, and nothing else may get in
-// the way too often. Drawn from a site of its own, so that it changes no other seed.
-void draw_aim(Decisions& d, Config& config) {
-  const auto draw = [&](std::uint64_t bound) { return d.choose(Site::aim, bound); };
-  if (draw(5) != 0) return;
-  const FaultClass aim =
-      static_cast<FaultClass>(simple_faults + draw(static_cast<std::size_t>(FaultClass::count) - simple_faults));
-  Workload& load = config.workload;
-  config.faults = bit(aim);
-  if (draw(4) == 0) config.faults |= bit(FaultClass::reconnect);
-  if (draw(4) == 0) config.faults |= bit(FaultClass::reset);
-  config.nodes = 3 + static_cast<std::uint32_t>(draw(3));
-  config.gateways = 0;
-  config.zones = config.nodes;
-  config.copies = 2 + static_cast<std::uint32_t>(draw(2));
-  config.vdis = 1;
-  config.lease = milliseconds(800) + milliseconds(100) * draw(8);
-  config.lease_margin = config.lease / 5;
-  config.chaos = seconds(10) + draw(seconds(10));
-  config.fault_gap = milliseconds(500);
-  config.fault_length = milliseconds(500) << draw(3);
-  config.guests_per_vdi = 2 + static_cast<std::uint32_t>(draw(2));
-  load.readers = 1;
-  load.ops = static_cast<std::uint32_t>(300 + draw(500));
-  load.think_max = config.chaos * 2 / load.ops;
-  load.depth = 8u << draw(3);
-  load.op_timeout = config.lease * (2 + draw(4)) / 2;
-  load.max_sectors = 64;
-  static constexpr std::uint32_t usual[] = {40, 60, 0, 0, 4, 4};
-  std::copy(std::begin(usual), std::end(usual), load.weights);
-  if (aim == FaultClass::lone_witness) {
-    config.copies = 2;
-    if (config.nodes == 5 && draw(2) == 0) config.copies = 3;
-    config.guests_per_vdi = 1 + static_cast<std::uint32_t>(draw(2));
-    load.readers = 0;
-  }
-  if (aim == FaultClass::lone_rot) {
-    // As many members as copies: the place of one that is away stays empty, and it comes back behind the others. Large
-    // regions, so that chunks are partly as they were.
-    config.gateways = config.nodes - config.copies;
-    load.readers = 0;
-  }
-  if (aim == FaultClass::relay) {
-    config.nodes = config.zones = 4 + static_cast<std::uint32_t>(draw(2));
-    config.copies = 2;
-    config.chaos = seconds(20);
-  }
-  const std::uint64_t objects = load.vdi_sectors / sectors_per_object;
-  load.regions.clear();
-  const std::uint64_t regions = 2 + draw(10);
-  for (std::uint64_t i = 0; i < regions && i < objects; ++i)
-    load.regions.push_back({sectors_per_object * i + 8 * draw(64), static_cast<std::uint32_t>(8 << draw(3))});
-  if (aim == FaultClass::lone_rot)
-    for (Region& region : load.regions) region.sectors = 512;
-}
-
-// What an operator does with members. From a site of its own as well.
-void draw_membership(Decisions& d, Config& config) {
-  const auto draw = [&](std::uint64_t bound) { return d.choose(Site::membership, bound); };
-  // A third of the runs each: data moves at once, after some time, or not within the run.
-  const std::uint64_t grace = draw(3);
-  config.grace_ms = grace == 0 ? 0 : grace == 1 ? static_cast<std::uint32_t>(100 + draw(4000)) : 600'000;
-  const bool aimed = config.faults >> simple_faults != 0;
-  if (!aimed && config.nodes <= 4 && config.gateways == 0 && draw(config.nodes == 2 ? 2 : 8) == 0) {
-    ++config.nodes;
-    config.gateways = config.witnesses = 1;
-  }
-  // The one that is left must have it all, and keep it.
-  const FaultSet bad_disks = bit(FaultClass::read_error) | bit(FaultClass::rot) | bit(FaultClass::full);
-  if (!aimed && config.nodes == 3 && config.copies == 3 && config.gateways == 0 && (config.faults & bad_disks) == 0 &&
-      config.faults != 0 && draw(4) == 0)
-    config.faults |= bit(FaultClass::lose_majority);
-  // A drained node's data needs a place to go.
-  if (aimed || config.faults == 0 || config.nodes - config.gateways <= config.copies || config.zones <= config.copies)
-    return;
-  if (draw(3) == 0) config.faults |= bit(FaultClass::drain);
-  if (draw(3) == 0) config.faults |= bit(FaultClass::replace);
-}
-
-// Faults that came later have a site of their own too, so that they change only the seeds that have them.
-void draw_rare(Decisions& d, Config& config) {
-  const auto draw = [&](std::uint64_t bound) { return d.choose(Site::rare, bound); };
-  if (draw(3) != 0 || config.faults >> simple_faults != 0) return;
-  const FaultSet bad_disk = bit(FaultClass::rot) | bit(FaultClass::read_error) | bit(FaultClass::full);
-  // Whoever is left alone must have everything: nothing else may have taken it away.
-  const bool several = config.nodes - config.gateways >= 3 && config.copies >= 2 &&
-                       (config.faults & bit(FaultClass::lose_majority)) == 0;
-  if (several && draw(16) == 0) {
-    // More than the copies allow for. What then may be lost is told to the models; what is read must still be right.
-    config.break_plan = true;
-    config.faults = bit(FaultClass::wipe) | bit(FaultClass::power);
-    if (draw(2) == 0) config.faults |= bit(FaultClass::partition);
-    config.fault_gap = config.chaos / 4;
-    config.fault_length = milliseconds(500);
-    config.final_power_loss = false;
-    return;
-  }
-  const auto maybe = [&](FaultClass fault, bool possible) {
-    if (draw(4) == 0 && possible) config.faults |= bit(fault);
-  };
-  maybe(FaultClass::slow_reader, true);
-  maybe(FaultClass::clock_jump, config.drift_ppm == 0);
-  maybe(FaultClass::zone_loss, several && config.zones >= 3 && (config.faults & bit(FaultClass::rot)) == 0);
-  maybe(FaultClass::wipe, several && (config.faults & bad_disk) == 0);
-  const std::uint64_t kind = draw(6);
-  if (!several || (config.faults & (bad_disk | bit(FaultClass::wipe))) != 0 || kind > 2) return;
-  config.faults |= bit(static_cast<FaultClass>(static_cast<std::uint64_t>(FaultClass::sync_error) + kind));
-  if (kind == 2) {
-    // Like rot: a copy that is lost, and nobody knows.
-    config.faults &= bit(FaultClass::lost_write) | bit(FaultClass::reset) | bit(FaultClass::guest_cut) |
-                     bit(FaultClass::reconnect) | bit(FaultClass::slow_reader);
-    if (config.copies >= 3) config.faults |= bit(FaultClass::kill);
-  }
-}
-
-// Disks that come back as they were: something that a plan may hold besides, and some seeds made for it.
-void draw_image(Decisions& d, Config& config) {
-  const auto draw = [&](std::uint64_t bound) { return d.choose(Site::image, bound); };
-  const std::uint64_t kind = draw(16);
-  if (kind > 2 || config.faults == 0 || config.faults >> simple_faults != 0 || config.break_plan) return;
-  if (kind == 0) {
-    config.nodes = config.zones = 3 + static_cast<std::uint32_t>(draw(2));
-    config.copies = 2 + static_cast<std::uint32_t>(draw(2));
-    config.gateways = config.witnesses = 0;
-    config.faults = bit(FaultClass::old_image);
-    if (draw(2) == 0) config.faults |= bit(FaultClass::power);
-    if (draw(4) == 0) config.faults |= bit(FaultClass::partition);
-    config.chaos = seconds(12) + draw(seconds(8));
-    config.fault_gap = milliseconds(500);
-    config.fault_length = milliseconds(500) << draw(3);
-    config.workload.think_max = config.chaos * 2 / config.workload.ops;
-    return;
-  }
-  const FaultSet others = bit(FaultClass::rot) | bit(FaultClass::read_error) | bit(FaultClass::full) |
-                          bit(FaultClass::wipe) | bit(FaultClass::lost_write) | bit(FaultClass::lying_sync) |
-                          bit(FaultClass::sync_error) | bit(FaultClass::drain) | bit(FaultClass::replace) |
-                          bit(FaultClass::lose_majority);
-  if ((config.faults & others) == 0 && config.nodes - config.gateways >= 3 && config.copies >= 2)
-    config.faults |= bit(FaultClass::old_image);
-}
-
-// In a quarter of the seeds that cut paths.
-void draw_resume(Decisions& d, Config& config) {
-  constexpr FaultSet cuts = bit(FaultClass::partition) | bit(FaultClass::one_way) | bit(FaultClass::bridge) |
-                            bit(FaultClass::lone_witness) | bit(FaultClass::lone_owner) | bit(FaultClass::late_writes);
-  config.network.late_resume = (config.faults & cuts) != 0 && d.choose(Site::resume, 4) == 0;
-}
-
-// From a site of its own too. Where blocks rot, checks find them instead of the scrub.
-void draw_checks(Decisions& d, Config& config) {
-  const bool rot = (config.faults & (bit(FaultClass::rot) | bit(FaultClass::lost_write))) != 0;
-  config.checks = !config.break_plan && config.faults >> simple_faults == 0 && d.choose(Site::check, rot ? 2 : 6) == 0;
-}
-
-// Narrow paths, and how little may be ahead of what is urgent. From a site of its own too.
-void draw_narrow(Decisions& d, Config& config) {
-  const auto draw = [&](std::uint64_t bound) { return d.choose(Site::narrow, bound); };
-  if (draw(4) == 0) config.send_ahead = 512u << draw(8);
-  // It may cost a member its place, which a rotten block may not.
-  const FaultSet silent = bit(FaultClass::rot) | bit(FaultClass::lost_write);
-  if (draw(8) == 0 && config.faults != 0 && !config.break_plan && config.faults >> simple_faults == 0 &&
-      (config.faults & silent) == 0)
-    config.faults |= bit(FaultClass::narrow);
-}
-
-// How disks behave in time, and faults that came last. From a site of their own too.
-void draw_late(Decisions& d, Config& config) {
-  const auto draw = [&](std::uint64_t bound) { return d.choose(Site::late, bound); };
-  config.disk.takes_time = draw(2) == 0;
-  config.uneven = draw(4) == 0;
-  if (config.faults == 0 || config.break_plan || config.faults >> simple_faults != 0) return;
-  const FaultSet bad_disk = bit(FaultClass::rot) | bit(FaultClass::lost_write) | bit(FaultClass::read_error) |
-                            bit(FaultClass::full) | bit(FaultClass::sync_error) | bit(FaultClass::lying_sync) |
-                            bit(FaultClass::lose_majority) | bit(FaultClass::old_image) | bit(FaultClass::wipe);
-  const bool several = config.nodes - config.gateways >= 3 && config.copies >= 2 && (config.faults & bad_disk) == 0;
-  const std::uint64_t kind = draw(24);
-  if (!several) return;
-  if (kind < 2) {
-    config.faults |= bit(FaultClass::hang);
-    // These make healthy disks as slow.
-    config.faults &= ~(bit(FaultClass::slow_disk) | bit(FaultClass::stall));
-    config.fault_length = std::max(config.fault_length, seconds(8));
-  } else if (kind < 5) {
-    config.faults |= bit(FaultClass::leader_pair);
-  } else if (kind < 8) {
-    config.faults |= bit(FaultClass::dark_takeover);
-  }
-}
-
-// An operator at work, beside whatever goes wrong. From a site of its own too.
-void draw_operator(Decisions& d, Config& config) {
-  constexpr FaultSet others = bit(FaultClass::lose_majority) | bit(FaultClass::old_image);
-  const bool possible = !config.break_plan && config.faults >> simple_faults == 0 && (config.faults & others) == 0;
-  config.operates = possible && d.chance(Site::operate, 1, 4);
-  config.snapshots = possible && d.chance(Site::snapshots, 1, 4);
-}
-
-// Nodes with keys. From a site of its own too.
-void draw_keys(Decisions& d, Config& config) { config.keys = d.chance(Site::keys, 1, 6); }
-
-void draw_data_plane(Decisions& d, Config& config) { config.datagrams = d.chance(Site::datagrams, 1, 8); }
-
-// Erasure-coded disks, where there are members for them. What is pending takes its part of a journal.
-void draw_code(Decisions& d, Config& config) {
-  const std::uint32_t places = std::min(config.nodes - config.gateways, config.zones);
-  if (config.copies < 2 || places <= config.copies || !d.chance(Site::code, 1, 3)) return;
-  config.data_strips = 2 + static_cast<std::uint32_t>(d.choose(Site::code, places - config.copies));
-  config.journal_bytes = std::max<std::uint64_t>(config.journal_bytes, 16u << 20);
-  config.max_dirty_bytes = std::max(config.max_dirty_bytes, config.journal_bytes / 2);
-}
-
-bool may_lose_disk(const Config& config) {
-  constexpr FaultSet others = damaging_faults | bit(FaultClass::wipe) | bit(FaultClass::old_image) |
-                              bit(FaultClass::lose_majority) | bit(FaultClass::full) | bit(FaultClass::replace);
-  return config.disks > 1 && config.nodes - config.gateways >= 3 && config.copies >= 2 && config.faults != 0 &&
-         config.faults >> simple_faults == 0 && (config.faults & others) == 0 && !config.break_plan;
-}
-
-// Nodes with several disks. From a site of its own too.
-void draw_disks(Decisions& d, Config& config) {
-  if (!d.chance(Site::disks, 1, 5)) return;
-  config.disks = static_cast<std::uint32_t>(2 + d.choose(Site::disks, 2));
-  if (may_lose_disk(config) && d.chance(Site::disks, 1, 2)) config.faults |= bit(FaultClass::disk_loss);
-}
-
-// What large machines do otherwise. From a site of its own too.
-void draw_large(Decisions& d, Config& config) {
-  if (d.chance(Site::loops, 1, config.disks > 1 ? 2 : 10))
-    config.loops = static_cast<std::uint32_t>(2 + d.choose(Site::loops, config.disks));
-  config.cache_file = d.chance(Site::loops, 1, 8);
-  config.baselines = d.chance(Site::loops, 1, 4);
-}
-
-// Whether nodes start anew, and none comes back as another one.
-bool upgrades(const Config& config) {
-  constexpr FaultSet restarts = bit(FaultClass::kill) | bit(FaultClass::power) | bit(FaultClass::stop) |
-                                bit(FaultClass::power_all) | bit(FaultClass::zone_loss);
-  constexpr FaultSet others = bit(FaultClass::drain) | bit(FaultClass::replace) | bit(FaultClass::wipe) |
-                              bit(FaultClass::old_image) | bit(FaultClass::lose_majority);
-  return ((config.faults & restarts) != 0 || Upgrade::may_restart(config)) && (config.faults & others) == 0 &&
-         config.faults >> simple_faults == 0 && !config.break_plan;
-}
-
-// From a site of its own too.
-void draw_upgrade(Decisions& d, Config& config) {
-  if (!upgrades(config) || !d.chance(Site::upgrade, 1, 8)) return;
-  config.upgrade = d.choose(Site::upgrade, 3) == 0 ? Config::Upgrade::back : Config::Upgrade::ahead;
 }
 
 bool parse_names(std::string_view names, std::span<const std::string_view> known, FaultSet& mask) {
@@ -387,19 +109,6 @@ bool parse_regions(std::string_view text, std::vector<Region>& regions) {
   return true;
 }
 
-// Each bound of a table or queue is small in some seeds.
-void draw_limits(Decisions& d, Config& config) {
-  if (!d.chance(Site::sizes, 1, 3)) return;
-  NodeLimits::fields(config.limits, [&](std::string_view, auto& limit) {
-    const std::uint64_t small = 2u << d.choose(Site::sizes, 4);
-    if (d.chance(Site::sizes, 1, 2)) limit = static_cast<std::remove_reference_t<decltype(limit)>>(small);
-  });
-  config.limits.batch_records = std::max(config.limits.batch_records, 4u);
-  config.limits.pending_updates = std::max(config.limits.pending_updates, 4u);
-  // With a few KB each request would wait for a tick of its own. The word `forwarded_kb=` still sets it.
-  config.limits.forwarded_kb = NodeLimits{}.forwarded_kb;
-}
-
 // Calls `field` with the key and the place of every field that is a number and has no rule of its own.
 template <typename F>
 void each_number(Config& config, F field) {
@@ -444,10 +153,7 @@ void each_number(Config& config, F field) {
   field("sync_min", config.disk.sync_min);
   field("sync_max", config.disk.sync_max);
   field("takes_time", config.disk.takes_time);
-  field("uneven", config.uneven);
   field("disks", config.disks);
-  field("cache_file", config.cache_file);
-  field("baselines", config.baselines);
   field("latency_min", config.network.path.latency_min);
   field("latency_max", config.network.path.latency_max);
   field("ns_per_kilobyte", config.network.path.ns_per_kilobyte);
@@ -496,27 +202,11 @@ Config draw_config(Decisions& d) {
   if (d.chance(Site::config, 1, 4)) config.disk.write_max = milliseconds(5);
 
   draw_workload(d, config);
-  draw_faults(d, config);
-  draw_aim(d, config);
-  draw_membership(d, config);
-  draw_rare(d, config);
-  draw_image(d, config);
-  draw_resume(d, config);
-  draw_checks(d, config);
-  draw_narrow(d, config);
+  draw_features(d, config);
   for (std::uint32_t i = 0; i < config.nodes; ++i) config.starts.push_back(d.choose(Site::config, milliseconds(500)));
   config.remembered_writes = d.chance(Site::limits, 1, 2) ? std::uint32_t{max_recent}
                                                           : static_cast<std::uint32_t>(2 << d.choose(Site::limits, 3));
   draw_rare_commands(d, config);
-  draw_limits(d, config);
-  draw_operator(d, config);
-  draw_late(d, config);
-  draw_code(d, config);
-  draw_keys(d, config);
-  draw_disks(d, config);
-  draw_upgrade(d, config);
-  draw_data_plane(d, config);
-  draw_large(d, config);
   config.replay_window_bytes = 16u << (10 + d.choose(Site::replay, 7));
   return config;
 }
@@ -527,16 +217,16 @@ bool apply_override(Config& config, std::string_view word) {
   const std::string_view key = word.substr(0, equals);
   const std::string_view value = word.substr(equals + 1);
   if (key == "faults") {
+    // Features are off unless a later word switches them on.
+    for (const Feature& feature : features())
+      if (feature.flag) config.*feature.flag = false;
     config.data_strips = 1;
-    config.break_plan = config.network.late_resume = config.checks = config.operates = config.snapshots = config.keys =
-        config.datagrams = false;  // unless a later word says so
     config.upgrade = Config::Upgrade::none;
-    config.disk.takes_time = config.uneven = false;
+    config.disk.takes_time = config.network.late_resume = false;
     config.send_ahead = Config{}.send_ahead;
     config.replay_window_bytes = Config{}.replay_window_bytes;
     config.limits = {};
     config.loops = 1;
-    config.cache_file = config.baselines = false;
     if (!parse_names(value, fault_names, config.faults)) return false;
     if (config.faults & bit(FaultClass::evil)) {
       // Two that are honest are a majority, and hold what the liar holds.
@@ -577,7 +267,8 @@ bool apply_override(Config& config, std::string_view word) {
   } else if (key == "witnesses" && n <= config.gateways) {
     config.witnesses = n;
   } else if (key == "copies" && n >= 1 && n <= config.nodes) {
-    if (std::exchange(config.copies, n) > n) spare_rotten_objects(config);
+    const Feature& rot = *find_feature("rot");
+    if (std::exchange(config.copies, n) > n && rot.in(config)) remove_replaced(rot, config);
     config.zones = std::max(config.zones, n);
   } else if (key == "data_strips" && n >= 1 && n <= 15) {
     config.data_strips = n;
@@ -603,26 +294,20 @@ bool apply_override(Config& config, std::string_view word) {
     config.fault_length = milliseconds(number);
   } else if (key == "final_power") {
     config.final_power_loss = number != 0;
-  } else if (key == "break_plan") {
-    config.break_plan = number != 0;
   } else if (key == "late_resume") {
     config.network.late_resume = number != 0;
-  } else if (key == "operates") {
-    config.operates = n != 0;
-  } else if (key == "snapshots") {
-    config.snapshots = n != 0 && !config.break_plan;  // a plan that loses data may lose the cluster, too
-  } else if (key == "keys") {
-    config.keys = n != 0;
   } else if (key == "upgrade" && n <= 2) {
-    config.upgrade = upgrades(config) ? static_cast<Config::Upgrade>(n) : Config::Upgrade::none;
-  } else if (key == "datagrams") {
-    config.datagrams = n != 0;
+    config.upgrade = is_allowed(*find_feature(key), config) ? static_cast<Config::Upgrade>(n) : Config::Upgrade::none;
   } else if (key == "loops" && n >= 1 && n <= 256) {
     config.loops = n;
+  } else if (key == "disks" && n == 1) {
+    config.disks = 1;
+    config.faults &= ~bit(FaultClass::disk_loss);
   } else if (key == "disk_loss" && n == 1) {
-    if (may_lose_disk(config) || (config.break_plan && config.disks > 1)) config.faults |= bit(FaultClass::disk_loss);
-  } else if (key == "checks") {
-    config.checks = number != 0;
+    if (is_allowed(*find_feature(key), config) || (config.break_plan && config.disks > 1))
+      config.faults |= bit(FaultClass::disk_loss);
+  } else if (const Feature* feature = find_feature(key); feature && feature->flag) {
+    config.*feature->flag = number != 0;
   } else if (key == "check_every" && n >= 1) {
     config.check_every = n;
   } else {
@@ -635,6 +320,13 @@ bool apply_override(Config& config, std::string_view word) {
     return found;
   }
   return true;
+}
+
+Config config_of(std::uint64_t seed, const std::vector<std::string>& words) {
+  Decisions decisions(seed);
+  Config config = draw_config(decisions);
+  for (const std::string& word : words) apply_override(config, word);
+  return config;
 }
 
 namespace {
@@ -656,15 +348,12 @@ std::string shape_text(const Config& config) {
   add(text, "depth", config.workload.depth);
   add(text, "final_power", config.final_power_loss);
   text += "faults=" + names_of(config.faults, fault_names) + " ";
-  if (config.break_plan) add(text, "break_plan", 1);
-  if (config.network.late_resume) add(text, "late_resume", 1);
-  if (config.checks) add(text, "checks", 1);
-  if (config.operates) add(text, "operates", 1);
-  if (config.snapshots) add(text, "snapshots", 1);
-  if (config.loops > 1) add(text, "loops", config.loops);
-  if (config.keys) add(text, "keys", 1);
-  if (config.datagrams) add(text, "datagrams", 1);
+  // Before the flags: after break_plan=1 this word has no effect.
   if (config.upgrade != Config::Upgrade::none) add(text, "upgrade", static_cast<std::uint64_t>(config.upgrade));
+  for (const Feature& feature : features())
+    if (feature.flag && feature.in(config)) add(text, feature.name, 1);
+  if (config.network.late_resume) add(text, "late_resume", 1);
+  if (config.loops > 1) add(text, "loops", config.loops);
   if (config.data_strips > 1) add(text, "data_strips", config.data_strips);
   return text;
 }
@@ -673,8 +362,6 @@ std::string shape_text(const Config& config) {
 
 std::string override_text(const Config& config) {
   std::string text = shape_text(config);
-  if (config.cache_file) add(text, "cache_file", 1);
-  if (config.baselines) add(text, "baselines", 1);
   add(text, "regions", config.workload.regions.size());
   add(text, "chaos_ms", config.chaos / 1'000'000);
   add(text, "gap_ms", config.fault_gap / 1'000'000);

@@ -1,0 +1,50 @@
+// The table of everything that a seed may switch on: faults and features, with their odds and their exclusions. Seeds,
+// the check of command-line words and `sheepsim --pairs` all read it.
+//
+// To add a row, append it to the table in features.cpp and give it a new Site, so that existing seeds keep what they
+// draw. A row that is named after a fault class needs nothing else. A row with a `flag` also gets the words NAME=0 and
+// NAME=1, and appears in printed configurations and regression files.
+#pragma once
+#include <functional>
+#include <span>
+#include <string_view>
+
+#include "sim/config.hpp"
+
+namespace sd::sim {
+
+struct FeatureDraw;
+
+struct Feature {
+  std::string_view name{};  // empty: the row only sets parameters
+  // Whether the seed draws it, given whether `needs` and the lists below allow it. Empty: only a word switches it on.
+  std::function<bool(FeatureDraw&, bool allowed)> odds{};
+  bool (*needs)(const Config&) = nullptr;
+
+  // Names of rows, or of the groups in features.cpp, separated by spaces. Each relation holds in both directions.
+  std::string_view excludes{};                // no run may have both; the earlier row wins
+  std::string_view replaces{};                // likewise, but this row wins; faults only
+  std::string_view replaces_with_2_copies{};  // likewise, if objects survive only one loss
+  std::string_view avoids{};                  // no seed draws both, but words may combine them
+
+  bool Config::* flag = nullptr;
+  bool (*is_on)(const Config&) = nullptr;  // for a row that is neither a fault nor a flag
+  void (*setup)(FeatureDraw&) = nullptr;   // draws its parameters
+
+  bool in(const Config& config) const;
+};
+
+std::span<const Feature> features();
+const Feature* find_feature(std::string_view name);
+
+enum class Relation : std::uint8_t { none, avoided, excluded };
+Relation relation(const Feature& a, const Feature& b);
+
+// Whether a seed with this configuration could draw the feature.
+bool is_allowed(const Feature& feature, const Config& config);
+// Removes the faults that the feature replaces.
+void remove_replaced(const Feature& feature, Config& config);
+// Goes through the table once. `config` has its shape and its workload already.
+void draw_features(Decisions& decisions, Config& config);
+
+}  // namespace sd::sim
