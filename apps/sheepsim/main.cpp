@@ -16,11 +16,14 @@
 #include "core/base/sim_probe.hpp"
 #include "epochs.hpp"
 #include "packets.hpp"
+#include "pairs.hpp"
 #include "seed_hashes.hpp"
 #include "shrink.hpp"
 #include "sim/data_plane.hpp"
 #include "sim/raft_scripts.hpp"
 #include "sim/recorded_history.hpp"
+#include "sim/words.hpp"
+#include "soak.hpp"
 #include "trace_page.hpp"
 
 namespace {
@@ -30,6 +33,7 @@ using namespace sd::sim;
 using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t most_printed = 20;  // failures of one class
+constexpr std::uint64_t seeds_for_pairs = 100'000;
 
 double since(Clock::time_point start) { return std::chrono::duration<double>(Clock::now() - start).count(); }
 
@@ -58,10 +62,7 @@ class Both final : public TraceSink {
 };
 
 std::string configuration(std::uint64_t seed, const std::vector<std::string>& overrides) {
-  Decisions decisions(seed);
-  Config config = draw_config(decisions);
-  for (const std::string& word : overrides) apply_override(config, word);
-  return to_text(config);
+  return to_text(config_of(seed, overrides));
 }
 
 // Whether it means something to the largest cluster. A misspelt word must not pass for a test of what it names.
@@ -404,7 +405,9 @@ int main(int argc, char** argv) {
   std::string decisions_to_replay;
   std::string hashes_to_write;
   std::string hashes_to_compare;
+  std::string soak_time;
   BatchOptions options;
+  bool pairs = false;
   bool log = false;
   bool determinism = false;
   bool bugs = false;
@@ -417,9 +420,16 @@ int main(int argc, char** argv) {
   bool packets = false;
   app.option("--seed", seed, "run one seed");
   app.option("--seeds", range, "run many: A..B");
-  app.option("--jobs", options.jobs, "processes for --seeds").range(1, 64);
+  app.option("--soak", soak_time,
+             "run new seeds for this long (90s, 30m, 8h) and keep each failure as a regression file; --seed gives the "
+             "first")
+      .check([](const std::string& text) {
+        return parse_soak_time(text) ? "" : "expected a time such as 90s, 30m or 8h";
+      });
+  app.flag("--pairs", pairs, "list the faults and features that no seed draws together; --seeds chooses the sample");
+  app.option("--jobs", options.jobs, "processes for --seeds and --soak").range(1, 64);
   app.option("--timeout", options.seconds_per_seed, "seconds of processor time for a seed");
-  app.flag("--first", stop_at_first, "with --seeds: stop at the first failure");
+  app.flag("--first", stop_at_first, "with --seeds or --soak: stop at the first failure");
   app.flag("--check-determinism", determinism, "run each seed twice and compare every step");
   app.option("--write-hashes", hashes_to_write, "with --seeds: write the trace hash of each to this file");
   app.option("--compare-hashes", hashes_to_compare,
@@ -434,7 +444,9 @@ int main(int argc, char** argv) {
            "reached that no scenario takes");
   app.flag("--shrink", do_shrink, "with --seed: make the failing run smaller and write a regression file");
   app.flag("--keep", keep, "with --seed: write its configuration, every field, as a regression file");
-  app.option("--out", regression_file, "where --shrink and --keep write (default: sim/regressions/OUTCOME-SEED.txt)");
+  app.option("--out", regression_file,
+             "where --shrink and --keep write (default: sim/regressions/OUTCOME-SEED.txt); with --soak a directory "
+             "(default: soak-failures)");
   app.option("--replay", replay_file, "run a regression file");
   app.option("--check-history", history_file,
              "judge what real clients recorded (sim/recorded_history.hpp has the format); - is standard input");
@@ -469,6 +481,11 @@ int main(int argc, char** argv) {
       fmt::print(stderr, "not understood: {}\n", word);
       return 1;
     }
+  // A regression file records a run as it was, whatever the table of features says now.
+  if (const std::string why = replay_file.empty() ? contradiction(options.overrides) : ""; !why.empty()) {
+    fmt::print(stderr, "contradictory words: {}\n", why);
+    return 1;
+  }
   const SimBugInfo* bug = nullptr;
   if (!bug_name.empty()) {
     bug = find_bug(bug_name);
@@ -482,6 +499,16 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "this build has no planted bugs; configure with SD_SIM_BUGS=ON\n");
     return 1;
   }
+  if (app.given("--soak")) {
+    if (app.given("--seeds")) {
+      fmt::print(stderr, "--soak chooses its own seeds; --seed gives the first\n");
+      return 1;
+    }
+    if (bug) options.bug = bug->id;
+    return soak(*parse_soak_time(soak_time), app.given("--seed") ? std::optional(seed) : std::nullopt,
+                regression_file.empty() ? "soak-failures" : regression_file, options, stop_at_first);
+  }
+  if (pairs && !app.given("--seeds")) return report_pairs(1, seeds_for_pairs, options.overrides);
   if (app.given("--seeds")) {
     const std::size_t dots = range.find("..");
     std::uint64_t first = 0;
@@ -501,6 +528,7 @@ int main(int argc, char** argv) {
       fmt::print(stderr, "this build has no probes; configure with SD_SIM_BUGS=ON\n");
       return 1;
     }
+    if (pairs) return report_pairs(first, last, options.overrides);
     if (determinism) return check_determinism(first, last, options);
     if (!hashes_to_write.empty()) return write_hashes(hashes_to_write, first, last, options);
     if (!hashes_to_compare.empty()) return compare_hashes(hashes_to_compare, first, last, options);
@@ -530,10 +558,7 @@ int main(int argc, char** argv) {
   if (!decisions_to_write.empty()) return write_decisions(decisions_to_write, seed, options);
   if (keep) {
     if (regression_file.empty()) regression_file = fmt::format("sim/regressions/seed-{}.txt", seed);
-    Decisions decisions(seed);
-    Config config = draw_config(decisions);
-    for (const std::string& word : options.overrides) apply_override(config, word);
-    std::ofstream(regression_file) << regression_text(seed, config);
+    std::ofstream(regression_file) << regression_text(seed, config_of(seed, options.overrides));
     fmt::print("written to {}\n", regression_file);
     return 0;
   }

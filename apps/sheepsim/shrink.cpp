@@ -1,5 +1,6 @@
 #include "shrink.hpp"
 
+#include <algorithm>
 #include <sstream>
 
 #include "sim/checker_name.hpp"
@@ -36,10 +37,7 @@ bool same_failure(const Report& a, const Report& b) {
 }  // namespace
 
 Shrunk shrink(std::uint64_t seed, const BatchOptions& options, const Report& report, void (*say)(const std::string&)) {
-  Decisions decisions(seed);
-  Config config = draw_config(decisions);
-  for (const std::string& word : options.overrides) apply_override(config, word);
-  Shrunk best{seed, words(full_text(config)), report, 0};
+  Shrunk best{seed, words(full_text(config_of(seed, options.overrides))), report, 0};
 
   const auto attempt = [&](const std::vector<std::string>& overrides) {
     BatchOptions smaller = options;
@@ -110,10 +108,16 @@ Shrunk shrink(std::uint64_t seed, const BatchOptions& options, const Report& rep
 }
 
 std::string regression_text(const Shrunk& shrunk) {
-  std::string text = "# " + std::string(to_string(shrunk.report.outcome)) + ": " + shrunk.report.what.substr(0, 400) +
-                     "\nseed " + std::to_string(shrunk.seed) + "\n";
+  std::string what = shrunk.report.what.substr(0, 400);
+  std::ranges::replace(what, '\n', ' ');
+  std::string text = "# " + std::string(to_string(shrunk.report.outcome)) + ": " + what + "\nseed " +
+                     std::to_string(shrunk.seed) + "\n";
   for (const std::string& word : shrunk.overrides) text += word + "\n";
   return text;
+}
+
+std::string regression_text(std::uint64_t seed, const Config& config, const Report& failure) {
+  return regression_text(Shrunk{seed, words(full_text(config)), failure, 0});
 }
 
 std::string regression_text(std::uint64_t seed, const Config& config) {

@@ -24,5 +24,6 @@ Shrunk shrink(std::uint64_t seed, const BatchOptions& options, const Report& rep
 // it to pass.
 std::string regression_text(const Shrunk& shrunk);
 std::string regression_text(std::uint64_t seed, const Config& config);
+std::string regression_text(std::uint64_t seed, const Config& config, const Report& failure);
 
 }  // namespace sd::sim
