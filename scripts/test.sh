@@ -159,6 +159,15 @@ regressions() {
   (( bad == 0 ))
 }
 
+# The first of the seeds that only this commit runs. A tree without .git derives it from its sources.
+first_new_seed() {
+  local hash
+  if [[ ! -e .git ]] || ! hash=$(git rev-parse HEAD 2>/dev/null); then
+    hash=$(find core sim apps/sheepsim -type f -print0 | LC_ALL=C sort -z | xargs -0 cat | sha256sum)
+  fi
+  echo $(( 1000000 + 0x${hash:0:10} ))
+}
+
 longer=()
 (( ! long )) || longer=(--long)
 
@@ -196,6 +205,10 @@ builds_and_seeds() {
   step "sim $some seeds, only copies lost" $sim --seeds 1..$some --jobs "$jobs" break_plan=1 disks=2 disk_loss=1
   step "sim $some seeds, upgrades" $sim --seeds 1..$some --jobs "$jobs" upgrade=1
   step "sim $some seeds, a node that lies" $sim --seeds 1..$some --jobs "$jobs" faults=evil
+  local first new_seeds
+  first=$(first_new_seed)
+  new_seeds=$first..$(( first + 299 ))
+  step "sim new seeds $new_seeds" $sim --seeds "$new_seeds" --jobs "$jobs"
   step 'sim regressions' regressions
   step 'sim determinism' $sim --check-determinism --seeds 1..20
   step 'sim planted bugs' $sim "${bugs[@]}" --jobs "$jobs"
