@@ -36,6 +36,10 @@ inline constexpr Level lost_disk_level = 3;
 // An owner can tell a client from an heir (GatewayRequest::of_client). A clone that nobody has used yet is converted
 // like others, and a rollback keeps the disk's redundancy and an operator's lock.
 inline constexpr Level heirs_level = 3;
+// A command follows its VDI through snapshots, conversions and rollbacks (cluster::DiskId::follows). AlterVdi also
+// converts a VDI that has the requested redundancy but shares weaker data: core/cluster/redundancy.hpp.
+inline constexpr Level follow_level = 4;
+inline constexpr Level shared_redundancy_level = 4;
 // Locks have named holders, and outlast a clean restart of their node: core/cluster/holders.hpp.
 inline constexpr Level holders_level = 4;
 inline constexpr Level newest_level = 4;  // that this release can do

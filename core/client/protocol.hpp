@@ -441,6 +441,12 @@ struct VdiShrink {
   std::uint64_t size = 0;
   static void fields(auto& s, auto&& f) { f(s.name, s.size); }
 };
+// VDIs and snapshots that share data with less redundancy than VdiEntry shows as requested.
+struct WeakVdis {  // -> Data(WeakVdiPage)
+  static constexpr std::uint32_t number = 1180;
+  std::uint32_t first_vid = 0;
+  static void fields(auto& s, auto&& f) { f(s.first_vid); }
+};
 struct VdiTree {  // -> Data(VdiTreePage)
   static constexpr std::uint32_t number = 1064;
   std::uint32_t first_vid = 0;  // only from this number on
@@ -536,7 +542,7 @@ using SdRequest =
           VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack, DiskTraffic, NodeStop, VdiSnapshot, VdiClone,
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
-          UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack>;
+          UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, WeakVdis>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -840,6 +846,11 @@ struct VdiTreePage {
   std::uint32_t next_vid = 0;           // ask again from here; 0: that was all
   std::vector<EntryRedundancy> hidden;  // of the nodes without a name, which VdiList leaves out
   static void fields(auto& s, auto&& f) { f(s.nodes, s.next_vid, s.hidden); }
+};
+struct WeakVdiPage {
+  std::vector<EntryRedundancy> vdis;  // the effective redundancy of each, by vid
+  std::uint32_t next_vid = 0;         // the next page starts here; 0: this is the last
+  static void fields(auto& s, auto&& f) { f(s.vdis, s.next_vid); }
 };
 struct NodeReport {
   std::uint64_t id = 0, incarnation = 0;

@@ -59,7 +59,14 @@ struct EpochRecord {
 struct DiskId {
   Vid vid = 0;
   std::uint64_t created_index = 0;
-  static void fields(auto& d, auto& f) { f(d.vid, d.created_index); }
+  // Set in `vid`: this means whichever entry is the VDI when the command is applied. Then `created_index` is its
+  // Vdi::known_as, and `name` its name. See target_of().
+  static constexpr Vid follows = 1u << 31;
+  std::string name = {};
+  static void fields(auto& d, auto& f) {
+    f(d.vid, d.created_index);
+    if ((d.vid & follows) != 0) f.text(d.name, limits::max_vdi_name);
+  }
 };
 
 // Who has attached a disk exclusively: a client's connection, or an operator, who holds it until it is unlocked. A lock
