@@ -55,8 +55,7 @@ void snapshot(const Options& options, Client& client, const SnapshotArguments& a
     print_made(options, client, same, fmt::format("Nothing has changed since '{}'; no snapshot was taken.", same));
     return;
   }
-  take_snapshot(client, arguments.name, arguments.tag);
-  const std::string name = arguments.name + "@" + arguments.tag;
+  const std::string name = take_snapshot(client, arguments.name, arguments.tag).name;
   print_made(options, client, name, fmt::format("Took the snapshot '{}'.", name));
 }
 
@@ -183,13 +182,24 @@ void graph(Client& client, const SnapshotArguments& arguments) {
   fmt::print("}}\n");
 }
 
+// A snapshot that was just taken. A concurrent rename changes its name, but not its number.
+client::VdiEntry find_snapshot(Client& client, const std::string& name, std::uint32_t vid) try {
+  return find_changed(client, name, fmt::format("the snapshot '{}' was taken", name));
+} catch (const CommandError& error) {
+  if (error.code != exit_code::missing) throw;
+  const auto vdis = client.report_until_done<client::VdiPage>(client::VdiList{vid, {}}).vdis;
+  if (vdis.empty() || vdis.front().vid != vid || vdis.front().deleting || !vdis.front().snapshot) throw;
+  return vdis.front();
+}
+
 }  // namespace
 
 client::VdiEntry take_snapshot(Client& client, const std::string& vdi, const std::string& tag) {
-  client.call(client::VdiSnapshot{vdi, tag});
+  const auto result = client.call(client::VdiSnapshot{vdi, tag});
+  const auto* id = std::get_if<client::VdiId>(&result);
   const std::string name = vdi + "@" + tag;
   while (true) {
-    const auto snapshot = find_changed(client, name, fmt::format("the snapshot '{}' was taken", name));
+    const auto snapshot = find_snapshot(client, name, id ? id->vdi_id : 0);
     if (snapshot.ready) return snapshot;
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }

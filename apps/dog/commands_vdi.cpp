@@ -45,15 +45,40 @@ unsigned percent_moved(const client::VdiEntry& vdi) {
   return vdi.objects == 0 ? 100 : static_cast<unsigned>(vdi.moved * 100 / vdi.objects);
 }
 
-json as_json(const client::VdiEntry& vdi) {
+Redundancy requested(const client::VdiEntry& vdi) { return redundancy_of(vdi.copies, vdi.policy); }
+
+// The redundancy that VDIs really have: the weakest of anything that they read from.
+class Effective {
+ public:
+  Effective() = default;  // for a VDI that shares nothing
+  explicit Effective(Client& client) {
+    try {
+      for (std::uint32_t next = 0;;) {
+        const auto page = client.report_until_done<client::WeakVdiPage>(client::WeakVdis{next});
+        for (const auto& vdi : page.vdis) weak_.emplace(vdi.vid, redundancy_of(vdi.copies, vdi.policy));
+        if (page.next_vid <= next) break;
+        next = page.next_vid;
+      }
+    } catch (const NotSupported&) {  // an older sheep knows only what was requested
+    }
+  }
+  bool is_weak(const client::VdiEntry& vdi) const { return weak_.contains(vdi.vid); }
+  Redundancy of(const client::VdiEntry& vdi) const { return is_weak(vdi) ? weak_.at(vdi.vid) : requested(vdi); }
+
+ private:
+  std::map<std::uint32_t, Redundancy> weak_;
+};
+
+json as_json(const client::VdiEntry& vdi, const Effective& effective) {
   json out = {{"name", vdi.name},
               {"vid", vdi.vid},
               {"size", vdi.size},
-              {"copies", vdi.copies},
-              {"policy", policy_json(vdi.policy)},
+              {"copies", effective.of(vdi).size()},
+              {"policy", policy_json(effective.of(vdi).policy())},
               {"owner", vdi.owner_address.empty() ? json() : json(vdi.owner_address)},
               {"snapshot", vdi.snapshot},
               {"locked", vdi.lock != 0}};
+  if (effective.is_weak(vdi)) out["requested"] = {{"copies", vdi.copies}, {"policy", policy_json(vdi.policy)}};
   if (is_changing(vdi))
     out["changing"] = {{"copies", vdi.next_copies},
                        {"policy", policy_json(vdi.next_policy)},
@@ -62,10 +87,11 @@ json as_json(const client::VdiEntry& vdi) {
   return out;
 }
 
-// "3 copies", or "3 copies -> 4:2 (40 %)".
-std::string redundancy_text(const client::VdiEntry& vdi) {
-  const std::string now = to_string(redundancy_of(vdi.copies, vdi.policy));
-  if (!is_changing(vdi)) return now;
+// "3 copies", "1 copy (requested: 4:2)", or "3 copies -> 4:2 (40 %)".
+std::string redundancy_text(const client::VdiEntry& vdi, const Effective& effective) {
+  const std::string now = to_string(effective.of(vdi));
+  if (!is_changing(vdi))
+    return effective.is_weak(vdi) ? fmt::format("{} (requested: {})", now, to_string(requested(vdi))) : now;
   return fmt::format("{} -> {} ({} %)", now, to_string(redundancy_of(vdi.next_copies, vdi.next_policy)),
                      percent_moved(vdi));
 }
@@ -90,7 +116,7 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   const auto made = find_changed(client, arguments.name, "the VDI was created");
   warn_of_absent_zones(client, redundancy_of(made.copies, made.policy));
   if (options.json)
-    fmt::print("{}\n", as_json(made).dump(2));
+    fmt::print("{}\n", as_json(made, {}).dump(2));
   else
     fmt::print("Created VDI '{}': number {:06x}, {}, {}.\n", arguments.name, vdi->vdi_id, client::format_size(size),
                to_string(redundancy_of(made.copies, made.policy)));
@@ -154,9 +180,9 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   if (wish.copies == 0 && wish.policy == 0)
     throw CommandError(exit_code::usage, "say what the VDI is to have: --copies N or --copy-policy D:P");
+  const Effective before(client);
   const auto keeping = std::ranges::count_if(all_vdis(client, false), [&](const auto& each) {
-    return each.name.starts_with(arguments.name + "@") &&
-           redundancy_of(each.copies, each.policy) != redundancy_of(wish.copies, wish.policy);
+    return each.name.starts_with(arguments.name + "@") && before.of(each) != redundancy_of(wish.copies, wish.policy);
   });
   client.call(client::VdiAlterCopy{arguments.name, wish.copies, wish.policy});
   warn_of_absent_zones(client, redundancy_of(wish.copies, wish.policy));
@@ -170,17 +196,18 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
       std::this_thread::sleep_for(std::chrono::milliseconds(250));
       vdi = look();
     }
-    if (redundancy_of(vdi.copies, vdi.policy) != redundancy_of(wish.copies, wish.policy))
-      throw CommandError(exit_code::failed, fmt::format("VDI '{}' has {}: it was made anew or changed again meanwhile",
-                                                        arguments.name, redundancy_text(vdi)));
   }
+  const Effective effective(client);
+  if (!is_changing(vdi) && effective.of(vdi) != redundancy_of(wish.copies, wish.policy))
+    throw CommandError(exit_code::failed, fmt::format("VDI '{}' has {}: it was made anew or changed again meanwhile",
+                                                      arguments.name, redundancy_text(vdi, effective)));
   if (options.json)
-    fmt::print("{}\n", as_json(vdi).dump(2));
+    fmt::print("{}\n", as_json(vdi, effective).dump(2));
   else if (is_changing(vdi))
     fmt::print("VDI '{}': {}. It goes on by itself; `dog vdi list` shows how far it is.\n", arguments.name,
-               redundancy_text(vdi));
+               redundancy_text(vdi, effective));
   else
-    fmt::print("VDI '{}' has {} now.\n", arguments.name, redundancy_text(vdi));
+    fmt::print("VDI '{}' has {} now.\n", arguments.name, redundancy_text(vdi, effective));
   if (keeping > 0 && !options.json)
     fmt::print("Snapshots keep the redundancy that they have: {} of this VDI {} another.\n", keeping,
                keeping == 1 ? "has" : "have");
@@ -209,6 +236,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     for (const auto& vdi : vdis) fmt::print("{}\n", client::printable(vdi.name));
     return;
   }
+  const Effective effective(client);
   const bool wide = options.output == "wide";
   std::map<std::string, std::string> users;
   if (wide || options.json)
@@ -219,7 +247,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
   if (options.json) {
     json out = json::array();
     for (const auto& vdi : vdis) {
-      out.push_back(as_json(vdi));
+      out.push_back(as_json(vdi, effective));
       out.back()["used"] = used.of(vdi).data;
       out.back()["in_use"] = users.contains(vdi.name);
     }
@@ -244,7 +272,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     std::vector<Table::Cell> row{{vdi.name},
                                  size_cell(vdi.size),
                                  size_cell(used.of(vdi).data),
-                                 {redundancy_text(vdi)},
+                                 {redundancy_text(vdi, effective)},
                                  {fmt::format("{:06x}", vdi.vid)},
                                  {vdi.owner_address.empty() ? "-" : vdi.owner_address}};
     if (wide) row.push_back(known_size_cell(shared[i]));
@@ -256,12 +284,13 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
 
 void info(const Options& options, Client& client, const VdiArguments& arguments) {
   const auto vdi = find_vdi(client, arguments.name);
+  const Effective effective(client);
   const SpaceUse space = used_space(options, client);
   const UsedSpace used = space.of(vdi);
   const auto shared = shared_space(options, space, {vdi}).front();
   const auto users = users_of_disks(options, client, arguments.name);
   if (options.json) {
-    json out = as_json(vdi);
+    json out = as_json(vdi, effective);
     out["used"] = used.data;
     out["used_on_nodes"] = used.raw;
     out["shared"] = shared ? json(*shared) : json();
@@ -277,7 +306,8 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
              client::format_size(vdi.size), vdi.size);
   fmt::print("Used:       {}, {} on the nodes\nShared:     {}\nRedundancy: {}\nServed by:  {}\n",
              client::format_size(used.data), client::format_size(used.raw), known_size_cell(shared).text,
-             redundancy_text(vdi), vdi.owner_address.empty() ? "nobody yet" : client::printable(vdi.owner_address));
+             redundancy_text(vdi, effective),
+             vdi.owner_address.empty() ? "nobody yet" : client::printable(vdi.owner_address));
   if (vdi.lock != 0 && vdi.lock_client == 0) fmt::print("Locked:     by an operator\n");
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
 }

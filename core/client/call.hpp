@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "core/client/service.hpp"
+#include "core/cluster/target.hpp"
 
 namespace sd::client {
 
@@ -40,6 +41,8 @@ struct Call {
   const cluster::Vdi* changeable(const std::string& name);  // not a snapshot
   bool in_range(const cluster::Vdi& vdi, std::uint64_t offset, std::uint64_t length);
 
+  // How a command names this VDI or snapshot.
+  cluster::DiskId target(const cluster::Vdi& vdi) const { return cluster::target_of(backend.state(), vdi); }
   bool own() const { return header.proto_ver >= own_version; }
   BufferPool& pool() { return service.pool_; }
   VdiLocks& locks() { return service.locks_; }

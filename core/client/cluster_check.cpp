@@ -7,6 +7,7 @@
 
 #include "core/client/cluster_view.hpp"
 #include "core/client/fullness.hpp"
+#include "core/cluster/redundancy.hpp"
 
 namespace sd::client {
 
@@ -18,6 +19,23 @@ constexpr std::uint64_t slow_recovery = 1u << 20;  // bytes per second: less har
 std::string counted(std::size_t n, const char* one, const char* many) {
   return std::to_string(n) + " " + (n == 1 ? one : many);
 }
+
+// "a, b, c and 7 more". A finding has room for only a few names.
+class NameList {
+ public:
+  void add(const std::string& name) {
+    if (++count_ > most) return;
+    text_ += (count_ > 1 ? ", " : "") + name;
+  }
+  std::size_t count() const { return count_; }
+  std::string text() const { return count_ > most ? text_ + " and " + std::to_string(count_ - most) + " more" : text_; }
+
+ private:
+  static constexpr std::size_t most = 6;
+  static_assert(most * (2 * limits::max_vdi_name + 64) + 512 <= bincode::max_string);
+  std::size_t count_ = 0;
+  std::string text_;
+};
 
 constexpr std::string_view no_keys = "NO_KEYS";
 
@@ -39,7 +57,7 @@ class Check {
 
   void service();
   void members();
-  std::size_t thin_disks() const;
+  NameList thin_disks() const;
   void redundancy();
   void recovery();
   void each_disk();
@@ -90,7 +108,7 @@ void Check::down(const cluster::Member& member) {
             "it; if it is gone for good, `dog node drain` it",
         address);
   const std::string share = member.vnodes == 0 ? ""
-                            : !member.placed   ? (thin_disks() == 0 ? "; others hold its share of the data" : "")
+                            : !member.placed ? (thin_disks().count() == 0 ? "; others hold its share of the data" : "")
                             : state_.epochs.size() > 1 ? ""
                                                        : "; its share of the data is kept for it";
   add(Severity::error, "NODE_DOWN",
@@ -126,20 +144,38 @@ void Check::members() {
 }
 
 // Those that want more copies than there are zones with nodes up.
-std::size_t Check::thin_disks() const {
+NameList Check::thin_disks() const {
   const std::size_t zones = storing_zones(state_, false);
-  std::size_t thin = 0;
-  for (const auto& [vid, vdi] : state_.vdis)
-    if (vdi.is_disk() && vdi.copies > zones) ++thin;
+  NameList thin;
+  for (const auto& [name, vid] : state_.live_disks())
+    if (state_.find(vid)->copies > zones) thin.add("'" + name + "'");
   return thin;
 }
 
+// A snapshot's redundancy cannot be changed. So a weak snapshot is only a note: it must not keep the cluster unhealthy.
 void Check::redundancy() {
   const std::size_t zones = storing_zones(state_, false);
-  if (const std::size_t thin = thin_disks(); thin > 0)
+  if (const NameList thin = thin_disks(); thin.count() > 0)
     add(Severity::error, "FEW_COPIES",
-        counted(thin, "VDI wants", "VDIs want") + " more copies than there are zones with nodes up (" +
-            std::to_string(zones) + "): their data has fewer copies than asked for; start the missing nodes");
+        counted(thin.count(), "VDI wants", "VDIs want") + " more copies than there are zones with nodes up (" +
+            std::to_string(zones) + "): their data has fewer copies than asked for; start the missing nodes (" +
+            thin.text() + ")");
+  NameList vdis, snapshots;
+  for (const auto& [vid, effective] : cluster::weak_vdis(state_)) {
+    const cluster::Vdi& vdi = *state_.find(vid);
+    (vdi.is_disk() ? vdis : snapshots)
+        .add("'" + vdi.full_name() + "' (" + to_string(effective) + " instead of " +
+             to_string(cluster::requested_redundancy(vdi)) + ")");
+  }
+  if (vdis.count() > 0)
+    add(Severity::warning, "WEAK_VDI",
+        counted(vdis.count(), "VDI shares", "VDIs share") +
+            " data that has less redundancy than requested: " + vdis.text() + "; `dog vdi alter-copy` raises it");
+  if (snapshots.count() > 0)
+    add(Severity::note, "WEAK_SNAPSHOT",
+        counted(snapshots.count(), "snapshot shares", "snapshots share") +
+            " data that has less redundancy than requested: " + snapshots.text() +
+            "; to protect its contents, clone it and run `dog vdi alter-copy` on the clone");
 }
 
 void Check::recovery() {

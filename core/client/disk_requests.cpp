@@ -6,6 +6,7 @@
 #include "core/client/cluster_view.hpp"
 #include "core/client/snapshot_requests.hpp"
 #include "core/cluster/placement.hpp"
+#include "core/cluster/redundancy.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::client {
@@ -18,6 +19,16 @@ std::string too_few_up(const cluster::State& state, std::uint8_t policy) {
   if (policy == 0 || zones >= Redundancy::of_policy(policy).data) return {};
   return "nothing can be written with " + to_string(Redundancy::of_policy(policy)) + " while nodes are up in only " +
          std::to_string(zones) + " zones; start the missing nodes first";
+}
+
+// Below shared_redundancy_level such a command would succeed and change nothing.
+std::string cannot_raise(const cluster::State& state, const cluster::Vdi& vdi, Redundancy wanted) {
+  const Redundancy effective = cluster::effective_redundancy(state, vdi);
+  if (state.level >= shared_redundancy_level || wanted != cluster::requested_redundancy(vdi) || wanted == effective)
+    return {};
+  return "VDI " + quoted(vdi.name) + " shares data that has only " + to_string(effective) +
+         "; raising that needs format level " + std::to_string(shared_redundancy_level) +
+         ": run `dog upgrade finalize` first";
 }
 
 }  // namespace
@@ -52,7 +63,7 @@ void DiskRequests::on(VdiResize& request) {
                                                   " bytes; to lose what lies behind: dog vdi resize --allow-shrink");
   Waiting waiting;
   waiting.what = "resize VDI " + quoted(request.name);
-  call_.propose(cluster::ResizeVdi{vdi->disk(), request.size}, std::move(waiting));
+  call_.propose(cluster::ResizeVdi{call_.target(*vdi), request.size}, std::move(waiting));
 }
 
 void DiskRequests::on(VdiAlterCopy& request) {
@@ -74,10 +85,13 @@ void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint
                                             "; wait until that is done, `dog vdi list` shows how far it is");
   } else if (const std::string away = too_few_up(call_.backend.state(), policy); !away.empty()) {
     return call_.fail(SdError::halt, away);
+  } else if (const std::string why = cannot_raise(call_.backend.state(), vdi, redundancy_of(copies, policy));
+             !why.empty()) {
+    return call_.fail(SdError::no_support, why);
   }
   Waiting waiting;
   waiting.what = "change the redundancy of VDI " + quoted(vdi.name);
-  call_.propose(cluster::AlterVdi{vdi.disk(), copies, policy}, std::move(waiting));
+  call_.propose(cluster::AlterVdi{call_.target(vdi), copies, policy}, std::move(waiting));
 }
 
 void DiskRequests::on(LockVdi& request) {
@@ -209,7 +223,7 @@ void DiskRequests::on(VdiSetAttribute& request) {
   Waiting waiting;
   waiting.what = (request.remove ? "remove attribute " : "set attribute ") + quoted(request.key) + " of VDI " +
                  quoted(request.name);
-  call_.propose(cluster::SetAttribute{vdi->disk(), request.key, request.value, request.remove, request.fresh},
+  call_.propose(cluster::SetAttribute{call_.target(*vdi), request.key, request.value, request.remove, request.fresh},
                 std::move(waiting));
 }
 
@@ -256,7 +270,7 @@ void DiskRequests::remove(const std::string& name, bool force) {
   call_.locks().release(vdi->vid);
   Waiting waiting;
   waiting.what = "delete VDI " + quoted(name);
-  call_.propose(cluster::DeleteVdi{vdi->disk()}, std::move(waiting));
+  call_.propose(cluster::DeleteVdi{call_.target(*vdi)}, std::move(waiting));
 }
 
 bool DiskRequests::named_well(const std::string& name) {

@@ -52,7 +52,7 @@ void SecurityRequests::on(VdiGrant& request) {
                  : use == access::Use::none ? "deny VDI " + quoted(request.name) + " to client " + request.client
                  : use == access::Use::read ? "allow client " + request.client + " to read VDI " + quoted(request.name)
                                             : "allow client " + request.client + " to use VDI " + quoted(request.name);
-  call_.propose(cluster::SetGrant{vdi->disk(), {request.client, use}}, std::move(waiting));
+  call_.propose(cluster::SetGrant{call_.target(*vdi), {request.client, use}}, std::move(waiting));
 }
 
 void SecurityRequests::on(VdiGrants& request) {

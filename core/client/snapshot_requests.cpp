@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/cluster/redundancy.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::client {
@@ -20,7 +21,7 @@ void SnapshotRequests::take(const std::string& name, const std::string& tag, Wai
   Waiting waiting;
   waiting.answer = answer;
   waiting.what = "take a snapshot of VDI " + quoted(name);
-  call_.propose(cluster::SnapshotVdi{vdi->disk(), tag}, std::move(waiting));
+  call_.propose(cluster::SnapshotVdi{call_.target(*vdi), tag}, std::move(waiting));
 }
 
 bool SnapshotRequests::is_changing(const cluster::Vdi& vdi) {
@@ -47,7 +48,7 @@ void SnapshotRequests::on(VdiClone& request) {
   Waiting waiting;
   waiting.answer = Waiting::Answer::vdi;
   waiting.what = "clone VDI " + quoted(request.source);
-  call_.propose(cluster::CloneVdi{source->disk(), request.name}, std::move(waiting));
+  call_.propose(cluster::CloneVdi{call_.target(*source), request.name}, std::move(waiting));
 }
 
 void SnapshotRequests::on(VdiRollback& request) {
@@ -57,7 +58,7 @@ void SnapshotRequests::on(VdiRollback& request) {
   Waiting waiting;
   waiting.answer = Waiting::Answer::vdi;
   waiting.what = "roll VDI " + quoted(request.name) + " back";
-  call_.propose(cluster::RollbackVdi{vdi->disk(), snapshot->disk()}, std::move(waiting));
+  call_.propose(cluster::RollbackVdi{call_.target(*vdi), snapshot->disk()}, std::move(waiting));
 }
 
 void SnapshotRequests::on(VdiRename& request) {
@@ -65,7 +66,7 @@ void SnapshotRequests::on(VdiRename& request) {
   if (!vdi || (request.new_name != request.name && !name_is_free(request.new_name))) return;
   Waiting waiting;
   waiting.what = "rename VDI " + quoted(request.name);
-  call_.propose(cluster::RenameVdi{vdi->disk(), request.new_name}, std::move(waiting));
+  call_.propose(cluster::RenameVdi{call_.target(*vdi), request.new_name}, std::move(waiting));
 }
 
 void SnapshotRequests::on(VdiShrink& request) {
@@ -76,7 +77,7 @@ void SnapshotRequests::on(VdiShrink& request) {
                                                   std::to_string(vdi->size) + " bytes");
   Waiting waiting;
   waiting.what = "shrink VDI " + quoted(request.name);
-  call_.propose(cluster::ShrinkVdi{vdi->disk(), request.size}, std::move(waiting));
+  call_.propose(cluster::ShrinkVdi{call_.target(*vdi), request.size}, std::move(waiting));
 }
 
 void SnapshotRequests::on(VdiTree& request) {
@@ -94,6 +95,18 @@ void SnapshotRequests::on(VdiTree& request) {
                           vdi.frozen != 0 ? vdi.frozen : vdi.created_index, vdi.frozen != 0});
     if (vdi.hidden) page.hidden.push_back({vdi.vid, vdi.copies, vdi.policy});
   }
+  call_.done(Data{bincode::to_bytes(page)});
+}
+
+void SnapshotRequests::on(WeakVdis& request) {
+  const cluster::State& state = call_.backend.state();
+  if (!state.formatted && !call_.usable()) return;
+  const auto weak = cluster::weak_vdis(state);
+  WeakVdiPage page;
+  auto at = weak.lower_bound(request.first_vid);
+  for (; at != weak.end() && page.vdis.size() < max_listed_vdis; ++at)
+    page.vdis.push_back({at->first, at->second.size(), at->second.policy()});
+  if (at != weak.end()) page.next_vid = at->first;
   call_.done(Data{bincode::to_bytes(page)});
 }
 

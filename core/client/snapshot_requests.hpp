@@ -15,6 +15,7 @@ class SnapshotRequests {
   void on(VdiRename& request);
   void on(VdiShrink& request);
   void on(VdiTree& request);
+  void on(WeakVdis& request);
 
  private:
   void take(const std::string& name, const std::string& tag, Waiting::Answer answer);

@@ -3,6 +3,8 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/perform.hpp"
+#include "core/cluster/redundancy.hpp"
+#include "core/cluster/target.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::cluster {
@@ -22,10 +24,9 @@ void forget_notes(State& state, std::uint64_t known_as) {
 
 }  // namespace
 
-// Whoever asked may have asked twice, and long ago: the number may be another disk's by now.
 Vdi* entry_of(State& state, const DiskId& disk) {
-  const auto found = state.vdis.find(disk.vid);
-  return found != state.vdis.end() && found->second.created_index == disk.created_index ? &found->second : nullptr;
+  const Vdi* found = find_target(state, disk);
+  return found ? &state.vdis.at(found->vid) : nullptr;
 }
 
 Vid free_vid(const State& state, const std::string& name) {
@@ -143,7 +144,10 @@ Result perform(State& state, std::uint64_t index, const AlterVdi& alter) {
     const bool asked_again = successor->copies == under_way.copies && successor->policy == under_way.policy;
     return {asked_again ? Status::ok : Status::busy};
   }
-  if (same) return {};
+  // The successor shares nothing, so a conversion also raises the data that the VDI shares.
+  const bool shares_weaker =
+      state.level >= shared_redundancy_level && effective_redundancy(state, *vdi) != requested_redundancy(*vdi);
+  if (same && !shares_weaker) return {};
   // Never owned: never written. But it may share something.
   if (vdi->owner == 0 && (vdi->parent == 0 || state.level < heirs_level)) {
     vdi->copies = successor->copies;

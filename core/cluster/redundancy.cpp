@@ -1,0 +1,39 @@
+#include "core/cluster/redundancy.hpp"
+
+namespace sd::cluster {
+
+namespace {
+
+Redundancy weaker_of(Redundancy nearer, Redundancy further) {
+  return further.parity < nearer.parity ? further : nearer;
+}
+
+bool may_hold_data(const Vdi& vdi) { return vdi.owner != 0; }
+
+}  // namespace
+
+Redundancy effective_redundancy(const State& state, const Vdi& vdi) {
+  Redundancy weakest = requested_redundancy(vdi);
+  for (const Vdi* each = state.find(vdi.parent); each; each = state.find(each->parent))
+    if (may_hold_data(*each)) weakest = weaker_of(weakest, requested_redundancy(*each));
+  return weakest;
+}
+
+std::map<Vid, Redundancy> weak_vdis(const State& state) {
+  constexpr Redundancy no_data{1, UINT8_MAX};
+  std::vector<std::pair<Vid, Redundancy>> left;  // an entry, and the weakest of its ancestors
+  for (const auto& [vid, vdi] : state.vdis)
+    if (vdi.parent == 0 && vdi.frozen != 0 && !vdi.deleting) left.emplace_back(vid, no_data);
+  std::map<Vid, Redundancy> weak;
+  while (!left.empty()) {
+    const auto [vid, shared] = left.back();
+    left.pop_back();
+    const Vdi& vdi = *state.find(vid);
+    const Redundancy weakest = weaker_of(requested_redundancy(vdi), shared);
+    if (weakest != requested_redundancy(vdi) && !vdi.hidden) weak.emplace(vid, weakest);
+    for (const Vid child : state.children(vid)) left.emplace_back(child, may_hold_data(vdi) ? weakest : shared);
+  }
+  return weak;
+}
+
+}  // namespace sd::cluster

@@ -1,0 +1,21 @@
+// The redundancy that a VDI really has. Vdi::copies and Vdi::policy are what was requested, and hold for the objects
+// that the VDI writes. Data that it shares with an ancestor keeps the ancestor's redundancy.
+//
+// Only a VDI's owner knows which objects are still shared. So every ancestor that was ever in use counts, even if the
+// VDI has overwritten all of it.
+#pragma once
+#include <map>
+
+#include "core/cluster/state.hpp"
+
+namespace sd::cluster {
+
+inline Redundancy requested_redundancy(const Vdi& vdi) { return redundancy_of(vdi.copies, vdi.policy); }
+
+// Of the VDI and its ancestors, the redundancy that survives the fewest failures; on a tie, the nearest one's.
+Redundancy effective_redundancy(const State& state, const Vdi& vdi);
+
+// All VDIs and snapshots whose effective redundancy is below the requested one. Visits each entry once.
+std::map<Vid, Redundancy> weak_vdis(const State& state);
+
+}  // namespace sd::cluster
