@@ -30,6 +30,13 @@ bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& reques
   return request.kind != IoRequest::Kind::check && state.hidden().contains(request.vid) &&
          state.find(request.vid)->known_as == request.created_index && !SD_BUG(read_deleted_snapshot);
 }
+// A clone or a rolled-back VDI has no owner before its first request, but its conversion needs one.
+std::vector<Vid> unowned_conversions(const cluster::State& state) {
+  std::vector<Vid> found;
+  for (const Vid vid : state.converting())
+    if (state.find(vid)->owner == 0) found.push_back(vid);
+  return found;
+}
 // As the pool hands it out. What a disk asks of its ancestor does not count: a request that holds memory waits for it.
 std::uint64_t memory_for(const peer::GatewayRequest& message) {
   using Op = peer::GatewayRequest::Op;
@@ -650,6 +657,7 @@ void Gateway::set_serving(Time now, bool serving, GatewayEffects& out) {
 
 Time Gateway::next_deadline() const {
   Time next = waiting_.empty() && forwarded_.empty() && state_.hidden().empty() ? never : next_tick_;
+  if (!unowned_conversions(state_).empty()) next = next_tick_;
   for (const auto& [vid, volume] : volumes_) next = std::min(next, volume->next_deadline());
   if (serving_)
     for (const auto& [vid, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
@@ -669,6 +677,9 @@ void Gateway::tick(Time now, GatewayEffects& out) {
   if (now < next_tick_) return;
   next_tick_ = now + retry_interval;
   reclaim(now, out);
+  for (const Vid vid : unowned_conversions(state_))  // one node asks: the first on the ring that is up
+    if (serving_ && cluster::first_reader(placement_.acting(Oid::inode(vid), limits::max_copies), 0) == self_)
+      ask_for_ownership(now, *state_.find(vid), out);
   std::vector<std::uint64_t> late;
   for (const auto& [number, id] : forwarded_)
     if (now >= pending_.find(id)->again_at && !waiting_.contains(id)) late.push_back(id);
