@@ -5,6 +5,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/redundancy.hpp"
 #include "core/volume/object_map.hpp"
 
 namespace sd::front {
@@ -377,7 +378,7 @@ std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& w
   info.name = vdi->full_name();
   info.read_only = use == access::Use::read || vdi->frozen != 0;
   info.size = vdi->size;
-  info.description = to_string(redundancy_of(vdi->copies, vdi->policy));
+  info.description = to_string(cluster::effective_redundancy(host_.state(), *vdi));
   info.export_id = export_id(*vdi);
   return info;
 }

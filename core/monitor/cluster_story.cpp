@@ -302,7 +302,7 @@ json ClusterStory::disks(const std::string& search, std::size_t first) const {
         {{"name", disk.name},
          {"size", disk.size},
          {"stored", stored == look_.stored.end() ? 0 : stored->second * limits::object_size / redundancy.data},
-         {"redundancy", to_string(redundancy)},
+         {"redundancy", to_string(look_.weak.contains(disk.vid) ? look_.weak.at(disk.vid) : redundancy)},
          {"snapshot", disk.snapshot},
          {"owner", disk.owner_address},
          {"clients", clients},

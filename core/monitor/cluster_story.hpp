@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/redundancy.hpp"
 #include "core/client/protocol.hpp"
 #include "core/monitor/exposition.hpp"
 
@@ -32,6 +33,7 @@ struct Look {
   std::vector<Node> nodes;                        // by address
   std::vector<client::VdiEntry> disks;            // by name
   std::map<std::uint32_t, std::uint64_t> stored;  // copies and strips of data objects, by vid
+  std::map<std::uint32_t, Redundancy> weak;       // effective redundancy, where it is below the requested one
   client::CheckReport findings;
 };
 

@@ -85,6 +85,12 @@ void Follower::ask_for_disks(Look& look, const std::string& asked) {
       const int order = ::strverscmp(a.name.c_str(), b.name.c_str());
       return order != 0 ? order < 0 : a.name < b.name;
     });
+    weak_.clear();
+    for (std::uint32_t next = 0; const auto page = ask<client::WeakVdiPage>(asked, client::WeakVdis{next});) {
+      for (const auto& vdi : page->vdis) weak_[vdi.vid] = redundancy_of(vdi.copies, vdi.policy);
+      if (page->next_vid <= next) break;
+      next = page->next_vid;
+    }
     stored_.clear();
     for (const Look::Node& node : look.nodes)
       if (node.report && node.entry.vnodes > 0)
@@ -93,6 +99,7 @@ void Follower::ask_for_disks(Look& look, const std::string& asked) {
   }
   look.disks = disks_;
   look.stored = stored_;
+  look.weak = weak_;
 }
 
 Look Follower::look() {

@@ -45,6 +45,7 @@ class Follower {
   unsigned looks_ = 0;
   std::vector<client::VdiEntry> disks_;
   std::map<std::uint32_t, std::uint64_t> stored_;
+  std::map<std::uint32_t, Redundancy> weak_;
 };
 
 }  // namespace sd::monitor
