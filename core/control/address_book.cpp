@@ -1,5 +1,7 @@
 #include "core/control/address_book.hpp"
 
+#include <algorithm>
+
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/state.hpp"
@@ -15,7 +17,7 @@ void AddressBook::read_log(const raft::Raft& raft) {
     const auto* join = command ? command->body.get_if<cluster::Join>() : nullptr;
     if (!join) continue;
     logged_[join->member.id] = join->member.incarnation;
-    if (!SD_BUG(call_nobody)) hear(join->member.id, join->member.address);
+    if (!introduced_.contains(join->member.id) && !SD_BUG(call_nobody)) hear(join->member.id, join->member.address);
   }
 }
 
@@ -29,6 +31,12 @@ std::optional<Endpoint> AddressBook::address_of(const cluster::State& state, Nod
   if (member) found = member->address;
   // One that is not up may have come back with another address.
   if (const auto at = heard_.find(node); at != heard_.end() && (!member || !member->up)) found = at->second;
+  if (const auto at = introduced_.find(node); at != introduced_.end() && member && member->up) {
+    const Introduced& last = at->second;
+    if (last.doubts < 2 && !last.over && starts_of(last.incarnation) > starts_of(member->incarnation) &&
+        !SD_BUG(keep_old_address))
+      found = last.address;
+  }
   if (found == Endpoint{}) return {};
   ++found.port;
   return found;
@@ -41,9 +49,15 @@ Incarnation AddressBook::known_incarnation(const cluster::State& state, NodeId n
   return member ? member->incarnation : 0;
 }
 
-void AddressBook::introduced(NodeId node, Incarnation incarnation, const std::vector<Incarnation>& earlier) {
+void AddressBook::introduced(NodeId node, Incarnation incarnation, const std::vector<Incarnation>& earlier,
+                             const Endpoint& client) {
   if (introduced_.size() < limits::max_members || introduced_.contains(node))
-    introduced_[node] = {incarnation, earlier, false};
+    introduced_[node] = {incarnation, earlier, false, client, 0};
+  hear(node, client);
+}
+
+void AddressBook::trust_state() {
+  for (auto& [node, last] : introduced_) last.doubts = std::min(last.doubts + 1, 2u);
 }
 
 void AddressBook::ended(NodeId node, Incarnation incarnation) {

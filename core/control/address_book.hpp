@@ -23,7 +23,8 @@ class AddressBook {
 
   // A node said, or was said, to be there (client port).
   void hear(NodeId node, const Endpoint& client);
-  // The peer port of a node, if it is known. The cluster state's address comes first.
+  // The peer port of a node, if it is known. For a member that is up this is the address in the cluster state, unless
+  // a later incarnation has named another in its handshake: the state cannot change before the voters find each other.
   std::optional<Endpoint> address_of(const cluster::State& state, NodeId node) const;
   const std::map<NodeId, Endpoint>& heard() const { return heard_; }
 
@@ -31,7 +32,11 @@ class AddressBook {
   Incarnation known_incarnation(const cluster::State& state, NodeId node) const;
 
   // A node introduced itself with these earlier incarnations.
-  void introduced(NodeId node, Incarnation incarnation, const std::vector<Incarnation>& earlier);
+  void introduced(NodeId node, Incarnation incarnation, const std::vector<Incarnation>& earlier,
+                  const Endpoint& client);
+  // Since the previous call, a leader has had time to remove members that are gone. A member that is still up is
+  // therefore alive, and a later incarnation that was known by then runs on a copy of its data directory.
+  void trust_state();
   void forget_introduction(NodeId node) { introduced_.erase(node); }
   // What it said then; empty if nothing.
   std::vector<Incarnation> past_of(NodeId node) const;
@@ -49,6 +54,8 @@ class AddressBook {
     Incarnation incarnation = 0;
     std::vector<Incarnation> earlier;
     bool over = false;
+    Endpoint address;     // client port
+    unsigned doubts = 0;  // calls of trust_state() since the handshake, up to 2
   };
   std::map<NodeId, Introduced> introduced_;
   // Of members in entries that were there at the start and may not be committed, up to this index.

@@ -30,6 +30,7 @@ peer::JoinRequest Joining::request() const {
 std::optional<peer::JoinRequest> Joining::ask(Time now) {
   if (context_.stage != Stage::running || now - asked_ < join_interval) return {};
   if (context_.raft->leader() != 0 || led_at_ == 0) led_at_ = now;
+  watch_leader(now);
   if (context_.is_member()) {
     greet_seeds(now);
     if (now - led_at_ < forgotten_after) return {};
@@ -43,6 +44,17 @@ std::optional<peer::JoinRequest> Joining::ask(Time now) {
   else
     ask_around(wanted);
   return {};
+}
+
+// A leader removes a silent member after one lease and its margin.
+void Joining::watch_leader(Time now) {
+  const Time patience = 4 * (context_.options.lease + context_.options.lease_margin);
+  if (context_.raft->leader() == 0 || !context_.is_member()) {
+    trust_state_at_ = now + patience;
+  } else if (now >= trust_state_at_) {
+    trust_state_at_ = now + patience;
+    context_.book.trust_state();
+  }
 }
 
 // Whoever votes knows who leads, if this log knows who votes. All others in turn, so that hundreds that start at one

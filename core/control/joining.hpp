@@ -16,12 +16,14 @@ class Joining {
 
  private:
   peer::JoinRequest request() const;
+  void watch_leader(Time now);
   void ask_around(const peer::JoinRequest& request);
   void greet_seeds(Time now);
 
   Context& context_;
   Time asked_ = 0;
   Time greet_at_ = 0;
+  Time trust_state_at_ = 0;
   Time led_at_ = 0;       // when a leader was known last
   std::size_t next_ = 0;  // of those that may know who leads
 };

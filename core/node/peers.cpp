@@ -238,9 +238,8 @@ bool Peers::introduce(Time now, StreamId stream, InLink& in, const peer::Hello* 
   std::string why;
   const peer::Welcome answer = peer::welcome(self, hello, why);
   if (answer == peer::Welcome::yes) {
-    book.introduced(hello->node, hello->incarnation, hello->earlier);
+    book.introduced(hello->node, hello->incarnation, hello->earlier, hello->address);
     in.hello = *hello;
-    book.hear(hello->node, hello->address);
     return true;
   }
   fx.log.push_back({LogLine::Level::warning, hello ? why : sink_.origin_of(stream) + ": " + why});
