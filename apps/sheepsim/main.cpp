@@ -275,7 +275,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::remove_one_by_one,      SimBug::lost_disk_covers,     SimBug::read_deleted_snapshot,
     SimBug::pull_all_at_once,       SimBug::differences_as_chunk, SimBug::keep_pending_room,
     SimBug::left_pending_untold,    SimBug::read_overtaken,       SimBug::query_passes_first,
-    SimBug::source_gone_for_good};
+    SimBug::source_gone_for_good,   SimBug::keep_old_address};
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
 struct RareBug {
