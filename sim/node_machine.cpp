@@ -336,14 +336,14 @@ void NodeMachine::perform() {
       data_plane_->dial(dial.stream, dial.to, dial.key);
       continue;
     }
-    const std::uint32_t target = dial.to.address[15];
-    const bool known = dial.to.is_v4() && target >= 1 && target <= world_.nodes.size() &&
-                       (dial.to.port == 7000 || dial.to.port == 7001);
+    const auto target = std::ranges::find_if(
+        world_.nodes, [&](const auto& node) { return node->options().address.address == dial.to.address; });
+    const bool known = target != world_.nodes.end() && (dial.to.port == 7000 || dial.to.port == 7001);
     if (world_.tracing())
       world_.trace(name_, "dials " + to_string(dial.to) + " as stream " + std::to_string(dial.stream));
     if (dial.secure) to_secure_.insert(dial.stream);
     if (known)
-      world_.network.dial(id_, dial.stream, target - 1, dial.to.port == 7001 ? Service::peer : Service::client);
+      world_.network.dial(id_, dial.stream, (*target)->id(), dial.to.port == 7001 ? Service::peer : Service::client);
     else
       world_.network.dial_nowhere(id_, dial.stream);
   }

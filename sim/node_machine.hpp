@@ -44,6 +44,11 @@ class NodeMachine final : public Host {
   // FileId::disk of those that its process uses, or did last.
   std::vector<std::uint8_t> disks_in_use() const;
   void forget_seeds() { options_.seeds.clear(); }
+  // Another address and other seeds. The process must not run, and have no UDP transport.
+  void renumber(const Endpoint& address, std::vector<Endpoint> seeds) {
+    options_.address = address;
+    options_.seeds = std::move(seeds);
+  }
   // A program that can do so much; from its next start on.
   void install(const Levels& can) { options_.levels = can; }
   // From now on, for new connections.
