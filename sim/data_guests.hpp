@@ -33,6 +33,10 @@ class DataGuests {
   };
   // A new request, which enters at that node.
   Asked ask(NodeId gateway);
+  // A read, write or zero of these sectors.
+  Asked ask(NodeId gateway, IoRequest::Kind kind, std::uint64_t first, std::uint32_t count) {
+    return begin(gateway, kind, {first, count}, false);
+  }
   // A read of everything that may have been written, piece by piece.
   std::vector<Asked> ask_all(NodeId gateway);
   Asked ask_flush(NodeId gateway);

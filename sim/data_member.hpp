@@ -77,6 +77,7 @@ class StoredMember final : public DataMember {
   std::string_view check_state() override;
   void set_room(bool room) override;
   void damage(Random& random, const std::vector<std::pair<Oid, std::uint32_t>>& blocks) override;
+  const Disks& store() const { return *disks_; }  // while it runs
 
  private:
   void submit();

@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
+#include <set>
+
 #include "core/cluster/some_members.hpp"
 #include "core/volume/object_map.hpp"
 
@@ -64,6 +67,86 @@ TEST_F(ReclaimTest, AnHeirThatIsGoneDoesNotSpeakForItsChildren) {
     apply(cluster::DeleteVdi{heir});
     apply(cluster::ReleaseVdi{heir});
   }));
+}
+
+// Several heirs, each of which has the object itself. Replies come one at a time.
+class ReclaimSteps : public ReclaimTest {
+ protected:
+  using Kind = IoRequest::Kind;
+  struct Outcome {
+    bool dropped = false, released = false;
+  };
+  ReclaimSteps() {
+    const cluster::DiskId second = snapshot("second");
+    apply(cluster::CloneVdi{second, "clone"});
+    apply(cluster::DeleteVdi{second});
+    apply(cluster::SealVdi{hidden});
+    apply(cluster::SealVdi{second});
+  }
+  // One pass. `reply` may change the reply to the request with that position.
+  Outcome pass(const std::function<void(std::size_t, Status&, ObjectMap::Object&)>& reply) {
+    Reclaim reclaim(0, *std::as_const(state).find(hidden.vid), state);
+    Reclaim::Effects out;
+    reclaim.tick(seconds(1), out);
+    Outcome outcome;
+    std::set<Vid> flushed;
+    for (std::size_t i = 0; i < out.requests.size(); ++i) {
+      const auto [number, request] = out.requests[i];
+      Status status = Status::ok;
+      ObjectMap::Object object{request.vid};
+      reply(i, status, object);
+      if (request.kind == Kind::flush && status == Status::ok) flushed.insert(request.vid);
+      reclaim.on_answer(seconds(1), number, status, {pool.copy_of(ObjectMap::encode_answer({object}))}, out);
+      if (out.requests.back().second.kind != Kind::drop || std::exchange(outcome.dropped, true)) continue;
+      EXPECT_EQ(flushed.size(), heirs) << "every heir is flushed before a drop";
+    }
+    reclaim.tick(seconds(1), out);
+    outcome.released = out.release;
+    return outcome;
+  }
+
+  static constexpr std::size_t heirs = 3;
+  static constexpr std::size_t first_flush = 1 + heirs, drop = 1 + 2 * heirs;  // positions of requests
+};
+
+TEST_F(ReclaimSteps, EndWithTheRelease) {
+  const Outcome outcome = pass([](auto&&...) {});
+  EXPECT_TRUE(outcome.dropped);
+  EXPECT_TRUE(outcome.released);
+}
+
+TEST_F(ReclaimSteps, EachRequestInTurnFails) {
+  for (std::size_t failing = 0; failing <= drop; ++failing) {
+    const Outcome outcome = pass([&](std::size_t i, Status& status, ObjectMap::Object&) {
+      if (i == failing) status = Status::io_error;
+    });
+    EXPECT_EQ(outcome.dropped, failing == drop) << failing;
+    EXPECT_FALSE(outcome.released) << failing;
+  }
+}
+
+TEST_F(ReclaimSteps, EachHeirInTurnStillSharesTheObject) {
+  for (std::size_t sharing = 1; sharing < first_flush; ++sharing)
+    for (const bool partly : {false, true}) {
+      if (!partly && state.find(state.heirs(hidden.vid)[sharing - 1])->hidden) continue;  // it has no readers
+      const Outcome outcome = pass([&](std::size_t i, Status&, ObjectMap::Object& object) {
+        if (i == sharing) (partly ? object.base : object.owner) = hidden.vid;
+      });
+      EXPECT_FALSE(outcome.dropped || outcome.released) << sharing;
+    }
+}
+
+TEST_F(ReclaimSteps, AMemberRestartsAtEachStepAndRecoveryEndsInTime) {
+  for (std::size_t step = 1; step < drop; ++step) {
+    const Outcome outcome = pass([&](std::size_t i, Status&, ObjectMap::Object&) {
+      if (i != step) return;
+      cluster::Member member = *state.member(2);
+      const Incarnation before = member.incarnation++;
+      apply(cluster::Join{member, before});
+      apply(cluster::MarkClean{state.epoch()});
+    });
+    EXPECT_FALSE(outcome.dropped || outcome.released) << step;
+  }
 }
 
 }  // namespace reclaim_test

@@ -1,0 +1,84 @@
+// Checks durability when a promise is made, not when the power fails: a missing flush shows in every run.
+//
+// The checker sees every request to a member and every reply. A write is volatile at a member until the member has
+// answered a flush of that VDI which arrived after it had acknowledged the write. These steps must not rely on a
+// write that is volatile at an acting member:
+//
+//   step                                   relies on
+//   an index entry: a piece is complete    the writes to that piece
+//   MoveOn                                 the successor's objects in that range, and their index entries
+//   SealVdi                                all writes of the snapshot
+//   dropping an object, ReleaseVdi         the children's index entries for the deleted snapshot's objects
+//   MarkClean                              all writes of earlier epochs
+//
+// A flush skips members that have stopped. Their volatile writes count against a step until the object has been peered
+// again, except for SealVdi and MarkClean, which promise no more than a guest's flush does.
+//
+// Not checked: whether a member's flush really syncs (the store's tests do that), and copies made by recovery.
+#pragma once
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "core/cluster/state.hpp"
+#include "core/peer/message.hpp"
+#include "core/volume/object_map.hpp"
+
+namespace sd::sim {
+
+class DurabilityChecker {
+ public:
+  // `state`: as the sender knows it.
+  void on_sent(const cluster::State& state, NodeId member, const peer::ObjectRequest& request);
+  void on_arrived(NodeId member, const peer::ObjectRequest& request);
+  void on_reply(NodeId member, const peer::ObjectReply& reply);
+  void on_stopped(NodeId member);
+  void on_proposed(const cluster::State& state, const cluster::CommandBody& command);
+  // A guest trims these pieces whole. Their index entry then needs no copy.
+  void on_trim(std::uint32_t object, Pieces pieces) { trimmed_[object] |= pieces; }
+
+  const std::string& violation() const { return violation_; }  // the first one; empty if there is none
+
+ private:
+  using Exchange = std::tuple<NodeId, Vid, std::uint64_t, std::uint64_t>;  // member, VDI, id, generation
+  struct Write {
+    Exchange exchange;
+    NodeId member = 0;
+    Oid oid;
+    Version version;
+    std::uint32_t offset = 0, length = 0;
+    std::uint64_t generation = 0;
+    bool of_guest = false;
+    std::uint64_t acknowledged = 0;  // by clock_; 0: in flight
+    bool member_stopped = false;
+  };
+  struct Arrival {
+    peer::ObjectRequest::Op op{};
+    Oid oid;
+    std::uint64_t at = 0;
+  };
+  using Filter = std::function<bool(const Write&)>;
+
+  static bool is_entry(const Write& write, Vid vid, std::uint64_t first, std::uint64_t end);
+  void acknowledge(NodeId member, Oid oid, Version up_to);
+  void on_entry(const cluster::State& state, const peer::ObjectRequest& request);
+  void check_children(const cluster::State& state, Vid hidden, std::uint32_t object, const char* step);
+  void expect_durable(const cluster::State& state, const char* step, const Filter& relied_on);
+  void fail(std::string what);
+
+  std::vector<Write> volatile_;
+  std::map<Exchange, Arrival> arrivals_;  // of flushes and queries
+  std::set<std::tuple<NodeId, Oid, Version>> sent_;
+  std::set<std::pair<Oid, Version>> entries_seen_;
+  std::map<Oid, Pieces> missing_;  // by data object: what the last index entry said
+  std::set<Oid> dropped_;
+  std::set<std::tuple<Vid, std::uint64_t, std::uint64_t>> moves_;
+  std::map<std::uint32_t, Pieces> trimmed_;
+  std::uint64_t clock_ = 0;
+  std::string violation_;
+};
+
+}  // namespace sd::sim
