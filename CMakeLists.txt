@@ -185,7 +185,7 @@ sd_folder(core_front core/front core_access core_base core_client core_cluster c
 sd_folder(core_node core/node core_access core_background core_base core_client core_cluster core_control core_disk core_disks core_front core_gateway core_member core_peer core_raft core_replication core_ring core_store core_volume)
 sd_folder(core_monitor core/monitor core_base core_client core_node nlohmann_json::nlohmann_json)
 
-sd_folder(sim sim core_access core_base core_client core_cluster core_datagram core_disk core_disks core_ec core_gateway core_member core_nbd core_node core_peer core_raft core_store core_volume)
+sd_folder(sim sim core_access core_background core_base core_client core_cluster core_datagram core_disk core_disks core_ec core_gateway core_member core_nbd core_node core_peer core_raft core_store core_volume)
 sd_folder(secure runtime/secure core_access core_base core_datagram OpenSSL::SSL fmt::fmt)
 sd_folder(runtime runtime core_base core_client core_datagram core_disk core_disks core_nbd core_node secure PkgConfig::URING Boost::headers Boost::context spdlog::spdlog fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 if(TARGET runtime)
