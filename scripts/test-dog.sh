@@ -290,6 +290,14 @@ check "but by force" dog_on 0 vdi resize moving 1M --allow-shrink --force
 check "it is unlocked" dog_on 0 vdi lock unlock moving
 check_exit 0 'Snapshots keep' "its snapshots keep their redundancy" dog_on 0 vdi alter-copy moving -c 2 --wait
 
+phase "Shared data with fewer copies"
+{ dog_on 0 vdi import "$work/day" thin -c 1 && dog_on 0 vdi snapshot thin -s a && dog_on 0 vdi alter-copy thin -c 2 --no-wait &&
+  dog_on 0 vdi rollback thin -s a; } >/dev/null
+check "counts after a rollback" json 1 'vdi info thin' "d['copies'] == 1 and d['requested']['copies'] == 2"
+check_exit 6 "'thin' .1 copy instead of 2 copies" "and is named" dog_on 1 cluster check
+check_exit 0 '1 copy -> 2 copies' "alter-copy raises it" dog_on 0 vdi alter-copy thin -c 2 --no-wait
+dog_on 0 vdi delete thin thin@a >/dev/null
+
 phase "What disks inherit"
 { dog_on 0 vdi import "$work/day" elder -c 2 && dog_on 0 vdi clone elder younger; } >/dev/null
 check "is checked with them" json 1 'vdi check younger' "d['good'] and d['bytes'] >= 10 << 20 and d['parts'][0]['bytes'] < 1 << 20"
