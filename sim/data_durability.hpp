@@ -7,7 +7,7 @@
 //   step                                   relies on
 //   an index entry: a piece is complete    the writes to that piece
 //   MoveOn                                 the successor's objects in that range, and their index entries
-//   SealVdi                                all writes of the snapshot
+//   SealVdi                                all writes of the snapshot, and a sealed parent
 //   dropping an object, ReleaseVdi         the children's index entries for the deleted snapshot's objects
 //   MarkClean                              all writes of earlier epochs
 //

@@ -406,6 +406,38 @@ class ConversionRun {
   std::string error_;
 };
 
+// A volume may hold a read back, for example while it loads the index, and carry out a later trim first.
+TEST(Conversion, TrimsWhatHasMovedOnlyAfterTheLastReadOfIt) {
+  BufferPool pool;
+  cluster::State state = cluster::testing::some_members(2);
+  const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 0, 0, std::move(body)}); };
+  apply(cluster::Format{1, 1, true});
+  apply(cluster::CreateVdi{"a", limits::object_size});
+  apply(cluster::TakeOwnership{state.find("a")->vid, 1, 1, 0});
+  apply(cluster::AlterVdi{state.find("a")->disk(), 2, 0});
+  Conversion conversion(0, *state.find("a"), pool, state);
+  ConversionEffects out;
+  IoRequest read;
+  read.length = block;
+  conversion.submit(0, 1, std::move(read), false, out);
+  const std::uint64_t held = std::exchange(out.submissions, {}).front().part;
+  FakeVolume source, successor;
+  source.objects.insert(0);
+  const Time now = seconds(2);
+  conversion.tick(now, out);
+  while (!out.submissions.empty())
+    for (const auto& [part, request] : std::exchange(out.submissions, {}))
+      conversion.on_done(now, part, (request.vid == conversion.disk() ? source : successor).carry_out(request, pool),
+                         out);
+  ASSERT_EQ(out.proposals.size(), 1u);
+  apply(out.proposals.front());
+  conversion.on_state(now, out);
+  EXPECT_TRUE(out.submissions.empty());
+  conversion.on_done(now, held, {}, out);
+  ASSERT_EQ(out.submissions.size(), 1u);
+  EXPECT_EQ(out.submissions.front().request.kind, IoRequest::Kind::zero);
+}
+
 #ifdef NDEBUG
 constexpr std::uint64_t runs = 100;
 #else
