@@ -328,7 +328,8 @@ constexpr SimBug of_scenarios[] = {SimBug::write_after_hang_up,
                                    SimBug::left_pending_untold,
                                    SimBug::read_overtaken,
                                    SimBug::query_passes_first,
-                                   SimBug::source_gone_for_good};
+                                   SimBug::source_gone_for_good,
+                                   SimBug::keep_old_address};
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
 struct RareBug {

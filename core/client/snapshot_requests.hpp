@@ -17,6 +17,7 @@ class SnapshotRequests {
   void on(VdiShrink& request) { shrink(request, false); }
   void on(VdiForceShrink& request) { shrink({request.name, request.size}, true); }
   void on(VdiTree& request);
+  void on(WeakVdis& request);
 
  private:
   void take(const std::string& name, const std::string& tag, Waiting::Answer answer);

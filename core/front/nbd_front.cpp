@@ -5,6 +5,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/redundancy.hpp"
 #include "core/cluster/sources.hpp"
 #include "core/volume/object_map.hpp"
 
@@ -418,7 +419,7 @@ std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& w
   info.read_only = use == access::Use::read || vdi->frozen != 0;
   info.multi_conn = info.read_only || !name.exclusive || !name.holder.empty();
   info.size = vdi->size;
-  info.description = to_string(redundancy_of(vdi->copies, vdi->policy));
+  info.description = to_string(cluster::effective_redundancy(host_.state(), *vdi));
   info.export_id = export_id(*vdi);
   info.identity = vdi->known_as;
   return info;
