@@ -249,6 +249,7 @@ bool try_data_plane(const SimBugInfo& bug) {
 // Hardly a seed reaches these, and scenarios of their own do (sim/scenario_bugs_test.cpp), or a random test of one
 // machine (core/store/store_crash_test.cpp, core/disks/disks_test.cpp, core/datagram/sessions_test.cpp): the unit tests
 // of the debug build run them.
+// clang-format off
 constexpr SimBug of_scenarios[] = {
     SimBug::grant_while_removing,   SimBug::believe_old_reads,    SimBug::lost_copy_untold,
     SimBug::promote_unheard,        SimBug::call_nobody,          SimBug::collect_unread,
@@ -268,6 +269,9 @@ constexpr SimBug of_scenarios[] = {
     SimBug::believe_any_sender,     SimBug::ack_unkept,           SimBug::ignore_window,
     SimBug::old_session_begins,     SimBug::mix_sessions,         SimBug::deliver_again,
     SimBug::placed_unsynced,        SimBug::place_unannounced,    SimBug::believe_placed,
+    SimBug::cached_journal,         SimBug::cached_slot,          SimBug::cached_placed,
+    SimBug::cached_log,             SimBug::cached_identity,      SimBug::ignore_failed_sync,
+    SimBug::remove_ahead_unsynced,  SimBug::tail_before_carry,    SimBug::log_before_entry,
     SimBug::full_counts_as_copy,    SimBug::drained_too_early,    SimBug::stale_store_view,
     SimBug::repeat_writes,          SimBug::forget_origins,       SimBug::purge_once,
     SimBug::move_under_writes,      SimBug::old_disk_joins,       SimBug::adopt_unwritten,
@@ -276,6 +280,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::pull_all_at_once,       SimBug::differences_as_chunk, SimBug::keep_pending_room,
     SimBug::left_pending_untold,    SimBug::read_overtaken,       SimBug::query_passes_first,
     SimBug::source_gone_for_good};
+// clang-format on
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
 struct RareBug {

@@ -59,6 +59,19 @@
   X(placed_unsynced, "a flush does not sync what was written straight to object files")                               \
   X(place_unannounced, "a new object's file is written before the journal says that there may be one")                \
   X(believe_placed, "a store that starts does not look whether what was written straight to object files is there")   \
+  X(cached_journal, "a store replays its journal from the page cache after a failed sync")                            \
+  X(cached_slot, "a store loads metadata from the page cache after a failed sync")                                    \
+  X(cached_placed, "a store verifies directly written data in the page cache after a failed sync")                    \
+  X(cached_log, "a node reads its cluster log from the page cache after a failed sync")                               \
+  X(cached_identity, "a node reads its identity from the page cache after a failed sync")                             \
+  X(ignore_failed_sync, "a flush succeeds although the sync of an object file failed")                                \
+  X(slot_before_data, "a checkpoint writes metadata before the object's data are durable")                            \
+  X(slot_before_entry, "a checkpoint writes metadata before the object file's directory entry is durable")            \
+  X(tail_before_slots, "a checkpoint moves the journal's tail before the metadata are durable")                       \
+  X(tail_before_super, "journal space is reused before the superblock that frees it is durable")                      \
+  X(tail_before_carry, "the journal's tail moves before the rewritten pending updates are durable")                   \
+  X(remove_ahead_unsynced, "a full store removes an object's files before the removal record is durable")             \
+  X(log_before_entry, "a new cluster log file counts before its directory entry is durable")                          \
   X(tell_unwritten, "a member tells an owner of a write that is not in its journal yet")                              \
   X(number_is_disk, "a request for a deleted disk is carried out on the next one of its number")                      \
   X(purge_once, "a deleted disk's objects are looked for once, while writes of it are still under way")               \
