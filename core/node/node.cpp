@@ -266,8 +266,9 @@ void Node::on_reports(Time now, std::span<LoopReport> reports, Effects& effects)
   impl_->settle(now, effects);
 }
 
-void Node::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk) {
-  impl_->storage.set_space(disk, free_bytes, total_bytes);
+void Node::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk,
+                     std::uint64_t free_inodes) {
+  impl_->storage.set_space(disk, free_bytes, total_bytes, free_inodes);
 }
 
 void Node::on_attached(Time now, std::uint8_t disk, std::string trouble, Effects& effects) {

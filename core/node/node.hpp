@@ -172,7 +172,8 @@ class Node {
   void on_disk(Time now, DiskDone&& done, Effects& effects);
   void on_reports(Time now, std::span<LoopReport> reports, Effects& effects);
   // of the file system that holds this disk; say it every second or so
-  void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk = 0);
+  void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk = 0,
+                 std::uint64_t free_inodes = UINT64_MAX);
   // How long the oldest operation that is under way on this disk has been; 0: none is. Say it every second or so.
   void set_disk_delay(Time now, Time oldest, Effects& effects, std::uint8_t disk = 0);
   // What became of Effects::attach; `trouble` as in OfferedDisk.

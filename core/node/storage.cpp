@@ -92,15 +92,17 @@ bool Storage::use_noted(Time now) {
   return store_->loss_is_noted();
 }
 
-void Storage::set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t total) {
+void Storage::set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t total, std::uint64_t inodes) {
   spaces_[disk].free = free;
   spaces_[disk].total = total;
+  spaces_[disk].inodes = inodes;
   pass_on_space(disk);
 }
 
 void Storage::pass_on_space(std::uint8_t disk) {
   const Space& space = spaces_[disk];
-  if (store_) store_->set_space(disk, space.free, space.total, kept_for_guests(space.total, options_.reserve_bytes));
+  const std::uint64_t keep_free = kept_for_guests(space.total, options_.reserve_bytes);
+  if (store_) store_->set_space(disk, space.free, space.total, keep_free, space.inodes);
 }
 
 FurtherDisks::Entry Storage::entry_of(std::uint8_t number, std::string path, std::string trouble) {
