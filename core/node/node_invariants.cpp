@@ -39,6 +39,14 @@ NodeInvariants::~NodeInvariants() = default;
 NodeInvariants::NodeInvariants(NodeInvariants&&) noexcept = default;
 NodeInvariants& NodeInvariants::operator=(NodeInvariants&&) noexcept = default;
 
+void NodeInvariants::each_store(const Node& node, const std::function<void(std::uint8_t, const Store&)>& visit) {
+  if (node.impl_->gateway) node.impl_->store->each(visit);
+}
+
+std::uint64_t NodeInvariants::durable_ticket(const Node& node) {
+  return node.impl_->control.opened() ? raft::durable_ticket(node.impl_->control.raft()) : 0;
+}
+
 void NodeInvariants::check(const Node& node) {
   const Node::Impl& n = *node.impl_;
   if (!n.gateway) return;  // its machines do not exist yet

@@ -4,6 +4,7 @@
 // Usage: one object beside each Node, from its construction to its end; `check` after each call that reaches a
 // machine. A broken invariant stops the process with a message that names it.
 #pragma once
+#include <functional>
 #include <memory>
 
 #include "core/node/node.hpp"
@@ -19,6 +20,9 @@ class NodeInvariants {
   void check(const Node& node);
   // Of one of its stores, after each step of the loop that runs it.
   void check(std::uint8_t disk, const Store& store);
+  // For the durability checker: the stores that run in the node's own loop, and RaftLog::durable of its log.
+  static void each_store(const Node& node, const std::function<void(std::uint8_t disk, const Store&)>& visit);
+  static std::uint64_t durable_ticket(const Node& node);
 
  private:
   struct Past;

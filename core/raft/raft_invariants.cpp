@@ -10,6 +10,7 @@ struct Inspection {
   const Raft& node;
 
   Term last_term() const { return node.state_.last_term(); }
+  std::uint64_t durable_ticket() const { return node.state_.files().durable(); }
   std::string_view configurations() const {
     const auto& configs = node.state_.configs_;
     if (configs.front().first > node.snapshot_index()) return "the first configuration is that of the snapshot";
@@ -56,6 +57,8 @@ struct Inspection {
     return {};
   }
 };
+
+std::uint64_t durable_ticket(const Raft& node) { return Inspection{node}.durable_ticket(); }
 
 Observation observe(const Raft& node) {
   return {.role = node.role(),

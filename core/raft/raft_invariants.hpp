@@ -28,6 +28,8 @@ struct Observation {
 };
 
 Observation observe(const Raft& node);
+// RaftLog::durable of its log.
+std::uint64_t durable_ticket(const Raft& node);
 
 // Empty if all is well, else the invariant that is broken, in words.
 std::string_view check_state(const Raft& node);
