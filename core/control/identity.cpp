@@ -23,7 +23,7 @@ namespace {
 constexpr std::uint32_t identity_magic = 0x31445348;
 constexpr std::uint32_t magic_before_1 = 0x49445348;  // of releases before 1.0
 constexpr std::size_t prefix_size = 8;
-enum Step : std::uint64_t { read, written, synced, linked, noted, note_synced };
+enum Step : std::uint64_t { read, written, synced, linked, noted, note_synced, evicted };
 
 struct Stored {
   Level level = 0;
@@ -113,10 +113,10 @@ DiskOp operation(DiskOp::Kind kind, Step step) {
 
 }  // namespace
 
+// The newest slot must be durable before the other one is overwritten.
 void Identity::start(std::vector<DiskOp>& disk) {
-  DiskOp op = operation(DiskOp::Kind::read, read);
-  op.length = 2 * limits::block_size;
-  disk.push_back(std::move(op));
+  disk.push_back(sync_and_evict({FileKind::identity, 0, 0}, disk_tag | evicted));
+  if (SD_BUG(cached_identity)) disk.back().uncached = false;
 }
 
 Slice Identity::encoded(BufferPool& pool) const {
@@ -205,6 +205,13 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
 
 void Identity::on_disk(DiskDone&& done, BufferPool& pool, Random& random, std::vector<DiskOp>& disk) {
   const auto step = done.tag & ~disk_tag;
+  if (step == evicted) {
+    if (done.status != Status::ok && done.status != Status::not_found)
+      return fail("the identity file cannot be read: " + std::string(to_string(done.status)));
+    disk.push_back(operation(DiskOp::Kind::read, read));
+    disk.back().length = 2 * limits::block_size;
+    return;
+  }
   if (step == read) return on_read(done, pool, random, disk);
   if (step == noted || step == note_synced) {
     if (done.status != Status::ok)

@@ -85,7 +85,7 @@ TEST(Identity, AWriteThatWasTornLeavesTheOneBefore) {
   File file;
   const NodeId id = file.start().id();
   for (int i = 0; i < 5; ++i) {
-    EXPECT_NE(file.start(1).progress(), Identity::Progress::ready);
+    EXPECT_NE(file.start(2).progress(), Identity::Progress::ready);
     const Identity next = file.start();
     ASSERT_EQ(next.progress(), Identity::Progress::ready);
     EXPECT_EQ(next.id(), id);
@@ -112,7 +112,7 @@ TEST(Identity, RemembersThatThereWasALog) {
 }
 
 TEST(Identity, TheFirstStartMayBeTornAnywhere) {
-  for (std::size_t stop = 0; stop < 4; ++stop) {
+  for (std::size_t stop = 0; stop < 5; ++stop) {
     File file;
     file.start(stop);
     EXPECT_NE(file.start().progress(), Identity::Progress::reading) << stop;

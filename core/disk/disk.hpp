@@ -10,8 +10,9 @@
 //   any subset of their 512-byte sectors may survive; a sector is never mixed.
 // - A file that a write or truncate created may vanish with power until `sync_directory` of its directory has
 //   completed; so may the effect of `remove` be undone.
-// - After a `sync` that failed, none of the unsynced writes of that file may be trusted (they may be dropped by the
-//   kernel).
+// - A failed `sync` is reported once, as on Linux. The writes that it covered may stay readable from the page cache,
+//   even by a later process, but no later sync makes them durable. See sync_and_evict. The syncs of one file complete
+//   in order, so no success overtakes the failure.
 // - Offsets, lengths and slices of reads and writes are multiples of 512 where the driver was started with O_DIRECT;
 //   machines in core/ use multiples of 4096 for everything large, so that both work.
 #pragma once
@@ -66,8 +67,13 @@ struct DiskOp {
   std::uint64_t offset = 0;
   std::uint32_t length = 0;
   std::vector<Slice> slices;
-  bool uncached = false;  // write: nobody is expected to read it soon, and memory is better used for something else
+  // write: nobody is expected to read it soon, and memory is better used for something else; sync: see sync_and_evict
+  bool uncached = false;
 };
+
+// Syncs the file and drops it from the page cache, so that reads show only durable data. A process must do this before
+// it relies on data that an earlier process may have left unsynced.
+inline DiskOp sync_and_evict(FileId file, std::uint64_t tag) { return {DiskOp::Kind::sync, file, tag, 0, 0, {}, true}; }
 
 struct DiskDone {
   std::uint64_t tag = 0;

@@ -174,11 +174,11 @@ void Disks::flush_batch(Time now, StoreEffects& out) {
     if (disk.local) disk.local->flush_batch(now, out);
 }
 
-void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64_t total_bytes,
-                      std::uint64_t keep_free) {
+void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t keep_free,
+                      std::uint64_t free_inodes) {
   Disk* disk = disks_.find(number);
   if (!disk) return;
-  disk->store->set_space(free_bytes, total_bytes);
+  disk->store->set_space(free_bytes, total_bytes, free_inodes);
   disk->free = free_bytes;
   disk->total = total_bytes;
   disk->keep_free = keep_free;
@@ -205,6 +205,12 @@ std::uint64_t Disks::space_left() const {
 void Disks::call(Time now, StoreCall&& call, StoreEffects& out) {
   if (call.kind != StoreCall::Kind::flush) return disks_.of(call.key.oid).call(now, std::move(call), out);
   const std::uint64_t ticket = call.ticket;
+  if (unnoted_) {
+    StoreDone& refused = out.done.emplace_back();
+    refused.ticket = ticket;
+    refused.status = Status::unavailable;
+    return;
+  }
   std::size_t used = 0;
   for (const Disk& disk : disks_.all) used += disk.used;
   if (used > 1) flushes_[ticket] = {used, Status::ok};
@@ -212,7 +218,8 @@ void Disks::call(Time now, StoreCall&& call, StoreEffects& out) {
     if (disk.used) disk.store->flush(now, ticket, out);
 }
 
-// A disk that has failed has nothing left to make durable: the node says so of each of its objects.
+// A drive that has failed has nothing left to make durable, but no flush succeeds until its loss is noted: the node
+// stops instead if the drive had the only copy of something.
 bool Disks::ended(StoreDone& done) {
   if (flushes_.empty()) return true;
   const auto at = flushes_.find(done.ticket);
@@ -221,7 +228,7 @@ bool Disks::ended(StoreDone& done) {
   if (done.status != Status::ok && done.status != Status::io_error && flush.status == Status::ok)
     flush.status = done.status;
   if (--flush.left > 0) return false;
-  done.status = failed() ? Status::io_error : flush.status;
+  done.status = failed() ? Status::io_error : unnoted_ ? Status::unavailable : flush.status;
   flushes_.erase(at);
   return true;
 }

@@ -50,6 +50,7 @@ class Node {
     fx_ = {};
   }
   Disks& disks() { return *disks_; }
+  std::string_view violation() const { return disk_.durability.violation(); }
 
   // Moves what is to be moved, at most so many times.
   void rebalance(int moves = 100) {
@@ -68,6 +69,23 @@ class Node {
     disks_->query(now_, 1, object, fx_);
     run(*disks_);
     return fx_.done.at(0).info.version;
+  }
+  // Writes the object and flushes, while the syncs of one drive fail.
+  Status flush_with_failing(std::uint8_t number) {
+    disk_.inject = [number](const DiskOp& op) {
+      return op.kind == DiskOp::Kind::sync && op.file.disk == number ? Status::io_error : Status::ok;
+    };
+    disks_->write(now_, 1, oid, second, first, 0, pool_.zeros(limits::block_size), fx_);
+    run(*disks_);
+    return flush();
+  }
+  Status flush() {
+    fx_.done.clear();
+    disks_->flush(now_, 2, fx_);
+    run(*disks_);
+    for (StoreDone& done : fx_.done)
+      if (disks_->ended(done)) return done.status;
+    return Status::invalid;
   }
   void remove(std::uint8_t number) { disks_->take_out(now_, number, "it is gone", fx_); }
   std::size_t holders() const {
@@ -133,6 +151,7 @@ TEST(Disks, AnObjectLeavesADiskThatIsEmptied) {
   node.rebalance();
   EXPECT_EQ(node.holders(), 1u);
   EXPECT_EQ(node.version_of(oid), second);
+  EXPECT_EQ(node.violation(), "");
 }
 
 TEST(Disks, WhatALostDiskHadIsNotDenied) {
@@ -151,12 +170,33 @@ TEST(Disks, WhatALostDiskHadIsNotDenied) {
   EXPECT_FALSE(node.disks().missing_since());
 }
 
+TEST(Disks, NoFlushSucceedsUntilTheLossOfADriveIsNoted) {
+  Node node;
+  node.write_alone(1, 1);
+  node.start(2);
+  EXPECT_EQ(node.flush_with_failing(1), Status::unavailable);
+  EXPECT_EQ(node.flush(), Status::unavailable);
+  node.disks().loss_is_noted();
+  EXPECT_EQ(node.flush(), Status::ok);
+}
+
 #ifdef SD_SIM_BUGS
 TEST(PlantedBugs, TheOlderOfTwoStays) {
   planted_bug = SimBug::keep_older_double;
   const Version one = version_after_a_crash(1, 2), other = version_after_a_crash(2, 1);
   planted_bug = SimBug::count;
   EXPECT_TRUE(one == first || other == first);
+}
+
+TEST(PlantedBugs, AMoveWithoutAFlushIsSeenAtOnce) {
+  Node node;
+  node.write_alone(0, 2);
+  node.start(2);
+  node.disks().empty(0, true);
+  planted_bug = SimBug::move_unflushed;
+  node.rebalance();
+  planted_bug = SimBug::count;
+  EXPECT_NE(node.violation(), "");
 }
 #endif
 

@@ -24,7 +24,7 @@ struct LoopOrder {
     ObjectKey key;
   };
   struct Space {
-    std::uint64_t free = 0, total = 0;
+    std::uint64_t free = 0, total = 0, inodes = 0;
   };
   struct Close {};  // the last one; nothing is answered any more
 

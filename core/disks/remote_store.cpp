@@ -32,9 +32,9 @@ void RemoteStore::give_up_sync(ObjectKey key) {
   if (!failed()) order(LoopOrder::GiveUpSync{key});
 }
 
-void RemoteStore::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes) {
+void RemoteStore::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t free_inodes) {
   view_.space_left = free_bytes - std::min(free_bytes, view_.stats.dirty_bytes);
-  if (!failed()) order(LoopOrder::Space{free_bytes, total_bytes});
+  if (!failed()) order(LoopOrder::Space{free_bytes, total_bytes, free_inodes});
 }
 
 void RemoteStore::give_up(Time, std::string why, StoreEffects& effects) {

@@ -17,7 +17,7 @@ void StoreLoop::on_order(Time now, LoopOrder&& order, Effects& out) {
   } else if (const auto* sync = std::get_if<LoopOrder::GiveUpSync>(&order.what)) {
     if (disk.store.ready()) disk.store.give_up_sync(sync->key);
   } else if (const auto* space = std::get_if<LoopOrder::Space>(&order.what)) {
-    disk.store.set_space(space->free, space->total);
+    disk.store.set_space(space->free, space->total, space->inodes);
     disk.news = true;
   } else if (std::holds_alternative<LoopOrder::Close>(order.what)) {
     disks_.erase(at);

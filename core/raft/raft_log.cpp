@@ -205,7 +205,11 @@ void RaftLog::fail(std::string reason) {
 void RaftLog::open(std::vector<DiskOp>& ops) {
   SD_ASSERT(phase_ == Phase::closed, "a log is opened once");
   phase_ = Phase::reading;
-  for (std::size_t i = 0; i < 2; ++i) read_more(i, ops);
+  for (std::size_t i = 0; i < 2; ++i) {
+    read_tag_[i] = new_tag();
+    ops.push_back(sync_and_evict(file_id(i), read_tag_[i]));
+    if (SD_BUG(cached_log)) ops.back().uncached = false;
+  }
 }
 
 void RaftLog::read_more(std::size_t file, std::vector<DiskOp>& ops) {
@@ -220,6 +224,9 @@ void RaftLog::read_more(std::size_t file, std::vector<DiskOp>& ops) {
 
 void RaftLog::on_read(std::size_t file, DiskDone&& done, std::vector<DiskOp>& ops) {
   read_tag_[file] = 0;
+  if (done.kind == DiskOp::Kind::sync && done.status == Status::ok) return read_more(file, ops);
+  if (done.kind == DiskOp::Kind::sync && done.status != Status::not_found)
+    return fail("raft log: the disk failed while the log was opened");
   if (done.status == Status::ok) {
     exists_[file] = true;
     bytes_[file].append(done.data.text());
@@ -269,16 +276,19 @@ void RaftLog::choose(std::vector<DiskOp>& ops) {
   if (best && files[*best].state.owner != owner_) return fail(of_another_node(files[*best].state.owner));
   if (best && files[*best].state.given_up != 0) return fail(shortened(files[*best].state.given_up));
 
-  // What a process wrote before it died may not be durable yet: sync it before anything relies on it.
   phase_ = Phase::cleaning;
+  const auto clean = [this](DiskOp::Kind kind, std::size_t file, std::uint64_t offset = 0) {
+    cleaning_.push_back({.kind = kind, .file = file_id(file), .tag = 0, .offset = offset, .length = 0, .slices = {}});
+  };
   for (std::size_t i = 0; i < 2; ++i) {
     if (best && i == *best) {
       Parsed& f = files[i];
-      if (bytes_[i].size() > f.end)
-        cleaning_.push_back(
-            {.kind = DiskOp::Kind::truncate, .file = file_id(i), .tag = 0, .offset = f.end, .length = 0, .slices = {}});
-      cleaning_.push_back(
-          {.kind = DiskOp::Kind::sync, .file = file_id(i), .tag = 0, .offset = 0, .length = 0, .slices = {}});
+      if (bytes_[i].size() > f.end) {
+        clean(DiskOp::Kind::truncate, i, f.end);
+        clean(DiskOp::Kind::sync, i);
+      }
+      // Its directory entry may not be durable yet, and must be before the other file goes.
+      clean(DiskOp::Kind::sync_directory, i);
       has_file_ = true;
       file_ = static_cast<std::uint8_t>(i);
       file_number_ = f.number;
@@ -289,13 +299,10 @@ void RaftLog::choose(std::vector<DiskOp>& ops) {
     }
   }
   for (std::size_t i = 0; i < 2; ++i) {
-    if (exists_[i] && !(best && i == *best))
-      cleaning_.push_back(
-          {.kind = DiskOp::Kind::remove, .file = file_id(i), .tag = 0, .offset = 0, .length = 0, .slices = {}});
+    if (!exists_[i] || (best && i == *best)) continue;
+    clean(DiskOp::Kind::remove, i);
+    clean(DiskOp::Kind::sync_directory, i);
   }
-  if (exists_[0] || exists_[1])
-    cleaning_.push_back(
-        {.kind = DiskOp::Kind::sync_directory, .file = file_id(0), .tag = 0, .offset = 0, .length = 0, .slices = {}});
   for (auto& b : bytes_) std::string().swap(b);
   clean_next(ops);
 }
@@ -465,7 +472,7 @@ void RaftLog::on_stage(Time now, const DiskDone& done, std::vector<DiskOp>& ops)
   switch (stage_) {
     case Stage::writing: return next(Stage::syncing, DiskOp::Kind::sync);
     case Stage::syncing:
-      if (new_file_) return next(Stage::syncing_directory, DiskOp::Kind::sync_directory);
+      if (new_file_ && !SD_BUG(log_before_entry)) return next(Stage::syncing_directory, DiskOp::Kind::sync_directory);
       return frame_durable(ops);
     case Stage::syncing_directory: return frame_durable(ops);
     case Stage::idle: return;

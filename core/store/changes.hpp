@@ -29,7 +29,7 @@ class Changes {
   void mark_lost(Object& o);
   // The object does not exist, but it may have files: they are to go.
   void drop_files(Object& o);
-  // The record is in the object's slot already. The slot may not be durable: it is to be written again.
+  // The record is in the object's slot already. The object still counts as changed, until the next checkpoint.
   void touch(Object& o, const journal::Record& record, std::uint64_t sequence);
 
   // Payload in memory that is not in object files yet: in all overlays, and in those that no round has taken.
@@ -37,6 +37,7 @@ class Changes {
   std::uint64_t current_bytes() const { return current_bytes_; }
   std::size_t dirty_objects() const { return dirty_.size(); }
   bool nothing_unapplied() const { return unapplied_.empty(); }
+  const std::vector<Object*>& unapplied() const { return unapplied_; }
   bool nothing_dirty() const { return dirty_.empty(); }
   // When the oldest change wants a round, or a checkpoint.
   Time apply_deadline() const { return apply_deadline_; }

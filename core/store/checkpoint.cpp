@@ -1,12 +1,13 @@
 #include "core/store/checkpoint.hpp"
 
 #include "core/base/assert.hpp"
+#include "core/base/sim_bug.hpp"
 
 namespace sd::store_detail {
 
 std::size_t Checkpoint::jobs() const {
   switch (step_) {
-    case Step::sync_files: return 2 * objects_.size() + 1;
+    case Step::sync_files: return objects_.size() + 1;
     case Step::write_slots: return objects_.size();
     case Step::sync_slots: return objects_.size() + 1;
     case Step::write_super:
@@ -40,22 +41,19 @@ void Checkpoint::issue(std::size_t index) {
     case Step::write_slots: write_slot(index); return;
     case Step::sync_slots: sync_slot(index); return;
     case Step::write_super: start(index, journal_.next_super(tail_)); return;
-    case Step::sync_super: sync(index, journal_file()); return;
+    case Step::sync_super:
+      if (!SD_BUG(tail_before_super)) sync(index, journal_file());
+      return;
     case Step::done: break;
   }
   SD_ASSERT(false, "a checkpoint that is done has no jobs");
 }
 
 void Checkpoint::sync_file(std::size_t index) {
-  const std::size_t n = objects_.size();
-  if (index < n) {
+  if (index < objects_.size()) {
     Object& o = *objects_[index];
-    if (std::exchange(o.file_dirty, false)) sync(index, object_file(o.key));
-  } else if (index < 2 * n) {
-    // The slot that will stay must be durable before the other one is overwritten.
-    Object& o = *objects_[index - n];
-    if (std::exchange(o.slots.maybe_volatile, false)) sync(index, meta_file(o.key));
-  } else if (std::exchange(directories_.objects_dirty, false)) {
+    if (std::exchange(o.file_dirty, false) && !SD_BUG(slot_before_data)) sync(index, object_file(o.key));
+  } else if (std::exchange(directories_.objects_dirty, false) && !SD_BUG(slot_before_entry)) {
     sync(index, {FileKind::object, 0, 0}, DiskOp::Kind::sync_directory);
   }
 }
@@ -88,7 +86,7 @@ void Checkpoint::sync_slot(std::size_t index) {
   if (index < objects_.size()) {
     Object& o = *objects_[index];
     o.checkpoint.snapshot = {};
-    if (o.checkpoint.exists) sync(index, meta_file(o.key));
+    if (o.checkpoint.exists && !SD_BUG(tail_before_slots)) sync(index, meta_file(o.key));
   } else if (std::exchange(directories_.metas_dirty, false)) {
     sync(index, {FileKind::object_meta, 0, 0}, DiskOp::Kind::sync_directory);
   }

@@ -37,6 +37,7 @@ class Checkpoint {
   Status on_job(std::uint32_t index, const DiskDone& done);
   void retry();
   bool wants_retry() const { return !retry_.empty(); }
+  bool quiet() const { return in_flight_ == 0; }
   const std::vector<Object*>& objects() const { return objects_; }
 
  private:

@@ -19,10 +19,12 @@ enum class Tag : std::uint8_t {
   load,
   apply,
   remove_files,
+  remove_ahead,
   place,
   job,
   list_objects,
   list_metas,
+  evict_journal,
   read_super,
   open_sync,
   format,
@@ -36,6 +38,8 @@ inline std::uint64_t make_tag(Tag tag, std::uint64_t low, std::uint64_t middle =
   return store_disk_tag | std::uint64_t(tag) << 48 | (middle & 0xffff) << 32 | (low & 0xffffffff);
 }
 
+inline Tag kind_of_tag(std::uint64_t tag) { return static_cast<Tag>(tag >> 48 & 0xff); }
+
 inline FileId object_file(ObjectKey key) { return {FileKind::object, key.strip, key.oid.value}; }
 inline FileId meta_file(ObjectKey key) { return {FileKind::object_meta, key.strip, key.oid.value}; }
 inline FileId journal_file() { return {FileKind::journal, 0, 0}; }
@@ -45,11 +49,15 @@ inline Slice aligned_for_disk(Slice data, BufferPool& pool) {
   return reinterpret_cast<std::uintptr_t>(data.data()) % limits::sector_size == 0 ? data : pool.copy_of(data.bytes());
 }
 
-// Of the disk, in bytes: what it last said to be free, and what the updates taken since then will need.
+// Of the disk, in bytes and inodes: what it last said to be free, and what the updates taken since then will need.
 struct Space {
   std::uint64_t free = UINT64_MAX;
   std::uint64_t spent = 0;
-  std::uint64_t left() const { return free - std::min(free, spent); }
+  std::uint64_t free_inodes = UINT64_MAX;
+  std::uint64_t spent_inodes = 0;
+  std::uint64_t left() const {
+    return std::min(free - std::min(free, spent), space_for_inodes(free_inodes - std::min(free_inodes, spent_inodes)));
+  }
 };
 
 struct Context {
@@ -60,6 +68,12 @@ struct Context {
     ++disk_in_flight;
     op.file.disk = options.disk;
     fx->disk.push_back(std::move(op));
+  }
+  // `planted`: a planted bug leaves the page cache as it is.
+  void evict(FileId file, std::uint64_t tag, bool planted) {
+    DiskOp op = sync_and_evict(file, tag);
+    op.uncached = !planted;
+    disk(std::move(op));
   }
   void disk(DiskOp::Kind kind, FileId file, std::uint64_t tag, std::uint64_t offset = 0, std::uint32_t length = 0) {
     disk({kind, file, tag, offset, length, {}});

@@ -74,6 +74,7 @@ void JournalWriter::append_carried(const journal::Record& record, std::span<cons
 
 void JournalWriter::send_carry() {
   ++context_.counts.carried;
+  last_carry_ = next_sequence_;
   send();
   flight_.back().is_extra = true;
 }
@@ -176,11 +177,13 @@ void JournalWriter::tell(std::uint64_t sequence, std::uint64_t ticket, const Obj
   wait(sequence, {ticket, info, std::move(told)});
 }
 
+void JournalWriter::finish_flush(const FlushWaiter& waiter) {
+  rely_on(waiter.target);
+  context_.finish(waiter.ticket, Status::ok);
+}
+
 void JournalWriter::flush(std::uint64_t ticket) {
-  if (durable_ >= completed_ || SD_BUG(skip_flush)) {
-    context_.finish(ticket, Status::ok);
-    return;
-  }
+  if (durable_ >= completed_ || SD_BUG(skip_flush)) return finish_flush({ticket, completed_});
   if (flush_waiters_.size() >= context_.options.max_queued_ops) {
     context_.finish(ticket, Status::busy);
     return;
@@ -237,7 +240,7 @@ void JournalWriter::on_sync(Status status) {
   std::size_t kept = 0;
   for (const FlushWaiter& waiter : flush_waiters_) {
     if (waiter.target <= durable_)
-      context_.finish(waiter.ticket, Status::ok);
+      finish_flush(waiter);
     else
       flush_waiters_[kept++] = waiter;
   }
@@ -246,6 +249,7 @@ void JournalWriter::on_sync(Status status) {
 }
 
 DiskOp JournalWriter::next_super(const JournalPoint& tail) {
+  rely_on(last_carry_);
   ++super_.sequence;
   super_.tail_position = tail.position;
   super_.tail_sequence = tail.through + 1;

@@ -42,6 +42,9 @@ class JournalWriter {
   std::uint64_t next_sequence() const { return next_sequence_; }
   std::uint64_t completed() const { return completed_; }
   std::uint64_t durable() const { return durable_; }
+  // For the durability checker: the last batch that something outside the journal depends on.
+  std::uint64_t relied_on() const { return relied_on_; }
+  void rely_on(std::uint64_t sequence) { relied_on_ = std::max(relied_on_, sequence); }
   std::uint64_t tail() const { return tail_; }
   std::uint64_t tail_sequence() const { return tail_sequence_; }
   std::uint64_t used() const { return head_ - tail_; }
@@ -140,6 +143,7 @@ class JournalWriter {
   std::uint64_t largest_update() const;
   void send();
   void sync_journal();
+  void finish_flush(const FlushWaiter& waiter);
   void acknowledge_batches();
   void answer(Ack&& ack);
   void wait(std::uint64_t sequence, Ack&& ack);
@@ -154,6 +158,8 @@ class JournalWriter {
   std::uint64_t last_link_ = 0;
   std::uint64_t completed_ = 0;  // batches up to this one are written
   std::uint64_t durable_ = 0;    // ... and synced
+  std::uint64_t relied_on_ = 0;
+  std::uint64_t last_carry_ = 0;
   journal::Batch pending_;
   std::vector<Ack> pending_acks_;
   std::deque<Flight> flight_;  // oldest first

@@ -1,19 +1,21 @@
 // A disk for tests: the contract of core/disk/disk.hpp at its worst. Operations complete in the order the test picks; a
 // power loss keeps, of each sector that was written and not synced, any of the values it had since it was last durable;
 // files that were created or removed without a directory sync may be there or not. Two operations in flight that
-// overlap stop the test.
+// overlap stop the test. The writes of a failed sync stay readable until they are evicted, and never become durable.
 #pragma once
 #include <array>
 #include <cstring>
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "core/base/assert.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/random.hpp"
 #include "core/disk/disk.hpp"
+#include "core/store/store_durability.hpp"
 
 namespace sd::testing {
 
@@ -21,8 +23,9 @@ class MemoryDisk {
  public:
   MemoryDisk(BufferPool& pool, std::uint64_t seed) : pool_(pool), random_(seed) {}
 
-  // Asked at each completion of an operation; anything but ok is its result, and it has no effect.
+  // Asked at each completion of an operation; anything but ok is its result, and it changes no data.
   std::function<Status(const DiskOp&)> inject;
+  StoreDurability durability;
 
   void submit(DiskOp op) {
     for (const auto& other : in_flight_) SD_ASSERT(!overlap(op, other.op), "operations in flight do not overlap");
@@ -35,7 +38,8 @@ class MemoryDisk {
     for (const auto& s : op.slices)
       SD_ASSERT(reinterpret_cast<std::uintptr_t>(s.data()) % 512 == 0 && s.size() % 512 == 0,
                 "slices are made of sectors");
-    in_flight_.push_back({std::move(op), clock_});
+    const WriteLedger::Stamp checked = durability.start(op);
+    in_flight_.push_back({std::move(op), clock_, checked});
   }
   std::size_t in_flight() const { return in_flight_.size(); }
 
@@ -49,6 +53,8 @@ class MemoryDisk {
     done.disk = f.op.file.disk;
     done.status = inject ? inject(f.op) : Status::ok;
     if (done.status == Status::ok) perform(f, done);
+    if (done.status != Status::ok && f.op.kind == DiskOp::Kind::sync) strand(f);
+    durability.finish(f.checked, done);
     ++clock_;
     return done;
   }
@@ -65,11 +71,13 @@ class MemoryDisk {
       }
     }
     in_flight_.clear();
+    durability.process_died();
     ++clock_;
   }
 
   void power_loss() {
     kill();
+    durability.power_lost();
     std::map<FileId, std::shared_ptr<Inode>> next;
     for (const auto& [id, inode] : durable_)
       if (live_.contains(id) ? live_.at(id) == inode || random_.below(2) == 0 : random_.below(2) == 0) next[id] = inode;
@@ -85,6 +93,7 @@ class MemoryDisk {
         }
       }
       inode->unsynced.clear();
+      inode->stranded.clear();
       inode->live = inode->synced;
     }
     live_ = next;
@@ -93,10 +102,12 @@ class MemoryDisk {
 
   // For tests that damage files.
   std::vector<std::byte>* contents(FileId id) {
+    if (id.kind != FileKind::object) durability.disable();
     const auto at = live_.find(id);
     return at == live_.end() ? nullptr : &at->second->live;
   }
   void erase(FileId id) {
+    durability.disable();
     live_.erase(id);
     durable_.erase(id);
   }
@@ -118,6 +129,7 @@ class MemoryDisk {
     std::vector<std::byte> live;
     std::vector<std::byte> synced;
     std::map<std::uint64_t, std::vector<Value>> unsynced;
+    std::set<std::uint64_t> stranded;  // sectors whose sync failed
     void grow(std::uint64_t size) {
       if (synced.size() < size) synced.resize(size);
     }
@@ -125,6 +137,7 @@ class MemoryDisk {
   struct Flying {
     DiskOp op;
     std::uint64_t started;
+    WriteLedger::Stamp checked;
   };
 
   static bool same_directory(const FileId& a, const FileId& b) { return a.kind == b.kind && a.disk == b.disk; }
@@ -152,6 +165,24 @@ class MemoryDisk {
     Value value{clock_, {}};
     std::memcpy(value.bytes.data(), bytes, 512);
     inode.unsynced[sector].push_back(value);
+    inode.stranded.erase(sector);
+  }
+  void strand(const Flying& sync) {
+    const auto at = live_.find(sync.op.file);
+    if (at == live_.end()) return;
+    Inode& inode = *at->second;
+    std::erase_if(inode.unsynced, [&](const auto& sector) {
+      return sector.second.back().clock < sync.started && inode.stranded.insert(sector.first).second;
+    });
+  }
+  static void evict(Inode& inode) {
+    for (const std::uint64_t sector : std::exchange(inode.stranded, {})) {
+      std::byte* const cached = inode.live.data() + sector * 512;
+      if (sector * 512 < inode.synced.size())
+        std::memcpy(cached, inode.synced.data() + sector * 512, 512);
+      else
+        std::memset(cached, 0, 512);
+    }
   }
   template <typename F>
   static void each_sector(const DiskOp& op, F&& f) {
@@ -209,6 +240,7 @@ class MemoryDisk {
           }
           i = values.empty() ? inode.unsynced.erase(i) : std::next(i);
         }
+        if (op.uncached) evict(inode);
         return;
       }
       case K::sync_directory: {

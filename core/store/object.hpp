@@ -91,7 +91,6 @@ struct Frozen {
 struct Slots {
   MetaSlot newest;
   bool valid = false;
-  bool maybe_volatile = false;  // written by an earlier incarnation, perhaps not synced
 };
 
 // The object's part in the checkpoint that is under way.

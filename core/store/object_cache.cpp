@@ -21,7 +21,7 @@ Object& ObjectCache::allocate() {
   return o;
 }
 
-Object& ObjectCache::activate(ObjectKey key, Entry& entry) {
+Object& ObjectCache::activate(ObjectKey key, Entry& entry, bool replaying) {
   if (entry.object) {
     lru_remove(*entry.object);
     return *entry.object;
@@ -31,8 +31,10 @@ Object& ObjectCache::activate(ObjectKey key, Entry& entry) {
   o.key = key;
   o.entry = &entry;
   ++context_.counts.loaded_objects;
-  if (entry.meta_file) {
-    context_.disk(DiskOp::Kind::read, meta_file(key), make_tag(Tag::load, o.id), 0, meta_file_bytes);
+  if (entry.meta_file && replaying) {
+    context_.evict(meta_file(key), make_tag(Tag::load, o.id), SD_BUG(cached_slot));
+  } else if (entry.meta_file) {
+    read_meta(o);
   } else {
     o.loaded = true;
     // Data without metadata, and nothing in the journal: they were lost.
@@ -41,13 +43,31 @@ Object& ObjectCache::activate(ObjectKey key, Entry& entry) {
   return o;
 }
 
+void ObjectCache::read_meta(const Object& o) {
+  context_.disk(DiskOp::Kind::read, meta_file(o.key), make_tag(Tag::load, o.id), 0, meta_file_bytes);
+}
+
+std::uint64_t ObjectCache::files_to_create() const {
+  std::uint64_t files = 0;
+  for (const auto& o : objects_)
+    if (o->entry && !o->entry->meta_file) files += inodes_per_object - o->entry->object_file;
+  return files;
+}
+
 bool ObjectCache::on_load(Object& o, DiskDone&& done, bool replaying) {
+  if (done.kind == DiskOp::Kind::sync) {
+    if (done.status == Status::ok || done.status == Status::not_found)
+      read_meta(o);
+    else
+      context_.fail("cannot sync the metadata of object " + to_string(o.key));
+    return false;
+  }
   o.loaded = true;
   if (done.status == Status::ok || done.status == Status::not_found) {
     const auto slot = decode_meta_file(done.data.bytes(), o.key, o.meta);
     o.exists = true;
     if (SD_BUG(forget_origins)) o.meta.recent = {};
-    o.slots = {slot.value_or(MetaSlot{}), slot.has_value(), replaying};
+    o.slots = {slot.value_or(MetaSlot{}), slot.has_value()};
     // A slot torn by a crash belongs to an object that replay has already brought up to date; elsewhere it is damage.
     if (!slot || (slot->other_lost && !replaying)) {
       // Perhaps a first checkpoint that was cut short: then the journal still has the object from its creation on.

@@ -22,7 +22,9 @@ class ObjectCache {
   Entry& entry(ObjectKey key) { return entries_[key]; }  // makes one
 
   // The object in memory; not `loaded` while its metadata are read. Whoever calls this ends with settle().
-  Object& activate(ObjectKey key, Entry& entry);
+  Object& activate(ObjectKey key, Entry& entry, bool replaying = false);
+  // Files that objects in memory will need at the next checkpoint.
+  std::uint64_t files_to_create() const;
   Object& by_id(std::uint32_t id) { return *objects_[id]; }
   // What the disk said of the metadata. `replaying`: the journal has yet to say what happened since they were written.
   // False: nothing may go on with the object now.
@@ -34,6 +36,7 @@ class ObjectCache {
 
  private:
   Object& allocate();
+  void read_meta(const Object& o);
   void release(Object& o);
   void lru_add(Object& o);
   void lru_remove(Object& o);

@@ -26,6 +26,11 @@ void Opening::start() {
   listing_.answers = 3;
   context_.disk(DiskOp::Kind::list, {FileKind::object, 0, 0}, make_tag(Tag::list_objects, 0));
   context_.disk(DiskOp::Kind::list, {FileKind::object_meta, 0, 0}, make_tag(Tag::list_metas, 0));
+  context_.evict(journal_file(), make_tag(Tag::evict_journal, 0), SD_BUG(cached_journal));
+}
+
+void Opening::on_journal_evicted(Status status) {
+  if (status != Status::ok && status != Status::not_found) return context_.fail("cannot sync the journal");
   read_super_blocks();
 }
 
@@ -38,6 +43,7 @@ void Opening::on_disk(Tag tag, DiskDone&& done) {
     case Tag::list_objects:
     case Tag::list_metas:
     case Tag::read_super: on_listing(std::move(done), tag); break;
+    case Tag::evict_journal: on_journal_evicted(done.status); break;
     case Tag::open_sync: on_open_sync(done.status); break;
     case Tag::format: on_format(done.status); break;
     case Tag::erase: on_erase(done.status); break;
@@ -93,7 +99,7 @@ void Opening::listed() {
   }
   stage_ = Stage::syncing;
   syncs_left_ = 2;
-  context_.disk(DiskOp::Kind::sync, journal_file(), make_tag(Tag::open_sync, 0));
+  context_.disk(DiskOp::Kind::sync_directory, journal_file(), make_tag(Tag::open_sync, 0));
   context_.disk(DiskOp::Kind::sync_directory, {FileKind::object, 0, 0}, make_tag(Tag::open_sync, 0));
 }
 
@@ -329,7 +335,7 @@ void Opening::check(const journal::Record& record) {
     context_.disk(DiskOp::Kind::read, object_file(record.key), tag, std::uint64_t{record.first} * block_size,
                   record.count * block_size);
   else
-    context_.disk(DiskOp::Kind::sync, object_file(record.key), tag);
+    context_.evict(object_file(record.key), tag, SD_BUG(cached_placed));
 }
 
 void Opening::on_check(DiskDone&& done) {
@@ -400,7 +406,7 @@ bool Opening::take_batch(const journal::Header& header, std::span<const std::byt
 bool Opening::replay_batch() {
   bool loaded = true;
   for (const auto& record : found_.batch.records)
-    loaded = cache_.activate(record.key, cache_.entry(record.key)).loaded && loaded;
+    loaded = cache_.activate(record.key, cache_.entry(record.key), true).loaded && loaded;
   if (!loaded || !scanning()) return false;
 
   std::size_t payload_at = 0;
@@ -433,7 +439,7 @@ void Opening::replay_record(const journal::Record& record, const Slice& data) {
   if (!o.exists && !begins && record.kind != journal::Kind::remove) o.exists = o.meta.torn = o.meta.incomplete = true;
   const MetaSlot& slot = o.slots.newest;
   if (o.slots.valid && slot.journal_id == super_.journal_id && slot.through >= sequence) {
-    changes_.touch(o, record, sequence);  // the slot has it already, but may not be durable: write it again
+    changes_.touch(o, record, sequence);  // the slot has it already
     return;
   }
   note_lost_changes(o, record);

@@ -3,9 +3,9 @@
 //   listing -> formatting -----------------------------------------> done
 //           -> syncing -> scanning -> erasing -> probing -> noting -> done
 //
-// The journal is synced first: all that is then read from it is durable. What an earlier incarnation wrote and did not
-// sync (metadata slots, object data) is written and synced again, because its records lie behind the tail; a slot that
-// may not be durable is synced before the other one is overwritten.
+// The journal, and each file that replay reads, is first synced and dropped from the page cache (sync_and_evict), so
+// replay sees only durable data, even after a failed sync. Object data that an earlier incarnation did not sync are
+// written and synced again, because their records lie behind the tail.
 //
 // Records that name data in object files count only if the data are there, see fresh_writes.hpp: before a batch with
 // such records is replayed its data are synced and read, unless a later batch says that they had been synced. Before
@@ -122,6 +122,7 @@ class Opening {
   void on_note(const DiskDone& done);
   bool follows(const Scan& scan, const journal::Header& header, std::uint64_t at, std::uint64_t room) const;
   bool need_window(std::uint64_t position, std::uint64_t bytes);
+  void on_journal_evicted(Status status);
   void read_super_blocks();
   void read_window();
   void on_window(DiskDone&& done);

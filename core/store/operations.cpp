@@ -88,6 +88,7 @@ void Operations::submit(Op&& op) {
       return;
     }
     entry = &cache_.entry(op.key);
+    context_.space.spent_inodes += inodes_per_object;
   }
   Object& o = cache_.activate(op.key, *entry);
   Executed result = Executed::waiting;
@@ -213,7 +214,9 @@ bool Operations::admit_bytes(std::size_t blocks) {
 
 // `carry_bytes`: as it will be afterwards.
 bool Operations::admit_to_journal(std::size_t records, std::size_t blocks, std::uint64_t carry_bytes) {
-  const auto room = journal_.make_room(records, blocks, JournalWriter::carry_reserve(carry_bytes));
+  // A full drive stops checkpoints. Data must then leave room in the journal for the removals that free space.
+  const std::uint64_t for_removals = blocks > 0 && write_back_.disk_full() ? journal_.super().capacity / 16 : 0;
+  const auto room = journal_.make_room(records, blocks, JournalWriter::carry_reserve(carry_bytes) + for_removals);
   if (room == JournalWriter::Room::full) write_back_.want_checkpoint();
   return room == JournalWriter::Room::ok;
 }

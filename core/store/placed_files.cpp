@@ -59,7 +59,7 @@ void PlacedFiles::go_on() {
 
 bool PlacedFiles::on_sync(Status status) {
   --in_flight_;
-  if (status != Status::ok && status != Status::not_found) {  // not found: removed since
+  if (status != Status::ok && status != Status::not_found && !SD_BUG(ignore_failed_sync)) {  // not found: removed since
     context_.fail("cannot sync what was written to object files");
     return false;
   }

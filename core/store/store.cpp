@@ -228,6 +228,7 @@ void Store::Impl::on_disk(Tag tag, std::uint32_t low, std::uint32_t middle, Disk
       return;
     case Tag::apply: parts->write_back.on_apply(object(), done); return;
     case Tag::remove_files: parts->write_back.on_remove_files(object(), done.status); return;
+    case Tag::remove_ahead: parts->write_back.on_remove_ahead(object(), done.status); return;
     case Tag::place:
       if (parts->placer.on_place(object(), done.status)) go_on_with(object());
       return;
@@ -256,9 +257,11 @@ Store::~Store() = default;
 
 bool Store::ready() const { return impl_->running(); }
 bool Store::failed() const { return impl_->state == Impl::State::failed; }
-void Store::set_space(std::uint64_t free_bytes, std::uint64_t) {
+void Store::set_space(std::uint64_t free_bytes, std::uint64_t, std::uint64_t free_inodes) {
   // what is not in files yet
-  impl_->context.space = {free_bytes, impl_->parts->changes.bytes() + impl_->parts->pending.bytes()};
+  const Parts& parts = *impl_->parts;
+  impl_->context.space = {free_bytes, parts.changes.bytes() + parts.pending.bytes(), free_inodes,
+                          parts.cache.files_to_create()};
 }
 std::uint64_t Store::space_left() const { return impl_->context.space.left(); }
 
@@ -344,8 +347,14 @@ void Store::on_disk(Time now, DiskDone&& done, StoreEffects& effects) {
     SD_ASSERT((done.tag & 0xffull << 56) == store_disk_tag && context.disk_in_flight > 0,
               "the store gets its own results only");
     --context.disk_in_flight;
-    const auto tag = static_cast<Tag>(done.tag >> 48 & 0xff);
-    if (failed() || (impl_->state == Impl::State::restarting && tag != Tag::batch)) return;
+    const Tag tag = store_detail::kind_of_tag(done.tag);
+    if (failed()) return;
+    if (impl_->state == Impl::State::restarting && tag != Tag::batch) {
+      // The error is reported only once, and opening again would silently drop acknowledged updates.
+      if (done.kind == DiskOp::Kind::sync && done.status != Status::ok && done.status != Status::not_found)
+        context.fail("a sync failed: " + std::string(to_string(done.status)));
+      return;
+    }
     const auto middle = static_cast<std::uint32_t>(done.tag >> 32 & 0xffff);
     const auto low = static_cast<std::uint32_t>(done.tag);
     impl_->on_disk(tag, low, middle, std::move(done));
@@ -401,8 +410,8 @@ StoreStats Store::stats() const {
 StoreObservation observe(const Store& store) {
   const Store::Impl& impl = *store.impl_;
   const auto& journal = impl.parts->journal;
-  return {store.failed(),         impl.opened, journal.completed(), journal.durable(), journal.next_sequence(),
-          journal.tail_sequence()};
+  return {store.failed(),          impl.opened,        journal.completed(), journal.durable(), journal.next_sequence(),
+          journal.tail_sequence(), journal.relied_on()};
 }
 
 std::string_view check_state(const Store& store) {

@@ -29,8 +29,8 @@
 //     called survives a loss of power. After a crash the store's state is the effect of a prefix of the records in the
 //     order in which they were accepted, so an object's version always tells exactly which updates its data contain.
 //  2. A read returns what the accepted updates say, or Status::damaged; never bytes that fail their checksum.
-//  3. After a failed journal write or sync (io_error) the store is failed(): everything answers io_error, nothing is
-//     acknowledged.
+//  3. After a failed write (io_error) or any failed sync the store is failed(): everything answers io_error, nothing is
+//     acknowledged. Updates that were not flushed may be lost then, as in a loss of power.
 //  4. Updates and reads of one object take effect in the order in which they were called; each call gets exactly one
 //     StoreDone.
 //
@@ -99,6 +99,15 @@ inline constexpr std::uint64_t min_journal_bytes = 64u << 10;
 
 // Keeps the header of a batch of all that is pending below journal::max_header_bytes.
 inline constexpr std::uint64_t max_pending_bytes_limit = 32u << 20;
+
+// An object has a data file and a metadata file.
+inline constexpr std::uint64_t inodes_per_object = 2;
+
+// The most bytes that new objects can store with this many inodes.
+constexpr std::uint64_t space_for_inodes(std::uint64_t inodes) {
+  const std::uint64_t objects = inodes / inodes_per_object;
+  return objects > UINT64_MAX / limits::object_size ? UINT64_MAX : objects * limits::object_size;
+}
 
 // How a pending update changes its range. put: the data replace it. add: the data are added to it in GF(2^8), which is
 // exclusive or. zero: it reads as zeros, and whole blocks give their space back.
@@ -344,8 +353,8 @@ class DiskStore : public StoreCalls {
   virtual bool failed() const = 0;
   // It fails, as if the disk did: everything that waits is answered io_error.
   virtual void give_up(Time now, std::string why, StoreEffects& effects) = 0;
-  virtual void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes) = 0;
-  // What was last said to be free, less what the updates taken since then will need.
+  virtual void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t free_inodes) = 0;
+  // What was last said to be free, less what the updates taken since then will need; at most space_for_inodes.
   virtual std::uint64_t space_left() const = 0;
   virtual StoreStats stats() const = 0;
 };
@@ -379,7 +388,7 @@ class Store final : public DiskStore {
   void give_up_sync(ObjectKey key) override;
   void give_up(Time now, std::string why, StoreEffects& effects) override;
   static constexpr const char* not_needed = "it is not needed";  // as the reason: nothing is said of it
-  void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes) override;
+  void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t free_inodes = UINT64_MAX) override;
   std::uint64_t space_left() const override;
   std::vector<Oid> objects() const override;
   std::vector<std::uint8_t> strips(Oid oid) const override;

@@ -6,6 +6,9 @@
 // promised. Every read in between must return the state at the time of the call. Of an object that is being copied any
 // of the chunks put so far may be there, each whole.
 //
+// In a third of the runs a sync fails now and then. The store must stop, and what it shows after the restart must
+// survive the next loss of power. StoreDurability checks every step.
+//
 // An update that is pending is known by the state that it leads to, so that what it holds is seen when it is settled.
 #include <gtest/gtest.h>
 
@@ -93,7 +96,8 @@ class CrashRun {
         objects_(object_count),
         many_copies_(seed % 2 == 0),
         preparing_(prepares(seed)),
-        settles_in_ten_(1 + seed / 4 % 5) {
+        settles_in_ten_(1 + seed / 4 % 5),
+        failing_syncs_(seed % 3 == 0) {
     for (auto& o : objects_) o.history.resize(1);
     capacity_ = options.journal_bytes - 2 * block;
   }
@@ -105,7 +109,8 @@ class CrashRun {
   std::optional<std::string> run(int incarnations, int steps) {
     for (int incarnation = 0; incarnation < incarnations && !error_; ++incarnation) {
       const std::uint64_t length = 1 + random_.below(static_cast<std::uint64_t>(steps));
-      for (std::uint64_t i = 0; i < length && !error_; ++i) {
+      if (failing_syncs_) fail_a_sync();
+      for (std::uint64_t i = 0; i < length && !error_ && !bench_.store->failed(); ++i) {
         if (random_.below(3) == 0 && waiting_.size() < 24)
           operation();
         else if (random_.below(40) == 0)
@@ -114,8 +119,10 @@ class CrashRun {
           step();
       }
       if (error_) break;
-      if (random_.below(4) == 0) drain();
-      crash(random_.below(3) != 0);
+      bench_.disk.inject = nullptr;
+      if (sync_failed_ && !bench_.store->failed() && !is_bug_planted()) fail("the store goes on after a failed sync");
+      if (!sync_failed_ && random_.below(4) == 0) drain();
+      crash(!sync_failed_ && random_.below(3) != 0);
     }
     if (!error_) drain();
     if (!error_) verify_all(true);
@@ -127,12 +134,26 @@ class CrashRun {
     return error_;
   }
   StoreStats totals;
+  std::uint64_t failed_syncs = 0;
 
  private:
   static constexpr std::size_t object_count = 5;
 
   void fail(std::string why) {
     if (!error_) error_ = std::move(why);
+  }
+  void fail_a_sync() {
+    const auto kind = static_cast<FileKind>(static_cast<std::uint64_t>(FileKind::journal) + random_.below(3));
+    bench_.disk.inject = [this, kind](const DiskOp& op) {
+      if (op.kind != DiskOp::Kind::sync || op.file.kind != kind || random_.below(4) != 0) return Status::ok;
+      sync_failed_ = true;
+      ++failed_syncs;
+      return random_.below(2) == 0 ? Status::io_error : Status::no_space;
+    };
+  }
+  void check_durability() {
+    bench_.disk.durability.check(0, observe(*bench_.store));
+    if (const auto broken = bench_.disk.durability.violation(); !broken.empty()) fail(std::string(broken));
   }
   Oid oid(std::size_t i) const { return Oid::data(7, static_cast<std::uint32_t>(i)); }
 
@@ -452,6 +473,7 @@ class CrashRun {
   void after(bool batch = true) {
     if (batch && random_.below(3) == 0) bench_.store->flush_batch(bench_.now, bench_.fx);
     bench_.collect();
+    check_durability();
     answers();
     if (is_bug_planted()) return;  // the model has to find it
     if (const std::string_view broken = check_state(*bench_.store); !broken.empty()) fail(std::string(broken));
@@ -485,11 +507,11 @@ class CrashRun {
     for (auto& [ticket, d] : bench_.done) {
       const auto at = waiting_.find(ticket);
       if (at == waiting_.end()) return fail("an answer to nothing, or a second one");
-      answer(at->second, d);
+      if (!sync_failed_ || d.status != Status::io_error) answer(at->second, d);
       waiting_.erase(at);
     }
     bench_.done.clear();
-    if (bench_.store->failed()) fail("the store failed without a cause: " + bench_.notices.back());
+    if (bench_.store->failed() && !sync_failed_) fail("the store failed without a cause: " + bench_.notices.back());
   }
   void answer(const Expected& e, const StoreDone& d) {
     if (d.status != e.status)
@@ -537,13 +559,16 @@ class CrashRun {
     totals.placed_writes += s.placed_writes;
     totals.carried += s.carried;
     waiting_.clear();
+    const bool may_lose = std::exchange(sync_failed_, false) || power;
+    if (bench_.store->failed()) bench_.notices.clear();
     bench_.restart(power);
     bench_.done.clear();
+    check_durability();
     if (!bench_.store->ready())
       return fail("the store did not open: " + (bench_.notices.empty() ? "" : bench_.notices.back()));
     if (!bench_.notices.empty()) return fail("a notice: " + bench_.notices.back());
     for (auto& o : objects_) {
-      if (!power) o.durable = std::max(o.durable, o.acknowledged);
+      if (!may_lose) o.durable = std::max(o.durable, o.acknowledged);
       o.being_copied = false;
     }
     verify_all(false);
@@ -566,6 +591,8 @@ class CrashRun {
         if (d.status != Status::ok)
           return fail("a chunk cannot be read after a crash: " + std::string(to_string(d.status)));
         const std::string text = StoreBench::text(d);
+        if (text.size() != static_cast<std::size_t>(std::popcount(d.chunks)) * block)
+          return fail("a chunk's data do not match its mask");
         std::size_t at = 0;
         for (std::uint32_t b = 0; b < blocks_per_chunk; ++b)
           if (d.chunks >> b & 1)
@@ -626,6 +653,8 @@ class CrashRun {
   bool many_copies_;
   bool preparing_;
   std::uint64_t settles_in_ten_;
+  bool failing_syncs_;
+  bool sync_failed_ = false;  // in this incarnation
   std::map<std::uint64_t, Expected> waiting_;
   std::uint64_t capacity_ = 0;
   std::uint64_t generation_ = 1;
@@ -667,7 +696,7 @@ std::uint64_t number_of_seeds() {
 }
 
 TEST(StoreCrash, EveryObjectIsInAStateItWasPromised) {
-  std::uint64_t checkpoints = 0, applies = 0, placed_chunks = 0, placed_writes = 0, carried = 0;
+  std::uint64_t checkpoints = 0, applies = 0, placed_chunks = 0, placed_writes = 0, carried = 0, failed_syncs = 0;
   const std::uint64_t seeds = number_of_seeds();
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     CrashRun run(seed, options_for(seed));
@@ -678,12 +707,14 @@ TEST(StoreCrash, EveryObjectIsInAStateItWasPromised) {
     placed_chunks += run.totals.placed_chunks;
     placed_writes += run.totals.placed_writes;
     carried += run.totals.carried;
+    failed_syncs += run.failed_syncs;
   }
   EXPECT_GT(checkpoints, 3 * seeds);
   EXPECT_GT(applies, 3 * seeds);
   EXPECT_GT(placed_chunks, 3 * seeds);
   EXPECT_GT(placed_writes, seeds);
   EXPECT_GT(carried, 3 * seeds);
+  EXPECT_GT(failed_syncs, seeds / 3);
 }
 
 #ifdef SD_SIM_BUGS
@@ -700,6 +731,22 @@ TEST(StoreCrash, PlantedBugsAreFound) {
       planted_bug = SimBug::count;
     }
     EXPECT_TRUE(found) << sim_bugs[static_cast<std::size_t>(bug)].name;
+  }
+}
+
+// These need no well-timed loss of power: the checker names them.
+TEST(StoreCrash, MissingSyncsAreFoundWhenThePromiseIsMade) {
+  for (const auto bug : {SimBug::skip_flush, SimBug::place_unsynced, SimBug::placed_unsynced, SimBug::place_unannounced,
+                         SimBug::cached_journal, SimBug::cached_slot, SimBug::cached_placed, SimBug::ignore_failed_sync,
+                         SimBug::slot_before_data, SimBug::slot_before_entry, SimBug::tail_before_slots,
+                         SimBug::tail_before_super, SimBug::tail_before_carry}) {
+    std::optional<std::string> error;
+    std::uint64_t seed = 0;
+    planted_bug = bug;
+    while (!error && (seed += 3) <= 300) error = CrashRun(seed, options_for(seed)).run(5, 500);
+    planted_bug = SimBug::count;
+    EXPECT_TRUE(error && error->starts_with("durability: "))
+        << sim_bugs[static_cast<std::size_t>(bug)].name << ", seed " << seed << ": " << error.value_or("not found");
   }
 }
 #endif

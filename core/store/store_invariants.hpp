@@ -16,6 +16,7 @@ struct StoreObservation {
   std::uint64_t durable = 0;    // ... and synced
   std::uint64_t next = 0;       // the batch that is pending
   std::uint64_t tail = 0;       // replay would begin with this one
+  std::uint64_t relied_on = 0;  // a flush reply, a removal or the superblock needs batches up to this one
   friend bool operator==(const StoreObservation&, const StoreObservation&) = default;
 };
 

@@ -16,6 +16,7 @@ constexpr std::size_t max_slices_per_op = 256;
 // as one large folio, of which ext4 then visits every block for each small write.
 constexpr std::uint32_t max_blocks_per_op = 16;
 constexpr Time retry_delay = seconds(1);
+constexpr std::uint32_t max_removals = 256;  // files, before each retry
 
 }  // namespace
 
@@ -39,7 +40,7 @@ void WriteBack::begin(bool replaying) {
 
   const JournalPoint end = journal_.end();
   const JournalPoint tail = with_checkpoint ? carry(end) : end;
-  round_ = Round{end, tail, journal_.next_sequence() - 1, with_checkpoint};
+  round_ = Round{end, tail, SD_BUG(tail_before_carry) ? end.through : journal_.next_sequence() - 1, with_checkpoint};
   changes_.freeze(round_->objects);
   round_->left = round_->objects.size();
   if (!with_checkpoint) return;
@@ -66,7 +67,7 @@ JournalPoint WriteBack::carry(const JournalPoint& end) {
 }
 
 void WriteBack::advance() {
-  if (!round_ || context_.failed()) return;
+  if (!round_ || round_->removals > 0 || context_.failed()) return;
   if (!round_->applying) {
     if (journal_.durable() < round_->must_be_durable && !SD_BUG(apply_before_sync)) {
       if (journal_.completed() >= round_->must_be_durable) journal_.sync();
@@ -87,6 +88,7 @@ void WriteBack::end_round() {
   const JournalPoint tail = round_->tail;
   const bool checkpointed = tail.through == round_->point.through;
   round_.reset();
+  disk_full_ = false;
   if (!checkpoint_) return;
   journal_.move_tail(tail, checkpointed);
   ++context_.counts.checkpoints;
@@ -106,7 +108,11 @@ void WriteBack::tick() {
     wants_.checkpoint = true;
     changes_.forget_checkpoint_deadline();
   }
-  if (retry_deadline_ <= context_.now) retry();
+  if (retry_deadline_ > context_.now) return;
+  retry_deadline_ = never;
+  if (!round_ || round_->removals > 0) return;
+  remove_ahead();
+  if (round_->removals == 0) retry();
 }
 
 Time WriteBack::next_deadline() const {
@@ -137,13 +143,17 @@ void WriteBack::start_apply(Object& o) {
     write_frozen(o);
     return;
   }
+  remove_files(o, Tag::remove_files, o.frozen.ops);
+  round_->ops += o.frozen.ops;
+}
+
+void WriteBack::remove_files(Object& o, Tag tag, std::uint32_t& in_flight) {
   for (const auto file : {object_file(o.key), meta_file(o.key)}) {
     bool& there = file.kind == FileKind::object ? o.entry->object_file : o.entry->meta_file;
     if (!std::exchange(there, false)) continue;
     (file.kind == FileKind::object ? directories_.objects_dirty : directories_.metas_dirty) = true;
-    ++o.frozen.ops;
-    ++round_->ops;
-    context_.disk(DiskOp::Kind::remove, file, make_tag(Tag::remove_files, o.id));
+    ++in_flight;
+    context_.disk(DiskOp::Kind::remove, file, make_tag(tag, o.id));
   }
 }
 
@@ -247,9 +257,31 @@ void WriteBack::note_space() {
   if (round_->retry.empty() && !(checkpoint_ && checkpoint_->wants_retry())) disk_full_ = false;
 }
 
+// Once the removal record of an object is durable, replay needs neither its files nor what this round has for them.
+void WriteBack::remove_ahead() {
+  if (round_->ops > 0 || (checkpoint_ && !checkpoint_->quiet())) return;
+  for (Object* o : changes_.unapplied()) {
+    if (round_->removals >= max_removals) break;
+    if (!o->current_removed || o->reads.any() || o->queue.busy) continue;
+    if (o->last_sequence > journal_.durable() && !SD_BUG(remove_ahead_unsynced)) {
+      journal_.sync();
+      continue;
+    }
+    if (std::erase(round_->retry, o) > 0) apply_finished(*o);
+    if (o->frozen.in_round) continue;
+    journal_.rely_on(o->last_sequence);
+    o->checkpoint.exists = o->file_dirty = false;
+    remove_files(*o, Tag::remove_ahead, round_->removals);
+  }
+}
+
+void WriteBack::on_remove_ahead(Object& o, Status status) {
+  if (status != Status::ok && status != Status::not_found)
+    return context_.fail("cannot remove the files of object " + to_string(o.key));
+  if (--round_->removals == 0) retry();
+}
+
 void WriteBack::retry() {
-  retry_deadline_ = never;
-  if (!round_) return;
   std::vector<Object*> again;
   again.swap(round_->retry);
   for (Object* o : again) write_frozen(*o);

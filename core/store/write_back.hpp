@@ -12,6 +12,7 @@
 // Before a checkpoint moves the tail to M, what is pending is written once more right behind M: see pending.hpp.
 //
 // A disk that is full stops the round, which goes on once there is space: nothing that was acknowledged is dropped.
+// Meanwhile the files of objects that were removed after M are deleted ahead of their round, to make that space.
 #pragma once
 #include <optional>
 #include <vector>
@@ -49,6 +50,7 @@ class WriteBack {
   void on_read_end(Object& o);
   void on_apply(Object& o, const DiskDone& done);
   void on_remove_files(Object& o, Status status);
+  void on_remove_ahead(Object& o, Status status);
   void on_job(std::uint32_t index, const DiskDone& done);
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
@@ -69,6 +71,7 @@ class WriteBack {
     std::size_t left = 0;             // objects not yet applied
     std::uint32_t ops = 0;            // in flight
     std::vector<Object*> retry = {};  // for lack of space
+    std::uint32_t removals = 0;       // in flight, ahead of the next round; the round waits for them
   };
 
   JournalPoint carry(const JournalPoint& end);
@@ -79,6 +82,8 @@ class WriteBack {
   void apply_finished(Object& o);
   void note_disk_full();
   void note_space();
+  void remove_files(Object& o, Tag tag, std::uint32_t& in_flight);
+  void remove_ahead();
   void retry();
   void end_round();
 
