@@ -71,6 +71,8 @@ std::string_view StoredMember::check_state() {
     const auto before = seen_.find(number);
     if (broken.empty() && before != seen_.end()) broken = check_change(before->second, now);
     seen_[number] = now;
+    disk_.durability.check(number, now);
+    if (broken.empty()) broken = disk_.durability.violation();
     if (broken.empty()) broken = sd::check_state(store);
   });
   return broken.empty() ? replica_->check_state() : broken;

@@ -100,6 +100,7 @@ SimDisk::Page& SimDisk::page_to_write(File& file, std::uint64_t number, bool who
     page.has_middle = true;
     page.middle = copy_page(page.current);
   }
+  page.stranded = false;
   if (whole) page.unreadable = false;
   if (!page.current) page.current = zero_page();
   return page;
@@ -172,6 +173,7 @@ void SimDisk::write_range(File& file, const DiskOp& op, Range range) {
 
 // Says ok, and the write is nowhere, or where another file's bytes should be.
 Status SimDisk::write_elsewhere(DiskOp& op) {
+  if (op.file.kind == FileKind::object_meta) durability.disable();
   ++stats_.injected_errors;
   std::vector<FileId> others;
   for (const auto& [id, file] : files_)
@@ -224,7 +226,7 @@ void SimDisk::perform_remove(FileId id) {
 void SimDisk::begin_sync(File& file, std::uint32_t slot) {
   file.running_sync = slot + 1;
   file.sync_size = file.size;
-  for (const std::uint64_t number : file.dirty) file.pages[number].in_sync = true;
+  for (const std::uint64_t number : file.dirty) file.pages[number].in_sync = !file.pages[number].stranded;
 }
 
 // It ends and makes nothing durable.
@@ -265,10 +267,39 @@ void SimDisk::end_sync(FileId id, bool ok) {
     }
     file.dirty.resize(kept);
   } else {
-    before_change(id, everything);
-    settle(file, keep_some);
+    strand(file);
+    if (decisions_.choose(Site::disk_crash, 4) == 0) evict(id, file);
   }
   next_sync(file);
+}
+
+// The running sync has failed.
+void SimDisk::strand(File& file) {
+  const unsigned mode = decisions_.choose(Site::disk_crash, 2) == 0 ? lose_all : keep_some;
+  for (const std::uint64_t number : file.dirty) {
+    Page* const page = file.pages.find(number);
+    if (!page || !std::exchange(page->in_sync, false)) continue;
+    if (std::exchange(page->has_middle, false)) {  // written since, so it is dirty again
+      recycle(std::move(page->middle));
+      continue;
+    }
+    Memory cached = copy_page(page->current);
+    settle_page(*page, mode);
+    page->base = std::exchange(page->current, std::move(cached));
+    page->dirty = page->stranded = true;
+  }
+}
+
+// Stranded pages leave the cache: reads see the medium again.
+void SimDisk::evict(FileId id, File& file) {
+  before_change(id, everything);
+  std::erase_if(file.dirty, [&](std::uint64_t number) {
+    Page* const page = file.pages.find(number);
+    if (!page || !page->stranded) return false;
+    settle_page(*page, lose_all);
+    if (!page->current) file.pages.erase(number);
+    return true;
+  });
 }
 
 void SimDisk::next_sync(File& file) {
@@ -283,6 +314,7 @@ void SimDisk::next_sync(File& file) {
 void SimDisk::settle_page(Page& page, unsigned mode) {
   static const Bytes zeros{};
   if (!page.dirty) return;
+  if (std::exchange(page.stranded, false)) mode = lose_all;
   if (mode == keep_all) {
     recycle(std::move(page.base));
     recycle(std::move(page.middle));
@@ -419,6 +451,8 @@ SimDisk::Started SimDisk::start(Time now, DiskOp&& op) {
       op.kind == DiskOp::Kind::read && decisions_.chance(Site::disk_fault, config.read_error_per_million, 1'000'000);
   if (op.kind == DiskOp::Kind::write || op.kind == DiskOp::Kind::sync)
     slot.fails = decisions_.chance(Site::disk_fault, config.write_error_per_million, 1'000'000);
+  log_durability.before(op, durability);
+  slot.checked = durability.start(op);
   slot.op = std::move(op);
   slot.early.clear();
   slot.overtaken = false;
@@ -448,6 +482,12 @@ Time SimDisk::oldest(Time now) const {
 }
 
 DiskDone SimDisk::finish(std::uint32_t number) {
+  DiskDone done = perform(number);
+  durability.finish(slots_[number].checked, done);
+  return done;
+}
+
+DiskDone SimDisk::perform(std::uint32_t number) {
   Slot& slot = slots_[number];
   SD_ASSERT(slot.busy, "a disk operation finishes once");
   DiskOp op = std::move(slot.op);
@@ -494,11 +534,14 @@ DiskDone SimDisk::finish(std::uint32_t number) {
         done.status = Status::not_found;
       } else if (at->second.running_sync == number + 1) {
         if (config.lying_sync && of_store) {
+          durability.disable();  // lost batches may come back, and durable ones vanish
           forget_sync(at->second);
+          if (op.uncached) evict(op.file, at->second);
           break;
         }
         const bool fails = decisions_.chance(Site::disk_fault, config.sync_error_per_thousand, 1000);
         end_sync(op.file, !fails);
+        if (op.uncached && !fails) evict(op.file, at->second);
         if (fails) {
           ++stats_.injected_errors;
           done.status = Status::io_error;
@@ -565,6 +608,8 @@ void SimDisk::tear(const DiskOp& op) {
 
 // What was asked for but not yet done when the process ended: each operation happens, does not, or stops half-way.
 void SimDisk::kill_in_flight() {
+  durability.process_died();
+  log_durability = {};
   for (std::uint32_t number = 0; number < slots_.size(); ++number) {
     Slot& slot = slots_[number];
     if (!slot.busy) continue;
@@ -607,6 +652,7 @@ void SimDisk::process_died() { kill_in_flight(); }
 
 void SimDisk::wipe() {
   kill_in_flight();
+  durability = {};
   for (auto& [id, file] : files_) free_file(file);
   for (auto& [id, grave] : graves_) free_file(grave.file);
   files_.clear();
@@ -615,6 +661,7 @@ void SimDisk::wipe() {
 
 void SimDisk::power_lost() {
   kill_in_flight();
+  durability.power_lost();
   const std::uint64_t draw = decisions_.choose(Site::disk_crash, 6);
   const unsigned mode = draw < 3 ? lose_all : draw == 3 ? keep_all : keep_some;
   for (auto at = files_.begin(); at != files_.end();) {
@@ -657,6 +704,7 @@ std::pair<FileId, std::uint64_t> SimDisk::any_stored_page(FileKind kind) {
 bool SimDisk::flip_bit(FileKind kind) {
   const auto [id, number] = any_stored_page(kind);
   if (id == FileId{}) return false;
+  if (kind != FileKind::object) durability.disable();
   const std::uint64_t bit = decisions_.choose(Site::disk_fault, page_size * 8);
   unshare(files_[id].pages[number].current);
   (*files_[id].pages[number].current)[bit / 8] ^= std::byte{1} << (bit % 8);
@@ -666,6 +714,7 @@ bool SimDisk::flip_bit(FileKind kind) {
 
 // Null where there are only zeros.
 SimDisk::Bytes* SimDisk::stored_page(FileId id, std::uint64_t offset) {
+  if (id.kind != FileKind::object) durability.disable();  // the caller damages it
   const auto file = files_.find(id);
   const Page* page = file == files_.end() ? nullptr : file->second.pages.find(offset / page_size);
   return !page || page->reads_as_zeros() ? nullptr : page->current.get();
@@ -730,6 +779,7 @@ void SimDisk::lose_last_page(FileId id, bool zeros) {
 
 void SimDisk::restore(const Image& image) {
   wipe();
+  durability.disable();
   ++stats_.injected_errors;
   for (const auto& [id, content] : image.files) {
     File& file = files_[id];

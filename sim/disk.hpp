@@ -9,7 +9,10 @@
 //   arbitrary subset of the volatile sectors (never a mix inside one), of the files created and of the removals since
 //   the last sync_directory.
 // - `process_died` keeps what had completed; what was in flight happens or not.
-// - A sync that fails throws the volatile sectors of its file away, or not, as kernels do.
+// - A sync that fails behaves as on Linux. Some or none of its sectors reach the medium, its pages count as clean, and
+//   the next sync succeeds without writing them. Usually (ext4, XFS) they keep the new contents in the page cache, also
+//   for the next process, until they are evicted or the power fails; sometimes (btrfs) they revert at once.
+// - All operations pass through the durability checkers.
 //
 // - Bad disks, if asked for: reads and syncs that fail, syncs that lie, writes that do not happen or hit another file
 //   of their kind.
@@ -28,6 +31,7 @@
 #include "core/base/time.hpp"
 #include "core/disk/disk.hpp"
 #include "sim/decision_log.hpp"
+#include "sim/log_durability.hpp"
 #include "sim/page_table.hpp"
 
 namespace sd::sim {
@@ -84,6 +88,7 @@ class SimDisk {
   bool overwrite(FileId file, std::uint64_t offset, std::span<const std::byte> bytes);
   // The file is gone, as if somebody had removed it; the process that uses the disk is not told.
   void lose(FileId file) {
+    durability.disable();
     perform_remove(file);
     ++stats_.injected_errors;
   }
@@ -109,6 +114,8 @@ class SimDisk {
   std::vector<std::byte> peek(FileId file, std::uint64_t offset, std::size_t length) const;
   const DiskStats& stats() const { return stats_; }
 
+  StoreDurability durability;
+  LogDurability log_durability;
   DiskConfig config;  // may change while the world runs: faults
 
  private:
@@ -133,6 +140,7 @@ class SimDisk {
     bool dirty = false;
     bool in_sync = false;  // covered by the running sync
     bool has_middle = false;
+    bool stranded = false;    // differs from the medium, but the kernel takes it for clean: its sync failed
     bool unreadable = false;  // until it is written
     bool reads_as_zeros() const { return !current || current.get() == &shared_zeros; }
   };
@@ -165,6 +173,7 @@ class SimDisk {
   struct Slot {
     DiskOp op;
     std::uint64_t stamp = 0;
+    WriteLedger::Stamp checked = 0;
     Time began = 0;
     bool busy = false;
     bool fails = false;
@@ -202,6 +211,9 @@ class SimDisk {
   void perform_remove(FileId id);
   void begin_sync(File& file, std::uint32_t slot);
   void end_sync(FileId id, bool ok);
+  void strand(File& file);
+  void evict(FileId id, File& file);
+  DiskDone perform(std::uint32_t slot);
   void forget_sync(File& file);
   void next_sync(File& file);
   void settle(File& file, unsigned mode);

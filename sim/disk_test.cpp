@@ -161,6 +161,36 @@ TEST(SimDisk, AWriteThatCompletesDuringASyncIsNotCoveredByIt) {
   EXPECT_TRUE(lost);
 }
 
+TEST(SimDisk, AfterAFailedSyncTheCacheShowsDataThatNoSyncMakesDurable) {
+  int misleading = 0;
+  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+    Fixture f(seed);
+    f.write(journal, 0, 512, 'a');
+    f.sync(journal);
+    f.sync_directory(journal);
+    f.write(journal, 0, 512, 'b');
+    f.disk.config.sync_error_per_thousand = 1000;
+    ASSERT_EQ(f.sync(journal), Status::io_error);
+    f.disk.config.sync_error_per_thousand = 0;
+    f.disk.process_died();
+    ASSERT_EQ(f.sync(journal), Status::ok);
+    std::string seen = f.read(journal, 0, 1);
+    if (seed % 3 == 1) {
+      ASSERT_EQ(f.run(sync_and_evict(journal, 0)).status, Status::ok);
+      seen = f.read(journal, 0, 1);
+    } else if (seed % 3 == 2) {
+      f.write(journal, 0, 512, 'c');
+      f.sync(journal);
+      seen = "c";
+    }
+    f.disk.power_lost();
+    const bool kept = f.read(journal, 0, 1) == seen;
+    EXPECT_TRUE(kept || seed % 3 == 0) << seed;
+    misleading += !kept;
+  }
+  EXPECT_GT(misleading, 5);
+}
+
 TEST(SimDisk, AProcessThatDiesLosesOnlyWhatWasInFlight) {
   std::set<std::string> outcomes;
   for (std::uint64_t seed = 0; seed < 50; ++seed) {

@@ -373,6 +373,14 @@ void NodeMachine::perform() {
   after_step(10);
 }
 
+void NodeMachine::check_durability() {
+  NodeInvariants::each_store(
+      *node_, [this](std::uint8_t number, const Store& store) { disk.durability.check(number, observe(store)); });
+  disk.log_durability.check(NodeInvariants::durable_ticket(*node_), disk.durability);
+  if (const std::string_view broken = disk.durability.violation(); !broken.empty())
+    world_.fail(Violation::Class::safety, name_ + ": " + std::string(broken));
+}
+
 void NodeMachine::schedule_tick() {
   const Time of_data = data_plane_ ? data_plane_->sessions.next_deadline() : never;
   const Time wanted = true_time(std::min(node_->next_deadline(), of_data));
@@ -415,9 +423,11 @@ void NodeMachine::after_step(unsigned kind) {
   settle_data_plane();
   if (!node_) return;
   if (++steps_ % world_.config.check_every == 0) invariants_.check(*node_);
+  check_durability();
   world_.checkers->after_step(*this, steps_);
   if (!node_->fatal().empty()) {
     world_.checkers->on_fatal(*this);
+    ++options_.boot;  // see runtime/boot_mark.hpp
     die(false);
     world_.events.push({now() + restart_after, id_, 1, 0, EventKind::fault, 0});  // as a service manager would
     return;

@@ -120,6 +120,7 @@ class NodeMachine final : public Host {
 
   bool start_all(std::vector<DiskOp>& ops);  // false: the process died meanwhile
   void perform();
+  void check_durability();
   bool doomed();  // one more effect: does it die before this one?
   void schedule_tick();
   void note_step(unsigned kind);   // in the trace

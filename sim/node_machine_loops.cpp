@@ -68,6 +68,7 @@ void NodeMachine::take_turn(std::uint8_t number) {
   loop.machine.each([&](std::uint8_t of_disk, const Store& store) { invariants_.check(of_disk, store); });
   if (!start_all(effects.disk)) return;
   effects.disk.clear();
+  loop.machine.each([&](std::uint8_t of_disk, const Store& store) { disk.durability.check(of_disk, observe(store)); });
   if (!effects.reports.empty()) {
     loop.reports.push_back(std::exchange(effects.reports, std::move(loop.spare)));
     world_.events.push({now() + delay(d), id_, number, incarnation_, EventKind::loop, report});
