@@ -19,6 +19,7 @@
 #include <thread>
 #include <utility>
 
+#include "runtime/file_system.hpp"
 #include "runtime/secure/disk_key.hpp"
 
 namespace sd::runtime {
@@ -30,11 +31,13 @@ std::expected<void, std::string> make_directory(const std::string& path) {
   if (::mkdir(path.c_str(), 0700) == 0) {
     const auto slash = path.find_last_of('/');
     const std::string parent = slash == path.npos ? "." : slash == 0 ? "/" : path.substr(0, slash);
-    if (const int fd = ::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); fd >= 0) {
-      ::fsync(fd);
-      ::close(fd);
-    }
-    return {};
+    const int fd = ::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return {};
+    const int error = ::fsync(fd) == 0 || errno == EINVAL ? 0 : errno;  // prepare_file_systems reports EINVAL
+    ::close(fd);
+    if (error == 0) return {};
+    ::rmdir(path.c_str());
+    return std::unexpected(fmt::format("cannot create the directory {}: {}", path, std::strerror(error)));
   }
   if (errno == ENOENT)
     return std::unexpected(
@@ -91,11 +94,7 @@ std::expected<int, std::string> lock_directory(const std::string& path, const Lo
   // must be able to. Written over what is there, which needs no new space, before the rest is cut off.
   const std::string pid = fmt::format("{}\n", ::getpid());
   const ssize_t written = ::pwrite(fd, pid.data(), pid.size(), 0);
-  if ((written < 0 && errno != ENOSPC) || ::ftruncate(fd, written < 0 ? 0 : written) != 0) {
-    const int error = errno;
-    ::close(fd);
-    return std::unexpected(fmt::format("cannot write {}: {}", name, std::strerror(error)));
-  }
+  (void)!::ftruncate(fd, written < 0 ? 0 : written);
   return fd;
 }
 
@@ -262,6 +261,8 @@ std::expected<FurtherDirectory, std::string> open_further(const std::string& pat
     return std::unexpected(std::move(ok.error()));
   auto key = open_data_key(directory->path(), directory->journal_path(), disk_key);
   if (!key) return std::unexpected(std::move(key.error()));
+  if (auto ok = prepare_file_systems(directory->path(), directory->journal_path(), log); !ok)
+    return std::unexpected(std::move(ok.error()));
   if (auto ok = arrange(directory->path(), layout); !ok) return std::unexpected(std::move(ok.error()));
   return FurtherDirectory{std::make_shared<DataDirectory>(std::move(*directory)), std::move(*key)};
 }

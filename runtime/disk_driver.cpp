@@ -1,7 +1,9 @@
 #include "runtime/disk_driver.hpp"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
@@ -12,6 +14,7 @@
 #include <iterator>
 
 #include "core/base/assert.hpp"
+#include "runtime/salvage.hpp"
 
 namespace sd::runtime {
 
@@ -194,7 +197,7 @@ void DiskDriver::begin(DiskOp&& op, std::vector<DiskDone>& done) {
   switch (task->op.kind) {
     case Kind::truncate:
       return finish(task, ::ftruncate(task->fd, static_cast<off_t>(task->offset)) == 0 ? 0 : errno, done);
-    case Kind::sync: task->call = DiskTask::Call::fdatasync; return to_engine(task);
+    case Kind::sync: return begin_sync(task);
     case Kind::punch:
       if (task->op.length == 0) return finish(task, 0, done);
       task->call = DiskTask::Call::punch;
@@ -202,6 +205,37 @@ void DiskDriver::begin(DiskOp&& op, std::vector<DiskDone>& done) {
       return to_engine(task);
     default: return begin_transfer(task, done);
   }
+}
+
+void DiskDriver::begin_sync(DiskTask* task) {
+  task->call = DiskTask::Call::fdatasync;
+  if (task->op.uncached && rescued_ && rescued_->insert(task->op.file).second) redirty_cached_pages(task->fd);
+  const auto syncs_same_file = [&](const DiskTask* other) {
+    return other->call == DiskTask::Call::fdatasync && other->op.file == task->op.file;
+  };
+  if (std::ranges::none_of(in_flight_, syncs_same_file)) return to_engine(task);
+  waiting_syncs_.push_back(std::move(task->op));
+  recycle(task);
+}
+
+void DiskDriver::end_sync(DiskTask* task, std::vector<DiskDone>& done) {
+  const auto same_file = [file = task->op.file](const DiskOp& op) { return op.file == file; };
+  std::ranges::copy_if(waiting_syncs_, std::back_inserter(again_), same_file);
+  std::erase_if(waiting_syncs_, same_file);
+  int error = -task->result;
+  if (error == 0 && task->op.uncached) error = ::posix_fadvise(task->fd, 0, 0, POSIX_FADV_DONTNEED);
+  finish(task, error, done);
+}
+
+// In place of a punch; the file keeps its size.
+void DiskDriver::write_zeros(DiskTask* task, std::vector<DiskDone>& done) {
+  struct stat status;
+  if (::fstat(task->fd, &status) != 0) return finish(task, errno, done);
+  const std::uint64_t end = std::min(task->op.offset + task->op.length, static_cast<std::uint64_t>(status.st_size));
+  if (end <= task->op.offset) return finish(task, 0, done);
+  task->op.slices = {pool_.zeros(end - task->op.offset)};
+  task->remaining = 0;
+  begin_transfer(task, done);
 }
 
 void DiskDriver::sync_next_directory(DiskTask* task, std::vector<DiskDone>& done) {
@@ -255,7 +289,7 @@ void DiskDriver::begin_transfer(DiskTask* task, std::vector<DiskDone>& done) {
 // A write takes the way of those that are under way in its file. The kernel cannot drop a page that has become dirty
 // during a direct write to another part of it: it keeps the old bytes, and fails the next sync.
 bool DiskDriver::goes_past_cache(const DiskOp& op) const {
-  if (op.kind != DiskOp::Kind::write || op.file.kind != FileKind::object) return false;
+  if (op.kind == DiskOp::Kind::read || op.file.kind != FileKind::object) return false;
   for (const DiskTask* other : in_flight_)
     if (other->call == DiskTask::Call::writev && other->op.file == op.file) return other->fd != other->file->fd;
   return op.uncached;
@@ -345,6 +379,9 @@ void DiskDriver::on_ended(DiskTask* task, std::vector<DiskDone>& done) {
   left_engine(task);
   if (task->op.kind == DiskOp::Kind::sync) syncs_.add((now_ns() - task->began) / microseconds(1));
   if (task->result == -EINTR || task->result == -EAGAIN) return to_engine(task);
+  if (task->call == DiskTask::Call::fdatasync) return end_sync(task, done);
+  if (task->call == DiskTask::Call::punch && (task->result == -EOPNOTSUPP || task->result == -ENOSYS))
+    return write_zeros(task, done);
   if (task->result == -EINVAL && task->file && task->fd == task->file->direct_fd && task->fd >= 0) {
     task->fd = task->file->fd;  // a device with larger sectors
     return to_engine(task);
@@ -365,7 +402,9 @@ void DiskDriver::on_ended(DiskTask* task, std::vector<DiskDone>& done) {
 
 void DiskDriver::finish(DiskTask* task, int error, std::vector<DiskDone>& done) {
   if (task->op.kind == DiskOp::Kind::remove && error == ENOENT) error = 0;
-  if (error != 0 && give_up_object(*task, error)) {
+  // A change that was in flight while its file was salvaged has gone to the old file.
+  const bool changes = task->op.kind != DiskOp::Kind::read && task->op.kind != DiskOp::Kind::sync;
+  if ((changes && task->file && task->file->given_up) || (error != 0 && salvage_object(*task, error))) {
     again_.push_back(std::move(task->op));
     return recycle(task);
   }
@@ -388,20 +427,20 @@ void DiskDriver::finish(DiskTask* task, int error, std::vector<DiskDone>& done) 
 bool DiskDriver::replace_by_file(const FileId& file) {
   if (!files_.is_not_a_file(file)) return false;
   const std::string path = files_.path(file);
-  const auto aside = files_.set_aside(file);
+  const auto aside = salvage(path);
   if (aside)
-    log_.error(
-        fmt::format("{} is no file; it is called {} now, and the data of the object are lost here", path, *aside));
+    log_.error(fmt::format("{} is no file; it is called {} now, and the data of the object are lost here", path,
+                           aside->old_name));
   else
     log_.error(fmt::format("{} is no file, and cannot be moved away: {}", path, std::strerror(aside.error())));
   return aside.has_value();
 }
 
-// What cannot be written may be one file only: damaged blocks of the disk under it, or of the file system's own data
-// about it, or somebody changed its mode. Then an empty file takes its place, and the operation is repeated on that:
-// the data count as damaged, and others repair them. A disk that has failed refuses that too, or fails again, or fails
-// for many files; that ends the node. True if the operation is to be begun again.
-bool DiskDriver::give_up_object(const DiskTask& task, int error) {
+// An error may concern one file only: bad blocks under it, damaged file system metadata, a changed mode. A copy then
+// takes its place. A drive that has failed refuses that too, or fails again, or fails for many files. True if the
+// operation is to be retried on the copy. After a failed sync it never is: unsynced writes may be lost, which the store
+// must learn. The copy then serves the next start.
+bool DiskDriver::salvage_object(const DiskTask& task, int error) {
   using Kind = DiskOp::Kind;
   const DiskOp& op = task.op;
   if (op.file.kind != FileKind::object && op.file.kind != FileKind::object_meta) return false;
@@ -409,16 +448,16 @@ bool DiskDriver::give_up_object(const DiskTask& task, int error) {
       op.kind != Kind::remove)
     return false;
   if (error != EIO && error != EACCES && error != EPERM && error != EUCLEAN) return false;
-  if (task.file && task.file->given_up) return true;  // it was under way beside the one that failed first
   if (given_up_.size() >= max_given_up || !given_up_.insert(op.file).second) return false;
   const std::string path = files_.path(op.file);
   files_.forget(op.file);
-  const auto aside = files_.set_aside(op.file);
-  if (aside)
-    log_.error(fmt::format("{} {}: {}; it is called {} now, and the data of the object are lost here", name_of(op.kind),
-                           path, std::strerror(error), *aside));
-  if (aside && task.file) task.file->given_up = true;
-  return aside.has_value();
+  const auto copy = salvage(path);
+  if (!copy) return false;
+  log_.error(fmt::format("{} {}: {}; a copy of its readable blocks replaces it, and the original is now {}",
+                         name_of(op.kind), path, std::strerror(error), copy->old_name));
+  for (const DiskTask* other : in_flight_)
+    if (other->file && other->call != DiskTask::Call::fsync && other->op.file == op.file) other->file->given_up = true;
+  return op.kind != Kind::sync && !copy->sync_failed;
 }
 
 // Nothing is known of the disk: what another process takes away, it gives back.

@@ -9,6 +9,9 @@
 // `uncached`. But a write to an object takes the way of those that are under way in its file, and operations that are
 // not aligned to 4096 bytes always use the cache.
 //
+// Linux reports a write-back error to one sync only, so the syncs of a file run one at a time. A failed sync is never
+// retried. Where the file system cannot punch holes, zeros are written.
+//
 // With `key`, files hold nothing in plain. What is written is encrypted into a buffer of its own, since the caller's
 // may be shared; what is read is decrypted in place. Holes and torn writes look as they do without a key
 // (runtime/secure/data_cipher.hpp). Offsets, and lengths of writes, are multiples of 512 then.
@@ -55,6 +58,10 @@ class DiskDriver {
   DiskDriver(const DiskDriver&) = delete;
   DiskDriver& operator=(const DiskDriver&) = delete;
 
+  // The last process may have seen a sync fail. The first sync_and_evict of each file then writes its cached pages again,
+  // which keeps acknowledged writes that exist only there.
+  void rescue_cached_pages() { rescued_.emplace(); }
+
   void start(DiskOp&& op);
   // Starts noted operations until they sum up to `budget` bytes, then appends every result there is. Never blocks for
   // long.
@@ -92,7 +99,10 @@ class DiskDriver {
   void starve(DiskTask* task, int error);
   bool replace_by_file(const FileId& file);
   void begin_again(std::vector<DiskDone>& done);
-  bool give_up_object(const DiskTask& task, int error);
+  bool salvage_object(const DiskTask& task, int error);
+  void begin_sync(DiskTask* task);
+  void end_sync(DiskTask* task, std::vector<DiskDone>& done);
+  void write_zeros(DiskTask* task, std::vector<DiskDone>& done);
   Status status_of(const DiskOp& op, int error);
 
   DiskDriverOptions options_;
@@ -102,8 +112,10 @@ class DiskDriver {
   std::unique_ptr<DiskEngine> engine_;
   std::optional<secure::DataCipher> cipher_;
   std::deque<DiskOp> noted_, starved_;
-  std::vector<DiskOp> again_;  // on an empty file now
+  std::vector<DiskOp> again_;  // on a salvaged file, or after the sync that they waited for
+  std::vector<DiskOp> waiting_syncs_;
   std::set<FileId> given_up_;
+  std::optional<std::set<FileId>> rescued_;  // at most the files that an opening reads
   std::vector<DiskTask*> ended_;
   std::vector<std::unique_ptr<DiskTask>> idle_;  // kept for reuse
   std::vector<DiskTask*> in_flight_;             // in the engine

@@ -557,6 +557,35 @@ class SickDisk : public ::testing::Test {
     return done.front().status;
   }
   void spoil(FileId file, std::set<Kind> kinds) { bad_[file] = std::move(kinds); }
+  void use_engine(std::function<int(const DiskTask&)> error) {
+    disk_.reset();
+    disk_ = std::make_unique<DiskDriver>(DiskDriverOptions{path_, path_ + "/journal", false, {}, 512, false}, pool_,
+                                         Log::none(), std::make_unique<SickEngine>(std::move(error)));
+  }
+  void fail_first(DiskTask::Call call, int error) {
+    use_engine([call, error](const DiskTask& task) mutable { return task.call == call ? std::exchange(error, 0) : 0; });
+  }
+  DiskOp filled(FileId file, std::uint64_t offset, char fill) {
+    return {Kind::write, file, 0, offset, 4096, {pool_.copy_of(std::string(4096, fill))}};
+  }
+  // Starts them together, tagged from 0. The results are in the order of completion.
+  std::vector<DiskDone> results(std::vector<DiskOp> ops) {
+    for (std::size_t i = 0; i < ops.size(); ++i) {
+      ops[i].tag = i;
+      disk_->start(std::move(ops[i]));
+    }
+    std::vector<DiskDone> done;
+    for (int turn = 0; turn < 1000 && done.size() < ops.size(); ++turn) {
+      disk_->poll(done, SIZE_MAX);
+      pollfd p{disk_->wait_fd(), POLLIN, 0};
+      if (done.size() < ops.size()) ::poll(&p, 1, 20);  // injected failures do not wake it
+    }
+    EXPECT_EQ(done.size(), ops.size());
+    return done;
+  }
+  std::string contents(FileId file) {
+    return std::string(results({{Kind::read, file, 0, 0, 1 << 20, {}}}).at(0).data.text());
+  }
 
   BufferPool pool_;
   std::string path_;
@@ -586,7 +615,7 @@ TEST_F(SickDisk, AFileThatCannotBeWrittenIsPutAsideOnce) {
                                        Log::none(), std::make_unique<SickEngine>([&](const DiskTask& task) {
                                          return task.op.file == bad && failures-- > 0 ? EIO : 0;
                                        }));
-  EXPECT_EQ(run(Kind::write, bad), Status::ok) << "on an empty file";
+  EXPECT_EQ(run(Kind::write, bad), Status::ok) << "on a copy";
   EXPECT_TRUE(std::filesystem::exists(path_ + "/obj/0000000000000001.damaged"));
   EXPECT_EQ(run(Kind::sync, bad), Status::ok);
   EXPECT_EQ(run(Kind::write, other), Status::ok);
@@ -611,12 +640,51 @@ TEST_F(SickDisk, WritesThatFailTogetherCountOnce) {
   EXPECT_EQ(std::filesystem::file_size(path_ + "/obj/0000000000000001"), 3 * 4096u);
 }
 
-TEST_F(SickDisk, ASyncThatFailsLosesOneFileToo) {
+TEST_F(SickDisk, ASyncThatFailsOnceIsReportedAndOldBlocksStay) {
+  for (const FileKind kind : {FileKind::object, FileKind::object_meta}) {
+    const FileId bad{kind, 0, 1};
+    std::filesystem::create_directories(path_ + "/meta");
+    fail_first(DiskTask::Call::fdatasync, EIO);
+    ASSERT_EQ(results({filled(bad, 4096, 'a')}).at(0).status, Status::ok);
+    EXPECT_EQ(run(Kind::sync, bad), Status::io_error);
+    EXPECT_EQ(contents(bad), std::string(4096, '\0') + std::string(4096, 'a'));
+  }
+}
+
+TEST_F(SickDisk, AWriteThatFailsKeepsOldBlocksAndWritesInFlight) {
   const FileId bad{FileKind::object, 0, 1};
-  ASSERT_EQ(run(Kind::write, bad), Status::ok);
-  spoil(bad, {Kind::sync});
-  EXPECT_EQ(run(Kind::sync, bad), Status::io_error) << "also on the new file: it is the disk";
-  EXPECT_TRUE(std::filesystem::exists(path_ + "/obj/0000000000000001.damaged"));
+  ASSERT_EQ(results({filled(bad, 0, 'a')}).at(0).status, Status::ok);
+  fail_first(DiskTask::Call::writev, EIO);
+  for (const DiskDone& done : results({filled(bad, 4096, 'b'), filled(bad, 8192, 'c')}))
+    EXPECT_EQ(done.status, Status::ok);
+  EXPECT_EQ(contents(bad), std::string(4096, 'a') + std::string(4096, 'b') + std::string(4096, 'c'));
+}
+
+// Linux gives the error to one of two concurrent syncs, and the other one succeeds.
+TEST_F(SickDisk, TheSyncsOfAFileRunOneAtATime) {
+  const FileId journal{FileKind::journal, 0, 0};
+  ASSERT_EQ(run(Kind::write, journal), Status::ok);
+  std::vector<std::size_t> in_flight;
+  use_engine([&](const DiskTask&) {
+    in_flight.push_back(disk_->in_flight());
+    return 0;
+  });
+  const DiskOp sync{Kind::sync, journal, 0, 0, 0, {}};
+  const std::vector<DiskDone> done = results({sync, sync, sync});
+  EXPECT_EQ(in_flight, (std::vector<std::size_t>{1, 1, 1}));
+  for (std::size_t i = 0; i < done.size(); ++i) EXPECT_EQ(done[i].tag, i);
+}
+
+TEST_F(SickDisk, WithoutHolePunchingZerosAreWritten) {
+  const FileId file{FileKind::object, 0, 1};
+  results({filled(file, 0, 'a'), filled(file, 4096, 'b')});
+  use_engine([](const DiskTask& task) { return task.call == DiskTask::Call::punch ? EOPNOTSUPP : 0; });
+  for (const DiskDone& done :
+       results({{Kind::punch, file, 0, 4096, 65536, {}}, {Kind::punch, file, 0, 1 << 20, 4096, {}}})) {
+    EXPECT_EQ(done.status, Status::ok);
+    EXPECT_EQ(done.kind, Kind::punch);
+  }
+  EXPECT_EQ(contents(file), std::string(4096, 'a') + std::string(4096, '\0'));
 }
 
 TEST_F(SickDisk, TheJournalHasNoOtherCopy) {

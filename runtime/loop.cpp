@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,9 +12,11 @@
 #include <optional>
 #include <utility>
 
+#include "runtime/boot_mark.hpp"
 #include "runtime/cache_directory.hpp"
 #include "runtime/data_directory.hpp"
 #include "runtime/datagram_driver.hpp"
+#include "runtime/file_system.hpp"
 #include "runtime/huge_pages.hpp"
 #include "runtime/polling.hpp"
 #include "runtime/service_manager.hpp"
@@ -56,6 +57,7 @@ struct OpenDisk {
   std::unique_ptr<DiskDriver> driver;
   asio::posix::stream_descriptor event;
   bool armed = false;
+  bool short_of_inodes = false;           // as the log said last
   std::unique_ptr<DiskDriver> for_store;  // until a store loop takes it
   StoreThread::Health of_store;           // as that loop told last
 };
@@ -149,16 +151,16 @@ struct Loop::Impl {
   std::time_t keys_looked_at = 0;            // for what expires
   bool work_left = false;                    // settle gave others a turn before it was through
   int exit_code = -1;                        // -1: goes on
+  bool after_error = false;                  // see BootMark
   ServiceManager manager;
   Inspector inspector{[this](Inspector::Answer to) { asio::post(io, [this, to = std::move(to)] { answer(to); }); }};
 };
 
 std::expected<void, std::string> Loop::Impl::open() {
-  if (auto ok = check_identity(options.disk.directory, options.disk.journal_directory.empty()
-                                                           ? options.disk.directory + "/journal"
-                                                           : options.disk.journal_directory);
-      !ok)
-    return ok;
+  const std::string journal =
+      options.disk.journal_directory.empty() ? options.disk.directory + "/journal" : options.disk.journal_directory;
+  if (auto ok = check_identity(options.disk.directory, journal); !ok) return ok;
+  if (auto ok = prepare_file_systems(options.disk.directory, journal, log); !ok) return ok;
   if (const std::size_t files = raise_open_file_limit(); files < least_open_files)
     return std::unexpected(
         fmt::format("this process may open {} files only, and a node needs {}: raise the limit (LimitNOFILE= in a "
@@ -266,6 +268,7 @@ void Loop::Impl::settle() {
     }
   }
   if (!node.fatal().empty()) {
+    remove_boot_mark(options.disk.directory);
     perform();  // the log says why
     exit_code = exit_gave_up;
     return;
@@ -344,6 +347,8 @@ std::expected<void, std::string> Loop::Impl::add_disk(std::uint8_t number, const
     if (!made) return std::unexpected(std::move(made.error()));
     disk->for_store = std::move(*made);
   }
+  for (DiskDriver* each : {disk->driver.get(), disk->for_store.get()})
+    if (each && after_error) each->rescue_cached_pages();
   disks[number] = std::move(disk);
   return {};
 }
@@ -472,13 +477,17 @@ void Loop::Impl::update_space() {
   std::vector<std::uint8_t> dead;  // nobody may write there for hours, so nothing else would tell
   for (const auto& [number, each] : disks) {
     if (number == cache_file.disk) continue;
-    struct statvfs s;
-    if (::statvfs(each->path.c_str(), &s) != 0) {
+    const auto space = usable_space(each->path);
+    if (!space) {
       dead.push_back(number);
       continue;
     }
-    node.set_space(static_cast<std::uint64_t>(s.f_bavail) * s.f_frsize,
-                   static_cast<std::uint64_t>(s.f_blocks) * s.f_frsize, number);
+    node.set_space(space->free, space->total, number, space->free_inodes);
+    const bool short_of_inodes =
+        space->limited_by_inodes && space->free < std::max(space->total / 10, 2 * options.node.reserve_bytes);
+    if (!std::exchange(each->short_of_inodes, short_of_inodes) && short_of_inodes)
+      log.warning(fmt::format("the file system of {} is running out of inodes: there are enough for {} more objects",
+                              each->path, space->free_inodes / inodes_per_object));
   }
   for (const std::uint8_t number : dead)
     if (number != 0) node.set_disk_delay(steady_now(), options.node.disk_patience, effects, number);
@@ -627,7 +636,10 @@ Loop::~Loop() {
 }
 
 std::expected<std::unique_ptr<Loop>, std::string> Loop::create(LoopOptions options, Log log) {
+  const BootMark mark = boot_mark(options.disk.directory);
+  options.node.boot ^= mark.number;
   auto impl = std::make_unique<Impl>(std::move(options), std::move(log));
+  impl->after_error = mark.is_new;
   if (auto opened = impl->open(); !opened) return std::unexpected(std::move(opened.error()));
   return std::make_unique<Loop>(std::move(impl));
 }

@@ -41,7 +41,10 @@ void move_objects(const fs::path& from, const fs::path& top, StoreLayout layout)
     if (!file) continue;
     const fs::path to = top / object_path(layout, *file);
     demand(::mkdir(to.parent_path().c_str(), 0700) == 0 || errno == EEXIST, to.parent_path());
-    demand(::renameat2(AT_FDCWD, entry.path().c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE) == 0, to);
+    // Not every file system has RENAME_NOREPLACE, and the lock keeps other nodes out.
+    if (fs::exists(fs::symlink_status(to)))
+      throw fs::filesystem_error("", to, std::make_error_code(std::errc::file_exists));
+    demand(::rename(entry.path().c_str(), to.c_str()) == 0, to);
   }
 }
 
