@@ -17,6 +17,7 @@ packages=(
   libgtest-dev libgmock-dev librapidcheck-dev
   # real clients to test with, servers to compare with, and what the scripts call
   qemu-utils qemu-system-x86 fio nbd-client libnbd-bin python3 python3-libnbd nbdkit libnfs-utils e2fsprogs iproute2 iptables procps util-linux
+  btrfs-progs
   awscli s3cmd rclone python3-boto3 python3-swiftclient curl openssl
   # making and reading packages, systems to install them on; a browser for the monitor's page
   dpkg-dev debootstrap man-db chromium-headless-shell

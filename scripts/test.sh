@@ -168,7 +168,7 @@ real_programs() {
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
   if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
-  for name in recovery ec vdi dog md failover members http security flood upgrade full start monitor sheepfs ec-decode; do
+  for name in recovery ec vdi dog md failover members http security flood upgrade full file-systems start monitor sheepfs ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
