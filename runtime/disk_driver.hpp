@@ -58,8 +58,8 @@ class DiskDriver {
   DiskDriver(const DiskDriver&) = delete;
   DiskDriver& operator=(const DiskDriver&) = delete;
 
-  // The last process may have seen a sync fail. The first sync_and_evict of each file then writes its cached pages again,
-  // which keeps acknowledged writes that exist only there.
+  // The last process may have seen a sync fail. The first sync_and_evict of each file then writes its cached pages
+  // again, which keeps acknowledged writes that exist only there.
   void rescue_cached_pages() { rescued_.emplace(); }
 
   void start(DiskOp&& op);
