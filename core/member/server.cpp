@@ -268,7 +268,12 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
       remove_strip(id, served);
       return false;
     case Step::look:
-      if (done.status == Status::ok && context_.leftover(done, r.vid)) {
+      // A copy that has lost its metadata has no version, like a leftover. Another node's collector would not replace
+      // it, and once it is removed the scrub cannot find that it is missing.
+      if (done.status == Status::ok && done.info.incomplete && Context::newest(done) == Version{} &&
+          r.asker == peer::Asker::collector && served.from != context_.self) {
+        context_.tell_owner(id, r);
+      } else if (done.status == Status::ok && context_.leftover(done, r.vid)) {
         context_.forget(r.oid);
         done.info = {};
         done.pending.clear();
