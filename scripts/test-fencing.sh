@@ -90,7 +90,7 @@ kill_qemu second
 check "a killed VM keeps its lock" lock_becomes copied "d['by'] == 'holder' and d['connections'] == []"
 check "the lock is transferred" dog_on 0 vdi lock transfer copied vm-d --from vm-c
 check_exit 9 '' "a second manager comes too late" dog_on 2 vdi lock transfer copied vm-e --from vm-c
-check_exit 64 'name' "an empty --from is an error" dog_on 2 vdi lock transfer copied vm-e --from ''
+check_exit 64 'empty' "an empty --from is an error" dog_on 2 vdi lock transfer copied vm-e --from ''
 check "dog shows the holders" lock_is copied "d['holder'] == 'vm-d' and d['fenced'] == ['vm-c']"
 check "a forced shrink is carried out" dog_on 0 vdi resize copied 32M --allow-shrink --force
 check "the new holder writes" write_once 2 'copied?exclusive=vm-d' 4
