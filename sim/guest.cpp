@@ -344,6 +344,7 @@ void Guest::begin_rewrite() {
 }
 
 void Guest::begin_flush() {
+  if (vm_.standing == Vm::Standing::off) return;
   script_.push_back({OpClass::flush, 0, 0});
   wake(world_.now + 1);
 }

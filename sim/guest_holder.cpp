@@ -25,6 +25,7 @@ void Guest::switch_off() {
   if (stream_ != 0) drop("it is switched off");
   vm_.standing = Vm::Standing::off;
   vm_.resends.clear();
+  script_.clear();
   for (const Task& task : std::exchange(asks_, {})) answers_[task.asked] = Answer::unknown;
 }
 
