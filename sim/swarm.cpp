@@ -324,10 +324,10 @@ bool apply_override(Config& config, std::string_view word) {
   return true;
 }
 
-Config config_of(std::uint64_t seed, const std::vector<std::string>& words) {
+Config config_of(std::uint64_t seed, const std::vector<std::string>& overrides) {
   Decisions decisions(seed);
   Config config = draw_config(decisions);
-  for (const std::string& word : words) apply_override(config, word);
+  for (const std::string& word : overrides) apply_override(config, word);
   return config;
 }
 

@@ -93,9 +93,9 @@ std::string word_without_effect(const std::vector<std::string>& words) {
 
 }  // namespace word_check
 
-std::string contradiction(const std::vector<std::string>& words) {
+std::string contradiction(const std::vector<std::string>& overrides) {
   for (const auto check : {word_check::repeated_key, word_check::excluded_pair, word_check::word_without_effect})
-    if (std::string why = check(words); !why.empty()) return why;
+    if (std::string why = check(overrides); !why.empty()) return why;
   return "";
 }
 
