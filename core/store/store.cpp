@@ -160,7 +160,8 @@ void Store::Impl::run_rounds() {
     const bool checkpoint = write_back.checkpoint_wanted();
     if (checkpoint && !fresh_writes.ready_for_checkpoint()) return;
     journal.submit();
-    if (!journal.nothing_pending()) return;  // the next batch that completes makes room for it
+    if (!journal.nothing_pending()) return;                      // the next batch that completes makes room for it
+    if (checkpoint != write_back.checkpoint_wanted()) continue;  // that batch filled half of the journal
     if (checkpoint) fresh_writes.checkpoint_begins();
     write_back.begin(false);
     if (write_back.idle()) return;
