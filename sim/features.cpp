@@ -119,7 +119,10 @@ std::vector<Feature> make_rows() { return {
   {.name = "drain", .odds = one_in(Site::membership, 3), .needs = has_spare_node, .avoids = "AIMED"},
   {.name = "replace", .odds = one_in(Site::membership, 3), .needs = has_spare_node, .avoids = "AIMED"},
 
+  // An old image is recognised only by nodes that saw its later starts, and a forced recovery needs the other voters to
+  // stay dead. A broken plan keeps neither condition, and no consensus protocol is safe without them.
   {.name = "break_plan", .odds = if_rare(one_in(Site::rare, 16)), .needs = survives_a_loss,
+   .replaces = "old_image lose_majority",
    .avoids = "AIMED lose_majority", .flag = &Config::break_plan, .setup = setup::broken_plan},
   {.name = "slow_reader", .odds = rare_quarter, .avoids = "OWN_PLAN"},
   {.name = "clock_jump", .odds = rare_quarter, .excludes = "drift", .avoids = "OWN_PLAN"},

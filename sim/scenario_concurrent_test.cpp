@@ -49,7 +49,7 @@ TEST(BesideSnapshots, EveryCommandReachesItsVdi) {
     Scenario s({.nodes = nodes, .copies = 3});
     ASSERT_TRUE(s.write_all(0, 1));
     ASSERT_EQ(s.order(client::VdiSnapshot{"vol0", "first"}), "");
-    s.slow_links((s.leader() + 1) % nodes, 10);
+    s.slow_links((s.leader() + 1) % nodes, 40);
     EXPECT_EQ(beside_snapshots(s, request), "");
     EXPECT_TRUE(took_effect(s.state(0))) << "request " << request.index();
     EXPECT_GT(s.state(0).snapshots().size(), 2u);

@@ -310,6 +310,7 @@ bool apply_override(Config& config, std::string_view word) {
   } else if (const Feature* feature = find_feature(key); feature && feature->flag) {
     config.*feature->flag = number != 0;
     if (number != 0) remove_excluded(*feature, config);
+    if (number != 0) remove_replaced(*feature, config);
   } else if (key == "check_every" && n >= 1) {
     config.check_every = n;
   } else {

@@ -88,7 +88,7 @@ class Session {
 
   // Answers to list_exports and open_export. If there are `more` names, list_exports asks again once the client has
   // taken these: a list may be longer than what is kept for a client. not_found tells the client that there is no such
-  // export, shutting_down to go away; other failures count as refusals by policy, with the status as text, or `why` if given.
+  // export, shutting_down to go away; other failures count as refusals by policy, with `why` or the status as text.
   void on_export_list(std::span<const std::string> names, Effects& effects, bool more = false);
   void on_export(const std::expected<ExportInfo, Status>& info, Effects& effects, std::string_view why = {});
 
