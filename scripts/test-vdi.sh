@@ -204,7 +204,7 @@ check "these disks are deleted" eval 'for disk in $(dog_on 0 vdi list -q | grep 
 
 largest=$(find "$archive/contents" -type f -printf '%s %p\n' | sort -n | tail -1 | cut -d' ' -f2)
 cp "$largest" "$work/whole"
-printf x | dd of="$largest" bs=1 seek=$(( $(stat -c %s "$largest") / 2 )) conv=notrunc status=none
+printf 'sixteen damaged!' | dd of="$largest" bs=1 seek=$(( $(stat -c %s "$largest") / 2 )) conv=notrunc status=none
 check_exit 1 'damaged' "a damaged archive is found" snapshot show "$archive" --check
 check_exit 1 'damaged.*nothing was loaded' "and loads nothing" snapshot load "$archive" --prefix bad-
 truncate -s 100 "$largest"
