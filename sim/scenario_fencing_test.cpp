@@ -1,10 +1,8 @@
 // Clients that die, hang or are replaced: none of their writes may land over a newer one.
 #include <gtest/gtest.h>
 
-#include <functional>
-
-#include "core/base/sim_bug.hpp"
 #include "sim/scenario.hpp"
+#include "sim/with_bug_test.hpp"
 
 namespace sd::sim {
 namespace scenario_fencing_test {
@@ -169,12 +167,6 @@ TEST(LockedVdi, IsDestroyedOnlyByForce) {
 }
 
 #ifdef SD_SIM_BUGS
-std::string with_bug(SimBug bug, const std::function<std::string()>& script) {
-  planted_bug = bug;
-  std::string said = script();
-  planted_bug = SimBug::count;
-  return said;
-}
 TEST(PlantedBugs, WritesOfDeadClientsLand) {
   EXPECT_NE(with_bug(SimBug::write_after_hang_up, [] { return write_behind_a_stall(milliseconds(400), true); }), "");
   EXPECT_NE(with_bug(SimBug::keep_clients_when_removed, [] { return write_behind_a_stall(seconds(4), false); }), "");

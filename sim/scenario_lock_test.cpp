@@ -2,10 +2,8 @@
 // more, whatever it has under way.
 #include <gtest/gtest.h>
 
-#include <functional>
-
-#include "core/base/sim_bug.hpp"
 #include "sim/scenario.hpp"
+#include "sim/with_bug_test.hpp"
 
 namespace sd::sim {
 namespace scenario_lock_test {
@@ -106,12 +104,6 @@ TEST(ExclusiveDisk, OfAHolderThatIsCutOffInMidWriteIsTheNextOnesAlone) { EXPECT_
 TEST(ExclusiveDisk, IsStillWhenItsHolderLooks) { EXPECT_EQ(write_that_waits_for_a_member(), ""); }
 
 #ifdef SD_SIM_BUGS
-std::string with_bug(SimBug bug, const std::function<std::string()>& script) {
-  planted_bug = bug;
-  std::string said = script();
-  planted_bug = SimBug::count;
-  return said;
-}
 TEST(PlantedBugs, ADiskThatIsHandedOverInMidWrite) {
   EXPECT_NE(with_bug(SimBug::lock_over_writes, write_that_waits_for_a_member), "");
 }

@@ -103,10 +103,10 @@ void expect_holder(const std::string& holder) {
 }
 
 void transfer_lock(const Options& options, Client& client, const std::string& name, const std::string& to,
-                   const std::optional<std::string>& from) {
+                   const std::string& from) {
   expect_holder(to);
-  if (from) expect_holder(*from);  // an empty shell variable must not drop the condition
-  client.call(client::VdiTransferLock{name, to, from.value_or("")});
+  if (!from.empty()) expect_holder(from);
+  client.call(client::VdiTransferLock{name, to, from});
   print_lock(options, client, name,
              fmt::format("VDI '{}' is held by '{}'. The previous holder, if there was one, is fenced.", name, to));
 }
@@ -187,12 +187,11 @@ void add_lock_commands(CLI::App& app, const Options& options, Client& client) {
   sub->footer(examples({{"dog vdi lock show disk", "also of a VDI that is not locked"}}));
   sub->callback([&options, &client, name] { show_lock(options, client, *name); });
   auto holder = std::make_shared<std::string>();
-  auto from = std::make_shared<std::optional<std::string>>();
+  auto from = std::make_shared<std::string>();
   sub = named("transfer", "Give the lock to a new holder and fence the previous one, in one step");
   sub->add_option("holder", *holder, "The new holder, which then attaches NAME?exclusive=HOLDER")->required();
-  sub->add_option_function<std::string>(
-      "--from", [from](const std::string& value) { *from = value; },
-      "The holder to replace; exit code 9 if somebody else has the lock or has already replaced it");
+  sub->add_option("--from", *from,
+                  "The holder to replace; exit code 9 if somebody else has the lock or has already replaced it");
   sub->footer(
       examples({{"dog vdi lock transfer disk vm7-b --from vm7-a", "before a VM is restarted on another host"}}));
   sub->callback([&options, &client, name, holder, from] { transfer_lock(options, client, *name, *holder, *from); });

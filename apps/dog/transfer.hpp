@@ -1,4 +1,4 @@
-// Moving the bytes of a disk: several requests under way, and none for what was never written.
+// Reads and writes the contents of a VDI with several requests in flight, skipping unallocated objects.
 #pragma once
 #include <atomic>
 #include <cstdint>

@@ -87,8 +87,8 @@ Conversion& Gateway::conversion(Time now, const cluster::Vdi& disk) {
   return *slot;
 }
 
-// Requests are under way at the disk that its conversion does not know of, since it began later. They went there
-// directly, or through the conversion before it.
+// Whether the VDI has requests in flight that started before this conversion: sent directly to its volume, or through
+// the previous conversion.
 bool Gateway::has_unconverted(const Conversion& conversion) const {
   bool any = false;
   pending_.each([&](std::uint64_t, const Pending& p) {

@@ -12,7 +12,7 @@
 // - A disk that a client has attached exclusively is changed by nobody else. Each request says under which lock it was
 //   made (cluster::DiskLock::index, which grows with each change of the lock). The owner refuses changes made under an
 //   earlier one. It begins nothing under a new one before all changes that it began under earlier ones are over: what
-//   a client that lost the disk has under way is done before the next one sees anything, or never. The index also
+//   a client that lost the disk has in flight is done before the next one sees anything, or never. The index also
 //   grows when a named holder attaches or detaches: writes of its open connections are then sent again under the new
 //   index, and those of a closed connection are not.
 #pragma once

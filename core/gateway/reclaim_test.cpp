@@ -69,7 +69,7 @@ TEST_F(ReclaimTest, AnHeirThatIsGoneDoesNotSpeakForItsChildren) {
   }));
 }
 
-// Several heirs, each of which has the object itself. Replies come one at a time.
+// Several children, each of which has the object itself. Replies come one at a time.
 class ReclaimSteps : public ReclaimTest {
  protected:
   using Kind = IoRequest::Kind;
