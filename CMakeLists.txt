@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(sheepdog VERSION 0.1.0 LANGUAGES C CXX)
+project(sheepdog VERSION 0.2.0 LANGUAGES C CXX)
 
 # One rule for the whole tree: a folder is a library, NAME_test.cpp beside a source is its test. New files are picked up by themselves.
 set(CMAKE_CXX_STANDARD 23)

@@ -226,7 +226,7 @@ int run(int argc, char** argv) {
   CLI::App app("dog: manages a Sheepdog cluster through one of its sheep", "dog");
   app.formatter(help_formatter());  // commands inherit it
   app.require_subcommand(1);
-  app.set_version_flag("-V,--version", "dog " + program_version());
+  app.set_version_flag("-V,--version", version_line("dog"));
   // Options may also stand behind the command.
   app.fallthrough();
   Options options;

@@ -64,7 +64,7 @@ std::optional<mode_t> octal(std::string_view text) {
 }
 
 void define(sd::options::CommandLine& app, Arguments& a) {
-  app.version("sheep " + sd::program_version());
+  app.version(sd::version_line("sheep"));
   app.configuration(a.check_only);
   app.footer(
       "Example, three nodes on one machine, and a disk for QEMU:\n"

@@ -22,7 +22,7 @@ struct Arguments {
 };
 
 void define(sd::options::CommandLine& app, Arguments& a) {
-  app.version("sheepfs " + sd::program_version());
+  app.version(sd::version_line("sheepfs"));
   app.footer(
       "Examples:\n"
       "  sheepfs /mnt/sheep                       the cluster that a node on this machine belongs to\n"

@@ -35,7 +35,7 @@ struct Arguments : sd::daemon::Arguments {
 
 void define(sd::options::CommandLine& app, Arguments& a) {
   a.directory = default_directory;
-  app.version("shepherd " + sd::program_version());
+  app.version(sd::version_line("shepherd"));
   app.configuration(a.check_only);
   app.footer(
       "Examples:\n"

@@ -5,5 +5,7 @@
 namespace sd {
 
 std::string program_version();
+// The output of `PROGRAM --version`: the version and the format levels that this build supports.
+std::string version_line(const std::string& program);
 
 }  // namespace sd
