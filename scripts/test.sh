@@ -180,6 +180,8 @@ real_programs() {
   for name in recovery ec vdi dog fencing backup md failover members http security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
+  step 'test-lint' scripts/test-lint.sh
+  step 'reference' scripts/reference.py --check
   for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
   (( ! long )) || step 'test-vm' scripts/test-vm.sh
   # Only that it runs: its figures mean nothing beside other tests.
@@ -224,6 +226,7 @@ builds_and_seeds() {
   (( long )) || not_now+="|$slow"
   step 'unit tests debug' run_ctest debug -E "$not_now"
   step 'build tsan' build_tsan
+  step 'lint' scripts/lint/lint.py --jobs "$jobs"
 }
 
 (( list )) || { rm -rf "$logs" && mkdir -p "$logs" && : >"$results"; } || exit 1

@@ -1,0 +1,147 @@
+#!/usr/bin/python3
+"""Lints every source file that is not listed in exempt.txt.
+
+C++ goes through clang-tidy, shell through shellcheck, Python through flake8, and Python that is not a test through
+mypy. clang-tidy takes its flags from the release build, so run `cmake --preset release` first.
+"""
+import argparse
+import hashlib
+import json
+import operator
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from typing import Callable
+
+HERE = Path(__file__).resolve().parent
+FOLDERS = (".ci", "apps", "core", "fuzz", "proptests", "runtime", "scripts", "sim")
+TIDY_CONFIG = HERE / "clang-tidy.yaml"
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "sheepdog-lint"
+CACHE_ENTRIES = 2000
+
+Result = subprocess.CompletedProcess[str]
+
+
+def run(*command: str | Path) -> Result:
+    return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, errors="replace", check=False)
+
+
+def language(path: Path) -> str | None:
+    by_suffix = {".cpp": "c++", ".hpp": "c++", ".h": "c++", ".sh": "shell", ".py": "python"}
+    if path.suffix:
+        return by_suffix.get(path.suffix)
+    with path.open("rb") as file:
+        interpreter = re.match(rb"#!.*\b(python|(ba|da)?sh\b)", file.readline(200))
+    if not interpreter:
+        return None
+    return "python" if interpreter[1] == b"python" else "shell"
+
+
+def new_files() -> dict[str, list[Path]]:
+    """Returns the files to lint, by language."""
+    exempt = {Path(line) for line in (HERE / "exempt.txt").read_text().splitlines() if not line.startswith("#")}
+    moved = {path.name for path in exempt if not path.exists()}
+    files = defaultdict(list)
+    for path in sorted(path for folder in FOLDERS for path in Path(folder).rglob("*") if path.is_file()):
+        if path not in exempt and path.name not in moved and (kind := language(path)):
+            files[kind].append(path)
+    return files
+
+
+def compiler_flags(build: Path) -> list[str]:
+    """Returns the include paths and macros of all targets together."""
+    flags = {"-I.", "-DSD_SIM_BUGS", '-DSD_SOURCE_DIR="."', '-DSD_VERSION=""'}
+    for entry in json.loads((build / "compile_commands.json").read_text()):
+        for word in shlex.split(entry["command"].replace("-isystem ", "-isystem")):
+            if word.startswith(("-D", "-isystem", "-I/usr")) and not re.match("-D(SD_SOURCE_DIR|SD_VERSION)=", word):
+                flags.add(word)
+    return ["-std=c++23", "-w", *sorted(flags)]
+
+
+def batches(files: list[Path]) -> dict[str, list[Path]]:
+    """Groups C++ files as the unity build does, because parsing their shared headers takes most of the time."""
+    groups = defaultdict(list)
+    for path in files:
+        if path.parts[0] in ("fuzz", "proptests"):
+            groups[str(path)].append(path)
+        else:
+            groups[str(path.parent) + (" tests" if path.stem.endswith("_test") else "")].append(path)
+    return groups
+
+
+def clang_tidy(files: list[Path], flags: list[str]) -> Result:
+    """Lints one batch. A clean result is cached until a file that the batch includes changes."""
+    text = "".join(f'#include "{path}"\n' for path in files)
+    with tempfile.TemporaryDirectory() as directory:
+        # The static analyzer follows included .cpp files only from a main file with this name.
+        source = Path(directory) / "UnifiedSource.cpp"
+        source.write_text(text)
+        rule = run("clang++-19", "-M", "-MT", "batch", *flags, source)
+        if rule.returncode != 0:
+            return rule
+        digest = hashlib.blake2b(repr((text, flags, run("clang-tidy-19", "--version").stdout)).encode())
+        included = shlex.split(rule.stdout.replace("\\\n", " "))[2:]
+        for name in (str(TIDY_CONFIG), __file__, *included):
+            digest.update(Path(name).read_bytes())
+        stamp = CACHE / digest.hexdigest()[:40]
+        result = Result([], 0, "")
+        if not stamp.exists():
+            own = "^(\\./)?(" + "|".join(str(path).replace(".", "\\.") for path in files) + ")$"
+            result = run("clang-tidy-19", "--quiet", f"--config-file={TIDY_CONFIG}", f"--header-filter={own}", source,
+                         "--", *flags)
+        if result.returncode == 0:
+            stamp.touch()
+        return result
+
+
+def checks(build: Path) -> dict[str, Callable[[], Result]]:
+    files = new_files()
+    found: dict[str, Callable[[], Result]] = {}
+    for path in files["shell"]:
+        found[f"shellcheck {path}"] = partial(run, "shellcheck", "--external-sources", path)
+    for path in files["python"]:
+        found[f"flake8 {path}"] = partial(run, sys.executable, "-m", "flake8", "--max-line-length=120", path)
+        if not path.name.startswith(("test-", "test_")):
+            found[f"mypy {path}"] = partial(run, sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent",
+                                            "--ignore-missing-imports", f"--cache-dir={build}/mypy/{path}", path)
+    flags = compiler_flags(build) if files["c++"] else []
+    for name, batch in batches(files["c++"]).items():
+        found[f"clang-tidy {name}"] = partial(clang_tidy, batch, flags)
+    return found
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("pattern", nargs="?", default="", help="run only the checks whose names match")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    parser.add_argument("--build", type=Path, default=Path("build/release"))
+    arguments = parser.parse_args()
+    os.chdir(HERE.parent.parent)
+    if not (arguments.build / "compile_commands.json").exists():
+        parser.error(f"{arguments.build} is not configured: run `cmake --preset release`")
+    selected = {name: check for name, check in checks(arguments.build).items() if re.search(arguments.pattern, name)}
+    if not selected:
+        parser.error(f"no check matches '{arguments.pattern}'")
+    CACHE.mkdir(parents=True, exist_ok=True)
+    for stamp in sorted(CACHE.iterdir(), key=os.path.getmtime)[:-CACHE_ENTRIES]:
+        stamp.unlink(missing_ok=True)
+
+    failed = 0
+    with ThreadPoolExecutor(arguments.jobs) as pool:
+        for name, result in zip(selected, pool.map(operator.call, selected.values())):
+            print(f"FAIL  {name}\n{result.stdout}" if result.returncode else f"ok    {name}", flush=True)
+            failed += result.returncode != 0
+    print(f"{len(selected) - failed} passed, {failed} failed")
+    return int(failed > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
