@@ -1,4 +1,4 @@
-// docs/messages.md has every message of a log at warning or above, and every complaint of `dog`, and none that is gone.
+// docs/messages/ has every message of a log at warning or above, and every complaint of `dog`, and none that is gone.
 //
 // A message is what stands between quotation marks in the call that writes it; `…` is put where something else is
 // inserted. What is handed on from elsewhere has no words of its own there, and is found where it was made. Of a call
@@ -166,16 +166,18 @@ std::vector<Message> written_messages() {
 // The first column of every table, a message in each pair of backticks.
 std::vector<Message> described_messages() {
   std::vector<Message> messages;
-  const auto lines = lines_of(std::filesystem::path(SD_SOURCE_DIR) / "docs/messages.md");
-  for (std::size_t i = 0; i < lines.size(); ++i) {
-    if (!lines[i].starts_with("| ")) continue;
-    const std::string_view cell = std::string_view(lines[i]).substr(0, lines[i].find(" | "));
-    for (std::size_t open = cell.find('`'); open != cell.npos;) {
-      const std::size_t close = cell.find('`', open + 1);
-      if (close == cell.npos) break;
-      messages.push_back(
-          {"docs/messages.md:" + std::to_string(i + 1), std::string(cell.substr(open + 1, close - open - 1))});
-      open = cell.find('`', close + 1);
+  for (const auto& page : std::filesystem::directory_iterator(SD_SOURCE_DIR "/docs/messages")) {
+    const auto lines = lines_of(page.path());
+    for (std::size_t i = 0; i < lines.size(); ++i) {
+      if (!lines[i].starts_with("| ")) continue;
+      const std::string_view cell = std::string_view(lines[i]).substr(0, lines[i].find(" | "));
+      for (std::size_t open = cell.find('`'); open != cell.npos;) {
+        const std::size_t close = cell.find('`', open + 1);
+        if (close == cell.npos) break;
+        messages.push_back({"docs/messages/" + page.path().filename().string() + ":" + std::to_string(i + 1),
+                            std::string(cell.substr(open + 1, close - open - 1))});
+        open = cell.find('`', close + 1);
+      }
     }
   }
   return messages;
@@ -196,7 +198,7 @@ TEST(Messages, EachIsOnItsPage) {
   const auto described = described_messages();
   for (const Message& written : written_messages())
     EXPECT_TRUE(std::ranges::any_of(described, [&](const Message& one) { return says(written.text, one.text); }))
-        << written.where << ": docs/messages.md has no line for\n  " << written.text;
+        << written.where << ": docs/messages/ has no line for\n  " << written.text;
 }
 
 TEST(Messages, ThePageHasNoneThatIsGone) {
