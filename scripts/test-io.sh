@@ -234,15 +234,15 @@ rm -f "$work/copied.raw"
 phase "A disk grows while a machine uses it"
 create growing 20M
 qemu-system-x86_64 -accel tcg -M q35 -nodefaults -display none -S -qmp "unix:$work/qmp,server=on,wait=off" -drive \
-  "driver=raw,node-name=disk,if=virtio,file.driver=nbd,file.host=$SD_BIND,file.port=$(node_nbd_port 0),file.export=growing,file.reconnect-delay=60" &
+  "driver=raw,node-name=disk,if=virtio,file.driver=nbd,file.host=$SD_BIND,file.port=$(node_nbd_port 0),file.export=growing?exclusive=vm1,file.reconnect-delay=60" &
 machine=$!
 check "a machine has it" wait_until 30 "its monitor" test -S "$work/qmp"
 check "it is made larger" dog_on 0 vdi resize growing 40G
-# What docs/operations.md says, word for word but for the name and the port.
+# What docs/volumes.md says, word for word but for the name and the address.
 grow() {
-  "$SD_PYTHON" - "$work/qmp" "$(node_nbd_port 0)" "$SD_ROOT/docs/operations.md" <<'PY'
+  "$SD_PYTHON" - "$work/qmp" "$SD_BIND" "$(node_nbd_port 0)" "$SD_ROOT/docs/volumes.md" <<'PY'
 import json, socket, sys
-path, port, document = sys.argv[1:]
+path, host, port, document = sys.argv[1:]
 monitor = socket.socket(socket.AF_UNIX)
 monitor.connect(path)
 answers = monitor.makefile('rw')
@@ -255,7 +255,7 @@ def ask(command):
     return answer['return']
 ask({'execute': 'qmp_capabilities'})
 text = open(document).read()
-text = text[text.index('{"execute"'):].replace('"NAME"', '"growing"').replace('"10809"', f'"{port}"')
+text = text[text.index('{"execute"'):].replace('"web1?', '"growing?').replace('10.0.0.1', host).replace('"10809"', f'"{port}"')
 while text.startswith('{'):
     command, end = json.JSONDecoder().raw_decode(text)
     ask(command)

@@ -1,0 +1,122 @@
+# What each page of the manual assumes, and what must be true after its commands. Sourced by test-docs-page.sh.
+#
+#   PAGE_setup                runs first
+#   PAGE_before_SECTION_N     runs before the Nth block under that heading: events, and actions on other machines
+#   PAGE_verify               runs last
+# shellcheck shell=bash
+
+# A VDI with random contents, which are also in the file NAME.data.
+fill_vdi() {
+  head -c 16M /dev/urandom >"$1.data"
+  dog vdi import "$1.data" "$1" --format raw
+}
+vdi_equals() { dog "${@:3}" vdi read "$1" | cmp - "$2"; }  # VDI FILE [DOG OPTIONS]
+json_holds() { dog --json "${@:2}" | jq --exit-status "$1"; }  # FILTER DOG ARGUMENTS...
+
+# The README starts its own cluster.
+README_setup() { :; }
+README_verify() { :; }
+
+volumes_setup() { start_site 6; }
+volumes_before_roll_back_1() { stop_guest; }
+volumes_verify() {
+  json_holds '.size == 40 * pow(2; 30) and .policy == "4:2"' vdi info web2
+  [[ $(dog vdi list --quiet | sort | xargs) == 'archive web1 web2' ]]
+}
+
+locks_setup() { start_site 3; }
+locks_before_fail_over_1() { dog --json vdi lock show db | grep -F '"vm7-a"'; }
+locks_verify() { unlocked; }
+
+backups_setup() {
+  start_site 3
+  for address in 10.1.0.{1..3}; do start_remote "$address"; done
+  format 10.1.0.1 3
+  fill_vdi web1
+  fill_vdi db
+  qemu-img convert -f raw -O qcow2 web1.data debian.qcow2
+}
+backups_before_replicate_to_a_second_site_2() {
+  head -c 16M /dev/urandom >db.data
+  dog vdi write db <db.data
+}
+backups_verify() {
+  vdi_equals copy web1.data
+  vdi_equals old-web1 web1.data
+  vdi_equals db-live db.data -a 10.1.0.1
+  cmp debian.raw web1.data
+}
+
+configuration_setup() { start_site 3; }
+configuration_verify() {
+  stop_daemon sheep
+  json_holds 'length == 3' node list  # through the second address in dog.conf
+}
+
+# This machine is the new node 10.0.0.4.
+operations_setup() {
+  for address in 10.0.0.{1..3}; do start_remote "$address"; done
+  format 10.0.0.1 3
+  echo 'address = "10.0.0.1, 10.0.0.2"' >/etc/sheepdog/dog.conf
+  fill_vdi web1
+}
+operations_before_replace_a_drive_1() {
+  systemctl stop sheep
+  rm -r /mnt/drive2/sheep
+  systemctl start sheep
+  dog cluster wait healthy
+}
+operations_before_cold_start_2() {
+  for node in sheep 10.0.0.{1..3}; do wait "${pids[$node]:?}"; done
+  for address in 10.0.0.{3,2,1}; do start_remote "$address"; done
+}
+operations_before_replace_a_node_1() {
+  crash_daemon 10.0.0.3
+  start_remote 10.0.0.5
+  wait_until 60 "the new node to join" json_holds 'any(.address == "10.0.0.5:7000" and .up)' node list
+}
+operations_verify() {
+  wait_until 60 "the removed nodes to leave, and the witness to join" json_holds \
+    'map(.address) | sort == ["10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.5:7000", "10.0.0.9:7102"]' node list
+  vdi_equals web1 web1.data
+}
+
+troubleshooting_setup() {
+  start_site 3
+  fill_vdi web1
+}
+troubleshooting_before_nodes_lost_for_good_1() {
+  crash_daemon 10.0.0.2
+  crash_daemon 10.0.0.3
+  wait_until 60 "the majority to be lost" json_holds '.code == "NO_MAJORITY"' cluster info
+}
+troubleshooting_verify() { vdi_equals web1 web1.data; }
+
+s3_setup() {
+  start_site 3
+  head -c 200K /dev/urandom >cat.jpg
+}
+s3_verify() { swift -A http://10.0.0.1:8000/auth/v1.0 -U alice -K "$AWS_SECRET_ACCESS_KEY" download photos cat.jpg -o - | cmp - cat.jpg; }
+
+files_setup() {
+  [[ -w /dev/fuse ]] || not_here "sheepfs needs /dev/fuse"
+  start_site 3
+  head -c 8M /dev/urandom >image.raw
+}
+files_verify() {
+  vdi_equals web1 image.raw
+  nfs-ls 'nfs://10.0.0.1/home?nfsport=2049&mountport=2050'  # in place of the page's mount command
+}
+
+monitoring_setup() {
+  start_site 3
+  export SHEEPDOG_SHEPHERD_FAILURE_TIMEOUT=1 SHEEPDOG_SHEPHERD_HEARTBEAT_INTERVAL=0.2
+  start_daemon webhook "$SD_PYTHON" scripts/webhook.py 8080
+  printf '%s\n' '#!/bin/sh' 'echo "$*" >>~/logs/syslog' >tools/logger
+  chmod +x tools/logger
+}
+monitoring_before_alerts_3() {
+  wait_until 60 "the alert command" grep RECOVERY_OFF logs/syslog
+  wait_until 60 "the webhook" grep 'firing RECOVERY_OFF' logs/webhook
+}
+monitoring_verify() { wait_until 60 "the end of the alert" grep 'resolved RECOVERY_OFF' logs/webhook; }
