@@ -114,7 +114,7 @@ on_error() {
   for i in "${!BASH_SOURCE[@]}"; do
     [[ ${BASH_SOURCE[i]} != "$script" ]] || place=$page:${BASH_LINENO[i - 1]}
   done
-  { tail -n 3 $home/logs/*; echo "$place: exit code $code of: $command"; } >&2
+  { tail -n 2 $home/logs/*; echo "$place: exit code $code of: $command"; } >&2
   exit 1
 }
 set -E

@@ -7,7 +7,7 @@
 
 # A VDI with random contents, which are also in the file NAME.data.
 fill_vdi() {
-  head -c 16M /dev/urandom >"$1.data"
+  head -c 9M /dev/urandom >"$1.data"
   dog vdi import "$1.data" "$1" --format raw
 }
 vdi_equals() { dog "${@:3}" vdi read "$1" | cmp - "$2"; }  # VDI FILE [DOG OPTIONS]
@@ -37,7 +37,7 @@ backups_setup() {
   qemu-img convert -f raw -O qcow2 web1.data debian.qcow2
 }
 backups_before_replicate_to_a_second_site_2() {
-  head -c 16M /dev/urandom >db.data
+  head -c 9M /dev/urandom >db.data
   dog vdi write db <db.data
 }
 backups_verify() {
@@ -78,6 +78,9 @@ operations_before_replace_a_node_1() {
 operations_verify() {
   wait_until 60 "the removed nodes to leave, and the witness to join" json_holds \
     'map(.address) | sort == ["10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.5:7000", "10.0.0.9:7102"]' node list
+  dog node drain 10.0.0.9:7102 --wait
+  systemctl stop shepherd
+  dog cluster wait healthy
   vdi_equals web1 web1.data
 }
 
@@ -89,6 +92,7 @@ troubleshooting_before_nodes_lost_for_good_1() {
   crash_daemon 10.0.0.2
   crash_daemon 10.0.0.3
   wait_until 60 "the majority to be lost" json_holds '.code == "NO_MAJORITY"' cluster info
+  sleep 3  # a forced recovery is refused for one more lease, whose end no command shows
 }
 troubleshooting_verify() { vdi_equals web1 web1.data; }
 
@@ -96,17 +100,19 @@ s3_setup() {
   start_site 3
   head -c 200K /dev/urandom >cat.jpg
 }
-s3_verify() { swift -A http://10.0.0.1:8000/auth/v1.0 -U alice -K "$AWS_SECRET_ACCESS_KEY" download photos cat.jpg -o - | cmp - cat.jpg; }
+s3_before_store_objects_1() { wait_until 60 "the S3 gateway" dog http user list; }
+s3_verify() { aws --endpoint-url http://10.0.0.1:8000 s3 cp s3://photos/cat.jpg - | cmp - cat.jpg; }
 
 files_setup() {
   [[ -w /dev/fuse ]] || not_here "sheepfs needs /dev/fuse"
   start_site 3
   head -c 8M /dev/urandom >image.raw
 }
-files_verify() {
-  vdi_equals web1 image.raw
-  nfs-ls 'nfs://10.0.0.1/home?nfsport=2049&mountport=2050'  # in place of the page's mount command
+# In place of the page's mount command.
+files_before_snapshots_and_checks_1() {
+  wait_until 60 "the NFS server" nfs-ls 'nfs://10.0.0.1/home?nfsport=2049&mountport=2050'
 }
+files_verify() { vdi_equals web1 image.raw; }
 
 monitoring_setup() {
   start_site 3

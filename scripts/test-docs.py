@@ -23,7 +23,7 @@ import test_docs_references as references  # noqa: E402
 from test_docs_markdown import Page  # noqa: E402
 
 ROOT = Path(__file__).resolve().parent.parent
-USER_PAGES = ["operations", "s3", "files", "monitoring", "troubleshooting", "volumes", "backups", "configuration",
+USER_PAGES = ["operations", "volumes", "backups", "s3", "files", "monitoring", "troubleshooting", "configuration",
               "locks"]
 README_SECTION = "try-it-by-hand"
 PAGE_TIMEOUT_S = 400
@@ -57,7 +57,7 @@ def run_page(page, binaries):
     # Nothing of the caller's environment may point a client at another cluster or a proxy.
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LANG": "C.UTF-8", "SD_BIN": str(binaries)}
     keyboard, terminal = pty.openpty()
-    os.write(keyboard, b"yes\n")  # for a command that asks for confirmation
+    os.write(keyboard, b"yes\n" * 10)  # for commands that ask for confirmation
     with tempfile.NamedTemporaryFile("w") as script:
         script.write(as_script(page))
         script.flush()
@@ -96,7 +96,7 @@ def main():
     pages = [Page(ROOT, f"docs/{name}.md") for name in parts if name in USER_PAGES]
     if "README" in parts and README_SECTION in (readme := Page(ROOT, "README.md")).anchors:
         pages.append(readme)
-    with ThreadPoolExecutor(3) as pool:
+    with ThreadPoolExecutor(4) as pool:
         for page, (code, output) in zip(pages, pool.map(lambda page: run_page(page, binaries), pages)):
             if code == CANNOT_RUN_HERE:
                 print(f"skip  {page.name}: {output.strip()}")
