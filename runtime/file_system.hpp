@@ -1,5 +1,5 @@
 // The file system under a drive: whether it can do what the store needs, and how much of it is usable.
-// docs/file-systems.md lists the supported ones.
+// docs/operations.md lists the supported ones.
 #pragma once
 #include <sys/statfs.h>
 

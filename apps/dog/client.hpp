@@ -18,7 +18,7 @@
 
 namespace sd::dog {
 
-// Documented in docs/dog.md and in `dog --help`; they stay what they are.
+// Documented in docs/troubleshooting.md and in `dog --help`; they stay what they are.
 namespace exit_code {
 inline constexpr int ok = 0, failed = 1, system = 2, exists = 3, full = 4, missing = 5, unhealthy = 6, unformatted = 7,
                      not_now = 8, in_use = 9, usage = 64;

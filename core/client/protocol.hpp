@@ -1020,7 +1020,7 @@ struct UpgradeReport {
 enum class Severity : std::uint32_t { note, warning, error, count_ };
 struct Finding {
   Severity severity = Severity::note;
-  std::string code;  // what kind it is, for programs: stays the same; docs/dog.md lists them
+  std::string code;  // what kind it is, for programs: stays the same; docs/troubleshooting.md lists them
   std::string text;  // what is wrong and what to do
   std::string node;  // its address, if it is about one
   static void fields(auto& s, auto&& f) { f(s.severity, s.code, s.text, s.node); }

@@ -1,4 +1,4 @@
-// Commands for snapshots, clones and what is made of them. How their data are shared: docs/disks.md.
+// Commands for snapshots, clones and what is made of them. How their data are shared: docs/design/snapshots.md.
 #include <algorithm>
 
 #include "core/cluster/perform.hpp"

@@ -115,7 +115,7 @@ struct Vdi {
   // log index since which its owner owns the disk, whichever entry was the disk then
   std::uint64_t owner_since = 0;
   // A snapshot freezes the entry that is the disk; the disk goes on as a new one, the frozen one's child. What a child
-  // has not written itself it shares with its parent (docs/disks.md).
+  // has not written itself it shares with its parent (docs/design/snapshots.md).
   Vid parent = 0;               // 0: it shares nothing
   std::uint64_t inherited = 0;  // bytes, from the front, that it may share
   std::string tag;              // of a snapshot that people know

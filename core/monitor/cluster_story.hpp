@@ -71,7 +71,7 @@ struct Alert {
 };
 // One line for people.
 std::string to_string(const Alert& alert);
-// What a receiver of alerts gets (docs/operations.md).
+// What a receiver of alerts gets (docs/monitoring.md).
 nlohmann::ordered_json alert_message(std::span<const Alert> alerts, std::int64_t time_ms);
 
 class ClusterStory {

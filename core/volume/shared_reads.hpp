@@ -1,5 +1,5 @@
-// Reads of data objects of which an ancestor has all or some (docs/disks.md): the disk's own object is asked for what
-// the disk has written, and the ancestor for the rest.
+// Reads of data objects of which an ancestor has all or some (docs/design/snapshots.md): the disk's own object is asked
+// for what the disk has written, and the ancestor for the rest.
 #pragma once
 #include "core/replication/object_log.hpp"
 #include "core/volume/ancestors.hpp"
