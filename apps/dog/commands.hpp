@@ -24,6 +24,7 @@ void add_node_commands(CLI::App& app, const Options& options, Client& client);
 void add_disk_commands(CLI::App& app, const Options& options, Client& client);
 void add_membership_commands(CLI::App& app, const Options& options, Client& client);
 void add_upgrade_commands(CLI::App& app, const Options& options, Client& client);
+void add_migrate_commands(CLI::App& app, const Options& options, Client& client);
 void add_recovery_commands(CLI::App& app, const Options& options, Client& client);
 void add_vdi_commands(CLI::App& app, const Options& options, Client& client);
 void add_snapshot_commands(CLI::App& app, const Options& options, Client& client);

@@ -239,6 +239,7 @@ int run(int argc, char** argv) {
   add_disk_commands(app, options, client);
   add_membership_commands(app, options, client);
   add_upgrade_commands(app, options, client);
+  add_migrate_commands(app, options, client);
   add_recovery_commands(app, options, client);
   add_vdi_commands(app, options, client);
   add_snapshot_commands(app, options, client);
