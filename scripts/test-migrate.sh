@@ -26,8 +26,9 @@ holds() { { "${@:2}" || true; } | "$SD_PYTHON" -c "import json, sys; it = json.l
 has_no_vdi() { holds "not [v for v in it if v['name'].startswith('$1')]" dog_on 0 --json vdi list --all; }
 # object FIXTURE VDI NUMBER [10]: the file name of a data object, or with 10 of an index object.
 object() {
-  "$SD_PYTHON" -c 'import json, sys; print("%s%06x%08x" % (sys.argv[4], json.load(open(sys.argv[1]))[sys.argv[2]]["vid"],
-                                                           int(sys.argv[3])))' "$1/model.json" "$2" "$3" "${4:-00}"
+  local vid
+  vid=$("$SD_PYTHON" -c "import json, sys; print(json.load(sys.stdin)['$2']['vid'])" <"$1/model.json")
+  printf '%s%06x%08x' "${4:-00}" "$vid" "$3"
 }
 # Any write, even of the same bytes, changes the ctime.
 listing() { find "$clean" "$crashed" "$recovered" "$single" -printf '%p %s %m %T@ %C@\n' | sort; }

@@ -44,8 +44,10 @@ void expect_same_cluster(const std::string& path, const RaftLog& log, const std:
                          const RaftLog& other) {
   if (log.group == other.group) return;
   if (replaces(log, other) || replaces(other, log))
-    throw refusal("{} was excluded from the cluster by `dog cluster recover force`; leave this directory out",
-                  replaces(log, other) ? other_path : path);
+    throw refusal(
+        "{} was excluded from the cluster by `dog cluster recover force`; leave this directory out. For data that only "
+        "excluded nodes hold, migrate their directories separately with --prefix",
+        replaces(log, other) ? other_path : path);
   throw refusal("{} and {} belong to different clusters; migrate one cluster at a time", other_path, path);
 }
 
