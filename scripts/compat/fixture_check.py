@@ -1,0 +1,71 @@
+"""Opens fixtures of earlier releases with the current programs. See test-fixtures.sh."""
+import argparse
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+from clients import require_same
+from fixture_model import Model
+from nodes import Checks, Programs
+
+
+def restore_backups(m: Model) -> None:
+    for backup in m.backups:
+        m.programs.dog(backup["command"])
+        m.vdis |= backup["vdis"]
+
+
+def finalize(m: Model) -> None:
+    status = m.programs.dog("upgrade status")
+    require_same("the level before finalize", status["level"], m.stored["level"])
+    m.programs.dog("upgrade finalize")
+    require_same("the level", m.programs.dog("upgrade status")["level"], status["next_level"] or status["level"])
+
+
+def write_everywhere(m: Model) -> None:
+    for name in [name for name in m.vdis if "@" not in name and name not in m.stored["locked"]]:
+        m.write(name, ("after the upgrade", 3072, 2048), ("after the upgrade", m.vdis[name]["size"] - 512, 512))
+    m.snapshot("copies", "upgraded")
+    m.write("copies", ("after the snapshot", 0, 1024))
+    for bucket in {path.split("/")[0] for path in m.objects}:
+        m.put(f"{bucket}/after the upgrade", 100_000)
+    for path in list(m.uploads):
+        m.complete_upload(path)
+    for export, files in m.files.items():
+        for path in files:
+            m.write_file(export, path, ("after the upgrade", 50, 5000))
+
+
+def check_fixture(checks: Checks, name: str, m: Model) -> None:
+    m.start()
+    m.programs.wait_healthy()
+    m.verify(checks, f"{name}, as stored")
+    restore_backups(m)
+    finalize(m)
+    write_everywhere(m)
+    m.stop()
+    m.start()
+    m.programs.wait_healthy()
+    m.verify(checks, f"{name}, upgraded")
+    m.stop()
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binaries", type=Path)
+    parser.add_argument("work", type=Path)
+    parser.add_argument("archives", type=Path, nargs="+")
+    arguments = parser.parse_args()
+    checks = Checks()
+    for archive in arguments.archives:
+        name = f"{archive.parent.name}/{archive.name.split('.')[0]}"
+        with (Programs(arguments.binaries, arguments.work / name) as programs,
+              checks.check(f"{name}: opens, restores its backups, is finalized, takes writes and restarts")):
+            subprocess.run(["tar", "--extract", "--no-same-owner", "--file", archive, "-C", programs.work], check=True)
+            check_fixture(checks, name, Model(programs, json.loads((programs.work / "model.json").read_text())))
+    return checks.summary()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,252 @@
+"""Writes the fixtures of a release with its programs. See make-fixtures.sh."""
+import argparse
+import copy
+import shutil
+import struct
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+from clients import ACCESS_KEY, SECRET_KEY
+from fixture_model import Model
+from nodes import Checks, Failure, Programs, wait_until
+
+KB, MB = 1 << 10, 1 << 20
+OBJECT = 4 * MB
+FIRST_JOURNAL = "node0/journal/journal"
+LOG_COMPACTION_ENTRIES = 1000  # NodeLimits::snapshot_threshold
+
+
+def format_cluster(m: Model) -> None:
+    m.start()
+    m.programs.dog(f"cluster format -c {len(m.nodes)}")
+    m.programs.wait_healthy()
+    m.stored["level"] = m.programs.dog("upgrade status")["level"]
+    m.programs.dog("cluster grace 2h")
+    m.expect("cluster grace", {"grace_s": 7200})
+    m.programs.dog("node recovery set-throttle --busy 48M")
+    m.expect("node recovery get-throttle", {"rate_busy": 48 * MB})
+
+
+def add_snapshots(m: Model, name: str, options: str, large: int) -> None:
+    """A VDI with two snapshots and a clone. Writes cross objects, cover parts of blocks, and zero shared data."""
+    m.create(name, 2 * OBJECT + 512, options)
+    m.write(name, (f"{name} first", 0, large), (f"{name} border", OBJECT - 4 * KB, 8 * KB),
+            (f"{name} end", 2 * OBJECT, 512))
+    m.snapshot(name, "one")
+    m.write(name, (f"{name} partial", 1536, 1024), ("", 8 * KB, 4 * KB))
+    m.snapshot(name, "two")
+    m.derive(f"vdi clone {name}@one {name}-clone", f"{name}@one", f"{name}-clone")
+    m.write(name, (f"{name} last", OBJECT, 512))
+    m.write(f"{name}-clone", (f"{name} clone", 4 * KB, 4 * KB))
+
+
+def add_single_copies(m: Model) -> list[int]:
+    """Grows a VDI with one copy until each drive has a part, so no replica can hide a misread. Returns the offsets."""
+    m.create("single", OBJECT, "-c 1")
+    prefix = f"00{m.programs.dog('vdi info single')['vid']:06x}"
+    drives = list(m.programs.work.glob("*/obj"))
+    offsets: list[int] = []
+    while not all(any(drive.rglob(f"{prefix}*")) for drive in drives):
+        offsets.append(len(offsets) * OBJECT)
+        m.resize("single", len(offsets) * OBJECT)
+        m.write("single", ("single", offsets[-1], 8 * KB))
+        name = f"{prefix}{len(offsets) - 1:08x}"
+        wait_until(f"the file {name}", lambda: any(m.programs.work.glob(f"*/obj/**/{name}")))
+    return offsets
+
+
+def add_history(m: Model) -> None:
+    """VDIs that were renamed, rolled back, resized, converted and deleted."""
+    m.create("first name", MB)
+    m.write("first name", ("kept", 0, 16 * KB))
+    m.programs.dog("vdi rename 'first name' changed")
+    m.vdis["changed"] = m.vdis.pop("first name")
+    m.snapshot("changed", "good")
+    m.write("changed", ("rolled back", 0, 8 * KB))
+    m.derive("vdi rollback changed -s good -f", "changed@good", "changed")
+    m.resize("changed", 5 * MB)
+    m.write("changed", ("grown", OBJECT + 4 * KB, 4 * KB))
+    m.create("converted", MB, "-c 2")
+    m.write("converted", ("converted", 0, 96 * KB))
+    m.programs.dog("vdi alter-copy converted --copy-policy 2:1 --wait")
+    m.expect("vdi info converted", {"policy": "2:1"})
+    m.create("deleted", MB)
+    m.write("deleted", ("deleted", 0, 4 * KB))
+    for name in ("deleted", "coded@two"):
+        m.programs.dog(f"vdi delete {name} --yes")
+        del m.vdis[name]
+
+
+def add_metadata(m: Model) -> None:
+    m.create("locked ä", MB)
+    m.write("locked ä", ("locked", 0, 4 * KB))
+    for command in ("setattr 'locked ä' owner 'Ann B.'", "acl 'locked ä' allow vm1", "acl 'locked ä' allow vm2 --ro",
+                    "lock take 'locked ä'"):
+        m.programs.dog(f"vdi {command}")
+    m.stored["locked"] = ["locked ä"]
+    m.expect("vdi getattr 'locked ä'", {"owner": "Ann B."})
+    m.expect("vdi acl 'locked ä' list", m.programs.dog("vdi acl 'locked ä' list"))
+
+
+def add_user(m: Model) -> None:
+    m.programs.dog(f"http user add ann --name Ann --email ann@example.org --access-key {ACCESS_KEY} "
+                   f"--secret-key {SECRET_KEY}")
+    m.programs.dog("http user limit ann --buckets 7")
+    m.expect("http user list", [{"id": "ann", "name": "Ann", "email": "ann@example.org"}])
+    m.s3.create_bucket(Bucket="photos")
+    m.put("photos/small ä+.txt", 1000, ContentType="text/plain", CacheControl="no-cache", Metadata={"colour": "blue"})
+    m.put("photos/2024/beyond-the-catalog", 70 * KB)
+
+
+def add_large_objects(m: Model) -> None:
+    m.programs.dog("bucket create coded --owner ann --copy-policy 2:1")
+    m.programs.dog("bucket quota coded --objects 50")
+    m.expect("bucket info coded", {"owner": "ann"})
+    m.put("coded/striped", 300 * KB)
+    m.put("photos/empty", 0)
+    m.upload_parts("photos/multipart", [5 * MB, 1000])
+    m.complete_upload("photos/multipart")
+    m.upload_parts("photos/unfinished", [100 * KB])
+
+
+def add_file_system(m: Model, large: int) -> None:
+    m.programs.dog("fs create home --root trust --quota 64M")
+    m.expect("fs list", [{"name": "home"}])
+    home = m.mount("home")
+    home.client.mkdir(*home.entry("/docs"))
+    m.write_file("home", "/docs/small ä", ("small file", 0, 100))
+    m.write_file("home", "/sparse", ("large file", 0, large), ("after a hole", 5 * MB + 1, 3000))
+    home.client.link(home.handle("/sparse"), *home.entry("/docs/link"))
+    file = {"type": 1, "mode": 0o644, "links": 1, "uid": 0, "gid": 0}
+    m.trees["home"] = {"/docs": home.walk()["/docs"], "/docs/small ä": file, "/sparse": file | {"links": 2},
+                       "/docs/link": file | {"links": 2}}
+
+
+def add_backups(m: Model) -> None:
+    m.programs.dog("vdi backup copies@one full.backup")
+    m.programs.dog("vdi backup copies@two incremental.backup --since one")
+    m.programs.dog("cluster snapshot save archive changed converted -s first")
+    for command, sources in {
+            "vdi restore full.backup restored": {"restored": "copies@one", "restored@one": "copies@one"},
+            "vdi restore incremental.backup restored": {"restored": "copies@two", "restored@two": "copies@two"},
+            "cluster snapshot load archive --prefix loaded-": {
+                f"loaded-{name}": name for name in ("changed", "changed@good", "converted")}}.items():
+        m.backups.append({"command": command,
+                          "vdis": {name: copy.deepcopy(m.vdis[source]) for name, source in sources.items()}})
+
+
+def object_files(work: Path) -> dict[Path, bytes]:
+    return {path: path.read_bytes() for path in work.glob("*/obj/**/*") if path.is_file()}
+
+
+def has_pending_strip(journal: Path, oid: int) -> bool:
+    """Whether the object's last record is an uncommitted write. core/store/journal.cpp has the layout."""
+    data, pending = journal.read_bytes(), False
+    for batch in range(0, len(data), 4 * KB):
+        if data.startswith(b"DSBATCH1", batch):
+            for number in range(struct.unpack_from("<I", data, batch + 20)[0]):
+                flags, record_oid = struct.unpack_from("<xB14xQ", data, batch + 80 + 72 * number)
+                if record_oid == oid:
+                    pending = bool(flags & 2)
+    return pending
+
+
+def crash(m: Model, extents: dict[str, list[tuple[int, int]]], also: Callable[[], bool] = lambda: True) -> bytes:
+    """Overwrites the extents, flushes, and kills the nodes. Repeats that until no object file has the new data.
+
+    Returns the first node's journal as it was before these writes, with nothing in it to replay.
+    """
+    for attempt in range(10):
+        clients = {name: m.connect(name) for name in extents}
+        wait_until("empty journals",
+                   lambda: all(m.programs.dog("node info", node)["journal_used"] == 0 for node in range(len(m.nodes))))
+        before, journal = object_files(m.programs.work), (m.programs.work / FIRST_JOURNAL).read_bytes()
+        for name, client in clients.items():
+            m.write_unflushed(client, name, *((f"journal only {attempt}", *extent) for extent in extents[name]))
+            client.flush()
+        m.programs.kill_all()
+        if object_files(m.programs.work) == before and also():
+            return journal
+        m.start()
+        m.programs.wait_healthy()
+    raise Failure("the nodes always applied their journals before they were killed; use an idle machine")
+
+
+def make_plain(m: Model) -> None:
+    """Three nodes with five drives and both store layouts. The cluster log has every command."""
+    format_cluster(m)
+    add_snapshots(m, "copies", "", 256 * KB)
+    add_snapshots(m, "coded", "--copy-policy 2:1", 256 * KB)
+    spread = add_single_copies(m)
+    add_history(m)
+    add_metadata(m)
+    add_user(m)
+    add_large_objects(m)
+    add_file_system(m, 200 * KB)
+    add_backups(m)
+    m.write("coded", ("coded own", 0, 64 * KB))  # no longer shared with a snapshot
+    oid = int(m.programs.dog("vdi object coded -i 0")["oid"], 16)
+    crash(m, {"single": [(offset, 4 * KB) for offset in spread], "copies": [(OBJECT, 4 * KB)], "coded": [(0, 64 * KB)]},
+          lambda: any(has_pending_strip(journal, oid) for journal in m.programs.work.glob("**/journal*/journal")))
+
+
+def make_encrypted(m: Model) -> None:
+    """One encrypted node, with little data because they do not compress. The cluster log is compacted."""
+    m.programs.dog("security disk-key test-only.key")
+    format_cluster(m)
+    add_snapshots(m, "copies", "", 16 * KB)
+    add_metadata(m)
+    add_user(m)
+    add_file_system(m, 10 * KB)
+    for count in range(LOG_COMPACTION_ENTRIES):
+        m.programs.dog(f"vdi setattr copies count {count}")
+    m.expect("vdi getattr copies", {"count": str(count)})
+    empty = crash(m, {"copies": [(OBJECT, 4 * KB)]})
+    # The journal's free space is 32 MB of ciphertext. Replace it with holes, which a node reads as zeros.
+    journal = bytearray((m.programs.work / FIRST_JOURNAL).read_bytes())
+    for block in range(16 * KB, len(journal), 4 * KB):
+        if journal[block:block + 4 * KB] == empty[block:block + 4 * KB]:
+            journal[block:block + 4 * KB] = bytes(4 * KB)
+    (m.programs.work / FIRST_JOURNAL).write_bytes(journal)
+
+
+FIXTURES = {
+    "plain": (make_plain, ["--store plain", "--store tree --disk {work}/drive1",
+                           "--store plain --disk {work}/drive2 --journal {work}/journal2"]),
+    "encrypted": (make_encrypted, ["--disk-key {work}/test-only.key"])}
+
+
+def pack(work: Path, archive: Path) -> None:
+    for journal in work.glob("**/journal*/journal"):  # mostly zeros
+        subprocess.run(["fallocate", "--dig-holes", journal], check=True)
+    subprocess.run(["tar", "--create", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
+                    "--exclude=./node?.log", "--exclude=nbd.sock", "--xz", "--file", archive, "-C", work, "."],
+                   check=True)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    for name in ("binaries", "output", "work"):
+        parser.add_argument(name, type=Path)
+    arguments = parser.parse_args()
+    arguments.output.mkdir(parents=True, exist_ok=True)
+    checks = Checks()
+    for name, (make, nodes) in FIXTURES.items():
+        archive = arguments.work / f"{name}.tar.xz"
+        with Programs(arguments.binaries, arguments.work / name) as programs, checks.check(f"{name} is written"):
+            model = Model(programs, {"nodes": nodes})
+            make(model)
+            model.save()
+            pack(programs.work, archive)
+            model.start()
+            programs.wait_healthy()
+            model.verify(checks, f"{name}, read by its own release")
+        if not checks.failed:
+            shutil.copy(archive, arguments.output)
+    return checks.summary()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
