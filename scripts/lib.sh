@@ -278,12 +278,7 @@ at_home() {
 }
 
 # How many members node I sees as up.
-nodes_up() {
-  dog_on "$1" --json node list 2>/dev/null | "$SD_PYTHON" -c '
-import json, sys
-found = json.load(sys.stdin)
-print(sum(node["up"] for node in found))'
-}
+nodes_up() { dog_on "$1" --json node list 2>/dev/null | grep -c '^    "up": true'; }
 sees_nodes() { [[ $(nodes_up "$1") == "$2" ]]; }
 
 # start_cluster [OPTIONS...]: $SD_NODES nodes that see each other, not yet formatted on the first start.
