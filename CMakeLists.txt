@@ -11,7 +11,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 option(SD_SIM_BUGS "Compile the planted bugs in (never for production)" OFF)
 option(SD_FUZZ "Build the fuzz targets (Clang)" OFF)
 option(SD_UNITY "Compile the files of a folder as one: a clean build takes far less time, a small change more" OFF)
-set(SD_DPDK AUTO CACHE STRING "The data plane past the kernel: AUTO (if libdpdk is there), ON or OFF")
+set(SD_DPDK AUTO CACHE STRING "The DPDK transport: AUTO (if libdpdk is installed), ON or OFF")
 set(SD_SANITIZE "" CACHE STRING "Sanitizers for everything, as in -fsanitize=")
 
 find_program(CCACHE ccache)
@@ -51,7 +51,7 @@ pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
 pkg_check_modules(FUSE REQUIRED IMPORTED_TARGET fuse3)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
-find_package(Boost 1.81 REQUIRED COMPONENTS context)
+include(scripts/boost.cmake)
 find_package(OpenSSL 3.0 REQUIRED)
 find_package(pugixml REQUIRED)
 find_package(Threads REQUIRED)
@@ -60,8 +60,13 @@ find_package(spdlog REQUIRED)
 find_package(nlohmann_json REQUIRED)
 find_package(CLI11 REQUIRED)
 find_package(tomlplusplus REQUIRED)
-find_package(GTest REQUIRED)
-find_package(rapidcheck CONFIG REQUIRED)
+
+# The programs build without the test libraries. Each configure run looks for them again.
+find_package(GTest CONFIG QUIET)
+find_package(rapidcheck CONFIG QUIET)
+if(TARGET GTest::gmock AND rapidcheck_FOUND)
+  set(have_tests ON)
+endif()
 enable_testing()
 include(GoogleTest)
 
@@ -82,13 +87,23 @@ function(sd_use_common_headers target name)
   target_compile_options(${target} PRIVATE $<TARGET_PROPERTY:${name},INTERFACE_COMPILE_OPTIONS>)
   target_precompile_headers(${target} REUSE_FROM ${name})
 endfunction()
-sd_common_headers(test_headers OPTIONS ${SD_TEST_OPTIONS} LIBRARIES GTest::gtest GTest::gmock
-                  HEADERS <gtest/gtest.h> <gmock/gmock.h> <map> <string> <vector>)
+if(have_tests)
+  sd_common_headers(test_headers OPTIONS ${SD_TEST_OPTIONS} LIBRARIES GTest::gtest GTest::gmock
+                    HEADERS <gtest/gtest.h> <gmock/gmock.h> <map> <string> <vector>)
+endif()
 sd_common_headers(app_headers OPTIONS ${SD_APP_OPTIONS} LIBRARIES CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json
                   HEADERS <CLI/CLI.hpp> <fmt/format.h> <nlohmann/json.hpp>)
 
 # All that tests run, and nothing else: what a build with sanitizers is for.
-add_custom_target(tests)
+if(have_tests)
+  add_custom_target(tests)
+else()
+  # Asking for the tests must fail, not succeed with none.
+  set(refuse sh -c "echo 'The tests need GoogleTest and RapidCheck: run scripts/setup.sh and configure again.' && false")
+  add_custom_target(tests COMMAND ${refuse} VERBATIM)
+  add_test(NAME test_libraries_are_installed COMMAND ${refuse})
+  message(STATUS "GoogleTest or RapidCheck is not installed: the tests are not built")
+endif()
 add_custom_target(fuzzers)
 
 # Most of a file's time goes into the headers and templates that it shares with its neighbours. The preset sim-clang
@@ -135,7 +150,7 @@ function(sd_folder name dir)
     add_library(${name} INTERFACE)  # headers only
     target_link_libraries(${name} INTERFACE ${ARGN})
   endif()
-  if(tests)
+  if(tests AND have_tests)
     add_executable(${name}_test ${tests})
     target_link_libraries(${name}_test PRIVATE ${name} ${ARGN} GTest::gtest GTest::gmock GTest::gtest_main)
     sd_use_common_headers(${name}_test test_headers)
@@ -203,7 +218,9 @@ if(NOT SD_DPDK STREQUAL "OFF")
     sd_folder(runtime_dpdk runtime/dpdk core_base core_datagram runtime)
     target_link_libraries(runtime_dpdk PRIVATE PkgConfig::DPDK)
   elseif(SD_DPDK STREQUAL "ON")
-    message(FATAL_ERROR "SD_DPDK is ON, and there is no libdpdk: scripts/setup.sh installs it")
+    message(FATAL_ERROR "SD_DPDK is ON, but libdpdk-dev is not installed: run scripts/setup.sh --packaging")
+  else()
+    message(STATUS "libdpdk-dev is not installed: sheep is built without DPDK")
   endif()
 endif()
 
@@ -284,7 +301,12 @@ foreach(app sheep dog shepherd sheepfs sheepsim storedump ecstrip)
   endif()
 endforeach()
 
+include(scripts/packaging/install.cmake)
 include(scripts/packaging/packages.cmake)
+
+if(NOT have_tests)
+  return()
+endif()
 
 # proptests/NAME.cpp is one RapidCheck program.
 file(GLOB proptests CONFIGURE_DEPENDS proptests/*.cpp)

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Makes the Debian packages `sheepdog`, `sheepdog-tools` and `sheepdog-sim` in build/packages/, and prints their paths.
+# Builds the Debian packages `sheepdog`, `sheepdog-tools` and `sheepdog-sim` in build/packages/, and prints their paths.
+# Missing build dependencies are installed first (as root, or with sudo).
 #
 #   scripts/package.sh
 set -euo pipefail
@@ -10,7 +11,8 @@ case ${1-} in
   *) echo "package.sh: it takes no arguments" >&2; exit 64 ;;
 esac
 {
-  cmake --preset release
+  scripts/setup.sh --packaging
+  cmake --preset release -DSD_DPDK=ON
   cmake --build --preset release -j "${SD_JOBS:-$(nproc)}" --target documents
   rm -rf build/packages
   umask 022

@@ -1,38 +1,52 @@
 #!/usr/bin/env bash
-# Installs every package that building, running and testing need, on Debian 12. Safe to run again: when nothing is missing it
+# Installs the Debian 12 packages that building, running and testing need. Safe to run again: when nothing is missing it
 # returns at once and touches neither network nor package database.
 #
-#   scripts/setup.sh           install what is missing (as root, or with sudo)
-#   scripts/setup.sh --check   only say what is missing; exit 1 if anything is
-#   scripts/setup.sh --vm      also what test-vm.sh, test-restarts.sh --long and test-nfs.sh --long need, to run a virtual machine
+#   scripts/setup.sh              everything that scripts/test.sh needs (as root, or with sudo)
+#   scripts/setup.sh --minimal    only what building the programs and scripts/quickstart.sh need: no tests, no DPDK
+#   scripts/setup.sh --packaging  only what scripts/package.sh needs
+#   scripts/setup.sh --vm         everything, and a virtual machine for test-vm.sh, test-restarts.sh --long and test-nfs.sh --long
+#   scripts/setup.sh --check      with any of these: only list what is missing; exit 1 if anything is
 set -euo pipefail
+here=$(dirname "${BASH_SOURCE[0]}")
 
-packages=(
-  # the compilers and what drives them: g++ builds, clang fuzzes
-  g++-12 clang-19 clang-format-19 libclang-rt-19-dev llvm-19 cmake ninja-build pkg-config mold ccache git ca-certificates
-  # libraries of the programs
-  libboost1.81-dev libboost-context1.81-dev liburing-dev libisal-dev libxxhash-dev libzstd-dev libssl-dev libcli11-dev libspdlog-dev libfmt-dev
-  nlohmann-json3-dev libfuse3-dev fuse3 libsqlite3-dev libpugixml-dev libdpdk-dev dpdk
-  libtomlplusplus-dev
+minimal=(
+  g++-12 cmake ninja-build pkg-config ccache
+  # libraries of the programs; boost-headers.sh provides Boost's headers
+  libboost-context1.81.0 liburing-dev libisal-dev libxxhash-dev libzstd-dev libssl-dev libcli11-dev libspdlog-dev libfmt-dev
+  nlohmann-json3-dev libfuse3-dev libsqlite3-dev libpugixml-dev libtomlplusplus-dev
+  # what the quickstart calls
+  qemu-utils e2fsprogs util-linux
+)
+packaging=("${minimal[@]}" libboost1.81-dev libboost-context1.81-dev libdpdk-dev dpkg-dev file)
+everything=(
+  "${packaging[@]}"
+  # a second compiler, which also fuzzes; a faster linker; linters
+  clang-19 clang-format-19 libclang-rt-19-dev llvm-19 mold git ca-certificates clang-tidy-19 shellcheck flake8 mypy
   # libraries of the tests
   libgtest-dev libgmock-dev librapidcheck-dev
   # real clients to test with, servers to compare with, and what the scripts call
-  qemu-utils qemu-system-x86 fio nbd-client libnbd-bin python3 python3-libnbd nbdkit libnfs-utils e2fsprogs iproute2 iptables procps util-linux
+  fuse3 dpdk qemu-system-x86 fio nbd-client libnbd-bin python3 python3-libnbd nbdkit libnfs-utils iproute2 iptables procps
   btrfs-progs
   awscli s3cmd rclone python3-boto3 python3-swiftclient curl openssl zstd xz-utils bzip2
-  # making and reading packages, systems to install them on; a browser for the monitor's page
-  dpkg-dev debootstrap man-db chromium-headless-shell
+  # checking packages and their units, systems to install them on; a browser for the monitor's page
+  lintian man-db systemd python3-seccomp debootstrap chromium-headless-shell
 )
 
-case "${1-}" in
-  '' | --check) ;;
-  --vm) packages+=(seabios busybox-static cpio) ;;
-  -h | --help) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"; exit 0 ;;
-  *) echo "setup.sh: unknown option '$1' (there are --check and --vm)" >&2; exit 64 ;;
-esac
+packages=("${everything[@]}") check=0 unpack_boost=0
+for option in "$@"; do
+  case $option in
+    --check) check=1 ;;
+    --minimal) packages=("${minimal[@]}") unpack_boost=1 ;;
+    --packaging) packages=("${packaging[@]}") ;;
+    --vm) packages=("${everything[@]}" seabios busybox-static cpio) ;;
+    -h | --help) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"; exit 0 ;;
+    *) echo "setup.sh: unknown option '$option' (see --help)" >&2; exit 64 ;;
+  esac
+done
 
 if ! command -v dpkg-query >/dev/null; then
-  echo "setup.sh: this is not a Debian system. Install the equivalents of: ${packages[*]}" >&2
+  echo "setup.sh: this is not a Debian system. Install the equivalents of: ${packages[*]}, and Boost 1.81" >&2
   exit 2
 fi
 
@@ -42,14 +56,19 @@ for package in "${packages[@]}"; do
   grep -qxF -- "$package" <<<"$installed" || missing+=("$package")
 done
 
-if (( ${#missing[@]} == 0 )); then
+if (( unpack_boost )) && "$here/boost-headers.sh" --check; then unpack_boost=0; fi
+
+if (( ${#missing[@]} == 0 && ! unpack_boost )); then
   echo "setup: all ${#packages[@]} packages are installed"
   exit 0
 fi
-if [[ ${1-} == --check ]]; then
+if (( check )); then
+  (( ! unpack_boost )) || missing+=("Boost's headers")
   echo "setup: missing: ${missing[*]}"
   exit 1
 fi
+
+if (( ${#missing[@]} == 0 )) && "$here/boost-headers.sh"; then exit 0; fi  # needs no root while apt's lists are current
 
 # shellcheck disable=SC1091
 if [[ "$(. /etc/os-release 2>/dev/null && echo "${ID-} ${VERSION_ID-}")" != "debian 12" ]]; then
@@ -59,7 +78,7 @@ fi
 as_root=()
 if (( EUID != 0 )); then
   if ! command -v sudo >/dev/null; then
-    echo "setup: needs root to install packages. As root, run: apt-get install -y --no-install-recommends ${missing[*]}" >&2
+    echo "setup: needs root to install packages. As root, run: $0 $*" >&2
     exit 2
   fi
   as_root=(sudo)
@@ -69,4 +88,5 @@ echo "setup: installing ${#missing[@]} packages: ${missing[*]}"
 apt=("${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q -o DPkg::Lock::Timeout=300 -o Acquire::Retries=3)
 "${apt[@]}" update </dev/null
 "${apt[@]}" install -y --no-install-recommends "${missing[@]}" </dev/null
+(( ! unpack_boost )) || "$here/boost-headers.sh"
 echo "setup: done"

@@ -24,5 +24,7 @@ page sheepfs 1
 page sheepsim 1
 page storedump 8
 "$bin/dog" manual >"$out/dog.1"
+gzip -9nf "$out"/*.[18]
+gzip -9n <"$(dirname "$0")/changelog" >"$out/changelog.gz"
 "$bin/dog" completion bash >"$out/dog.bash"
 "$bin/dog" completion zsh >"$out/_dog"
