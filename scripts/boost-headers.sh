@@ -8,8 +8,8 @@
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 target=$root/build/boost
-unused=(compute fusion geometry gil graph hana interprocess log math multiprecision numeric phoenix polygon proto qvm
-  spirit test typeof wave)
+unused=(accumulators bimap compute contract fusion geometry gil graph hana histogram icl interprocess log math metaparse
+  mpi msm multiprecision numeric phoenix polygon proto python qvm spirit test type_erasure typeof units vmd wave xpressive)
 
 case ${1-} in
   '') ;;

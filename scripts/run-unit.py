@@ -20,7 +20,8 @@ import sys
 import seccomp
 
 call_groups = {}
-for paragraph in subprocess.check_output(["systemd-analyze", "syscall-filter"], text=True).split("\n\n"):
+for paragraph in subprocess.check_output(["systemd-analyze", "syscall-filter"], text=True,
+                                         stderr=subprocess.DEVNULL).split("\n\n"):
     words = [line.strip() for line in paragraph.splitlines() if line.strip() and "#" not in line]
     if words:
         call_groups[words[0]] = words[1:]
@@ -77,6 +78,7 @@ def restrict():
     denied.load()
     # Stricter than the unit, which returns an error: a filtered call must not go unnoticed.
     allowed = seccomp.SyscallFilter(seccomp.KILL_PROCESS)
+    allowed.add_rule(seccomp.ERRNO(errno.EPERM), "iopl")  # DPDK's virtio driver tries it, and manages without
     for call in set(calls(lists["SystemCallFilter"])):
         if seccomp.resolve_syscall(seccomp.Arch.NATIVE, call) >= 0:
             allowed.add_rule(seccomp.ALLOW, call)

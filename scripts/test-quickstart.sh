@@ -31,7 +31,7 @@ inside() {
   # shellcheck disable=SC2016
   unshare --mount --pid --fork --kill-child bash -c '
     system=$1; shift
-    mount -t proc proc "$system/proc" || exit 1
+    mount -t proc proc "$system/proc" && mount -t devpts devpts "$system/dev/pts" || exit 1
     while [[ $1 != -- ]]; do mkdir -p "$system$2" && mount --bind "$1" "$system$2" && shift 2 || exit 1; done
     exec chroot "$system" env -i -C /root/sheepdog PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root "${@:2}"' \
     - "$system" "${shared[@]}" -- SD_JOBS="$SD_JOBS" SD_SHEEP_ARGS="$SD_SHEEP_ARGS" "$@" </dev/null >>"$log" 2>&1 ||
@@ -61,8 +61,7 @@ before_kib=$(packages_kib) begin=$SECONDS
 if (( use_ccache )); then
   check "the minimal set is installed" inside scripts/setup.sh --minimal || exit 1
   measure
-  # GCC resolves this link, so the headers have the same paths as on this machine.
-  rm -r "$clone/build/boost/boost" && ln -s /usr/include/boost "$clone/build/boost/boost"
+  rm -r "$clone/build/boost/boost"  # the cache knows Boost's headers by their paths in /usr/include
   shared=("$(ccache -k cache_dir)" /root/.cache/ccache /usr/include /usr/include)
   # With its default size limit, ccache would evict entries from this machine's cache.
   check "the quickstart succeeds" inside CCACHE_MAXSIZE=0 scripts/quickstart.sh || exit 1
