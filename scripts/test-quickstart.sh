@@ -63,8 +63,9 @@ if (( use_ccache )); then
   measure
   rm -r "$clone/build/boost/boost"  # the cache knows Boost's headers by their paths in /usr/include
   shared=("$(ccache -k cache_dir)" /root/.cache/ccache /usr/include /usr/include)
-  # With its default size limit, ccache would evict entries from this machine's cache.
-  check "the quickstart succeeds" inside CCACHE_MAXSIZE=0 scripts/quickstart.sh || exit 1
+  # The locale is part of the cache's keys. With its default size limit, ccache would evict this machine's entries.
+  mapfile -t locale < <(env | grep -E '^(LANG|LC_ALL|LC_CTYPE|LC_MESSAGES)=')
+  check "the quickstart succeeds" inside "${locale[@]}" CCACHE_MAXSIZE=0 scripts/quickstart.sh || exit 1
 else
   check "the quickstart succeeds" inside scripts/quickstart.sh || exit 1
   measure
