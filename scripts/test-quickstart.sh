@@ -61,7 +61,6 @@ before_kib=$(packages_kib) begin=$SECONDS
 if (( use_ccache )); then
   check "the minimal set is installed" inside scripts/setup.sh --minimal || exit 1
   measure
-  rm -r "$clone/build/boost/boost"  # the cache knows Boost's headers by their paths in /usr/include
   shared=("$(ccache -k cache_dir)" /root/.cache/ccache /usr/include /usr/include)
   # The locale is part of the cache's keys. With its default size limit, ccache would evict this machine's entries.
   mapfile -t locale < <(env | grep -E '^(LANG|LC_ALL|LC_CTYPE|LC_MESSAGES)=')
