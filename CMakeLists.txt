@@ -71,11 +71,18 @@ enable_testing()
 include(GoogleTest)
 
 # The headers that cost most to read are read once: those of the test libraries for all tests, those of the command lines
-# for all programs, unless each is one file. Neither is where time is spent, so tests are not optimised, and programs little.
+# for all programs, unless each is one file. To save build time, tests are not optimised, nor are programs in debug builds.
 file(WRITE ${CMAKE_BINARY_DIR}/empty.cpp.new "")
 file(COPY_FILE ${CMAKE_BINARY_DIR}/empty.cpp.new ${CMAKE_BINARY_DIR}/empty.cpp ONLY_IF_DIFFERENT)
 set(SD_TEST_OPTIONS $<$<CONFIG:RelWithDebInfo>:-O0>)
-set(SD_APP_OPTIONS $<IF:$<CONFIG:RelWithDebInfo>,-Og,-O0>)
+set(SD_APP_OPTIONS $<$<CONFIG:Debug>:-O0>)
+
+# Debian's hardening flags, for the builds that are shipped. Fortification needs the optimiser, so tests go without it.
+if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT SD_SIM_BUGS)
+  add_compile_options(-fstack-protector-strong -D_FORTIFY_SOURCE=2)
+  add_link_options(LINKER:-z,relro,-z,now)
+  list(APPEND SD_TEST_OPTIONS -U_FORTIFY_SOURCE)
+endif()
 function(sd_common_headers name)
   cmake_parse_arguments(arg "" "" "OPTIONS;LIBRARIES;HEADERS" ${ARGN})
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cpp)
@@ -236,11 +243,6 @@ file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/page.cpp @ONLY CONTENT
      "namespace sd::monitor { extern const char* const page_html; const char* const page_html = R\"PAGE(@page@)PAGE\"; }\n")
 target_sources(${library_of_runtime_monitor} PRIVATE ${CMAKE_BINARY_DIR}/page.cpp)
 
-# Their time goes into the database, the disks, the hashes and the ciphers.
-foreach(target core_monitor runtime_catalog runtime_http secure)
-  target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
-endforeach()
-
 # Under sanitizers these take far longer to optimise than their tests take to run.
 if(SD_FUZZ)
   foreach(folder access background base client cluster disks front http member monitor nbd nfs node peer replication s3 volume)
@@ -282,9 +284,6 @@ foreach(app sheep dog shepherd sheepfs sheepsim storedump ecstrip)
       target_link_libraries(${app} PRIVATE core_ec)
     elseif(app STREQUAL "sheepfs")
       target_link_libraries(${app} PRIVATE runtime PkgConfig::FUSE)
-      if(SD_UNITY)
-        target_compile_options(${app} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)  # guests' data pass through it
-      endif()
     elseif(app STREQUAL "sheep")
       target_link_libraries(${app} PRIVATE daemon runtime_http runtime_nfs runtime_monitor)
       if(TARGET runtime_dpdk)
