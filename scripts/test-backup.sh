@@ -23,7 +23,7 @@ fill() { head -c "$2" /dev/zero | tr '\0' "$1"; }  # character, size
 holds() { vdi read "$1" | cmp - "$2"; }            # VDI, file
 same() { holds "$1" <(vdi read "$2"); }
 requests() { dog_on 0 -v vdi "$@" 2>&1 | grep -c '^request to'; }
-model() { "$SD_PYTHON" "$SD_ROOT/scripts/backup-model.py" "$dog" "$SD_BIND" "$(node_port 0)" "$(node_nbd_port 1)" "$work" "$@"; }
+model() { "$SD_PYTHON" "$SD_ROOT/scripts/test-backup-model.py" "$dog" "$SD_BIND" "$(node_port 0)" "$(node_nbd_port 1)" "$work" "$@"; }
 
 phase "Two nodes"
 check "they start" start_cluster --journal-size 32 --poll-us 0 || exit 1

@@ -32,7 +32,7 @@ rclone_on() {
     RCLONE_CONFIG_SD_SECRET_ACCESS_KEY=$secret RCLONE_CONFIG_SD_ENDPOINT=$(url "$i") rclone "$@"
 }
 python_check() { "$SD_PYTHON" "$SD_ROOT/scripts/http-check.py" "$@"; }
-guards() { "$SD_PYTHON" "$SD_ROOT/scripts/http-guards.py" "$@"; }
+guards() { "$SD_PYTHON" "$SD_ROOT/scripts/test-http-guards.py" "$@"; }
 serves() { [[ $(curl -s -m 5 -o /dev/null -w '%{http_code}' "$(url "$1")/") == 200 ]]; }
 
 all_serve() { local i; for i in $(all_nodes); do wait_until 30 "node $i to serve" serves "$i" || return 1; done; }

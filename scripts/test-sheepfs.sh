@@ -64,7 +64,7 @@ check "... which the next O_TRUNC erases too" eval ': >"$mnt/vdi/over" && dog_on
 check_exit 1 'Read-only' "a snapshot cannot be truncated" cp "$work/sparse" "$mnt/vdi/holes@before"
 
 phase "An open file stays with its VDI"
-identity() { "$SD_PYTHON" "$SD_ROOT/scripts/sheepfs-identity.py" "$1" "$mnt/vdi" "$dog" -a "$(node_address 1)" -p "$(node_port 1)"; }
+identity() { "$SD_PYTHON" "$SD_ROOT/scripts/test-sheepfs-identity.py" "$1" "$mnt/vdi" "$dog" -a "$(node_address 1)" -p "$(node_port 1)"; }
 check "it fails when mv replaces the VDI" identity mv
 check "it fails when the VDI is removed and created again" identity rm
 check "it fails when the VDI is rolled back" identity rollback

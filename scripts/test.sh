@@ -5,7 +5,8 @@
 #   scripts/test.sh                 20 minutes on two cores; as much again for builds, which a compiler cache saves
 #   scripts/test.sh --long          also all unit tests as users' programs are built, the slowest of them with sanitizers, the planted bugs
 #                                   that take hundreds of seeds, Clang's simulator against GCC's, Linux's NFS client, longer restarts, also
-#                                   under a virtual machine, all carriers of datagrams, and packages on fresh systems
+#                                   under a virtual machine, all carriers of datagrams, a rolling upgrade from the last release, and the
+#                                   quickstart and packages on fresh systems
 #   scripts/test.sh --only PATTERN  only the steps whose names match the regular expression (and the set-up)
 #   scripts/test.sh --list          the steps
 #
@@ -180,10 +181,13 @@ real_programs() {
   for name in recovery ec vdi dog fencing backup md failover members http security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
-  step 'test-lint' scripts/test-lint.sh
+  step 'test-docs' scripts/test-docs.py
+  for name in fixtures migrate interface build cluster lint; do step "test-$name" "scripts/test-$name.sh"; done
   step 'reference' scripts/reference.py --check
   for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
-  (( ! long )) || step 'test-vm' scripts/test-vm.sh
+  if (( long )); then
+    for name in vm release-upgrade quickstart; do step "test-$name" "scripts/test-$name.sh"; done
+  fi
   # Only that it runs: its figures mean nothing beside other tests.
   step 'bench' scripts/bench.sh --servers sheep1 --against build/release/bin --rows randread-1,seqwrite-8,fill-8 \
     --rounds 1 --seconds 1 --size 32 --sheep-args --poll-us=0
@@ -234,7 +238,7 @@ step setup scripts/setup.sh
 
 # Unit tests run with sanitizers, further down; here only those that need files, sockets and the optimiser as users have them.
 if (( long )); then
-  step 'build release' build release
+  step 'build release' build release --target all
   step 'unit tests release' run_ctest release
 else
   step 'build release' build release --target programs runtime_test

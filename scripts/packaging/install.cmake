@@ -24,6 +24,5 @@ install(FILES ${packaging}/copyright ${documents}/changelog.gz DESTINATION share
 
 install(TARGETS sheepsim RUNTIME DESTINATION bin COMPONENT sim)
 install(FILES ${documents}/sheepsim.1.gz DESTINATION share/man/man1 COMPONENT sim)
-file(GLOB_RECURSE simulator_page CONFIGURE_DEPENDS docs/simulation.md)
-install(FILES ${simulator_page} ${packaging}/copyright ${documents}/changelog.gz DESTINATION share/doc/sheepdog-sim
-        COMPONENT sim)
+install(FILES docs/design/simulation.md ${packaging}/copyright ${documents}/changelog.gz
+        DESTINATION share/doc/sheepdog-sim COMPONENT sim)

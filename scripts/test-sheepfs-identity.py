@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """An open file of sheepfs stays with its VDI when the name passes to another one.
 
-sheepfs-identity.py CASE VDI_DIRECTORY DOG_COMMAND...
+test-sheepfs-identity.py CASE VDI_DIRECTORY DOG_COMMAND...
 
 The case `reconnect` prints a line when the connection is to be broken, and waits for a line on standard input.
 """
+
 import errno
 import os
 import subprocess
@@ -16,7 +17,9 @@ MARK = b'OLD!' * 128
 
 
 def dog(*arguments):
-    return subprocess.run([*dog_command, *arguments], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=True).stdout
+    return subprocess.run(
+        [*dog_command, *arguments], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=True
+    ).stdout
 
 
 def make(name, data):
@@ -37,8 +40,13 @@ def rename_and_create():
 def expect_failures(fd, contents):
     """The file's VDI is gone, and another one with these contents has its name."""
     os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
-    attempts = {'write': lambda: os.pwrite(fd, MARK, 0), 'append': lambda: os.pwrite(fd, MARK, 1 << 20),
-                'read': lambda: os.pread(fd, 512, 0), 'grow': lambda: os.ftruncate(fd, 2 << 20), 'truncate': lambda: os.ftruncate(fd, 0)}
+    attempts = {
+        'write': lambda: os.pwrite(fd, MARK, 0),
+        'append': lambda: os.pwrite(fd, MARK, 1 << 20),
+        'read': lambda: os.pread(fd, 512, 0),
+        'grow': lambda: os.ftruncate(fd, 2 << 20),
+        'truncate': lambda: os.ftruncate(fd, 0),
+    }
     for what, attempt in attempts.items():
         try:
             attempt()

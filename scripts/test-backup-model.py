@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 """Property test of backup chains, against real nodes.
 
-A VDI gets random writes, trims, resizes, snapshots, rollbacks, deletions of snapshots and a change of redundancy, and so
-does a model in memory. After each snapshot, every way to copy only the changes must reproduce the model: `backup --since`
-with `restore`, the NBD context sheepdog:changed-since, and `cluster snapshot`. `snapshot --reduce-identical` must skip
-exactly the snapshots that would be identical.
+A VDI gets random writes, trims, resizes, snapshots, rollbacks, deletions of snapshots and a change of redundancy, and
+so does a model in memory. After each snapshot, every way to copy only the changes must reproduce the model:
+`backup --since` with `restore`, the NBD context sheepdog:changed-since, and `cluster snapshot`.
+`snapshot --reduce-identical` must skip exactly the snapshots that would be identical.
 
-backup-model.py DOG ADDRESS PORT NBD_PORT DIRECTORY SEED ROUNDS [--convert]
+test-backup-model.py DOG ADDRESS PORT NBD_PORT DIRECTORY SEED ROUNDS [--convert]
 
 The seed decides all operations. With --convert the redundancy changes once, which takes over ten seconds.
 """
+
 import json
 import os
 import random
@@ -154,7 +155,9 @@ class Chain:
 
     def check_backup(self, tag, since):
         path = f"{DIRECTORY}/{NAME}.backup"
-        saved = json.loads(dog("--json", "vdi", "backup", f"{NAME}@{tag}", path, *(["--since", since] if since else [])))
+        saved = json.loads(
+            dog("--json", "vdi", "backup", f"{NAME}@{tag}", path, *(["--since", since] if since else []))
+        )
         if since:
             old, new = resized(self.snapshots[since], len(self.data)), self.snapshots[tag]
             differing = sum(4096 for at in range(0, len(new), 4096) if old[at:at + 4096] != new[at:at + 4096])
@@ -175,7 +178,17 @@ class Chain:
         """Loads all of it, and half of the snapshots apart: each must be right without those it was compared with."""
         prefix, snapshots = f"{tag}-", self.saves[tag]
         some = rng.sample(list(snapshots), (len(snapshots) + 1) // 2)
-        dog("cluster", "snapshot", "load", ARCHIVE, *[f"{NAME}@{each}" for each in some], "-s", tag, "--prefix", "part" + prefix)
+        dog(
+            "cluster",
+            "snapshot",
+            "load",
+            ARCHIVE,
+            *[f"{NAME}@{each}" for each in some],
+            "-s",
+            tag,
+            "--prefix",
+            "part" + prefix,
+        )
         dog("cluster", "snapshot", "load", ARCHIVE, "-s", tag, "--prefix", prefix)
         for each, data in snapshots.items():
             name = f"{'part' if each in some else ''}{prefix}{NAME}@{each}"
@@ -187,7 +200,10 @@ def main():
     chain, rounds = Chain(), int(ROUNDS)
     chain.snapshot("s0")
     chain.check_backup("s0", None)
-    operations = [chain.write, chain.write_same_bytes, chain.trim, chain.delete_snapshot] + [chain.resize, chain.roll_back] * 2
+    operations = [chain.write, chain.write_same_bytes, chain.trim, chain.delete_snapshot] + [
+        chain.resize,
+        chain.roll_back,
+    ] * 2
     for number in range(1, rounds + 1):
         if "--convert" in sys.argv and number == rounds * 2 // 3:
             chain.convert()
