@@ -30,7 +30,6 @@ constexpr std::array absent = {
     Absent{"dog", "-r", "for programs there is: -o plain"},
     Absent{"dog", "--raw", "for programs there is: -o plain"},
     Absent{"dog", "-T", "-v shows how long each request takes"},
-    Absent{"dog", "upgrade", "there is nothing that could be converted"},
     Absent{"dog", "trace", "see what nodes do with: dog node log level set debug"},
     Absent{"dog", "benchmark", "fio measures disks, by NBD"},
 };

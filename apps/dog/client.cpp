@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "apps/node_client/connect.hpp"
 #include "core/client/cluster_view.hpp"
 #include "runtime/secure/keys.hpp"
 
@@ -52,7 +53,7 @@ std::vector<runtime::HostPort> endpoints_of(const Options& options) {
   while (true) {
     const std::size_t comma = rest.find(',');
     const auto one = runtime::split_address(rest.substr(0, comma), options.port);
-    if (!one) throw CommandError(exit_code::usage, one.error() + " (from -a, SHEEPDOG_DOG_ADDR or the configuration)");
+    if (!one) throw CommandError(exit_code::usage, fmt::format("{} ({})", one.error(), options.address_origin));
     endpoints.push_back(*one);
     if (comma == rest.npos) return endpoints;
     rest.remove_prefix(comma + 1);
@@ -77,21 +78,36 @@ std::shared_ptr<const secure::Keys> keys_of(const Options& options) {
 }
 
 void Client::connect() {
-  if (endpoints_.empty()) endpoints_ = endpoints_of(options_);
+  using Kind = node_client::ConnectError::Kind;
+  if (endpoints_.empty()) {
+    endpoints_ = endpoints_of(options_);
+    from_options_ = true;
+  }
   const auto keys = keys_of(options_);
   std::string problems;
+  bool refused = false;
   for (std::size_t tries = 0; tries < endpoints_.size(); ++tries) {
-    auto opened = runtime::ClientConnection::open(endpoints_[at_].host, endpoints_[at_].port,
-                                                  std::min(connect_timeout_ms, timeout_s() * 1000), keys);
+    const int timeout_ms = timeout_s() * 1000;
+    auto opened =
+        node_client::connect_to_node(endpoints_[at_], std::min(connect_timeout_ms, timeout_ms), timeout_ms, keys);
     if (opened) {
       connection_ = std::move(*opened);
-      connection_->set_timeout(timeout_s() * 1000);
       return;
     }
-    problems += (problems.empty() ? "" : "; ") + opened.error();
+    const auto& [kind, message] = opened.error();
+    // The next address would be a node of the same release, or of another cluster.
+    if (kind == Kind::incompatible) throw IncompatibleRelease(exit_code::system, message + origin_note());
+    refused = refused || kind == Kind::refused;
+    problems += (problems.empty() ? "" : "; ") + message;
     try_another();
   }
-  throw Unreachable(exit_code::system, problems + "; other sheep are named with -a A,B,C");
+  problems += origin_note();
+  if (refused) throw ConnectionRefused(exit_code::system, problems);
+  throw Unreachable(exit_code::system, problems);
+}
+
+std::string Client::origin_note() const {
+  return from_options_ ? fmt::format("\n({}; select other nodes with -a A,B,C)", options_.address_origin) : "";
 }
 
 client::ResponseResult Client::call_once(const client::SdRequest& request, std::string_view data) {
@@ -153,7 +169,11 @@ std::size_t zones_up(const client::ClusterReport& report) {
 
 std::string Client::bytes(client::ResponseResult result) {
   if (auto* data = std::get_if<client::Data>(&result)) return std::move(data->bytes);
-  throw CommandError(exit_code::system, "the answer makes no sense; does " + where() + " run another version?");
+  throw invalid_reply();
+}
+
+CommandError Client::invalid_reply() const {
+  return CommandError(exit_code::system, "invalid reply from " + where() + "; check that it runs a compatible release");
 }
 
 }  // namespace sd::dog

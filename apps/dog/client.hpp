@@ -40,9 +40,15 @@ struct NotSupported : CommandError {
   using CommandError::CommandError;
 };
 
+// The node runs a release whose protocol this program cannot speak.
+struct IncompatibleRelease : CommandError {
+  using CommandError::CommandError;
+};
+
 struct Options {
   std::string addresses = "127.0.0.1";    // of sheep, separated by commas: HOST, HOST:PORT, [IPv6]:PORT
   std::uint16_t port = 7000;              // of those that name none
+  std::string address_origin;             // for error messages: where `addresses` came from
   std::string output;                     // wide, plain, json, or empty: tables for people
   std::string cluster_key, certificates;  // with which to prove who this is; empty: none
   bool json = false;
@@ -78,30 +84,37 @@ class Client {
     return decoded<Report>(call_until_done(request));
   }
   std::string where() const;
+  CommandError invalid_reply() const;
+
+  struct Unreachable : CommandError {
+    using CommandError::CommandError;
+  };
+  // Nothing listens on the port: the node may still be starting.
+  struct ConnectionRefused : Unreachable {
+    using Unreachable::Unreachable;
+  };
 
  private:
   template <typename Report>
   Report decoded(client::ResponseResult result) {
     auto report = client::report_from_bytes<Report>(bytes(std::move(result)));
-    if (!report)
-      throw CommandError(exit_code::system, "the answer makes no sense; does " + where() + " run another version?");
+    if (!report) throw invalid_reply();
     return std::move(*report);
   }
-  struct Unreachable : CommandError {
-    using CommandError::CommandError;
-  };
   struct Again : CommandError {
     using CommandError::CommandError;
   };
   client::ResponseResult call_once(const client::SdRequest& request, std::string_view data);
   void connect();
   void try_another();
+  std::string origin_note() const;
   int timeout_s() const { return timeout_s_ > 0 ? timeout_s_ : options_.timeout_s; }
 
   const Options& options_;
   std::vector<runtime::HostPort> endpoints_;
   std::size_t at_ = 0;
-  int timeout_s_ = 0;  // 0: the options'
+  int timeout_s_ = 0;          // 0: the options'
+  bool from_options_ = false;  // the endpoints are the options' addresses
   std::optional<runtime::ClientConnection> connection_;
 };
 

@@ -102,6 +102,10 @@ std::vector<std::optional<std::uint64_t>> shared_space(const Options& options, c
 
 // As `-o` says.
 void print(const Options& options, const Table& table);
+// For a table that stays aligned under `-o plain`. Scripts may read that form, so its words never change.
+inline const char* unless_plain(const Options& options, const char* text, const char* plain) {
+  return options.output == "plain" ? plain : text;
+}
 Table::Cell size_cell(std::uint64_t bytes);
 inline Table::Cell known_size_cell(std::optional<std::uint64_t> bytes) {
   return bytes ? size_cell(*bytes) : Table::Cell{"-"};

@@ -69,6 +69,7 @@ json as_json(const Checked& checked) {
           {"bytes", f.bytes},
           {"damaged_blocks", f.damaged},
           {"repaired_blocks", f.repaired},
+          {"mended_blocks", f.repaired},  // its name in release 1739b1e
           {"restored_copies", f.restored},
           {"lost_blocks", f.lost},
           {"absent_copies", f.absent},
@@ -78,18 +79,21 @@ json as_json(const Checked& checked) {
 }
 
 // Columns that would only have zeros are left out.
-void print_table(const std::vector<Checked>& disks) {
+void print_table(const Options& options, const std::vector<Checked>& disks) {
   using Report = client::VdiCheckReport;
   struct Count {
     const char* title;
     std::uint64_t Report::* count;
     Tone tone;
   };
-  static constexpr Count counts[] = {
-      {"DAMAGED BLOCKS", &Report::damaged, Tone::warning}, {"REPAIRED", &Report::repaired, Tone::good},
-      {"COPIES RESTORED", &Report::restored, Tone::good},  {"LOST BLOCKS", &Report::lost, Tone::bad},
-      {"COPIES AWAY", &Report::absent, Tone::bad},         {"NOT CHECKED", &Report::unchecked, Tone::bad},
-      {"MISFITS", &Report::misfits, Tone::warning},        {"REFITTED", &Report::refitted, Tone::good}};
+  const Count counts[] = {{"DAMAGED BLOCKS", &Report::damaged, Tone::warning},
+                          {"REPAIRED", &Report::repaired, Tone::good},
+                          {"COPIES RESTORED", &Report::restored, Tone::good},
+                          {"LOST BLOCKS", &Report::lost, Tone::bad},
+                          {unless_plain(options, "COPIES MISSING", "COPIES AWAY"), &Report::absent, Tone::bad},
+                          {"NOT CHECKED", &Report::unchecked, Tone::bad},
+                          {unless_plain(options, "MISMATCHES", "MISFITS"), &Report::misfits, Tone::warning},
+                          {unless_plain(options, "MISMATCHES FIXED", "REFITTED"), &Report::refitted, Tone::good}};
   using Align = Table::Align;
   std::vector<Table::Column> columns{
       {"NAME"}, {"OBJECTS", Align::right}, {"COPIES READ", Align::right}, {"BYTES", Align::right}};
@@ -150,7 +154,7 @@ void check_one(const Options& options, Client& client, const std::string& name) 
     for (const Checked& each : checked) out["parts"].push_back(as_json(each));
     fmt::print("{}\n", out.dump(2));
   } else {
-    print_table(checked);
+    print_table(options, checked);
     print_advice(checked);
     if (all.good()) fmt::print("{}\n", toned(Tone::good, "Every copy is good."));
   }
@@ -224,7 +228,7 @@ void check_cluster(const Options& options, Client& client, bool repair) {
     std::fflush(stdout);
     disks = check_all(client);
     if (!options.json) {
-      if (!disks.empty()) print_table(disks);
+      if (!disks.empty()) print_table(options, disks);
       fmt::print("\nAfter the repair:\n");
       print_advice(disks);
     }

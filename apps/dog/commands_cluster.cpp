@@ -110,6 +110,8 @@ void wait_until(Client& client, unsigned limit_s, const std::function<std::strin
       why = missing(client);
       if (why.empty()) return;
       code = exit_code::unhealthy;
+    } catch (const IncompatibleRelease&) {
+      throw;
     } catch (const CommandError& error) {
       if (error.code == exit_code::usage) throw;
       why = error.what();
@@ -158,20 +160,39 @@ struct FormatArguments {
   bool secure = false;
 };
 
+constexpr unsigned usual_copies = 3;
+
+// Waits up to --timeout for a node that is starting: its port is closed, or no data node has joined. Nodes are often
+// started together, so a wait that has begun lasts until `zones` zones are up. When the time is over, the last report
+// is returned anyway, and the node explains why it cannot format.
+client::ClusterReport report_once_started(const Options& options, Client& client, std::size_t zones) {
+  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(options.timeout_s);
+  for (bool waiting = false;; waiting = true) {
+    const bool expired = std::chrono::steady_clock::now() >= end;
+    std::string reason;
+    try {
+      auto report = cluster_report(client);
+      const bool enough = report.formatted || zones_up(report) >= std::max<std::size_t>(waiting ? zones : 1, 1);
+      if (expired || (enough && !(report.leader == 0 && report.starting))) return report;
+      reason = "the nodes are not up yet";
+    } catch (const Client::ConnectionRefused&) {
+      if (expired) throw;
+      reason = fmt::format("nothing listens on {} yet", client.where());
+    }
+    if (!waiting && !options.json) fmt::print(stderr, "dog: {}; waiting up to {} s\n", reason, options.timeout_s);
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+}
+
 void format(const Options& options, Client& client, const FormatArguments& arguments) {
   RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
-  if (wish.copies == 0 && wish.policy == 0) {
-    // How many nodes have joined by now is no reason to have so many copies for good.
-    if (arguments.nodes == 0)
-      throw CommandError(exit_code::usage,
-                         "say how many copies of everything there are to be (-c 3), which erasure code (--copy-policy "
-                         "4:2), or how many nodes the cluster has (--nodes 3)");
-    wish.copies = static_cast<std::uint8_t>(std::min(arguments.nodes, 3u));
-  }
+  // With no wish at all, the cluster chooses: one copy for each zone that is up, at most three.
+  if (wish.copies == 0 && wish.policy == 0)
+    wish.copies = static_cast<std::uint8_t>(std::min(arguments.nodes, usual_copies));
   if (arguments.nodes > 0)
     wait_until(client, static_cast<unsigned>(options.timeout_s),
                [&](Client& c) { return missing_nodes(c, arguments.nodes); });
-  const auto before = cluster_report(client);
+  const auto before = report_once_started(options, client, redundancy_of(wish.copies, wish.policy).size());
   if (before.formatted) {
     if (!arguments.force)
       throw CommandError(
@@ -185,6 +206,10 @@ void format(const Options& options, Client& client, const FormatArguments& argum
   const std::uint16_t flags = arguments.force ? client::format_force : std::uint16_t{0};
   client.call(client::MakeFs{wish.copies, wish.policy, flags, arguments.store});
   const auto after = cluster_report(client);
+  if (wish.copies == 0 && wish.policy == 0 && after.copies < usual_copies && !options.json)
+    fmt::print(stderr,
+               "warning: new VDIs get only {}. After adding nodes, raise that with `dog cluster alter-copy -c {}`\n",
+               counted(after.copies, "copy", "copies"), usual_copies);
   if (options.json)
     fmt::print(
         "{}\n",
@@ -258,7 +283,9 @@ void add_cluster_commands(CLI::App& app, const Options& options, Client& client)
   auto arguments = std::make_shared<FormatArguments>();
   sub = cluster->add_subcommand("format", "Make the cluster ready for VDIs");
   sub->footer(
-      examples({{"dog cluster format -c 3", "three copies of everything, on three nodes"},
+      "\nWaits up to --timeout for a node that is starting.\n" +
+      examples({{"dog cluster format", "one copy for each zone that is up, at most three"},
+                {"dog cluster format -c 3", "three copies of everything, on three nodes"},
                 {"dog cluster format --nodes 3", "waits for three nodes; then likewise"},
                 {"dog cluster format --copy-policy 4:2", "disks survive any two of six nodes, unless they say else"},
                 {"dog cluster format -c 3 --secure", "and no node ever takes anything without a key"},

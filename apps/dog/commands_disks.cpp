@@ -79,13 +79,13 @@ void info(const Options& options, Client& client, const std::string& name, bool 
     return;
   }
   using Align = Table::Align;
-  Table table({{"Node"},
-               {"Disk"},
-               {"State"},
-               {"Objects", Align::right},
-               {"Free", Align::right},
-               {"Size", Align::right},
-               {"Remark"}});
+  Table table({{"NODE"},
+               {"DRIVE"},
+               {"STATE"},
+               {"OBJECTS", Align::right},
+               {"FREE", Align::right},
+               {"SIZE", Align::right},
+               {"REASON"}});
   for (const Target& target : targets)
     for (const client::NodeDisk& disk : target.list.disks)
       table.add({{target.address},
@@ -173,7 +173,7 @@ void add_disk_commands(CLI::App& app, const Options& options, Client& client) {
   const auto path = std::make_shared<std::string>(), name = std::make_shared<std::string>();
   const auto add = [&](const char* word, const char* what) {
     auto* sub = md->add_subcommand(word, what);
-    sub->add_option("DISK", *path, "Its directory, as the node sees it, from / on")->required();
+    sub->add_option("DRIVE", *path, "Its directory, as the node sees it, from / on")->required();
     sub->add_option("NODE", *name, "Which node (default: the one that is asked): its id, or address");
     return sub;
   };

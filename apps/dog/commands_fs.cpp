@@ -80,8 +80,10 @@ std::uint64_t drawn_id() {
   return id;
 }
 
-std::string access_text(const Found& found) {
-  return !found.ready() ? "not taken" : found.label.read_only ? "read-only" : "read, write";
+std::string access_text(const Options& options, const Found& found) {
+  return !found.ready()          ? unless_plain(options, "pending", "not taken")
+         : found.label.read_only ? "read-only"
+                                 : "read, write";
 }
 
 std::string clients_text(const nfs::Label& label) {
@@ -189,7 +191,7 @@ void list_filesystems(const Options& options, Client& client) {
                {client::format_size(found.used.bytes)},
                {std::to_string(found.used.files)},
                {found.label.quota == 0 ? "-" : client::format_size(found.label.quota)},
-               {access_text(found)},
+               {access_text(options, found)},
                {clients_text(found.label)}});
   fmt::print("{}", table.text());
 }
@@ -207,10 +209,10 @@ void info_filesystem(const Options& options, Client& client, const FsArguments& 
   line("Used",
        fmt::format("{} in {}", client::format_size(found.used.bytes), counted(found.used.files, "file", "files")));
   line("Quota", found.label.quota == 0 ? "none" : client::format_size(found.label.quota));
-  line("Access", access_text(found));
+  line("Access", access_text(options, found));
   line("Root", found.label.squash_root ? "counts as nobody" : "is trusted");
   line("Clients", clients_text(found.label));
-  line("Disk", nfs::data_disk_of(found.name));
+  line("VDI", nfs::data_disk_of(found.name));
 }
 
 void delete_disks(const Options& options, Client& client, const std::string& name) {

@@ -137,7 +137,7 @@ void print_users(const json& users) {
   fmt::print("{}", table.text());
 }
 
-void print_buckets(const json& buckets) {
+void print_buckets(const Options& options, const json& buckets) {
   if (buckets.empty()) {
     fmt::print("There are no buckets.\n");
     return;
@@ -147,10 +147,10 @@ void print_buckets(const json& buckets) {
                {"OWNER"},
                {"OBJECTS", Align::right},
                {"BYTES", Align::right},
-               {"MOST OBJECTS", Align::right},
-               {"MOST BYTES", Align::right},
+               {unless_plain(options, "MAX OBJECTS", "MOST OBJECTS"), Align::right},
+               {unless_plain(options, "MAX BYTES", "MOST BYTES"), Align::right},
                {"VERSIONS"},
-               {"DISK"}});
+               {unless_plain(options, "VDI", "DISK")}});
   for (const json& bucket : buckets)
     table.add({{bucket["name"].get<std::string>()},
                {bucket["owner"].get<std::string>()},
@@ -185,14 +185,14 @@ void add_user_commands(CLI::App& http, const Options& options, Client& client,
   sub->footer(examples({{"dog http user list", "who there is, and how much they keep"}}));
   sub->callback([&options, &client] { run(options, client, {{"do", "user-list"}}, print_users); });
   sub = user->add_subcommand("remove", "Remove a user who has no buckets");
-  sub->add_option("ID", a->id)->required();
+  sub->add_option("ID", a->id, "User ID")->required();
   sub->footer(examples({{"dog http user remove alice", "her keys are worth nothing from now on"}}));
   sub->callback([&options, &client, a] {
     run(options, client, {{"do", "user-remove"}, {"id", a->id}},
         [a](const json&) { fmt::print("Removed user {}.\n", client::printable(a->id)); });
   });
   sub = user->add_subcommand("limit", "Bound what a user may have; 0 takes a bound away");
-  sub->add_option("ID", a->id)->required();
+  sub->add_option("ID", a->id, "User ID")->required();
   auto* buckets = sub->add_option("--buckets", a->max_buckets, "At most so many buckets");
   auto* most = sub->add_option("--bytes", a->max_bytes, "At most so much in all buckets, such as 2T");
   sub->footer(examples({{"dog http user limit alice --buckets 10", "the eleventh is refused"},
@@ -208,7 +208,7 @@ void add_user_commands(CLI::App& http, const Options& options, Client& client,
   });
   auto* key = user->add_subcommand("key", "Keys of a user")->require_subcommand(1);
   sub = key->add_subcommand("add", "Give a user another key");
-  sub->add_option("ID", a->id)->required();
+  sub->add_option("ID", a->id, "User ID")->required();
   sub->footer(examples({{"dog http user key add alice", "then remove the old one"}}));
   sub->callback([&options, &client, a] {
     run(options, client, {{"do", "key-add"}, {"id", a->id}}, [](const json& made) {
@@ -217,7 +217,7 @@ void add_user_commands(CLI::App& http, const Options& options, Client& client,
     });
   });
   sub = key->add_subcommand("remove", "Make a key worthless");
-  sub->add_option("ACCESS_KEY", a->access)->required();
+  sub->add_option("ACCESS_KEY", a->access, "The access key to revoke")->required();
   sub->footer(examples({{"dog http user key remove AKIAEXAMPLE", "requests signed with it are refused"}}));
   sub->callback([&options, &client, a] {
     run(options, client, {{"do", "key-remove"}, {"access", a->access}},
@@ -244,17 +244,17 @@ void add_http_commands(CLI::App& app, const Options& options, Client& client) {
       if (page.empty()) break;
       request["after"] = page.back()["name"];
     }
-    options.json ? fmt::print("{}\n", all.dump(2)) : print_buckets(all);
+    options.json ? fmt::print("{}\n", all.dump(2)) : print_buckets(options, all);
   });
-  const auto print_one = [](const json& one) { print_buckets(json::array({one})); };
+  const auto print_one = [&options](const json& one) { print_buckets(options, json::array({one})); };
   sub = bucket->add_subcommand("info", "Show a bucket");
-  sub->add_option("NAME", a->name)->required();
+  sub->add_option("NAME", a->name, "Bucket name")->required();
   sub->footer(examples({{"dog bucket info photos", "its owner, size and bounds"}}));
   sub->callback([&options, &client, a, print_one] {
     run(options, client, {{"do", "bucket-info"}, {"name", a->name}}, print_one);
   });
   sub = bucket->add_subcommand("create", "Create a bucket for a user");
-  sub->add_option("NAME", a->name)->required();
+  sub->add_option("NAME", a->name, "Bucket name")->required();
   sub->add_option("--owner", a->owner, "Whose it is")->required();
   add_redundancy_options(sub, a->copies, a->policy, " (default: the cluster's)");
   sub->footer(
@@ -266,14 +266,14 @@ void add_http_commands(CLI::App& app, const Options& options, Client& client) {
     run(options, client, request, print_one);
   });
   sub = bucket->add_subcommand("remove", "Remove an empty bucket");
-  sub->add_option("NAME", a->name)->required();
+  sub->add_option("NAME", a->name, "Bucket name")->required();
   sub->footer(examples({{"dog bucket remove photos", "refused while there is anything in it"}}));
   sub->callback([&options, &client, a] {
     run(options, client, {{"do", "bucket-remove"}, {"name", a->name}},
         [a](const json&) { fmt::print("Removed bucket {}.\n", client::printable(a->name)); });
   });
   sub = bucket->add_subcommand("quota", "Bound what a bucket may hold; 0 takes the bound away");
-  sub->add_option("NAME", a->name)->required();
+  sub->add_option("NAME", a->name, "Bucket name")->required();
   auto* bytes = sub->add_option("--bytes", a->max_bytes, "At most so much, such as 20G");
   auto* objects = sub->add_option("--objects", a->max_objects, "At most so many objects");
   sub->footer(examples({{"dog bucket quota photos --bytes 20G", "what would go beyond is refused"}}));

@@ -86,7 +86,7 @@ void list_objects(const Options& options, Client& client, const InsideArguments&
     return;
   }
   using Align = Table::Align;
-  Table table({{"OBJECTS"}, {"COUNT", Align::right}, {"AT", Align::right}});
+  Table table({{"OBJECTS"}, {"COUNT", Align::right}, {unless_plain(options, "OFFSET", "AT"), Align::right}});
   for (const Run& run : runs)
     table.add(
         {{run.count == 1 ? std::to_string(run.first) : fmt::format("{}-{}", run.first, run.first + run.count - 1)},
@@ -141,7 +141,7 @@ void track(const Options& options, Client& client, const InsideArguments& argume
       const bool away = std::ranges::find(epoch.away, node) != epoch.away.end();
       nodes += (nodes.empty() ? "" : ", ") + node + (away ? " (down)" : "");
     }
-    table.add({{std::to_string(epoch.epoch)}, {nodes.empty() ? "nobody" : nodes}});
+    table.add({{std::to_string(epoch.epoch)}, {nodes.empty() ? unless_plain(options, "none", "nobody") : nodes}});
   }
   fmt::print("Object {} of VDI '{}' is {}{}\n{}", arguments.object, client::printable(arguments.name), places.oid,
              ancestor.empty() ? "" : ", inherited from " + client::printable(ancestor), table.text());
@@ -186,8 +186,11 @@ void usage(const Options& options, Client& client, const InsideArguments& argume
   const auto used = used_space(options, client);
   json out = json::array();
   using Align = Table::Align;
-  Table table(
-      {{"NAME"}, {"SIZE", Align::right}, {"USED", Align::right}, {"SHARED", Align::right}, {"ON NODES", Align::right}});
+  Table table({{"NAME"},
+               {"SIZE", Align::right},
+               {"USED", Align::right},
+               {"SHARED", Align::right},
+               {unless_plain(options, "RAW USED", "ON NODES"), Align::right}});
   const auto shared = shared_space(options, used, vdis);
   std::uint64_t size = 0, data = 0, raw = 0;
   for (std::size_t i = 0; i < vdis.size(); ++i) {
@@ -268,17 +271,18 @@ std::string latency(std::uint64_t sum_us, std::uint64_t n) {
   return ms < 10 ? fmt::format("{:.2f} ms", ms) : fmt::format("{:.0f} ms", ms);
 }
 
-std::string traffic_table(const std::vector<std::pair<std::string, client::Traffic>>& rows, double seconds) {
+std::string traffic_table(const Options& options, const std::vector<std::pair<std::string, client::Traffic>>& rows,
+                          double seconds) {
   using Align = Table::Align;
   Table table({{"NAME"},
                {"READS/S", Align::right},
-               {"READ/S", Align::right},
-               {"TAKES", Align::right},
+               {unless_plain(options, "READ BYTES/S", "READ/S"), Align::right},
+               {unless_plain(options, "READ LAT", "TAKES"), Align::right},
                {"WRITES/S", Align::right},
-               {"WRITTEN/S", Align::right},
-               {"TAKES", Align::right},
+               {unless_plain(options, "WRITE BYTES/S", "WRITTEN/S"), Align::right},
+               {unless_plain(options, "WRITE LAT", "TAKES"), Align::right},
                {"FLUSHES/S", Align::right},
-               {"TAKES", Align::right},
+               {unless_plain(options, "FLUSH LAT", "TAKES"), Align::right},
                {"ERRORS", Align::right}});
   const auto bytes = [&](std::uint64_t n) {
     return format_size(static_cast<std::uint64_t>(static_cast<double>(n) / std::max(seconds, 0.001)));
@@ -325,7 +329,7 @@ void watch_traffic(const Options& options, Client& client, const InsideArguments
                    std::ranges::count_if(cluster.nodes, [](const auto& node) { return node.up; }),
                    counted(cluster.nodes.size(), "node", "nodes"), cluster.leader ? "known" : "unknown");
       }
-      fmt::print("{}", traffic_table(rows, seconds));
+      fmt::print("{}", traffic_table(options, rows, seconds));
     }
     std::fflush(stdout);
   }
@@ -391,11 +395,16 @@ void clients(const Options& options, Client& client, const InsideArguments& argu
     fmt::print("{}\n", out.dump(2));
     return;
   }
-  Table table({{"NAME"}, {"CLIENT"}, {"NODE"}, {"EXCLUSIVE"}, {"SINCE", Table::Align::right}, {"KEY"}});
+  Table table({{"NAME"},
+               {"CLIENT"},
+               {"NODE"},
+               {"EXCLUSIVE"},
+               {unless_plain(options, "AGE", "SINCE"), Table::Align::right},
+               {"KEY"}});
   for (const auto& [node, user] : found.users) {
     const std::string key = keys.of({node, user}).value_or("unknown");
     table.add({{user.disk},
-               {user.address.empty() ? "on the node's machine" : user.address},
+               {user.address.empty() ? unless_plain(options, "local socket", "on the node's machine") : user.address},
                {node},
                {user.exclusive ? "yes" : "no"},
                {duration_text(user.seconds)},

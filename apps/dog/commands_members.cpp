@@ -54,6 +54,11 @@ void drain(const Options& options, Client& client, const std::string& name, bool
   if (!node)
     return print_drain(options, before, true, "has left the cluster: it was down, and all its data is elsewhere.");
   const bool drained = node->drained && !node->voter;
+  if (on && !node->up)
+    return print_drain(
+        options, *node, drained,
+        "is down. Its data is being recovered from the other nodes; after that it leaves the cluster and "
+        "`dog node list`. Use --wait to wait for that.");
   print_drain(options, *node, drained,
               !on       ? nothing_to_do ? "is not being drained: nothing to do." : "gets its share of the data again."
               : drained ? "is drained: all its data is elsewhere, and it may be stopped."

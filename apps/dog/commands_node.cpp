@@ -40,7 +40,7 @@ std::map<std::uint64_t, client::NodeReport> details_of_all(const Options& option
 // Who is given no zone has one that is made of the address, which says nothing to people.
 std::string zone_text(const client::NodeEntry& node) {
   const auto endpoint = runtime::parse_address(node.address, {});
-  return endpoint && runtime::default_zone(*endpoint) == node.zone ? "own" : std::to_string(node.zone);
+  return endpoint && runtime::default_zone(*endpoint) == node.zone ? "auto" : std::to_string(node.zone);
 }
 
 // Only a node itself knows. One that does not say so at once is left out.
@@ -85,14 +85,16 @@ void list_nodes(const Options& options, Client& client) {
                                      {"STATE"}, {"ROLE"}};
   const bool wide = options.output == "wide";
   if (wide)
-    for (const char* title : {"SIZE", "FREE", "CLIENTS", "BY DATAGRAMS"}) columns.push_back({title, Align::right});
+    for (const char* title : {"SIZE", "FREE", "CLIENTS", "UDP PEERS"}) columns.push_back({title, Align::right});
   const auto details = wide ? details_of_all(options, report) : std::map<std::uint64_t, client::NodeReport>{};
   Table table(columns);
   for (const auto& node : report.nodes) {
-    std::string role = node.leader ? "leader" : node.voter ? "voter" : "learner";
+    std::string role = node.leader ? "leader" : node.voter ? "voter" : unless_plain(options, "non-voter", "learner");
     if (node.vnodes == 0) role += node.witness ? ", witness" : ", gateway";
     const std::size_t disks = failed.contains(node.id) ? failed.at(node.id) : 0;
-    const std::string state = state_text(node) + (disks > 0 ? ", " + counted(disks, "disk", "disks") + " failed" : "");
+    const std::string drives =
+        options.output == "plain" ? counted(disks, "disk", "disks") : counted(disks, "drive", "drives");
+    const std::string state = state_text(node) + (disks > 0 ? ", " + drives + " failed" : "");
     std::vector<Table::Cell> row{{id_text(node.id)},
                                  {node.address},
                                  {zone_text(node), Tone::plain, std::to_string(node.zone)},
@@ -227,9 +229,9 @@ void stat(const Options& options, Client& client, unsigned interval_s, unsigned 
     using Align = Table::Align;
     Table table({{"NODE"},
                  {"READS/S", Align::right},
-                 {"READ/S", Align::right},
+                 {"READ BYTES/S", Align::right},
                  {"WRITES/S", Align::right},
-                 {"WRITTEN/S", Align::right},
+                 {"WRITE BYTES/S", Align::right},
                  {"FLUSHES/S", Align::right},
                  {"CLIENTS", Align::right},
                  {"FREE", Align::right}});
@@ -293,7 +295,11 @@ void df(const Options& options, Client& client) {
     const auto at = details.find(node.id);
     if (at == details.end()) {
       nodes.push_back({{"address", node.address}, {"size", nullptr}, {"free", nullptr}, {"full", nullptr}});
-      table.add({{node.address}, {"-"}, {"-"}, {"-"}, {node.up ? "does not answer" : "down", Tone::bad}});
+      table.add({{node.address},
+                 {"-"},
+                 {"-"},
+                 {"-"},
+                 {node.up ? unless_plain(options, "no reply", "does not answer") : "down", Tone::bad}});
       continue;
     }
     const auto& n = at->second;

@@ -46,6 +46,7 @@ json to_json(const NodeView& view) {
           {"enabled", r.enabled},
           {"sweeping", r.sweeping},
           {"collected", r.collected},
+          {"tidy", r.collected},  // its name in release 1739b1e
           {"busy", r.busy},
           {"objects_found", r.found},
           {"objects_open", r.open},
@@ -55,6 +56,7 @@ json to_json(const NodeView& view) {
           {"pulled_objects", r.pulled_objects},
           {"pulled_bytes", r.pulled_bytes},
           {"repaired_blocks", r.repaired_blocks},
+          {"mended_blocks", r.repaired_blocks},  // its name in release 1739b1e
           {"lost_blocks", r.lost_blocks},
           {"removed_copies", r.removed},
           {"removed_leftovers", r.leftovers},
@@ -108,12 +110,12 @@ std::string bar(const Totals& now, const Totals& before, double seconds) {
   return text;
 }
 
-void print_table(const std::vector<NodeView>& views) {
+void print_table(const Options& options, const std::vector<NodeView>& views) {
   using Align = Table::Align;
   Table table({{"NODE"},
                {"STATE"},
-               {"SWEPT", Align::right},
-               {"PULLED", Align::right},
+               {unless_plain(options, "SCANNED", "SWEPT"), Align::right},
+               {unless_plain(options, "COPIED", "PULLED"), Align::right},
                {"OBJECTS", Align::right},
                {"REPAIRED", Align::right},
                {"LOST", Align::right},
@@ -122,17 +124,17 @@ void print_table(const std::vector<NodeView>& views) {
                {"LIMIT", Align::right}});
   for (const auto& view : views) {
     if (!view.report) {
-      table.add({{view.address}, {"does not answer", Tone::bad}});
+      table.add({{view.address}, {unless_plain(options, "no reply", "does not answer"), Tone::bad}});
       continue;
     }
     const auto& r = *view.report;
     const bool clean = r.epoch == r.clean_epoch;
-    const std::string state = !r.enabled    ? "switched off"
-                              : r.sweeping  ? "sweeping"
+    const std::string state = !r.enabled    ? unless_plain(options, "disabled", "switched off")
+                              : r.sweeping  ? unless_plain(options, "scanning", "sweeping")
                               : r.pulls > 0 ? "copying"
-                              : !clean      ? "waits for others"
+                              : !clean      ? unless_plain(options, "waiting for others", "waits for others")
                               : r.collected ? "done"
-                                            : "collecting";
+                                            : unless_plain(options, "cleaning up", "collecting");
     table.add({{view.address},
                {state, !r.enabled ? Tone::warning
                        : clean    ? Tone::good
@@ -188,7 +190,7 @@ void show(const Options& options, Client& client, bool watch) {
   }
   if (options.json) return;
   if (watch && terminal) fmt::print("\r\x1b[K");
-  print_table(views);
+  print_table(options, views);
   if (now.epoch != now.clean_epoch || now.epoch == 0) return;
   const auto cluster = cluster_report(client);
   const auto away = std::ranges::count_if(

@@ -19,12 +19,14 @@ namespace {
 
 struct Level {
   const char* name;
-  std::uint32_t number;  // of syslog
-  const char* what;
+  std::uint32_t number;      // of syslog
+  const char *what, *plain;  // `plain` is for -o plain, and never changes
 };
 constexpr std::array levels = {
-    Level{"error", 3, "what keeps the node from its work"}, Level{"warning", 4, "also what an operator should look at"},
-    Level{"info", 6, "also what changes in the cluster"}, Level{"debug", 7, "also each connection"}};
+    Level{"error", 3, "failures that stop the node from serving", "what keeps the node from its work"},
+    Level{"warning", 4, "also conditions that need attention", "also what an operator should look at"},
+    Level{"info", 6, "also changes in the cluster", "also what changes in the cluster"},
+    Level{"debug", 7, "also each connection", "also each connection"}};
 
 std::string name_of(std::uint32_t number) {
   const auto found = std::ranges::find(levels, number, &Level::number);
@@ -43,7 +45,8 @@ void get_levels(const Options& options, Client& client, const std::string& node)
   Table table({{"NODE"}, {"LOG LEVEL"}});
   for (const auto& answer :
        ask_all_nodes<std::uint32_t>(options, named_nodes(options, client, node), client::GetLogLevel{})) {
-    const std::string level = answer.report ? name_of(*answer.report) : "does not answer";
+    const std::string level =
+        answer.report ? name_of(*answer.report) : unless_plain(options, "no reply", "does not answer");
     out.push_back({{"address", answer.node.address}, {"level", answer.report ? json(level) : json()}});
     table.add({{answer.node.address}, {level, answer.report ? Tone::plain : Tone::bad}});
   }
@@ -65,7 +68,7 @@ void list_levels(const Options& options) {
   json out = json::array();
   for (const Level& level : levels) {
     out.push_back(level.name);
-    table.add({{level.name}, {level.what}});
+    table.add({{level.name}, {level.what, Tone::plain, level.plain}});
   }
   if (options.json)
     fmt::print("{}\n", out.dump(2));

@@ -120,9 +120,11 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   const auto result = client.call(client::VdiCreate{arguments.name, size, wish.copies, wish.policy});
   const auto* vdi = std::get_if<client::VdiId>(&result);
-  if (!vdi) throw CommandError(exit_code::system, "the answer makes no sense; does the sheep run another version?");
+  if (!vdi) throw client.invalid_reply();
   const auto made = find_changed(client, arguments.name, "the VDI was created");
   warn_of_absent_zones(client, redundancy_of(made.copies, made.policy));
+  if (client::is_hidden_name(arguments.name) && !options.json)
+    fmt::print(stderr, "note: names that begin with a dot are listed only by `dog vdi list --all`\n");
   if (options.json)
     fmt::print("{}\n", as_json(made, {}).dump(2));
   else
@@ -267,7 +269,9 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     return;
   }
   if (vdis.empty() && options.output.empty()) {
-    if (arguments.name.empty())
+    if (arguments.name.empty() && !all_vdis(client).empty())
+      fmt::print("There are only hidden VDIs, whose names begin with a dot. List them: dog vdi list --all\n");
+    else if (arguments.name.empty())
       fmt::print("There are no VDIs. Create one: dog vdi create NAME SIZE\n");
     else
       fmt::print("No VDI fits '{}'; `dog vdi list --all` shows those there are.\n", client::printable(arguments.name));

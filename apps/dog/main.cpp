@@ -14,6 +14,7 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/complete.hpp"
 #include "apps/dog/terminal.hpp"
+#include "apps/node_client/local_node.hpp"
 #include "apps/options/settings.hpp"
 #include "core/base/program_version.hpp"
 #include "core/client/printable_text.hpp"
@@ -57,26 +58,27 @@ std::string examples(std::initializer_list<Example> list) {
 namespace {
 
 constexpr const char* footer = R"text(
-Begin with:
-  dog cluster format --nodes 3       waits for three nodes; three copies of everything
-  dog vdi create disk 20G            then: qemu ... nbd://HOST:10809/disk
-  dog -a 10.0.0.1 cluster check      what is wrong, if anything
-Each command has examples of its own: dog vdi read --help, or: dog help vdi read
+Getting started:
+  dog cluster format --nodes 3       wait for three nodes and keep three copies
+  dog vdi create vm1 20G             then: qemu ... nbd://HOST:10809/vm1
+  dog -a 10.0.0.1 cluster check      report problems
+Each command has its own examples: dog vdi read --help, or dog help vdi read
 
-Options may stand before or behind the command. With --json the answer is JSON on standard output, and an error is
-one line of JSON on standard error: {"error": "what went wrong", "exit": CODE}. (Only `vdi read` and its like write a
-disk's bytes in any case.) -o plain is for other programs: no titles, tabs between columns, exact numbers.
+Options may come before or after the command. With --json, the result is JSON on standard output, and an error is one
+line of JSON on standard error: {"error": "MESSAGE", "exit": CODE}. Commands such as `vdi read` still write raw data.
+-o plain is for scripts: no headings, tabs between columns, exact numbers.
 
-Environment: SHEEPDOG_DOG_ADDR and SHEEPDOG_DOG_PORT are the defaults of -a and -p, SHEEPDOG_CLUSTER_KEY and
-SHEEPDOG_TLS_CERTIFICATES those of --cluster-key and --tls-certificates. So is what stands in the file that --config
-names, in ~/.config/sheepdog/dog.conf or in /etc/sheepdog/dog.conf: address = "10.0.0.1,10.0.0.2"
-The command line comes first, then the environment, then the file.
+Settings come from the command line, then the environment, then a file: the one given with --config, or else
+~/.config/sheepdog/dog.conf, or else /etc/sheepdog/dog.conf (for example: address = "10.0.0.1,10.0.0.2").
+Environment: SHEEPDOG_DOG_ADDR (-a), SHEEPDOG_DOG_PORT (-p), SHEEPDOG_CLUSTER_KEY, SHEEPDOG_TLS_CERTIFICATES.
+If none of them gives an address, dog uses bind-addr and port from /etc/sheepdog/sheep.conf, or else 127.0.0.1:7000.
+-p alone selects the sheep@ instance with that port. A dog in PREFIX/bin looks in PREFIX/etc/sheepdog first.
 
-Exit codes: 0 done; 1 failed; 2 the sheep cannot be reached, or this machine failed; 3 it exists already; 4 full;
-5 no such VDI or node; 6 something is wrong (cluster check, vdi check, cluster wait); 7 the cluster is not formatted;
-8 not now, and nothing was done: no majority, or too busy; 9 somebody uses the VDI; 64 wrong usage.
+Exit codes: 0 success; 1 failure; 2 node unreachable or incompatible, or local error; 3 already exists; 4 full;
+5 not found; 6 unhealthy (cluster check, vdi check, cluster wait); 7 cluster not formatted;
+8 no majority or too busy, nothing was changed; 9 VDI in use; 64 usage error.
 
-Completion of commands and names: eval "$(dog completion bash)", or zsh. The manual: dog manual | man -l -
+Shell completion: eval "$(dog completion bash)", or zsh. Manual page: dog manual | man -l -
 )text";
 
 // Our own line breaks stay; what a command was called with, or a system said, may hold anything.
@@ -154,12 +156,14 @@ std::string configuration_file() {
     const char* value = std::getenv(name);
     return std::string(value ? value : "");
   };
-  if (const auto config = variable("XDG_CONFIG_HOME"); !config.empty()) places.emplace_back(config);
-  if (const auto home = variable("HOME"); !home.empty()) places.push_back(std::filesystem::path(home) / ".config");
-  places.emplace_back("/etc");
+  if (const auto config = variable("XDG_CONFIG_HOME"); !config.empty())
+    places.push_back(std::filesystem::path(config) / "sheepdog");
+  if (const auto home = variable("HOME"); !home.empty())
+    places.push_back(std::filesystem::path(home) / ".config/sheepdog");
+  for (const auto& directory : node_client::system_config_directories()) places.push_back(directory);
   for (const auto& place : places) {
     std::error_code error;
-    if (std::filesystem::is_regular_file(place / "sheepdog/dog.conf", error)) return place / "sheepdog/dog.conf";
+    if (std::filesystem::is_regular_file(place / "dog.conf", error)) return place / "dog.conf";
   }
   return "";
 }
@@ -181,6 +185,20 @@ void allow_empty_arguments(const CLI::App& command, sd::options::Settings& setti
   for (const CLI::App* inner : command.get_subcommands({})) allow_empty_arguments(*inner, settings);
 }
 
+// Without an address from the command line, the environment or dog.conf, takes that of the local node.
+void choose_address(const CLI::App& app, const sd::options::Settings& settings, Options& options) {
+  const CLI::Option* address = app.get_option("--address");
+  if (address->count() > 0) {
+    const std::string source = settings.variable_that_set(address) + settings.line_that_set(address);
+    options.address_origin = "address from " + (source.empty() ? "-a" : source);
+    return;
+  }
+  const auto node = node_client::find_local_node(app.count("--port") > 0 ? std::optional(options.port) : std::nullopt);
+  options.addresses = fmt::format("{}", fmt::join(node.hosts, ","));
+  options.port = node.port;
+  options.address_origin = node.origin;
+}
+
 void add_options(CLI::App& app, sd::options::Settings& settings, Options& options) {
   using sd::options::Empty, sd::options::Kind, sd::options::Unit;
   const std::vector<std::string> forms{"wide", "plain", "json"};
@@ -188,7 +206,6 @@ void add_options(CLI::App& app, sd::options::Settings& settings, Options& option
   app.add_option("-a,--address", options.addresses,
                  "Addresses of sheep, tried in turn: HOST, HOST:PORT or [IPv6]:PORT, separated by commas")
       ->envname("SHEEPDOG_DOG_ADDR")
-      ->capture_default_str()
       ->type_name("ADDR");
   app.add_option("-p,--port", options.port, "The client port of those that name none")
       ->envname("SHEEPDOG_DOG_PORT")
@@ -232,6 +249,7 @@ int run(int argc, char** argv) {
   Options options;
   sd::options::Settings settings(app);
   add_options(app, settings, options);
+  app.parse_complete_callback([&] { choose_address(app, settings, options); });  // runs before any command
 
   Client client(options);
   add_cluster_commands(app, options, client);

@@ -13,6 +13,7 @@
 #include "apps/ecstrip/bench.hpp"
 #include "apps/options/command_line.hpp"
 #include "core/base/ids.hpp"
+#include "core/base/program_version.hpp"
 #include "core/ec/codec.hpp"
 #include "core/ec/layout.hpp"
 
@@ -262,6 +263,7 @@ bool show(const Options& options, Oid oid, const std::map<unsigned, fs::path>& f
 int main(int argc, char** argv) {
   Options options;
   sd::options::CommandLine app("Shows, makes and decodes the strip files of erasure-coded objects.");
+  app.version(sd::version_line("ecstrip"));
   app.option("folders", options.folders, "folders with strip files");
   app.option("--layout", options.layout, "the policy D:P; without it, it is inferred from the strips");
   app.option("--oid", options.oid, "only objects whose number contains this (hexadecimal)");

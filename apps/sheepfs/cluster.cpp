@@ -5,6 +5,7 @@
 #include <chrono>
 #include <thread>
 
+#include "apps/node_client/connect.hpp"
 #include "core/client/bound_name.hpp"
 #include "core/client/cluster_view.hpp"
 
@@ -41,11 +42,14 @@ int to_errno(SdError error) {
 std::expected<client::ResponseResult, runtime::CallFailure> Cluster::try_once(const client::SdRequest& request,
                                                                               std::string_view data) {
   if (!connection_) {
-    const runtime::HostPort& node = nodes_[next_];
-    auto opened = runtime::ClientConnection::open(node.host, node.port, connect_timeout_ms);
-    if (!opened) return std::unexpected(runtime::CallFailure{opened.error(), std::nullopt});
+    auto opened = node_client::connect_to_node(nodes_[next_], connect_timeout_ms, answer_timeout_ms);
+    if (!opened) {
+      const auto& [kind, message] = opened.error();
+      const bool incompatible = kind == node_client::ConnectError::Kind::incompatible;
+      return std::unexpected(
+          runtime::CallFailure{message, incompatible ? std::optional(SdError::ver_mismatch) : std::nullopt});
+    }
     connection_ = std::move(*opened);
-    connection_->set_timeout(answer_timeout_ms);
   }
   sent_ = true;
   return connection_->call(request, data);

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "apps/node_client/local_node.hpp"
 #include "apps/options/command_line.hpp"
 #include "apps/sheepfs/filesystem.hpp"
 #include "core/base/program_version.hpp"
@@ -80,7 +81,16 @@ int main(int argc, char** argv) {
       return false;
     return true;
   });
-  if (a.nodes.empty()) a.nodes.push_back("127.0.0.1");
+  std::string origin;
+  if (a.nodes.empty()) {
+    const auto local = sd::node_client::find_local_node(app.given("--port") ? std::optional(a.port) : std::nullopt);
+    a.nodes = local.hosts;
+    a.port = local.port;
+    if (a.gateways.empty())
+      for (const std::string& host : local.nbd_hosts)
+        a.gateways.push_back(fmt::format("{}:{}", host.contains(':') ? "[" + host + "]" : host, local.nbd_port));
+    origin = "\n(" + local.origin + ")";
+  }
 
   sd::sheepfs::FilesystemOptions options;
   options.write_back = a.write_back;
@@ -100,7 +110,7 @@ int main(int argc, char** argv) {
     options.gateways.push_back(std::move(*gateway));
   }
   sd::sheepfs::Cluster cluster(options.nodes);
-  if (const auto nodes = cluster.nodes(); !nodes) return fail(cluster.problem());
+  if (const auto nodes = cluster.nodes(); !nodes) return fail(cluster.problem() + origin);
 
   std::vector<std::string> arguments = {"sheepfs", "-o", "fsname=sheepfs,subtype=sheepfs"};
   for (const std::string& option : a.mount_options) {

@@ -12,6 +12,7 @@
 
 #include "apps/options/command_line.hpp"
 #include "core/base/crc32c.hpp"
+#include "core/base/program_version.hpp"
 #include "core/store/store.hpp"
 #include "runtime/data_directory.hpp"
 #include "runtime/disk_driver.hpp"
@@ -93,6 +94,7 @@ int main(int argc, char** argv) {
       "storedump: lists the objects in a sheep's data directory, with versions and checksums, for comparing copies at "
       "rest",
       "storedump");
+  app.version(version_line("storedump"));
   std::string path, journal, disk_key;
   app.option("DIR", path, "The data directory; its sheep must not run").required();
   app.option("-j,--journal", journal, "Directory of its journal, if that is elsewhere");
