@@ -118,7 +118,7 @@ Archive::Archive(const std::string& path, Purpose purpose, int level) : path_(pa
   const std::string text = read_file(head);
   if (!text.starts_with(archive_magic) || text.size() != archive_magic.size() + 9)
     throw CommandError(exit_code::failed,
-                       fmt::format("{} is not the head of an archive that this dog knows", head.string()));
+                       fmt::format("{} is not an archive header that this version of dog can read", head.string()));
   id_ = text.substr(archive_magic.size(), 8);
 
   lock(head, purpose == Purpose::removing ? LOCK_EX : LOCK_SH);
@@ -135,8 +135,8 @@ void Archive::make(const fs::path& head) const {
   std::error_code error;
   for (const auto& entry : fs::directory_iterator(path_, error))
     if (entry.path() != unfinished)
-      throw CommandError(exit_code::failed, fmt::format("{} holds other things; name a new directory, or one that "
-                                                        "`dog cluster snapshot save` has made",
+      throw CommandError(exit_code::failed, fmt::format("{} is not empty and is not an archive; give a new directory, "
+                                                        "or one created by `dog cluster snapshot save`",
                                                         path_.string()));
   if (error) throw refused(path_, error.value());
   write_file(unfinished, head, {archive_magic, fmt::format("{:08x}\n", std::random_device()())}, true);
@@ -155,7 +155,7 @@ void Archive::lock(const fs::path& path, int how) {
   locks_.pop_back();
   if (error != EWOULDBLOCK) throw refused(path, error);
   throw CommandError(exit_code::not_now,
-                     fmt::format("another dog uses the archive {}; nothing was done", path_.string()));
+                     fmt::format("another dog process is using the archive {}; nothing was changed", path_.string()));
 }
 
 std::vector<std::string> Archive::saves() const {
@@ -177,15 +177,14 @@ bool Archive::has(const std::string& save) const {
 
 Content Archive::description(const std::string& save) const {
   if (!has(save))
-    throw CommandError(exit_code::missing, fmt::format("the archive has no save '{}'; `dog cluster snapshot list` "
-                                                       "shows those there are",
-                                                       save));
+    throw CommandError(exit_code::missing,
+                       fmt::format("the archive has no save '{}'; see `dog cluster snapshot list DIR`", save));
   std::string text = read_file(path_ / "saves" / save);
   if (text.ends_with('\n')) text.pop_back();
   const auto content = content_from(text);
   if (!content)
     throw CommandError(exit_code::failed,
-                       fmt::format("the archive is damaged: the save '{}' does not say what it holds", save));
+                       fmt::format("the archive is damaged: the save '{}' has no valid table of contents", save));
   return *content;
 }
 
@@ -228,12 +227,12 @@ std::string Archive::load(const Hash& hash, std::size_t max_bytes, bool may_have
     frame.remove_prefix(head_bytes);
   }
   const auto size = ZSTD_getFrameContentSize(frame.data(), frame.size());
-  if (size > max_bytes || (base && !may_have_base)) throw damaged(hash, "makes no sense");  // errors are large numbers
+  if (size > max_bytes || (base && !may_have_base)) throw damaged(hash, "is invalid");  // errors are large numbers
   std::string bytes(size, '\0');
   const std::size_t got = ZSTD_decompress(bytes.data(), bytes.size(), frame.data(), frame.size());
   if (ZSTD_isError(got) != 0) throw damaged(hash, fmt::format("cannot be read: {}", ZSTD_getErrorName(got)));
   if (base) bytes = exclusive_or(std::move(bytes), load(*base, max_bytes, false));
-  if (got != size || hash_of(bytes) != hash) throw damaged(hash, "is not what was put there");
+  if (got != size || hash_of(bytes) != hash) throw damaged(hash, "does not match its checksum");
   return bytes;
 }
 
@@ -245,14 +244,14 @@ std::string Archive::compressed(std::string_view bytes, const Hash& base) const 
   ZSTD_CCtx_setParameter(context.get(), ZSTD_c_checksumFlag, 1);
   std::string out(ZSTD_compressBound(bytes.size()), '\0');
   const std::size_t size = ZSTD_compress2(context.get(), out.data(), out.size(), bytes.data(), bytes.size());
-  if (ZSTD_isError(size) != 0) throw CommandError(exit_code::system, "zstd cannot compress what is to be saved");
+  if (ZSTD_isError(size) != 0) throw CommandError(exit_code::system, "zstd compression failed");
   out.resize(size);
   return out;
 }
 
 Content Archive::put(std::string_view bytes, const Content& like) {
   if (bytes.size() > max_content_bytes)
-    throw CommandError(exit_code::failed, "so many VDIs do not fit into one save; name some of them");
+    throw CommandError(exit_code::failed, "too many VDIs for one save; save them in several parts");
   Content content{hash_of(bytes), {}};
   if (const auto found = find(content.hash)) return *found;
   std::string frame;
@@ -285,7 +284,7 @@ Content Archive::put(std::string_view bytes, const Content& like) {
 }
 
 void Archive::keep(const std::string& save, const Content& description) {
-  if (has(save)) throw CommandError(exit_code::exists, fmt::format("there is a save '{}' already", save));
+  if (has(save)) throw CommandError(exit_code::exists, fmt::format("the save '{}' already exists", save));
   sync(path_);
   for (const auto& entry : fs::directory_iterator(path_ / "new")) {
     const auto hash = hash_from(entry.path().filename().string());

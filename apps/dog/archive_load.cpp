@@ -145,7 +145,7 @@ Loading::~Loading() {
       if (vdi.name.starts_with(mark_)) names.push_back(vdi.name);
     for (const std::string& name : names) client_.call_until_done(client::VdiDelete{name, true});
   } catch (const CommandError& error) {
-    fmt::print(stderr, "dog: {}; VDIs called {}... are left over: dog vdi list --all\n", error.what(), mark_);
+    fmt::print(stderr, "dog: {}; temporary VDIs named {}... remain; see `dog vdi list --all`\n", error.what(), mark_);
   }
 }
 
@@ -179,7 +179,7 @@ void Loading::write(const Step& step, Progress& progress) {
       const std::uint64_t offset = each.index * object_size, length = std::min(object_size, disk.size - offset);
       std::string now = contents(each.now);
       if (now.size() > length)
-        throw CommandError(exit_code::failed, "the archive is damaged: an object is larger than its place");
+        throw CommandError(exit_code::failed, "the archive is damaged: an object is larger than expected");
       now.resize(length);
       for (const Change& change : changes_of(now, contents(each.before), limits::piece_size))
         if (change.zeros)
@@ -251,19 +251,19 @@ std::set<std::string> disks_in_the_way(const Options& options, Client& client, c
   };
   std::erase_if(snapshots, [&](const std::string& disk) { return disks.contains(disk); });
   if (!snapshots.empty())
-    throw CommandError(exit_code::exists,
-                       fmt::format("there are snapshots of disks that are gone: {}; delete them first, or load under "
-                                   "other names with --prefix",
-                                   list(snapshots)));
+    throw CommandError(exit_code::exists, fmt::format("snapshots of deleted VDIs with these names already exist: {}; "
+                                                      "delete them first, or load under other names with --prefix",
+                                                      list(snapshots)));
   if (!disks.empty() && !replace)
-    throw CommandError(exit_code::exists, fmt::format("these VDIs exist already: {}; load under other names with "
-                                                      "--prefix, or lose those that are there with --force",
-                                                      list(disks)));
+    throw CommandError(
+        exit_code::exists,
+        fmt::format("these VDIs already exist: {}; load under other names with --prefix, or replace them with --force",
+                    list(disks)));
   if (!disks.empty())
     for (const auto& user : users_of_disks(options, client).users)
       if (disks.contains(user.user.disk))
         throw CommandError(exit_code::in_use,
-                           fmt::format("VDI '{}' is in use: {}; nothing was done", user.user.disk, user_text(user)));
+                           fmt::format("VDI '{}' is in use: {}; nothing was changed", user.user.disk, user_text(user)));
   return disks;
 }
 
@@ -280,7 +280,7 @@ std::vector<std::string> load_disks(const Options& options, Client& client, cons
   }
   for (const std::string& name : names)
     if (const std::string problem = cluster::name_problem(name); !problem.empty())
-      throw CommandError(exit_code::usage, fmt::format("no VDI can be called '{}': {}", name, problem));
+      throw CommandError(exit_code::usage, fmt::format("invalid VDI name '{}': {}", name, problem));
   const auto in_the_way = disks_in_the_way(options, client, names, wish.replace);
   if (!in_the_way.empty())
     confirm_loss(fmt::format("{} replaced, and {} snapshots with {}.", counted(in_the_way.size(), "VDI is", "VDIs are"),
@@ -303,7 +303,7 @@ std::vector<std::string> load_disks(const Options& options, Client& client, cons
       done.push_back(name);
     } catch (const CommandError& error) {
       throw CommandError(error.code,
-                         fmt::format("{}; {} loaded before that", error.what(),
+                         fmt::format("{}; {} loaded before the error", error.what(),
                                      done.empty() ? "nothing was" : counted(done.size(), "VDI was", "VDIs were")));
     }
   return done;

@@ -32,7 +32,7 @@ class Cuts {
     try {
       while (!disks_.empty()) remove(disks_.back());
     } catch (const CommandError& error) {
-      fmt::print(stderr, "dog: {}; {} called ...@{} are left over. The next save to that directory deletes them\n",
+      fmt::print(stderr, "dog: {}; {} named ...@{} remain. The next save to this directory deletes them\n",
                  error.what(), counted(disks_.size(), "snapshot", "snapshots"), tag_);
     }
   }
@@ -348,7 +348,7 @@ Save save_disks(const Options& options, Client& client, Archive& archive, const 
   }
   for (Subject& subject : subjects) subject.gone = subject.gone || !describe(client, subject);
   std::erase_if(subjects, std::mem_fn(&Subject::gone));
-  if (subjects.empty()) throw CommandError(exit_code::missing, "there are no VDIs that could be saved");
+  if (subjects.empty()) throw CommandError(exit_code::missing, "there are no VDIs to save");
 
   const auto tree = vdi_tree(client);
   relate(subjects, tree);

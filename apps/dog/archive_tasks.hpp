@@ -21,7 +21,7 @@ std::vector<const Disk*> chosen(const std::vector<Disk>& disks, const std::vecto
     if (wanted) result.push_back(&disk);
   }
   for (std::size_t i = 0; i < names.size(); ++i)
-    if (!found[i]) throw CommandError(exit_code::missing, fmt::format("no VDI is called '{}'", names[i]));
+    if (!found[i]) throw CommandError(exit_code::missing, fmt::format("VDI '{}' not found", names[i]));
   return result;
 }
 

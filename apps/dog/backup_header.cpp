@@ -9,7 +9,7 @@ namespace sd::dog {
 
 BackupHeader parse_backup_header(std::string_view line) {
   const auto invalid = [] {
-    return CommandError(exit_code::failed, "the backup cannot be used: it does not say what it is of");
+    return CommandError(exit_code::failed, "the backup cannot be used: its header is invalid");
   };
   if (line.size() > max_backup_header_bytes || !within_limits(line, backup_header_limits)) throw invalid();
   const auto header = nlohmann::json::parse(line, nullptr, false);

@@ -20,7 +20,7 @@ namespace sd::dog {
 
 namespace {
 constexpr std::string_view backup_magic = "sheepdog backup 2\n", version_1_magic = "sheepdog backup 1\n";
-constexpr std::string_view no_backup = "it is no backup that dog has made";
+constexpr std::string_view no_backup = "it is not a dog backup";
 constexpr std::size_t record_bytes = 13;
 constexpr int max_window_log = 27;                // 128 MiB: the most memory that a frame may demand
 constexpr std::uint64_t frame_bytes = 16u << 20;  // twice the window of the highest level
@@ -58,7 +58,7 @@ void BackupWriter::put(std::string_view bytes, bool last) {
   for (std::size_t left = 1; in.pos < in.size || (last && left > 0);) {
     ZSTD_outBuffer out{zstd_->out.data(), zstd_->out.size(), 0};
     left = ZSTD_compressStream2(zstd_->context, &out, &in, last ? ZSTD_e_end : ZSTD_e_continue);
-    if (ZSTD_isError(left) != 0) throw CommandError(exit_code::system, "zstd cannot compress the backup");
+    if (ZSTD_isError(left) != 0) throw CommandError(exit_code::system, "zstd compression failed");
     written_ += out.pos;
     write_fully(fd_, {zstd_->out.data(), out.pos});
   }
@@ -125,7 +125,7 @@ void BackupReader::fill() {
   if (in.pos == in.size) {
     in.size = read_fully(fd_, zstd_->bytes.data(), zstd_->bytes.size());
     in.pos = 0;
-    if (in.size == 0) throw damaged("it ends too early");
+    if (in.size == 0) throw damaged("it is truncated");
   }
   const std::size_t have = ready_.size(), before = in.pos;
   ready_.resize(have + ZSTD_DStreamOutSize());
@@ -151,7 +151,7 @@ std::string BackupReader::line() {
   std::string text;
   for (std::string c = take(1); c != "\n"; c = take(1)) {
     text += c;
-    if (text.size() > max_backup_header_bytes) throw damaged("its head is too long");
+    if (text.size() > max_backup_header_bytes) throw damaged("its header is too long");
   }
   return text;
 }
@@ -160,7 +160,7 @@ void BackupReader::read_end(std::uint64_t records) {
   if (has_digest_) {
     digest_ = ContentDigest::from_bytes(take(ContentDigest::size));
     const std::uint32_t expected = crc_;
-    if (Reader(take(sizeof expected)).u32() != expected) throw damaged("its checksum is wrong");
+    if (Reader(take(sizeof expected)).u32() != expected) throw damaged("checksum mismatch");
   }
   while (!over_ && used_ == ready_.size()) fill();  // the frame's checksum comes last
   if (records != records_ || used_ != ready_.size()) throw damaged("records are missing");
@@ -188,7 +188,7 @@ std::optional<BackupRecord> BackupReader::next() {
     }
     const bool ordered = record.offset >= end_ && record.offset <= limits::max_vdi_size;
     if (kind > zeros_only || record.length == 0 || record.offset % object + record.length > object || !ordered)
-      throw damaged("a record makes no sense");
+      throw damaged("a record is invalid");
     if (kind == data_follow) record.data = take(record.length);
     end_ = record.offset + record.length;
     ++records_;
@@ -199,7 +199,7 @@ std::optional<BackupRecord> BackupReader::next() {
 void BackupReader::expect_end() {
   char more = 0;
   if (zstd_->in.pos < zstd_->in.size || read_fully(fd_, &more, 1) > 0)
-    throw damaged("something follows its end; several backups are restored one by one");
+    throw damaged("it has trailing data; restore concatenated backups one at a time");
 }
 
 }  // namespace sd::dog

@@ -27,7 +27,7 @@ std::vector<Vid> read_sources(Client& client, const Side& side, std::uint64_t fi
   std::vector<Vid> sources(count);
   for (Vid& source : sources) source = reader.u32();
   if (!reader.complete())
-    throw CommandError(exit_code::system, "the sheep sent a map of another size than was asked for");
+    throw CommandError(exit_code::system, "invalid reply from the node: the allocation map has the wrong size");
   return sources;
 }
 

@@ -37,7 +37,7 @@ int run_child(const std::vector<std::string>& words, const ChildOutput& output) 
   argv.push_back(nullptr);
   int ends[2] = {-1, -1};
   if (output.on_line && ::pipe2(ends, O_CLOEXEC) != 0)
-    throw CommandError(exit_code::system, fmt::format("cannot make a pipe: {}", std::strerror(errno)));
+    throw CommandError(exit_code::system, fmt::format("cannot create a pipe: {}", std::strerror(errno)));
   const FileDescriptor from(ends[0]);
   posix_spawn_file_actions_t actions;
   ::posix_spawn_file_actions_init(&actions);
@@ -50,7 +50,7 @@ int run_child(const std::vector<std::string>& words, const ChildOutput& output) 
   if (error != 0)
     throw CommandError(exit_code::system,
                        fmt::format("cannot run {}: {}{}", words.front(), std::strerror(error),
-                                   error == ENOENT ? "; it is part of qemu-utils. Raw images need none" : ""));
+                                   error == ENOENT ? "; install qemu-utils, or use a raw image" : ""));
   if (output.on_line) read_lines(from.fd, output.on_line);
   int status = 0;
   while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {

@@ -123,9 +123,8 @@ client::ResponseResult Client::call_once(const client::SdRequest& request, std::
   if (!error) {
     try_another();
     throw Unreachable(exit_code::system,
-                      message + (changes(request) ? ". The request was not cancelled and may still take effect; look "
-                                                    "before you repeat it"
-                                                  : "; ask another sheep: dog -a HOST:PORT ..."));
+                      message + (changes(request) ? ". The request may still take effect; check before you retry"
+                                                  : "; try another node: dog -a HOST:PORT ..."));
   }
   if (*error == SdError::again) throw Again(exit_code::not_now, message);
   if (*error == SdError::eio) throw IoError(exit_code_for(*error), message);

@@ -61,17 +61,18 @@ json as_json(const std::string& name, const Save& save) {
 void save(const Options& options, Client& client, const ArchiveArguments& arguments) {
   for (const std::string& name : arguments.names)
     if (name.contains('/'))
-      throw CommandError(exit_code::usage,
-                         fmt::format("'{}' is no VDI. The directory comes first: dog cluster snapshot save DIR "
-                                     "[NAME...] --save SAVE",
-                                     name));
+      throw CommandError(
+          exit_code::usage,
+          fmt::format(
+              "'{}' is not a VDI name. The directory comes first: dog cluster snapshot save DIR [NAME...] --save SAVE",
+              name));
   const std::string name = arguments.save.empty() ? time_text(std::time(nullptr), "%F-%H%M%S") : arguments.save;
   if (const std::string problem = cluster::name_problem(name); !problem.empty() || name.starts_with('.'))
-    throw CommandError(exit_code::usage, fmt::format("a save cannot be called '{}'", name));
+    throw CommandError(exit_code::usage, fmt::format("invalid save name '{}'", name));
   const auto vdis = all_vdis(client);
   chosen(vdis, arguments.names);  // before a directory is made
   Archive archive(arguments.directory, Archive::Purpose::saving, arguments.level);
-  if (archive.has(name)) throw CommandError(exit_code::exists, fmt::format("there is a save '{}' already", name));
+  if (archive.has(name)) throw CommandError(exit_code::exists, fmt::format("the save '{}' already exists", name));
   const Save made = save_disks(options, client, archive, name, arguments.names);
   const Sums sums = sums_of(made);
   if (options.json)
@@ -93,7 +94,7 @@ std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive) {
 std::pair<std::string, Save> wanted_save(const Archive& archive, const ArchiveArguments& arguments) {
   if (!arguments.save.empty()) return {arguments.save, read_save(archive, arguments.save)};
   auto saves = all_saves(archive);
-  if (saves.empty()) throw CommandError(exit_code::missing, "there are no saves in the archive");
+  if (saves.empty()) throw CommandError(exit_code::missing, "the archive has no saves");
   return std::move(saves.back());
 }
 
@@ -121,7 +122,7 @@ void list(const Options& options, const ArchiveArguments& arguments) {
   if (options.json)
     fmt::print("{}\n", out.dump(2));
   else if (out.empty() && options.output.empty())
-    fmt::print("There are no saves. Make one: dog cluster snapshot save {}\n", arguments.directory);
+    fmt::print("There are no saves. Create one: dog cluster snapshot save {}\n", arguments.directory);
   else
     print(options, table);
 }
@@ -175,7 +176,7 @@ void show(const Options& options, const ArchiveArguments& arguments) {
   }
   if (options.output != "plain")
     fmt::print("Save '{}' of {}{}\n\n", client::printable(name), time_text(save.time, time_for_people),
-               arguments.check ? ": every byte is as it was saved." : "");
+               arguments.check ? ": all data verified." : "");
   print(options, table);
 }
 
@@ -215,68 +216,67 @@ void remove(const Options& options, const ArchiveArguments& arguments) {
   if (options.json)
     fmt::print("{}\n", json({{"deleted", arguments.names}, {"freed", bytes}}).dump(2));
   else
-    fmt::print("Deleted {}: {} are free again.\n", counted(arguments.names.size(), "save", "saves"),
-               client::format_size(bytes));
+    fmt::print("Deleted {}: {} freed.\n", counted(arguments.names.size(), "save", "saves"), client::format_size(bytes));
 }
 
 }  // namespace
 
 void add_archive_commands(CLI::App& app, const Options& options, Client& client) {
   auto* group = app.get_subcommand("cluster")
-                    ->add_subcommand("snapshot", "Save all VDIs in a directory, and bring them back")
+                    ->add_subcommand("snapshot", "Save VDIs to an archive directory, and load them from it")
                     ->require_subcommand(1);
   auto arguments = std::make_shared<ArchiveArguments>();
   const auto command = [&](const char* name, const char* what) {
     auto* sub = group->add_subcommand(name, what);
-    sub->add_option("directory", arguments->directory, "The archive")->required()->type_name("DIR");
+    sub->add_option("directory", arguments->directory, "Archive directory")->required()->type_name("DIR");
     return sub;
   };
   const auto names = [&](CLI::App* sub) {
-    sub->add_option("names", arguments->names, "VDIs, with their snapshots; or NAME@TAG. Default: all")
+    sub->add_option("names", arguments->names, "VDIs (with their snapshots) or NAME@TAG; default: all")
         ->type_name("NAME");
   };
   const auto which = [&](CLI::App* sub, const char* what) {
     sub->add_option("-s,--save", arguments->save, what)->type_name("SAVE");
   };
 
-  auto* sub = command("save", "Save VDIs as they are now, while they are used");
-  sub->footer(examples({{"dog cluster snapshot save /backup", "all of them; the next time only what is new"},
-                        {"dog cluster snapshot save /backup web1 web2 -s before-upgrade", "two, under a name"}}));
+  auto* sub = command("save", "Save VDIs to an archive while they are in use");
+  sub->footer(
+      examples({{"dog cluster snapshot save /backup", "all VDIs; later saves store only new data"},
+                {"dog cluster snapshot save /backup web1 web2 -s before-upgrade", "two VDIs, as a named save"}}));
   names(sub);
-  which(sub, "Its name; default: the time");
-  sub->add_option("--level", arguments->level, "Of zstd: 1 is quick, 19 small")
+  which(sub, "Name of the save; default: the current time");
+  sub->add_option("--level", arguments->level, "zstd compression level: 1 is fastest, 19 smallest")
       ->capture_default_str()
       ->check(CLI::Range(1, 19))
       ->type_name("N");
   sub->callback([&options, &client, arguments] { save(options, client, *arguments); });
 
-  sub = command("list", "List what was saved, and when")->alias("ls");
-  sub->footer(examples({{"dog cluster snapshot list /backup", "the latest comes last"}}));
+  sub = command("list", "List the saves in an archive")->alias("ls");
+  sub->footer(examples({{"dog cluster snapshot list /backup", "oldest first"}}));
   sub->callback([&options, arguments] { list(options, *arguments); });
 
-  sub = command("show", "Show which VDIs a save holds");
-  sub->footer(
-      examples({{"dog cluster snapshot show /backup", "of the latest save"},
-                {"dog cluster snapshot show /backup --check", "reads all of it, and says whether it is whole"}}));
+  sub = command("show", "List the VDIs in a save");
+  sub->footer(examples({{"dog cluster snapshot show /backup", "the latest save"},
+                        {"dog cluster snapshot show /backup --check", "also verify all its data"}}));
   names(sub);
-  which(sub, "Default: the latest");
-  sub->add_flag("--check", arguments->check, "Read everything, and fail if something is damaged");
+  which(sub, "Name of the save; default: the latest");
+  sub->add_flag("--check", arguments->check, "Verify all data, and fail if any is damaged");
   sub->callback([&options, arguments] { show(options, *arguments); });
 
-  sub = command("load", "Bring VDIs back, with their snapshots; a damaged archive changes nothing");
-  sub->footer(examples({{"dog cluster snapshot load /backup", "all VDIs of the latest save, none of which may exist"},
-                        {"dog cluster snapshot load /backup web1 --prefix old-", "one, as old-web1"},
-                        {"dog cluster snapshot load /backup web1 --force", "in place of the one that is there"}}));
+  sub = command("load", "Load VDIs and their snapshots from an archive");
+  sub->footer(examples({{"dog cluster snapshot load /backup", "all VDIs of the latest save; none may exist yet"},
+                        {"dog cluster snapshot load /backup web1 --prefix old-", "one VDI, as old-web1"},
+                        {"dog cluster snapshot load /backup web1 --force", "replace the existing VDI"}}));
   names(sub);
-  which(sub, "Default: the latest");
-  sub->add_option("--prefix", arguments->prefix, "Put this before each name")->type_name("TEXT");
-  sub->add_flag("--force", arguments->force, "Replace VDIs of the same name, and lose their snapshots (asks first)");
-  sub->add_flag("--yes", arguments->yes, "Do not ask");
-  add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as it was");
+  which(sub, "Name of the save; default: the latest");
+  sub->add_option("--prefix", arguments->prefix, "Prefix for the names of the loaded VDIs")->type_name("TEXT");
+  sub->add_flag("--force", arguments->force, "Replace VDIs of the same name, deleting their snapshots (asks first)");
+  sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation");
+  add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as saved");
   sub->callback([&options, &client, arguments] { load(options, client, *arguments); });
 
-  sub = command("delete", "Delete saves, and what no other one needs")->alias("rm");
-  sub->footer(examples({{"dog cluster snapshot delete /backup 2025-01-31-020000", "the others stay whole"}}));
+  sub = command("delete", "Delete saves and the data that no other save uses")->alias("rm");
+  sub->footer(examples({{"dog cluster snapshot delete /backup 2025-01-31-020000", "other saves are not affected"}}));
   sub->add_option("saves", arguments->names, "Names of saves")->required()->type_name("SAVE");
   sub->callback([&options, arguments] { remove(options, *arguments); });
 }

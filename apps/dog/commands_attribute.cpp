@@ -19,8 +19,7 @@ struct AttributeArguments {
 };
 
 void set(const Options& options, Client& client, const AttributeArguments& arguments) {
-  if (arguments.remove && !arguments.value.empty())
-    throw CommandError(exit_code::usage, "an attribute that is deleted gets no value");
+  if (arguments.remove && !arguments.value.empty()) throw CommandError(exit_code::usage, "--delete takes no value");
   client.call(
       client::VdiSetAttribute{arguments.name, arguments.key, arguments.value, arguments.remove, arguments.fresh});
   if (options.json)
@@ -63,18 +62,18 @@ std::map<std::string, std::string> attributes_of(Client& client, const std::stri
 void add_attribute_commands(CLI::App& app, const Options& options, Client& client) {
   auto* vdi = app.get_subcommand("vdi");
   auto arguments = std::make_shared<AttributeArguments>();
-  auto* sub = add_vdi_command(*vdi, "setattr", "Note something down about a VDI, under a key", arguments->name);
-  sub->footer(examples({{"dog vdi setattr disk owner ann", "stays until the VDI is deleted"},
-                        {"dog vdi setattr disk owner -d", "forget it"}}));
-  sub->add_option("key", arguments->key, "At most 255 bytes")->required();
-  sub->add_option("value", arguments->value, "At most 1024 bytes; default: none");
-  sub->add_flag("-d,--delete", arguments->remove, "Take the attribute away");
-  sub->add_flag("-x,--exclusive", arguments->fresh, "Fail if there is an attribute of that key (exit code 3)");
+  auto* sub = add_vdi_command(*vdi, "setattr", "Set or delete a key-value attribute of a VDI", arguments->name);
+  sub->footer(examples({{"dog vdi setattr vm1 owner ann", "kept until the VDI is deleted"},
+                        {"dog vdi setattr vm1 owner -d", "delete the attribute"}}));
+  sub->add_option("key", arguments->key, "Attribute name, at most 255 bytes")->required();
+  sub->add_option("value", arguments->value, "Attribute value, at most 1024 bytes; default: empty");
+  sub->add_flag("-d,--delete", arguments->remove, "Delete the attribute");
+  sub->add_flag("-x,--exclusive", arguments->fresh, "Fail with exit code 3 if the attribute exists");
   sub->callback([&options, &client, arguments] { set(options, client, *arguments); });
 
-  sub = add_vdi_command(*vdi, "getattr", "Show what was noted down about a VDI", arguments->name);
-  sub->footer(examples({{"dog vdi getattr disk owner", "the value alone"}, {"dog vdi getattr disk", "all of them"}}));
-  sub->add_option("key", arguments->key, "Default: all");
+  sub = add_vdi_command(*vdi, "getattr", "Show the attributes of a VDI", arguments->name);
+  sub->footer(examples({{"dog vdi getattr vm1 owner", "print only the value"}, {"dog vdi getattr vm1", "show all"}}));
+  sub->add_option("key", arguments->key, "Attribute name; default: all attributes");
   sub->callback([&options, &client, arguments] { get(options, client, *arguments); });
 }
 

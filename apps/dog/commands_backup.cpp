@@ -50,8 +50,9 @@ class File {
       throw CommandError(errno == EEXIST ? exit_code::exists : exit_code::system,
                          fmt::format("cannot open {}: {}", path, std::strerror(errno)));
     if (::isatty(fd_) == 1)
-      throw CommandError(exit_code::usage, writes ? "a terminal is no place for a backup: name a file, or > FILE"
-                                                  : "name the backup, or give it by standard input");
+      throw CommandError(exit_code::usage,
+                         writes ? "refusing to write a backup to a terminal; give a file name or redirect the output"
+                                : "give the backup as a file name or on standard input");
   }
   File(const File&) = delete;
   File& operator=(const File&) = delete;
@@ -139,11 +140,11 @@ void cut_to(const File& file, const std::string& path, std::uint64_t bytes) {
 std::optional<BackupPlace> cut_back(const File& file, const std::string& path, const std::string& about) {
   struct stat status{};
   if (::fstat(file.fd(), &status) != 0 || !S_ISREG(status.st_mode))
-    throw CommandError(exit_code::usage, fmt::format("--resume needs a regular file, and {} is none", path));
+    throw CommandError(exit_code::usage, fmt::format("--resume needs a regular file, and {} is not one", path));
   if (status.st_size == 0) return BackupPlace{};
   BackupReader reader(file.fd());
   if (!same_subject(parse_backup_header(reader.about()), parse_backup_header(about)))
-    throw CommandError(exit_code::exists, fmt::format("{} is a backup of something else; name another file", path));
+    throw CommandError(exit_code::exists, fmt::format("{} is a different backup; choose another file name", path));
   try {
     while (reader.next()) {
     }
@@ -165,9 +166,9 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
   std::vector<client::VdiEntry> sources{vdi};
   if (!arguments.since.empty()) {
     if (!vdi.snapshot)
-      throw CommandError(exit_code::usage, fmt::format("changes are saved up to a snapshot, as in: dog vdi backup "
-                                                       "{}@TAG --since {}",
-                                                       disk, arguments.since));
+      throw CommandError(exit_code::usage,
+                         fmt::format("an incremental backup needs a snapshot: dog vdi backup {}@TAG --since {}", disk,
+                                     arguments.since));
     const auto before = find_vdi(client, disk + "@" + arguments.since);
     about["since"] = as_json(mark_of(client, before));
     since = {before.name, before.size};
@@ -178,7 +179,8 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
     throw CommandError(exit_code::usage, "--resume needs a snapshot and a file: dog vdi backup NAME@TAG FILE --resume");
   const File file(arguments.file, O_CREAT | (arguments.resume ? O_RDWR : O_WRONLY | O_EXCL));
   if (arguments.file != "-" && ::flock(file.fd(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-    throw CommandError(exit_code::in_use, fmt::format("another dog writes {}; wait until it ends", arguments.file));
+    throw CommandError(exit_code::in_use,
+                       fmt::format("another dog process is writing {}; wait for it to finish", arguments.file));
   const auto from = arguments.resume ? cut_back(file, arguments.file, about.dump()) : BackupPlace{};
   const Interruptible interruptible;
   Saved saved;
@@ -203,7 +205,7 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
       throw CommandError(exit_code::system, fmt::format("cannot write {}: {}", arguments.file, std::strerror(errno)));
   } catch (const CommandError& error) {
     if (arguments.resume)
-      throw CommandError(error.code, fmt::format("{}; the same command goes on from there", error.what()));
+      throw CommandError(error.code, fmt::format("{}; run the same command again to resume", error.what()));
     if (arguments.file != "-") ::unlink(arguments.file.c_str());
     throw;
   }
@@ -218,7 +220,7 @@ void backup(const Options& options, Client& client, const BackupArguments& argum
        {"digest", digest ? json(digest->hex()) : json()}},
       fmt::format("Saved {} '{}': {} of data in {}.",
                   !from || from->records > 0 ? "the rest of"
-                  : only_changes             ? "what has changed until"
+                  : only_changes             ? "the changes up to"
                                              : "VDI",
                   client::printable(vdi.name), client::format_size(saved.bytes), client::format_size(written)));
 }
@@ -232,7 +234,7 @@ std::uint64_t read_records(BackupReader& reader, const BackupHeader& about, cons
   std::uint64_t bytes = 0, at = 0;
   while (auto record = reader.next()) {
     if (record->offset + record->length > about.size)
-      throw CommandError(exit_code::failed, "the backup cannot be used: it has data behind the end of the disk");
+      throw CommandError(exit_code::failed, "the backup cannot be used: it has data beyond the end of the VDI");
     progress.add(record->offset + record->length - at);
     at = record->offset + record->length;
     bytes += record->data.size();
@@ -354,8 +356,7 @@ Unfinished take_unfinished(Client& client, const BackupHeader& about, const std:
   std::optional<client::VdiEntry> earlier;
   for (const auto& vdi : all_vdis(client)) {
     if (vdi.deleting) continue;
-    if (vdi.name == name)
-      throw CommandError(exit_code::exists, fmt::format("a VDI called '{}' exists already", vdi.name));
+    if (vdi.name == name) throw CommandError(exit_code::exists, fmt::format("VDI '{}' already exists", vdi.name));
     if (vdi.name.size() == taken.disk.size() && vdi.name.starts_with(".restore-") && vdi.name.ends_with(back))
       earlier = vdi;
   }
@@ -366,7 +367,7 @@ Unfinished take_unfinished(Client& client, const BackupHeader& about, const std:
   const std::string note = attributes_of(client, earlier->name)[restored_key], ours = unfinished_text(about);
   if (earlier->size != about.size || (!note.empty() && !note.starts_with(ours)))
     throw CommandError(exit_code::exists,
-                       fmt::format("another backup is half restored as '{}'; to give that up: dog vdi delete {}", name,
+                       fmt::format("another backup is partly restored as '{}'; to discard it: dog vdi delete {}", name,
                                    earlier->name));
   if (!note.empty()) std::from_chars(note.data() + ours.size(), note.data() + note.size(), taken.offset);
   client.call(client::VdiRename{earlier->name, taken.disk});
@@ -404,7 +405,8 @@ std::uint64_t write_rest(const Options& options, Client& client, BackupReader& r
 std::uint64_t restore_rest(const Options& options, Client& client, BackupReader& reader, const BackupHeader& about,
                            const std::string& name, const BackupArguments& arguments) {
   if (!about.snapshot)
-    throw CommandError(exit_code::usage, "--resume needs the backup of a snapshot; restore this one without");
+    throw CommandError(exit_code::usage,
+                       "--resume needs the backup of a snapshot; restore this backup without --resume");
   const Unfinished unfinished = take_unfinished(client, about, name, arguments);
   std::uint64_t bytes = 0;
   ContentDigest digest;
@@ -413,7 +415,7 @@ std::uint64_t restore_rest(const Options& options, Client& client, BackupReader&
     if (reader.has_digest()) digest = read_digest(options, {unfinished.disk, about.size});
   } catch (const CommandError& error) {
     throw CommandError(error.code,
-                       fmt::format("{}; what was restored is kept for --resume. To give it up: dog vdi delete {}",
+                       fmt::format("{}; the partial restore is kept for --resume. To discard it: dog vdi delete {}",
                                    error.what(), unfinished.disk));
   }
   try {
@@ -434,21 +436,20 @@ client::VdiEntry expect_base(const Options& options, Client& client, const Backu
   const SnapshotMark& since = *about.since;
   const auto snapshot = look_for(client, name + "@" + since.tag);
   if (!snapshot || std::ranges::count(origins_of(client, name), origin_word(since, *snapshot)) == 0)
-    throw CommandError(
-        exit_code::failed,
-        fmt::format("the backup has only what changed since '{}@{}', and VDI '{}' has no snapshot that is "
-                    "known to be restored from that; nothing was done",
-                    about.name, since.tag, name));
+    throw CommandError(exit_code::failed,
+                       fmt::format("this is an incremental backup since '{}@{}', and VDI '{}' has no snapshot restored "
+                                   "from that; restore the earlier backups first",
+                                   about.name, since.tag, name));
   if (!same_contents(options, {name, vdi.size}, {snapshot->name, snapshot->size}))
-    throw CommandError(
-        exit_code::failed,
-        fmt::format("VDI '{}' was changed since it was restored; nothing was done. To lose these changes: "
-                    "dog vdi rollback {} -s {}",
-                    name, name, since.tag));
+    throw CommandError(exit_code::failed,
+                       fmt::format("VDI '{}' was modified after it was restored; nothing was changed. To discard the "
+                                   "modifications: dog vdi rollback {} -s {}",
+                                   name, name, since.tag));
   if (const auto users = users_of_disks(options, client, name).users; !users.empty())
     throw CommandError(exit_code::in_use,
-                       fmt::format("VDI '{}' is in use: {}; nothing was done", name, user_text(users.front())));
-  if (vdi.lock != 0) throw CommandError(exit_code::in_use, fmt::format("VDI '{}' is locked; nothing was done", name));
+                       fmt::format("VDI '{}' is in use: {}; nothing was changed", name, user_text(users.front())));
+  if (vdi.lock != 0)
+    throw CommandError(exit_code::in_use, fmt::format("VDI '{}' is locked; nothing was changed", name));
   return *snapshot;
 }
 
@@ -467,7 +468,7 @@ std::uint64_t restore_changes(const Options& options, Client& client, BackupRead
   } catch (const CommandError& error) {
     if (!is_still_there(client, vdi)) throw;  // another disk is not ours to roll back
     client.call_until_done(client::VdiRollback{name, about.since->tag});
-    throw CommandError(error.code, fmt::format("{}; VDI '{}' is as it was", error.what(), name));
+    throw CommandError(error.code, fmt::format("{}; VDI '{}' is unchanged", error.what(), name));
   }
 }
 
@@ -492,7 +493,7 @@ void restore(const Options& options, Client& client, const BackupArguments& argu
                 {"data", bytes},
                 {"good", true},
                 {"digest", digest_json(reader)}},
-               fmt::format("The backup of VDI '{}' ({}{}) is whole: {} of data.", client::printable(about.name),
+               fmt::format("The backup of VDI '{}' ({}{}) is intact: {} of data.", client::printable(about.name),
                            client::format_size(about.size),
                            about.since ? ", changes since " + client::printable(about.since->tag) : "",
                            client::format_size(bytes)));
@@ -501,10 +502,10 @@ void restore(const Options& options, Client& client, const BackupArguments& argu
   expect_name(name);
   if (about.since && (arguments.copies != 0 || !arguments.policy.empty()))
     throw CommandError(exit_code::usage,
-                       "a backup of changes leaves the VDI its redundancy; to change that: dog vdi alter-copy");
+                       "an incremental backup cannot change the redundancy; use `dog vdi alter-copy`");
   if (about.snapshot && look_for(client, name + "@" + about.snapshot->tag))
-    throw CommandError(exit_code::exists,
-                       fmt::format("there is a snapshot '{}@{}' already; nothing was done", name, about.snapshot->tag));
+    throw CommandError(exit_code::exists, fmt::format("the snapshot '{}@{}' already exists; nothing was changed", name,
+                                                      about.snapshot->tag));
   const Interruptible interruptible;
   const std::uint64_t bytes = about.since ? restore_changes(options, client, reader, about, name, arguments.read_all)
                               : arguments.resume ? restore_rest(options, client, reader, about, name, arguments)
@@ -519,36 +520,36 @@ void restore(const Options& options, Client& client, const BackupArguments& argu
 void add_backup_commands(CLI::App& app, const Options& options, Client& client) {
   auto* vdi = app.get_subcommand("vdi");
   auto arguments = std::make_shared<BackupArguments>();
-  auto* sub = vdi->add_subcommand("backup", "Save a VDI as a compressed stream with checksums");
-  sub->footer(examples(
-      {{"dog vdi backup disk disk.backup", "to a file; `zstd -t` or `dog vdi restore --check` tests it"},
-       {"dog vdi backup disk | ssh vault 'cat > disk.backup'", "to a program"},
-       {"dog vdi backup disk@tuesday tuesday.backup --since monday", "what has changed between two snapshots"}}));
+  auto* sub = vdi->add_subcommand("backup", "Back up a VDI to a compressed, checksummed stream");
+  sub->footer(examples({{"dog vdi backup vm1 vm1.backup", "to a file; verify it with `dog vdi restore --check`"},
+                        {"dog vdi backup vm1 | ssh vault 'cat > vm1.backup'", "to a pipe"},
+                        {"dog vdi backup vm1@tuesday tuesday.backup --since monday",
+                         "incremental: the changes between two snapshots"}}));
   sub->add_option("name", arguments->name, "Name of the VDI")->required()->type_name("NAME");
-  sub->add_option("file", arguments->file, "A new file; default: standard output")->type_name("FILE");
-  sub->add_option("-s,--snapshot", arguments->tag, "The same as NAME@TAG")->type_name("TAG");
-  sub->add_option("-F,--since", arguments->since, "Only what has changed since this snapshot")->type_name("TAG");
-  sub->add_flag("--resume", arguments->resume, "Go on with a file that was begun; keep it if this fails");
+  sub->add_option("file", arguments->file, "File to create; default: standard output")->type_name("FILE");
+  sub->add_option("-s,--snapshot", arguments->tag, "Snapshot tag; same as NAME@TAG")->type_name("TAG");
+  sub->add_option("-F,--since", arguments->since, "Back up only the changes since this snapshot")->type_name("TAG");
+  sub->add_flag("--resume", arguments->resume, "Continue an interrupted backup, and keep the file on failure");
   sub->add_flag("--read-all", arguments->read_all, "With --since: read both snapshots in full to confirm the changes");
-  sub->add_option("--level", arguments->level, "Of zstd: 1 is quick, 19 small")
+  sub->add_option("--level", arguments->level, "zstd compression level: 1 is fastest, 19 smallest")
       ->capture_default_str()
       ->check(CLI::Range(1, 19))
       ->type_name("N");
   sub->callback([&options, &client, arguments] { backup(options, client, *arguments); });
 
-  sub = vdi->add_subcommand("restore",
-                            "Make a VDI of a backup, or bring it on by one of changes; a damaged one changes nothing");
-  sub->footer(examples({{"dog vdi restore disk.backup", "under the name that it had"},
-                        {"dog vdi restore disk.backup copy -c 2", "under another name, with two copies"},
-                        {"dog vdi restore tuesday.backup", "applies changes to what was restored before"},
-                        {"dog vdi restore --check disk.backup", "only reads it, and says whether it is whole"}}));
-  sub->add_option("file", arguments->file, "The backup; - is standard input")->required()->type_name("FILE");
-  sub->add_option("name", arguments->name, "Name of the VDI to make; default: that of the backup")->type_name("NAME");
-  sub->add_flag("--check", arguments->check, "Change nothing, and say whether the backup is whole");
-  sub->add_flag("--resume", arguments->resume, "Of a full backup: keep what is done if this fails; go on with that");
+  sub = vdi->add_subcommand("restore", "Restore a VDI from a full or incremental backup");
+  sub->footer(examples({{"dog vdi restore vm1.backup", "under its original name; a damaged backup changes nothing"},
+                        {"dog vdi restore vm1.backup copy -c 2", "under another name, with two copies"},
+                        {"dog vdi restore tuesday.backup", "apply an incremental backup to the restored VDI"},
+                        {"dog vdi restore --check vm1.backup", "only verify the backup"}}));
+  sub->add_option("file", arguments->file, "Backup file, or - for standard input")->required()->type_name("FILE");
+  sub->add_option("name", arguments->name, "Name of the VDI; default: the name in the backup")->type_name("NAME");
+  sub->add_flag("--check", arguments->check, "Only verify the backup");
+  sub->add_flag("--resume", arguments->resume,
+                "Continue an interrupted full restore, and keep partial data on failure");
   sub->add_flag("--read-all", arguments->read_all,
                 "After an incremental backup, verify the whole VDI, not only changes");
-  add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as it was");
+  add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as saved");
   sub->callback([&options, &client, arguments] { restore(options, client, *arguments); });
 }
 

@@ -34,7 +34,8 @@ Checked check_steps(Client& client, const std::string& name, std::uint64_t size,
     request.first = sum.next;
     const auto step = client.report_until_done<client::VdiCheckReport>(request);
     if (!step.gets_on_from(sum.next))
-      throw CommandError(exit_code::system, "the check does not get on; do all sheep run the same version?");
+      throw CommandError(exit_code::system,
+                         "the check makes no progress; compare the nodes' releases with `dog upgrade status`");
     const std::uint64_t objects = step.next - std::min(step.next, sum.next);
     sum.add(step);
     progress.add(objects * limits::object_size);
@@ -52,7 +53,7 @@ void check_entries(Client& client, const std::vector<client::VdiTreeNode>& nodes
     try {
       checked.push_back(check_steps(client, entry_name(node), node.size, client::EntryCheck{node.vid, 0}));
     } catch (const NotSupported&) {
-      fmt::print(stderr, "warning: {} is of an older release, and has not checked inherited data\n", client.where());
+      fmt::print(stderr, "warning: {} runs an older release and did not check inherited data\n", client.where());
       return;
     } catch (const CommandError& error) {
       if (error.code != exit_code::missing) throw;  // given back meanwhile
@@ -121,22 +122,22 @@ void print_advice(const std::vector<Checked>& disks) {
   for (const Checked& disk : disks) sum.add(disk.found);
   if (sum.lost > 0)
     fmt::print(
-        "{}: nobody has a good copy of {}; reads there fail. Start the nodes that are away, if any; else write these "
-        "blocks again, from a backup\n",
+        "{}: no good copy of {} is available, so reads there fail. Start any nodes that are down; otherwise restore "
+        "the data from a backup\n",
         toned(Tone::bad, "error"), counted(sum.lost, "block", "blocks"));
   if (sum.absent > 0)
     fmt::print("{}: {} on nodes that are down: see `dog cluster check`\n", toned(Tone::bad, "error"),
                counted(sum.absent, "copy is", "copies are"));
   if (sum.unchecked > 0)
     fmt::print(
-        "{}: {} could not be checked, or not be made whole yet; the log of the node that serves the disk names them. "
-        "Check again\n",
+        "{}: {} could not be checked or repaired yet; see the log of the node that serves the VDI, then run the check "
+        "again\n",
         toned(Tone::bad, "error"), counted(sum.unchecked, "object", "objects"));
   if (sum.misfits > sum.refitted)
     fmt::print(
-        "{}: in {} copies differ, or strips do not fit each other, though all checksums are right, and which one is "
-        "wrong cannot be known. What clients read counts, and the rest was made anew of it where all of it is there: "
-        "compare it with a backup. The log of the node that serves the disk says where\n",
+        "{}: mismatch in {}: copies or strips differ although their checksums are valid, so the correct data is "
+        "unknown. Where all copies or strips are available, they were rewritten to match what clients read. Compare "
+        "the VDI with a backup; the log of the node that serves it lists the locations\n",
         toned(Tone::bad, "error"), counted(sum.misfits - sum.refitted, "place", "places"));
 }
 
@@ -254,22 +255,18 @@ void check_cluster(const Options& options, Client& client, bool repair) {
 
 void add_check_commands(CLI::App& app, const Options& options, Client& client) {
   auto* cluster = app.get_subcommand("cluster")->add_subcommand(
-      "check", "Say what is wrong with the cluster; exit code 6 if anything is");
+      "check", "Check the health of the cluster; exit code 6 if it is unhealthy");
   cluster->footer(
-      examples({{"dog cluster check", "each trouble, with what to do about it"},
-                {"dog cluster check --repair", "and reads every copy of every VDI, and repairs what is wrong"},
-                {"dog cluster check >/dev/null || mail ...", "for a timer: 0 healthy, 6 not, 2 no answer"}}));
+      examples({{"dog cluster check", "list each problem and its remedy"},
+                {"dog cluster check --repair", "also verify and repair every copy of every VDI"},
+                {"dog cluster check >/dev/null || mail ...", "for cron: 0 healthy, 6 unhealthy, 2 unreachable"}}));
   auto repair = std::make_shared<bool>(false);
-  cluster->add_flag("--repair", *repair,
-                    "Then check and repair every VDI, as `dog vdi check` does, and say what is wrong still");
+  cluster->add_flag("--repair", *repair, "Also run `dog vdi check` on every VDI, then report the remaining problems");
   cluster->callback([&options, &client, repair] { check_cluster(options, client, *repair); });
 
   auto* vdi = app.get_subcommand("vdi")->add_subcommand(
-      "check",
-      "Read every copy of a VDI and its ancestors, repair damaged blocks and make "
-      "copies whole; exit code 6 if something stays wrong, or it "
-      "cannot be known what is right");
-  vdi->footer(examples({{"dog vdi check disk", "what was read, found and repaired; clients may work meanwhile"}}));
+      "check", "Verify and repair all copies of a VDI and its ancestors; exit code 6 if problems remain");
+  vdi->footer(examples({{"dog vdi check vm1", "safe while clients use the VDI"}}));
   auto name = std::make_shared<std::string>();
   vdi->add_option("name", *name, "Name of the VDI")->required()->type_name("NAME");
   vdi->callback([&options, &client, name] { check_one(options, client, *name); });

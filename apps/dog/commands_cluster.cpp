@@ -76,19 +76,19 @@ void info(const Options& options, Client& client) {
   fmt::print("Epoch:          {}{}\n", report.epoch,
              recovering ? toned(Tone::warning, fmt::format(" (recovering since epoch {})", report.clean_epoch)) : "");
   if (report.recovery_off)
-    fmt::print("Recovery:       {}\n", toned(Tone::warning, "switched off; `dog cluster recover enable`"));
+    fmt::print("Recovery:       {}\n", toned(Tone::warning, "disabled; enable it with `dog cluster recover enable`"));
   fmt::print("Nodes:          {}\n", toned(up == report.nodes.size() ? Tone::plain : Tone::bad,
                                            fmt::format("{} of {} up", up, report.nodes.size())));
   fmt::print("Leader:         {}\n", report.leader ? id_text(report.leader) : toned(Tone::bad, "none"));
   for (const auto& address : report.waits_for)
-    fmt::print("Waits for:      {}\n",
+    fmt::print("Waiting for:    {}\n",
                toned(Tone::warning,
                      address + (report.leader == 0 ? ", a voter" : ", which may hold data that no other node has")));
-  if (!report.waits_for.empty()) fmt::print("                (lost for good? dog cluster recover force)\n");
+  if (!report.waits_for.empty()) fmt::print("                (if permanently lost: dog cluster recover force)\n");
   fmt::print("Grace time:     {}\n", grace_text(report.grace_ms));
   fmt::print("VDIs:           {} ({} provisioned)\n", report.vdis, client::format_size(report.vdi_bytes));
   if (!report.serving && !report.trouble.empty())
-    fmt::print("This node:      {}\n", toned(Tone::bad, "does not serve: " + report.trouble));
+    fmt::print("This node:      {}\n", toned(Tone::bad, "not serving: " + report.trouble));
   if (!report.formatted && report.leader != 0) fmt::print("\nFormat it with: dog cluster format -c COPIES\n");
 }
 
@@ -118,7 +118,7 @@ void wait_until(Client& client, unsigned limit_s, const std::function<std::strin
       code = error.code;
     }
     if (std::chrono::steady_clock::now() >= end)
-      throw CommandError(code, fmt::format("not within {} s: {}", limit_s, why));
+      throw CommandError(code, fmt::format("timed out after {} s: {}", limit_s, why));
     std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
 }
@@ -126,7 +126,7 @@ void wait_until(Client& client, unsigned limit_s, const std::function<std::strin
 std::string missing_nodes(Client& client, std::uint64_t wanted) {
   const auto report = cluster_report(client);
   const std::uint64_t up = nodes_up(report);
-  if (report.leader == 0) return "no majority can be reached";
+  if (report.leader == 0) return "no majority of the voters is reachable";
   return up >= wanted ? "" : fmt::format("{} of {} up", up, counted(wanted, "node is", "nodes are"));
 }
 
@@ -197,8 +197,8 @@ void format(const Options& options, Client& client, const FormatArguments& argum
     if (!arguments.force)
       throw CommandError(
           exit_code::exists,
-          "the cluster is formatted already. To lose every VDI and start over: dog cluster format --force");
-    confirm_loss(fmt::format("Formatting again loses {} ({}).", counted(before.vdis, "VDI", "VDIs"),
+          "the cluster is already formatted. To delete every VDI and format again: dog cluster format --force");
+    confirm_loss(fmt::format("Formatting again deletes {} ({}).", counted(before.vdis, "VDI", "VDIs"),
                              client::format_size(before.vdi_bytes)),
                  arguments.yes);
   }
@@ -222,21 +222,21 @@ void format(const Options& options, Client& client, const FormatArguments& argum
 void alter_copy(const Options& options, Client& client, const FormatArguments& arguments) {
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   if (wish.copies == 0 && wish.policy == 0)
-    throw CommandError(exit_code::usage, "say what new VDIs are to have: --copies N or --copy-policy D:P");
+    throw CommandError(exit_code::usage, "specify the default redundancy: --copies N or --copy-policy D:P");
   client.call(client::ClusterAlterCopy{wish.copies, wish.policy});
   if (options.json)
     fmt::print("{}\n", json({{"copies", redundancy_of(wish.copies, wish.policy).size()},
                              {"policy", wish.policy == 0 ? json() : json(arguments.policy)}})
                            .dump(2));
   else
-    fmt::print("New VDIs get {}. Those that are there keep what they have; see dog vdi alter-copy.\n",
+    fmt::print("New VDIs get {}. Existing VDIs are unchanged; see `dog vdi alter-copy`.\n",
                to_string(redundancy_of(wish.copies, wish.policy)));
 }
 
 void shutdown(const Options& options, Client& client, bool yes) {
   const auto found = users_of_disks(options, client);
   if (!found.users.empty() && !yes && isatty(STDIN_FILENO) == 1) {
-    std::string text = "Clients are connected, and their input and output will stand still:";
+    std::string text = "These clients are connected, and their I/O will stall:";
     for (std::size_t i = 0; i < found.users.size() && i < 10; ++i)
       text += fmt::format("\n  {}: {}", found.users[i].user.disk, user_text(found.users[i]));
     if (found.users.size() > 10) text += fmt::format("\n  and {} more", found.users.size() - 10);
@@ -246,14 +246,14 @@ void shutdown(const Options& options, Client& client, bool yes) {
   if (options.json)
     fmt::print("{}\n", json({{"shut_down", true}}).dump(2));
   else
-    fmt::print("The cluster is shut down. To use it again, start its sheep again.\n");
+    fmt::print("The cluster is shut down. To use it again, start all its nodes.\n");
 }
 
 }  // namespace
 
 std::string grace_text(std::uint32_t milliseconds) {
   const std::uint32_t s = milliseconds / 1000;
-  if (s == 0) return "none: data moves at once";
+  if (s == 0) return "none: recovery starts immediately";
   if (s % 86400 == 0) return counted(s / 86400, "day", "days");
   if (s % 3600 == 0) return counted(s / 3600, "hour", "hours");
   if (s % 60 == 0) return counted(s / 60, "minute", "minutes");
@@ -261,56 +261,57 @@ std::string grace_text(std::uint32_t milliseconds) {
 }
 
 void add_cluster_commands(CLI::App& app, const Options& options, Client& client) {
-  auto* cluster = app.add_subcommand("cluster", "The cluster as a whole")->require_subcommand(1);
+  auto* cluster = app.add_subcommand("cluster", "Manage the cluster")->require_subcommand(1);
   auto* sub = cluster->add_subcommand("info", "Show the state of the cluster")->alias("status");
-  sub->footer(examples({{"dog cluster info", "state, copies, nodes, leader, and what is waited for"},
-                        {"dog --json cluster info | jq -r .code", "RUNNING, if it serves"}}));
+  sub->footer(examples({{"dog cluster info", "status, redundancy, nodes and leader"},
+                        {"dog --json cluster info | jq -r .code", "prints RUNNING if the cluster is serving"}}));
   sub->callback([&] { info(options, client); });
 
   auto waiting = std::make_shared<WaitArguments>();
-  sub = cluster->add_subcommand("wait", "Return when the cluster is healthy, formatted, or has so many nodes");
+  sub = cluster->add_subcommand("wait", "Wait until the cluster is healthy, is formatted, or has enough nodes");
   sub->footer(examples({{"dog cluster wait healthy", "all nodes are up, and every object has all its copies"},
-                        {"dog cluster wait formatted --for 60", "a minute long; exit code 6 if it is not by then"},
+                        {"dog cluster wait formatted --for 60", "exit code 6 if it is not formatted within a minute"},
                         {"dog cluster wait --nodes 3", "three nodes are up"}}));
-  sub->add_option("what", waiting->what, "healthy or formatted")
+  sub->add_option("what", waiting->what, "State to wait for: healthy or formatted")
       ->capture_default_str()
       ->check(CLI::IsMember({"healthy", "formatted"}))
       ->type_name("WHAT");
-  sub->add_option("--nodes", waiting->nodes, "Wait until so many nodes are up")->type_name("N");
-  sub->add_option("--for", waiting->limit_s, "No longer than this")->capture_default_str()->type_name("SECONDS");
+  sub->add_option("--nodes", waiting->nodes, "Wait until this many nodes are up")->type_name("N");
+  sub->add_option("--for", waiting->limit_s, "Maximum time to wait")->capture_default_str()->type_name("SECONDS");
   sub->callback([&options, &client, waiting] { wait(options, client, *waiting); });
 
   auto arguments = std::make_shared<FormatArguments>();
-  sub = cluster->add_subcommand("format", "Make the cluster ready for VDIs");
+  sub = cluster->add_subcommand("format", "Format the cluster and set the default redundancy");
   sub->footer(
       "\nWaits up to --timeout for a node that is starting.\n" +
       examples({{"dog cluster format", "one copy for each zone that is up, at most three"},
-                {"dog cluster format -c 3", "three copies of everything, on three nodes"},
-                {"dog cluster format --nodes 3", "waits for three nodes; then likewise"},
-                {"dog cluster format --copy-policy 4:2", "disks survive any two of six nodes, unless they say else"},
-                {"dog cluster format -c 3 --secure", "and no node ever takes anything without a key"},
-                {"dog cluster format -c 2 --force", "throw every VDI away and begin anew (asks first)"}}));
-  add_redundancy_options(sub, arguments->copies, arguments->policy, ", each on a node of another zone");
-  sub->add_option("--nodes", arguments->nodes, "How many nodes the cluster has: waits until they have joined")
+                {"dog cluster format -c 3", "three copies, in three zones"},
+                {"dog cluster format --nodes 3", "wait for three nodes, then keep three copies"},
+                {"dog cluster format --copy-policy 4:2", "erasure coding: survives the loss of two of six nodes"},
+                {"dog cluster format -c 3 --secure", "also require authentication on all nodes"},
+                {"dog cluster format -c 2 --force", "delete every VDI and format again (asks first)"}}));
+  add_redundancy_options(sub, arguments->copies, arguments->policy,
+                         ", each in a different zone; default: one per zone, at most 3");
+  sub->add_option("--nodes", arguments->nodes, "Wait until this many nodes have joined")
       ->check(CLI::Range(1u, static_cast<unsigned>(limits::max_members)))
       ->type_name("N");
   sub->add_option("--store", arguments->store,
-                  "Where nodes keep objects: plain, in one directory; tree, in one for each VDI. md is plain")
+                  "Local store layout: plain (one directory) or tree (one per VDI); md means plain")
       ->check(CLI::IsMember({"plain", "tree", "md"}));
-  sub->add_flag("--force", arguments->force, "Also if it is formatted already: loses every VDI");
-  sub->add_flag("--secure", arguments->secure, "Before that, what `dog cluster secure on` does");
+  sub->add_flag("--force", arguments->force, "Format again, deleting every VDI");
+  sub->add_flag("--secure", arguments->secure, "Run `dog cluster secure on` first");
   sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation");
   sub->callback([&options, &client, arguments] { format(options, client, *arguments); });
 
-  sub = cluster->add_subcommand("alter-copy", "Change what new VDIs get");
+  sub = cluster->add_subcommand("alter-copy", "Change the default redundancy of new VDIs");
   sub->footer(examples({{"dog cluster alter-copy --copy-policy 4:2", "new VDIs get six strips each"},
                         {"dog cluster alter-copy -c 2", "new VDIs get two copies"}}));
   add_redundancy_options(sub, arguments->copies, arguments->policy);
   sub->callback([&options, &client, arguments] { alter_copy(options, client, *arguments); });
 
-  sub = cluster->add_subcommand("shutdown", "Stop serving on all nodes, in an orderly way");
-  sub->footer(examples({{"dog cluster shutdown", "flushes, and ends every sheep; starting them brings all back"}}));
-  sub->add_flag("--yes", arguments->yes, "Do not ask, though clients are connected");
+  sub = cluster->add_subcommand("shutdown", "Stop all nodes cleanly");
+  sub->footer(examples({{"dog cluster shutdown", "flush and stop every node; start them to resume"}}));
+  sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation if clients are connected");
   sub->callback([&options, &client, arguments] { shutdown(options, client, arguments->yes); });
 }
 

@@ -45,13 +45,15 @@ Range range_of(const client::VdiEntry& vdi, const DataArguments& arguments) {
   const auto size = client::format_size(vdi.size);
   if (!arguments.offset.empty()) range.begin = size_argument(arguments.offset, "offset");
   if (range.begin > vdi.size)
-    throw CommandError(exit_code::usage, fmt::format("offset {} lies behind the VDI, which holds {} ({} bytes)",
-                                                     arguments.offset, size, vdi.size));
+    throw CommandError(exit_code::usage,
+                       fmt::format("offset {} is beyond the end of the VDI, whose size is {} ({} bytes)",
+                                   arguments.offset, size, vdi.size));
   if (!arguments.length.empty()) {
     const std::uint64_t length = size_argument(arguments.length, "length");
     if (length > vdi.size - range.begin)
-      throw CommandError(exit_code::usage,
-                         fmt::format("the range ends behind the VDI, which holds {} ({} bytes)", size, vdi.size));
+      throw CommandError(
+          exit_code::usage,
+          fmt::format("the range extends beyond the end of the VDI, whose size is {} ({} bytes)", size, vdi.size));
     range.end = range.begin + length;
   }
   return range;
@@ -72,13 +74,12 @@ void copy_out(const Options& options, const std::string& name, const Range& rang
   }
   file.finish();
   if (lost > 0)
-    fmt::print(stderr, "warning: {} could not be read; zeros are in their place\n", client::format_size(lost));
+    fmt::print(stderr, "warning: {} could not be read and was replaced with zeros\n", client::format_size(lost));
 }
 
 void read(const Options& options, Client& client, const DataArguments& arguments) {
   if (isatty(STDOUT_FILENO) == 1)
-    throw CommandError(exit_code::usage,
-                       "a terminal is no place for a disk's bytes; send them to a file or a program: > FILE");
+    throw CommandError(exit_code::usage, "refusing to write VDI data to a terminal; redirect the output: > FILE");
   const auto vdi = find_vdi(client, arguments.name);
   copy_out(options, vdi.name, range_of(vdi, arguments), STDOUT_FILENO, arguments.skip_lost);
   expect_still_there(client, vdi);
@@ -129,19 +130,18 @@ bool has_more(int fd) {
 
 void write(const Options& options, Client& client, const DataArguments& arguments) {
   if (isatty(STDIN_FILENO) == 1)
-    throw CommandError(exit_code::usage, "the bytes come from standard input: < FILE, or a program's output");
+    throw CommandError(exit_code::usage, "refusing to read VDI data from a terminal; redirect the input: < FILE");
   const auto vdi = find_vdi(client, arguments.name);
   if (vdi.snapshot)
     throw CommandError(exit_code::failed,
-                       fmt::format("'{}' is a snapshot, which never changes; `dog vdi clone` makes a "
-                                   "disk of it that can be written",
+                       fmt::format("'{}' is a snapshot and is read-only; create a writable copy with `dog vdi clone`",
                                    arguments.name));
   expect_not_internal(client, vdi.name, true);
   const Range range = range_of(vdi, arguments);
   const std::uint64_t room = range.end - range.begin;
   if (room == 0 && arguments.length.empty())
     throw CommandError(exit_code::usage,
-                       fmt::format("offset {} is the end of the VDI: nothing fits behind it", arguments.offset));
+                       fmt::format("offset {} is the end of the VDI; nothing can be written there", arguments.offset));
   struct stat file{};
   const bool regular = fstat(STDIN_FILENO, &file) == 0 && S_ISREG(file.st_mode);
   const std::uint64_t written = copy_in(options, client, vdi, range, STDIN_FILENO,
@@ -149,11 +149,13 @@ void write(const Options& options, Client& client, const DataArguments& argument
                                         : regular                 ? static_cast<std::uint64_t>(file.st_size)
                                                                   : 0);
   if (written < room && !arguments.length.empty())
-    throw CommandError(exit_code::failed,
-                       fmt::format("standard input ended after {} bytes, of {}; those were written", written, room));
+    throw CommandError(
+        exit_code::failed,
+        fmt::format("standard input ended after {} of {} bytes; those bytes were written", written, room));
   if (arguments.length.empty() && written == room && has_more(STDIN_FILENO))
-    throw CommandError(exit_code::full,
-                       fmt::format("standard input holds more than fits; the first {} bytes were written", written));
+    throw CommandError(
+        exit_code::full,
+        fmt::format("standard input is larger than the space in the VDI; the first {} bytes were written", written));
   if (options.json)
     fmt::print("{}\n", json({{"name", arguments.name}, {"offset", range.begin}, {"written", written}}).dump(2));
 }
@@ -169,7 +171,8 @@ void export_image(const Options& options, Client& client, const DataArguments& a
                              : arguments.file.ends_with(".qcow2") ? "qcow2"
                                                                   : "raw";
   if (to_stdout && !is_raw(format))
-    throw CommandError(exit_code::usage, "only a raw image can go to standard output: qcow2 needs a file");
+    throw CommandError(exit_code::usage,
+                       "only a raw image can be written to standard output; other formats need a file");
   if (to_stdout) return read(options, client, arguments);
   const Interruptible interruptible;
   OutputFile file(arguments.file, arguments.force);
@@ -190,7 +193,7 @@ void export_image(const Options& options, Client& client, const DataArguments& a
                              {"allocated", taken}})
                            .dump(2));
   else
-    fmt::print("Exported VDI '{}' ({}) to {}, which takes {}.\n", client::printable(arguments.name),
+    fmt::print("Exported VDI '{}' ({}) to {}, with {} allocated.\n", client::printable(arguments.name),
                client::format_size(vdi.size), arguments.file, client::format_size(taken));
 }
 
@@ -199,14 +202,15 @@ void export_image(const Options& options, Client& client, const DataArguments& a
 std::string detected_format(const std::string& file, std::string_view head, std::string_view tail, bool is_file) {
   using Kind = ImageFormat::Kind;
   const auto refuse = [&](const std::string& why) {
-    return CommandError(exit_code::usage, fmt::format("{} {}. To take the bytes as they are: --format raw",
+    return CommandError(exit_code::usage, fmt::format("{} {}. To import the bytes unchanged: --format raw",
                                                       file == "-" ? "standard input" : file, why));
   };
   const auto [kind, name] = detect_format(head, tail);
-  if (kind == Kind::packed) throw refuse(fmt::format("is packed ({}): unpack it and import the image", name));
-  if (kind == Kind::document) throw refuse(fmt::format("is a document ({}), not a disk image", name));
+  if (kind == Kind::packed)
+    throw refuse(fmt::format("is compressed or archived ({}): unpack it and import the image", name));
+  if (kind == Kind::document) throw refuse(fmt::format("is a document ({}), not a VM image", name));
   if (name != "raw" && !is_file) throw refuse(fmt::format("is not a raw image, and {} needs a file", name));
-  if (name != "raw" && name != "qcow2") throw refuse(fmt::format("looks like a {0} image: say --format {0}", name));
+  if (name != "raw" && name != "qcow2") throw refuse(fmt::format("looks like a {0} image: pass --format {0}", name));
   if (const auto suffix = non_raw_suffix(file); name == "raw" && !suffix.empty())
     throw refuse(fmt::format("ends in {}, but has no known header: it may be damaged or incomplete", suffix));
   return std::string(name);
@@ -255,11 +259,11 @@ void check_piped_image(const Options& options, const DataArguments& arguments, s
 // `holds`: the bytes of the image, if they are known beforehand.
 std::uint64_t import_size(const DataArguments& arguments, std::optional<std::uint64_t> holds) {
   if (!holds && arguments.length.empty())
-    throw CommandError(exit_code::usage, "say how large the VDI is to be, since a pipe does not tell: --size");
+    throw CommandError(exit_code::usage, "the size of piped input is unknown; pass --size");
   const std::uint64_t size = arguments.length.empty() ? *holds : size_argument(arguments.length, "size");
   if (size < holds.value_or(0))
     throw CommandError(exit_code::usage,
-                       fmt::format("{} holds {} ({} bytes), which is more than --size {}", arguments.file,
+                       fmt::format("{} is {} ({} bytes), which is larger than --size {}", arguments.file,
                                    client::format_size(*holds), *holds, arguments.length));
   if (size == 0) throw CommandError(exit_code::usage, fmt::format("{} is empty", arguments.file));
   return (size + limits::sector_size - 1) / limits::sector_size * limits::sector_size;
@@ -308,8 +312,8 @@ void import_image(const Options& options, Client& client, const DataArguments& a
       const std::string unwritten = seekable ? "" : head;
       const std::uint64_t bytes = copy_in(options, client, vdi, {0, size}, file.fd, size, unwritten.substr(0, size));
       if (bytes == size && (unwritten.size() > size || has_more(file.fd)))
-        throw CommandError(exit_code::full, fmt::format("the image holds more than {}; nothing was imported",
-                                                        client::format_size(size)));
+        throw CommandError(exit_code::full,
+                           fmt::format("the image is larger than {}; nothing was imported", client::format_size(size)));
       if (!seekable) check_piped_image(options, arguments, head, bytes, size);
     } else {
       copy_image_to_vdi(options, client, image, arguments.name);
@@ -339,51 +343,50 @@ void add_data_commands(CLI::App& app, const Options& options, Client& client) {
     return add_vdi_command(*vdi, name, what, arguments->name);
   };
   const auto range = [&](CLI::App* sub) {
-    sub->add_option("offset", arguments->offset, "Where to begin; default 0. Takes the suffixes of a size")
+    sub->add_option("offset", arguments->offset, "Start offset, in bytes or with K, M, G, T or P; default: 0")
         ->type_name("OFFSET");
-    sub->add_option("length", arguments->length, "How many bytes; default: to the end")->type_name("LENGTH");
+    sub->add_option("length", arguments->length, "Number of bytes; default: to the end")->type_name("LENGTH");
   };
   const auto format = [&](CLI::App* sub) {
     sub->add_option("--format", arguments->format,
-                    "raw, or one that qemu-img knows, such as qcow2; default: as the file")
+                    "Image format: raw, or one that qemu-img supports, such as qcow2; default: detected")
         ->type_name("FORMAT");
   };
 
   const auto skip_lost = [arguments](CLI::App* sub) {
-    sub->add_flag("--skip-lost", arguments->skip_lost,
-                  "Go on where nobody has good data any more, with zeros; says how much that was");
+    sub->add_flag("--skip-lost", arguments->skip_lost, "Replace unreadable data with zeros, and report the amount");
   };
-  auto* sub = command("read", "Copy bytes of a VDI to standard output");
-  sub->footer(examples({{"dog vdi read disk > disk.raw", "all of it; holes stay holes"},
-                        {"dog vdi read disk 1G 64M > part.raw", "64 MB, from 1 GB on"}}));
+  auto* sub = command("read", "Write the contents of a VDI to standard output");
+  sub->footer(examples({{"dog vdi read vm1 > vm1.raw", "the whole VDI, as a sparse file"},
+                        {"dog vdi read vm1 1G 64M > part.raw", "64 MiB from offset 1 GiB"}}));
   range(sub);
   skip_lost(sub);
   sub->callback([&options, &client, arguments] { read(options, client, *arguments); });
 
-  sub = command("write", "Copy standard input into a VDI; returns when the bytes are safe on disk");
-  sub->footer(examples({{"dog vdi write disk < disk.raw", "from the beginning; zeros take no space"},
-                        {"dog vdi write disk 1G < part.raw", "from 1 GB on"}}));
+  sub = command("write", "Write standard input to a VDI and flush it");
+  sub->footer(examples({{"dog vdi write vm1 < vm1.raw", "from offset 0; zeros take no space"},
+                        {"dog vdi write vm1 1G < part.raw", "from offset 1 GiB"}}));
   range(sub);
   sub->callback([&options, &client, arguments] { write(options, client, *arguments); });
 
-  sub = command("export", "Copy a VDI to an image file");
-  sub->footer(examples({{"dog vdi export disk disk.raw", "what was never written takes no space in the file either"},
-                        {"dog vdi export disk disk.qcow2", "by qemu-img, from a node that serves NBD"}}));
-  sub->add_option("file", arguments->file, "The file to make; - is standard output")->required()->type_name("FILE");
+  sub = command("export", "Export a VDI to an image file");
+  sub->footer(examples({{"dog vdi export vm1 vm1.raw", "a sparse raw image"},
+                        {"dog vdi export vm1 vm1.qcow2", "needs qemu-img and a node that serves NBD"}}));
+  sub->add_option("file", arguments->file, "File to create, or - for standard output")->required()->type_name("FILE");
   format(sub);
   sub->add_flag("--force", arguments->force, "Replace the file if it exists");
   skip_lost(sub);
   sub->callback([&options, &client, arguments] { export_image(options, client, *arguments); });
 
-  sub = vdi->add_subcommand("import", "Make a VDI of an image file or a block device");
-  sub->footer(examples({{"dog vdi import debian.qcow2 debian", "by qemu-img, to a node that serves NBD"},
-                        {"dog vdi import /dev/sdb old --copies 2", "a whole disk; its zeros take no space"},
-                        {"zcat disk.gz | dog vdi import - disk --size 20G", "from a program"}}));
-  sub->add_option("file", arguments->file, "The image; - is standard input")->required()->type_name("FILE");
-  sub->add_option("name", arguments->name, "Name of the VDI to make")->required()->type_name("NAME");
-  sub->add_option("--size", arguments->length, "Of the VDI: at least that of the image")->type_name("SIZE");
+  sub = vdi->add_subcommand("import", "Create a VDI from an image file or a block device");
+  sub->footer(examples({{"dog vdi import debian.qcow2 debian", "needs qemu-img and a node that serves NBD"},
+                        {"dog vdi import /dev/sdb old --copies 2", "a block device; zeros take no space"},
+                        {"zcat vm1.gz | dog vdi import - vm1 --size 20G", "from a pipe"}}));
+  sub->add_option("file", arguments->file, "Image file, or - for standard input")->required()->type_name("FILE");
+  sub->add_option("name", arguments->name, "Name of the new VDI")->required()->type_name("NAME");
+  sub->add_option("--size", arguments->length, "Size of the VDI, at least that of the image")->type_name("SIZE");
   sub->add_flag("--allow-backing", arguments->allow_backing,
-                "Also read the files that the image names, such as its backing file");
+                "Allow reading files that the image refers to, such as a backing file");
   format(sub);
   add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: the cluster's");
   sub->callback([&options, &client, arguments] { import_image(options, client, *arguments); });

@@ -102,9 +102,9 @@ std::string whole_path(const std::string& path) {
   std::string whole = std::filesystem::path(path).lexically_normal().string();
   while (whole.size() > 1 && whole.back() == '/') whole.pop_back();
   if (whole.empty() || whole.front() != '/')
-    throw CommandError(exit_code::usage, fmt::format("'{}' is no whole path: a disk is named as the node sees it, from "
-                                                     "/ on",
-                                                     client::printable(path)));
+    throw CommandError(exit_code::usage,
+                       fmt::format("'{}' is not an absolute path; give the drive's directory as the node sees it",
+                                   client::printable(path)));
   return whole;
 }
 
@@ -145,21 +145,20 @@ void change(const Options& options, Client& client, const std::string& path, con
     const std::string shown = client::printable(whole);
     switch (disk.state) {
       case DiskState::starting: fmt::print("{} is being added; see: dog node md info\n", shown); break;
-      case DiskState::used: fmt::print("{} is used, and gets its share of the objects.\n", shown); break;
+      case DiskState::used: fmt::print("{} is in use and receives its share of the objects.\n", shown); break;
       case DiskState::emptying:
         fmt::print("{} {}\n", shown,
-                   disk.objects == 0 ? "is empty." : "is being emptied: its objects move to the node's other disks.");
+                   disk.objects == 0 ? "is empty." : "is being drained: its objects move to the node's other drives.");
         break;
       case DiskState::leaving:
-        fmt::print("{} is being emptied, and is not used any more when `dog node md info` says that it is gone.\n",
-                   shown);
+        fmt::print("{} is being drained. It can be unmounted when `dog node md info` shows it as gone.\n", shown);
         break;
-      case DiskState::gone: fmt::print("{} is not used any more: {}.\n", shown, client::printable(disk.why)); break;
+      case DiskState::gone: fmt::print("{} is no longer in use: {}.\n", shown, client::printable(disk.why)); break;
       default: break;
     }
   }
   if (disk.state < DiskState::refused && !disk.why.empty())
-    throw CommandError(exit_code::failed, fmt::format("{} waits to be emptied: {}", whole, disk.why));
+    throw CommandError(exit_code::failed, fmt::format("{} cannot be drained yet: {}", whole, disk.why));
   if (disk.state == DiskState::refused || (adds && disk.state == DiskState::gone))
     throw CommandError(exit_code::failed, fmt::format("{} cannot be used: {}", whole, disk.why));
 }
@@ -167,44 +166,43 @@ void change(const Options& options, Client& client, const std::string& path, con
 }  // namespace
 
 void add_disk_commands(CLI::App& app, const Options& options, Client& client) {
-  auto* md = app.get_subcommand("node")
-                 ->add_subcommand("md", "The disks of a node: show them, add one, empty one, take one out")
-                 ->require_subcommand(1);
+  auto* md =
+      app.get_subcommand("node")->add_subcommand("md", "Manage the data drives of a node")->require_subcommand(1);
   const auto path = std::make_shared<std::string>(), name = std::make_shared<std::string>();
   const auto add = [&](const char* word, const char* what) {
     auto* sub = md->add_subcommand(word, what);
-    sub->add_option("DRIVE", *path, "Its directory, as the node sees it, from / on")->required();
-    sub->add_option("NODE", *name, "Which node (default: the one that is asked): its id, or address");
+    sub->add_option("DRIVE", *path, "Absolute path of the drive's directory on the node")->required();
+    sub->add_option("NODE", *name, "Node ID or address; default: the contacted node");
     return sub;
   };
 
-  auto* sub = md->add_subcommand("info", "Which disks nodes have, and how full they are");
+  auto* sub = md->add_subcommand("info", "List drives with their state and free space");
   const auto all = std::make_shared<bool>(false);
-  sub->add_flag("-A,--all", *all, "Of all nodes that are up");
-  sub->add_option("NODE", *name, "Which node (default: the one that is asked): its id, or address");
-  sub->footer(examples({{"dog node md info", "of this node"}, {"dog node md info --all", "of all"}}));
+  sub->add_flag("-A,--all", *all, "Show all nodes that are up");
+  sub->add_option("NODE", *name, "Node ID or address; default: the contacted node");
+  sub->footer(examples({{"dog node md info", "the contacted node"}, {"dog node md info --all", "all nodes"}}));
   sub->callback([&options, &client, name, all] { info(options, client, *name, *all); });
 
-  sub = add("plug", "Use a further disk: an empty directory on it");
-  sub->footer(examples({{"dog node md plug /mnt/disk2/sheep", "objects move there until it has its share"}}));
+  sub = add("plug", "Add a data drive, given as an empty directory on it");
+  sub->footer(examples({{"dog node md plug /mnt/disk2/sheep", "objects are rebalanced onto the drive"}}));
   sub->callback([&options, &client, path, name] { change(options, client, *path, *name, DiskChange::plug, false); });
 
   const auto at_once = std::make_shared<bool>(false), wait = std::make_shared<bool>(false);
-  sub = add("unplug", "Take a disk out: first its objects move to the node's other disks");
-  sub->add_flag("--now", *at_once, "At once: what it holds is lost to the node, and copied from other nodes");
-  sub->add_flag("--wait", *wait, "Return when it is empty and not used any more");
-  sub->footer(examples({{"dog node md unplug /mnt/disk2/sheep --wait", "then it may be unmounted"}}));
+  sub = add("unplug", "Move a drive's objects to the node's other drives, then remove it");
+  sub->add_flag("--now", *at_once, "Remove it immediately; its objects are recovered from other nodes");
+  sub->add_flag("--wait", *wait, "Wait until the drive is removed");
+  sub->footer(examples({{"dog node md unplug /mnt/disk2/sheep --wait", "the drive can be unmounted afterwards"}}));
   sub->callback([&options, &client, path, name, at_once, wait] {
     change(options, client, *path, *name, *at_once ? DiskChange::unplug_now : DiskChange::unplug, *wait);
   });
 
-  sub = add("drain", "Move a disk's objects to the node's other disks, and keep it empty");
-  sub->add_flag("--wait", *wait, "Return when it is empty");
-  sub->footer(examples({{"dog node md drain /mnt/disk2/sheep", "see: dog node md info"}}));
+  sub = add("drain", "Move a drive's objects to the node's other drives, and keep it empty");
+  sub->add_flag("--wait", *wait, "Wait until the drive is empty");
+  sub->footer(examples({{"dog node md drain /mnt/disk2/sheep", "follow the progress with: dog node md info"}}));
   sub->callback(
       [&options, &client, path, name, wait] { change(options, client, *path, *name, DiskChange::drain, *wait); });
 
-  sub = add("undrain", "Give a disk its share of the objects again");
+  sub = add("undrain", "Let a drained drive store objects again");
   sub->footer(examples({{"dog node md undrain /mnt/disk2/sheep", "objects move back to it"}}));
   sub->callback([&options, &client, path, name] { change(options, client, *path, *name, DiskChange::fill, false); });
 }

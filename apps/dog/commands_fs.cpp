@@ -40,13 +40,13 @@ std::optional<nfs::Blocks> read_blocks(Client& client, const std::string& name) 
   return nfs::decode_blocks(std::as_bytes(std::span(bytes)));
 } catch (const CommandError& error) {
   if (error.code != exit_code::missing) throw;
-  throw CommandError(error.code, fmt::format("there is no file system '{}': see `dog fs list`", name));
+  throw CommandError(error.code, fmt::format("file system '{}' not found; see `dog fs list`", name));
 }
 
 Found read(Client& client, const std::string& name) {
   auto blocks = read_blocks(client, name);
   if (!blocks)
-    throw CommandError(exit_code::failed, fmt::format("the disk {} holds no file system", nfs::disk_of(name)));
+    throw CommandError(exit_code::failed, fmt::format("VDI {} does not contain a file system", nfs::disk_of(name)));
   if (nfs::is_snapshot(name))
     blocks->label = nfs::snapshot_label(read(client, nfs::origin_of(name)).label, blocks->label.id);
   return {*blocks, name};
@@ -76,7 +76,7 @@ std::size_t count_snapshots(Client& client, const std::string& name) {
 std::uint64_t drawn_id() {
   std::uint64_t id = 0;
   if (::getrandom(&id, sizeof id, 0) != sizeof id)
-    throw CommandError(exit_code::system, "the system gives no random numbers");
+    throw CommandError(exit_code::system, "cannot get random numbers from the kernel");
   return id;
 }
 
@@ -110,7 +110,9 @@ json as_json(const Found& found) {
 void apply(const FsArguments& arguments, nfs::Label& label) {
   if (!arguments.quota.empty()) {
     const auto quota = client::parse_size(arguments.quota);
-    if (!quota) throw CommandError(exit_code::usage, "'" + arguments.quota + "' is no size: write 20G, or 0 for none");
+    if (!quota)
+      throw CommandError(exit_code::usage,
+                         "'" + arguments.quota + "' is not a size; use a value such as 20G, or 0 for no limit");
     label.quota = *quota;
   }
   if (!arguments.access.empty()) label.read_only = arguments.access == "ro";
@@ -120,11 +122,13 @@ void apply(const FsArguments& arguments, nfs::Label& label) {
   for (const std::string& text : arguments.clients) {
     if (text == "all") continue;
     const auto network = nfs::parse_network(text);
-    if (!network) throw CommandError(exit_code::usage, "'" + text + "' is no address or network such as 10.0.0.0/8");
+    if (!network)
+      throw CommandError(exit_code::usage, "'" + text + "' is not an address or a network such as 10.0.0.0/8");
     label.clients.push_back(*network);
   }
   if (label.clients.size() > nfs::max_networks)
-    throw CommandError(exit_code::usage, fmt::format("a file system takes {} networks at most", nfs::max_networks));
+    throw CommandError(exit_code::usage,
+                       fmt::format("a file system allows at most {} client networks", nfs::max_networks));
 }
 
 void write(Client& client, const std::string& name, const nfs::Label& label) {
@@ -164,7 +168,7 @@ void create_filesystem(const Options& options, Client& client, const FsArguments
 
 void set_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
   if (nfs::is_snapshot(arguments.name))
-    throw CommandError(exit_code::usage, "a snapshot has the settings of its file system: change those");
+    throw CommandError(exit_code::usage, "a snapshot uses the settings of its file system; change those instead");
   Found found = read(client, arguments.name);
   apply(arguments, found.label);
   write(client, arguments.name, found.label);
@@ -180,7 +184,7 @@ void list_filesystems(const Options& options, Client& client) {
     return;
   }
   if (all.empty()) {
-    fmt::print("There is no file system. `dog fs create` makes one.\n");
+    fmt::print("There are no file systems. Create one: dog fs create NAME\n");
     return;
   }
   using Align = Table::Align;
@@ -210,7 +214,7 @@ void info_filesystem(const Options& options, Client& client, const FsArguments& 
        fmt::format("{} in {}", client::format_size(found.used.bytes), counted(found.used.files, "file", "files")));
   line("Quota", found.label.quota == 0 ? "none" : client::format_size(found.label.quota));
   line("Access", access_text(options, found));
-  line("Root", found.label.squash_root ? "counts as nobody" : "is trusted");
+  line("Root", found.label.squash_root ? "squashed to nobody" : "trusted");
   line("Clients", clients_text(found.label));
   line("VDI", nfs::data_disk_of(found.name));
 }
@@ -237,9 +241,10 @@ Found ask_server(const Options& options, Client& client, const std::string& name
     std::this_thread::sleep_for(answer_interval);
     if (Found found = read(client, name); found.answer.request >= request) return found;
   } while (std::chrono::steady_clock::now() < end);
-  throw CommandError(exit_code::not_now, fmt::format("no NFS server has answered for '{}' yet, and the request stays. "
-                                                     "Does a node run with --nfs? Many files need a longer --timeout",
-                                                     name));
+  throw CommandError(exit_code::not_now,
+                     fmt::format("no NFS server has handled the request for '{}' yet; it stays queued. Check that a "
+                                 "node runs with --nfs. Large file systems need a longer --timeout",
+                                 name));
 }
 
 void snapshot_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
@@ -249,29 +254,29 @@ void snapshot_filesystem(const Options& options, Client& client, const FsArgumen
   const Found origin = read(client, arguments.name);
   const std::string name = arguments.name + "@" + arguments.tag;
   if (std::ranges::count(all_vdis(client), nfs::data_disk_of(name), &client::VdiEntry::name) > 0)
-    throw CommandError(exit_code::exists, fmt::format("the snapshot '{}' exists: choose another tag", name));
+    throw CommandError(exit_code::exists, fmt::format("the snapshot '{}' already exists; choose another tag", name));
   if (count_snapshots(client, arguments.name) >= nfs::max_snapshots)
-    throw CommandError(exit_code::full,
-                       fmt::format("a file system has {} snapshots at most: delete one", nfs::max_snapshots));
+    throw CommandError(exit_code::full, fmt::format("a file system can have at most {} snapshots; delete one first",
+                                                    nfs::max_snapshots));
   client.call(client::VdiCreate{nfs::disk_of(name), nfs::label_disk_size, 0, 0});
   write(client, name, nfs::snapshot_label(origin.label, drawn_id()));
   const Found taken = ask_server(options, client, name, nfs::snapshot_request);
   if (taken.answer.request == nfs::snapshot_request && !taken.answer.problems.empty()) {
     delete_disks(options, client, name);
-    throw CommandError(exit_code::failed, fmt::format("the snapshot of the file system has failed: {}",
+    throw CommandError(exit_code::failed, fmt::format("the file system snapshot failed: {}",
                                                       client::printable(taken.answer.problems.front())));
   }
   if (options.json)
     fmt::print("{}\n", as_json(taken).dump(2));
   else
-    fmt::print("Took snapshot '{0}':\n  mount -t nfs -o vers=3,tcp,nolock,ro NODE:/{0} /mnt\n", name);
+    fmt::print("Created snapshot '{0}':\n  mount -t nfs -o vers=3,tcp,nolock,ro NODE:/{0} /mnt\n", name);
 }
 
 void check_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
   Found found = read(client, arguments.name);
   if (!found.ready())
     throw CommandError(exit_code::not_now,
-                       fmt::format("the snapshot '{}' is not taken: wait, or delete it", found.name));
+                       fmt::format("the snapshot '{}' is still pending; wait, or delete it", found.name));
   found = ask_server(options, client, found.name, std::max(found.request, found.answer.request) + 1);
   const auto& problems = found.answer.problems;
   if (options.json) {
@@ -305,11 +310,11 @@ void remove_filesystem(const Options& options, Client& client, const FsArguments
 }
 
 void add_settings(CLI::App* command, FsArguments& arguments) {
-  command->add_option("--quota", arguments.quota, "The most that its files may take, as in 20G; 0: no limit");
-  command->add_option("--client", arguments.clients,
-                      "Addresses or networks that may mount it; repeatable; 'all': everybody");
-  command->add_option("--access", arguments.access, "What clients may do")->check(CLI::IsMember({"rw", "ro"}));
-  command->add_option("--root", arguments.root, "Whether root of a client counts as nobody, or is trusted")
+  command->add_option("--quota", arguments.quota, "Maximum total size of the files, such as 20G; 0 for no limit");
+  command->add_option("--client", arguments.clients, "Address or network that may mount it, or 'all'; repeatable");
+  command->add_option("--access", arguments.access, "Client access: read-write or read-only")
+      ->check(CLI::IsMember({"rw", "ro"}));
+  command->add_option("--root", arguments.root, "Map the clients' root user to nobody (squash), or trust it")
       ->check(CLI::IsMember({"squash", "trust"}));
 }
 
@@ -317,43 +322,42 @@ void add_settings(CLI::App* command, FsArguments& arguments) {
 
 void add_fs_commands(CLI::App& app, const Options& options, Client& client) {
   auto arguments = std::make_shared<FsArguments>();
-  auto* fs = app.add_subcommand("fs", "File systems, served by NFS")->require_subcommand(1);
+  auto* fs = app.add_subcommand("fs", "Manage NFS file systems")->require_subcommand(1);
   const auto add = [&](const char* name, const char* what, auto&& work) {
     auto* command = fs->add_subcommand(name, what);
     command->callback([&options, &client, arguments, work] { work(options, client, *arguments); });
     return command;
   };
-  auto* sub = add("create", "Make a file system", create_filesystem);
-  sub->add_option("NAME", arguments->name, "Clients mount NODE:/NAME")->required();
+  auto* sub = add("create", "Create a file system", create_filesystem);
+  sub->add_option("NAME", arguments->name, "File system name; clients mount NODE:/NAME")->required();
   add_settings(sub, *arguments);
   add_redundancy_options(sub, arguments->copies, arguments->policy);
   sub->footer(
-      examples({{"dog fs create home --quota 100G", "to be mounted by everybody"},
-                {"dog fs create backup --copy-policy 4:2 --client 10.0.0.0/8 --root trust", "by these alone"}}));
-  sub = fs->add_subcommand("list", "List all file systems, and their snapshots");
+      examples({{"dog fs create home --quota 100G", "any client may mount it"},
+                {"dog fs create backup --copy-policy 4:2 --client 10.0.0.0/8 --root trust", "only for one network"}}));
+  sub = fs->add_subcommand("list", "List file systems and their snapshots");
   sub->callback([&options, &client] { list_filesystems(options, client); });
-  sub->footer(examples({{"dog fs list", "what there is, and how much it takes"}}));
-  sub = add("info", "Show details of one", info_filesystem);
-  sub->add_option("NAME", arguments->name, "A file system")->required();
-  sub->footer(examples({{"dog fs info home", "its settings, and how much it takes"}}));
-  sub = add("set", "Change settings of one", set_filesystem);
-  sub->add_option("NAME", arguments->name, "A file system")->required();
+  sub->footer(examples({{"dog fs list", "names, usage and access"}}));
+  sub = add("info", "Show the settings and usage of a file system", info_filesystem);
+  sub->add_option("NAME", arguments->name, "File system name")->required();
+  sub->footer(examples({{"dog fs info home", "quota, access and usage"}}));
+  sub = add("set", "Change the settings of a file system", set_filesystem);
+  sub->add_option("NAME", arguments->name, "File system name")->required();
   add_settings(sub, *arguments);
   sub->footer(examples(
-      {{"dog fs set home --quota 200G", "a larger quota"}, {"dog fs set home --access ro", "nobody writes any more"}}));
-  sub = add("snapshot", "Keep one as it is now, to be mounted read-only; its writers wait meanwhile",
-            snapshot_filesystem);
-  sub->add_option("NAME", arguments->name, "A file system")->required();
+      {{"dog fs set home --quota 200G", "change the quota"}, {"dog fs set home --access ro", "make it read-only"}}));
+  sub = add("snapshot", "Create a read-only snapshot of a file system; writes pause meanwhile", snapshot_filesystem);
+  sub->add_option("NAME", arguments->name, "File system name")->required();
   sub->add_option("-s,--snapshot", arguments->tag, "Tag of the snapshot")->required()->type_name("TAG");
   sub->footer(examples({{"dog fs snapshot home -s monday", "clients mount NODE:/home@monday"}}));
-  sub = add("check", "Check that names, links and objects of one are consistent; exit code 6 if not", check_filesystem);
-  sub->add_option("NAME", arguments->name, "A file system, or NAME@TAG")->required();
-  sub->footer(examples({{"dog fs check home", "it may be mounted meanwhile"}}));
-  sub = add("delete", "Delete one, with all its files, or a snapshot", remove_filesystem);
-  sub->add_option("NAME", arguments->name, "A file system, or NAME@TAG")->required();
-  sub->add_flag("-y,--yes", arguments->yes, "Do not ask");
-  sub->footer(examples(
-      {{"dog fs delete home", "asks before it does it"}, {"dog fs delete home@monday", "only this snapshot"}}));
+  sub = add("check", "Check the metadata of a file system; exit code 6 if it is inconsistent", check_filesystem);
+  sub->add_option("NAME", arguments->name, "File system name, or NAME@TAG")->required();
+  sub->footer(examples({{"dog fs check home", "safe while it is mounted"}}));
+  sub = add("delete", "Delete a file system with all its files, or a snapshot", remove_filesystem);
+  sub->add_option("NAME", arguments->name, "File system name, or NAME@TAG")->required();
+  sub->add_flag("-y,--yes", arguments->yes, "Do not ask for confirmation");
+  sub->footer(
+      examples({{"dog fs delete home", "asks for confirmation"}, {"dog fs delete home@monday", "only this snapshot"}}));
 }
 
 }  // namespace sd::dog

@@ -37,7 +37,7 @@ catalog::Holder find_holder(Client& client) {
   } catch (const CommandError& error) {
     if (error.code != exit_code::missing) throw;
   }
-  throw CommandError(exit_code::missing, "this cluster has no object store yet: start a sheep with --http-port");
+  throw CommandError(exit_code::missing, "this cluster has no S3 gateway yet; start a node with --http-port");
 }
 
 // Sends one request to the node that serves the object store.
@@ -59,21 +59,20 @@ json ask(const Options& options, Client& client, const json& request) {
   const auto status = said.starts_with(version) ? http::parse_number(said.substr(version.size(), 3)).value_or(0) : 0;
   const json answer = json::parse(said.substr(std::min(said.find("\r\n\r\n"), said.size())), nullptr, false);
   if (status == 0 || status == 503 || answer.is_discarded())
-    throw CommandError(exit_code::system,
-                       fmt::format("{}, which served the object store last, does not answer; another node takes over "
-                                   "within seconds",
-                                   client::printable(holder.address)));
+    throw CommandError(exit_code::system, fmt::format("no reply from the S3 gateway on {}; retry in a few seconds, "
+                                                      "when another node with --http-port has taken over",
+                                                      client::printable(holder.address)));
   if (status == 200) return answer;
   throw CommandError(status == 404   ? exit_code::missing
                      : status == 409 ? exit_code::exists
                      : status == 400 ? exit_code::usage
                                      : exit_code::failed,
-                     answer.value("error", "the object store refused it"));
+                     answer.value("error", "the S3 gateway rejected the request"));
 }
 
 std::uint64_t quota_argument(const std::string& text) {
   const auto size = client::parse_size(text);
-  if (!size) throw CommandError(exit_code::usage, fmt::format("'{}' is no size: write one such as 20G", text));
+  if (!size) throw CommandError(exit_code::usage, fmt::format("'{}' is not a size; use a value such as 20G", text));
   return *size;
 }
 
@@ -165,15 +164,15 @@ void print_buckets(const Options& options, const json& buckets) {
 
 void add_user_commands(CLI::App& http, const Options& options, Client& client,
                        const std::shared_ptr<HttpArguments>& a) {
-  auto* user = http.add_subcommand("user", "Who may use the object store")->require_subcommand(1);
-  auto* sub = user->add_subcommand("add", "Add a user, with a key");
-  sub->add_option("ID", a->id, "Names the user; ACCOUNT:NAME shares an account with others (Swift)")->required();
-  sub->add_option("--name", a->name, "Shown to others");
-  sub->add_option("--email", a->email, "Lets others grant access by it");
-  sub->add_option("--access-key", a->access, "Default: a random one");
-  sub->add_option("--secret-key", a->secret, "Default: a random one");
-  sub->add_flag("--member", a->member, "May do in the account only what containers allow");
-  sub->footer(examples({{"dog http user add alice", "prints the keys for aws, s3cmd and others"}}));
+  auto* user = http.add_subcommand("user", "Manage S3 and Swift users")->require_subcommand(1);
+  auto* sub = user->add_subcommand("add", "Add a user and create an access key");
+  sub->add_option("ID", a->id, "User ID; for Swift, ACCOUNT:NAME shares an account with other users")->required();
+  sub->add_option("--name", a->name, "Display name");
+  sub->add_option("--email", a->email, "Email address, for grants in ACLs");
+  sub->add_option("--access-key", a->access, "Access key; default: random");
+  sub->add_option("--secret-key", a->secret, "Secret key; default: random");
+  sub->add_flag("--member", a->member, "Restrict the user to what the account's container ACLs allow");
+  sub->footer(examples({{"dog http user add alice", "prints the keys for aws, s3cmd and other clients"}}));
   sub->callback([&options, &client, a] {
     json request{{"do", "user-add"}, {"id", a->id}, {"email", a->email}, {"member", a->member}};
     if (!a->name.empty()) request["name"] = a->name;
@@ -182,41 +181,41 @@ void add_user_commands(CLI::App& http, const Options& options, Client& client,
     run(options, client, request, print_user);
   });
   sub = user->add_subcommand("list", "List users, their usage and their keys");
-  sub->footer(examples({{"dog http user list", "who there is, and how much they keep"}}));
+  sub->footer(examples({{"dog http user list", "bucket and object counts, bytes and access keys"}}));
   sub->callback([&options, &client] { run(options, client, {{"do", "user-list"}}, print_users); });
   sub = user->add_subcommand("remove", "Remove a user who has no buckets");
   sub->add_option("ID", a->id, "User ID")->required();
-  sub->footer(examples({{"dog http user remove alice", "her keys are worth nothing from now on"}}));
+  sub->footer(examples({{"dog http user remove alice", "the user's keys stop working"}}));
   sub->callback([&options, &client, a] {
     run(options, client, {{"do", "user-remove"}, {"id", a->id}},
         [a](const json&) { fmt::print("Removed user {}.\n", client::printable(a->id)); });
   });
-  sub = user->add_subcommand("limit", "Bound what a user may have; 0 takes a bound away");
+  sub = user->add_subcommand("limit", "Set the quotas of a user; 0 removes a quota");
   sub->add_option("ID", a->id, "User ID")->required();
-  auto* buckets = sub->add_option("--buckets", a->max_buckets, "At most so many buckets");
-  auto* most = sub->add_option("--bytes", a->max_bytes, "At most so much in all buckets, such as 2T");
-  sub->footer(examples({{"dog http user limit alice --buckets 10", "the eleventh is refused"},
-                        {"dog http user limit alice --bytes 2T", "likewise what would go beyond"}}));
+  auto* buckets = sub->add_option("--buckets", a->max_buckets, "Maximum number of buckets");
+  auto* most = sub->add_option("--bytes", a->max_bytes, "Maximum total size of all buckets, such as 2T");
+  sub->footer(examples({{"dog http user limit alice --buckets 10", "at most 10 buckets"},
+                        {"dog http user limit alice --bytes 2T", "at most 2 TiB"}}));
   sub->callback([&options, &client, a, buckets, most] {
     json request{{"do", "user-limit"}, {"id", a->id}};
     if (buckets->count() > 0) request["max_buckets"] = a->max_buckets;
     if (most->count() > 0) request["max_bytes"] = quota_argument(a->max_bytes);
     run(options, client, request, [a](const json& now) {
-      fmt::print("User {}: most buckets {}, most bytes {}\n", client::printable(a->id),
-                 bound(now["max_buckets"], false), bound(now["max_bytes"], true));
+      fmt::print("User {}: max buckets {}, max bytes {}\n", client::printable(a->id), bound(now["max_buckets"], false),
+                 bound(now["max_bytes"], true));
     });
   });
-  auto* key = user->add_subcommand("key", "Keys of a user")->require_subcommand(1);
-  sub = key->add_subcommand("add", "Give a user another key");
+  auto* key = user->add_subcommand("key", "Manage the access keys of a user")->require_subcommand(1);
+  sub = key->add_subcommand("add", "Add an access key to a user");
   sub->add_option("ID", a->id, "User ID")->required();
-  sub->footer(examples({{"dog http user key add alice", "then remove the old one"}}));
+  sub->footer(examples({{"dog http user key add alice", "to rotate keys, remove the old one afterwards"}}));
   sub->callback([&options, &client, a] {
     run(options, client, {{"do", "key-add"}, {"id", a->id}}, [](const json& made) {
       fmt::print("access key  {}\nsecret key  {}\n", made["access"].get<std::string>(),
                  made["secret"].get<std::string>());
     });
   });
-  sub = key->add_subcommand("remove", "Make a key worthless");
+  sub = key->add_subcommand("remove", "Revoke an access key");
   sub->add_option("ACCESS_KEY", a->access, "The access key to revoke")->required();
   sub->footer(examples({{"dog http user key remove AKIAEXAMPLE", "requests signed with it are refused"}}));
   sub->callback([&options, &client, a] {
@@ -229,13 +228,13 @@ void add_user_commands(CLI::App& http, const Options& options, Client& client,
 
 void add_http_commands(CLI::App& app, const Options& options, Client& client) {
   const auto a = std::make_shared<HttpArguments>();
-  auto* http = app.add_subcommand("http", "The object store")->require_subcommand(1);
+  auto* http = app.add_subcommand("http", "Manage the S3 gateway")->require_subcommand(1);
   add_user_commands(*http, options, client, a);
 
-  auto* bucket = app.add_subcommand("bucket", "Buckets of the object store")->require_subcommand(1);
+  auto* bucket = app.add_subcommand("bucket", "Manage S3 buckets")->require_subcommand(1);
   auto* sub = bucket->add_subcommand("list", "List buckets");
-  sub->add_option("--owner", a->owner, "Only those of this user");
-  sub->footer(examples({{"dog bucket list --owner alice", "how much is in each"}}));
+  sub->add_option("--owner", a->owner, "Only buckets of this user");
+  sub->footer(examples({{"dog bucket list --owner alice", "with their usage"}}));
   sub->callback([&options, &client, a] {
     json all = json::array();
     for (json request{{"do", "bucket-list"}, {"owner", a->owner}};;) {
@@ -249,17 +248,16 @@ void add_http_commands(CLI::App& app, const Options& options, Client& client) {
   const auto print_one = [&options](const json& one) { print_buckets(options, json::array({one})); };
   sub = bucket->add_subcommand("info", "Show a bucket");
   sub->add_option("NAME", a->name, "Bucket name")->required();
-  sub->footer(examples({{"dog bucket info photos", "its owner, size and bounds"}}));
+  sub->footer(examples({{"dog bucket info photos", "owner, usage and quotas"}}));
   sub->callback([&options, &client, a, print_one] {
     run(options, client, {{"do", "bucket-info"}, {"name", a->name}}, print_one);
   });
   sub = bucket->add_subcommand("create", "Create a bucket for a user");
   sub->add_option("NAME", a->name, "Bucket name")->required();
-  sub->add_option("--owner", a->owner, "Whose it is")->required();
+  sub->add_option("--owner", a->owner, "User who owns the bucket")->required();
   add_redundancy_options(sub, a->copies, a->policy, " (default: the cluster's)");
-  sub->footer(
-      examples({{"dog bucket create photos --owner alice", "as if she had made it"},
-                {"dog bucket create archive --owner alice --copy-policy 4:2", "what is in it survives any two"}}));
+  sub->footer(examples({{"dog bucket create photos --owner alice", "same as creating it through S3"},
+                        {"dog bucket create archive --owner alice --copy-policy 4:2", "with erasure coding"}}));
   sub->callback([&options, &client, a, print_one] {
     json request{{"do", "bucket-create"}, {"name", a->name}, {"owner", a->owner}};
     if (a->copies > 0 || !a->policy.empty()) request["disk"] = make_data_disk(client, a->copies, a->policy);
@@ -267,16 +265,16 @@ void add_http_commands(CLI::App& app, const Options& options, Client& client) {
   });
   sub = bucket->add_subcommand("remove", "Remove an empty bucket");
   sub->add_option("NAME", a->name, "Bucket name")->required();
-  sub->footer(examples({{"dog bucket remove photos", "refused while there is anything in it"}}));
+  sub->footer(examples({{"dog bucket remove photos", "refused unless the bucket is empty"}}));
   sub->callback([&options, &client, a] {
     run(options, client, {{"do", "bucket-remove"}, {"name", a->name}},
         [a](const json&) { fmt::print("Removed bucket {}.\n", client::printable(a->name)); });
   });
-  sub = bucket->add_subcommand("quota", "Bound what a bucket may hold; 0 takes the bound away");
+  sub = bucket->add_subcommand("quota", "Set the quotas of a bucket; 0 removes a quota");
   sub->add_option("NAME", a->name, "Bucket name")->required();
-  auto* bytes = sub->add_option("--bytes", a->max_bytes, "At most so much, such as 20G");
-  auto* objects = sub->add_option("--objects", a->max_objects, "At most so many objects");
-  sub->footer(examples({{"dog bucket quota photos --bytes 20G", "what would go beyond is refused"}}));
+  auto* bytes = sub->add_option("--bytes", a->max_bytes, "Maximum total size, such as 20G");
+  auto* objects = sub->add_option("--objects", a->max_objects, "Maximum number of objects");
+  sub->footer(examples({{"dog bucket quota photos --bytes 20G", "uploads beyond 20 GiB are refused"}}));
   sub->callback([&options, &client, a, print_one, bytes, objects] {
     json request{{"do", "bucket-limit"}, {"name", a->name}};
     if (bytes->count() > 0) request["max_bytes"] = quota_argument(a->max_bytes);

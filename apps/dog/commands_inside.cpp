@@ -93,7 +93,7 @@ void list_objects(const Options& options, Client& client, const InsideArguments&
          {std::to_string(run.count)},
          {format_size(run.first * limits::object_size)}});
   if (!runs.empty()) fmt::print("{}", table.text());
-  fmt::print("{} of {} each may hold data ({}). Who holds one: dog vdi track {} NUMBER\n",
+  fmt::print("{} of {} each may hold data ({}). To locate one: dog vdi track {} NUMBER\n",
              counted(objects.size(), "object", "objects"), format_size(limits::object_size), redundancy,
              client::printable(arguments.name));
 }
@@ -115,7 +115,7 @@ Tracked find_object(const Options& options, Client& client, const std::string& n
     if (holder == tree.end() || holder == disk) return own;
     return {asked.report<client::ObjectPlaces>(client::EntryTrack{holder->vid, object}), entry_name(*holder)};
   } catch (const CommandError& error) {
-    fmt::print(stderr, "warning: the object may be an ancestor's, and lie elsewhere: {}\n",
+    fmt::print(stderr, "warning: the object may belong to an ancestor and be stored elsewhere: {}\n",
                client::printable(error.what()));
     return own;
   }
@@ -145,8 +145,7 @@ void track(const Options& options, Client& client, const InsideArguments& argume
   }
   fmt::print("Object {} of VDI '{}' is {}{}\n{}", arguments.object, client::printable(arguments.name), places.oid,
              ancestor.empty() ? "" : ", inherited from " + client::printable(ancestor), table.text());
-  if (places.epochs.size() > 1)
-    fmt::print("The earlier epochs still matter: not every object has all its copies since then.\n");
+  if (places.epochs.size() > 1) fmt::print("Earlier epochs are listed because recovery has not finished since then.\n");
 }
 
 // Also as the original writes it: `object map NAME`, `object location NAME -i N`.
@@ -156,7 +155,7 @@ void show_objects(const Options& options, Client& client, InsideArguments argume
     return list_objects(options, client, arguments, indexed ? std::optional(arguments.object) : std::nullopt);
   if (!indexed || (!what.empty() && what != "location"))
     throw CommandError(exit_code::usage,
-                       "write one of: dog vdi object [map] NAME, dog vdi object location NAME -i OBJECT");
+                       "expected: dog vdi object [map] NAME, or dog vdi object location NAME -i OBJECT");
   track(options, client, arguments);
 }
 
@@ -217,7 +216,7 @@ void usage(const Options& options, Client& client, const InsideArguments& argume
   if (vdis.size() > 1) table.add({{"all"}, {format_size(size)}, {format_size(data)}, {""}, {format_size(raw)}});
   fmt::print("{}", table.text());
   for (const auto& node : used.silent)
-    fmt::print(stderr, "dog: node {} does not answer; its part is not counted\n", node);
+    fmt::print(stderr, "dog: node {} does not reply; its objects are not counted\n", node);
 }
 
 // --- Traffic
@@ -363,7 +362,7 @@ void stat(const Options& options, Client& client, const InsideArguments& argumen
     fmt::print("{}\n", out.dump(2));
     return;
   }
-  fmt::print("Since its nodes have started, clients of VDI '{}' have made\n", client::printable(arguments.name));
+  fmt::print("Client I/O on VDI '{}' since the nodes started:\n", client::printable(arguments.name));
   fmt::print("  {}, {}, {} each\n", counted(t.reads, "read", "reads"), format_size(t.read_bytes),
              latency(t.read_us, t.reads));
   fmt::print("  {}, {}, {} each\n", counted(t.writes, "write", "writes"), format_size(t.write_bytes),
@@ -371,7 +370,7 @@ void stat(const Options& options, Client& client, const InsideArguments& argumen
   fmt::print("  {}, {} each; {}; {}\n", counted(t.flushes, "flush", "flushes"), latency(t.flush_us, t.flushes),
              counted(t.trims, "trim", "trims"), counted(t.errors, "error", "errors"));
   if (cache)
-    fmt::print("The cache of its owner had {} % of the last {} that were read\n", cache->hit * 100 / cache->read,
+    fmt::print("Read cache hit rate on the serving node: {} % of the last {}\n", cache->hit * 100 / cache->read,
                format_size(cache->read));
 }
 
@@ -411,11 +410,11 @@ void clients(const Options& options, Client& client, const InsideArguments& argu
                {key.empty() ? "none" : key}});
   }
   if (found.users.empty())
-    fmt::print("Nobody is connected.\n");
+    fmt::print("No clients are connected.\n");
   else
     fmt::print("{}", table.text());
   for (const auto& node : found.silent)
-    fmt::print(stderr, "dog: node {} does not answer; its clients are not known\n", node);
+    fmt::print(stderr, "dog: node {} does not reply; its clients are unknown\n", node);
 }
 
 }  // namespace
@@ -495,48 +494,49 @@ void add_inside_commands(CLI::App& app, const Options& options, Client& client) 
     return add_vdi_command(*vdi, name, what, arguments->name, required);
   };
   const auto interval = [&](CLI::App* sub) {
-    sub->add_option("interval", arguments->interval_s, "Look again and again, every so many seconds")
+    sub->add_option("interval", arguments->interval_s, "Repeat at this interval")
         ->check(CLI::Range(1, 86400))
         ->type_name("SECONDS");
-    sub->add_option("count", arguments->count, "... so many times; default: until it is interrupted")
-        ->type_name("COUNT");
+    sub->add_option("count", arguments->count, "Number of samples; default: until interrupted")->type_name("COUNT");
   };
 
-  auto* sub = command("du", "Space that VDIs take", false);
-  sub->footer(
-      examples({{"dog vdi du", "of all: what guests have written, in objects of 4 MB, and what it takes with copies"},
-                {"dog vdi du disk", "of one"}}));
-  sub->add_flag("-A,--all", arguments->all, "Also those that belong to the system");
+  auto* sub = command("du", "Show the space used by VDIs", false);
+  sub->footer(examples({{"dog vdi du", "data written, in 4 MiB objects, and raw space including redundancy"},
+                        {"dog vdi du vm1", "one VDI"}}));
+  sub->add_flag("-A,--all", arguments->all, "Include hidden VDIs, whose names begin with a dot");
   sub->callback([&options, &client, arguments] { usage(options, client, *arguments); });
 
-  sub = command("object", "Which objects of a VDI hold data");
-  sub->footer(examples({{"dog vdi object disk", "objects are 4 MB each, counted from 0"},
-                        {"dog vdi object map disk", "the same"},
-                        {"dog vdi object location disk -i 17", "the same as: dog vdi track disk 17"}}));
-  sub->add_option("vdi", arguments->second, "The VDI, if the first word is map or location")->type_name("NAME");
-  const CLI::Option* index = sub->add_option("-i,--index", arguments->object, "Only this object")->type_name("OBJECT");
+  sub = command("object", "List the allocated objects of a VDI");
+  sub->footer(examples({{"dog vdi object vm1", "objects are 4 MiB each, numbered from 0"},
+                        {"dog vdi object map vm1", "same as above"},
+                        {"dog vdi object location vm1 -i 17", "same as: dog vdi track vm1 17"}}));
+  sub->add_option("vdi", arguments->second, "Name of the VDI, if the first word is map or location")->type_name("NAME");
+  const CLI::Option* index =
+      sub->add_option("-i,--index", arguments->object, "Show only this object")->type_name("OBJECT");
   sub->callback(
       [&options, &client, arguments, index] { show_objects(options, client, *arguments, index->count() > 0); });
 
-  sub = command("track", "Who holds an object, and who did before");
-  sub->footer(examples({{"dog vdi track disk 17", "in each epoch since every object had all its copies"}}));
-  sub->add_option("object,-i,--index", arguments->object, "Its number: offset / 4 MB")->required()->type_name("OBJECT");
+  sub = command("track", "Show which nodes store an object, by epoch");
+  sub->footer(examples({{"dog vdi track vm1 17", "every epoch since the last complete recovery"}}));
+  sub->add_option("object,-i,--index", arguments->object, "Object number: the offset divided by 4 MiB")
+      ->required()
+      ->type_name("OBJECT");
   sub->callback([&options, &client, arguments] { track(options, client, *arguments); });
 
-  sub = command("stat", "What clients do to a VDI: rates and latencies");
-  sub->footer(examples({{"dog vdi stat disk", "sums since the nodes have started"},
-                        {"dog vdi stat disk 1", "each second"},
-                        {"dog vdi stat disk 5 12", "a minute long, every 5 seconds"}}));
+  sub = command("stat", "Show the I/O rates and latencies of a VDI");
+  sub->footer(examples({{"dog vdi stat vm1", "totals since the nodes started"},
+                        {"dog vdi stat vm1 1", "every second"},
+                        {"dog vdi stat vm1 5 12", "every 5 seconds for a minute"}}));
   interval(sub);
   sub->callback([&options, &client, arguments] { stat(options, client, *arguments); });
 
-  sub = command("clients", "Who has attached VDIs", false);
-  sub->footer(examples({{"dog vdi clients", "of all"}, {"dog vdi clients disk", "of one"}}));
+  sub = command("clients", "List the NBD clients attached to VDIs", false);
+  sub->footer(examples({{"dog vdi clients", "all VDIs"}, {"dog vdi clients vm1", "one VDI"}}));
   sub->callback([&options, &client, arguments] { clients(options, client, *arguments); });
 
-  sub = app.add_subcommand("top", "Which VDIs work most, all the time");
+  sub = app.add_subcommand("top", "Show the busiest VDIs, updated continuously");
   sub->footer(
-      examples({{"dog top", "until it is interrupted"}, {"dog --json top 10 6", "six looks, a line for each VDI"}}));
+      examples({{"dog top", "until interrupted"}, {"dog --json top 10 6", "six samples, one JSON line per VDI"}}));
   interval(sub);
   sub->callback([&options, &client, arguments] {
     if (arguments->interval_s == 0) arguments->interval_s = 2;

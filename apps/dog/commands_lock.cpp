@@ -119,18 +119,19 @@ void readmit_holder(const Options& options, Client& client, const std::string& n
 
 void take(const Options& options, Client& client, const std::string& name) {
   if (find_vdi(client, name).snapshot)
-    throw CommandError(exit_code::failed,
-                       fmt::format("'{}' is a snapshot, which never changes; it needs no lock", name));
+    throw CommandError(exit_code::failed, fmt::format("'{}' is a snapshot and is read-only; it needs no lock", name));
   client.call(client::VdiLock{name});
   print_lock(options, client, name,
-             fmt::format("Nobody can change or attach VDI '{}' until: dog vdi lock unlock {}", name, name));
+             fmt::format("VDI '{}' is locked against changes and new clients. To release it: dog vdi lock unlock {}",
+                         name, name));
 }
 
 void unlock(const Options& options, Client& client, const std::string& name) {
   const Lock before = lock_of(client, name);
   client.call(client::VdiUnlock{name});
   print_lock(options, client, name,
-             fmt::format("VDI '{}' was held by {}, who can change nothing of it any more.", name, holder_text(before)));
+             fmt::format("VDI '{}' is unlocked. It was held by {}, which can no longer write to it.", name,
+                         holder_text(before)));
 }
 
 }  // namespace
@@ -162,42 +163,40 @@ void call_destructive(Client& client, const client::SdRequest& plain, bool force
 }
 
 std::string user_text(const DiskUsers::User& user) {
-  return fmt::format("{} at {}{}", user.user.address.empty() ? "a program on the node's machine" : user.user.address,
-                     user.node, user.user.exclusive ? ", exclusively" : "");
+  return fmt::format("{} at {}{}", user.user.address.empty() ? "a local client" : user.user.address, user.node,
+                     user.user.exclusive ? ", exclusively" : "");
 }
 
 void add_lock_commands(CLI::App& app, const Options& options, Client& client) {
-  auto* lock = app.get_subcommand("vdi")->add_subcommand("lock", "Who has attached VDIs exclusively");
+  auto* lock = app.get_subcommand("vdi")->add_subcommand("lock", "Manage exclusive locks on VDIs");
   lock->require_subcommand(1);
   auto name = std::make_shared<std::string>();
   const auto named = [&](const char* command, const char* what) {
     return add_vdi_command(*lock, command, what, *name);
   };
-  auto* sub = lock->add_subcommand("list", "List the VDIs that somebody holds");
-  sub->footer(
-      examples({{"dog vdi lock list", "those that a client attached as nbd://HOST/NAME?exclusive, or you took"}}));
+  auto* sub = lock->add_subcommand("list", "List locked VDIs");
+  sub->footer(examples({{"dog vdi lock list", "locks of NBD clients (nbd://HOST/NAME?exclusive) and of operators"}}));
   sub->callback([&] { list_locks(options, client); });
-  sub = named("take", "Keep everybody from changing and attaching a VDI, until it is unlocked");
-  sub->footer(examples({{"dog vdi lock take disk", "refused while somebody holds it; reads go on"}}));
+  sub = named("take", "Lock a VDI against changes and new clients");
+  sub->footer(examples({{"dog vdi lock take vm1", "refused if it is already locked; reads continue"}}));
   sub->callback([&options, &client, name] { take(options, client, *name); });
   sub = named("unlock", "Break the lock of a VDI; a named holder stays fenced");
-  sub->footer(examples({{"dog vdi lock unlock disk", "what the holder has under way can change nothing any more"}}));
+  sub->footer(examples({{"dog vdi lock unlock vm1", "the holder's writes in flight are rejected"}}));
   sub->callback([&options, &client, name] { unlock(options, client, *name); });
-  sub = named("show", "Show the holder of a VDI, its connections, and the holders that are fenced");
-  sub->footer(examples({{"dog vdi lock show disk", "also of a VDI that is not locked"}}));
+  sub = named("show", "Show the lock holder of a VDI, its connections, and fenced holders");
+  sub->footer(examples({{"dog vdi lock show vm1", "also works on an unlocked VDI"}}));
   sub->callback([&options, &client, name] { show_lock(options, client, *name); });
   auto holder = std::make_shared<std::string>();
   auto from = std::make_shared<std::string>();
   sub = named("transfer", "Give the lock to a new holder and fence the previous one, in one step");
   sub->add_option("holder", *holder, "The new holder, which then attaches NAME?exclusive=HOLDER")->required();
   sub->add_option("--from", *from,
-                  "The holder to replace; exit code 9 if somebody else has the lock or has already replaced it");
-  sub->footer(
-      examples({{"dog vdi lock transfer disk vm7-b --from vm7-a", "before a VM is restarted on another host"}}));
+                  "Holder to replace; exit code 9 if another holder has the lock or has already replaced it");
+  sub->footer(examples({{"dog vdi lock transfer vm1 vm7-b --from vm7-a", "before a VM is restarted on another host"}}));
   sub->callback([&options, &client, name, holder, from] { transfer_lock(options, client, *name, *holder, *from); });
   sub = named("readmit", "Let a fenced holder attach again");
   sub->add_option("holder", *holder, "The fenced holder")->required();
-  sub->footer(examples({{"dog vdi lock readmit disk vm7-a", "only when the process that had this name is gone"}}));
+  sub->footer(examples({{"dog vdi lock readmit vm1 vm7-a", "only after the process that used this name has ended"}}));
   sub->callback([&options, &client, name, holder] { readmit_holder(options, client, *name, *holder); });
 }
 

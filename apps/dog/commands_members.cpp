@@ -29,7 +29,7 @@ void drain(const Options& options, Client& client, const std::string& name, bool
   const std::string id = id_text(node->id);
   // An address means the node that is up there. Whoever drains it may well think of the one before.
   if (on && !id.starts_with(name) && std::ranges::count(report.nodes, node->address, &client::NodeEntry::address) > 1)
-    throw CommandError(exit_code::usage, fmt::format("several nodes were at {}; name one by its id", name));
+    throw CommandError(exit_code::usage, fmt::format("several nodes have had the address {}; use the node ID", name));
   const bool nothing_to_do = node->draining == on;
   client::NodeEntry before = *node;
   before.draining = on;
@@ -48,11 +48,12 @@ void drain(const Options& options, Client& client, const std::string& name, bool
     const std::size_t zones = zones_up(report);
     if (std::ranges::any_of(all_vdis(client, false), [&](const auto& vdi) { return vdi.copies > zones; }))
       return print_drain(options, before, !node,
-                         "is down and leaves the cluster. The other zones are too few to take its share: some VDIs "
-                         "have fewer copies than asked for until a node is added.");
+                         "is down and is removed from the cluster. Too few zones remain to replace its copies: some "
+                         "VDIs stay degraded until a node is added.");
   }
   if (!node)
-    return print_drain(options, before, true, "has left the cluster: it was down, and all its data is elsewhere.");
+    return print_drain(options, before, true,
+                       "has been removed from the cluster: it was down, and all its data is on other nodes.");
   const bool drained = node->drained && !node->voter;
   if (on && !node->up)
     return print_drain(
@@ -60,10 +61,11 @@ void drain(const Options& options, Client& client, const std::string& name, bool
         "is down. Its data is being recovered from the other nodes; after that it leaves the cluster and "
         "`dog node list`. Use --wait to wait for that.");
   print_drain(options, *node, drained,
-              !on       ? nothing_to_do ? "is not being drained: nothing to do." : "gets its share of the data again."
-              : drained ? "is drained: all its data is elsewhere, and it may be stopped."
-                        : "is being drained. It serves on; when `dog node list` shows it as drained, all its data is "
-                          "elsewhere, and it may be stopped. (--wait returns then.)");
+              !on       ? nothing_to_do ? "is not being drained; nothing to do."
+                                        : "is no longer draining and receives its share of the data while it is up."
+              : drained ? "is drained: all its data is on other nodes, and it can be stopped."
+                        : "is being drained and keeps serving meanwhile. Stop it when `dog node list` shows it as "
+                          "drained, or use --wait to wait for that.");
 }
 
 // "90", "90s", "10m", "1h30m", "2d": milliseconds.
@@ -81,7 +83,7 @@ std::uint32_t parse_grace(const std::string& text) {
     if (parsed.ec != std::errc() || unit == units.npos || number > longest / factors[unit] ||
         (seconds += number * factors[unit]) > longest)
       throw CommandError(exit_code::usage,
-                         fmt::format("'{}' is no time up to 30 days; like 90s, 10m, 1h30m or 2d", text));
+                         fmt::format("'{}' is not a duration of at most 30 days, such as 90s, 10m, 1h30m or 2d", text));
     rest.remove_prefix(rest.empty() ? 0 : 1);
   } while (!rest.empty());
   return static_cast<std::uint32_t>(seconds * 1000);
@@ -93,39 +95,41 @@ void grace(const Options& options, Client& client, const std::string& time) {
   if (options.json)
     fmt::print("{}\n", json({{"grace_s", report.grace_ms / 1000}}).dump(2));
   else if (report.grace_ms == 0)
-    fmt::print("The data of a node that goes down is copied at once.\n");
+    fmt::print("Recovery starts as soon as a node goes down.\n");
   else
-    fmt::print("A node that is down keeps its share of the data for {}.\n", grace_text(report.grace_ms));
+    fmt::print("Recovery starts when a node has been down for {}.\n", grace_text(report.grace_ms));
 }
 
 void recover_force(const Options& options, Client& client, bool yes) {
   const auto report = cluster_report(client);
   const bool no_majority = report.leader == 0;
   if (!no_majority && report.waits_for.empty())
-    throw CommandError(exit_code::failed, "there is nothing to force: no data waits for a node that is down");
+    throw CommandError(exit_code::failed, "there is nothing to force: no data is waiting for a node that is down");
   std::string names;
   for (const auto& address : report.waits_for) names += "\n  " + client::printable(address);
-  std::string warning = "Nodes that are given up for good:" + names + "\n\n";
+  std::string warning = "These nodes will be declared permanently lost:" + names + "\n\n";
   if (no_majority)
     warning +=
-        "A majority of the voters cannot be reached. This node goes on alone, under a new cluster log.\n"
-        "  - What the cluster decided last (new disks, owners, members) is lost where this node had not heard of it.\n"
-        "  - Every node but this one is refused until its data directory is emptied and it joins as a new one. If the\n"
-        "    missing nodes are alive and only cut off, they go on too, and there are two clusters.\n";
+        "No majority of the voters is reachable. This node will continue alone, with a new cluster log.\n"
+        "  - Recent changes to VDIs, owners and members that this node has not received are lost.\n"
+        "  - All other nodes are rejected; each can rejoin only as a new node, with a new data directory. Keep the "
+        "old\n"
+        "    directories until `dog vdi check` passes for every VDI.\n"
+        "  - If the missing nodes are only partitioned, they keep running, and there will be two clusters.\n";
   warning +=
-      "  - Writes whose only up-to-date copies are on the nodes given up are lost: those objects go back to what other "
-      "nodes\n"
-      "    hold, or fail if nobody holds them.";
+      "  - Writes stored only on the lost nodes are lost: those objects revert to the version on other nodes, or "
+      "become\n"
+      "    unreadable if there is none.";
   confirm_loss(warning, yes);
   client.call(client::RecoverForce{no_majority});
   if (options.json) {
     fmt::print("{}\n", json({{"given_up", report.waits_for}, {"new_configuration", no_majority}}).dump(2));
   } else if (no_majority) {
     fmt::print(
-        "This node goes on alone. Data that waits for others still waits: see `dog cluster info`, and give them up "
-        "with the same command.\n");
+        "This node continues alone. If `dog cluster info` shows that data is still waiting for other nodes, run the "
+        "same command again to declare them lost.\n");
   } else {
-    fmt::print("{} given up.\n", counted(report.waits_for.size(), "node is", "nodes are"));
+    fmt::print("{} declared lost.\n", counted(report.waits_for.size(), "node is", "nodes are"));
   }
 }
 
@@ -135,35 +139,32 @@ void add_membership_commands(CLI::App& app, const Options& options, Client& clie
   auto* node = app.get_subcommand("node");
   auto* cluster = app.get_subcommand("cluster");
   auto name = std::make_shared<std::string>();
-  auto* sub =
-      node->add_subcommand("drain", "Move a node's data away while it serves on, so that it can be stopped for good");
+  auto* sub = node->add_subcommand("drain", "Move all data off a node so that it can be removed");
   sub->footer(examples({{"dog node drain 10.0.0.4:7000", "by address"},
-                        {"dog node drain 5482", "by the beginning of its id; then see: dog node list"}}));
-  sub->add_option("NODE", *name, "Its id, the beginning of it, or its address")->required();
+                        {"dog node drain 5482", "by ID prefix; follow the progress with: dog node list"}}));
+  sub->add_option("NODE", *name, "Node ID, ID prefix or address")->required();
   auto wait = std::make_shared<bool>(false);
-  sub->add_flag("--wait", *wait, "Return when all its data is elsewhere");
+  sub->add_flag("--wait", *wait, "Wait until all its data is on other nodes");
   sub->callback([&options, &client, name, wait] { drain(options, client, *name, true, *wait); });
-  sub = node->add_subcommand("undrain", "Give a drained node its share of the data again");
+  sub = node->add_subcommand("undrain", "Cancel a drain, so that the node stores data again");
   sub->footer(examples({{"dog node undrain 10.0.0.4:7000", "data moves back to it"}}));
-  sub->add_option("NODE", *name, "Its id, the beginning of it, or its address")->required();
+  sub->add_option("NODE", *name, "Node ID, ID prefix or address")->required();
   sub->callback([&options, &client, name] { drain(options, client, *name, false, false); });
 
   auto time = std::make_shared<std::string>();
-  sub = cluster->add_subcommand(
-      "grace", "Show or set how long a node that is down keeps its share of the data before others copy it");
-  sub->footer(examples({{"dog cluster grace", "show it"},
-                        {"dog cluster grace 1h", "set it, for a long repair"},
-                        {"dog cluster grace 0", "copy at once"}}));
-  sub->add_option("TIME", *time, "Such as 90s, 10m, 1h30m, 2d; 0: data moves at once");
+  sub = cluster->add_subcommand("grace", "Show or set how long a node may be down before recovery starts");
+  sub->footer(examples({{"dog cluster grace", "show the grace time"},
+                        {"dog cluster grace 1h", "allow an hour for maintenance"},
+                        {"dog cluster grace 0", "start recovery immediately"}}));
+  sub->add_option("TIME", *time, "Duration such as 90s, 10m, 1h30m or 2d; 0 starts recovery immediately");
   sub->callback([&options, &client, time] { grace(options, client, *time); });
 
   auto yes = std::make_shared<bool>(false);
-  auto* recover = cluster->add_subcommand("recover", "Getting copies back, and going on after nodes were lost for good")
+  auto* recover = cluster->add_subcommand("recover", "Control recovery, or continue after nodes are permanently lost")
                       ->require_subcommand(1);
-  sub = recover->add_subcommand(
-      "force", "Give up the nodes that the cluster, or some of its data, waits for; loses what only they hold");
-  sub->footer(examples({{"dog cluster recover force", "says what would be lost, and asks"},
-                        {"dog -a 10.0.0.1 cluster recover force", "without a majority, 10.0.0.1 goes on alone"}}));
+  sub = recover->add_subcommand("force", "Declare the awaited nodes lost; data stored only on them is lost");
+  sub->footer(examples({{"dog cluster recover force", "shows what would be lost, and asks"},
+                        {"dog -a 10.0.0.1 cluster recover force", "without a majority, 10.0.0.1 continues alone"}}));
   sub->add_flag("--yes", *yes, "Do not ask for confirmation");
   sub->callback([&options, &client, yes] { recover_force(options, client, *yes); });
 }

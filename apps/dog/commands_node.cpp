@@ -183,13 +183,13 @@ void info(const Options& options, Client& client, const std::string& name) {
   };
   line("Node", id_text(n.id));
   if (n.address.empty())
-    line("Address", "not known: it has yet to join");
+    line("Address", "unknown: the node has not joined yet");
   else
     line("Address", fmt::format("{}, zone {}, {}", client::printable(n.address), n.zone,
                                 n.vnodes == 0 ? "gateway" : fmt::format("{} vnodes", n.vnodes)));
   line("State", n.serving ? toned(Tone::good, "serving")
                           : toned(Tone::bad, "not serving" + (n.trouble.empty() ? "" : ": " + n.trouble)));
-  for (const auto& address : n.waits_for) line("Waits for", toned(Tone::warning, address));
+  for (const auto& address : n.waits_for) line("Waiting for", toned(Tone::warning, address));
   line("Leader", n.leader      ? "this node, " + id_text(n.id)
                  : n.leader_id ? id_text(n.leader_id)
                                : toned(Tone::bad, "none"));
@@ -202,11 +202,10 @@ void info(const Options& options, Client& client, const std::string& name) {
                             format_size(n.journal_used), format_size(n.dirty_bytes)));
   line("Connections", fmt::format("{} NBD, {} client, {} peer", n.nbd_connections, n.client_connections, n.peer_links));
   if (n.has_data_plane)
-    line("Data plane",
-         fmt::format("up to {}; the others get data by TCP", counted(n.data_plane_nodes, "node", "nodes")));
+    line("Transport", fmt::format("UDP to {}, TCP to the others", counted(n.data_plane_nodes, "node", "nodes")));
   if (n.cache_size > 0)
-    line("Cache", fmt::format("{} of {} used, {} of what was looked for found", format_size(n.cache_used),
-                              format_size(n.cache_size), percent(n.cache_hit, n.cache_hit + n.cache_missed)));
+    line("Cache", fmt::format("{} of {} used, hit rate {}", format_size(n.cache_used), format_size(n.cache_size),
+                              percent(n.cache_hit, n.cache_hit + n.cache_missed)));
   line("Served", fmt::format("{} ({}), {} ({}), {}", counted(n.reads, "read", "reads"), format_size(n.read_bytes),
                              counted(n.writes, "write", "writes"), format_size(n.write_bytes),
                              counted(n.flushes, "flush", "flushes")));
@@ -271,7 +270,7 @@ void kill(const Options& options, Client& client, const std::string& name) {
   if (options.json)
     fmt::print("{}\n", json({{"id", id_text(node.id)}, {"address", node.address}, {"stopping", true}}).dump(2));
   else
-    fmt::print("{} stops, as on SIGTERM: others take over what it serves. Whatever started it may start it again.\n",
+    fmt::print("{} is stopping, as on SIGTERM; other nodes take over its VDIs. Its service manager may restart it.\n",
                client::printable(node.address));
 }
 
@@ -324,9 +323,9 @@ void df(const Options& options, Client& client) {
   if (report.nodes.size() > 1) add("all", size, free, false);
   print(options, table);
   if (options.output == "plain" || !report.formatted) return;
-  fmt::print("Guests can write about {} more with {}, until the first node is full.\n", format_size(writable),
+  fmt::print("Clients can write about {} more with {} before the first node is full.\n", format_size(writable),
              to_string(redundancy));
-  fmt::print("VDIs could grow to {}, times their copies; `dog vdi du` shows what they take.\n",
+  fmt::print("VDIs have {} provisioned, before redundancy; `dog vdi du` shows their actual usage.\n",
              format_size(report.vdi_bytes));
 }
 
@@ -344,10 +343,10 @@ const client::NodeEntry& find_node(const Options& options, const client::Cluster
       if (node.address == name && node.up) return &node;
       if (name.empty() || (node.address != name && !id_text(node.id).starts_with(name))) continue;
       if (found && found->address == name)
-        throw CommandError(exit_code::usage, fmt::format("several nodes were at {}; name one by its id", name));
-      if (found)
         throw CommandError(exit_code::usage,
-                           fmt::format("'{}' is the beginning of several ids; give more of it", name));
+                           fmt::format("several nodes have had the address {}; use the node ID", name));
+      if (found)
+        throw CommandError(exit_code::usage, fmt::format("'{}' matches several node IDs; give a longer prefix", name));
       found = &node;
     }
     return found;
@@ -356,47 +355,46 @@ const client::NodeEntry& find_node(const Options& options, const client::Cluster
   // Another way to write an address, or the name of a machine.
   if (const auto address = runtime::parse_address(wanted, options.port); !wanted.empty() && address)
     if (const auto* found = search(to_string(*address))) return *found;
-  throw CommandError(exit_code::missing,
-                     fmt::format("no node is called '{}'; `dog node list` shows ids and addresses", wanted));
+  throw CommandError(exit_code::missing, fmt::format("node '{}' not found; see `dog node list`", wanted));
 }
 
 void add_node_commands(CLI::App& app, const Options& options, Client& client) {
-  auto* node = app.add_subcommand("node", "The nodes of the cluster")->require_subcommand(1);
+  auto* node = app.add_subcommand("node", "Manage nodes")->require_subcommand(1);
   auto* cluster = app.get_subcommand("cluster");
   auto name = std::make_shared<std::string>();
   auto number = std::make_shared<unsigned>(0), count = std::make_shared<unsigned>(0);
   const auto named = [&](CLI::App* sub, bool required = true) {
-    sub->add_option("NODE", *name, "Its id, the beginning of it, or its address")->required(required);
+    sub->add_option("NODE", *name, "Node ID, ID prefix or address")->required(required);
   };
 
   auto* sub = node->add_subcommand("list", "List all nodes")->alias("ls");
   sub->footer(
-      examples({{"dog node list", "who is up, who votes, who is drained"},
-                {"dog -o wide node list", "also their disks and clients"},
+      examples({{"dog node list", "state, zone and role of each node"},
+                {"dog -o wide node list", "also capacity and client count"},
                 {"dog --json node list | jq -r '.[] | select(.up | not) | .address'", "the nodes that are down"}}));
   sub->callback([&] { list_nodes(options, client); });
 
   sub = node->add_subcommand("info", "Show details of a node");
-  sub->footer(examples({{"dog node info 10.0.0.2", "its state, space, log, connections and counters"},
-                        {"dog node info", "of the node that is asked"}}));
+  sub->footer(examples({{"dog node info 10.0.0.2", "state, space, log, connections and counters"},
+                        {"dog node info", "the contacted node"}}));
   named(sub, false);
   sub->callback([&options, &client, name] { info(options, client, *name); });
 
-  sub = node->add_subcommand("stat", "What clients do at each node");
+  sub = node->add_subcommand("stat", "Show the client I/O rates of each node");
   sub->footer(examples(
-      {{"dog node stat", "once, over a second"}, {"dog node stat 5", "every 5 seconds, until it is interrupted"}}));
-  sub->add_option("interval", *number, "Seconds between two looks")->check(CLI::Range(1, 86400))->type_name("SECONDS");
-  sub->add_option("count", *count, "How many looks")->type_name("COUNT");
+      {{"dog node stat", "one sample of one second"}, {"dog node stat 5", "every 5 seconds until interrupted"}}));
+  sub->add_option("interval", *number, "Seconds between samples")->check(CLI::Range(1, 86400))->type_name("SECONDS");
+  sub->add_option("count", *count, "Number of samples; default: until interrupted")->type_name("COUNT");
   sub->callback(
       [&options, &client, number, count] { stat(options, client, std::max(*number, 1u), *number == 0 ? 1 : *count); });
 
   sub = node->add_subcommand("kill", "Stop a node cleanly");
-  sub->footer(examples({{"dog node kill 10.0.0.4", "as `kill` would on its machine"}}));
+  sub->footer(examples({{"dog node kill 10.0.0.4", "same as sending it SIGTERM"}}));
   named(sub);
   sub->callback([&options, &client, name] { kill(options, client, *name); });
 
-  sub = cluster->add_subcommand("df", "Space on the nodes");
-  sub->footer(examples({{"dog cluster df", "size and free space of each node, and how much guests can still write"}}));
+  sub = cluster->add_subcommand("df", "Show the capacity and free space of the nodes");
+  sub->footer(examples({{"dog cluster df", "also estimates how much clients can still write"}}));
   sub->callback([&] { df(options, client); });
 }
 

@@ -196,12 +196,13 @@ void show(const Options& options, Client& client, bool watch) {
   const auto away = std::ranges::count_if(
       cluster.nodes, [](const auto& node) { return !node.up && node.placed && !node.draining && node.vnodes > 0; });
   if (!cluster.formatted)
-    fmt::print("The cluster is not formatted: there is nothing to copy.\n");
+    fmt::print("The cluster is not formatted; there is nothing to recover.\n");
   else if (away > 0)
-    fmt::print("{}\n", toned(Tone::warning,
-                             fmt::format("All is copied that can be. {} down, and the copies there are missing: see "
-                                         "`dog cluster check`.",
-                                         counted(static_cast<std::uint64_t>(away), "node is", "nodes are"))));
+    fmt::print(
+        "{}\n",
+        toned(Tone::warning,
+              fmt::format("Recovery has done all it can. {} down, so some copies are missing; see `dog cluster check`.",
+                          counted(static_cast<std::uint64_t>(away), "node is", "nodes are"))));
   else
     fmt::print("{}\n", toned(Tone::good, "Every object has all its copies."));
 }
@@ -220,7 +221,8 @@ void set_throttle(const Options& options, Client& client, const std::string& bus
     if (text.empty()) return old;
     if (text == "none") return 0;
     const auto size = client::parse_size(text);
-    if (!size || *size == 0) throw CommandError(exit_code::usage, "a rate is bytes per second, like 32M, or none");
+    if (!size || *size == 0)
+      throw CommandError(exit_code::usage, "invalid rate; give bytes per second, such as 32M, or none");
     return *size;
   };
   const client::SetThrottle wanted{parsed(busy, before.rate_busy), parsed(idle, before.rate_idle)};
@@ -236,36 +238,34 @@ void switch_recovery(const Options& options, Client& client, bool enabled) {
   if (options.json)
     fmt::print("{}\n", json({{"enabled", enabled}}).dump(2));
   else if (enabled)
-    fmt::print("Recovery is switched on.\n");
+    fmt::print("Recovery is enabled.\n");
   else
-    fmt::print("Recovery is switched off: objects get their copies back only when clients touch them.\n");
+    fmt::print("Recovery is disabled: an object is recovered only when a client accesses it.\n");
 }
 
 }  // namespace
 
 void add_recovery_commands(CLI::App& app, const Options& options, Client& client) {
   auto watch = std::make_shared<bool>(false);
-  auto* recovery =
-      app.get_subcommand("node")->add_subcommand("recovery", "How far recovery is, and what each node has done for it");
-  recovery->footer(examples({{"dog node recovery", "a table of all nodes"},
-                             {"dog node recovery --watch", "a bar, until every object has all its copies"}}));
-  recovery->add_flag("-w,--watch", *watch, "Show a bar until every object has all its copies");
+  auto* recovery = app.get_subcommand("node")->add_subcommand("recovery", "Show the progress of recovery on each node");
+  recovery->footer(
+      examples({{"dog node recovery", "a table of all nodes"}, {"dog node recovery --watch", "follow the progress"}}));
+  recovery->add_flag("-w,--watch", *watch, "Show a progress bar until recovery is complete");
   auto busy = std::make_shared<std::string>(), idle = std::make_shared<std::string>();
-  auto* throttle = recovery->add_subcommand("set-throttle", "How fast each node may copy in the background");
-  throttle->footer(
-      examples({{"dog node recovery set-throttle", "show the rates"},
-                {"dog node recovery set-throttle --busy 16M --idle none", "set them, for the whole cluster"}}));
-  throttle->add_option("--busy", *busy, "Bytes per second while clients work, like 32M, or none for no limit")
+  auto* throttle = recovery->add_subcommand("set-throttle", "Set the recovery rate limit of each node");
+  throttle->footer(examples({{"dog node recovery set-throttle", "show the limits"},
+                             {"dog node recovery set-throttle --busy 16M --idle none", "set them for all nodes"}}));
+  throttle->add_option("--busy", *busy, "Bytes per second while clients are active, such as 32M, or none")
       ->type_name("RATE");
-  throttle->add_option("--idle", *idle, "The same while they do not")->type_name("RATE");
+  throttle->add_option("--idle", *idle, "Bytes per second while clients are idle, or none")->type_name("RATE");
   throttle->callback([&options, &client, busy, idle] { set_throttle(options, client, *busy, *idle); });
-  auto* shown = recovery->add_subcommand("get-throttle", "Show how fast that may be");
-  shown->footer(examples({{"dog node recovery get-throttle", "the rates, which are the same for every node"}}));
+  auto* shown = recovery->add_subcommand("get-throttle", "Show the recovery rate limits");
+  shown->footer(examples({{"dog node recovery get-throttle", "the limits are the same for every node"}}));
   shown->callback([&] {
     const auto now = client.report<client::RecoveryReport>(client::NodeRecovery{});
     print_throttle(options, now.rate_busy, now.rate_idle);
   });
-  recovery->add_subcommand("info", "The same as without it")->group("")->callback([&options, &client, watch] {
+  recovery->add_subcommand("info", "Same as `dog node recovery`")->group("")->callback([&options, &client, watch] {
     show(options, client, *watch);
   });
   recovery->callback([&options, &client, watch, recovery] {
@@ -273,12 +273,11 @@ void add_recovery_commands(CLI::App& app, const Options& options, Client& client
   });
 
   auto* recover = app.get_subcommand("cluster")->get_subcommand("recover");
-  auto* sub = recover->add_subcommand("enable", "Switch recovery in the background on");
-  sub->footer(examples({{"dog cluster recover enable", "missing copies are made"}}));
+  auto* sub = recover->add_subcommand("enable", "Enable background recovery");
+  sub->footer(examples({{"dog cluster recover enable", "missing copies are recovered"}}));
   sub->callback([&] { switch_recovery(options, client, true); });
-  sub = recover->add_subcommand("disable", "Switch recovery off, as for work on several nodes one after the other");
-  sub->footer(examples(
-      {{"dog cluster recover disable", "then stop, change and start one node after the other; then: enable"}}));
+  sub = recover->add_subcommand("disable", "Disable background recovery, for example during maintenance");
+  sub->footer(examples({{"dog cluster recover disable", "enable it again after the maintenance"}}));
   sub->callback([&] { switch_recovery(options, client, false); });
 }
 

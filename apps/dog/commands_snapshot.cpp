@@ -30,7 +30,7 @@ void print_made(const Options& options, Client& client, const std::string& name,
     fmt::print("{}\n", text);
     return;
   }
-  const auto vdi = find_changed(client, name, "the command has succeeded");
+  const auto vdi = find_changed(client, name, "the command succeeded");
   fmt::print("{}\n", json({{"name", vdi.name}, {"vid", vdi.vid}, {"size", vdi.size}}).dump(2));
 }
 
@@ -52,15 +52,14 @@ std::string same_as_now(const Options& options, Client& client, const std::strin
 void snapshot(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.tag);
   if (arguments.tag.starts_with('.'))
-    throw CommandError(exit_code::usage,
-                       "tags that begin with a dot belong to the system, and `dog vdi list` hides them");
+    throw CommandError(exit_code::usage, "tags that begin with a dot are reserved for internal use");
   if (const std::string same = arguments.only_if_changed ? same_as_now(options, client, arguments.name) : "";
       !same.empty()) {
     print_made(options, client, same, fmt::format("Nothing has changed since '{}'; no snapshot was taken.", same));
     return;
   }
   const std::string name = take_snapshot(client, arguments.name, arguments.tag).name;
-  print_made(options, client, name, fmt::format("Took the snapshot '{}'.", name));
+  print_made(options, client, name, fmt::format("Created snapshot '{}'.", name));
 }
 
 void clone(const Options& options, Client& client, const SnapshotArguments& arguments) {
@@ -76,12 +75,12 @@ void rollback(const Options& options, Client& client, const SnapshotArguments& a
   if (!arguments.force) expect_unused(options, client, arguments.name);
   if (arguments.dry_run)
     return print_made(options, client, arguments.name,
-                      fmt::format("VDI '{}' would lose what was written since '{}'.",
+                      fmt::format("VDI '{}' would lose all writes since the snapshot '{}'.",
                                   find_vdi(client, arguments.name).name, arguments.tag));
   call_destructive(client, client::VdiRollback{arguments.name, arguments.tag}, arguments.force,
                    client::VdiForceRollback{arguments.name, arguments.tag});
   print_made(options, client, arguments.name,
-             fmt::format("VDI '{}' is what '{}@{}' is. Whoever used it has to connect anew.", arguments.name,
+             fmt::format("VDI '{}' was rolled back to '{}@{}'. Its clients must reconnect.", arguments.name,
                          arguments.name, arguments.tag));
 }
 
@@ -90,7 +89,7 @@ void rename(const Options& options, Client& client, const SnapshotArguments& arg
   expect_not_internal(client, arguments.name, true);
   client.call(client::VdiRename{arguments.name, arguments.other});
   print_made(options, client, arguments.other,
-             fmt::format("VDI '{}' is called '{}' now.", arguments.name, arguments.other));
+             fmt::format("Renamed VDI '{}' to '{}'.", arguments.name, arguments.other));
 }
 
 std::string label(const VdiTreeNode& node) {
@@ -113,8 +112,7 @@ std::vector<VdiTreeNode> related(std::vector<VdiTreeNode> nodes, const std::stri
   };
   const auto wanted = std::ranges::find(nodes, name, &VdiTreeNode::name);
   if (wanted == nodes.end())
-    throw CommandError(exit_code::missing,
-                       fmt::format("no VDI is called '{}'; `dog vdi list` shows those there are", name));
+    throw CommandError(exit_code::missing, fmt::format("VDI '{}' not found; see `dog vdi list`", name));
   std::vector<VdiTreeNode> found;
   std::ranges::copy_if(nodes, std::back_inserter(found), [&](const auto& node) { return root(node) == root(*wanted); });
   return found;
@@ -250,42 +248,43 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
     sub->add_option("-s,--snapshot", arguments->tag, "Tag of the snapshot")->required()->type_name("TAG");
   };
 
-  auto* snapshot_command = command("snapshot", "Keep a VDI as it is now, under a tag, while it is used");
-  snapshot_command->footer(examples(
-      {{"dog vdi snapshot disk -s monday", "takes no time and no space; read it as nbd://HOST:10809/disk@monday"}}));
+  auto* snapshot_command = command("snapshot", "Create a snapshot of a VDI, also while it is in use");
+  snapshot_command->footer(
+      examples({{"dog vdi snapshot vm1 -s monday", "copies no data; read it at nbd://HOST:10809/vm1@monday"}}));
   tag(snapshot_command);
   snapshot_command->add_flag("-R,--reduce-identical", arguments->only_if_changed,
-                             "Take none if nothing has changed since the last one");
+                             "Skip the snapshot if nothing has changed since the last one");
   snapshot_command->callback([&options, &client, arguments] { snapshot(options, client, *arguments); });
 
-  auto* clone_command = command("clone", "Make a new VDI that begins with what another holds, or its snapshot");
+  auto* clone_command = command("clone", "Create a copy-on-write clone of a VDI or snapshot");
   clone_command->footer(examples({{"dog vdi clone debian@clean web1", "shares the snapshot's data until it is written"},
-                                  {"dog vdi clone disk copy", "of the VDI as it is now"}}));
+                                  {"dog vdi clone vm1 copy", "clone the current contents"}}));
   clone_command->add_option("new", arguments->other, "Name of the new VDI")->required()->type_name("NEW");
-  clone_command->add_option("-s,--snapshot", arguments->tag, "The same as NAME@TAG")->type_name("TAG");
+  clone_command->add_option("-s,--snapshot", arguments->tag, "Snapshot tag; same as NAME@TAG")->type_name("TAG");
   clone_command->callback([&options, &client, arguments] { clone(options, client, *arguments); });
 
-  auto* rollback_command = command("rollback", "Give a VDI the contents of one of its snapshots");
+  auto* rollback_command = command("rollback", "Roll a VDI back to one of its snapshots");
   rollback_command->footer(
-      examples({{"dog vdi rollback disk -s monday", "what was written since then is lost, the snapshots stay"}}));
+      examples({{"dog vdi rollback vm1 -s monday", "later writes are lost; all snapshots are kept"}}));
   tag(rollback_command);
   rollback_command->add_flag("-f,--force", arguments->force,
-                             "Although it is locked, or clients use it, who then get errors");
-  rollback_command->add_flag("-n,--dry-run", arguments->dry_run, "Only say what would be done");
+                             "Proceed even if the VDI is locked or in use; its clients get I/O errors");
+  rollback_command->add_flag("-n,--dry-run", arguments->dry_run, "Show what would be done, and change nothing");
   rollback_command->callback([&options, &client, arguments] { rollback(options, client, *arguments); });
 
-  auto* rename_command = command("rename", "Give a VDI and its snapshots another name, while it is used")->alias("mv");
-  rename_command->footer(examples({{"dog vdi rename disk archive", "clients that are connected notice nothing"}}));
-  rename_command->add_option("new", arguments->other, "Its new name")->required()->type_name("NEW");
+  auto* rename_command = command("rename", "Rename a VDI and its snapshots, also while it is in use")->alias("mv");
+  rename_command->footer(examples({{"dog vdi rename vm1 archive", "connected clients are not affected"}}));
+  rename_command->add_option("new", arguments->other, "New name")->required()->type_name("NEW");
   rename_command->callback([&options, &client, arguments] { rename(options, client, *arguments); });
 
-  auto* tree_command = vdi->add_subcommand("tree", "Show which VDIs and snapshots were made from which");
-  tree_command->footer(examples({{"dog vdi tree", "all of them"}, {"dog vdi tree disk", "its relatives"}}));
-  tree_command->add_option("name", arguments->name, "Only what has to do with this VDI")->type_name("NAME");
+  auto* tree_command = vdi->add_subcommand("tree", "Show VDIs, snapshots and clones as a tree");
+  tree_command->footer(
+      examples({{"dog vdi tree", "show all"}, {"dog vdi tree vm1", "only the tree that contains vm1"}}));
+  tree_command->add_option("name", arguments->name, "Show only the tree that contains this VDI")->type_name("NAME");
   tree_command->callback([&options, &client, arguments] { tree(options, client, *arguments); });
-  auto* graph_command = vdi->add_subcommand("graph", "The same, for Graphviz");
-  graph_command->footer(examples({{"dog vdi graph | dot -Tsvg > vdis.svg", "a picture of it"}}));
-  graph_command->add_option("name", arguments->name, "Only what has to do with this VDI")->type_name("NAME");
+  auto* graph_command = vdi->add_subcommand("graph", "Print the tree of VDIs, snapshots and clones for Graphviz");
+  graph_command->footer(examples({{"dog vdi graph | dot -Tsvg > vdis.svg", "render it as an image"}}));
+  graph_command->add_option("name", arguments->name, "Show only the tree that contains this VDI")->type_name("NAME");
   graph_command->callback(
       [&options, &client, arguments] { options.json ? tree(options, client, *arguments) : graph(client, *arguments); });
 }

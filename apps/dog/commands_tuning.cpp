@@ -88,9 +88,8 @@ void set_vnodes(const Options& options, Client& client, unsigned vnodes, const s
   if (options.json)
     fmt::print("{}\n", json({{"address", node.address}, {"vnodes", vnodes}}).dump(2));
   else
-    fmt::print(
-        "{} has {} now, whatever it is started with. Its data move; `dog node recovery` shows how far that is.\n",
-        client::printable(node.address), counted(vnodes, "vnode", "vnodes"));
+    fmt::print("{} now has {}, overriding its --vnodes option. Data is being rebalanced; see `dog node recovery`.\n",
+               client::printable(node.address), counted(vnodes, "vnode", "vnodes"));
 }
 
 // By the sizes of their disks: on average the usual number.
@@ -101,15 +100,14 @@ void reweight(const Options& options, Client& client, bool dry_run) {
   double total = 0;
   for (const auto& answer : answers) {
     if (!answer.report || answer.report->space_total == 0)
-      throw CommandError(exit_code::failed, fmt::format("node {} does not say how large its disk is; nothing was done",
-                                                        answer.node.address));
+      throw CommandError(exit_code::failed,
+                         fmt::format("node {} does not report its capacity; nothing was changed", answer.node.address));
     total += static_cast<double>(answer.report->space_total);
   }
   for (const auto& node : report.nodes)
     if (!node.up && node.vnodes > 0 && node.placed)
-      throw CommandError(exit_code::failed, fmt::format("node {} is down, and the size of its disk is not known; "
-                                                        "nothing was done",
-                                                        node.address));
+      throw CommandError(exit_code::failed,
+                         fmt::format("node {} is down, so its capacity is unknown; nothing was changed", node.address));
   client::SetNodeWeights wanted;
   json out = json::array();
   using Align = Table::Align;
@@ -131,9 +129,9 @@ void reweight(const Options& options, Client& client, bool dry_run) {
   }
   print(options, table);
   if (!options.output.empty()) return;
-  fmt::print("{}\n", wanted.weights.empty() ? "Every node has its share: nothing to do."
+  fmt::print("{}\n", wanted.weights.empty() ? "The weights already match the capacities; nothing to do."
                      : dry_run              ? "Nothing was changed."
-                                            : "Data move to where they belong now; see `dog node recovery`.");
+                                            : "Data is being rebalanced; see `dog node recovery`.");
 }
 
 }  // namespace
@@ -142,45 +140,45 @@ void add_tuning_commands(CLI::App& app, const Options& options, Client& client) 
   auto* node = app.get_subcommand("node");
   auto name = std::make_shared<std::string>(), level = std::make_shared<std::string>();
   const auto named = [&](CLI::App* sub, const char* otherwise) {
-    sub->add_option("NODE", *name, fmt::format("Its id, the beginning of it, or its address; default: {}", otherwise));
+    sub->add_option("NODE", *name, fmt::format("Node ID, ID prefix or address; default: {}", otherwise));
   };
-  auto* log = node->add_subcommand("log", "What nodes log")->require_subcommand(1);
-  auto* log_level =
-      log->add_subcommand("level", "How much that is, until they are started anew")->require_subcommand(1);
-  auto* sub = log_level->add_subcommand("get", "Show it");
-  sub->footer(examples({{"dog node log level get", "of all nodes"}}));
+  auto* log = node->add_subcommand("log", "Control the logging of nodes")->require_subcommand(1);
+  auto* log_level = log->add_subcommand("level", "Show or change log levels; a change lasts until the node restarts")
+                        ->require_subcommand(1);
+  auto* sub = log_level->add_subcommand("get", "Show the log level of nodes");
+  sub->footer(examples({{"dog node log level get", "all nodes"}}));
   named(sub, "all");
   sub->callback([&options, &client, name] { get_levels(options, client, *name); });
-  sub = log_level->add_subcommand("set", "Change it");
-  sub->footer(examples({{"dog node log level set debug 10.0.0.2", "of one node"},
-                        {"dog node log level set info", "of all that are up"}}));
-  sub->add_option("level", *level, "error, warning, info or debug")
+  sub = log_level->add_subcommand("set", "Set the log level of nodes");
+  sub->footer(examples({{"dog node log level set debug 10.0.0.2", "one node"},
+                        {"dog node log level set info", "all nodes that are up"}}));
+  sub->add_option("level", *level, "New level: error, warning, info or debug")
       ->required()
       ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
       ->type_name("LEVEL");
   named(sub, "all");
   sub->callback([&options, &client, name, level] { set_levels(options, client, *level, *name); });
-  sub = log_level->add_subcommand("list", "Show which levels there are");
-  sub->footer(examples({{"dog node log level list", "from few lines to many"}}));
+  sub = log_level->add_subcommand("list", "List the log levels");
+  sub->footer(examples({{"dog node log level list", "from least to most verbose"}}));
   sub->callback([&options] { list_levels(options); });
 
   auto vnodes = std::make_shared<unsigned>(0);
-  sub = node->add_subcommand("vnodes", "How much of the data nodes get")->require_subcommand(1);
-  sub = sub->add_subcommand("set", "Give a node so many vnodes, whatever it is started with");
-  sub->footer(examples({{"dog node vnodes set 64 10.0.0.2", "half as much as a node with 128"}}));
-  sub->add_option("vnodes", *vnodes, "Its weight in relation to others")
+  sub = node->add_subcommand("vnodes", "Manage the weights of nodes")->require_subcommand(1);
+  sub = sub->add_subcommand("set", "Set the weight of a node, overriding its --vnodes option");
+  sub->footer(examples({{"dog node vnodes set 64 10.0.0.2", "half as much data as a node with 128"}}));
+  sub->add_option("vnodes", *vnodes, "Number of vnodes, relative to other nodes")
       ->required()
       ->check(CLI::Range(1u, most_vnodes))
       ->type_name("N");
-  named(sub, "the one that is asked");
+  named(sub, "the contacted node");
   sub->callback([&options, &client, name, vnodes] { set_vnodes(options, client, *vnodes, *name); });
 
   auto dry_run = std::make_shared<bool>(false);
-  sub =
-      app.get_subcommand("cluster")->add_subcommand("reweight", "Share the data out by the sizes of the nodes' disks");
-  sub->footer(examples({{"dog cluster reweight --dry-run", "what each node would get"},
-                        {"dog cluster reweight", "data move until every disk is about as full as the others"}}));
-  sub->add_flag("-n,--dry-run", *dry_run, "Only show it");
+  sub = app.get_subcommand("cluster")->add_subcommand("reweight",
+                                                      "Set the weights of all nodes in proportion to their capacity");
+  sub->footer(examples({{"dog cluster reweight --dry-run", "show the new weights"},
+                        {"dog cluster reweight", "rebalance until all nodes are about equally full"}}));
+  sub->add_flag("-n,--dry-run", *dry_run, "Show the new weights, and change nothing");
   sub->callback([&options, &client, dry_run] { reweight(options, client, *dry_run); });
 }
 

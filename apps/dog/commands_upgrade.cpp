@@ -60,16 +60,15 @@ void status(const Options& options, Client& client) {
   print(options, table);
   if (options.output == "plain") return;
   if (next == report.level)
-    fmt::print("The cluster is at level {}, and no node can do more: nothing is to be done.\n", report.level);
+    fmt::print("The cluster is at format level {}, the highest that its nodes support; nothing to do.\n", report.level);
   else if (missing.empty())
     fmt::print(
-        "The cluster is at level {}, and all nodes can do level {}. As long as nobody says `dog upgrade finalize`, "
-        "they "
-        "can go back to the release before.\n",
+        "The cluster is at format level {}, and all nodes support level {}. They can be downgraded until you run `dog "
+        "upgrade finalize`.\n",
         report.level, next);
   else
-    fmt::print("The cluster is at level {}. For level {} these are still to be upgraded: {}\n", report.level, next,
-               joined(missing));
+    fmt::print("The cluster is at format level {}. For level {}, these nodes must still be upgraded: {}\n",
+               report.level, next, joined(missing));
 }
 
 void finalize(const Options& options, Client& client) {
@@ -78,22 +77,20 @@ void finalize(const Options& options, Client& client) {
   if (options.json)
     fmt::print("{}\n", json({{"level", report.level}}).dump(2));
   else
-    fmt::print("The cluster is at level {}. A node whose program cannot do that is not let in any more.\n",
+    fmt::print("The cluster is at format level {}. Nodes that do not support this level can no longer join.\n",
                report.level);
 }
 
 }  // namespace
 
 void add_upgrade_commands(CLI::App& app, const Options& options, Client& client) {
-  auto* upgrade =
-      app.add_subcommand("upgrade", "From one release to the next, one node after the other")->require_subcommand(1);
-  auto* sub = upgrade->add_subcommand("status", "Show which release each node runs, and what is still missing");
-  sub->footer(
-      examples({{"dog upgrade status", "while nodes are upgraded, and when all are"},
-                {"dog --json upgrade status | jq -r '.missing[]'", "the nodes that are still to be upgraded"}}));
+  auto* upgrade = app.add_subcommand("upgrade", "Upgrade the cluster to a new release")->require_subcommand(1);
+  auto* sub = upgrade->add_subcommand("status", "Show the release and format level of each node");
+  sub->footer(examples({{"dog upgrade status", "the progress of a rolling upgrade"},
+                        {"dog --json upgrade status | jq -r '.missing[]'", "the nodes that still need the upgrade"}}));
   sub->callback([&options, &client] { status(options, client); });
-  sub = upgrade->add_subcommand("finalize", "Use what the new release brings; then no node goes back to the old one");
-  sub->footer(examples({{"dog upgrade finalize", "refused while some node, up or down, has the old release"}}));
+  sub = upgrade->add_subcommand("finalize", "Raise the format level; nodes cannot be downgraded afterwards");
+  sub->footer(examples({{"dog upgrade finalize", "refused while any node, up or down, has the old release"}}));
   sub->callback([&options, &client] { finalize(options, client); });
 }
 

@@ -103,8 +103,8 @@ void warn_of_absent_zones(Client& client, Redundancy redundancy) {
   if (!redundancy.coded()) return;
   const std::size_t zones = zones_up(cluster_report(client));
   if (zones < redundancy.size() && zones >= redundancy.data)
-    fmt::print(stderr, "warning: nodes are up in only {} zones: until the others are back, {} survives {}\n", zones,
-               to_string(redundancy), counted(zones - redundancy.data, "more loss", "more losses"));
+    fmt::print(stderr, "warning: nodes are up in only {} zones; until the others return, {} tolerates {}\n", zones,
+               to_string(redundancy), counted(zones - redundancy.data, "more failure", "more failures"));
 }
 
 // A fraction such as 2.2T is rounded up to whole sectors. A number of bytes is taken as it is.
@@ -163,15 +163,16 @@ void resize(const Options& options, Client& client, const VdiArguments& argument
   const std::uint64_t size = vdi_size_argument(arguments.size.substr(more ? 1 : 0)) + (more ? before : 0);
   expect_disk_size(size);
   if (size == before && !options.json) {
-    fmt::print("VDI '{}' holds {} already: nothing to do.\n", client::printable(arguments.name),
+    fmt::print("VDI '{}' is already {}; nothing to do.\n", client::printable(arguments.name),
                client::format_size(size));
     return;
   }
   if (size < before) {
     if (!arguments.allow_shrink)
-      throw CommandError(exit_code::failed, fmt::format("VDI '{}' holds {}, and would lose what lies behind {}; if it "
-                                                        "may: --allow-shrink",
-                                                        arguments.name, client::format_size(before), arguments.size));
+      throw CommandError(
+          exit_code::failed,
+          fmt::format("VDI '{}' is {}; shrinking it discards the data beyond {}. To proceed, pass --allow-shrink",
+                      arguments.name, client::format_size(before), arguments.size));
     expect_not_internal(client, arguments.name, arguments.force);
     if (!arguments.force) expect_unused(options, client, arguments.name);
     if (!arguments.dry_run)
@@ -183,24 +184,26 @@ void resize(const Options& options, Client& client, const VdiArguments& argument
   if (options.json)
     fmt::print("{}\n", json({{"name", arguments.name}, {"size", size}}).dump(2));
   else if (arguments.dry_run)
-    fmt::print("VDI '{}' would hold {} in place of {}.\n", arguments.name, client::format_size(size),
+    fmt::print("VDI '{}' would be resized to {} from {}.\n", arguments.name, client::format_size(size),
                client::format_size(before));
   else
-    fmt::print("VDI '{}' holds {} now. Whoever uses it sees that after connecting anew.\n", arguments.name,
+    fmt::print("Resized VDI '{}' to {}. Clients see the new size after they reconnect.\n", arguments.name,
                client::format_size(size));
 }
 
 void alter_copy(const Options& options, Client& client, const VdiArguments& arguments) {
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   if (wish.copies == 0 && wish.policy == 0)
-    throw CommandError(exit_code::usage, "say what the VDI is to have: --copies N or --copy-policy D:P");
+    throw CommandError(exit_code::usage, "specify the new redundancy: --copies N or --copy-policy D:P");
   const Effective before(client);
   const auto keeping = std::ranges::count_if(all_vdis(client, false), [&](const auto& each) {
     return each.name.starts_with(arguments.name + "@") && before.of(each) != redundancy_of(wish.copies, wish.policy);
   });
   client.call(client::VdiAlterCopy{arguments.name, wish.copies, wish.policy});
   warn_of_absent_zones(client, redundancy_of(wish.copies, wish.policy));
-  const auto look = [&] { return find_changed(client, arguments.name, "the change has begun, and goes on by itself"); };
+  const auto look = [&] {
+    return find_changed(client, arguments.name, "the conversion has started and continues in the background");
+  };
   auto vdi = look();
   if (!arguments.no_wait && is_changing(vdi)) {
     Progress progress("Moving", vdi.objects * limits::object_size);
@@ -213,17 +216,18 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
   }
   const Effective effective(client);
   if (!is_changing(vdi) && effective.of(vdi) != redundancy_of(wish.copies, wish.policy))
-    throw CommandError(exit_code::failed, fmt::format("VDI '{}' has {}: it was made anew or changed again meanwhile",
-                                                      arguments.name, redundancy_text(vdi, effective)));
+    throw CommandError(exit_code::failed,
+                       fmt::format("VDI '{}' has {}: it was recreated or converted again in the meantime",
+                                   arguments.name, redundancy_text(vdi, effective)));
   if (options.json)
     fmt::print("{}\n", as_json(vdi, effective).dump(2));
   else if (is_changing(vdi))
-    fmt::print("VDI '{}': {}. It goes on by itself; `dog vdi list` shows how far it is.\n", arguments.name,
-               redundancy_text(vdi, effective));
+    fmt::print("VDI '{}': {}. The conversion continues in the background; `dog vdi list` shows its progress.\n",
+               arguments.name, redundancy_text(vdi, effective));
   else
-    fmt::print("VDI '{}' has {} now.\n", arguments.name, redundancy_text(vdi, effective));
+    fmt::print("VDI '{}' now has {}.\n", arguments.name, redundancy_text(vdi, effective));
   if (keeping > 0 && !options.json)
-    fmt::print("Snapshots keep the redundancy that they have: {} of this VDI {} another.\n", keeping,
+    fmt::print("Snapshots are not converted: {} of this VDI {} a different redundancy.\n", keeping,
                keeping == 1 ? "has" : "have");
 }
 
@@ -274,7 +278,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     else if (arguments.name.empty())
       fmt::print("There are no VDIs. Create one: dog vdi create NAME SIZE\n");
     else
-      fmt::print("No VDI fits '{}'; `dog vdi list --all` shows those there are.\n", client::printable(arguments.name));
+      fmt::print("No VDI matches '{}'; see `dog vdi list --all`.\n", client::printable(arguments.name));
     return;
   }
   using Align = Table::Align;
@@ -323,7 +327,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   fmt::print("Used:       {}, {} on the nodes\nShared:     {}\nRedundancy: {}\nServed by:  {}\n",
              client::format_size(used.data), client::format_size(used.raw), known_size_cell(shared).text,
              redundancy_text(vdi, effective),
-             vdi.owner_address.empty() ? "nobody yet" : client::printable(vdi.owner_address));
+             vdi.owner_address.empty() ? "no node yet" : client::printable(vdi.owner_address));
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
 }
@@ -333,40 +337,38 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
 void expect_unused(const Options& options, Client& client, const std::string& vdi) {
   const auto found = users_of_disks(options, client, vdi);
   if (found.users.empty() && find_vdi(client, vdi).lock != 0)
-    throw CommandError(
-        exit_code::in_use,
-        fmt::format("VDI '{}' is locked; `dog vdi lock list` shows by whom. Unlock it, or: --force", vdi));
+    throw CommandError(exit_code::in_use,
+                       fmt::format("VDI '{}' is locked; see `dog vdi lock list`. Unlock it, or pass --force", vdi));
   if (found.users.empty() && found.silent.empty()) return;
-  std::string text = found.users.empty() ? fmt::format("whether VDI '{}' is in use is not known", vdi)
+  std::string text = found.users.empty() ? fmt::format("cannot tell whether VDI '{}' is in use", vdi)
                                          : fmt::format("VDI '{}' is in use", vdi);
   for (const auto& user : found.users) text += "\n  " + user_text(user);
-  for (const auto& node : found.silent) text += "\n  node " + node + " does not answer";
-  throw CommandError(exit_code::in_use, text + "\nWhoever uses it gets errors if that is done nevertheless: --force");
+  for (const auto& node : found.silent) text += "\n  node " + node + " does not reply";
+  throw CommandError(exit_code::in_use, text + "\nTo proceed anyway, pass --force; its clients will get I/O errors");
 }
 
 void expect_disk_size(std::uint64_t size) {
   if (size == 0 || size % limits::sector_size != 0 || size > limits::max_vdi_size)
-    throw CommandError(exit_code::usage, fmt::format("no VDI can have {} bytes: the size must be a multiple of {}, "
-                                                     "above 0 and at most 16P",
-                                                     size, limits::sector_size));
+    throw CommandError(exit_code::usage,
+                       fmt::format("invalid VDI size of {} bytes: it must be a positive multiple of {}, at most 16P",
+                                   size, limits::sector_size));
 }
 
 void expect_name(const std::string& name) {
   std::string problem = cluster::name_problem(name);
   if (problem.empty() && (name.front() == ' ' || name.back() == ' '))
-    problem = "the name begins or ends with a space, which nobody sees";
+    problem = "the name must not begin or end with a space";
   if (!problem.empty()) throw CommandError(exit_code::usage, problem);
 }
 
 static client::VdiEntry entry_of(const client::VdiPage& page, const std::string& name) {
   if (page.vdis.empty())
-    throw CommandError(exit_code::missing,
-                       fmt::format("no VDI is called '{}'; `dog vdi list` shows those there are", name));
+    throw CommandError(exit_code::missing, fmt::format("VDI '{}' not found; see `dog vdi list`", name));
   return page.vdis.front();
 }
 
 client::VdiEntry find_vdi(Client& client, const std::string& name) {
-  if (name.empty()) throw CommandError(exit_code::usage, "a VDI needs a name");
+  if (name.empty()) throw CommandError(exit_code::usage, "the VDI name is empty");
   return entry_of(client.report<client::VdiPage>(client::VdiList{0, name}), name);
 }
 
@@ -375,7 +377,7 @@ client::VdiEntry find_changed(Client& client, const std::string& name, const std
 } catch (const CommandError& error) {
   // `not_now` would promise that nothing was done.
   throw CommandError(error.code == exit_code::not_now ? exit_code::system : error.code,
-                     fmt::format("{}; what became of it is not known: {}", done, error.what()));
+                     fmt::format("{}, but its current state is unknown: {}", done, error.what()));
 }
 
 bool is_still_there(Client& client, const client::VdiEntry& vdi) {
@@ -387,21 +389,23 @@ bool is_still_there(Client& client, const client::VdiEntry& vdi) {
 
 void expect_still_there(Client& client, const client::VdiEntry& vdi) {
   if (!is_still_there(client, vdi))
-    throw CommandError(exit_code::failed,
-                       fmt::format("'{}' was deleted, replaced or rolled back meanwhile, so the data "
-                                   "may be a mix of two disks",
-                                   vdi.name));
+    throw CommandError(
+        exit_code::failed,
+        fmt::format(
+            "'{}' was deleted, replaced or rolled back during the operation, so the data may be a mix of two VDIs",
+            vdi.name));
 }
 
 std::uint64_t size_argument(const std::string& text, const char* what) {
   const auto size = client::parse_size(text);
   if (size) return *size;
   if (size.error() == client::NoSize::too_large)
-    throw CommandError(exit_code::usage, fmt::format("'{}' is too large: a VDI has at most 16P", text));
+    throw CommandError(exit_code::usage, fmt::format("'{}' is too large: the maximum VDI size is 16P", text));
   throw CommandError(
       exit_code::usage,
-      fmt::format("'{}' is no {}: write a number of bytes, or one with K, M, G, T or P, as in 20G or 1.5T", text,
-                  what));
+      fmt::format(
+          "'{}' is not a valid {}: give a number of bytes, optionally with K, M, G, T or P, such as 20G or 1.5T", text,
+          what));
 }
 
 std::vector<client::VdiEntry> all_vdis(Client& client, bool hidden) {
@@ -424,7 +428,7 @@ std::vector<client::VdiEntry> all_vdis(Client& client, bool hidden) {
 
 RedundancyWish redundancy_wish(unsigned copies, const std::string& policy) {
   if (policy.empty()) return {static_cast<std::uint8_t>(copies), 0};
-  if (copies != 0) throw CommandError(exit_code::usage, "either --copies or --copy-policy, not both");
+  if (copies != 0) throw CommandError(exit_code::usage, "pass either --copies or --copy-policy, not both");
   const auto code = ec::parse_policy(policy);
   if (!code) throw CommandError(exit_code::usage, code.error());
   return code->data > 1 ? RedundancyWish{0, code->byte()}
@@ -435,7 +439,7 @@ void add_redundancy_options(CLI::App* command, unsigned& copies, std::string& po
   // The original writes an erasure code as -c 4:2.
   const auto take = [command, &copies, &policy](const std::string& text) {
     if (command->count("--copy-policy") > 0)
-      throw CommandError(exit_code::usage, "either --copies or --copy-policy, not both");
+      throw CommandError(exit_code::usage, "pass either --copies or --copy-policy, not both");
     if (text.contains(':'))
       policy = text;
     else
@@ -443,13 +447,11 @@ void add_redundancy_options(CLI::App* command, unsigned& copies, std::string& po
   };
   const CLI::Range range(1u, static_cast<unsigned>(limits::max_copies));
   const auto problem = [range](std::string& text) { return text.contains(':') ? std::string() : range(text); };
-  command->add_option_function<std::string>("-c,--copies", take, "Copies of every object" + what)
+  command->add_option_function<std::string>("-c,--copies", take, "Number of copies of each object" + what)
       ->check(CLI::Validator(problem, range.get_description()))
       ->type_name("N");
   command
-      ->add_option("--copy-policy", policy,
-                   "Erasure code in place of copies: DATA:PARITY strips, each on a node of another zone; any PARITY of "
-                   "them may be lost")
+      ->add_option("--copy-policy", policy, "Use erasure coding: D data and P parity strips, each in a different zone")
       ->type_name("D:P");
 }
 
@@ -460,7 +462,7 @@ CLI::App* add_vdi_command(CLI::App& group, const char* command, const char* what
 }
 
 void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
-  auto* vdi = app.add_subcommand("vdi", "Virtual disks")->require_subcommand(1);
+  auto* vdi = app.add_subcommand("vdi", "Manage VDIs (virtual disk images)")->require_subcommand(1);
   // Shared by all subcommands: only one of them runs.
   auto arguments = std::make_shared<VdiArguments>();
   const auto command = [&](const char* name, const char* what) {
@@ -468,65 +470,70 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
   };
   auto* create_command = command("create", "Create a VDI");
   create_command->footer(examples(
-      {{"dog vdi create disk 20G", "takes no space until it is written; then: qemu ... nbd://HOST:10809/disk"},
-       {"dog vdi create archive 1T --copy-policy 4:2", "at 1.5 times its size survives the loss of any two nodes"},
-       {"dog vdi create scratch 1T -c 1", "one copy of each object: lost with its node"}}));
-  create_command->add_option("size", arguments->size, "In bytes, or with K, M, G, T or P: 20G")
+      {{"dog vdi create vm1 20G", "thin-provisioned; attach it as nbd://HOST:10809/vm1"},
+       {"dog vdi create archive 1T --copy-policy 4:2", "uses 1.5 times its size, and survives two node failures"},
+       {"dog vdi create scratch 1T -c 1", "no redundancy: a node failure loses data"}}));
+  create_command->add_option("size", arguments->size, "Size in bytes, or with K, M, G, T or P, such as 20G")
       ->required()
       ->type_name("SIZE");
   add_redundancy_options(create_command, arguments->copies, arguments->policy, "; default: the cluster's");
   create_command->callback([&options, &client, arguments] { create(options, client, *arguments); });
 
-  auto* resize_command = command("resize", "Make a VDI larger, or smaller");
+  auto* resize_command = command("resize", "Grow or shrink a VDI");
   resize_command->footer(
-      examples({{"dog vdi resize disk 40G", "the new space reads as zeros; clients see it after connecting anew"},
-                {"dog vdi resize disk +10G", "10 GB more than now"},
-                {"dog vdi resize disk 10G --allow-shrink", "what lies behind the first 10 GB is lost"}}));
-  resize_command->add_flag("--allow-shrink", arguments->allow_shrink, "Lose what lies behind the new end");
-  resize_command->add_flag("--force", arguments->force, "Make it smaller although clients use it, or it is locked");
-  resize_command->add_flag("-n,--dry-run", arguments->dry_run, "Only say what would be done");
-  resize_command->add_option("size", arguments->size, "In bytes, or with K, M, G, T or P; +10G: so much more")
+      examples({{"dog vdi resize vm1 40G", "the new space reads as zeros; clients see it after they reconnect"},
+                {"dog vdi resize vm1 +10G", "grow by 10 GiB"},
+                {"dog vdi resize vm1 10G --allow-shrink", "discard everything beyond 10 GiB"}}));
+  resize_command->add_flag("--allow-shrink", arguments->allow_shrink,
+                           "Allow shrinking, which discards the data beyond the new size");
+  resize_command->add_flag("--force", arguments->force, "Shrink even if the VDI is locked or in use");
+  resize_command->add_flag("-n,--dry-run", arguments->dry_run, "Show what would be done, and change nothing");
+  resize_command
+      ->add_option("size", arguments->size, "New size in bytes, or with K, M, G, T or P; +10G adds to the current size")
       ->required()
       ->type_name("SIZE");
   resize_command->callback([&options, &client, arguments] { resize(options, client, *arguments); });
 
-  auto* alter_command = command("alter-copy", "Change how many copies or strips a VDI has, while it is used");
+  auto* alter_command = command("alter-copy", "Change the redundancy of a VDI, also while it is in use");
   alter_command->footer(
-      examples({{"dog vdi alter-copy disk --copy-policy 4:2", "from copies to an erasure code; shows how far it is"},
-                {"dog vdi alter-copy disk -c 3 --no-wait", "three copies; goes on by itself"}}));
+      examples({{"dog vdi alter-copy vm1 --copy-policy 4:2", "convert to erasure coding and show the progress"},
+                {"dog vdi alter-copy vm1 -c 3 --no-wait", "convert to three copies in the background"}}));
   add_redundancy_options(alter_command, arguments->copies, arguments->policy);
-  alter_command->add_flag("--no-wait", arguments->no_wait, "Return when it has begun");
-  alter_command->add_flag("--wait")->description("Return when it is done; the default")->excludes("--no-wait");
+  alter_command->add_flag("--no-wait", arguments->no_wait, "Return once the conversion has started");
+  alter_command->add_flag("--wait")
+      ->description("Wait until the conversion is complete (default)")
+      ->excludes("--no-wait");
   alter_command->callback([&options, &client, arguments] { alter_copy(options, client, *arguments); });
 
   auto* delete_command = vdi->add_subcommand("delete", "Delete VDIs and all their data")->alias("rm");
   delete_command->add_option("names", arguments->names, "Names of VDIs")->required()->type_name("NAME");
-  delete_command->footer(examples({{"dog vdi delete disk", "refused while clients are connected; its snapshots stay"},
-                                   {"dog vdi delete disk --force", "although somebody uses it, who then gets errors"},
-                                   {"dog vdi delete disk@monday", "a snapshot; what others share with it stays"}}));
-  delete_command->add_flag("--force", arguments->force, "Also if clients use it, or it is locked");
-  delete_command->add_flag("-y,--yes")->description("Changes nothing: no question is asked");
+  delete_command->footer(examples({{"dog vdi delete vm1", "refused while clients are connected; snapshots are kept"},
+                                   {"dog vdi delete vm1 --force", "connected clients get I/O errors"},
+                                   {"dog vdi delete vm1@monday", "delete a snapshot; shared data is kept"}}));
+  delete_command->add_flag("--force", arguments->force, "Delete even if the VDI is locked or in use");
+  delete_command->add_flag("-y,--yes")->description("Ignored; this command never asks for confirmation");
   delete_command
       ->add_option_function<std::string>(
-          "-s,--snapshot", [arguments](const std::string& tag) { arguments->tag = tag; }, "The same as NAME@TAG")
+          "-s,--snapshot", [arguments](const std::string& tag) { arguments->tag = tag; },
+          "Snapshot tag; same as NAME@TAG")
       ->type_name("TAG");
-  delete_command->add_flag("-n,--dry-run", arguments->dry_run, "Only say what would be done");
+  delete_command->add_flag("-n,--dry-run", arguments->dry_run, "Show what would be done, and change nothing");
   delete_command->callback([&options, &client, arguments] { remove(options, client, *arguments); });
-  auto* list_command = vdi->add_subcommand("list", "List all VDIs")->alias("ls");
-  list_command->footer(examples({{"dog vdi list", "names, sizes, what they take, and which node serves each"},
-                                 {"dog -o wide vdi list --sort used", "the largest first, and who uses them"},
-                                 {"dog vdi list -q", "the names alone"}}));
-  list_command->add_option("name", arguments->name, "Only this VDI and its snapshots; or a pattern: 'vm-*'")
+  auto* list_command = vdi->add_subcommand("list", "List VDIs")->alias("ls");
+  list_command->footer(examples({{"dog vdi list", "size, usage, redundancy and serving node"},
+                                 {"dog -o wide vdi list --sort used", "largest first, with their clients"},
+                                 {"dog vdi list -q", "names only"}}));
+  list_command->add_option("name", arguments->name, "Only this VDI and its snapshots, or a pattern such as 'vm-*'")
       ->type_name("NAME");
-  list_command->add_flag("-A,--all", arguments->all, "Also those that belong to the system: .http..., .fs...");
-  list_command->add_flag("-q,--quiet", arguments->names_only, "Names only, one a line");
-  list_command->add_option("--sort", arguments->sort, "name, size or used")
+  list_command->add_flag("-A,--all", arguments->all, "Include hidden VDIs, whose names begin with a dot");
+  list_command->add_flag("-q,--quiet", arguments->names_only, "Print only the names, one per line");
+  list_command->add_option("--sort", arguments->sort, "Sort by name, size or used")
       ->capture_default_str()
       ->check(CLI::IsMember({"name", "size", "used"}))
       ->type_name("BY");
   list_command->callback([&options, &client, arguments] { list(options, client, *arguments); });
-  auto* info_command = command("info", "Show one VDI");
-  info_command->footer(examples({{"dog vdi info disk", "its size, copies, and which node serves it"}}));
+  auto* info_command = command("info", "Show details of a VDI");
+  info_command->footer(examples({{"dog vdi info vm1", "size, usage, redundancy, lock and clients"}}));
   info_command->callback([&options, &client, arguments] { info(options, client, *arguments); });
 }
 

@@ -196,21 +196,21 @@ std::string similar_command(const CLI::App& app, const std::string& word) {
 
 void add_documentation_commands(CLI::App& app, const Options&, Client& client) {
   auto words = std::make_shared<Words>();
-  auto* sub = app.add_subcommand("complete", "What may stand in place of the last word")->group("");
+  auto* sub = app.add_subcommand("complete", "List the completions of the last word")->group("");
   sub->add_option("words", *words);
   sub->callback([&app, &client, words] {
     for (const std::string& candidate : candidates(app, *words, client)) fmt::print("{}\n", candidate);
   });
-  sub = app.add_subcommand("help", "Say more about a command")->group("");
+  sub = app.add_subcommand("help", "Show the help of a command")->group("");
   sub->add_option("command", *words);
   sub->callback([&app, words] { help(app, *words); });
   sub = app.add_subcommand("version", "Print the version")->group("");
   sub->callback([&app] { fmt::print("{}\n", app.version()); });
   auto shell = std::make_shared<std::string>();
-  sub = app.add_subcommand("completion", "Print what makes a shell complete commands and names")->group("");
+  sub = app.add_subcommand("completion", "Print the shell completion script")->group("");
   sub->add_option("shell", *shell, "bash or zsh")->required()->check(CLI::IsMember({"bash", "zsh"}));
   sub->callback([shell] { fmt::print("{}", *shell == "bash" ? bash_script : zsh_script); });
-  sub = app.add_subcommand("manual", "Print the manual page, for `man`")->group("");
+  sub = app.add_subcommand("manual", "Print the manual page")->group("");
   sub->callback([&app] { fmt::print("{}", manual(app)); });
 }
 

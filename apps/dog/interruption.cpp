@@ -15,7 +15,7 @@ volatile sig_atomic_t came = 0;  // a signal handler reaches nothing else
 
 void note(int signal) {
   came = signal;
-  constexpr std::string_view text = "\nStopping, and putting things in order. Once more ends at once.\n";
+  constexpr std::string_view text = "\nInterrupted; cleaning up. Interrupt again to exit immediately.\n";
   if (::isatty(STDERR_FILENO) == 1) [[maybe_unused]]
     const ssize_t n = ::write(STDERR_FILENO, text.data(), text.size());
 }

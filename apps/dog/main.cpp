@@ -35,11 +35,11 @@ Table::Cell size_cell(std::uint64_t bytes) { return {client::format_size(bytes),
 void confirm_loss(const std::string& warning, bool yes) {
   if (yes) return;
   if (isatty(STDIN_FILENO) != 1)
-    throw CommandError(exit_code::usage, "this loses data, and has to be confirmed with --yes:\n" + warning);
-  fmt::print(stderr, "{}\nType \"yes\" to go on: ", warning);
+    throw CommandError(exit_code::usage, "this destroys data; confirm it with --yes:\n" + warning);
+  fmt::print(stderr, "{}\nType \"yes\" to continue: ", warning);
   std::string answer;
   std::getline(std::cin, answer);
-  if (answer != "yes") throw CommandError(exit_code::failed, "not confirmed; nothing was done");
+  if (answer != "yes") throw CommandError(exit_code::failed, "not confirmed; nothing was changed");
 }
 
 std::string examples(std::initializer_list<Example> list) {
@@ -116,7 +116,7 @@ std::string usage_problem(const CLI::App& app, const sd::options::Settings& sett
   }
   const auto unknown = app.remaining(true);
   if (const auto why = why_absent(command, unknown); !why.empty())
-    return fmt::format("'{}' does not know '{}': {}", command, unknown.front(), why);
+    return fmt::format("'{}' does not support '{}': {}", command, unknown.front(), why);
   std::string problem = error.what();
   const bool wants_command = innermost->get_require_subcommand_min() > 0;
   if (wants_command && !unknown.empty()) {
@@ -125,18 +125,18 @@ std::string usage_problem(const CLI::App& app, const sd::options::Settings& sett
       problem += fmt::format("; did you mean '{} {}'?", command, meant);
   }
   if (!wants_command && dynamic_cast<const CLI::ExtrasError*>(&error)) {  // the parser names them backwards
-    problem = "not expected:";
+    problem = "unexpected arguments:";
     for (const std::string& word : unknown) problem += " " + word;
   }
   // The parser's words for a text where a number has to be.
   constexpr std::string_view no_number = "Could not convert: ";
   if (const std::size_t equals = problem.find(" = "); problem.starts_with(no_number) && equals != problem.npos)
-    problem = fmt::format("{}: '{}' is no number", problem.substr(no_number.size(), equals - no_number.size()),
+    problem = fmt::format("{}: '{}' is not a number", problem.substr(no_number.size(), equals - no_number.size()),
                           problem.substr(equals + 3));
   constexpr std::string_view before_value = ": Value ", before_range = " not in range ";
   if (const std::size_t at = problem.find(before_value), end = problem.rfind(before_range);
       at < end && end != problem.npos) {
-    problem.replace(end, before_range.size(), "' is no number from ");
+    problem.replace(end, before_range.size(), "' is not a number from ");
     problem.replace(at, before_value.size(), ": '");
   }
   // An option of all commands is not in the help of one. It may come from the environment.
@@ -202,23 +202,24 @@ void choose_address(const CLI::App& app, const sd::options::Settings& settings, 
 void add_options(CLI::App& app, sd::options::Settings& settings, Options& options) {
   using sd::options::Empty, sd::options::Kind, sd::options::Unit;
   const std::vector<std::string> forms{"wide", "plain", "json"};
-  settings.add_config_option("A file with defaults for these options", [&app] { return default_file(app); });
+  settings.add_config_option("Configuration file with defaults for these options",
+                             [&app] { return default_file(app); });
   app.add_option("-a,--address", options.addresses,
-                 "Addresses of sheep, tried in turn: HOST, HOST:PORT or [IPv6]:PORT, separated by commas")
+                 "Nodes to try in order, separated by commas: HOST, HOST:PORT or [IPv6]:PORT; default: the local node")
       ->envname("SHEEPDOG_DOG_ADDR")
       ->type_name("ADDR");
-  app.add_option("-p,--port", options.port, "The client port of those that name none")
+  app.add_option("-p,--port", options.port, "Client port, for addresses without one")
       ->envname("SHEEPDOG_DOG_PORT")
       ->capture_default_str()
       ->type_name("PORT")
       ->check(CLI::Range(1, 65535));
-  app.add_option("--cluster-key", options.cluster_key, "File with a key of the cluster, to prove who you are")
+  app.add_option("--cluster-key", options.cluster_key, "Cluster key file, for authentication")
       ->envname("SHEEPDOG_CLUSTER_KEY")
       ->type_name("FILE");
-  app.add_option("--tls-certificates", options.certificates, "Directory with your certificate, for the same")
+  app.add_option("--tls-certificates", options.certificates, "Directory with a client certificate, for authentication")
       ->envname("SHEEPDOG_TLS_CERTIFICATES")
       ->type_name("DIR");
-  app.add_option("-t,--timeout", options.timeout_s, "How long to wait for one answer")
+  app.add_option("-t,--timeout", options.timeout_s, "Timeout for each reply")
       ->capture_default_str()
       ->type_name("SECONDS")
       ->check(CLI::Range(1, 86400));
@@ -228,11 +229,11 @@ void add_options(CLI::App& app, sd::options::Settings& settings, Options& option
            options.output = form;
            options.json = options.json || form == "json";
          },
-         "wide (more columns), plain (for programs) or json")
+         "Output format: wide (more columns), plain (for scripts) or json")
       ->check(CLI::IsMember(forms))
       ->type_name("FORM");
-  app.add_flag("--json", options.json, "Answers for programs");
-  app.add_flag("-v,--verbose", options.verbose, "Show each request on standard error");
+  app.add_flag("--json", options.json, "Print JSON; same as -o json");
+  app.add_flag("-v,--verbose", options.verbose, "Log each request and its latency to standard error");
   settings.rule(app.get_option("--address")) = {.kind = Kind::names, .empty = Empty::nowhere};
   settings.rule(app.get_option("--port")) = {.kind = Kind::integer};
   settings.rule(app.get_option("--timeout")) = {.kind = Kind::integer, .unit = Unit::seconds};
@@ -240,7 +241,7 @@ void add_options(CLI::App& app, sd::options::Settings& settings, Options& option
 }
 
 int run(int argc, char** argv) {
-  CLI::App app("dog: manages a Sheepdog cluster through one of its sheep", "dog");
+  CLI::App app("dog: manages a Sheepdog cluster through one of its nodes", "dog");
   app.formatter(help_formatter());  // commands inherit it
   app.require_subcommand(1);
   app.set_version_flag("-V,--version", version_line("dog"));

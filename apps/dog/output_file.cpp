@@ -18,9 +18,9 @@ namespace sd::dog {
 namespace {
 
 CommandError cannot_make(const std::string& path, int error) {
-  return CommandError(
-      error == EEXIST ? exit_code::exists : exit_code::system,
-      fmt::format("cannot make {}: {}{}", path, std::strerror(error), error == EEXIST ? "; --force replaces it" : ""));
+  return CommandError(error == EEXIST ? exit_code::exists : exit_code::system,
+                      fmt::format("cannot create {}: {}{}", path, std::strerror(error),
+                                  error == EEXIST ? "; --force replaces it" : ""));
 }
 
 }  // namespace

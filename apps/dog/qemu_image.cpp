@@ -20,7 +20,7 @@ namespace {
 void run_qemu_img(std::vector<std::string> arguments, const ChildOutput& output = {}) {
   arguments.insert(arguments.begin(), "qemu-img");
   if (run_child(arguments, output) != 0)
-    throw CommandError(exit_code::failed, fmt::format("{} failed; what it said is above", arguments.front()));
+    throw CommandError(exit_code::failed, fmt::format("{} failed; see its output above", arguments.front()));
 }
 
 // A list: the image, and with `chain` its backing files.
@@ -34,7 +34,7 @@ nlohmann::json image_info(const QemuImage& image, bool chain) {
   nlohmann::json info;
   if (within_limits(text, {.depth = 32, .values = 1u << 20})) info = nlohmann::json::parse(text, nullptr, false);
   if (!info.is_array() || info.empty() || !info[0].contains("virtual-size"))
-    throw CommandError(exit_code::system, "qemu-img does not say how large the image is");
+    throw CommandError(exit_code::system, "qemu-img did not report the size of the image");
   return info;
 }
 
@@ -107,9 +107,9 @@ std::uint64_t examine_image(const QemuImage& image, bool allow_backing) {
   nlohmann::json chain = image_info(image, false);
   if (const std::string other = other_file_of(chain[0]); !other.empty()) {
     if (!allow_backing)
-      throw CommandError(
-          exit_code::failed,
-          fmt::format("{} takes data from another file, {}; if that may be read: --allow-backing", image.path, other));
+      throw CommandError(exit_code::failed,
+                         fmt::format("{} refers to another file, {}; to allow reading that file, pass --allow-backing",
+                                     image.path, other));
     chain = image_info(image, true);
   }
   for (const auto& info : chain) {

@@ -18,7 +18,7 @@ namespace {
 using json = nlohmann::ordered_json;
 
 CommandError senseless(std::string_view what) {
-  return {exit_code::failed, fmt::format("the archive is damaged, or of a newer version: {} makes no sense", what)};
+  return {exit_code::failed, fmt::format("the archive is damaged or from a newer release: {} is invalid", what)};
 }
 
 json as_json(const SavedDisk& disk) {
@@ -79,7 +79,7 @@ Content write_save(Archive& archive, const Save& save) {
   out["exact_sources"] = save.exact_sources;
   const std::string text = out.dump();
   if (!within_limits(text, save_limits))
-    throw CommandError(exit_code::failed, "so many VDIs do not fit into one save; name some of them");
+    throw CommandError(exit_code::failed, "too many VDIs for one save; save them in several parts");
   return archive.put(text);
 }
 

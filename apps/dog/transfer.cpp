@@ -44,7 +44,7 @@ void Contents::load(std::uint64_t first) {
   const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(objects_ - first, mapped_at_once));
   bits_ = client_.bytes(client_.call_until_done(client::VdiMap{disk_, first, count}));
   if (bits_.size() != (count + 7) / 8)
-    throw CommandError(exit_code::system, "the sheep sent a map of another size than was asked for");
+    throw CommandError(exit_code::system, "invalid reply from the node: the allocation map has the wrong size");
   begin_ = first;
   end_ = first + count;
 }
@@ -65,7 +65,8 @@ DiskReader::DiskReader(const Options& options, std::string disk, std::uint64_t b
 std::string read_range(Client& client, const std::string& disk, std::uint64_t offset, std::uint64_t length) {
   std::string data =
       client.bytes(client.call_until_done(client::VdiRead{disk, offset, static_cast<std::uint32_t>(length)}));
-  if (data.size() != length) throw CommandError(exit_code::system, "the sheep sent fewer bytes than were asked for");
+  if (data.size() != length)
+    throw CommandError(exit_code::system, "invalid reply from the node: fewer bytes than requested");
   return data;
 }
 

@@ -37,7 +37,7 @@ Bytes read_file(const fs::path& path) {
   in.read(reinterpret_cast<char*>(bytes.data()), static_cast<std::streamsize>(bytes.size()));
   if (in.bad() || !in.is_open()) die("cannot read " + path.string());
   bytes.resize(static_cast<std::size_t>(in.gcount()));
-  if (bytes.size() > limits::object_size) die(path.string() + " is larger than an object of 4 MB");
+  if (bytes.size() > limits::object_size) die(path.string() + " is larger than an object (4 MiB)");
   return bytes;
 }
 
@@ -110,7 +110,7 @@ Found find_strips(const std::vector<std::string>& folders, const std::string& pa
       if (!oid || !index || *index < 1 || *index > ec::max_strips) continue;
       if (++files > max_files) die("too many strip files; name an object with --oid");
       if (!found[{*oid}].emplace(*index, path).second)
-        fmt::print(stderr, "ecstrip: {} is a second file of that strip: ignored\n", path.string());
+        fmt::print(stderr, "ecstrip: ignoring {}, a duplicate of a strip\n", path.string());
     }
     if (error) die("cannot list " + folder + ": " + error.message());
   }
@@ -200,7 +200,7 @@ bool show(const Options& options, Oid oid, const std::map<unsigned, fs::path>& f
   if (!policy) {
     policy = infer(files);
     if (!policy) {
-      fmt::print("  the size of its strips is that of no policy; give it with --layout D:P\n");
+      fmt::print("  the strip size matches no policy; pass --layout D:P\n");
       return false;
     }
     fmt::print("  policy {} (inferred), byte 0x{:02x}\n", ec::to_string(*policy), policy->byte());
@@ -262,24 +262,24 @@ bool show(const Options& options, Oid oid, const std::map<unsigned, fs::path>& f
 
 int main(int argc, char** argv) {
   Options options;
-  sd::options::CommandLine app("Shows, makes and decodes the strip files of erasure-coded objects.");
+  sd::options::CommandLine app("ecstrip: inspects, encodes and decodes the strip files of erasure-coded objects");
   app.version(sd::version_line("ecstrip"));
-  app.option("folders", options.folders, "folders with strip files");
-  app.option("--layout", options.layout, "the policy D:P; without it, it is inferred from the strips");
-  app.option("--oid", options.oid, "only objects whose number contains this (hexadecimal)");
-  app.option("--encode", options.encode, "make strips of this file, of at most 4 MB");
-  app.option("--out", options.out, "the folder for --encode").show_default();
-  app.option("--decode", options.decode, "restore the objects into this folder, as OID.bin");
-  app.option("--simulate-loss", options.lost, "do without these strips, restore them and compare (as in 1,4)")
+  app.option("folders", options.folders, "Directories with strip files");
+  app.option("--layout", options.layout, "Erasure code D:P; default: inferred from the strips");
+  app.option("--oid", options.oid, "Only objects whose hexadecimal ID contains this text");
+  app.option("--encode", options.encode, "Encode this file, of at most 4 MiB, into strips");
+  app.option("--out", options.out, "Output directory for --encode").show_default();
+  app.option("--decode", options.decode, "Decode the objects into this directory, as OID.bin");
+  app.option("--simulate-loss", options.lost, "Drop these strips, rebuild them and compare, such as 1,4")
       .split_at(',')
       .range(1, int{ec::max_strips});
-  app.option("--hex-bytes", options.hex_bytes, "how much of each strip to show").show_default();
-  app.flag("--bench", options.bench, "measure the codec against ISA-L alone");
+  app.option("--hex-bytes", options.hex_bytes, "Number of bytes to show from each strip").show_default();
+  app.flag("--bench", options.bench, "Benchmark the codec against plain ISA-L");
   if (const auto code = app.parse(argc, argv)) return *code;
 
   if (options.bench) return ecstrip::bench(), 0;
   if (!options.encode.empty()) return encode(options), 0;
-  if (options.folders.empty()) die("name a folder with strip files, or see --help");
+  if (options.folders.empty()) die("give a directory with strip files, or see --help");
   const Found found = find_strips(options.folders, options.oid);
   if (found.empty()) die("no strip files found");
   bool good = true;

@@ -25,27 +25,27 @@ struct Arguments {
 void define(sd::options::CommandLine& app, Arguments& a) {
   app.version(sd::version_line("sheepfs"));
   app.footer(
+      "Without an address, sheepfs uses bind-addr, port and nbd-port from /etc/sheepdog/sheep.conf, or else "
+      "127.0.0.1.\n"
       "Examples:\n"
-      "  sheepfs /mnt/sheep                       the cluster that a node on this machine belongs to\n"
+      "  sheepfs /mnt/sheep                       the cluster of the local node\n"
       "  sheepfs /mnt/sheep -a 10.0.0.1 -a 10.0.0.2\n"
-      "  cp --sparse=always image.raw /mnt/sheep/vdi/mydisk\n"
+      "  cp --sparse=always image.raw /mnt/sheep/vdi/vm1\n"
       "  umount /mnt/sheep\n"
-      "In /etc/fstab, with the nodes in the place of a device:\n"
+      "In /etc/fstab, give the nodes as the device:\n"
       "  10.0.0.1,10.0.0.2  /mnt/sheep  fuse.sheepfs  allow_other,_netdev  0 0\n"
-      "Exit codes: 0 mounted, 1 the cluster or the mount failed, 64 wrong usage.\n");
-  app.option("PLACES", a.places, "[NODE,NODE...] MOUNTPOINT; the first form is fstab's").required().count(1, 2);
-  app.option("-a,--address", a.nodes, "A node, HOST or HOST:PORT; repeat it, and others are asked when one is gone");
-  app.option("-p,--port", a.port, "Client port of nodes that are named without one").show_default().range(1, 65535);
+      "Exit codes: 0 mounted; 1 cluster unreachable or mount failed; 64 usage error.\n");
+  app.option("PLACES", a.places, "[NODE,NODE...] MOUNTPOINT; fstab passes the nodes first").required().count(1, 2);
+  app.option("-a,--address", a.nodes, "Node to contact, HOST or HOST:PORT; repeat it for failover");
+  app.option("-p,--port", a.port, "Client port, for addresses without one").show_default().range(1, 65535);
   app.option("--nbd", a.gateways,
-             "Where disks are read and written: HOST[:PORT] or the path of a socket; repeatable (default: port 10809 "
-             "of each node)");
-  app.option("-o", a.mount_options,
-             "Options of the mount, as in fstab: ro, allow_other, nbd=HOST:PORT, write_back, ...")
+             "NBD server for VDI data, HOST[:PORT] or a socket path; repeatable (default: port 10809 of each node)");
+  app.option("-o", a.mount_options, "Mount options, as in fstab: ro, allow_other, nbd=HOST:PORT, write_back, ...")
       .split_at(',');
   app.flag("-f,--foreground", a.foreground, "Stay in the foreground");
   app.flag("--write-back", a.write_back,
-           "Let the kernel collect small writes. They are faster, and lost up to the last fsync when this machine "
-           "fails; other machines see them late");
+           "Cache writes in the kernel: faster, but a crash loses writes since the last fsync, and other machines see "
+           "them late");
 }
 
 int fail(const std::string& text, int code = 1) {
@@ -58,8 +58,7 @@ bool is_source(const std::string& text) { return !text.empty() && text != "none"
 }  // namespace
 
 int main(int argc, char** argv) {
-  sd::options::CommandLine app("Shows the disks of a Sheepdog cluster as files, and what there is to know of its nodes",
-                               "sheepfs");
+  sd::options::CommandLine app("sheepfs: mounts the VDIs and status reports of a Sheepdog cluster as files", "sheepfs");
   Arguments a;
   define(app, a);
   if (const auto code = app.parse(argc, argv)) return *code;
@@ -121,7 +120,7 @@ int main(int argc, char** argv) {
   sd::sheepfs::Filesystem filesystem(std::move(options));
   const std::string& mountpoint = a.places.back();
   fuse_session* session = filesystem.make_session(arguments);
-  if (!session) return fail("these are no options of a mount", 64);
+  if (!session) return fail("invalid mount options", 64);
   if (fuse_session_mount(session, mountpoint.c_str()) != 0) {
     fuse_session_destroy(session);
     return fail(fmt::format("cannot mount at {}", mountpoint));

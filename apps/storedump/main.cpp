@@ -91,19 +91,18 @@ int fail(const std::string& why) {
 
 int main(int argc, char** argv) {
   sd::options::CommandLine app(
-      "storedump: lists the objects in a sheep's data directory, with versions and checksums, for comparing copies at "
-      "rest",
+      "storedump: lists the objects of a stopped node with their versions and checksums, for comparing copies",
       "storedump");
   app.version(version_line("storedump"));
   std::string path, journal, disk_key;
-  app.option("DIR", path, "The data directory; its sheep must not run").required();
-  app.option("-j,--journal", journal, "Directory of its journal, if that is elsewhere");
-  app.option("--disk-key", disk_key, "File with the key that the directory is encrypted with");
+  app.option("DIR", path, "Data directory of a stopped node").required();
+  app.option("-j,--journal", journal, "Journal directory, if it is not in the data directory");
+  app.option("--disk-key", disk_key, "Drive key file, if the directory is encrypted");
   if (const auto code = app.parse(argc, argv)) return *code;
   // Opening would make what is missing, and list it as empty.
   if (!std::filesystem::is_directory(path + "/obj"))
-    return fail(path + " is no data directory of a sheep: it has no obj/ in it");
-  if (!runtime::has_identity(path)) return fail("no node has lived in " + path);
+    return fail(path + " is not a data directory of a node: obj/ is missing");
+  if (!runtime::has_identity(path)) return fail("no node identity found in " + path);
   auto directory = runtime::DataDirectory::open(path, journal);
   if (!directory) return fail(directory.error());
   auto key = runtime::open_data_key(directory->path(), directory->journal_path(), disk_key);
