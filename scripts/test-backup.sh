@@ -80,12 +80,12 @@ check_exit 1 'do not match the content digest' "--check finds wrong data behind 
 check_exit 1 'content digest.*nothing was restored' "so does restore" vdi restore wrong1.backup bad
 check_exit 1 'content digest.*nothing was restored' "and restore --resume" vdi restore wrong1.backup bad --resume
 check "they leave no VDI" eval '! vdi list --all -q | grep bad$'
-check_exit 1 'content digest.*is as it was' "a wrong incremental backup is rolled back" vdi restore wrong2.backup e
+check_exit 1 'content digest.*is unchanged' "a wrong incremental backup is rolled back" vdi restore wrong2.backup e
 check "and the right one applies" eval 'same e d@1 && vdi restore 2.backup e --read-all && same e d@2'
-check_exit 1 'checksum is wrong' "--check finds an edited incremental backup" \
+check_exit 1 'checksum mismatch' "--check finds an edited incremental backup" \
   eval 'zstd -dc 2.backup | sed s/second/wrong!/ | zstd | vdi restore --check -'
 edit 1.backup 'b = b.replace(b"backup 2", b"backup 1").replace(b"first", b"wrong")[:-32]' | zstd -d | head -c -4 | zstd >old1.backup
-check_exit 1 'content digest.*is as it was' "a wrong base from an old backup is found, though no record touches it" \
+check_exit 1 'content digest.*is unchanged' "a wrong base from an old backup is found, though no record touches it" \
   eval 'vdi restore old1.backup f && vdi restore 2.backup f'
 
 phase "The cost of an incremental backup"
@@ -129,13 +129,13 @@ check "a new save relies on an earlier one only if that compared sizes" rereads_
 phase "Parser limits"
 nested() { fill '[' "$1"; fill ']' "$1"; }
 header() { { printf 'sheepdog backup 2\n{"name":"a","size":512,"copies":1,"policy":0,"x":'; cat; printf ',"y":1}\n'; } | zstd; }
-check_exit 1 'does not say what it is of' "a deeply nested backup header" eval 'nested 30000 | header | vdi restore --check -'
+check_exit 1 'its header is invalid' "a deeply nested backup header" eval 'nested 30000 | header | vdi restore --check -'
 check_exit 1 'too long' "a long one" eval 'nested 40000 | header | vdi restore --check -'
 { printf '{"disks":'; nested 1000000; printf ',"time":0,"cluster":"","added":0}'; } | with_description deep
 cp all/archive deep
-check_exit 1 'makes no sense' "a deeply nested save" archive list deep
+check_exit 1 'is invalid' "a deeply nested save" archive list deep
 truncate -s 1T deep/saves/s
-check_exit 1 'does not say what it holds' "a huge file in an archive" archive list deep
+check_exit 1 'no valid table of contents' "a huge file in an archive" archive list deep
 
 phase "Images that are not what they seem"
 head -c 1M /dev/urandom >disk.raw
@@ -150,7 +150,7 @@ tar cf v7.img --format=v7 disk.raw && refused 64 'packed \(tar\)' v7.img
 echo '<!DOCTYPE html><title>404</title>' >page.img && refused 64 'not a disk image' page.img
 cp disk.raw headless.qcow2 && refused 64 'no known header' headless.qcow2
 : >empty.img && refused 64 'is empty' empty.img --size 1M
-check_exit 64 'packed \(gzip\)' "a packed pipe is refused" eval 'gzip <disk.raw | vdi import - refused --size 2M'
+check_exit 64 'compressed or archived \(gzip\)' "a packed pipe is refused" eval 'gzip <disk.raw | vdi import - refused --size 2M'
 check "--format raw takes the bytes as they are" eval 'vdi import disk.ova ova --format raw && holds ova disk.ova'
 qemu-img convert -f raw -O vpc -o subformat=fixed,force_size=on disk.raw fixed.img
 refused 64 'say --format vpc' fixed.img
@@ -161,7 +161,7 @@ phase "Incomplete and corrupt images"
 check_exit 64 'standard input is empty' "an empty pipe" eval ': | vdi import - refused --size 1M'
 check_exit 1 'incomplete' "a pipe that breaks inside a sector" eval 'head -c 100000 disk.raw | vdi import - refused --size 1M'
 check_exit 0 'warning: the input ended after 1048576 of 2097152' "a short pipe is reported" eval 'cat disk.raw | vdi import - short --size 2M'
-check_exit 4 'holds more' "a pipe is not cut to a tiny --size" eval 'head -c 1K disk.raw | vdi import - refused --size 512'
+check_exit 4 'image is larger than' "a pipe is not cut to a tiny --size" eval 'head -c 1K disk.raw | vdi import - refused --size 512'
 PATH=$PATH:/usr/sbin mkfs.ext4 -q ext4.img 2M >/dev/null 2>&1
 "$SD_PYTHON" - <<'PYTHON'
 import struct

@@ -124,7 +124,7 @@ check "the cluster runs" json 0 'cluster info' "d['code'] == 'RUNNING' and d['no
 check "nodes have details, whichever is asked" json 0 "node info $SD_BIND:$(node_port 2)" "d['address'].endswith(':$(node_port 2)') and d['nbd_port'] == $(node_nbd_port 2)"
 check "space is counted" json 0 'cluster df' "d['size'] > 0 and len(d['nodes']) == 3"
 check "three copies fill every node" json 0 'cluster df' "0 <= min(n['free'] for n in d['nodes']) - d['writable'] < 4096"
-check "recovery that is switched off is told" eval "dog_on 0 cluster recover disable && dog_on 0 cluster info | grep 'switched off'"
+check "recovery that is switched off is told" eval "dog_on 0 cluster recover disable && dog_on 0 cluster info | grep 'Recovery: *disabled'"
 check_exit 6 'switched off' "and no good health" dog_on 1 cluster check
 check "with a code" eval "[[ \$(dog_on 1 --json cluster check) == *RECOVERY_OFF* ]]"
 check "until it is on" eval "dog_on 0 cluster recover enable && dog_on 0 cluster wait healthy"
@@ -132,7 +132,7 @@ for name in vm-10 vm-9 .hidden; do dog_on 0 vdi create "$name" 1.5M >/dev/null; 
 check "disks are listed in their order, without the system's" eval "[[ \$(dog_on 0 vdi ls -q | xargs) == 'disk vm-9 vm-10' ]]"
 check "or with them" eval "dog_on 0 vdi list --all -q | grep -x .hidden"
 check "names alone are JSON too" json 0 'vdi ls -q' "d == ['disk', 'vm-9', 'vm-10']"
-check_exit 0 "No VDI fits 'none'" "a pattern may fit none" dog_on 0 vdi ls none
+check_exit 0 "No VDI matches 'none'" "a pattern may fit none" dog_on 0 vdi ls none
 check_exit 0 '^vm-9 vm-10$' "or those that fit a pattern" eval "dog_on 0 vdi ls -q 'vm-*' | xargs"
 check "plain lists have no titles, and exact sizes" eval "dog_on 0 -o plain vdi list | grep \$'^vm-9\t1572864\t'"
 check "a disk grows by so much" eval "dog_on 0 vdi resize vm-9 +512K && dog_on 0 --json vdi info vm-9 | grep 2097152"
@@ -186,17 +186,17 @@ check_exit 64 "'/', '@' or '\?'" "a name with a question mark" dog_on 0 vdi crea
 check_exit 64 'space' "a name that ends with a space" dog_on 0 vdi create 'disk ' 1M
 check_exit 64 'longer than 255' "a name that is too long" dog_on 0 vdi create "$(head -c 5000 /dev/zero | tr '\0' x)" 1M
 check_exit 64 'multiple of 512' "a size that no disk can have" dog_on 0 vdi create odd 1000
-check_exit 64 "'soon' is no number" "a word for a number" dog_on 0 cluster wait healthy --for soon
-check_exit 64 "'x' is no number" "also where there is a range" dog_on 0 vdi create odd 1M -c x
+check_exit 64 "'soon' is not a number" "a word for a number" dog_on 0 cluster wait healthy --for soon
+check_exit 64 "'x' is not a number" "also where there is a range" dog_on 0 vdi create odd 1M -c x
 check_exit 64 'expected: --colour red' "what is too much is told in its order" dog_on 0 vdi create odd 1M --colour red
 check_exit 64 'from SHEEPDOG_DOG_PORT.*dog --help' "a bad environment" env SHEEPDOG_DOG_PORT=abc "$dog" vdi list
-check_exit 1 'never changes' "nothing is written to a snapshot" eval "dog_on 0 vdi snapshot disk -s kept && dog_on 0 vdi write disk@kept </dev/null"
+check_exit 1 'snapshot and is read-only' "nothing is written to a snapshot" eval "dog_on 0 vdi snapshot disk -s kept && dog_on 0 vdi write disk@kept </dev/null"
 check_exit 64 '' "an empty tag does not mean the disk" dog_on 0 vdi delete vm-9 -s ''
 check_exit 5 "'nothing'" "of several disks none is deleted if one is not there" dog_on 0 vdi delete disk@kept nothing
 check "all that are there are" eval "dog_on 0 vdi create disk2 1M && dog_on 0 vdi delete disk@kept disk2"
-check_exit 64 'say how many copies' "a format without a number" dog_on 0 cluster format
+check_exit 3 'already formatted' "a second format" dog_on 0 cluster format
 check_exit 64 '1h30m' "no time" dog_on 0 cluster grace 5x
-check_exit 5 'no node is called' "no node" dog_on 0 node info nobody
+check_exit 5 'node .nobody. not found' "no node" dog_on 0 node info nobody
 check_exit 1 'counted from 0' "an object behind the end" dog_on 0 vdi track disk 99999
 check_exit 64 'vdi backup --help' "no name at all" dog_on 0 vdi backup
 check_exit 3 'exists already' "a name that is taken" dog_on 0 vdi create disk 1M
@@ -221,7 +221,7 @@ ln -s back "$work/link"
 check "a link stays one" eval "dog_on 1 vdi export vm-9 '$work/link' --force && [[ -L '$work/link' ]] && cmp '$work/back' <(head -c 2M /dev/zero)"
 check_exit 4 'nothing was imported' "a stream that is too long is not cut" eval "cat '$work/image' | dog_on 0 vdi import - cut --size 4M"
 check_exit 5 '' "and leaves no disk" dog_on 0 vdi info cut
-check_exit 64 'more than --size' "nor is a file" dog_on 0 vdi import "$work/image" cut --size 4M
+check_exit 64 'larger than --size' "nor is a file" dog_on 0 vdi import "$work/image" cut --size 4M
 check "one that fits arrives whole" eval "head -c 5M /dev/urandom | tee '$work/piped' | dog_on 0 vdi import - piped --size 5M &&
   dog_on 0 vdi read piped | cmp - '$work/piped'"
 if command -v qemu-img >/dev/null; then
@@ -242,14 +242,14 @@ check "a backup is made" dog_on 0 vdi backup image "$work/image.backup"
 check "and found whole" dog_on 0 vdi restore --check "$work/image.backup"
 check "and restored" eval "dog_on 0 vdi restore '$work/image.backup' restored && dog_on 0 vdi read restored | cmp - '$work/image'"
 head -c 1M "$work/image.backup" >"$work/short"
-check_exit 1 'ends too early.*nothing was restored' "one that was cut off is refused" dog_on 0 vdi restore "$work/short" short
+check_exit 1 'is truncated.*nothing was restored' "one that was cut off is refused" dog_on 0 vdi restore "$work/short" short
 check_exit 5 '' "and leaves nothing" dog_on 0 vdi info short
 cp "$work/image.backup" "$work/damaged"
 printf 'xxxx' | dd of="$work/damaged" bs=1 seek=1500000 conv=notrunc status=none
 check_exit 1 'cannot be used' "so is a damaged one" dog_on 0 vdi restore --check "$work/damaged"
-check_exit 1 'follows its end' "and two in one stream" eval "cat '$work/image.backup' '$work/image.backup' | dog_on 0 vdi restore - short"
-check_exit 1 'follows its end' "or one with more behind it" eval "{ cat '$work/image.backup'; echo; } | dog_on 0 vdi restore --check -"
-check_exit 1 'no backup' "and what is none" eval "echo nothing | dog_on 0 vdi restore -"
+check_exit 1 'has trailing data' "and two in one stream" eval "cat '$work/image.backup' '$work/image.backup' | dog_on 0 vdi restore - short"
+check_exit 1 'has trailing data' "or one with more behind it" eval "{ cat '$work/image.backup'; echo; } | dog_on 0 vdi restore --check -"
+check_exit 1 'not a dog backup' "and what is none" eval "echo nothing | dog_on 0 vdi restore -"
 
 # Of an import that waits for more bytes; by SIGTERM, since a script's background processes do not hear Ctrl-C.
 interrupt_import() {
@@ -274,11 +274,11 @@ held() {
 }
 { dog_on 0 vdi import "$work/day" moving && dog_on 0 vdi snapshot moving -s a; } >/dev/null
 check "a snapshot does not disturb a read" held 'dog_on 1 vdi snapshot moving -s b' vdi read moving
-check_exit 1 'mix of two disks' "a rollback does" held 'dog_on 1 vdi rollback moving -s a' vdi read moving
-check_exit 1 'mix of two disks' "a backup fails if its snapshot is taken anew" \
+check_exit 1 'mix of two VDIs' "a rollback does" held 'dog_on 1 vdi rollback moving -s a' vdi read moving
+check_exit 1 'mix of two VDIs' "a backup fails if its snapshot is taken anew" \
   held '{ dog_on 1 vdi delete moving@b && dog_on 1 vdi snapshot moving -s b; } >&2' vdi backup moving@b
-check_exit 1 'ends too early' "and is not whole" dog_on 0 vdi restore --check "$work/held"
-check_exit 1 'mix of two disks' "a write fails too" \
+check_exit 1 'is truncated' "and is not whole" dog_on 0 vdi restore --check "$work/held"
+check_exit 1 'mix of two VDIs' "a write fails too" \
   eval "{ head -c 1M '$work/day'; dog_on 1 vdi rollback moving -s a >&2; } | dog_on 0 vdi write moving"
 
 phase "A locked disk"
@@ -288,7 +288,7 @@ check_exit 9 'is locked' "nor made smaller" dog_on 0 vdi resize moving 1M --allo
 check_exit 9 'is locked' "and would not be deleted" dog_on 0 vdi delete moving -n
 check "but by force" dog_on 0 vdi resize moving 1M --allow-shrink --force
 check "it is unlocked" dog_on 0 vdi lock unlock moving
-check_exit 0 'Snapshots keep' "its snapshots keep their redundancy" dog_on 0 vdi alter-copy moving -c 2 --wait
+check_exit 0 'Snapshots are not converted' "its snapshots keep their redundancy" dog_on 0 vdi alter-copy moving -c 2 --wait
 
 phase "Shared data with fewer copies"
 { dog_on 0 vdi import "$work/day" thin -c 1 && dog_on 0 vdi snapshot thin -s a && dog_on 0 vdi alter-copy thin -c 2 --no-wait &&
@@ -318,12 +318,12 @@ check "a second one is not" eval "dog_on 1 vdi snapshot still -s b -R | grep \"N
 echo one | dog_on 0 vdi write still >/dev/null
 check "nor when the same was written again" eval "dog_on 1 vdi snapshot still -s b -R | grep 'Nothing has changed'"
 echo two | dog_on 0 vdi write still >/dev/null
-check "after a change it is" eval "dog_on 1 vdi snapshot still -s b -R | grep Took"
+check "after a change it is" eval "dog_on 1 vdi snapshot still -s b -R | grep 'Created snapshot'"
 
 phase "Dry runs, and tags as options"
 check_exit 0 'would delete' "a deletion is only told" dog_on 0 vdi delete still --dry-run
 check_exit 0 'would lose' "a rollback too" dog_on 0 vdi rollback still -s a --dry-run
-check_exit 0 'would hold 1' "and a cut" dog_on 0 vdi resize still 1M --allow-shrink --dry-run
+check_exit 0 'would be resized to 1' "and a cut" dog_on 0 vdi resize still 1M --allow-shrink --dry-run
 check "nothing has changed" eval "dog_on 0 vdi read still | cmp - <(dog_on 0 vdi read still@b)"
 check_exit 0 '^one$' "-s says what is cloned" eval "dog_on 0 vdi clone -s a still first && dog_on 0 vdi read first 0 4"
 check "and what is deleted" eval "dog_on 0 vdi delete -s a still && dog_on 0 vdi info still && ! dog_on 0 vdi info still@a"
@@ -337,10 +337,10 @@ head -c 22M /dev/urandom >"$work/long"
 truncate -s 32M "$work/long"
 { dog_on 0 vdi import "$work/long" long && dog_on 0 vdi snapshot long -s a; } >/dev/null
 save="vdi backup long@a $work/long.backup --resume"
-check_exit 2 'goes on from there' "a backup runs out of room" eval "(trap '' XFSZ; ulimit -f 21504; dog_on 0 $save)"
+check_exit 2 'again to resume' "a backup runs out of room" eval "(trap '' XFSZ; ulimit -f 21504; dog_on 0 $save)"
 cp "$work/long.backup" "$work/long.cut"
-check_exit 3 'something else' "no other one goes on there" dog_on 0 vdi backup still@b "$work/long.backup" --resume
-check_exit 1 'no backup' "nor any in another kind of file" dog_on 0 vdi backup long@a "$work/long" --resume
+check_exit 3 'a different backup' "no other one goes on there" dog_on 0 vdi backup still@b "$work/long.backup" --resume
+check_exit 1 'not a dog backup' "nor any in another kind of file" dog_on 0 vdi backup long@a "$work/long" --resume
 check_exit 64 'needs a snapshot' "nor that of a disk that changes" dog_on 0 vdi backup long "$work/long.backup" --resume
 check "only the rest is read" json 1 "$save" "d['data'] == 8 << 20"
 check "and then nothing" json 1 "$save" "d['data'] == 0"
@@ -378,9 +378,9 @@ save_changes() {
 check "then what each day has changed" save_changes
 check "which is not more than that" eval "(( \$(stat -c %s '$work/day1.backup') < 10000 && \$(stat -c %s '$work/day2.backup') < 1000 ))"
 check "it is restored" dog_on 2 vdi restore "$work/day0.backup" copy
-check_exit 1 "only what changed since 'chain@day1'" "not in a wrong order" dog_on 2 vdi restore "$work/day2.backup" copy
+check_exit 1 "incremental backup since 'chain@day1'" "not in a wrong order" dog_on 2 vdi restore "$work/day2.backup" copy
 head -c -100 "$work/day1.backup" >"$work/cut.backup"
-check_exit 1 "is as it was" "half of a day changes nothing" dog_on 2 vdi restore "$work/cut.backup" copy
+check_exit 1 "is unchanged" "half of a day changes nothing" dog_on 2 vdi restore "$work/cut.backup" copy
 check "really nothing" eval "dog_on 2 vdi read copy | cmp - '$work/day0'"
 bring_on() {
   local day
@@ -390,7 +390,7 @@ bring_on() {
 }
 check "five days follow, and each is right" bring_on
 check "also as snapshots" eval "dog_on 2 vdi read copy@day2 | cmp - '$work/day2'"
-check_exit 3 'already; nothing was done' "a day is not applied twice" dog_on 2 vdi restore "$work/day5.backup" copy
+check_exit 3 'already exists; nothing was changed' "a day is not applied twice" dog_on 2 vdi restore "$work/day5.backup" copy
 check_exit 1 'has no snapshot' "nor to another disk" dog_on 2 vdi restore "$work/day5.backup" image
 check_exit 64 'alter-copy' "changes bring no other redundancy" dog_on 2 vdi restore "$work/day1.backup" copy -c 2
 check "an earlier day is gone on from" eval "dog_on 2 vdi rollback copy -s day0 && dog_on 2 vdi delete copy@day1 &&
@@ -399,7 +399,7 @@ check "an earlier day is gone on from" eval "dog_on 2 vdi rollback copy -s day0 
 check_exit 1 'has no snapshot' "but no other snapshot of its name" dog_on 2 vdi restore "$work/day2.backup" copy
 check "changes are taken back and applied again" eval "dog_on 2 vdi delete copy && dog_on 2 vdi restore '$work/day0.backup' again0"
 echo x | dog_on 2 vdi write again0 >/dev/null
-check_exit 1 'was changed since' "a disk that was written to is left alone" dog_on 2 vdi restore "$work/day1.backup" again0
+check_exit 1 'was modified after' "a disk that was written to is left alone" dog_on 2 vdi restore "$work/day1.backup" again0
 check_exit 64 '@TAG --since' "changes end at a snapshot" dog_on 0 vdi backup chain --since day1
 changed() { nbdinfo --json --map="sheepdog:changed-since:$1" "$(nbd_uri 1 "$2")"; }
 check "NBD clients see what has changed" eval "changed day0 chain@day1 | '$SD_PYTHON' -c '

@@ -131,7 +131,7 @@ check "all of it is read through the others" all_is_there 0 1 2 3
 check "writes without them" write_some 0 3
 check "all of it is there" all_is_there 1 2
 check_exit '[1-9]*' 'nothing can be written with 5:1' "a code that the others cannot write is refused" dog_on 0 vdi alter-copy once --copy-policy 5:1
-check_exit 0 'survives 0 more losses' "of one that they just can, a warning is given" dog_on 0 vdi create thin 4M
+check_exit 0 'tolerates 0 more failures' "of one that they just can, a warning is given" dog_on 0 vdi create thin 4M
 check_exit 0 '4:2' "vdi object names the code" dog_on 0 vdi object once
 
 phase "8. They return, and two others are lost"

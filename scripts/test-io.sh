@@ -48,7 +48,7 @@ check_exit 3 'exist' "a name in use is refused" dog_on 1 vdi create basic 1M
 check_exit 5 '' "deleting what is not there says so" dog_on 0 vdi delete nothing
 check_exit 5 '' "reading what is not there says so" dog_on 0 vdi read nothing
 check_exit 64 "'dog vdi' has no command 'conjure'" "an unknown command is a matter of usage" dog_on 0 vdi conjure
-check_exit 64 'behind the VDI' "a range past the end is refused" dog_on 0 vdi read basic 1G
+check_exit 64 'beyond the end of the VDI' "a range past the end is refused" dog_on 0 vdi read basic 1G
 json_error() { "$@" 2>&1 >/dev/null | "$SD_PYTHON" -c "import json, sys; e = json.loads(sys.stdin.read()); sys.exit(not e['error'] or e['exit'])"; }
 check_exit 5 '' "with --json, errors are JSON" json_error dog_on 0 --json vdi info nothing
 check_exit 64 '' "those of usage too" json_error dog_on 0 --json vdi create
@@ -81,7 +81,7 @@ check_exit 2 'no such address' "an address of another machine is refused" timeou
 check_exit 2 'valid port' "a seed without a valid port is refused" timeout 20 "$sheep" -b "$SD_BIND" -p $free_port --seed "$SD_BIND:port" "$work/other"
 check_exit 2 'in use' "a Unix socket in use is refused" timeout 20 "$sheep" -b "$SD_BIND" -p $free_port --nbd-socket "$(node_socket 0)" "$work/other"
 check_exit 64 'sheep: .*--help' "an unknown option is a matter of usage" "$sheep" --sheer "$work/other"
-check_exit 2 'no data directory' "storedump takes no directory for an empty one" "$SD_BIN/storedump" "$work/nowhere"
+check_exit 2 'not a data directory' "storedump takes no directory for an empty one" "$SD_BIN/storedump" "$work/nowhere"
 check_exit 2 'closed the connection' "dog on the port between nodes says so" "$dog" -a "$SD_BIND" -p $(( $(node_port 0) + 1 )) vdi list
 check_exit 2 'is a port for NBD' "dog on an NBD port says so" "$dog" -a "$SD_BIND" -p "$(node_nbd_port 0)" vdi list
 check "all nodes still serve" wait_healthy 0

@@ -72,7 +72,7 @@ check_exit 1 'has that disk already' "not twice" md 1 plug "$(disk_of 1 2)"
 check_exit 1 'lies within' "nor one within another" md 1 plug "$(disk_of 1 2)/inside"
 check_exit 1 'neither empty nor' "nor what is no empty directory" md 1 plug "$work"
 check_exit 1 'does not exist' "nor what is not there: its disk may not be mounted" md 1 plug "$SD_STATE/none/disk"
-check_exit 64 'whole path' "a disk has a whole path" md 1 plug disk7
+check_exit 64 'not an absolute path' "a disk has a whole path" md 1 plug disk7
 check "what was written is still there" reads_back 2
 
 phase "A disk less"
@@ -107,7 +107,7 @@ if truncate -s 100G "$work/image" && mkfs.ext4 -q "$work/image" 2>/dev/null && m
 import fcntl, os, struct
 fcntl.ioctl(os.open('$(disk_of 2 2)', os.O_RDONLY), 0x8004587d, struct.pack('I', 2))"
   check "the node goes on without it" wait_until 60 "the disk to be given up" disks 2 "s['fails']['state'] == 'gone'"
-  check_exit 0 'up, [0-9] disks? failed' "the list of nodes says so" dog_on 0 node list
+  check_exit 0 'up, [0-9] drives? failed' "the list of nodes says so" dog_on 0 node list
   check_exit '[06]' "the disk $fails of node .* has failed" "and the check names the disk" dog_on 0 cluster check
   mkdir "$SD_STATE/tiny" && mount -t tmpfs -o size=8m tmpfs "$SD_STATE/tiny"
   check_exit 1 'too small' "a disk that is too small is refused" md 2 plug "$SD_STATE/tiny"

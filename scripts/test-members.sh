@@ -61,11 +61,11 @@ check_exit 64 'needs --witness' "nor are a witness's options ignored" timeout 20
 check "node 1 sees that it is alone" wait_until 20 "no majority" no_leader 1
 check "and stops serving when its lease ends" wait_until 20 "its lease to end" grep -q 'not serving: no lease' "$(node_log 1)"
 check_exit 0 'no lease' "dog node info answers, and says why it does not serve" dog_on 1 node info
-check_exit 0 "Waits for: +127.0.0.1:$(node_port 0), a voter" "dog cluster info names whom it waits for" dog_on 1 cluster info
+check_exit 0 "Waiting for: +127.0.0.1:$(node_port 0), a voter" "dog cluster info names whom it waits for" dog_on 1 cluster info
 check_exit 6 'no leader' "dog cluster check ends with 6" dog_on 1 cluster check
 
 phase "dog cluster recover force"
-check_exit 64 'there are two clusters' "it warns, and asks for --yes" dog_on 1 cluster recover force
+check_exit 64 'there will be two clusters' "it warns, and asks for --yes" dog_on 1 cluster recover force
 check "an operator makes node 1 go on alone" wait_until 20 "the order to be taken" dog_on 1 cluster recover force --yes
 check "it serves" wait_until 20 "it to serve" reads_back 1 disk
 check "and can be written" write_data 1 disk
@@ -120,10 +120,10 @@ check "recovery waits" dog_on 0 cluster recover disable
 check "the node dies" eval 'kill_node 2 && wait_until 30 "two members" sees_nodes 0 2'
 check "and comes back as a new one" rebuild
 check_exit '[06]' NODE_SUPERSEDED "dog cluster check tells the two apart" dog_on 0 --json cluster check
-check_exit 64 'by its id' "the healthy one is not drained in place of the dead" dog_on 0 node drain "127.0.0.1:$(node_port 2)"
+check_exit 64 'use the node ID' "the healthy one is not drained in place of the dead" dog_on 0 node drain "127.0.0.1:$(node_port 2)"
 check "the dead one leaves the list by itself" eval 'dog_on 0 cluster recover enable && wait_until 60 "a list of three" listed 3'
 
-check_exit 5 'no node is called' "a name that is none is refused" dog_on 1 node drain nonsense
+check_exit 5 'node .nonsense. not found' "a name that is none is refused" dog_on 1 node drain nonsense
 check_exit 0 '90 seconds' "the grace time can be set" dog_on 1 cluster grace 90s
-check_exit 64 'no time' "and nonsense is refused" dog_on 1 cluster grace soon
+check_exit 64 'not a duration' "and nonsense is refused" dog_on 1 cluster grace soon
 summary

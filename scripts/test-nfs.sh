@@ -61,7 +61,7 @@ check "it shows one moment, and cannot be changed" eval 'moment=$(client "$(serv
 check "... between the command and its answer" eval '(( before <= moment && moment < $(tail -n 1 "$work/count") ))'
 check_exit 0 'home@then .*read-only' "it is listed" dog_on 0 fs list
 check_exit 3 'exists' "its tag is taken" dog_on 0 fs snapshot home -s then
-check_exit 5 'no file system' "what is not there has none" dog_on 0 fs snapshot nothing -s then
+check_exit 5 'file system .nothing. not found' "what is not there has none" dog_on 0 fs snapshot nothing -s then
 check_exit 9 'has snapshots' "its file system cannot be deleted" dog_on 0 fs delete --yes home
 
 phase "The node that serves is killed"

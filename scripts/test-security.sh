@@ -225,7 +225,7 @@ check_exit 9 "^  keyless: .* at $address:$(node_port 1)" "secure on is refused, 
 check "it lists nobody else" eval '[[ $(with_key late.key cluster secure on 2>&1 | grep -c "^  ") == 1 ]]'
 check "the guest still writes" guest_writes keyless 512
 check "--force switches it on" with_key late.key cluster secure on --force
-check "the guest without a key is disconnected" wait_until 20 "its end" eval '[[ $(with_key late.key vdi clients keyless) == Nobody* ]]'
+check "the guest without a key is disconnected" wait_until 20 "its end" eval '[[ $(with_key late.key vdi clients keyless) == "No clients"* ]]'
 check "the note is gone" eval '[[ $(with_key late.key --json cluster check) != *NO_KEYS* ]]'
 check "clients with keys do not block the switch" eval 'with_key late.key cluster secure off && with_key late.key cluster secure on'
 check "and are not disturbed" guest_writes keyed 512

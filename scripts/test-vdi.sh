@@ -47,7 +47,7 @@ for node in 0 1 2; do
 done
 check_exit 0 '^1 2 0 1 2 1 0 2 0 2$' "NBD clients see who has which objects" depths 1 disk
 check_exit 1 '' "a snapshot cannot be written" io "$(nbd_uri 0 disk@clean)" "write 0 4k"
-check_exit 1 'never changes' "dog says why" eval 'dog_on 0 vdi write disk@clean <<<x'
+check_exit 1 'snapshot and is read-only' "dog says why" eval 'dog_on 0 vdi write disk@clean <<<x'
 check_exit 3 'already' "a tag is given once" dog_on 0 vdi snapshot disk -s clean
 check_exit 64 "'@'" "a tag has no @" dog_on 0 vdi snapshot disk -s a@b
 check_exit 5 'snapshot' "a snapshot that is not there is missed" dog_on 0 vdi clone disk@dirty other
@@ -186,7 +186,7 @@ check "a little is written" both 0 disk disk "write -P 16 33M 4k" "write -P 17 6
 check "and saved" snapshot save "$archive" -s second
 check "only the change is new" saves "d[1]['added'] < 40000 < d[0]['added'] and d[1]['vdis'] == 3 and d[1]['snapshots'] == 1"
 check "nothing is left of that in the cluster" nothing_left
-check_exit 3 'exist already' "a disk that is there is not replaced" snapshot load "$archive" disk
+check_exit 3 'already exist' "a disk that is there is not replaced" snapshot load "$archive" disk
 before=$(stored)
 check "all of it is loaded under other names" snapshot load "$archive" --prefix new-
 for disk in clone copy disk; do check "new-$disk is as its model" same 1 new-$disk $disk; done
