@@ -56,10 +56,9 @@ void drain(const Options& options, Client& client, const std::string& name, bool
                        "has been removed from the cluster: it was down, and all its data is on other nodes.");
   const bool drained = node->drained && !node->voter;
   if (on && !node->up)
-    return print_drain(
-        options, *node, drained,
-        "is down. Its data is being recovered from the other nodes; after that it leaves the cluster and "
-        "`dog node list`. Use --wait to wait for that.");
+    return print_drain(options, *node, drained,
+                       "is down. Once its data has been recovered from the other nodes, it is removed from the "
+                       "cluster; --wait waits for that.");
   print_drain(options, *node, drained,
               !on       ? nothing_to_do ? "is not being drained; nothing to do."
                                         : "is no longer draining and receives its share of the data while it is up."

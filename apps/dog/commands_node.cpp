@@ -89,7 +89,7 @@ void list_nodes(const Options& options, Client& client) {
   const auto details = wide ? details_of_all(options, report) : std::map<std::uint64_t, client::NodeReport>{};
   Table table(columns);
   for (const auto& node : report.nodes) {
-    std::string role = node.leader ? "leader" : node.voter ? "voter" : unless_plain(options, "non-voter", "learner");
+    std::string role = node.leader ? "leader" : node.voter ? "voter" : unless_plain(options, "member", "learner");
     if (node.vnodes == 0) role += node.witness ? ", witness" : ", gateway";
     const std::size_t disks = failed.contains(node.id) ? failed.at(node.id) : 0;
     const std::string drives =
