@@ -59,8 +59,7 @@ fresh_cluster
 
 phase "The interface of release 1739b1e"
 check "a node starts" start_node 0
-check_exit 0 'warning: new VDIs get only 1 copy' "cluster format needs no options" dog_on 0 cluster format ||
-  dog_on 0 cluster format -c 1 --nodes 1
+check_exit 0 'warning: new VDIs get only 1 copy' "cluster format needs no options" dog_on 0 cluster format
 check_exit 0 'vdi list --all' "creating a hidden VDI says how to list it" dog_on 0 vdi create .x 1M
 check_exit 0 'only hidden VDIs' "vdi list does not claim that there are none" dog_on 0 vdi list
 check "two more nodes join" eval 'start_node 1 && start_node 2 && dog_on 0 cluster wait --nodes 3'
