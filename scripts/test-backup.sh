@@ -147,13 +147,13 @@ done
 tar cf disk.ova disk.raw && refused 64 'packed \(tar\)' disk.ova
 tar cf v7.img --format=v7 disk.raw && refused 64 'packed \(tar\)' v7.img
 "$SD_PYTHON" -m zipfile -c zip.img disk.raw && refused 64 'packed \(zip\)' zip.img
-echo '<!DOCTYPE html><title>404</title>' >page.img && refused 64 'not a disk image' page.img
+echo '<!DOCTYPE html><title>404</title>' >page.img && refused 64 'not a VM image' page.img
 cp disk.raw headless.qcow2 && refused 64 'no known header' headless.qcow2
 : >empty.img && refused 64 'is empty' empty.img --size 1M
 check_exit 64 'compressed or archived \(gzip\)' "a packed pipe is refused" eval 'gzip <disk.raw | vdi import - refused --size 2M'
 check "--format raw takes the bytes as they are" eval 'vdi import disk.ova ova --format raw && holds ova disk.ova'
 qemu-img convert -f raw -O vpc -o subformat=fixed,force_size=on disk.raw fixed.img
-refused 64 'say --format vpc' fixed.img
+refused 64 'pass --format vpc' fixed.img
 check_exit 64 'vpc needs a file' "also from a pipe" eval 'cat fixed.img | vdi import - refused --size 2M'
 check "a fixed VHD is imported without its footer" eval 'vdi import fixed.img fixed --format vpc && holds fixed disk.raw'
 

@@ -188,7 +188,7 @@ check_exit 64 'longer than 255' "a name that is too long" dog_on 0 vdi create "$
 check_exit 64 'multiple of 512' "a size that no disk can have" dog_on 0 vdi create odd 1000
 check_exit 64 "'soon' is not a number" "a word for a number" dog_on 0 cluster wait healthy --for soon
 check_exit 64 "'x' is not a number" "also where there is a range" dog_on 0 vdi create odd 1M -c x
-check_exit 64 'expected: --colour red' "what is too much is told in its order" dog_on 0 vdi create odd 1M --colour red
+check_exit 64 'unexpected arguments: --colour red' "what is too much is told in its order" dog_on 0 vdi create odd 1M --colour red
 check_exit 64 'from SHEEPDOG_DOG_PORT.*dog --help' "a bad environment" env SHEEPDOG_DOG_PORT=abc "$dog" vdi list
 check_exit 1 'snapshot and is read-only' "nothing is written to a snapshot" eval "dog_on 0 vdi snapshot disk -s kept && dog_on 0 vdi write disk@kept </dev/null"
 check_exit 64 '' "an empty tag does not mean the disk" dog_on 0 vdi delete vm-9 -s ''
@@ -228,7 +228,7 @@ if command -v qemu-img >/dev/null; then
   check "a colon in a file's name is no protocol" eval "(cd '$work' && dog_on 1 vdi export piped a:b.qcow2 && dog_on 1 vdi import a:b.qcow2 colon)"
   check_exit 64 'qcow2 needs a file' "qcow2 from a pipe is not taken for raw" eval "cat '$work/image.qcow2' | dog_on 0 vdi import - odd --size 1G"
   dog_on 1 vdi export piped "$work/image.vmdk" --format vmdk >/dev/null
-  check_exit 64 'say --format vmdk' "nor is vmdk" dog_on 0 vdi import "$work/image.vmdk" odd
+  check_exit 64 'pass --format vmdk' "nor is vmdk" dog_on 0 vdi import "$work/image.vmdk" odd
   check "which is read when it is named" eval "dog_on 0 vdi import '$work/image.vmdk' vmdk --format vmdk && dog_on 0 vdi read vmdk | cmp - '$work/piped'"
   qemu-img create -q -f qcow2 -F raw -b "$work/piped" "$work/backed.qcow2"
   qemu-img create -q -f qcow2 -o "data_file=$work/data" "$work/split.qcow2" 1M
@@ -313,7 +313,7 @@ check_exit 64 'dot' "no snapshot hides by mistake" dog_on 0 vdi snapshot elder -
 
 phase "Snapshots that would be the same"
 dog_on 0 vdi create still 8M >/dev/null && echo one | dog_on 0 vdi write still >/dev/null
-check "the first one is taken" eval "dog_on 0 vdi snapshot still -s a -R | grep \"Took\""
+check "the first one is taken" eval "dog_on 0 vdi snapshot still -s a -R | grep 'Created snapshot'"
 check "a second one is not" eval "dog_on 1 vdi snapshot still -s b -R | grep \"Nothing has changed since 'still@a'\""
 echo one | dog_on 0 vdi write still >/dev/null
 check "nor when the same was written again" eval "dog_on 1 vdi snapshot still -s b -R | grep 'Nothing has changed'"
