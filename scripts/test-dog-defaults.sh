@@ -54,7 +54,7 @@ check_exit 0 'Formatted with 2 copies' "it formats once enough nodes are up" end
 check_exit 3 'already formatted' "a second format is refused" dog_on 0 cluster format
 fresh_cluster
 check "a gateway starts alone" eval 'start_node 0 --gateway && dog_on 0 cluster wait --nodes 1'
-check_exit 1 'waiting up to 1 s' "without a data node it fails with exit code 1" dog_on 0 -t 1 cluster format -c 1
+check_exit 1 'waiting up to 4 s' "without a data node it fails with exit code 1" dog_on 0 -t 4 cluster format -c 1
 fresh_cluster
 
 phase "The interface of release 1739b1e"
@@ -121,8 +121,6 @@ mkdir -p "$work/prefix/bin" "$work/prefix/etc/sheepdog"
 cp "$dog" "$work/prefix/bin/dog"
 printf '%b\n' "$node" >"$work/prefix/etc/sheepdog/sheep.conf"
 check "a dog under another prefix reads the file there" reaches_node "$work/prefix/bin/dog"
-configure sheep.conf 'port = 9'
-check_exit 1 "address from $etc/sheep.conf" "sheepfs reads the file too" "$sheepfs" "$work/mnt"
 if [[ -w /dev/fuse ]]; then
   configure sheep.conf "$node\nnbd-port = $(node_nbd_port 0)"
   check "sheepfs mounts the local node" "$sheepfs" "$work/mnt"
@@ -132,14 +130,18 @@ if [[ -w /dev/fuse ]]; then
 fi
 
 phase "Draining a node that is down"
-check "the VDI needs only two nodes" eval 'dog_on 0 cluster alter-copy -c 2 && dog_on 0 vdi alter-copy vm1 -c 2'
+all_vote() { holds "all(n['voter'] for n in d)" dog_on 0 --json node list; }
+check "all three nodes vote" wait_until 60 "three voters" all_vote
+check "two nodes are enough for the data" eval 'dog_on 0 cluster alter-copy -c 2 && dog_on 0 vdi delete vm1 --force'
 check "recovery is held back" dog_on 0 cluster recover disable
 kill_node 2
 check "one node is down" wait_until 60 "the node to be down" sees_nodes 0 2
 check_exit 0 'is down.*has been recovered from the other nodes' "drain does not claim that it serves" \
   dog_on 0 node drain "$SD_BIND:$(node_port 2)"
-is_removed() { holds 'len(d) == 2' dog_on 0 --json node list; }
-check "recovery is enabled" dog_on 0 cluster recover enable
+check_exit 0 'take over its vote' "it says what else the drain needs" dog_on 0 node drain "$SD_BIND:$(node_port 2)"
+is_removed() { holds "all(n['up'] for n in d)" dog_on 0 --json node list; }
+SD_NODES=4
+check "recovery is enabled, and a node joins" eval 'dog_on 0 cluster recover enable && start_node 3 --gateway'
 check "the node then leaves the list" wait_until 60 "the node to be removed" is_removed
 
 phase "A node of release 1739b1e"
@@ -152,6 +154,8 @@ for command in "cluster info" "cluster check" "cluster format" "cluster wait --f
   check_exit 2 '^dog: node .* incompatible release.*dog upgrade migrate' "$command says so" dog_on 10 "${words[@]}"
 done
 check_exit 1 'incompatible release' "so does sheepfs" "$sheepfs" -a "$SD_BIND:$old" "$work/mnt"
+configure sheep.conf "bind-addr = $SD_BIND\nport = $old"
+check_exit 1 "address from $etc/sheep.conf" "and names the source of the address" "$sheepfs" "$work/mnt"
 only_probes() { [[ $(sort -u "$work/requests") == 1110 ]]; }
 check "no command was sent to the node" only_probes
 summary

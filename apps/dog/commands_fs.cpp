@@ -184,7 +184,8 @@ void list_filesystems(const Options& options, Client& client) {
     return;
   }
   if (all.empty()) {
-    fmt::print("There are no file systems. Create one: dog fs create NAME\n");
+    fmt::print("{}\n", unless_plain(options, "There are no file systems. Create one: dog fs create NAME",
+                                    "There is no file system. `dog fs create` makes one."));
     return;
   }
   using Align = Table::Align;

@@ -93,9 +93,9 @@ void list_objects(const Options& options, Client& client, const InsideArguments&
          {std::to_string(run.count)},
          {format_size(run.first * limits::object_size)}});
   if (!runs.empty()) fmt::print("{}", table.text());
-  fmt::print("{} of {} each may hold data ({}). To locate one: dog vdi track {} NUMBER\n",
+  fmt::print("{} of {} each may hold data ({}). {}: dog vdi track {} NUMBER\n",
              counted(objects.size(), "object", "objects"), format_size(limits::object_size), redundancy,
-             client::printable(arguments.name));
+             unless_plain(options, "To locate one", "Who holds one"), client::printable(arguments.name));
 }
 
 struct Tracked {
@@ -410,7 +410,7 @@ void clients(const Options& options, Client& client, const InsideArguments& argu
                {key.empty() ? "none" : key}});
   }
   if (found.users.empty())
-    fmt::print("No clients are connected.\n");
+    fmt::print("{}\n", unless_plain(options, "No clients are connected.", "Nobody is connected."));
   else
     fmt::print("{}", table.text());
   for (const auto& node : found.silent)

@@ -23,6 +23,16 @@ void print_drain(const Options& options, const client::NodeEntry& node, bool dra
     fmt::print("{} {}\n", client::printable(node.address), text);
 }
 
+// Empty unless the drain cannot finish because no node can take over the vote. An even number of voters gives up one
+// vote without a successor (core/cluster/voters.cpp).
+std::string vote_note(const client::ClusterReport& report, const client::NodeEntry* node) {
+  const auto can_vote = [](const client::NodeEntry& other) { return other.up && !other.voter && !other.draining; };
+  if (!node || !node->voter || !node->draining || std::ranges::any_of(report.nodes, can_vote) ||
+      std::ranges::count_if(report.nodes, &client::NodeEntry::voter) % 2 == 0)
+    return "";
+  return "\nnote: the drain finishes only when another node can take over its vote; add a node or a witness";
+}
+
 void drain(const Options& options, Client& client, const std::string& name, bool on, bool wait) {
   auto report = cluster_report(client);
   const client::NodeEntry* node = &find_node(options, report, name);
@@ -40,16 +50,20 @@ void drain(const Options& options, Client& client, const std::string& name, bool
     node = at == report.nodes.end() ? nullptr : &*at;
   };
   look();
+  if (const std::string early = vote_note(report, node); wait && !early.empty() && !options.json)
+    fmt::print(stderr, "{} is being drained.{}\n", client::printable(node->address), early);
   while (on && wait && node && !(node->drained && !node->voter)) {
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
     look();
   }
+  const std::string note = vote_note(report, node);
   if (on && (!node || !node->up)) {
     const std::size_t zones = zones_up(report);
     if (std::ranges::any_of(all_vdis(client, false), [&](const auto& vdi) { return vdi.copies > zones; }))
       return print_drain(options, before, !node,
-                         "is down and is removed from the cluster. Too few zones remain to replace its copies: some "
-                         "VDIs stay degraded until a node is added.");
+                         "is down and is being removed. Too few zones remain to replace its copies: some "
+                         "VDIs stay degraded until a node is added." +
+                             note);
   }
   if (!node)
     return print_drain(options, before, true,
@@ -58,13 +72,15 @@ void drain(const Options& options, Client& client, const std::string& name, bool
   if (on && !node->up)
     return print_drain(options, *node, drained,
                        "is down. Once its data has been recovered from the other nodes, it is removed from the "
-                       "cluster; --wait waits for that.");
+                       "cluster; --wait waits for that." +
+                           note);
   print_drain(options, *node, drained,
               !on       ? nothing_to_do ? "is not being drained; nothing to do."
                                         : "is no longer draining and receives its share of the data while it is up."
               : drained ? "is drained: all its data is on other nodes, and it can be stopped."
                         : "is being drained and keeps serving meanwhile. Stop it when `dog node list` shows it as "
-                          "drained, or use --wait to wait for that.");
+                          "drained, or use --wait to wait for that." +
+                              note);
 }
 
 // "90", "90s", "10m", "1h30m", "2d": milliseconds.
