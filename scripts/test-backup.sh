@@ -142,11 +142,11 @@ head -c 1M /dev/urandom >disk.raw
 refused() { check_exit "$1" "$2" "$3 is refused" vdi import "$3" refused "${@:4}"; }
 for packer in gzip xz bzip2 zstd; do
   "$packer" -c disk.raw >"$packer.img"
-  refused 64 "packed \($packer\)" "$packer.img"
+  refused 64 "compressed or archived \($packer\)" "$packer.img"
 done
-tar cf disk.ova disk.raw && refused 64 'packed \(tar\)' disk.ova
-tar cf v7.img --format=v7 disk.raw && refused 64 'packed \(tar\)' v7.img
-"$SD_PYTHON" -m zipfile -c zip.img disk.raw && refused 64 'packed \(zip\)' zip.img
+tar cf disk.ova disk.raw && refused 64 'compressed or archived \(tar\)' disk.ova
+tar cf v7.img --format=v7 disk.raw && refused 64 'compressed or archived \(tar\)' v7.img
+"$SD_PYTHON" -m zipfile -c zip.img disk.raw && refused 64 'compressed or archived \(zip\)' zip.img
 echo '<!DOCTYPE html><title>404</title>' >page.img && refused 64 'not a VM image' page.img
 cp disk.raw headless.qcow2 && refused 64 'no known header' headless.qcow2
 : >empty.img && refused 64 'is empty' empty.img --size 1M
