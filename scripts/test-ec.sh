@@ -103,6 +103,8 @@ check "all of it is there" all_is_there 0 1 2
 phase "5. Damage on disk"
 check "all nodes stop" stop_all
 strip=$(find "$(node_dir 1)/obj" -name '*_*' | sort | tail -n 1)
+dumped_strip() { "$SD_BIN/storedump" ${SD_DISK_KEY:+--disk-key "$SD_DISK_KEY"} "$(node_dir 1)" | grep "^${strip##*/} "; }
+check_exit 0 ' whole [0-9a-f]{8}$' "storedump lists an intact strip with its checksum" dumped_strip
 check "a strip of node 1 rots" dd if=/dev/urandom of="$strip" bs=1k count=1 seek=1 conv=notrunc status=none
 check "all start" start_cluster
 check "the cluster is healthy" wait_healthy 0

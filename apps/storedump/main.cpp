@@ -1,7 +1,7 @@
 // storedump: says what the object store in a data directory holds, so that the copies of several nodes can be compared
 // at rest. Opens the store as the node itself would at its start (the journal is replayed), so the node must not run.
 //
-// One line an object, in ascending order: its number, its version (log index, round, sequence), `whole` or
+// One line an object or strip, in ascending order: its name, its version (log index, round, sequence), `whole` or
 // `incomplete`, and a checksum of its contents and of which blocks are allocated; or `damaged` instead of that.
 #include <fmt/format.h>
 #include <poll.h>
@@ -31,12 +31,12 @@ class Reader {
   }
 
   bool ready() const { return store_.ready() && !store_.failed(); }
-  std::vector<Oid> objects() const { return store_.objects(); }
-  StoreDone query(Oid oid) {
+  std::vector<ObjectKey> objects() const { return store_.keys(); }
+  StoreDone query(ObjectKey oid) {
     store_.query(runtime::steady_now(), 1, oid, effects_);
     return answer();
   }
-  StoreDone read_chunk(Oid oid, std::uint32_t chunk) {
+  StoreDone read_chunk(ObjectKey oid, std::uint32_t chunk) {
     store_.read_chunk(runtime::steady_now(), 1, oid, chunk, effects_);
     return answer();
   }
@@ -69,7 +69,7 @@ class Reader {
   Store store_;
 };
 
-std::string contents(Reader& reader, Oid oid) {
+std::string contents(Reader& reader, ObjectKey oid) {
   std::uint32_t sum = 0;
   for (std::uint32_t chunk = 0; chunk < limits::chunks_per_object; ++chunk) {
     const StoreDone read = reader.read_chunk(oid, chunk);
@@ -115,7 +115,7 @@ int main(int argc, char** argv) {
   if (!disk) return fail(disk.error());
   Reader reader(**disk, pool);
   if (!reader.ready()) return fail("the store in " + path + " cannot be opened");
-  for (const Oid oid : reader.objects()) {
+  for (const ObjectKey oid : reader.objects()) {
     const ObjectInfo info = reader.query(oid).info;
     fmt::print("{} {}.{}.{} {} {}\n", to_string(oid), info.version.log_index(), info.version.round(),
                info.version.sequence, info.incomplete ? "incomplete" : "whole", contents(reader, oid));

@@ -157,9 +157,8 @@ class Model:
 
     def verify_redundancy(self) -> None:
         """Reading succeeds while one copy is good. This also fails if another one had to be repaired."""
-        good: dict[str, object] = {"damaged_blocks": 0, "restored_copies": 0, "lost_blocks": 0, "unchecked_objects": 0}
-        if len(self.nodes) > 1:  # on a single node, the check counts a second copy of the index as absent
-            good |= {"good": True, "absent_copies": 0}
+        good: dict[str, object] = {"good": True, "damaged_blocks": 0, "restored_copies": 0, "lost_blocks": 0,
+                                   "unchecked_objects": 0, "absent_copies": 0}
         for name in self.vdis:
             report = self.programs.run(f"dog -a {HOST} -p {client_port(0)} --json vdi check '{name}'").stdout
             require_same(f"vdi check {name}", restrict(json.loads(report), good), good)
