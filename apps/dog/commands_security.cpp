@@ -17,7 +17,9 @@
 #include "core/client/printable_text.hpp"
 #include "runtime/data_directory.hpp"
 #include "runtime/secure/authority.hpp"
+#include "runtime/secure/certificate.hpp"
 #include "runtime/secure/disk_key.hpp"
+#include "runtime/secure/expiry.hpp"
 #include "runtime/secure/key_file.hpp"
 
 namespace sd::dog {
@@ -34,17 +36,11 @@ void say(const Options& options, const json& for_programs, const std::string& fo
   fmt::print("{}\n", options.json ? for_programs.dump(2) : for_people);
 }
 
-std::string date(std::time_t time) {
-  std::tm when{};
-  ::gmtime_r(&time, &when);
-  return fmt::format("{:04}-{:02}-{:02}", when.tm_year + 1900, when.tm_mon + 1, when.tm_mday);
-}
-
 struct SecurityArguments {
   std::string path, role, name, id, output, old_key, new_key;
   std::vector<std::string> addresses;
   int days = -1;
-  bool finish = false;
+  bool finish = false, new_id = false;
   std::string disk, action, client;
   bool read_only = false, off = false, force = false;
 };
@@ -55,10 +51,10 @@ void make_key(const Options& options, const std::string& path) {
   const secure::SharedKey key = must(secure::make_cluster_key(1));
   must(secure::write_key_file(path, std::span(&key, 1), false));
   say(options, {{"file", path}, {"key", access::to_string(key.name)}},
-      fmt::format("{0} holds the key of a cluster. Copy it to every node (mode 600) and start each with\n"
+      fmt::format("Created the cluster key {0}. Copy it to every node (mode 600) and start each with\n"
                   "  sheep --cluster-key {0} ...\n"
-                  "and give it to dog: --cluster-key {0}, or SHEEPDOG_CLUSTER_KEY={0}\n"
-                  "Whoever has it may do everything. `dog security issue` makes lesser keys from it.",
+                  "For dog, pass --cluster-key {0} or set SHEEPDOG_CLUSTER_KEY={0}\n"
+                  "The key grants full access. `dog security issue` derives restricted keys from it.",
                   path));
 }
 
@@ -67,48 +63,47 @@ void make_key(const Options& options, const std::string& path) {
 void make_disk_key(const Options& options, const std::string& path) {
   must(secure::make_disk_key(path));
   say(options, {{"file", path}},
-      fmt::format("{0} holds a key for what nodes store. Start a new node with\n"
+      fmt::format("Created the drive key {0}. Start a new node with\n"
                   "  sheep --disk-key {0} ...\n"
-                  "It is needed at each start, so keep a copy; not on the disk that it is for.",
+                  "The node needs it at every start. Keep a backup, but not on the drive that it protects.",
                   path));
 }
 
 void change_disk_key(const Options& options, const SecurityArguments& a) {
   if (!secure::has_data_key(a.path))
-    throw CommandError(exit_code::missing, a.path + " is no encrypted data directory: there is no file `key` in it");
+    throw CommandError(exit_code::missing, a.path + " is not an encrypted data directory: it has no file named `key`");
   const auto directory = must(runtime::DataDirectory::open(a.path, ""));
   must(secure::change_disk_key(directory.path(), a.old_key, a.new_key));
   say(options, {{"directory", a.path}, {"file", a.new_key}},
-      fmt::format("{} opens with {} now, and no longer with {}. Start its node with --disk-key {}.", a.path, a.new_key,
+      fmt::format("The drive key of {} is now {} instead of {}. Start its node with --disk-key {}.", a.path, a.new_key,
                   a.old_key, a.new_key));
 }
 
 void issue_from_key(const Options& options, const SecurityArguments& a, access::Role role) {
   if (role == access::Role::node)
     throw CommandError(exit_code::usage,
-                       "nodes share the cluster key itself; keys of their own need an authority: `dog security init`");
+                       "nodes use the cluster key itself; for a node certificate, pass --ca (see `dog security init`)");
   const auto keys = must(secure::read_key_file(options.cluster_key));
   const auto cluster =
       std::ranges::find_if(keys, [](const secure::SharedKey& key) { return key.name.role == access::Role::cluster; });
   if (cluster == keys.end())
     throw CommandError(exit_code::failed,
-                       options.cluster_key + " holds no cluster key, and others are made from it only");
+                       options.cluster_key + " is not a cluster key; keys can only be derived from the cluster key");
   const secure::SharedKey key = secure::derived_key(*cluster, role, a.name);
   const std::string directory = a.output.empty() ? a.name : a.output;
   if (::mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST)
-    throw CommandError(exit_code::system, fmt::format("cannot make {}: {}", directory, std::strerror(errno)));
+    throw CommandError(exit_code::system, fmt::format("cannot create {}: {}", directory, std::strerror(errno)));
   const std::string path = directory + "/keys.psk";
   must(secure::write_key_file(path, std::span(&key, 1), true));
   const std::string name = access::to_string(key.name);
   say(options, {{"file", path}, {"key", name}},
       role == access::Role::client
-          ? fmt::format(
-                "{0}/keys.psk is the key of client {1}. Say which disks it may use: dog vdi acl DISK allow {1}\n"
-                "QEMU:  -object tls-creds-psk,id=tls0,endpoint=client,dir={0},username={2}\n"
-                "       -blockdev driver=nbd,tls-creds=tls0,...\n"
-                "libnbd: nbds://{2}@HOST/DISK?tls-psk-file={0}/keys.psk",
-                directory, a.name, name)
-          : fmt::format("{0} is the key of {1}: dog --cluster-key {0} cluster check", path,
+          ? fmt::format("Created {0}/keys.psk for client {1}. Grant it access with: dog vdi acl VDI allow {1}\n"
+                        "QEMU:  -object tls-creds-psk,id=tls0,endpoint=client,dir={0},username={2}\n"
+                        "       -blockdev driver=nbd,tls-creds=tls0,...\n"
+                        "libnbd: nbds://{2}@HOST/VDI?tls-psk-file={0}/keys.psk",
+                        directory, a.name, name)
+          : fmt::format("Created {0} for {1}. Use it with: dog --cluster-key {0} cluster check", path,
                         access::to_string(access::Principal{role, a.name, 0, {}, {}})));
 }
 
@@ -116,41 +111,48 @@ void issue_from_key(const Options& options, const SecurityArguments& a, access::
 
 // "--ca" or the directory that was made last by `init`, as far as this machine knows: there is none to guess.
 const std::string& authority_path(const SecurityArguments& a) {
-  if (a.path.empty()) throw CommandError(exit_code::usage, "which authority? Name its directory with --ca");
+  if (a.path.empty())
+    throw CommandError(exit_code::usage, "pass --ca DIR to issue a certificate, or --cluster-key FILE to derive a key");
   return a.path;
 }
 
 void init(const Options& options, const SecurityArguments& a) {
   const auto authority = must(secure::Authority::create(a.path, a.days));
   say(options, {{"directory", a.path}},
-      fmt::format("{0} is the authority of a cluster. Keep it where nobody else comes; no node needs it.\n"
+      fmt::format("Created a certificate authority in {0}. Keep it private and back it up; nodes do not need it.\n"
                   "Next, for each node:  dog security issue node NAME --ca {0} --address ADDRESS",
                   a.path));
 }
 
 void issue(const Options& options, const SecurityArguments& a) {
   const auto role = access::parse_role(a.role);
-  if (!role) throw CommandError(exit_code::usage, a.role + " is no role: client, monitor, admin or node");
+  if (!role) throw CommandError(exit_code::usage, a.role + " is not a role; use client, monitor, admin or node");
   if (!access::valid_name(a.name)) throw CommandError(exit_code::usage, std::string(access::name_rule));
   if (a.path.empty() && !options.cluster_key.empty()) return issue_from_key(options, a, *role);
   secure::Request request;
   request.role = *role;
   request.name = a.name;
   request.addresses = a.addresses;
-  request.days = a.days;
+  if (a.days >= 0) request.days = a.days;
+  request.new_id = a.new_id;
+  request.copy_to = a.output;
   if (!a.id.empty()) {
     const auto parsed = std::from_chars(a.id.data(), a.id.data() + a.id.size(), request.node, 16);
-    if (parsed.ec != std::errc() || parsed.ptr != a.id.data() + a.id.size() || *role != access::Role::node)
+    if (parsed.ec != std::errc() || parsed.ptr != a.id.data() + a.id.size() || *role != access::Role::node ||
+        request.node == 0)
       throw CommandError(exit_code::usage,
-                         "--id takes the id of a node, as `dog node list` shows it, and only for nodes");
+                         "--id applies only to the role node, and takes an id as shown by `dog node list`");
   }
   auto authority = must(secure::Authority::open(authority_path(a)));
+  const secure::Issued* previous = authority.latest(*role, a.name);
+  const std::optional<NodeId> previous_id = previous ? std::optional(previous->node) : std::nullopt;
   const std::string directory = must(authority.issue(request));
   const secure::Issued& one = authority.issued().back();
+  const bool renewed = previous_id == one.node;
   const std::string next = *role == access::Role::node ? fmt::format("  sheep --tls-certificates {} ...", one.name)
                            : *role == access::Role::client
                                ? fmt::format(
-                                     "  dog vdi acl DISK allow {0}\n"
+                                     "  dog vdi acl VDI allow {0}\n"
                                      "  qemu ... -object tls-creds-x509,id=tls0,endpoint=client,dir={0}",
                                      one.name)
                                : fmt::format("  dog --tls-certificates {} cluster info", one.name);
@@ -159,20 +161,40 @@ void issue(const Options& options, const SecurityArguments& a) {
        {"name", one.name},
        {"role", a.role},
        {"id", id_text(one.node)},
-       {"expires", date(one.expires)}},
-      fmt::format("{} is for {} {}, until {}. Take it there, readable by its user alone, and then:\n{}", directory,
-                  a.role, one.name, date(one.expires), next));
+       {"expires", secure::date_text(one.expires)},
+       {"renewed", renewed}},
+      fmt::format("{} the certificate of {} {}{}, valid until {}.\nCopy {}/* to its host{}",
+                  renewed ? "Renewed" : "Issued", a.role, one.name,
+                  one.node != 0 ? " (id " + id_text(one.node) + ")" : "", secure::date_text(one.expires), directory,
+                  renewed ? ", over the old files. Nodes and monitors reload them; restart or migrate guests."
+                          : ", readable only by the user that needs them. Then:\n" + next));
 }
 
 void revoke(const Options& options, const SecurityArguments& a) {
   auto authority = must(secure::Authority::open(authority_path(a)));
   const std::size_t count = must(authority.revoke(a.name));
-  if (count == 0)
-    throw CommandError(exit_code::missing, "nothing was issued to " + a.name + " that is not revoked yet");
+  if (count == 0) throw CommandError(exit_code::missing, "no unrevoked certificate has the name " + a.name);
+  must(authority.update_holders());
   say(options, {{"name", a.name}, {"revoked", count}},
-      fmt::format("{} of {} revoked. It is refused by every node that has the new {}: copy it into the directory of\n"
-                  "each node's certificate. They notice within a second, and end its connections.",
+      fmt::format("Revoked {} of {}. Copy {} into the certificate directory of every node.\n"
+                  "Nodes reload it within a second and close the affected connections.",
                   counted(count, "certificate", "certificates"), a.name, authority.path("ca-crl.pem")));
+}
+
+void finish_rotation(const Options& options, const SecurityArguments& a, secure::Authority& authority) {
+  std::string commands;
+  for (const secure::Issued& one : authority.not_renewed())
+    commands += fmt::format("\n  dog security issue {} {} --ca {}", access::to_string(one.role), one.name, a.path);
+  if (!commands.empty() && !a.force)
+    throw CommandError(exit_code::in_use,
+                       "certificates of the old root would stop working. Renew and install them first:" + commands +
+                           "\nRevoke those that are no longer used, or pass --force");
+  must(authority.end_rotation());
+  must(authority.update_holders());
+  say(options, {{"roots", authority.roots()}},
+      fmt::format("Removed the old root. Copy {}/NAME/* to every certificate holder.\n"
+                  "Nodes then reject certificates of the old root.",
+                  a.path));
 }
 
 void rotate(const Options& options, const SecurityArguments& a) {
@@ -185,21 +207,19 @@ void rotate(const Options& options, const SecurityArguments& a) {
                told);
   }
   auto authority = must(secure::Authority::open(a.path));
-  if (a.finish) {
-    must(authority.end_rotation());
-    return say(options, {{"roots", authority.roots()}},
-               fmt::format("The old root is gone, and what it issued counts no more once every node has the new {} and "
-                           "ca-crl.pem.",
-                           authority.path("ca-cert.pem")));
-  }
+  if (a.finish) return finish_rotation(options, a, authority);
   must(authority.begin_rotation(a.days));
+  must(authority.update_holders());
   say(options, {{"roots", authority.roots()}},
-      fmt::format("There is a new root beside the old one.\n"
-                  "  1. Copy {} and ca-crl.pem to every node and client: both roots are believed.\n"
-                  "  2. Issue new certificates to all (`dog security issue`), and put them in place.\n"
-                  "  3. dog security rotate {} --finish, and copy both files again.\n"
-                  "Nothing is restarted: nodes notice new files within a second.",
-                  authority.path("ca-cert.pem"), a.path));
+      fmt::format(
+          "Added a new root, which signs all certificates from now on. Continue in this order:\n"
+          "  1. Copy {0}/NAME/* to every node, administrator, monitor and client, so that they trust both roots.\n"
+          "  2. Renew every certificate except those of nodes (`dog security issue ROLE NAME --ca {0}`) and copy\n"
+          "     the files. Restart or migrate every guest: QEMU reads its certificates only at startup.\n"
+          "  3. Renew the certificates of the nodes and copy the files.\n"
+          "  4. Run `dog security rotate {0} --finish` and copy all files again.\n"
+          "Nodes and monitors reload their files without a restart.",
+          a.path));
 }
 
 void list(const Options& options, const SecurityArguments& a) {
@@ -214,20 +234,20 @@ void list(const Options& options, const SecurityArguments& a) {
       out.push_back({{"role", access::to_string(one.role)},
                      {"name", one.name},
                      {"id", id_text(one.node)},
-                     {"expires", date(one.expires)},
+                     {"expires", secure::date_text(one.expires)},
                      {"state", state(one)},
                      {"root", one.root}});
     fmt::print("{}\n", out.dump(2));
     return;
   }
   Table table({{"ROLE"}, {"NAME"}, {"NODE"}, {"EXPIRES"}, {"STATE"}});
-  constexpr std::time_t soon = 30 * 24 * 3600;
+  constexpr std::time_t soon = std::time_t{secure::expiry_warning_days} * 24 * 3600;
   for (const auto& one : authority.issued()) {
     const bool good = one.revoked == 0 && one.expires >= now;
     table.add({{std::string(access::to_string(one.role))},
                {one.name},
                {id_text(one.node)},
-               {date(one.expires), good && one.expires < now + soon ? Tone::warning : Tone::plain},
+               {secure::date_text(one.expires), good && one.expires < now + soon ? Tone::warning : Tone::plain},
                {state(one), good ? Tone::good : Tone::bad}});
   }
   fmt::print("{}", table.text());
@@ -244,11 +264,11 @@ void acl(const Options& options, Client& client, const SecurityArguments& a) {
         clients.push_back({{"client", grant.client}, {"read_only", grant.read_only}});
       fmt::print("{}\n", json({{"name", a.disk}, {"listed", report.listed}, {"clients", clients}}).dump(2));
     } else if (report.grants.empty()) {
-      fmt::print("{}\n", report.listed ? "No client may use it; admins may."
-                                       : "It has no list: no client may use it, unless the cluster takes connections "
-                                         "without a key; then anybody may.");
+      fmt::print("{}\n", report.listed ? "The access list is empty: only administrators may use this VDI."
+                                       : "This VDI has no access list. Client keys are refused, unless the node "
+                                         "accepts connections without a key; then any client may use it.");
     } else {
-      Table table({{"CLIENT"}, {"MAY"}});
+      Table table({{"CLIENT"}, {"ACCESS"}});
       for (const auto& grant : report.grants)
         table.add({{grant.client}, {grant.read_only ? "read" : "read and write"}});
       fmt::print("{}", table.text());
@@ -257,12 +277,12 @@ void acl(const Options& options, Client& client, const SecurityArguments& a) {
   }
   const bool open = a.action == "open", deny = a.action == "deny";
   if (open != a.client.empty())
-    throw CommandError(exit_code::usage, open ? "`open` takes the whole list away, and names no client"
-                                              : "which client? Give the name that its key was issued to");
+    throw CommandError(exit_code::usage, open ? "`open` removes the whole access list and takes no client name"
+                                              : "the client name is missing; use the name that its key was issued to");
   const access::Use use = open || deny ? access::Use::none : a.read_only ? access::Use::read : access::Use::write;
   client.call(client::VdiGrant{a.disk, a.client, static_cast<std::uint8_t>(use)});
   say(options, {{"name", a.disk}, {"client", a.client}, {"action", a.action}, {"read_only", a.read_only}},
-      open   ? fmt::format("VDI '{}' has no list any more.", client::printable(a.disk))
+      open   ? fmt::format("Removed the access list of VDI '{}'.", client::printable(a.disk))
       : deny ? fmt::format("Client {} may not use VDI '{}'.", a.client, client::printable(a.disk))
              : fmt::format("Client {} may {} VDI '{}'.", a.client, a.read_only ? "read" : "use",
                            client::printable(a.disk)));
@@ -278,10 +298,10 @@ void show_security(const Options& options, Client& client) {
                            .dump(2));
     return;
   }
-  fmt::print("The cluster {}.\n", report.secure        ? "is secure: no node takes anything without a key"
-                                  : report.takes_plain ? "is open: this node takes connections without a key"
-                                                       : "is not switched to secure, and this node takes nothing "
-                                                         "without a key all the same");
+  fmt::print("The cluster {}.\n", report.secure ? "is secure: all nodes require authentication"
+                                  : report.takes_plain
+                                      ? "is open: this node accepts connections without a key"
+                                      : "is not in secure mode, but this node requires authentication");
   fmt::print("You are {}.\n", client::printable(report.asker));
   for (const std::string& address : report.without_keys) fmt::print("{} has no keys.\n", client::printable(address));
 }
@@ -296,125 +316,128 @@ void set_security(const Options& options, Client& client, bool on, bool force) {
   if (on && !force && would_become_secure(client)) expect_no_keyless_clients(options, client);
   client.call(client::ClusterSecure{on});
   say(options, {{"secure", on}},
-      on ? "The cluster is secure: no node takes anything without a key, on any port."
-         : "Nodes take connections without a key again, if they were started with --allow-plain.");
+      on ? "The cluster is secure: all nodes require authentication from nodes, dog and NBD clients."
+         : "Nodes that were started with --allow-plain accept connections without a key again.");
 }
 
 }  // namespace
 
 void add_security_commands(CLI::App& app, const Options& options, Client& client) {
-  auto* security =
-      app.add_subcommand("security", "Keys and certificates: files on this machine")->require_subcommand(1);
+  auto* security = app.add_subcommand("security", "Manage keys and certificates (local files)")->require_subcommand(1);
   auto a = std::make_shared<SecurityArguments>();
   const auto days = [&](CLI::App* sub, int usual) {
     sub->add_option_function<int>(
-           "--days", [a](const int& n) { a->days = n; }, "How long it is good")
+           "--days", [a](const int& n) { a->days = n; }, "Validity in days")
         ->check(CLI::Range(0, 36500))
         ->type_name("N")
         ->default_str(std::to_string(usual));
   };
 
-  auto* sub = security->add_subcommand("key", "Make the key of a cluster, which all nodes and operators share");
+  auto* sub = security->add_subcommand("key", "Create a cluster key, shared by all nodes and administrators");
   sub->footer(examples({{"dog security key cluster.key", "then: sheep --cluster-key cluster.key ..."}}));
-  sub->add_option("FILE", a->path, "Where to write it; there must be nothing yet")->required();
+  sub->add_option("FILE", a->path, "File to create; must not exist")->required();
   sub->callback([&options, a] { make_key(options, a->path); });
 
-  sub = security->add_subcommand("disk-key", "Make a key to encrypt what nodes store");
+  sub = security->add_subcommand("disk-key", "Create a drive key, which encrypts a node's data at rest");
   sub->footer(examples({{"dog security disk-key disk.key", "then, for a new node: sheep --disk-key disk.key ..."}}));
-  sub->add_option("FILE", a->path, "Where to write it; there must be nothing yet")->required();
+  sub->add_option("FILE", a->path, "File to create; must not exist")->required();
   sub->callback([&options, a] { make_disk_key(options, a->path); });
 
-  sub = security->add_subcommand("change-disk-key", "Change the key of an encrypted data directory; its data stay");
+  sub = security->add_subcommand("change-disk-key",
+                                 "Change the drive key of a data directory without rewriting its data");
   sub->footer(
       examples({{"dog security change-disk-key /var/lib/sheep disk.key new.key", "while its node is stopped"}}));
-  sub->add_option("DIR", a->path, "The data directory; its node must not run")->required();
-  sub->add_option("OLD", a->old_key, "The file with the key that it has")->required();
-  sub->add_option("NEW", a->new_key, "The file with its next one")->required();
+  sub->add_option("DIR", a->path, "Data directory; its node must be stopped")->required();
+  sub->add_option("OLD", a->old_key, "File with the current drive key")->required();
+  sub->add_option("NEW", a->new_key, "File with the new drive key")->required();
   sub->callback([&options, a] { change_disk_key(options, *a); });
 
-  sub = security->add_subcommand("init", "Make an authority, which gives each node, operator and client a certificate");
+  sub = security->add_subcommand("init", "Create a certificate authority (CA) for the cluster");
   sub->footer(examples({{"dog security init ca", "then, for each node: dog security issue node NAME --ca ca"}}));
-  sub->add_option("DIR", a->path, "A new directory for it")->required();
+  sub->add_option("DIR", a->path, "CA directory to create")->required();
   days(sub, 3650);
   sub->callback([&options, a] {
     if (a->days < 0) a->days = 3650;
     init(options, *a);
   });
 
-  sub = security->add_subcommand("issue", "Give a node, an operator or a client a key or a certificate of its own");
+  sub = security->add_subcommand("issue", "Issue or renew a certificate, or derive a key from the cluster key");
   sub->footer(examples({{"dog security issue node rack1 --ca ca --address 10.0.0.1", "for the node at that address"},
-                        {"dog security issue client vm1 --ca ca", "then: dog vdi acl DISK allow vm1"},
-                        {"dog --cluster-key cluster.key security issue client vm1", "the same without an authority"}}));
-  sub->add_option("ROLE", a->role, "node; admin: may do everything; monitor: only looks; client: uses its disks")
+                        {"dog security issue node rack1 --ca ca", "renew it; the id and addresses stay"},
+                        {"dog security issue client vm1 --ca ca", "then: dog vdi acl VDI allow vm1"},
+                        {"dog --cluster-key cluster.key security issue client vm1", "a derived key, without a CA"}}));
+  sub->add_option("ROLE", a->role, "node, admin (full access), monitor (status only) or client (VDIs that list it)")
       ->required()
       ->check(CLI::IsMember({"node", "admin", "monitor", "client"}));
-  sub->add_option("NAME", a->name, "Whose it is")->required();
-  sub->add_option("--ca", a->path, "The authority's directory; without it the key is made from --cluster-key")
-      ->type_name("DIR");
-  sub->add_option("--address", a->addresses, "Of a node: a name or IP address at which clients reach it; repeat it")
+  sub->add_option("NAME", a->name, "Name of the holder; an existing name is renewed")->required();
+  sub->add_option("--ca", a->path, "CA directory; without it, a key is derived from --cluster-key")->type_name("DIR");
+  sub->add_option("--address", a->addresses,
+                  "Host name or IP address that clients use for the node; repeatable (default: as before)")
       ->type_name("ADDR")
       ->allow_extra_args(false);
-  sub->add_option("--id", a->id, "Of a node that exists: its id (`dog node list`)")->type_name("ID");
-  sub->add_option("--out", a->output, "Of a key made from the cluster key: the directory for it (default: NAME)")
+  auto* id =
+      sub->add_option("--id", a->id, "Id of an existing node, from `dog node list` (default: as before, or a new id)")
+          ->type_name("ID");
+  sub->add_flag("--new-id", a->new_id, "Give the node a new id, to rejoin with an empty data directory")->excludes(id);
+  sub->add_option("--out", a->output,
+                  "Output directory (default: NAME); certificates are also kept in the CA directory")
       ->type_name("DIR");
-  days(sub, 825);
-  sub->callback([&options, a] {
-    if (a->days < 0) a->days = 825;
-    issue(options, *a);
-  });
+  days(sub, secure::Request::default_days);
+  sub->callback([&options, a] { issue(options, *a); });
 
-  sub = security->add_subcommand("revoke", "Take back what was issued, such as a stolen certificate");
+  sub = security->add_subcommand("revoke", "Revoke all certificates of a holder");
   sub->footer(examples({{"dog security revoke vm1 --ca ca", "then copy ca/ca-crl.pem to the nodes"}}));
-  sub->add_option("NAME", a->name, "Whose certificates")->required();
-  sub->add_option("--ca", a->path, "The authority's directory")->type_name("DIR")->required();
+  sub->add_option("NAME", a->name, "Name of the holder")->required();
+  sub->add_option("--ca", a->path, "CA directory")->type_name("DIR")->required();
   sub->callback([&options, a] { revoke(options, *a); });
 
-  sub = security->add_subcommand("rotate", "Change the cluster key or the root of an authority, while everything runs");
-  sub->footer(examples({{"dog security rotate cluster.key", "the next of three steps; it says what to do between them"},
-                        {"dog security rotate ca", "a second root, which issues from now on"},
-                        {"dog security rotate ca --finish", "the old root goes"}}));
-  sub->add_option("PATH", a->path, "A key file, or the directory of an authority")->required();
-  sub->add_flag("--finish", a->finish, "Of an authority: the old root goes");
+  sub = security->add_subcommand("rotate", "Replace the cluster key or the CA's root certificate without downtime");
+  sub->footer(examples({{"dog security rotate cluster.key", "run three times; each run prints what to do next"},
+                        {"dog security rotate ca", "add a new root and print the next steps"},
+                        {"dog security rotate ca --finish", "remove the old root"}}));
+  sub->add_option("PATH", a->path, "Cluster key file or CA directory")->required();
+  auto* finish = sub->add_flag("--finish", a->finish, "Remove the CA's old root");
+  sub->add_flag("--force", a->force, "Finish even if some certificates were not renewed")->needs(finish);
   days(sub, 3650);
   sub->callback([&options, a] {
     if (a->days < 0) a->days = 3650;
     rotate(options, *a);
   });
 
-  sub = security->add_subcommand("list", "List what an authority has issued, and when it expires");
-  sub->footer(examples({{"dog security list --ca ca", "roles, names, and how long each is good"}}));
-  sub->add_option("--ca", a->path, "The authority's directory")->type_name("DIR")->required();
+  sub = security->add_subcommand("list", "List the certificates of a CA");
+  sub->footer(examples({{"dog security list --ca ca", "roles, names and expiry dates"}}));
+  sub->add_option("--ca", a->path, "CA directory")->type_name("DIR")->required();
   sub->callback([&options, a] { list(options, *a); });
 
-  sub = app.get_subcommand("vdi")->add_subcommand("acl", "Say which clients may use a VDI");
-  sub->footer(examples({{"dog vdi acl disk allow vm1", "client vm1 may attach it"},
-                        {"dog vdi acl disk allow backup --ro", "and client backup may read it"},
-                        {"dog vdi acl disk deny vm1", "ends its connections, too"},
-                        {"dog vdi acl disk list", "who may"}}));
+  sub = app.get_subcommand("vdi")->add_subcommand("acl", "Show or change which clients may use a VDI");
+  sub->footer(examples({{"dog vdi acl web1 allow vm1", "client vm1 may attach it"},
+                        {"dog vdi acl web1 allow backup --ro", "client backup may read it"},
+                        {"dog vdi acl web1 deny vm1", "also closes its connections"},
+                        {"dog vdi acl web1 list", "show the access list"}}));
   sub->add_option("name", a->disk, "Name of the VDI")->required()->type_name("NAME");
-  sub->add_option("action", a->action, "allow, deny, list, or open: take the whole list away")
+  sub->add_option("action", a->action, "allow, deny, list, or open (remove the access list)")
       ->required()
       ->check(CLI::IsMember({"allow", "deny", "list", "open"}));
-  sub->add_option("client", a->client, "Whom, by the name of the key")->type_name("CLIENT");
-  sub->add_flag("--ro", a->read_only, "It may only read");
+  sub->add_option("client", a->client, "Name in the client's key or certificate")->type_name("CLIENT");
+  sub->add_flag("--ro", a->read_only, "Allow read-only access");
   sub->callback([&options, &client, a] { acl(options, client, *a); });
 
   auto* secure = app.get_subcommand("cluster")
-                     ->add_subcommand("secure", "Show or set whether nodes take anything without a key")
+                     ->add_subcommand("secure", "Show or set whether the cluster requires authentication")
                      ->require_subcommand(0, 1);
-  secure->footer(examples({{"dog cluster secure", "what holds now, and who you are to the cluster"},
-                           {"dog --cluster-key cluster.key cluster secure on", "nobody is let in without a key"}}));
+  secure->footer(examples({{"dog cluster secure", "show the mode and your identity"},
+                           {"dog --cluster-key cluster.key cluster secure on", "require authentication"}}));
   secure->callback([&options, &client, secure] {
     if (secure->get_subcommands().empty()) show_security(options, client);
   });
-  auto* on = secure->add_subcommand("on", "Take nothing without a key, on any port of any node");
+  auto* on = secure->add_subcommand("on", "Require authentication from nodes, dog and NBD clients");
   on->footer(examples(
       {{"dog --cluster-key cluster.key cluster secure on", "refused while a node or an attached client has no key"}}));
   on->add_flag("--force", a->force, "Disconnect attached clients that have no key");
   on->callback([&options, &client, a] { set_security(options, client, true, a->force); });
-  auto* off = secure->add_subcommand("off", "Let nodes that were started with --allow-plain take plain connections");
-  off->footer(
-      examples({{"dog --cluster-key cluster.key cluster secure off", "nodes without that option stay as they are"}}));
+  auto* off = secure->add_subcommand("off", "Let nodes started with --allow-plain accept connections without a key");
+  off->footer(examples(
+      {{"dog --cluster-key cluster.key cluster secure off", "nodes without --allow-plain still require a key"}}));
   off->callback([&options, &client] { set_security(options, client, false, false); });
 }
 

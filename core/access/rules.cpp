@@ -48,13 +48,13 @@ Use use_of(const Principal& who, const DiskList* list, bool plain) {
 
 std::string why_not_node(const Principal& who, NodeId node, const Binding& named, bool plain) {
   if (who.role == Role::unknown)
-    return plain ? "" : "it has no key, and this cluster takes no node without one; start it with the cluster's key";
+    return plain ? "" : "authentication required: start that node with --cluster-key or --tls-certificates";
   if (who.role != Role::node && who.role != Role::cluster)
-    return "its key is that of " + to_string(who) + ", and only nodes may speak here";
+    return "it authenticated as " + to_string(who) + ", but only nodes may use the peer port";
   if (who.role == Role::node && who.node != node)
-    return "its certificate is that of " + to_string(who) + ", whose id is " + id_text(who.node) +
-           ", and it introduces itself as " + id_text(node);
-  if (named != who.channel) return "its introduction was made for another connection";
+    return "its certificate belongs to " + to_string(who) + " with id " + id_text(who.node) +
+           ", but its handshake claims id " + id_text(node);
+  if (named != who.channel) return "its handshake was replayed from another connection";
   return {};
 }
 

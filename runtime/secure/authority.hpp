@@ -8,6 +8,7 @@
 #pragma once
 #include <ctime>
 #include <expected>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,15 +23,20 @@ struct Issued {
   std::string name;
   NodeId node = 0;
   std::time_t expires = 0;
-  std::time_t revoked = 0;  // 0: it is not
+  std::time_t revoked = 0;                            // 0: it is not
+  std::optional<std::vector<std::string>> addresses;  // release 0.1.0 did not record them
 };
 
 struct Request {
   access::Role role = access::Role::unknown;
   std::string name;
-  NodeId node = 0;                     // of role `node`; 0: it gets a new one
-  std::vector<std::string> addresses;  // at which clients reach a node: names and IP addresses
-  int days = 825;
+  NodeId node = 0;                     // of role `node`; 0: that of its previous certificate, or else a new one
+  bool new_id = false;                 // do not keep the previous id
+  std::vector<std::string> addresses;  // at which clients reach a node: names and IP addresses; empty: as before
+  std::optional<int> days;             // default: `default_days`, or until the root expires
+  std::string copy_to;                 // a second directory for the files; empty: none
+
+  static constexpr int default_days = 825;
 };
 
 // Every error is a sentence for the user.
@@ -48,6 +54,12 @@ class Authority {
   std::expected<void, std::string> begin_rotation(int days);
   // The old root goes, and with it what it issued.
   std::expected<void, std::string> end_rotation();
+  // Holders that have a valid certificate from the old root and none from the new one.
+  std::vector<Issued> not_renewed() const;
+  // Copies the current roots and revocation lists into each holder's directory, so that none distributes stale ones.
+  std::expected<void, std::string> update_holders() const;
+  // The latest certificate of that holder, even if it is revoked or expired. Null if there is none.
+  const Issued* latest(access::Role role, const std::string& name) const;
 
   const std::vector<Issued>& issued() const { return issued_; }
   const std::vector<unsigned>& roots() const { return roots_; }  // the newest last
@@ -56,6 +68,8 @@ class Authority {
  private:
   explicit Authority(std::string directory) : directory_(std::move(directory)) {}
   std::expected<void, std::string> add_root(int days);
+  std::expected<Issued, std::string> record_for(const Request& request) const;
+  std::expected<void, std::string> write_trust(const std::string& directory) const;
   std::expected<void, std::string> load();
   std::expected<void, std::string> save();
   std::expected<std::string, std::string> all_roots() const;

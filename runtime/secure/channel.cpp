@@ -23,22 +23,23 @@ std::string_view explanation(int reason) {
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_WRONG_VERSION_NUMBER:
     case SSL_R_HTTP_REQUEST:
-    case SSL_R_UNKNOWN_PROTOCOL: return "it speaks no TLS of version 1.2 or later";
+    case SSL_R_UNKNOWN_PROTOCOL: return "the peer does not use TLS version 1.2 or later";
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
     case SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM:
-    case SSL_R_NO_SHARED_CIPHER: return "it has no key that this one believes";
-    case SSL_R_PSK_IDENTITY_NOT_FOUND: return "it has a key that this one does not know";
+    case SSL_R_NO_SHARED_CIPHER: return "the peer presented no trusted key or certificate";
+    case SSL_R_PSK_IDENTITY_NOT_FOUND: return "the peer presented an unknown key";
     case SSL_R_BINDER_DOES_NOT_VERIFY:
-    case SSL_R_DIGEST_CHECK_FAILED: return "its key has a name that is known, and is another key";
-    case SSL_R_TLSV1_ALERT_UNKNOWN_CA: return "it does not believe this one's certificate: another root issued it";
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED: return "it says that this one's certificate was revoked";
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED: return "it says that this one's certificate has expired";
+    case SSL_R_DIGEST_CHECK_FAILED: return "the peer's key has a known name but a different secret";
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+      return "the peer rejected our certificate: its root is not in the peer's ca-cert.pem";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED: return "the peer rejected our certificate as revoked";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED: return "the peer rejected our certificate as expired";
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN: return "it does not believe this one's certificate";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN: return "the peer rejected our certificate";
     case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
     case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
-    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED: return "it does not believe the key that this one has";
-    case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION: return "it wants another version of TLS";
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED: return "the peer rejected our key";
+    case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION: return "the peer requires another TLS version";
     default: return {};
   }
 }
@@ -89,7 +90,7 @@ Channel::Channel(std::shared_ptr<const Keys> keys, Side side, BufferPool& pool, 
   ssl_ = SSL_new(side != Side::client ? keys_->server_context() : keys_->client_context());
   BIO* bio = ssl_ ? BIO_new(memory()) : nullptr;
   if (!bio) {
-    fail_because("there is no memory for TLS");
+    fail_because("out of memory for TLS");
     return;
   }
   BIO_set_data(bio, this);
@@ -115,14 +116,14 @@ void Channel::fail(int result) {
   std::string reason;
   if (ERR_GET_REASON(cause) == SSL_R_CERTIFICATE_VERIFY_FAILED)
     reason = verified == X509_V_ERR_APPLICATION_VERIFICATION
-                 ? "its certificate names no role and holder"
-                 : "its certificate is not believed: " + std::string(X509_verify_cert_error_string(verified));
+                 ? "the peer's certificate contains no Sheepdog role and name"
+                 : "the peer's certificate is not trusted: " + std::string(X509_verify_cert_error_string(verified));
   else if (const auto known = explanation(ERR_GET_REASON(cause)); !known.empty())
     reason = known;
   else if (const char* text = ERR_reason_error_string(cause))
     reason = text;
   else
-    reason = error == SSL_ERROR_WANT_WRITE ? "it asks for more than it takes" : "TLS failed";
+    reason = error == SSL_ERROR_WANT_WRITE ? "the peer does not read the replies to its TLS messages" : "TLS failed";
   ERR_clear_error();
   fail_because(std::move(reason));
 }
@@ -142,11 +143,12 @@ Channel::State Channel::advance() {
   const bool bound = SSL_export_keying_material(ssl_, reinterpret_cast<unsigned char*>(secret.data()), secret.size(),
                                                 label.data(), label.size(), nullptr, 0, 0) == 1;
   if (!who || !bound) {
-    fail_because("it proved nothing that this one understands");
+    fail_because("the peer's key or certificate identifies no role");
   } else if (side_ == Side::client && who->role != access::Role::node && who->role != access::Role::cluster) {
-    fail_because("it is no node: its certificate is that of " + access::to_string(*who));
+    fail_because("the peer is not a node: it presented the certificate of " + access::to_string(*who));
   } else {
     other_end_ = *who;
+    peer_chain_ = std::make_shared<const Chain>(peer_certificates(ssl_));
     Reader r(secret);
     other_end_.channel.high = r.u64();
     other_end_.channel.low = r.u64();
@@ -215,7 +217,7 @@ bool Channel::charge_key(std::size_t size) {
     } else if (SSL_CIPHER_get_cipher_nid(SSL_get_current_cipher(ssl_)) == NID_chacha20_poly1305) {
       key_used_bytes_ = 0;  // this cipher has no such limit
     } else {
-      fail_because("its TLS 1.2 key has reached the usage limit; the client must reconnect, or use TLS 1.3");
+      fail_because("the TLS 1.2 session key has reached the usage limit; the client must reconnect, or use TLS 1.3");
       return false;
     }
   }

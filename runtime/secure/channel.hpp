@@ -42,6 +42,8 @@ class Channel {
   const std::string& reason() const { return reason_; }                     // of a failure, for people at this side
   const access::Principal& other_end() const { return other_end_; }         // once it is open
   bool believed_by(const Keys& keys) const { return keys.believes(ssl_); }  // once it is open
+  // Null until it is open, and for Side::open_server.
+  const std::shared_ptr<const Chain>& peer_chain() const { return peer_chain_; }
 
   // Never empty while `read` is called until it gives nothing.
   std::span<std::byte> receive_buffer();
@@ -77,6 +79,7 @@ class Channel {
   State state_ = State::shaking;
   std::string reason_;
   access::Principal other_end_;
+  std::shared_ptr<const Chain> peer_chain_;
   // [begin, end) of each: ciphertext that came and is not read, and that is to be sent.
   Slice in_, out_;
   std::size_t in_begin_ = 0, in_end_ = 0, out_begin_ = 0, out_end_ = 0;

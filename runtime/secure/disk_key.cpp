@@ -32,7 +32,7 @@ std::expected<Secret, std::string> read_disk_key(const std::string& path) {
   OPENSSL_cleanse(text->data(), text->size());
   if (!good)
     return std::unexpected(fmt::format(
-        "{} holds no disk key, which is 64 hexadecimal digits: copy the original file again. Only a new node can use a "
+        "{} is not a drive key (64 hexadecimal digits): copy the original file again. Only a new node can use a "
         "new key (`dog security disk-key FILE`)",
         path));
   return secret;
@@ -67,7 +67,7 @@ std::expected<void, std::string> write_header(const std::string& directory, cons
 std::expected<void, std::string> make_disk_key(const std::string& path) {
   Secret secret;
   if (RAND_priv_bytes(secret.data(), static_cast<int>(Secret::size)) != 1)
-    return std::unexpected("the system gives no random numbers");
+    return std::unexpected("the system's random number generator failed");
   std::string text = hex({secret.data(), Secret::size}) + "\n";
   auto written = write_file(path, text, 0600, false);
   OPENSSL_cleanse(text.data(), text.size());
@@ -84,7 +84,7 @@ std::expected<std::shared_ptr<const DataKey>, std::string> make_data_key(const s
   if (!secret) return std::unexpected(secret.error());
   auto key = std::make_shared<DataKey>();
   if (RAND_priv_bytes(key->bytes.data(), static_cast<int>(DataKey::size)) != 1)
-    return std::unexpected("the system gives no random numbers");
+    return std::unexpected("the system's random number generator failed");
   if (auto written = write_header(directory, *key, *secret, true); !written) return std::unexpected(written.error());
   return key;
 }
@@ -99,14 +99,15 @@ std::expected<std::shared_ptr<const DataKey>, std::string> read_data_key(const s
   Wrapped wrapped;
   if (!text->starts_with(first_line) || !parse_hex(trimmed(std::string_view(*text).substr(first_line.size())), wrapped))
     return std::unexpected(fmt::format(
-        "{} is damaged, or of a newer version. Without it nobody can read what {} holds: bring it back from "
-        "a backup, or empty the directory and let the node join as a new one",
+        "{} is damaged or was written by a newer release, so {} cannot be decrypted. Restore the file from a backup. "
+        "Without one, keep the directory until `dog cluster check` reports no missing data, and start the node with a "
+        "new, empty one",
         path, directory));
   auto key = std::make_shared<DataKey>();
   if (!wrap(*secret, wrapped, key->bytes, false))
     return std::unexpected(fmt::format(
-        "the key in {} does not open {}: give the file that the directory was made with, or last changed to", disk_key,
-        directory));
+        "the key in {} does not open {}: pass the drive key that the directory was created with or last changed to",
+        disk_key, directory));
   return key;
 }
 

@@ -84,7 +84,7 @@ std::expected<std::string, std::string> read_private_file(const std::string& pat
   ::close(fd);
   if (!known || n < 0) return std::unexpected(fmt::format("cannot read the key file {}: {}", path, cause()));
   if ((about.st_mode & S_IRWXO) != 0)
-    return std::unexpected(fmt::format("everybody may read or write the key file {}: chmod 600 it", path));
+    return std::unexpected(fmt::format("key file {0} is accessible to all users: run `chmod 600 {0}`", path));
   if (size > max_file) {
     OPENSSL_cleanse(text.data(), text.size());
     return std::unexpected(fmt::format("the key file {} is larger than {} KiB", path, max_file >> 10));
@@ -132,7 +132,10 @@ std::expected<void, std::string> write_file(const std::string& path, std::string
   const std::string at = replace ? path + ".new" : path;
   if (replace) ::unlink(at.c_str());
   const int fd = ::open(at.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, static_cast<mode_t>(mode));
-  if (fd < 0) return std::unexpected(fmt::format("cannot make {}: {}", at, cause()));
+  if (fd < 0) return std::unexpected(fmt::format("cannot create {}: {}", at, cause()));
+  // A service must still be able to read a file that root has replaced. Other users cannot give files away.
+  if (struct stat old{}; replace && ::stat(path.c_str(), &old) == 0 && ::fchown(fd, old.st_uid, old.st_gid) == 0)
+    ::fchmod(fd, static_cast<mode_t>(mode) | (old.st_mode & S_IRGRP));
   std::string_view rest = text;
   bool good = true;
   while (good && !rest.empty()) {
@@ -163,7 +166,7 @@ std::expected<SharedKey, std::string> make_cluster_key(unsigned generation) {
   SharedKey key;
   unsigned char id[4];
   if (RAND_priv_bytes(key.secret.data(), static_cast<int>(Secret::size)) != 1 || RAND_bytes(id, sizeof id) != 1)
-    return std::unexpected("the system gives no random numbers");
+    return std::unexpected("the system's random number generator failed");
   key.name.role = access::Role::cluster;
   key.name.cluster_key = fmt::format("{}-{}", generation, hex(id));
   return key;
@@ -183,25 +186,26 @@ std::expected<std::vector<SharedKey>, std::string> rotated(const std::vector<Sha
   for (const SharedKey& key : keys)
     if (key.name.role != access::Role::cluster || generation_of(key) == 0)
       return std::unexpected(
-          "only a cluster key is changed so. A key that was made from one is issued anew from the new one");
+          "only a cluster key can be rotated; replace a derived key with `dog --cluster-key FILE security issue`");
   if (keys.size() == 1) {
     auto fresh = make_cluster_key(generation_of(keys[0]) + 1);
     if (!fresh) return std::unexpected(fresh.error());
     told =
-        "Step 1 of 3: the file holds a new key, which is believed from now on; the old one is still spoken with. Copy "
-        "the file to every node and operator, then take the next step.";
+        "Step 1 of 3: added a new key. Both keys are accepted; connections still use the old one.\n"
+        "Copy the file to every node and administrator, then run this command again.";
     return std::vector<SharedKey>{keys[0], *fresh};
   }
-  if (keys.size() != 2) return std::unexpected("the file holds more than two keys: take out all but one");
+  if (keys.size() != 2)
+    return std::unexpected("the file holds more than two keys: remove all but the first, which is the one in use");
   if (generation_of(keys[0]) < generation_of(keys[1])) {
     told =
-        "Step 2 of 3: the new key is spoken with. Copy the file to every node and operator, and issue the keys anew "
-        "that were made from the old one; then take the last step.";
+        "Step 2 of 3: connections now use the new key. Copy the file to every node and administrator.\n"
+        "Issue all derived keys again, restart or migrate the guests with them, then run this command again.";
     return std::vector<SharedKey>{keys[1], keys[0]};
   }
   told =
-      "Step 3 of 3: the old key is gone, and with it all that were made from it. Copy the file to every node and "
-      "operator.";
+      "Step 3 of 3: removed the old key. Copy the file to every node and administrator.\n"
+      "Keys derived from the old key then stop working.";
   return std::vector<SharedKey>{keys[0]};
 }
 

@@ -11,8 +11,11 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
+#include <iterator>
 #include <map>
 
+#include "runtime/secure/expiry.hpp"
 #include "runtime/secure/key_file.hpp"
 
 #include "runtime/secure/owned.hpp"
@@ -32,7 +35,7 @@ constexpr std::array<unsigned char, 2> aes_128_gcm = {0x13, 0x01};
 std::string library_error() {
   const char* reason = ERR_reason_error_string(ERR_peek_last_error());
   ERR_clear_error();
-  return reason ? reason : "no reason was given";
+  return reason ? reason : "unknown error";
 }
 
 // When a file was changed last; 0: there is none.
@@ -42,39 +45,12 @@ std::int64_t stamp_of(const std::string& path) {
   return about.st_mtim.tv_sec * 1'000'000'000 + about.st_mtim.tv_nsec + about.st_size;
 }
 
-std::optional<access::Principal> holder_of(X509* certificate) {
-  const Owned<GENERAL_NAMES> names(
-      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
-  std::optional<access::Principal> found;
-  for (int i = 0; names && i < sk_GENERAL_NAME_num(names.get()); ++i) {
-    const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
-    if (name->type != GEN_URI) continue;
-    const ASN1_STRING* uri = name->d.uniformResourceIdentifier;
-    auto who = access::parse_certificate_name(
-        {reinterpret_cast<const char*>(ASN1_STRING_get0_data(uri)), static_cast<std::size_t>(ASN1_STRING_length(uri))});
-    if (!who) continue;
-    if (found) return {};  // one certificate, one holder
-    found = std::move(who);
-  }
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned int size = 0;
-  if (found && X509_digest(certificate, EVP_sha256(), digest.data(), &size) == 1)
-    found->key = fmt::format("{:02x}{:02x}{:02x}{:02x}", digest[0], digest[1], digest[2], digest[3]);
-  return found;
-}
-
 // A certificate that says nobody's name is refused while there is still a way to say so.
 int demand_holder(int good, X509_STORE_CTX* context) {
   if (good != 1 || X509_STORE_CTX_get_error_depth(context) != 0) return good;
   if (holder_of(X509_STORE_CTX_get_current_cert(context))) return 1;
   X509_STORE_CTX_set_error(context, X509_V_ERR_APPLICATION_VERIFICATION);
   return 0;
-}
-
-std::string day_of(const ASN1_TIME* time) {
-  std::tm when{};
-  ASN1_TIME_to_tm(time, &when);
-  return fmt::format("{:04}-{:02}-{:02}", when.tm_year + 1900, when.tm_mon + 1, when.tm_mday);
 }
 
 }  // namespace
@@ -98,6 +74,8 @@ struct Keys::Impl {
   std::string own_name;  // of the first shared key
   std::string roots, revoked, certificate, private_key;
   Owned<X509> own;
+  Chain loaded;
+  std::string authority;
   access::Principal self;
   Owned<SSL_CTX> server, client;
 };
@@ -192,15 +170,19 @@ std::expected<void, std::string> Keys::Impl::load_certificates() {
       revoked.clear();
     else if (::access(file.c_str(), R_OK) != 0)
       return std::unexpected(fmt::format(
-          "cannot read {}: a directory of certificates is made by `dog security issue`, and belongs to who uses it",
-          file));
+          "cannot read {}: {}; copy all files that `dog security issue` created, and make them readable for this user",
+          file, std::strerror(errno)));
   }
+  for (const char* name : {"server-cert.pem", "client-cert.pem"})
+    stamps.emplace(directory + name, stamp_of(directory + name));
+  authority = authority_named_in(roots);
   if (auto ok = load_own(); !ok) return ok;
+  for (const std::string& file : {directory + "client-cert.pem", roots, revoked})
+    if (!file.empty() && file != certificate) std::ranges::move(read_certificates(file), std::back_inserter(loaded));
   const auto holder = holder_of(own.get());
   if (!holder)
     return std::unexpected(fmt::format(
-        "the certificate {} names no role and holder as `dog security issue` writes them, so nobody would believe it",
-        certificate));
+        "certificate {} contains no Sheepdog role and name; create one with `dog security issue`", certificate));
   self = *holder;
   return {};
 }
@@ -208,14 +190,16 @@ std::expected<void, std::string> Keys::Impl::load_certificates() {
 std::expected<void, std::string> Keys::Impl::load_own() {
   struct stat about{};
   if (::stat(private_key.c_str(), &about) == 0 && (about.st_mode & S_IRWXO) != 0)
-    return std::unexpected(fmt::format("everybody may read or write the private key {}: chmod 600 it", private_key));
+    return std::unexpected(fmt::format("private key {0} is accessible to all users: run `chmod 600 {0}`", private_key));
   BIO* file = BIO_new_file(certificate.c_str(), "r");
   own.reset(file ? PEM_read_bio_X509(file, nullptr, nullptr, nullptr) : nullptr);
   BIO_free(file);
   if (!own) return std::unexpected(fmt::format("there is no certificate in {}: {}", certificate, library_error()));
-  if (X509_cmp_current_time(X509_get0_notAfter(own.get())) < 0)
-    return std::unexpected(fmt::format("the certificate {} has expired on {}: issue a new one", certificate,
-                                       day_of(X509_get0_notAfter(own.get()))));
+  loaded = read_certificates(certificate);
+  if (loaded.empty()) return std::unexpected(fmt::format("{} has a malformed PEM block", certificate));
+  if (loaded.front().expires <= std::time(nullptr))
+    return std::unexpected(fmt::format("certificate {} expired on {}: {}", certificate,
+                                       date_text(loaded.front().expires), renewal_advice(loaded.front(), authority)));
   return {};
 }
 
@@ -223,7 +207,7 @@ std::expected<Owned<SSL_CTX>, std::string> Keys::Impl::context(bool serves, bool
   Owned<SSL_CTX> made(SSL_CTX_new(serves ? TLS_server_method() : TLS_client_method()));
   SSL_CTX* c = made.get();
   const auto failed = [](const std::string& what) { return std::unexpected(what + ": " + library_error()); };
-  if (!c) return failed("TLS cannot be used");
+  if (!c) return failed("cannot initialize TLS");
   SSL_CTX_set_app_data(c, const_cast<Impl*>(this));
   SSL_CTX_set_min_proto_version(c, serves ? TLS1_2_VERSION : TLS1_3_VERSION);
   SSL_CTX_set_options(
@@ -235,7 +219,7 @@ std::expected<Owned<SSL_CTX>, std::string> Keys::Impl::context(bool serves, bool
   static constexpr unsigned char purpose[] = "sheepdog";
   if (serves) SSL_CTX_set_session_id_context(c, purpose, sizeof purpose - 1);
   if (SSL_CTX_set_ciphersuites(c, suites_13) != 1 || SSL_CTX_set_cipher_list(c, suites_12) != 1)
-    return failed("the ciphers cannot be used");
+    return failed("cannot set the TLS ciphers");
   if (serves) SSL_CTX_set_dh_auto(c, 1);
   if (!shared.empty()) {
     if (serves) {
@@ -247,8 +231,9 @@ std::expected<Owned<SSL_CTX>, std::string> Keys::Impl::context(bool serves, bool
   }
   if (own) {
     if (SSL_CTX_use_certificate_chain_file(c, certificate.c_str()) != 1) return failed(certificate);
-    if (SSL_CTX_use_PrivateKey_file(c, private_key.c_str(), SSL_FILETYPE_PEM) != 1) return failed(private_key);
-    if (SSL_CTX_check_private_key(c) != 1) return failed(private_key + " does not fit " + certificate);
+    if (SSL_CTX_use_PrivateKey_file(c, private_key.c_str(), SSL_FILETYPE_PEM) != 1)
+      return failed("cannot use " + private_key + " with " + certificate);
+    if (SSL_CTX_check_private_key(c) != 1) return failed(private_key + " does not match " + certificate);
     if (proves_clients && SSL_CTX_load_verify_file(c, roots.c_str()) != 1) return failed(roots);
     if (serves && proves_clients) SSL_CTX_set_client_CA_list(c, SSL_load_client_CA_file(roots.c_str()));
   }
@@ -279,6 +264,7 @@ std::expected<std::shared_ptr<const Keys>, std::string> Keys::load_open(const st
   auto impl = std::make_unique<Impl>();
   impl->certificate = chain;
   impl->private_key = private_key;
+  impl->authority = authority_named_in(std::filesystem::path(chain).replace_filename("ca-cert.pem"));
   for (const std::string& file : {chain, private_key}) {
     impl->stamps[file] = stamp_of(file);
     if (::access(file.c_str(), R_OK) != 0)
@@ -353,22 +339,22 @@ bool Keys::files_changed() const {
 }
 
 std::vector<std::string> Keys::expiring(std::time_t now, int days) const {
-  std::vector<std::string> found;
-  std::time_t until = now + std::time_t{days} * 24 * 3600;
-  if (impl_->own && X509_cmp_time(X509_get0_notAfter(impl_->own.get()), &until) < 0)
-    found.push_back(fmt::format(
-        "the certificate of this node ({}) expires on {}: issue a new one (`dog security issue`) and put it there",
-        impl_->certificate, day_of(X509_get0_notAfter(impl_->own.get()))));
-  if (!impl_->own) return found;
-  STACK_OF(X509_OBJECT)* objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(impl_->server.get()));
-  for (int i = 0; i < sk_X509_OBJECT_num(objects); ++i) {
-    X509* root = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
-    if (root && X509_cmp_time(X509_get0_notAfter(root), &until) < 0)
-      found.push_back(fmt::format(
-          "a root in {} expires on {}, and with it all that it has issued: change it (`dog security rotate`)",
-          impl_->roots, day_of(X509_get0_notAfter(root))));
-  }
-  return found;
+  return expiry_warnings(impl_->loaded, impl_->authority, now, days);
+}
+
+const Chain& Keys::certificates() const { return impl_->loaded; }
+const std::string& Keys::authority() const { return impl_->authority; }
+
+std::string Keys::own_chain_error() const {
+  if (!impl_->own) return {};
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(impl_->server.get(), &chain);
+  const Owned<X509_STORE_CTX> check(X509_STORE_CTX_new());
+  X509_STORE* store = SSL_CTX_get_cert_store(impl_->server.get());
+  if (!check || X509_STORE_CTX_init(check.get(), store, impl_->own.get(), chain) != 1) return library_error();
+  const int error = X509_verify_cert(check.get()) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(check.get());
+  ERR_clear_error();
+  return error == X509_V_OK || error == X509_V_ERR_CERT_REVOKED ? "" : X509_verify_cert_error_string(error);
 }
 
 }  // namespace sd::secure

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "core/access/principal.hpp"
+#include "runtime/secure/certificate.hpp"
 
 namespace sd::secure {
 
@@ -57,6 +58,12 @@ class Keys {
   bool files_changed() const;
   // What ends within so many days: a sentence each, with what to do.
   std::vector<std::string> expiring(std::time_t now, int days) const;
+  // This process's certificate, followed by all others that were loaded. Empty with only a shared key.
+  const Chain& certificates() const;
+  // The directory of the CA, if ca-cert.pem names it (expiry.hpp).
+  const std::string& authority() const;
+  // Why a peer with the same roots would reject this process's certificate, revocation aside. Empty if it would not.
+  std::string own_chain_error() const;
 
   struct Impl;
   explicit Keys(std::unique_ptr<Impl> impl);
