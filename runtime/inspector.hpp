@@ -41,6 +41,15 @@ class Inspector {
     const std::lock_guard lock(gate_->mutex);
     gate_->trust = std::move(trust);
   }
+  // The S3 gateway's certificate, so that the node can warn before it expires. Null: there is none.
+  std::shared_ptr<const secure::Keys> http_certificate() const {
+    const std::lock_guard lock(gate_->mutex);
+    return gate_->http_certificate;
+  }
+  void set_http_certificate(std::shared_ptr<const secure::Keys> keys) const {
+    const std::lock_guard lock(gate_->mutex);
+    gate_->http_certificate = std::move(keys);
+  }
   // Nobody is asked from now on.
   void close() const {
     const std::lock_guard lock(gate_->mutex);
@@ -52,6 +61,7 @@ class Inspector {
     std::mutex mutex;
     std::function<void(Answer)> post;
     Trust trust;
+    std::shared_ptr<const secure::Keys> http_certificate;
   };
   std::shared_ptr<Gate> gate_;
 };

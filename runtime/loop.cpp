@@ -19,6 +19,7 @@
 #include "runtime/file_system.hpp"
 #include "runtime/huge_pages.hpp"
 #include "runtime/polling.hpp"
+#include "runtime/secure/key_watch.hpp"
 #include "runtime/service_manager.hpp"
 #include "runtime/store_thread.hpp"
 #include "runtime/stream_driver.hpp"
@@ -34,7 +35,6 @@ constexpr auto stop_timeout = std::chrono::seconds(15);
 constexpr auto space_interval = std::chrono::seconds(1);
 constexpr auto look_interval = std::chrono::seconds(1);    // of the watchdog, no shorter than what wakes the loop
 constexpr auto hung_disk = std::chrono::seconds(5);        // what takes longer at the end is not waited for
-constexpr int warn_days = 30;                              // before a certificate expires
 constexpr int joining_patience = 15, joining_repeat = 60;  // seconds: before the log says that it takes long, and then
 
 BlockSource* block_source([[maybe_unused]] HugePages& pages) {
@@ -148,10 +148,11 @@ struct Loop::Impl {
   std::optional<LogLine::Level> told_level;  // to the log
   bool told_secure = false;                  // to the inspector
   int joining_told_in = joining_patience;    // seconds
-  std::time_t keys_looked_at = 0;            // for what expires
   bool work_left = false;                    // settle gave others a turn before it was through
   int exit_code = -1;                        // -1: goes on
   bool after_error = false;                  // see BootMark
+  secure::KeyWatch key_watch{"node " + to_string(options.node.address), options.key_paths, options.keys,
+                             [this](const std::string& text) { log.warning(text); }};
   ServiceManager manager;
   Inspector inspector{[this](Inspector::Answer to) { asio::post(io, [this, to = std::move(to)] { answer(to); }); }};
 };
@@ -204,6 +205,7 @@ int Loop::Impl::run() {
         "Give it a key (--cluster-key; docs/security.md), or keep the ports in a network of their own");
   streams.watch_seeds(options.node.seeds);
   node.start(steady_now(), effects);
+  streams.on_handshake = [this](const auto& chain) { key_watch.on_handshake(std::time(nullptr), chain); };
   streams.accept_all();
   if (datagrams) {
     datagrams->start();
@@ -270,6 +272,10 @@ void Loop::Impl::settle() {
   if (!node.fatal().empty()) {
     remove_boot_mark(options.disk.directory);
     perform();  // the log says why
+    if (options.node.security.node != 0 && exit_code != exit_gave_up)
+      log.warning(
+          "this node takes its id from its certificate: if it has to rejoin with an empty data directory, first renew "
+          "the certificate with --new-id (see `dog security issue --help`)");
     exit_code = exit_gave_up;
     return;
   }
@@ -523,29 +529,14 @@ void Loop::Impl::watch_space() {
 
 // Whoever changes a key, a root or what is revoked copies files; no node is restarted for that.
 void Loop::Impl::watch_keys() {
-  if (!options.keys) return;
-  if (options.keys->files_changed()) {
-    auto loaded = secure::Keys::load(options.key_paths);
-    if (loaded && (*loaded)->self().node != options.keys->self().node)
-      loaded = std::unexpected("the new certificate is another node's");
-    if (!loaded) {  // perhaps only some of them are there yet
-      log.warning(
-          fmt::format("the keys have changed, and cannot be used: {}; the old ones are used on", loaded.error()));
-      return;
-    }
-    log.info("the keys have changed; they were loaded anew");
-    options.keys = std::move(*loaded);
+  if (key_watch.reload()) {
+    log.info("the keys have changed and were reloaded");
+    options.keys = key_watch.keys();
     streams.use_keys(options.keys);
     tell_trust();
-    keys_looked_at = 0;
   }
-  constexpr std::time_t look = 3600;
-  const std::time_t now = std::time(nullptr);
-  if (now < keys_looked_at + look) return;
-  keys_looked_at = now;
-  auto findings = options.keys->expiring(now, warn_days);
-  for (const std::string& finding : findings) log.warning(finding);
-  node.set_key_findings(std::move(findings));
+  const auto finding = key_watch.check(std::time(nullptr), inspector.http_certificate().get());
+  node.set_key_findings(finding ? std::vector{*finding} : std::vector<std::string>());
 }
 
 void Loop::Impl::tell_trust() {

@@ -618,6 +618,7 @@ bool StreamDriver::shake_hands(const StreamPtr& stream) {
     return false;
   }
   stream->proved = true;
+  if (on_handshake) on_handshake(stream->channel->peer_chain());
   node_.on_secured(steady_now(), stream->id, stream->channel->other_end(), effects_);
   if (stream->connecting) {
     stream->timer.cancel();

@@ -44,6 +44,8 @@ class StreamDriver {
 
   // From now on. Connections whose other end is not believed any more are closed.
   void use_keys(std::shared_ptr<const secure::Keys> keys);
+  // Called after each TLS handshake with the peer's certificates, which live as long as the connection.
+  std::function<void(const std::shared_ptr<const secure::Chain>&)> on_handshake;
 
   // While the node is not let in, the log names those of these that cannot be reached or answer like no node, each of
   // them once a minute.
