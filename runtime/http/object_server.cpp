@@ -105,6 +105,7 @@ void ObjectServer::Impl::renew_certificate() {
         fmt::format("the keys have changed, and cannot be used: {}; the old ones are used on", loaded.error()));
   log.info("the certificate of the object store has changed; it was loaded anew");
   options.certificate = std::move(*loaded);
+  node.set_http_certificate(options.certificate);
 }
 
 // The catalog is here; its data disks have to be, too, before anything is served.
@@ -244,6 +245,7 @@ std::expected<std::unique_ptr<ObjectServer>, std::string> ObjectServer::start(Ob
                            .schema = store::schema,
                            .log = [own = impl->log](const std::string& line) { own.info("object store: " + line); },
                            .catalog = {}});
+  impl->node.set_http_certificate(impl->options.certificate);
   impl->expire_later();
   std::promise<void> ended;
   impl->ended = ended.get_future();

@@ -51,7 +51,8 @@ void ClusterServer::follow(const MonitorOptions& options, const runtime::Log& lo
   story_ = ClusterStory(options.failure_timeout.count(), read_history(options.history_path));
   for (const Receiver& receiver : options.receivers) senders_.emplace_back(receiver, log);
   start();
-  follower_ = std::make_unique<Follower>(options.first, options.keys);
+  follower_ =
+      std::make_unique<Follower>(options.first, options.keys, [log](const std::string& text) { log.warning(text); });
   looking_ = std::thread([this, interval = options.interval] {
     std::unique_lock lock(mutex_);
     while (!end_) {

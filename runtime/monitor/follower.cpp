@@ -36,8 +36,8 @@ std::optional<Report> Follower::ask(const std::string& address, const client::Sd
   // The node may have been started anew since; one that keeps silent is not asked twice.
   if (is_silent() && std::chrono::steady_clock::now() - began < std::chrono::milliseconds(patience_ms / 2)) {
     const auto at = runtime::split_address(address, {});
-    auto opened =
-        at ? runtime::ClientConnection::open(at->host, at->port, patience_ms, keys_) : std::unexpected(at.error());
+    auto opened = at ? runtime::ClientConnection::open(at->host, at->port, patience_ms, keys_.keys())
+                     : std::unexpected(at.error());
     if (opened) {
       connection = std::move(*opened);
       answer = connection->call(request);
@@ -102,10 +102,26 @@ void Follower::ask_for_disks(Look& look, const std::string& asked) {
   look.weak = weak_;
 }
 
+// Adds the KEYS findings that no storage node reports: those of witnesses and of the monitor itself.
+void Follower::check_certificates(Look& look) {
+  if (!keys_.keys()) return;
+  auto& findings = look.findings.findings;
+  bool is_member = false;
+  for (const Look::Node& node : look.nodes) {
+    is_member = is_member || node.entry.id == keys_.keys()->self().node;
+    if (!node.entry.up || !node.entry.witness || node.entry.id == look.cluster.node) continue;
+    if (const auto report = ask<client::CheckReport>(node.entry.address, client::ClusterCheck{}))
+      std::ranges::copy_if(report->findings, std::back_inserter(findings),
+                           [](const client::Finding& finding) { return finding.code == "KEYS"; });
+  }
+  if (const auto own = is_member ? std::nullopt : keys_.check(std::time(nullptr)))
+    findings.push_back({client::Severity::warning, "KEYS", *own, {}});
+  std::ranges::stable_sort(findings, std::greater(), &client::Finding::severity);
+}
+
 Look Follower::look() {
   Look look;
-  if (!key_paths_.empty() && (!keys_ || keys_->files_changed()))
-    if (auto loaded = secure::Keys::load(key_paths_)) keys_ = std::move(*loaded);
+  if (keys_.reload()) idle_.clear();  // nodes would go on warning about the previous certificate
   std::string asked;
   if (ask_any(look, asked)) {
     auto nodes = std::move(look.cluster.nodes);
@@ -152,6 +168,7 @@ Look Follower::look() {
   } else {
     look.trouble = "no node answers: " + problem_;
   }
+  check_certificates(look);
   look.time_ms =
       std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch())
           .count();

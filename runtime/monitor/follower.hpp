@@ -10,15 +10,15 @@
 
 #include "core/monitor/cluster_story.hpp"
 #include "runtime/client_connection.hpp"
-#include "runtime/secure/keys.hpp"
+#include "runtime/secure/key_watch.hpp"
 
 namespace sd::monitor {
 
 class Follower {
  public:
   // `first`: nodes to ask until others are known. `keys`: with which to prove that one may ask; may be empty.
-  Follower(std::vector<Endpoint> first, secure::KeyPaths keys)
-      : first_(std::move(first)), key_paths_(std::move(keys)) {}
+  Follower(std::vector<Endpoint> first, secure::KeyPaths keys, secure::KeyWatch::Warn warn)
+      : first_(std::move(first)), keys_("monitor", std::move(keys), nullptr, std::move(warn)) {}
 
   // Asks all nodes that are up. Takes some seconds at most, however many do not answer.
   Look look();
@@ -32,11 +32,11 @@ class Follower {
   std::optional<Report> ask(const std::string& address, const client::SdRequest& request);
   bool ask_any(Look& look, std::string& asked);
   void ask_for_disks(Look& look, const std::string& asked);
+  void check_certificates(Look& look);
 
   std::atomic<bool> ended_ = false;
   const std::vector<Endpoint> first_;
-  const secure::KeyPaths key_paths_;
-  std::shared_ptr<const secure::Keys> keys_;
+  secure::KeyWatch keys_;
   std::vector<std::string> known_;  // nodes that were up at the last look
   std::string problem_;             // why the last one that was asked did not answer
   std::mutex mutex_;                // of all below
