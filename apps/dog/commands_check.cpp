@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
+#include "apps/dog/certificate_findings.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/table.hpp"
@@ -164,6 +165,7 @@ client::CheckReport ask_for_findings(const Options& options, Client& client) {
   auto report = client.report<client::CheckReport>(client::ClusterCheck{});
   auto cluster = cluster_report(client);
   std::erase_if(cluster.nodes, [&](const auto& node) { return node.id == cluster.node; });
+  add_certificate_findings(options, cluster, report);
   std::vector<client::NodeFindings> others;
   for (auto& answer : ask_all_nodes<client::CheckReport>(options, cluster, client::ClusterCheck{}))
     others.push_back({answer.node.address, std::move(answer.report)});
