@@ -26,7 +26,7 @@ qemu_io() {
 
 phase "One key for all: three nodes, secure from the first moment on"
 check "a cluster key is made" "$dog" security key cluster.key
-check_exit 1 'cannot make' "and no file is written over" "$dog" security key cluster.key
+check_exit 1 'cannot create' "and no file is written over" "$dog" security key cluster.key
 check "only its owner can read it" eval '[[ $(stat -c %a cluster.key) == 600 ]]'
 export SHEEPDOG_CLUSTER_KEY=$SD_STATE/cluster.key
 helper capture "$SD_STATE/stop-capture" marked-plaintext "$SD_BASE_PORT" >capture.out 2>&1 &
@@ -92,19 +92,19 @@ check "which gets no export by any option, and no way around TLS" helper downgra
 check_exit 1 'without a key' "dog without a key" env -u SHEEPDOG_CLUSTER_KEY "$dog" -a "$address" -p "$(node_port 0)" vdi list
 check "the node says so too" is_logged 'client without a key was refused'
 "$dog" security key other.key >/dev/null
-check_exit 2 'does not believe' "dog with another cluster's key" with_key other.key vdi list
-check "the node says so too" is_logged 'refused a connection.*no key that this one believes'
+check_exit 2 'rejected our' "dog with another cluster's key" with_key other.key vdi list
+check "the node says so too" is_logged 'refused a connection.*no trusted key'
 check_exit 1 'monitor graphs may not' "a monitor that wants to change something" with_key graphs/keys.psk vdi delete disk
 check "it may look" with_key graphs/keys.psk vdi list
 check_exit 1 'client vm1 may not' "a client that wants to list the nodes" with_key vm1/keys.psk node list
 check "it may read its disk" eval 'with_key vm1/keys.psk vdi read disk 0 1M | cmp marked -'
 check_exit 2 'version' "TLS 1.1" helper old-tls "$address" "$(node_port 0)"
-check "the node says so too" is_logged 'speaks no TLS of version 1.2'
+check "the node says so too" is_logged 'does not use TLS version 1.2'
 check_exit 2 'cluster key or a certificate' "a node with a client's key" timeout 10 "$sheep" -b "$address" -p "$(node_port 9)" --cluster-key vm1/keys.psk "$SD_STATE/node9"
 timeout 6 "$sheep" -b "$address" -p "$(node_port 9)" --seed "$address:$(node_port 0)" "$SD_STATE/node9" >node9.log 2>&1
-check "a node without a key" is_logged 'has no key, and this cluster takes no node without one'
+check "a node without a key" is_logged 'authentication required: start that node'
 timeout 6 "$sheep" -b "$address" -p "$(node_port 9)" --cluster-key other.key --seed "$address:$(node_port 0)" "$SD_STATE/node9" >node9.log 2>&1
-check_exit 0 'does not believe the key' "a node with another key is told so" cat node9.log
+check_exit 0 'rejected our key' "a node with another key is told so" cat node9.log
 check "no stranger became a member" sees_nodes 0 3
 check "a client that is taken off the list loses its connection" helper cut-off "$uri" "$dog" -a "$address" -p "$(node_port 0)" vdi acl disk deny vm1
 check "who did what is in the log" is_logged 'audit +the cluster key: deny VDI .disk. to client vm1'
@@ -193,7 +193,7 @@ check_exit 0 'obeyed: *$' "a client gives every order that there is" helper all-
 check_exit 0 'obeyed: [0-9 ]+$' "so does a monitor, who is told how things are" helper all-orders ca/graphs "$address" "$(node_port 0)"
 check "neither has changed anything" eval 'state | diff before.txt -'
 check "a client that introduces itself as a node gets no answer" helper as-node ca/vm1 "$address" "$(( $(node_port 0) + 1 ))" introduction
-check "the node says why" is_logged 'its key is that of client vm1, and only nodes may speak here'
+check "the node says why" is_logged 'authenticated as client vm1, but only nodes may use the peer port'
 check "a certificate is revoked" "$dog" security revoke vm1 --ca ca
 cp ca/ca-crl.pem ca/rack1/ && sleep 1.5
 check_exit 1 '' "it is refused, without a restart" nbdinfo "$uri"

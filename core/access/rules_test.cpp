@@ -83,7 +83,7 @@ TEST(AccessRules, NodesByRole) {
 }
 
 TEST(AccessRules, ANodeSpeaksAsItselfOnly) {
-  EXPECT_NE(why_not_node(principal(Role::node), 8, {1, 2}, false).find("introduces itself as"), std::string::npos);
+  EXPECT_NE(why_not_node(principal(Role::node), 8, {1, 2}, false).find("handshake claims id"), std::string::npos);
   EXPECT_EQ(why_not_node(principal(Role::cluster), 8, {1, 2}, false), "") << "whoever has the cluster key is any node";
 }
 

@@ -150,11 +150,11 @@ TEST_F(SecureTest, AKeyMadeFromTheClusterKeyNamesItsHolder) {
 TEST_F(SecureTest, AnotherKeyIsRefused) {
   const auto key = *make_cluster_key(1), other = *make_cluster_key(1);
   connect(shared({key}), shared({other}));
-  expect_refused("no key that this one believes", "does not believe the key");
+  expect_refused("no trusted key", "rejected our key");
   SharedKey forged = other;
   forged.name = key.name;
   connect(shared({key}), shared({forged}));
-  expect_refused("is another key", "");
+  expect_refused("a different secret", "");
 }
 
 TEST_F(SecureTest, TwoKeysAreBelievedWhileOneIsChanged) {
