@@ -63,18 +63,18 @@ stop_shepherds() { kill "${shepherds[@]}"; wait "${shepherds[@]}"; shepherds=();
 # A guest that loads its certificates once, like QEMU, and reconnects.
 guest='' offset=0
 start_guest() {
-  rm -f guest.in && mkfifo guest.in
+  rm -f guest.in && mkfifo guest.in && exec 7<>guest.in
   timeout 300 qemu-io --object "tls-creds-x509,dir=hosts/host1,id=tls0,endpoint=client" --image-opts \
-    "driver=nbd,host=$SD_BIND,port=$(node_nbd_port 0),export=web1,tls-creds=tls0,reconnect-delay=30" <>guest.in >guest.out 2>&1 &
+    "driver=nbd,host=$SD_BIND,port=$(node_nbd_port 0),export=web1,tls-creds=tls0,reconnect-delay=30" <&7 >guest.out 2>&1 &
   guest=$!
   guest_writes
 }
 guest_writes() {
   offset=$(( offset + 512 ))
-  echo "write $offset 512" 1<>guest.in
+  echo "write $offset 512" >&7
   logs guest.out "wrote 512/512 bytes at offset $offset" || { cat guest.out; return 1; }
 }
-stop_guest() { echo quit 1<>guest.in; wait "$guest"; }
+stop_guest() { echo quit >&7; wait "$guest"; }
 restart_guest() { stop_guest && start_guest; }
 
 start_host() { start_node "$1" --tls-certificates "hosts/node$(( $1 + 1 ))" "${@:2}"; }
@@ -118,8 +118,8 @@ as_release_0_1; rm -r ca/rack
 check_exit 1 'pass --address' "and asks for them if that is gone" issue node rack --days 100
 issue node rack --days 100 --address other.example >/dev/null
 check "--address replaces only the addresses" has_names ca/rack/server-cert.pem "${names%%,*},DNS:other.example"
-issue node rack --new-id >/dev/null
-check_exit 1 'URI:sheepdog:node/rack/.*,DNS:other.example$' "--new-id replaces only the id" has_names ca/rack/server-cert.pem "${names%%,*},DNS:other.example"
+has_new_id() { issue node rack --new-id && [[ $(names_in ca/rack/server-cert.pem) == URI:*,DNS:other.example ]] && ! has_names ca/rack/server-cert.pem "${names%%,*},DNS:other.example"; }
+check "--new-id replaces only the id" has_new_id
 check_exit 1 'name of a node' "another role cannot overwrite a node's files" issue client rack --days 100
 check_exit 1 'reserved' "nor a holder the CA's files" issue client root-2.key --days 100
 check_exit 1 'not a host name' "an address cannot corrupt the CA's records" issue node odd --days 100 --address $'a\nb'
@@ -195,7 +195,7 @@ expiring_cluster() {
     issue client host1 --days 6 && issue admin alice --days 7 && deploy node1 arbiter mon1 host1 &&
     cp "$work"/client-* hosts/node1/ && short_revocation_list && http_chain 10 11 &&
     start_host 0 --http-port "$(node_port 8)" --http-cert http.pem --http-key http.key || return 1
-  start_shepherd arbiter --witness --listen "$witness" --port 0 --poll-us 0
+  start_shepherd arbiter --witness --listen "$witness" --port 0
   start_shepherd mon1 --port "$page_port"
   wait_until 30 "the witness" sees_nodes 0 2 && dog cluster format -c 1 --secure && dog vdi create web1 4M &&
     dog vdi acl web1 allow host1 && start_guest

@@ -325,6 +325,8 @@ std::vector<Issued> Authority::not_renewed() const {
   std::vector<Issued> found;
   for (const auto& [name, one] : newest)
     if (one.root != roots_.back() && one.expires > std::time(nullptr)) found.push_back(one);
+  // Nodes come last: a guest that still trusts only the old root cannot connect to a renewed node.
+  std::ranges::stable_partition(found, [](const Issued& one) { return one.role != access::Role::node; });
   return found;
 }
 
