@@ -14,6 +14,8 @@ namespace sd::secure {
 
 namespace {
 
+// ACME clients renew 30 days before expiry. A renewal on schedule must not raise an alert.
+constexpr int http_warning_days = 28;
 constexpr std::time_t log_interval_s = 3600;
 constexpr std::size_t max_logged = 4096;
 // Shorter connections, such as those of dog, are only logged. Otherwise the finding would come and go.
@@ -78,7 +80,7 @@ std::optional<std::string> KeyWatch::check(std::time_t now, const Keys* http) {
   };
   if (keys_) std::ranges::move(keys_->expiring(now, expiry_warning_days), std::back_inserter(warnings));
   if (http && own_file(http) != own_file(keys_.get()))
-    std::ranges::move(http->expiring(now, expiry_warning_days), std::back_inserter(warnings));
+    std::ranges::move(http->expiring(now, http_warning_days), std::back_inserter(warnings));
 
   std::erase_if(clients_, [](const Client& client) { return client.chain.expired(); });
   std::set<std::string> of_clients;
