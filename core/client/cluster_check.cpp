@@ -8,6 +8,7 @@
 #include "core/client/cluster_view.hpp"
 #include "core/client/fullness.hpp"
 #include "core/client/internal_vdis.hpp"
+#include "core/cluster/drain.hpp"
 #include "core/cluster/redundancy.hpp"
 
 namespace sd::client {
@@ -73,6 +74,7 @@ class Check {
     report_.findings.push_back({severity, code, std::move(text), std::move(node)});
   }
   void down(const cluster::Member& member);
+  std::string how_to_remove(const cluster::Member& member) const;
 
   const cluster::State& state_;
   const NodeStatus& status_;
@@ -95,6 +97,17 @@ void Check::service() {
     add(Severity::error, "NOT_SERVING", "node " + self_ + " does not serve: " + status_.trouble, self_);
 }
 
+// Names the node by its id, because several members may have had its address.
+std::string Check::how_to_remove(const cluster::Member& member) const {
+  if (member.draining) return "it is being drained, and leaves the node list when recovery has finished";
+  if (status_.leader_id == 0) return "it cannot be removed until the cluster has a leader";
+  const std::string drain = "run `dog node drain " + id_text(member.id) + "`";
+  const std::size_t zones = cluster::zones_needed_to_drain(state_, member);
+  if (zones == 0) return "if it is permanently lost, " + drain;
+  return "if it is permanently lost, first start a storage node in " + counted(zones, "more zone", "more zones") +
+         " to take its copies, and then " + drain;
+}
+
 void Check::down(const cluster::Member& member) {
   const std::string address = to_string(member.address);
   if (state_.is_replaced(member))
@@ -103,18 +116,19 @@ void Check::down(const cluster::Member& member) {
                    "; it leaves the list when every object has its copies without it",
                address);
   if (state_.replaced_group != 0 && !member.placed && !member.draining)
-    return add(
-        Severity::error, "NODE_REPLACED",
-        "node " + address +
-            " is down, and a configuration was given up: if it belongs to that, empty its data directory and start "
-            "it; if it is gone for good, `dog node drain` it",
-        address);
+    return add(Severity::error, "NODE_REPLACED",
+               "node " + address +
+                   " is down, and `dog cluster recover force` has replaced the cluster configuration. A node of the "
+                   "old configuration can only rejoin with a new data directory: keep the old one, which may hold the "
+                   "only copy of lost objects; " +
+                   how_to_remove(member),
+               address);
   const std::string share = member.vnodes == 0 ? ""
                             : !member.placed ? (thin_disks().count() == 0 ? "; others hold its share of the data" : "")
                             : state_.epochs.size() > 1 ? ""
                                                        : "; its share of the data is kept for it";
   add(Severity::error, "NODE_DOWN",
-      "node " + address + " is down; start it again, or, if it is gone for good, `dog node drain` it" + share, address);
+      "node " + address + " is down" + share + ". Start it again; " + how_to_remove(member), address);
 }
 
 void Check::members() {
@@ -157,11 +171,15 @@ NameList Check::thin_disks() const {
 // A snapshot's redundancy cannot be changed. So a weak snapshot is only a note: it must not keep the cluster unhealthy.
 void Check::redundancy() {
   const std::size_t zones = storing_zones(state_, false);
+  const char* more_zones =
+      storing_zones(state_, true) > zones
+          ? "start the missing nodes"
+          : "add a node in another zone, or restart nodes that share a zone with different --zone values";
   if (const NameList thin = thin_disks(); thin.count() > 0)
     add(Severity::error, "FEW_COPIES",
-        counted(thin.count(), "VDI wants", "VDIs want") + " more copies than there are zones with nodes up (" +
-            std::to_string(zones) + "): their data has fewer copies than asked for; start the missing nodes (" +
-            thin.text() + ")");
+        counted(thin.count(), "VDI needs", "VDIs need") + " more copies than there are zones with nodes up (" +
+            std::to_string(zones) + "), so redundancy is reduced; " + more_zones + " (" + thin.text() + ")");
+  const char* finalize = state_.level < shared_redundancy_level ? "run `dog upgrade finalize`, then " : "";
   NameList vdis, snapshots;
   for (const auto& [vid, effective] : cluster::weak_vdis(state_)) {
     const cluster::Vdi& vdi = *state_.find(vid);
@@ -172,12 +190,13 @@ void Check::redundancy() {
   if (vdis.count() > 0)
     add(Severity::warning, "WEAK_VDI",
         counted(vdis.count(), "VDI shares", "VDIs share") +
-            " data that has less redundancy than requested: " + vdis.text() + "; `dog vdi alter-copy` raises it");
+            " data that has less redundancy than requested: " + vdis.text() + "; " + finalize +
+            "run `dog vdi alter-copy NAME` with the requested --copies or --copy-policy");
   if (snapshots.count() > 0)
     add(Severity::note, "WEAK_SNAPSHOT",
         counted(snapshots.count(), "snapshot shares", "snapshots share") +
-            " data that has less redundancy than requested: " + snapshots.text() +
-            "; to protect its contents, clone it and run `dog vdi alter-copy` on the clone");
+            " data that has less redundancy than requested: " + snapshots.text() + "; to protect its contents, " +
+            finalize + "clone it and run `dog vdi alter-copy` on the clone");
 }
 
 void Check::recovery() {
@@ -209,7 +228,10 @@ void Check::each_disk() {
           self_);
     } else if (disk.state == State::gone) {
       if (disk.why == DiskStatus::has_failed)
-        add(Severity::note, "DISK_FAILED", which + " has failed, and is not used any more; replace it", self_);
+        add(Severity::note, "DISK_FAILED",
+            which + " has failed and is no longer used; replace it, then run `dog node md plug " + disk.path + " " +
+                id_text(status_.id) + "`",
+            self_);
     } else if (!disk.why.empty()) {
       add(Severity::warning, "DISK_NOT_EMPTIED", which + " cannot be emptied: " + disk.why, self_);
     } else if (const Fullness step = fullness(disk.free, disk.total, 0); step != Fullness::roomy) {

@@ -1,8 +1,8 @@
 // Commands by which members come and go, and the epochs that they begin.
 #include <algorithm>
-#include <set>
 
 #include "core/base/assert.hpp"
+#include "core/cluster/drain.hpp"
 #include "core/cluster/perform.hpp"
 
 namespace sd::cluster {
@@ -105,16 +105,7 @@ Result perform(State& state, std::uint64_t index, const Drain& drain) {
   Member& member = found->second;
   if (member.draining == drain.on) return {};
   if (!has_room_for_epoch(state, EpochReason::choice)) return {Status::busy};
-  if (drain.on && state.formatted && member.vnodes > 0 && member.placed) {
-    // Its data must have somewhere to go.
-    std::set<std::uint32_t> zones;
-    for (const auto& [id, other] : state.members)
-      if (id != drain.id && other.up && other.placed && !other.draining && other.vnodes > 0) zones.insert(other.zone);
-    std::size_t needed = state.copies;
-    for (const auto& [vid, vdi] : state.vdis)
-      if (!vdi.deleting) needed = std::max<std::size_t>(needed, vdi.copies);
-    if (zones.size() < needed) return {Status::not_enough_nodes};
-  }
+  if (drain.on && zones_needed_to_drain(state, member) > 0) return {Status::not_enough_nodes};
   member.draining = drain.on;
   if (member.vnodes > 0 && member.placed) begin_epoch(state, index);
   return {};
