@@ -20,6 +20,7 @@
 #include <utility>
 
 #include "runtime/file_system.hpp"
+#include "runtime/old_directory.hpp"
 #include "runtime/secure/disk_key.hpp"
 
 namespace sd::runtime {
@@ -231,6 +232,8 @@ std::expected<DataDirectory, std::string> DataDirectory::open(const std::string&
   directory.path_ = path;
   while (directory.path_.size() > 1 && directory.path_.back() == '/') directory.path_.pop_back();
   directory.journal_path_ = journal_path.empty() ? directory.path_ + "/journal" : journal_path;
+  if (auto ok = check_not_old_release(directory.path_, journal_path); !ok)
+    return std::unexpected(std::move(ok.error()));
   if (auto made = make_directory(directory.path_); !made) return std::unexpected(std::move(made.error()));
   if (!has_identity(directory.path_))
     if (const auto foreign = first_foreign(directory.path_, directory.journal_path_))
@@ -244,6 +247,7 @@ std::expected<DataDirectory, std::string> DataDirectory::open(const std::string&
   for (const std::string& name :
        {directory.path_ + "/raft", directory.path_ + "/obj", directory.path_ + "/meta", directory.journal_path_})
     if (auto made = make_directory(name); !made) return std::unexpected(std::move(made.error()));
+  directory.objects_ = ::open((directory.path_ + "/obj").c_str(), O_PATH | O_CLOEXEC);
   if (!journal_path.empty()) {
     auto journal_lock = lock_directory(directory.journal_path_, log, patience);
     if (!journal_lock) return std::unexpected(std::move(journal_lock.error()));
@@ -271,11 +275,20 @@ DataDirectory::DataDirectory(DataDirectory&& other) noexcept
     : path_(std::move(other.path_)),
       journal_path_(std::move(other.journal_path_)),
       lock_(std::exchange(other.lock_, -1)),
-      journal_lock_(std::exchange(other.journal_lock_, -1)) {}
+      journal_lock_(std::exchange(other.journal_lock_, -1)),
+      objects_(std::exchange(other.objects_, -1)) {}
 
 DataDirectory::~DataDirectory() {
   if (lock_ >= 0) ::close(lock_);
   if (journal_lock_ >= 0) ::close(journal_lock_);
+  if (objects_ >= 0) ::close(objects_);
+}
+
+bool DataDirectory::was_replaced() const {
+  struct stat opened, named;
+  if (::fstat(objects_, &opened) != 0) return false;
+  if (::stat((path_ + "/obj").c_str(), &named) != 0) return errno == ENOENT;
+  return named.st_dev != opened.st_dev || named.st_ino != opened.st_ino;
 }
 
 std::size_t raise_open_file_limit() {

@@ -34,11 +34,14 @@ class DataDirectory {
 
   const std::string& path() const { return path_; }
   const std::string& journal_path() const { return journal_path_; }
+  // The path no longer leads to the objects that were opened: the drive was unmounted, emptied or exchanged.
+  bool was_replaced() const;
 
  private:
   DataDirectory() = default;
   std::string path_, journal_path_;
   int lock_ = -1, journal_lock_ = -1;
+  int objects_ = -1;  // obj/, held open so that its inode number is not reused
 };
 
 // What is wrong with using `path` for a disk beside the one at `other`: it is the same, or one lies within the other.

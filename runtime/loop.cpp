@@ -478,7 +478,7 @@ void Loop::Impl::update_space() {
   for (const auto& [number, each] : disks) {
     if (number == cache_file.disk) continue;
     const auto space = usable_space(each->path);
-    if (!space) {
+    if (!space || (each->directory && each->directory->was_replaced())) {
       dead.push_back(number);
       continue;
     }

@@ -16,6 +16,7 @@
 #include "runtime/address.hpp"
 #include "runtime/data_directory.hpp"
 #include "runtime/log.hpp"
+#include "runtime/old_directory.hpp"
 
 namespace sd::daemon {
 
@@ -221,6 +222,11 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
         const std::function<std::string(const NodeOptions& node, const std::string& directory)>& describe) {
   const auto cannot_start = [&](const std::string& why) { return refuse_start(program, why); };
   if (!options) return cannot_start(options.error());
+  // Before the log file is opened, which may be in that directory. The units do not restart after this exit code.
+  if (const auto ok = runtime::check_not_old_release(a.directory, a.journal); !ok) {
+    fmt::print(stderr, "{}: {}\n", program, ok.error());
+    return runtime::exit_gave_up;
+  }
   if (a.check_only) return report_checked(program);
   std::signal(SIGPIPE, SIG_IGN);
   take_little_address_space();

@@ -21,7 +21,6 @@ namespace {
 // emptied, and the rest of each DiskRecord; CRC-32C of what stands before. The first eight bytes and the CRC are the
 // same at every level.
 constexpr std::uint32_t identity_magic = 0x31445348;
-constexpr std::uint32_t magic_before_1 = 0x49445348;  // of releases before 1.0
 constexpr std::size_t prefix_size = 8;
 enum Step : std::uint64_t { read, written, synced, linked, noted, note_synced, evicted };
 
@@ -92,9 +91,6 @@ std::optional<Stored> newest(std::span<const std::byte> file) {
 std::string why_unreadable(std::span<const std::byte> file, const Levels& can) {
   for (std::size_t at = 0; at + limits::block_size <= file.size(); at += limits::block_size) {
     const auto slot = file.subspan(at, limits::block_size);
-    if (Reader(slot).u32() == magic_before_1)
-      return "this data directory is of a release before 1.0, which this one cannot read: install that one again, or "
-             "empty the directory to let the node join as a new one";
     if (Reader(slot).u32() == disk_label_magic)
       return "this directory is a further disk of a node, and not its data directory: name that one first";
     if (const Level level = level_of(slot); level != 0)

@@ -154,8 +154,9 @@ void FurtherDisks::judge_missing() {
   for (Entry& entry : entries_)
     if (entry.fresh && entry.state == State::labelling)
       refuse(entry,
-             "it is empty, and the node misses a disk: is it mounted? To use it as a new one, `dog node md plug` "
-             "it");
+             "it is empty while a drive of this node is missing: check that the drive is mounted. If it is a "
+             "replacement, run `dog node md plug " +
+                 entry.path + "` on the node");
   pending_records_ = std::move(records);
 }
 

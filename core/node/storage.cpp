@@ -79,8 +79,7 @@ Disks& Storage::open(Time now, Effects& fx) {
     log(fx, LogLine::Level::warning, "a disk that this node had is missing; its objects are copied from other members");
   }
   for (const FurtherDisks::Entry& disk : further_.entries())
-    if (disk.state == FurtherDisks::State::refused)
-      log(fx, LogLine::Level::error, "the disk " + disk.path + " is not used: " + disk.why);
+    if (disk.state == FurtherDisks::State::refused) release_refused(disk, fx);
   for (const auto& [number, space] : spaces_)  // told before there was a store
     if (space.total > 0) pass_on_space(number);
   return *store_;
@@ -171,11 +170,14 @@ void Storage::on_label(DiskDone&& done, Effects& fx) {
   };
   const bool before = refused();
   further_.on_disk(std::move(done), fx.disk);
-  if (store_ && !before && refused()) {  // of those at the start the log tells when all are known
-    const FurtherDisks::Entry& disk = *further_.find(number);
-    log(fx, LogLine::Level::error, "the disk " + disk.path + " is not used: " + disk.why);
-    detach_wanted_.push_back(number);
-  }
+  // Of those at the start the log tells when all are known.
+  if (store_ && !before && refused()) release_refused(*further_.find(number), fx);
+}
+
+// The driver must close the directory, or it could not be plugged again.
+void Storage::release_refused(const FurtherDisks::Entry& disk, Effects& fx) {
+  log(fx, LogLine::Level::error, "the disk " + disk.path + " is not used: " + disk.why);
+  detach_wanted_.push_back(disk.number);
 }
 
 bool Storage::has_only_copies() const {

@@ -62,6 +62,7 @@ class Storage {
   void pass_on_space(std::uint8_t disk);
   bool fits_elsewhere(std::uint8_t number) const;
   void use_further_disks(Time now);
+  void release_refused(const FurtherDisks::Entry& disk, Effects& fx);
   bool has_only_copies() const;
   bool can_do_without_a_disk(bool log_applied) const;
   bool note_lost_disks(bool log_applied, Effects& fx);
