@@ -188,7 +188,7 @@ sd_folder(core_monitor core/monitor core_base core_client core_node nlohmann_jso
 
 sd_folder(sim sim core_access core_background core_base core_client core_cluster core_datagram core_disk core_disks core_ec core_gateway core_member core_nbd core_node core_peer core_raft core_store core_volume)
 sd_folder(secure runtime/secure core_access core_base core_datagram OpenSSL::SSL fmt::fmt)
-sd_folder(runtime runtime core_base core_client core_datagram core_disk core_disks core_nbd core_node core_store secure PkgConfig::URING Boost::headers Boost::context spdlog::spdlog fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
+sd_folder(runtime runtime core_base core_client core_datagram core_disk core_disks core_nbd core_node core_peer core_store secure PkgConfig::URING Boost::headers Boost::context spdlog::spdlog fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 if(TARGET runtime)
   target_compile_definitions(runtime PUBLIC BOOST_ASIO_DISABLE_BOOST_COROUTINE=1 BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_DISABLE_BOOST_DATE_TIME BOOST_ASIO_SEPARATE_COMPILATION)
   if(NOT SD_UNITY)

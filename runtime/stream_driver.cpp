@@ -8,6 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <chrono>
@@ -15,8 +16,10 @@
 #include <thread>
 #include <utility>
 
+#include "core/peer/message.hpp"
 #include "runtime/address.hpp"
 #include "runtime/file_cache.hpp"
+#include "runtime/release_probe.hpp"
 #include "runtime/secure/channel.hpp"
 
 namespace sd::runtime {
@@ -38,6 +41,11 @@ constexpr int peer_unsent = 128 << 10;
 // A connection ends if nobody acknowledges, or takes, what was sent on it for so long: its machine is gone, or its
 // process does nothing. Clients connect again.
 constexpr int user_timeout_ms = 60'000;
+
+Endpoint client_port_of(Endpoint peer) {
+  --peer.port;
+  return peer;
+}
 
 void set_option(int fd, int level, int name, int value) { ::setsockopt(fd, level, name, &value, sizeof value); }
 
@@ -259,14 +267,28 @@ void StreamDriver::watch_seeds(const std::vector<Endpoint>& seeds) {
   for (const Endpoint& seed : seeds) seeds_.push_back({{seed.address, static_cast<std::uint16_t>(seed.port + 1)}, 0});
 }
 
+bool StreamDriver::seed_report_due(const Endpoint& dialed) {
+  const auto seed = std::ranges::find(seeds_, dialed, &Seed::dialed);
+  const Time now = steady_now();
+  if (seed == seeds_.end() || now < seed->tell_at || node_.status(now).member) return false;
+  seed->tell_at = now + seed_repeat;
+  return true;
+}
+
+void StreamDriver::report_seed(const Endpoint& dialed, std::string_view what) {
+  log_.warning(fmt::format("the seed {} (peer port {}) {}", to_string(client_port_of(dialed)), dialed.port, what));
+}
+
 void StreamDriver::complain_of_seed(const Endpoint& dialed, std::string_view what) {
-  for (Seed& seed : seeds_) {
-    const Time now = steady_now();
-    if (seed.dialed != dialed || now < seed.tell_at || node_.status(now).member) continue;
-    seed.tell_at = now + seed_repeat;
-    const Endpoint named{dialed.address, static_cast<std::uint16_t>(dialed.port - 1)};
-    log_.warning(fmt::format("the seed {} (its port for nodes is {}) {}", to_string(named), dialed.port, what));
-  }
+  if (seed_report_due(dialed)) report_seed(dialed, what);
+}
+
+void StreamDriver::explain_closed_seed(const Endpoint& dialed) {
+  if (!seed_report_due(dialed)) return;
+  probe_old_release(io_, client_port_of(dialed), [this, dialed](bool old_release) {
+    report_seed(dialed, old_release ? "is incompatible: " + std::string(peer::to_string(peer::FrameError::old_release))
+                                    : "has closed the connection: it stopped, or it refused this node; see its log");
+  });
 }
 
 void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
@@ -374,10 +396,7 @@ void StreamDriver::read(const StreamPtr& stream) {
     }
     if (n < 0 && errno == EINTR) continue;
     if (n < 0 && errno == EAGAIN) return wait_read_after_flush(stream);
-    if (stream->dialed != Endpoint{})
-      complain_of_seed(stream->dialed,
-                       "has closed the connection: it stopped, or does not take this node, and its log "
-                       "says why; or it is no node of this version");
+    if (stream->dialed != Endpoint{}) explain_closed_seed(stream->dialed);
     return end(stream, n == 0);
   }
 }

@@ -93,7 +93,10 @@ class StreamDriver {
   bool send_ciphertext(const StreamPtr& stream);
   void refuse(const StreamPtr& stream);
   void linger(int fd);
+  bool seed_report_due(const Endpoint& dialed);  // true starts the next interval
+  void report_seed(const Endpoint& dialed, std::string_view what);
   void complain_of_seed(const Endpoint& dialed, std::string_view what);
+  void explain_closed_seed(const Endpoint& dialed);
 
   asio::io_context& io_;
   Node& node_;

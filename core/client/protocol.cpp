@@ -136,6 +136,19 @@ bool with_variant(std::uint32_t number, auto&& f) {
   return known;
 }
 
+// Release 1739b1e sends VdiCreate and VdiDelete without their last field, which then keeps its default.
+template <typename T>
+void decode_fields(Reader& in, T& body) {
+  if constexpr (std::is_same_v<T, VdiCreate> || std::is_same_v<T, VdiDelete>) {
+    T::fields(body, [&](auto&... field) {
+      std::size_t left = sizeof...(field);
+      ((--left == 0 && in.remaining() == 0 ? void() : bincode::decode(in, field)), ...);
+    });
+  } else {
+    bincode::decode(in, body);
+  }
+}
+
 }  // namespace
 
 HeadPlan plan_head(std::span<const std::byte> so_far, std::size_t body_size) {
@@ -213,7 +226,7 @@ std::optional<DecodedRequest> decode_request(std::span<const std::byte> head, Pa
   const std::uint32_t number = in.u32();
   if (in.failed()) return std::nullopt;
   const bool known = with_variant(number, [&]<typename T>(T body) {
-    bincode::decode(in, body);
+    decode_fields(in, body);
     if constexpr (carries_data<T>) {
       if (in.u64() != total_size(data)) in.fail();
       body.data = std::move(data);

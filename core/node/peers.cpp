@@ -12,6 +12,7 @@ namespace sd {
 namespace {
 
 constexpr Time ignored_for = milliseconds(500);
+constexpr Time old_release_report_interval = seconds(60);
 
 Endpoint peer_port_of(Endpoint client) {
   ++client.port;
@@ -196,8 +197,14 @@ bool Peers::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffe
       sink_.on_message(now, *in.hello, std::move(*message), fx);
   }
   if (!in.receiver.error()) return whole;
-  fx.log.push_back({LogLine::Level::warning, "a peer connection from " + sink_.origin_of(stream) + " sent bad data (" +
-                                                 std::string(peer::to_string(*in.receiver.error())) + "); closed"});
+  const std::string why(peer::to_string(*in.receiver.error()));
+  if (in.receiver.error() != peer::FrameError::old_release) {
+    fx.log.push_back({LogLine::Level::warning,
+                      "a peer connection from " + sink_.origin_of(stream) + " sent bad data (" + why + "); closed"});
+  } else if (now >= report_old_release_at_) {  // such a node reconnects many times a second
+    report_old_release_at_ = now + old_release_report_interval;
+    fx.log.push_back({LogLine::Level::warning, "refused a node on " + sink_.origin_of(stream) + ": " + why});
+  }
   drop(stream, fx);
   return true;
 }

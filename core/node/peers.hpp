@@ -176,6 +176,7 @@ class Peers final : public StreamHandler, private Links::Transport {
   Time greet_at_ = 0;            // a node of another cluster, not before
   StreamEffects* fx_ = nullptr;  // of the call of `links_` under way
   std::string fatal_;
+  Time report_old_release_at_ = 0;  // not before
 };
 
 }  // namespace sd

@@ -10,6 +10,8 @@ namespace sd::peer {
 
 namespace {
 
+constexpr std::uint32_t old_release_frame_magic = 0x31504453;  // "SDP1"
+
 Payload* mutable_payload(Message& message) { return const_cast<Payload*>(payload_of(message)); }
 
 }  // namespace
@@ -65,13 +67,17 @@ std::string_view to_string(FrameError error) {
     case FrameError::bad_checksum: return "checksum mismatch";
     case FrameError::malformed: return "malformed message";
     case FrameError::not_introduced: return "the sender did not introduce itself";
+    case FrameError::old_release:
+      return "it runs release 1739b1e (0.1.0), which cannot form a cluster with this release. Stop the old nodes and "
+             "copy their VDIs with `dog upgrade migrate DIR...` (docs/upgrade.md)";
   }
   return "unknown frame error";
 }
 
 std::optional<FrameError> decode_frame_header(std::span<const std::byte> bytes, FrameHeader& out, const Levels& can) {
   Reader r(bytes);
-  if (r.u32() != frame_magic) return FrameError::bad_magic;
+  if (const std::uint32_t magic = r.u32(); magic != frame_magic)
+    return magic == old_release_frame_magic ? FrameError::old_release : FrameError::bad_magic;
   out.level = r.u8();
   out.type = r.u8();
   out.can.oldest = r.u8();

@@ -362,7 +362,15 @@ struct FrameHeader {
   Levels can;  // of a Hello
   std::uint32_t header_size = 0, payload_size = 0, payload_crc = 0, header_crc = 0;
 };
-enum class FrameError : std::uint8_t { bad_magic, unknown_level, too_large, bad_checksum, malformed, not_introduced };
+enum class FrameError : std::uint8_t {
+  bad_magic,
+  unknown_level,
+  too_large,
+  bad_checksum,
+  malformed,
+  not_introduced,
+  old_release
+};
 std::string_view to_string(FrameError error);
 // `can`: what the receiver can read.
 std::optional<FrameError> decode_frame_header(std::span<const std::byte> bytes, FrameHeader& out,
