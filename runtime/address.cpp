@@ -59,7 +59,7 @@ std::expected<HostPort, std::string> split_address(std::string_view text, std::o
     const auto end = text.find(']');
     const auto rest = end == text.npos ? std::string_view{} : text.substr(end + 1);
     if (end == text.npos || (!rest.empty() && rest.front() != ':'))
-      return std::unexpected(fmt::format("'{}' is not an address: write [IPv6]:PORT", text));
+      return std::unexpected(fmt::format("'{}' is not an address: use [IPv6]:PORT", text));
     host = text.substr(1, end - 1);
     has_port = !rest.empty();
     port_text = has_port ? rest.substr(1) : rest;
@@ -77,9 +77,9 @@ std::expected<HostPort, std::string> split_address(std::string_view text, std::o
       return std::unexpected(
           fmt::format("'{}' has no valid port: give a number from 1 to 65535 after the colon", text));
   } else if (!default_port) {
-    return std::unexpected(fmt::format("'{}' names no port: write HOST:PORT", text));
+    return std::unexpected(fmt::format("'{}' has no port: use HOST:PORT", text));
   }
-  if (host.empty()) return std::unexpected(fmt::format("'{}' names no host: write HOST:PORT", text));
+  if (host.empty()) return std::unexpected(fmt::format("'{}' has no host: use HOST:PORT", text));
   return HostPort{std::move(host), port};
 }
 
@@ -156,19 +156,17 @@ std::expected<OwnAddress, std::string> guess_address(const std::vector<OwnAddres
                                                      bool has_seeds) {
   auto found = candidates(own);
   if (found.size() > 1)
-    return std::unexpected(
-        fmt::format("this machine has several addresses: {}; name the one at which other nodes and "
-                    "clients reach it with --advertise",
-                    list_of(found)));
+    return std::unexpected(fmt::format(
+        "this machine has several addresses: {}; use --advertise to choose the one for other nodes and clients",
+        list_of(found)));
   if (found.empty() && !own.empty())
     return std::unexpected(
-        fmt::format("this machine has addresses of virtual interfaces only: {}; name the one at "
-                    "which other nodes and clients reach it with --advertise",
+        fmt::format("this machine has addresses of virtual interfaces only: {}; use --advertise to choose the one for "
+                    "other nodes and clients",
                     list_of(own)));
   if (found.empty() && has_seeds)
-    return std::unexpected(
-        std::string("this machine has no address at which nodes on other machines could reach it: "
-                    "bring its network up, or name one with --advertise"));
+    return std::unexpected(std::string(
+        "this machine has no address that other machines can reach: bring its network up, or set --advertise"));
   if (found.empty()) found.push_back({"lo", Endpoint::v4(127, 0, 0, 1, 0)});
   found.front().endpoint.port = port;
   return found.front();

@@ -55,9 +55,9 @@ std::expected<std::shared_ptr<const secure::Keys>, std::string> keys_of_environm
 
 // By the first four bytes that it says.
 std::string_view service_of(std::string_view greeting) {
-  if (greeting == "NBDM") return "a port for NBD";
-  if (greeting == "HTTP") return "a port for HTTP";
-  return "no port of a sheep";
+  if (greeting == "NBDM") return "an NBD port";
+  if (greeting == "HTTP") return "an HTTP port";
+  return "not a sheep port";
 }
 
 }  // namespace
@@ -146,7 +146,7 @@ std::expected<void, std::string> ClientConnection::wait_for(short events) {
   for (;;) {
     const int ready = ::poll(&p, 1, timeout_ms_);
     if (ready > 0) return {};
-    if (ready == 0) return std::unexpected(fmt::format("no answer from {} within {} ms", peer_, timeout_ms_));
+    if (ready == 0) return std::unexpected(fmt::format("no reply from {} within {} ms", peer_, timeout_ms_));
     if (errno != EINTR) return std::unexpected(fmt::format("waiting for {}: {}", peer_, std::strerror(errno)));
   }
 }
@@ -159,14 +159,10 @@ std::expected<void, std::string> ClientConnection::secure_with(std::shared_ptr<c
     if (auto sent = send_ciphertext(); !sent) return sent;
     if (state == secure::Channel::State::open) return {};
     if (state != secure::Channel::State::shaking)
-      return std::unexpected(
-          fmt::format("{} was not believed, or does not believe this key: {}", peer_, channel.reason()));
+      return std::unexpected(fmt::format("authentication with {} failed: {}", peer_, channel.reason()));
     const auto buffer = channel.receive_buffer();
     auto got = receive_plainly(reinterpret_cast<char*>(buffer.data()), buffer.size());
-    if (!got)
-      return std::unexpected(got.error() +
-                             "; a sheep without keys does so when it is called with one, and then dog needs "
-                             "none either");
+    if (!got) return std::unexpected(got.error() + "; if that node runs without keys, connect without a key too");
     channel.received(*got);
   }
 }
@@ -222,9 +218,9 @@ std::expected<std::size_t, std::string> ClientConnection::receive_secure(char* t
   for (;;) {
     if (const std::size_t n = channel.read(std::as_writable_bytes(std::span(to, size))); n > 0) return n;
     if (channel.state() == secure::Channel::State::failed)
-      return std::unexpected(fmt::format("{} ended the connection: {}", peer_, channel.reason()));
+      return std::unexpected(fmt::format("{} closed the connection: {}", peer_, channel.reason()));
     if (channel.state() != secure::Channel::State::open)
-      return std::unexpected(fmt::format("{} ended the connection without an answer", peer_));
+      return std::unexpected(fmt::format("{} closed the connection without a reply", peer_));
     const auto buffer = channel.receive_buffer();
     const auto got = receive_plainly(reinterpret_cast<char*>(buffer.data()), buffer.size());
     if (!got) return got;
@@ -240,7 +236,7 @@ std::expected<std::size_t, std::string> ClientConnection::receive_plainly(char* 
       return static_cast<std::size_t>(n);
     } else if (n == 0) {
       return std::unexpected(
-          fmt::format("{} closed the connection without an answer (is that the client port of a sheep?)", peer_));
+          fmt::format("{} closed the connection without a reply (is that the client port of a sheep?)", peer_));
     } else if (errno == EAGAIN) {
       if (auto ready = wait_for(POLLIN); !ready) return std::unexpected(ready.error());
     } else if (errno != EINTR) {
@@ -255,8 +251,8 @@ std::expected<client::ResponseResult, CallFailure> ClientConnection::call(const 
   if (!body) return std::unexpected(CallFailure{body.error(), std::nullopt});
   auto response = client::decode_response(*body);
   if (!response || response->id != last_id_)
-    return std::unexpected(
-        CallFailure{peer_ + " does not answer as a sheep does (is another program listening there?)", std::nullopt});
+    return std::unexpected(CallFailure{
+        peer_ + " does not speak the Sheepdog protocol (is another program listening there?)", std::nullopt});
   if (const auto* failure = std::get_if<client::Failure>(&response->result))
     return std::unexpected(CallFailure{client::printable(failure->message), failure->error});
   if (const auto* error = std::get_if<client::Error>(&response->result))
@@ -277,9 +273,8 @@ std::expected<std::string, std::string> ClientConnection::exchange(std::string_v
   if (auto got = receive_all(length_bytes, sizeof length_bytes); !got) return std::unexpected(std::move(got.error()));
   const std::uint32_t length = BigEndianReader(std::string_view(length_bytes, sizeof length_bytes)).u32();
   if (length > limits::max_client_frame)
-    return std::unexpected(
-        fmt::format("{} is {}; name the port for clients, which is 7000 unless a sheep was told another", peer_,
-                    service_of(std::string_view(length_bytes, sizeof length_bytes))));
+    return std::unexpected(fmt::format("{} is {}; use the client port, which is 7000 by default", peer_,
+                                       service_of(std::string_view(length_bytes, sizeof length_bytes))));
   // Grown as the bytes arrive: a length alone reserves no memory.
   std::string answer;
   while (answer.size() < length) {

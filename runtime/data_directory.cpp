@@ -42,14 +42,14 @@ std::expected<void, std::string> make_directory(const std::string& path) {
   }
   if (errno == ENOENT)
     return std::unexpected(
-        fmt::format("cannot create the directory {}: the one it would be in does not exist; create that first", path));
+        fmt::format("cannot create the directory {}: its parent does not exist; create that first", path));
   if (errno != EEXIST)
     return std::unexpected(fmt::format("cannot create the directory {}: {}", path, std::strerror(errno)));
   struct stat s;
   if (::stat(path.c_str(), &s) != 0 || !S_ISDIR(s.st_mode))
     return std::unexpected(fmt::format("{} is not a directory", path));
   if (::access(path.c_str(), R_OK | W_OK | X_OK) != 0)
-    return std::unexpected(fmt::format("the directory {} may not be written: {}", path, std::strerror(errno)));
+    return std::unexpected(fmt::format("the directory {} is not writable: {}", path, std::strerror(errno)));
   return {};
 }
 
@@ -72,7 +72,7 @@ int wait_for_lock(int fd, const std::string& path, const Log& log, std::chrono::
     if (errno == EINTR) continue;
     if (errno != EWOULDBLOCK || std::chrono::steady_clock::now() >= deadline) return errno;
     if (!told)
-      log.info(fmt::format("the directory {} is still in use by process {}: waiting up to {} s for its end", path,
+      log.info(fmt::format("the directory {} is still in use by process {}: waiting up to {} s for it to exit", path,
                            holder_of(fd), std::chrono::ceil<std::chrono::seconds>(patience).count()));
     std::this_thread::sleep_for(lock_repeat);
   }
@@ -168,9 +168,9 @@ std::string overlap_of(const std::string& path, const std::string& other) {
   std::error_code ignored;
   const std::string a = std::filesystem::weakly_canonical(path, ignored).string() + "/",
                     b = std::filesystem::weakly_canonical(other, ignored).string() + "/";
-  if (a == b) return "it is the directory of another disk of this node";
-  if (a.starts_with(b)) return "it lies within " + other + ", which is another disk of this node";
-  if (b.starts_with(a)) return other + ", which is another disk of this node, lies within it";
+  if (a == b) return "it is already a drive of this node";
+  if (a.starts_with(b)) return "it is inside " + other + ", which is another drive of this node";
+  if (b.starts_with(a)) return other + ", which is another drive of this node, is inside it";
   return {};
 }
 
@@ -191,8 +191,9 @@ std::expected<void, std::string> check_identity(const std::string& directory, co
   if (found.empty()) return {};
   const bool journal_elsewhere = !journal_directory.starts_with(directory + "/");
   return std::unexpected(
-      fmt::format("the directory {}{} holds {} of a node whose identity (the file {}/node) is missing: bring that file "
-                  "back, or empty {} to let the node join as a new one",
+      fmt::format("the directory {}{} holds {} of a node whose identity (the file {}/node) is missing: restore that "
+                  "file from a backup made since the node last started. To join as a new node, move {} aside, and keep "
+                  "the data until `dog cluster check` passes",
                   directory, journal_elsewhere ? " or its journal in " + journal_directory : "", found, directory,
                   journal_elsewhere ? "both" : "the directory"));
 }
@@ -202,15 +203,14 @@ std::expected<std::shared_ptr<const secure::DataKey>, std::string> open_data_key
                                                                                  const std::string& disk_key) {
   if (secure::has_data_key(directory)) {
     if (!disk_key.empty()) return secure::read_data_key(directory, disk_key);
-    return std::unexpected(
-        fmt::format("what {} holds is encrypted: name the file with its key by --disk-key", directory));
+    return std::unexpected(fmt::format("{} is encrypted: pass its key file with --disk-key", directory));
   }
   if (disk_key.empty()) return nullptr;
   if (has_identity(directory))
-    return std::unexpected(
-        fmt::format("what {} holds is not encrypted, and a key does not change that: start without --disk-key. To have "
-                    "it encrypted, let the node join as a new one with an empty directory (docs/security.md)",
-                    directory));
+    return std::unexpected(fmt::format(
+        "{} is not encrypted and cannot be encrypted in place: start without --disk-key. To encrypt a node, start a "
+        "new one with --disk-key on an empty directory, then drain the old one (docs/security.md)",
+        directory));
   if (auto checked = check_identity(directory, journal_directory); !checked)
     return std::unexpected(std::move(checked.error()));
   return secure::make_data_key(directory, disk_key);
@@ -221,8 +221,8 @@ std::expected<void, std::string> check_existing(const std::string& path, const s
   const bool identity = has_identity(path);
   if (identity && has_bytes(journal + "/journal")) return {};
   return std::unexpected(
-      fmt::format("{} holds no {}, and --existing makes no new one: mount its disk, or start once without --existing "
-                  "to make it there",
+      fmt::format("{} holds no {}, and --existing forbids creating one: mount its drive, or start once without "
+                  "--existing to create it",
                   identity ? journal : path, identity ? "journal" : "node"));
 }
 
@@ -238,8 +238,8 @@ std::expected<DataDirectory, std::string> DataDirectory::open(const std::string&
   if (!has_identity(directory.path_))
     if (const auto foreign = first_foreign(directory.path_, directory.journal_path_))
       return std::unexpected(
-          fmt::format("the directory {} is neither empty nor a node's: it holds {}; choose another directory, or move "
-                      "away what is there",
+          fmt::format("the directory {} is neither empty nor a node's: it contains {}; choose another directory, or "
+                      "move its contents away",
                       directory.path_, *foreign));
   auto lock = lock_directory(directory.path_, log, patience);
   if (!lock) return std::unexpected(std::move(lock.error()));

@@ -152,7 +152,7 @@ void DiskClient::Impl::tell_opened() {
     for (const Gateway& gateway : options.gateways) gateways += (gateways.empty() ? "" : ", ") + to_string(gateway);
     complete<Opened>(
         std::move(opening), executor,
-        std::unexpected(DiskFailure{*failed, fmt::format("cannot open the disk {} through {}: {}", options.export_name,
+        std::unexpected(DiskFailure{*failed, fmt::format("cannot open VDI {} through {}: {}", options.export_name,
                                                          gateways, machine.problem())}));
     return;
   }

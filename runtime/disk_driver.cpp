@@ -53,7 +53,7 @@ std::string_view name_of(DiskOp::Kind kind) {
     case DiskOp::Kind::sync: return "syncing";
     case DiskOp::Kind::sync_directory: return "syncing the directory of";
     case DiskOp::Kind::remove: return "removing";
-    case DiskOp::Kind::punch: return "punching a hole into";
+    case DiskOp::Kind::punch: return "punching a hole in";
     case DiskOp::Kind::truncate: return "truncating";
     case DiskOp::Kind::list: break;
   }
@@ -429,10 +429,10 @@ bool DiskDriver::replace_by_file(const FileId& file) {
   const std::string path = files_.path(file);
   const auto aside = salvage(path);
   if (aside)
-    log_.error(fmt::format("{} is no file; it is called {} now, and the data of the object are lost here", path,
+    log_.error(fmt::format("{} is not a regular file; it was renamed to {}, and this copy of the object is lost", path,
                            aside->old_name));
   else
-    log_.error(fmt::format("{} is no file, and cannot be moved away: {}", path, std::strerror(aside.error())));
+    log_.error(fmt::format("{} is not a regular file and cannot be renamed: {}", path, std::strerror(aside.error())));
   return aside.has_value();
 }
 
@@ -463,8 +463,8 @@ bool DiskDriver::salvage_object(const DiskTask& task, int error) {
 // Nothing is known of the disk: what another process takes away, it gives back.
 void DiskDriver::starve(DiskTask* task, int error) {
   if (!starved())
-    log_.warning(fmt::format("cannot open files: {}; what needs one waits. Raise the limit of open files",
-                             std::strerror(error)));
+    log_.warning(
+        fmt::format("cannot open files: {}; I/O is delayed. Raise the limit of open files", std::strerror(error)));
   starved_.push_back(std::move(task->op));
   starved_until_ = now_ns() + std::chrono::nanoseconds(starved_retry).count();
   recycle(task);

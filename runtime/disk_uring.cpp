@@ -34,7 +34,7 @@ class UringEngine final : public DiskEngine {
     if (error == -EINVAL) error = ::io_uring_queue_init(ring_entries, &ring_, 0);
     if (error < 0)
       return std::unexpected(
-          fmt::format("the kernel offers no io_uring here ({}): use --io-engine threads", std::strerror(-error)));
+          fmt::format("io_uring is not available ({}): use --io-engine threads", std::strerror(-error)));
     ready_ = true;
     const std::unique_ptr<io_uring_probe, void (*)(io_uring_probe*)> probe(::io_uring_get_probe_ring(&ring_),
                                                                            ::io_uring_free_probe);

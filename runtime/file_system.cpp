@@ -83,8 +83,8 @@ std::expected<void, std::string> probe_calls(const std::string& directory, const
       !is_unsupported_call(::fallocate(file.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, limits::block_size));
   ::unlink(name.c_str());
   if (!syncs)
-    return std::unexpected(fmt::format(
-        "the file system of {} cannot sync files and directories; use one listed in docs/file-systems.md", directory));
+    return std::unexpected(
+        fmt::format("the file system of {} cannot sync files and directories; use ext4, XFS or btrfs", directory));
   if (!punches)
     log.warning(
         fmt::format("the file system of {} cannot punch holes: trims write zeros and free no space", directory));
@@ -95,7 +95,8 @@ void log_support(const std::string& directory, const FileSystemType& type, const
   if (type.support == Support::full)
     log.debug(fmt::format("{} is on {}", directory, type.name));
   else if (type.support == Support::not_persistent)
-    log.warning(fmt::format("{} is on {}, which keeps data in memory only: a reboot loses them", directory, type.name));
+    log.warning(
+        fmt::format("{} is on {}, which keeps data in memory only: a reboot loses everything", directory, type.name));
   else
     log.warning(fmt::format("{} is on {}, which is not supported; use ext4, XFS or btrfs", directory, type.name));
 }

@@ -128,10 +128,10 @@ std::expected<void, std::string> Log::reopen() const {
 
 void Log::on_sighup() const {
   if (const auto opened = reopen(); !opened)
-    write(Level::error, fmt::format("received SIGHUP: {}; the log goes on in the old file", opened.error()));
+    write(Level::error, fmt::format("received SIGHUP: {}; logging continues in the old file", opened.error()));
   else
-    info(to_file() ? "received SIGHUP: the log file was opened anew"
-                   : "received SIGHUP: the log goes to the terminal, there is no file to open anew");
+    info(to_file() ? "received SIGHUP: the log file was reopened"
+                   : "received SIGHUP: the log goes to the terminal, so there is no file to reopen");
 }
 
 Log Log::terminal() { return std::move(*open(Level::info, "")); }

@@ -84,7 +84,7 @@ void LogLimit::forget(Causes::iterator cause) {
   const Cause& c = cause->second;
   if (c.left_out > 0)
     told_.push_back(
-        {c.level, fmt::format("{} more like this were left out in {} s: {}", c.left_out, period.count(), c.last)});
+        {c.level, fmt::format("{} similar messages were suppressed in {} s: {}", c.left_out, period.count(), c.last)});
   causes_.erase(cause);
 }
 
@@ -99,8 +99,9 @@ std::vector<LogLine> LogLimit::left_out(Clock::time_point now, bool all) {
         next_end_ = std::min(next_end_, cause->second.end);
     }
     if (without_place_ > 0)
-      told_.push_back({Level::warning, fmt::format("{} lines of more than {} causes were left out",
-                                                   std::exchange(without_place_, 0), max_causes)});
+      told_.push_back(
+          {Level::warning, fmt::format("{} messages were suppressed: more than {} different kinds were logged at once",
+                                       std::exchange(without_place_, 0), max_causes)});
   }
   return std::exchange(told_, {});
 }

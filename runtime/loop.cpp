@@ -163,7 +163,7 @@ std::expected<void, std::string> Loop::Impl::open() {
   if (auto ok = prepare_file_systems(options.disk.directory, journal, log); !ok) return ok;
   if (const std::size_t files = raise_open_file_limit(); files < least_open_files)
     return std::unexpected(
-        fmt::format("this process may open {} files only, and a node needs {}: raise the limit (LimitNOFILE= in a "
+        fmt::format("this process may open only {} files, and a node needs {}: raise the limit (LimitNOFILE= in a "
                     "systemd unit, ulimit -Hn in a shell)",
                     files, least_open_files));
   if (auto ok = arrange(options.disk.directory, options.layout); !ok) return ok;
@@ -182,32 +182,32 @@ std::expected<void, std::string> Loop::Impl::open() {
     if (auto ok = streams.listen(*options.nbd, Service::nbd); !ok) return ok;
   if (!options.nbd_socket.empty())
     if (auto ok = streams.listen_unix(options.nbd_socket, Service::nbd, options.nbd_socket_mode); !ok) return ok;
-  log.debug(fmt::format("disk operations go through {}", disks.at(0)->driver->engine_name()));
+  log.debug(fmt::format("I/O engine: {}", disks.at(0)->driver->engine_name()));
   return {};
 }
 
 int Loop::Impl::run() {
   watchdog.emplace(look_interval, static_cast<unsigned>(options.node.disk_patience / seconds(1)), [] {
     end_at_once(
-        "sheep: nothing has moved for as long as --disk-timeout says, as if the disk hung; this node stops so that the "
-        "others can take over\n",
+        "sheep: the event loop has been blocked for longer than --disk-timeout, probably by a hung drive; this node "
+        "stops so that the others can take over\n",
         exit_gave_up);
   });
   watch_signals();
   watch_harmless_signals();
   watch_space();
   for (const std::string& seed : options.unresolved_seeds)
-    log.warning(fmt::format("{}; the node starts without that seed, and asks for it again at its next start", seed));
+    log.warning(fmt::format("{}; the node starts without that seed and resolves it again at its next start", seed));
   if (options.node.security.exposed && options.node.security.takes_plain)
     log.warning(
-        "this node takes connections without a key: whoever reaches its ports may read, change and delete everything. "
-        "Give it a key (--cluster-key; docs/security.md), or keep the ports in a network of their own");
+        "this node accepts connections without a key: anyone who can reach its ports can read, change and delete all "
+        "data. Give it a key (--cluster-key; docs/security.md), or isolate the network");
   streams.watch_seeds(options.node.seeds);
   node.start(steady_now(), effects);
   streams.accept_all();
   if (datagrams) {
     datagrams->start();
-    log.info("data plane: " + options.data_port->description());
+    log.info("transport: " + options.data_port->description());
   }
   tell_trust();
   if (options.started) options.started(log, inspector);
@@ -371,7 +371,7 @@ void Loop::Impl::attach(const Effects::Attach& wanted) {
   // Made here it would be on another disk than is meant, if that one is not mounted.
   struct stat there{};
   if (trouble.empty() && ::stat(wanted.path.c_str(), &there) != 0)
-    trouble = wanted.path + " does not exist: mount the disk, and make the directory on it";
+    trouble = wanted.path + " does not exist: mount the drive, and create the directory on it";
   if (trouble.empty()) {
     auto found = open_further(wanted.path, options.disk_key, options.layout, log, std::chrono::milliseconds(0));
     if (!found)
@@ -527,13 +527,13 @@ void Loop::Impl::watch_keys() {
   if (options.keys->files_changed()) {
     auto loaded = secure::Keys::load(options.key_paths);
     if (loaded && (*loaded)->self().node != options.keys->self().node)
-      loaded = std::unexpected("the new certificate is another node's");
+      loaded = std::unexpected("the new certificate belongs to another node");
     if (!loaded) {  // perhaps only some of them are there yet
-      log.warning(
-          fmt::format("the keys have changed, and cannot be used: {}; the old ones are used on", loaded.error()));
+      log.warning(fmt::format("the key files have changed but cannot be used: {}; the previous keys stay in use",
+                              loaded.error()));
       return;
     }
-    log.info("the keys have changed; they were loaded anew");
+    log.info("the key files have changed and were reloaded");
     options.keys = std::move(*loaded);
     streams.use_keys(options.keys);
     tell_trust();
@@ -562,8 +562,8 @@ void Loop::Impl::watch_joining() {
   std::string seeds;
   for (const Endpoint& seed : options.node.seeds)
     if (seed != options.node.address) seeds += (seeds.empty() ? "" : ", ") + to_string(seed);
-  log.warning(seeds.empty() ? "no node has let this one in so far, and it knows no seed but itself"
-                            : fmt::format("no node has let this one in so far; its seeds are {}", seeds));
+  log.warning(seeds.empty() ? "this node has not joined a cluster yet, and its only seed is itself"
+                            : fmt::format("this node has not joined a cluster yet; its seeds are {}", seeds));
 }
 
 void Loop::Impl::tell_manager() {
@@ -593,7 +593,7 @@ void Loop::Impl::watch_signals() {
   signals.async_wait([this](boost::system::error_code error, int signal) {
     if (error) return;
     if (stopping) {
-      log.warning("stopping at once: a second signal came");
+      log.warning("stopping immediately: received a second signal");
       exit_code = 1;
       return;
     }
@@ -604,7 +604,7 @@ void Loop::Impl::watch_signals() {
     stop_timer.expires_after(stop_timeout);
     stop_timer.async_wait([this](boost::system::error_code timer_error) {
       if (timer_error) return;
-      log.error("stopping at once: a clean stop took too long");
+      log.error("stopping immediately: the clean shutdown timed out");
       exit_code = 1;
     });
     watch_signals();
@@ -617,8 +617,7 @@ void Loop::Impl::watch_harmless_signals() {
     if (signal == SIGHUP)
       log.on_sighup();
     else
-      log.info(
-          fmt::format("received {}, which means nothing to this program", signal == SIGUSR1 ? "SIGUSR1" : "SIGUSR2"));
+      log.info(fmt::format("received {}, which is ignored", signal == SIGUSR1 ? "SIGUSR1" : "SIGUSR2"));
     watch_harmless_signals();
   });
 }

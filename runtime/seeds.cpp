@@ -49,7 +49,7 @@ std::expected<Seeds, std::string> resolve_seeds(const std::vector<std::string>& 
       seeds.found.push_back(**answer);
     else
       seeds.failed.push_back(answer ? answer->error()
-                                    : fmt::format("cannot resolve the address {}: no answer yet", names[i].host));
+                                    : fmt::format("cannot resolve the address {}: no reply yet", names[i].host));
   }
   return seeds;
 }

@@ -108,7 +108,7 @@ std::expected<void, std::string> arrange(const std::string& directory, std::opti
   for (const char* name : {"obj", "meta"}) arrange_objects(top / name, layout);
   return {};
 } catch (const fs::filesystem_error& error) {
-  return std::unexpected(fmt::format("cannot put the objects of {} in their places: {}: {}; mend that, and start again",
+  return std::unexpected(fmt::format("cannot convert the store layout of {}: {}: {}; fix that and start again",
                                      directory, error.path1().native(), error.code().message()));
 }
 

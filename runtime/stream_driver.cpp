@@ -65,9 +65,9 @@ std::expected<void, std::string> remove_stale(const sockaddr_un& address) {
   if (::lstat(path, &s) != 0) return {};  // none there, or bind says what is wrong
   if (!S_ISSOCK(s.st_mode))
     return std::unexpected(
-        fmt::format("cannot listen on {}: there is something that is no socket: choose another path", path));
+        fmt::format("cannot listen on {}: the path exists and is not a socket: choose another path", path));
   const int probe = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (probe < 0) return std::unexpected(fmt::format("cannot make a socket: {}", std::strerror(errno)));
+  if (probe < 0) return std::unexpected(fmt::format("cannot create a socket: {}", std::strerror(errno)));
   const bool dead = ::connect(probe, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 &&
                     (errno == ECONNREFUSED || errno == ENOENT);
   ::close(probe);
@@ -159,7 +159,7 @@ std::expected<void, std::string> StreamDriver::listen(const Endpoint& endpoint, 
   sockaddr_storage address;
   const socklen_t size = to_socket_address(endpoint, address);
   const int fd = ::socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return std::unexpected(fmt::format("cannot make a socket: {}", std::strerror(errno)));
+  if (fd < 0) return std::unexpected(fmt::format("cannot create a socket: {}", std::strerror(errno)));
   set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
   if (!bind_soon(fd, reinterpret_cast<const sockaddr*>(&address), size) || ::listen(fd, 512) != 0) {
     const int error = errno;
@@ -183,7 +183,7 @@ std::expected<void, std::string> StreamDriver::listen_unix(const std::string& pa
   std::memcpy(address.sun_path, path.c_str(), path.size() + 1);
   if (auto ok = remove_stale(address); !ok) return ok;
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return std::unexpected(fmt::format("cannot make a socket: {}", std::strerror(errno)));
+  if (fd < 0) return std::unexpected(fmt::format("cannot create a socket: {}", std::strerror(errno)));
   const mode_t mask = ::umask(0777 & ~mode);
   const int bound = ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
   const int bind_error = errno;
@@ -231,7 +231,7 @@ void StreamDriver::accept_some(Listener& listener) {
     }
     if (errno == EINTR || errno == ECONNABORTED) continue;
     if (errno == EAGAIN) break;
-    log_.warning(fmt::format("cannot accept a connection: {}; none is accepted for a moment{}", std::strerror(errno),
+    log_.warning(fmt::format("cannot accept a connection: {}; pausing briefly{}", std::strerror(errno),
                              is_out_of_descriptors(errno) ? ". Raise the limit of open files" : ""));
     listener.paused = true;
     listener.timer.expires_after(accept_pause);
@@ -296,7 +296,7 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
   const socklen_t size = to_socket_address(to, address);
   const int fd = ::socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) {
-    log_.warning(fmt::format("cannot make a socket: {}", std::strerror(errno)));
+    log_.warning(fmt::format("cannot create a socket: {}", std::strerror(errno)));
     // The node must not hear of it inside its own call.
     asio::post(io_, [this, id] { node_.on_dialed(steady_now(), id, DialResult::failed, effects_); });
     return;
@@ -321,7 +321,7 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
   stream->timer.expires_after(dial_timeout);
   stream->timer.async_wait([this, stream](boost::system::error_code error) {
     if (error || stream->gone || !stream->connecting) return;
-    complain_of_seed(stream->dialed, "cannot be reached: no answer");
+    complain_of_seed(stream->dialed, "cannot be reached: no reply");
     forget(stream);
     node_.on_dialed(steady_now(), stream->id, DialResult::failed, effects_);
   });
@@ -386,7 +386,7 @@ void StreamDriver::read(const StreamPtr& stream) {
     const ssize_t n = ::recv(stream->fd(), buffer.data(), buffer.size(), MSG_DONTWAIT);
     if (n > 0) {
       if (stream->dialed != Endpoint{})  // nodes answer on connections of their own
-        complain_of_seed(stream->dialed, "answers as no node does: another service uses that port");
+        complain_of_seed(stream->dialed, "does not speak the peer protocol: another service uses that port");
       const auto size = static_cast<std::size_t>(n);
       node_.on_received(steady_now(), stream->id, size, effects_);
       taken += size;
@@ -566,7 +566,7 @@ void StreamDriver::use_keys(std::shared_ptr<const secure::Keys> keys) {
   for (const auto& [id, stream] : streams_)
     if (stream->proved && !stream->channel->believed_by(*keys_)) strangers.push_back(stream);
   for (const StreamPtr& stream : strangers) {
-    log_.warning(fmt::format("the connection of {} at {} was closed: its key is not believed any more",
+    log_.warning(fmt::format("the connection of {} at {} was closed: its key is no longer trusted",
                              access::to_string(stream->channel->other_end()), to_string(stream->from)));
     end(stream);
   }
@@ -617,7 +617,7 @@ void StreamDriver::read_secure(const StreamPtr& stream) {
     if (n <= 0) {
       if (stream->connecting)
         log_.warning(fmt::format(
-            "{} has closed the connection instead of proving who it is: it has no keys, or its log says why",
+            "{} closed the connection during the TLS handshake: it has no keys, or its log gives the reason",
             to_string(stream->from)));
       return end(stream, n == 0);
     }

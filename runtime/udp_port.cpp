@@ -238,7 +238,7 @@ std::expected<std::shared_ptr<PacketPort>, std::string> open_udp_port(const Endp
   sockaddr_storage address;
   const socklen_t size = to_socket_address(at, address);
   const int fd = ::socket(address.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return std::unexpected(fmt::format("cannot make a socket: {}", std::strerror(errno)));
+  if (fd < 0) return std::unexpected(fmt::format("cannot create a socket: {}", std::strerror(errno)));
   // Nothing is cut into pieces on its way: a piece that is lost would cost all of them.
   const int whole = address.ss_family == AF_INET ? IP_PMTUDISC_PROBE : IPV6_PMTUDISC_PROBE;
   if (address.ss_family == AF_INET)
@@ -248,7 +248,7 @@ std::expected<std::shared_ptr<PacketPort>, std::string> open_udp_port(const Endp
   if (::bind(fd, reinterpret_cast<const sockaddr*>(&address), size) != 0) {
     const int error = errno;
     ::close(fd);
-    return std::unexpected(fmt::format("cannot take datagrams at {}: {}{}", to_string(at), std::strerror(error),
+    return std::unexpected(fmt::format("cannot listen for UDP on {}: {}{}", to_string(at), std::strerror(error),
                                        error == EADDRINUSE
                                            ? " (another process uses the port: stop it, or choose another --data-port)"
                                        : error == EADDRNOTAVAIL ? " (this machine has no such address)"

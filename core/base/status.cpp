@@ -6,23 +6,23 @@ std::string_view to_string(Status status) {
   switch (status) {
     case Status::ok: return "ok";
     case Status::io_error: return "input/output error";
-    case Status::no_space: return "no space left on a member; add a node or free space";
+    case Status::no_space: return "no space left on a node; add a node or free some space";
     case Status::not_found: return "not found";
     case Status::exists: return "already exists";
     case Status::invalid: return "invalid argument";
     case Status::not_formatted: return "the cluster is not formatted; run `dog cluster format`";
-    case Status::not_enough_nodes: return "more copies than nodes; start more nodes or ask for fewer copies";
+    case Status::not_enough_nodes: return "more copies than nodes; start more nodes or request fewer copies";
     case Status::stale: return "superseded by a newer configuration";
-    case Status::behind: return "the node has yet to catch up with the cluster";
-    case Status::unavailable: return "unavailable; too few members can be reached";
+    case Status::behind: return "the node has not caught up with the cluster yet";
+    case Status::unavailable: return "unavailable; too few nodes can be reached";
     case Status::damaged: return "stored data is damaged";
     case Status::busy: return "too many requests at once; try again";
     case Status::shutting_down: return "the cluster is shutting down";
     case Status::not_supported: return "not supported";
     case Status::read_only: return "read-only";
-    case Status::forbidden: return "this key permits no disk of that name";
-    case Status::locked: return "another client has attached the disk exclusively; `dog vdi lock list` shows who";
-    case Status::undecided: return "not decided yet; it may still be carried out when a majority can be reached";
+    case Status::forbidden: return "this key has no access to a VDI of that name";
+    case Status::locked: return "another client has attached the VDI exclusively; see `dog vdi lock list`";
+    case Status::undecided: return "not committed yet; it may still take effect when a majority can be reached";
   }
   return "unknown status";
 }

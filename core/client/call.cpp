@@ -16,13 +16,13 @@ bool Call::usable() {
   if (!backend.state().formatted) {
     // After a start nothing of the log is known to be committed before there is a leader.
     if (backend.status().leader_id == 0)
-      fail(SdError::again, "the node has reached no majority since it started, and cannot know what the cluster holds");
+      fail(SdError::again, "the node has reached no majority since it started, so it does not know the cluster state");
     else
       fail(SdError::wait_for_format, "the cluster is not formatted; run `dog cluster format`");
     return false;
   }
   if (backend.state().shut_down) {
-    fail(SdError::shutdown, "the cluster is shut down; start its sheep again");
+    fail(SdError::shutdown, "the cluster is shut down; start its nodes again");
     return false;
   }
   return true;
@@ -46,9 +46,9 @@ const cluster::Vdi* Call::live(const std::string& name) {
   if (!usable()) return nullptr;
   const cluster::Vdi* vdi = find_by_name(backend.state(), name);
   if (!vdi && name.find('@') != std::string::npos)
-    fail(SdError::no_tag, "there is no snapshot " + quoted(name) + "; `dog vdi tree` shows those there are");
+    fail(SdError::no_tag, "there is no snapshot " + quoted(name) + "; see `dog vdi tree`");
   else if (!vdi)
-    fail(SdError::no_vdi, "no VDI is called " + quoted(name) + "; `dog vdi list` shows those there are");
+    fail(SdError::no_vdi, "no VDI is named " + quoted(name) + "; see `dog vdi list`");
   return vdi;
 }
 
@@ -56,13 +56,14 @@ const cluster::Vdi* Call::changeable(const std::string& name) {
   const cluster::Vdi* vdi = live(name);
   if (!vdi || vdi->frozen == 0) return vdi;
   fail(SdError::read_only,
-       quoted(name) + " is a snapshot, which never changes; `dog vdi clone` makes a disk of it that can be written");
+       quoted(name) + " is a snapshot and is read-only; `dog vdi clone` makes a writable VDI from it");
   return nullptr;
 }
 
 bool Call::in_range(const cluster::Vdi& vdi, std::uint64_t offset, std::uint64_t length) {
   if (offset <= vdi.size && length <= vdi.size - offset) return true;
-  fail(SdError::invalid_parms, "the range ends behind the VDI, which holds " + std::to_string(vdi.size) + " bytes");
+  fail(SdError::invalid_parms,
+       "the range extends past the end of the VDI, which has " + std::to_string(vdi.size) + " bytes");
   return false;
 }
 
@@ -72,7 +73,8 @@ void Call::audit(const std::string& what) {
   if (who.role != access::Role::unknown)
     effects.log.push_back({LogLine::Level::audit, access::to_string(who) + ": " + printable(what)});
   else
-    effects.log.push_back({LogLine::Level::info, "somebody at " + backend.origin_of(stream) + ": " + printable(what)});
+    effects.log.push_back(
+        {LogLine::Level::info, "unauthenticated client at " + backend.origin_of(stream) + ": " + printable(what)});
 }
 
 void Call::propose(cluster::CommandBody body, Waiting waiting) {

@@ -43,10 +43,10 @@ constexpr std::string_view no_keys = "NO_KEYS";
 
 // `more`: nodes of which it is true too.
 std::string open_ports(const std::string& node, std::size_t more) {
-  return "whoever reaches the ports of node " + node +
+  return "anyone who can reach the ports of node " + node +
          (more == 0 ? "" : " or of " + counted(more, "other node", "other nodes")) +
-         " may read, change and delete everything: give the cluster a key (`dog security key`) and require it "
-         "(`dog cluster secure on`), or keep its ports in a network of their own";
+         " can read, change and delete all data: create a key (`dog security key FILE`), restart each node with "
+         "--cluster-key FILE --allow-plain, and run `dog cluster secure on` (docs/security.md); or isolate the network";
 }
 
 class Check {
@@ -54,7 +54,7 @@ class Check {
   Check(const cluster::State& state, const NodeStatus& status, std::span<const NodeId> gone)
       : state_(state), status_(status), gone_(gone) {
     const cluster::Member* self = state.member(status.id);
-    self_ = self ? to_string(self->address) : "that was asked";
+    self_ = self ? to_string(self->address) : "that was queried";
   }
 
   void service();
@@ -84,7 +84,9 @@ class Check {
 };
 
 void Check::service() {
-  if (!status_.open) add(Severity::error, "STARTING", "node " + self_ + " is still reading its files", self_);
+  if (!status_.open)
+    add(Severity::error, "STARTING", "node " + self_ + " is still starting: it is reading its cluster log and journal",
+        self_);
   if (status_.leader_id == 0)
     add(Severity::error, "NO_MAJORITY",
         "no leader: node " + self_ +
@@ -92,9 +94,9 @@ void Check::service() {
         self_);
   if (!state_.formatted && status_.leader_id != 0)
     add(Severity::error, "NOT_FORMATTED", "the cluster is not formatted; run `dog cluster format`");
-  if (state_.shut_down) add(Severity::error, "SHUT_DOWN", "the cluster is shut down; start its sheep again");
+  if (state_.shut_down) add(Severity::error, "SHUT_DOWN", "the cluster is shut down; start its nodes again");
   if (state_.formatted && !state_.shut_down && !status_.serving && !status_.trouble.empty())
-    add(Severity::error, "NOT_SERVING", "node " + self_ + " does not serve: " + status_.trouble, self_);
+    add(Severity::error, "NOT_SERVING", "node " + self_ + " is not serving: " + status_.trouble, self_);
 }
 
 // Names the node by its id, because several members may have had its address.
@@ -112,8 +114,8 @@ void Check::down(const cluster::Member& member) {
   const std::string address = to_string(member.address);
   if (state_.is_replaced(member))
     return add(Severity::warning, "NODE_SUPERSEDED",
-               "node " + id_text(member.id) + " is gone, and another one is at its address, " + address +
-                   "; it leaves the list when every object has its copies without it",
+               "node " + id_text(member.id) + " has been replaced by another node at " + address +
+                   "; it leaves the node list when recovery has finished",
                address);
   if (state_.replaced_group != 0 && !member.placed && !member.draining)
     return add(Severity::error, "NODE_REPLACED",
@@ -124,9 +126,10 @@ void Check::down(const cluster::Member& member) {
                    how_to_remove(member),
                address);
   const std::string share = member.vnodes == 0 ? ""
-                            : !member.placed ? (thin_disks().count() == 0 ? "; others hold its share of the data" : "")
+                            : !member.placed
+                                ? (thin_disks().count() == 0 ? "; its data is assigned to other nodes" : "")
                             : state_.epochs.size() > 1 ? ""
-                                                       : "; its share of the data is kept for it";
+                                                       : "; its data is not reassigned until the grace time ends";
   add(Severity::error, "NODE_DOWN",
       "node " + address + " is down" + share + ". Start it again; " + how_to_remove(member), address);
 }
@@ -138,21 +141,20 @@ void Check::members() {
   for (const NodeId id : gone_)
     if (const cluster::Member* member = state_.member(id); member && member->up && id != status_.id)
       add(Severity::error, "NODE_GONE",
-          "node " + to_string(member->address) + " has just gone: nobody listens there any more",
+          "node " + to_string(member->address) + " has just gone down: it refuses connections",
           to_string(member->address));
   for (const NodeId id : state_.missing())
     if (const cluster::Member* member = state_.member(id))
       add(Severity::error, "NODE_AWAITED",
           "node " + to_string(member->address) +
-              " may hold data that no other node has: objects that need it wait, and fail after 30 s; start it, or "
-              "give "
-              "it up: `dog cluster recover force`",
+              " may hold the only copy of some data: requests for it wait, and fail after 30 s. Start the node, or "
+              "declare it lost with `dog cluster recover force`",
           to_string(member->address));
   for (const auto& [id, member] : state_.members) {
     if (!member.draining || !member.up) continue;
     const bool drained = state_.is_drained(id);
     add(Severity::note, drained ? "NODE_DRAINED" : "NODE_DRAINING",
-        "node " + to_string(member.address) + (drained ? " is drained: it may be stopped" : " is being drained"),
+        "node " + to_string(member.address) + (drained ? " is drained and can be stopped" : " is being drained"),
         to_string(member.address));
   }
   if (count > max_named)
@@ -204,17 +206,18 @@ void Check::recovery() {
   const bool open = state_.epochs.size() > 1;
   if (state_.recovery_off)
     add(Severity::warning, "RECOVERY_OFF",
-        std::string("recovery is switched off: copies that get lost are not made again") +
-            (open ? ", and some are missing now" : "") + "; `dog cluster recover enable`");
+        std::string("recovery is disabled: lost copies are not rebuilt") + (open ? ", and some are missing now" : "") +
+            "; run `dog cluster recover enable`");
   const auto slow = [](std::uint64_t rate) { return rate != 0 && rate < slow_recovery; };
   if (slow(state_.recovery_rates.busy) || slow(state_.recovery_rates.idle))
     add(Severity::warning, "RECOVERY_SLOW",
-        "recovery may copy less than 1 MB in a second; see `dog node recovery set-throttle`");
+        "recovery is limited to less than 1 MB/s; raise the limit with `dog node recovery set-throttle --busy RATE "
+        "--idle RATE`");
   if (open && !state_.recovery_off)
     add(Severity::warning, "RECOVERING",
-        "recovery is under way: not every object has all its copies since epoch " +
-            std::to_string(state_.epochs.front().epoch) + " (now " + std::to_string(state_.epoch()) +
-            "); wait, and see `dog node recovery`");
+        "recovery is in progress: redundancy has been reduced since epoch " +
+            std::to_string(state_.epochs.front().epoch) + " (current epoch: " + std::to_string(state_.epoch()) +
+            "); see `dog node recovery`");
 }
 
 // Of a node with several disks. While another has room, one that is full stops no guest.
@@ -222,9 +225,9 @@ void Check::each_disk() {
   if (status_.disks.size() < 2) return;
   using State = DiskStatus::State;
   for (const DiskStatus& disk : status_.disks) {
-    const std::string which = "the disk " + disk.path + " of node " + self_;
+    const std::string which = "drive " + disk.path + " of node " + self_;
     if (disk.state == State::refused) {
-      add(Severity::note, "DISK_REFUSED", "node " + self_ + " does not use the disk " + disk.path + ": " + disk.why,
+      add(Severity::note, "DISK_REFUSED", "node " + self_ + " does not use drive " + disk.path + ": " + disk.why,
           self_);
     } else if (disk.state == State::gone) {
       if (disk.why == DiskStatus::has_failed)
@@ -233,7 +236,7 @@ void Check::each_disk() {
                 id_text(status_.id) + "`",
             self_);
     } else if (!disk.why.empty()) {
-      add(Severity::warning, "DISK_NOT_EMPTIED", which + " cannot be emptied: " + disk.why, self_);
+      add(Severity::warning, "DISK_NOT_EMPTIED", which + " cannot be drained: " + disk.why, self_);
     } else if (const Fullness step = fullness(disk.free, disk.total, 0); step != Fullness::roomy) {
       add(Severity::note, "DISK_FILLING",
           "more than " + std::string(step == Fullness::filling ? "85" : "95") + "% of " + which + " is used", self_);
@@ -245,35 +248,37 @@ void Check::own_disk() {
   if (status_.misses_disk)
     add(Severity::warning, "DISK_LOST",
         "node " + self_ +
-            " has lost a disk, and copies its objects again from other nodes; see `dog node md info`, and replace it. "
-            "If recovery does not end, the disk may have the only new copy of something: mount it, and start the node "
-            "with `--take-back-disks`",
+            " has lost a drive and is recovering its objects from other nodes; see `dog node md info`. If recovery "
+            "does not finish, that drive may hold the only current copy of some objects: mount it, and restart the "
+            "node with `--take-back-disks`",
         self_);
   if (status_.recovery.unreadable_objects > 0)
     add(Severity::error, "BLOCKS_LOST",
-        "node " + self_ + " has found blocks that are damaged at every member, in " +
+        "node " + self_ + " has found blocks that are damaged in every copy, in " +
             counted(status_.recovery.unreadable_objects, "object", "objects") +
-            "; reads of them fail: see its log, restore them from a backup, and see `dog vdi check`",
+            "; reads of these blocks fail. `dog cluster check --repair` names the VDIs; restore them from a backup",
         self_);
   if (status_.disk_silent_for > 0)
     add(Severity::error, "DISK_SILENT",
-        "the disk of node " + self_ + " has not answered for " + std::to_string(status_.disk_silent_for / seconds(1)) +
-            " s, and what is written waits for it; look at the machine",
+        "the drive of node " + self_ + " has not responded for " +
+            std::to_string(status_.disk_silent_for / seconds(1)) +
+            " s, and writes are blocked; check the kernel log of that machine",
         self_);
   const Fullness step = fullness(status_.space_free, status_.space_total, 0);
   if (status_.full)
     add(Severity::error, "DISK_FULL",
-        "the disk of node " + self_ +
-            " is full, and writes that need space on it are refused; add a node or free some space",
+        "the drive of node " + self_ +
+            " is full, and writes that need space on it are rejected; add a drive or a node, or free some space",
         self_);
   else if (step >= Fullness::nearly_full)
     add(Severity::warning, "DISK_NEARLY_FULL",
-        "less than 5% of the disk of node " + self_ +
-            " is free; that is kept for guests, and recovery brings no more to it; add a node or free some space",
+        "less than 5% of the storage of node " + self_ +
+            " is free; the rest is reserved for client writes, so recovery to this node is paused; add a drive or a "
+            "node, or free some space",
         self_);
   else if (step == Fullness::filling && status_.disks.size() < 2)
     add(Severity::note, "DISK_FILLING",
-        "more than 85% of the disk of node " + self_ + " is used; add a disk or a node before it is full", self_);
+        "more than 85% of the drive of node " + self_ + " is used; add a drive or a node before it is full", self_);
 }
 
 void Check::access() {
@@ -291,21 +296,21 @@ void Check::orphans() {
   if (names.size() > max_listed) list += " and " + std::to_string(names.size() - max_listed) + " more";
   add(Severity::note, "ORPHANED_VDIS",
       "orphaned internal VDIs, which no file system or S3 catalog uses: " + list +
-          "; `dog vdi delete` frees their space");
+          "; `dog vdi delete NAME` frees their space");
 }
 
 void Check::advice() {
   if (const Level possible = state_.possible_level(); possible > state_.level)
     add(Severity::note, "NOT_FINALIZED",
-        "all nodes can do level " + std::to_string(possible) + ", and the cluster is at " +
+        "all nodes support format level " + std::to_string(possible) + ", and the cluster is at level " +
             std::to_string(state_.level) +
-            ": when the new release has proved itself, `dog upgrade finalize`; then no node goes back to the old one");
+            ": once the new release works well, run `dog upgrade finalize`; after that, nodes cannot be downgraded");
   if (state_.formatted && state_.copies == 1)
-    add(Severity::note, "ONE_COPY", "new VDIs have one copy: losing one disk loses data");
+    add(Severity::note, "ONE_COPY", "new VDIs have one copy: losing one drive loses data");
   if (state_.members.size() == 2)
     add(Severity::note, "TWO_NODES",
-        "two nodes are no safer than one against failures: one of them is no majority; add a third, or a witness "
-        "(`shepherd --witness`)");
+        "a cluster of two nodes stops when either fails, because one node is not a majority; add a third node or a "
+        "witness (`shepherd --witness`)");
 }
 
 CheckReport Check::sorted() const {
@@ -339,7 +344,8 @@ CheckReport join_findings(CheckReport first, std::span<const NodeFindings> other
     if (!other.report) {
       joined.findings.push_back(
           {Severity::warning, "NODE_SILENT",
-           "node " + other.address + " does not answer `dog`: it may have just gone, and how its disk is, is not known",
+           "node " + other.address +
+               " does not reply to `dog`: it may have just gone down, and the state of its drives is unknown",
            other.address});
       continue;
     }

@@ -19,26 +19,26 @@ void ClusterRequests::on(MakeFs& request) {
   const bool force = call_.own() && (request.flags & format_force) != 0;
   if (state.formatted && !force)
     return call_.fail(SdError::invalid_parms,
-                      "the cluster is formatted already; --force formats it again, and loses every VDI");
+                      "the cluster is already formatted; --force formats it again and deletes every VDI");
   if ((request.flags & static_cast<std::uint16_t>(~format_force)) != 0 || (request.flags != 0 && !call_.own()))
-    return call_.unsupported("flags of format");
+    return call_.unsupported("format flags");
   if (std::ranges::find(store_names, request.store) == std::end(store_names))
-    return call_.fail(SdError::no_store, "the stores are called 'plain' and 'tree'");
+    return call_.fail(SdError::no_store, "the store layout must be 'plain' or 'tree'");
   const bool tree = request.store == "tree";
   if (tree && state.level_when_formatted() < tree_level)
-    return call_.fail(SdError::no_store, "not all nodes know the store 'tree'; see `dog upgrade status`");
+    return call_.fail(SdError::no_store, "not all nodes support the store layout 'tree'; see `dog upgrade status`");
   const std::uint8_t copies = request.copies == 0 ? call_.backend.default_copies() : request.copies;
   if (copies > limits::max_copies)
     return call_.fail(SdError::invalid_parms, "at most " + std::to_string(limits::max_copies) + " copies are possible");
   const std::size_t zones = storing_zones(state, false);
-  if (zones == 0)
-    return call_.fail(SdError::halt, "no node that stores data is up; start some, or wait until they have joined");
+  if (zones == 0) return call_.fail(SdError::halt, "no storage node is up; start one, or wait until one has joined");
   if (request.copy_policy != 0) {
     const std::string problem = policy_problem(request.copy_policy, zones);
     if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   } else if (copies > zones)
-    return call_.fail(SdError::halt, std::to_string(copies) + " copies need nodes in as many zones, and nodes in " +
-                                         std::to_string(zones) + " are up; start more nodes or ask for fewer copies");
+    return call_.fail(SdError::halt,
+                      std::to_string(copies) + " copies need nodes in as many zones; zones with nodes up: " +
+                          std::to_string(zones) + "; start nodes in more zones (--zone), or request fewer copies");
   Waiting waiting;
   waiting.what = "format";
   const cluster::Format format{call_.backend.random().next(), copies, force, request.copy_policy};
@@ -140,22 +140,22 @@ void ClusterRequests::on(UpgradeFinalize&) {
   }
   if (possible == state.level && some_can)
     return call_.fail(SdError::invalid_parms,
-                      "not all nodes can do the next level, also of those that are down: upgrade " + behind +
-                          "; one that is gone for good leaves the list when it is drained (`dog node drain`)");
+                      "all nodes must support the next format level, including those that are down: upgrade " + behind +
+                          "; remove a permanently lost node with `dog node drain NODE`");
   Waiting waiting;
-  waiting.what = "raise the level of the cluster to " + std::to_string(possible);
-  waiting.without_nodes = "a node has just come back that cannot do it; see `dog upgrade status`";
+  waiting.what = "raise the format level of the cluster to " + std::to_string(possible);
+  waiting.without_nodes = "a node that does not support it has just joined; see `dog upgrade status`";
   call_.propose(cluster::RaiseLevel{possible}, std::move(waiting));
 }
 
 void ClusterRequests::on(NodeDrain& request) {
   const cluster::Member* member = call_.backend.state().member(request.id);
-  if (!member) return call_.fail(SdError::not_found, "no node has this id; `dog node list` shows those there are");
+  if (!member) return call_.fail(SdError::not_found, "no node has this id; see `dog node list`");
   Waiting waiting;
   waiting.what = (request.on ? "drain " : "undrain ") + to_string(member->address);
   waiting.without_nodes =
-      "the other zones cannot hold as many copies as the disks ask for; start another node first, or give the disks "
-      "fewer copies with `dog vdi alter-copy`";
+      "too few zones would remain for the required copies; start a node in another zone first, or lower the redundancy "
+      "of the cluster (`dog cluster alter-copy`) and of its VDIs (`dog vdi alter-copy`)";
   call_.propose(cluster::Drain{request.id, request.on}, std::move(waiting));
 }
 
@@ -171,7 +171,7 @@ void ClusterRequests::on(ClusterAlterCopy& request) {
       redundancy_problem(request.copies, request.policy, storing_zones(call_.backend.state(), true));
   if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   Waiting waiting;
-  waiting.what = "change what new VDIs get";
+  waiting.what = "change the default redundancy";
   call_.propose(cluster::AlterDefault{request.copies, request.policy}, std::move(waiting));
 }
 
@@ -182,7 +182,7 @@ void ClusterRequests::on(AlterClusterCopy& request) {
 
 void ClusterRequests::on(RecoverForce& request) {
   if (request.new_configuration) {
-    call_.audit("go on alone, under a new cluster log");
+    call_.audit("force a new cluster configuration with this node alone");
     if (const std::string why = call_.backend.force_new_configuration(); !why.empty())
       return call_.fail(SdError::invalid_parms, why);
     return call_.done(Success{});
@@ -190,7 +190,7 @@ void ClusterRequests::on(RecoverForce& request) {
   if (call_.backend.status().leader_id == 0)
     return call_.fail(SdError::again, "no leader: a majority of the voters cannot be reached");
   Waiting waiting;
-  waiting.what = "give up the nodes that are down";
+  waiting.what = "declare the nodes that are down lost";
   call_.propose(cluster::GiveUp{}, std::move(waiting));
 }
 

@@ -40,21 +40,21 @@ std::vector<std::string> waits_for(const Backend& backend) {
 std::string policy_problem(std::uint8_t policy, std::size_t zones) {
   if (!is_coded_policy(policy))
     return "policy " + std::to_string(policy >> 4) + ":" + std::to_string(policy & 15) +
-           " is none: 2 to 15 data strips and 1 to 15 parities, as in 4:2";
+           " is invalid: use 2 to 15 data strips and 1 to 15 parity strips, as in 4:2";
   const Redundancy code = Redundancy::of_policy(policy);
   if (code.size() <= zones) return {};
   return "policy " + to_string(code) + " needs nodes in " + std::to_string(code.size()) +
          " zones, one for each strip, and the cluster has nodes in " + std::to_string(zones) +
-         "; start more nodes or use fewer strips";
+         "; start nodes in more zones (--zone), or use fewer strips";
 }
 
 std::string redundancy_problem(std::uint8_t copies, std::uint8_t policy, std::size_t zones) {
   if (policy != 0) return policy_problem(policy, zones);
-  if (copies == 0) return "say how many copies, or which erasure code";
+  if (copies == 0) return "specify a number of copies or an erasure code";
   if (copies > limits::max_copies) return "at most " + std::to_string(limits::max_copies) + " copies are possible";
   if (copies <= zones) return {};
   return std::to_string(copies) + " copies need nodes in as many zones, and the cluster has nodes in " +
-         std::to_string(zones) + "; start more nodes or ask for fewer copies";
+         std::to_string(zones) + "; start nodes in more zones (--zone), or request fewer copies";
 }
 
 void sort_by_address(std::vector<NodeEntry>& nodes) {

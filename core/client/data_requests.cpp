@@ -73,8 +73,8 @@ void DataRequests::map(const std::string& name, std::uint64_t first, std::uint32
   const cluster::Vdi* vdi = call_.live(name);
   if (!vdi) return;
   if (count == 0 || count > max_mapped_objects || first >= vdi->objects() || count > vdi->objects() - first)
-    return call_.fail(SdError::invalid_parms, "the VDI has no more than " + std::to_string(vdi->objects()) +
-                                                  " objects, and one request is about 65536 of them at most");
+    return call_.fail(SdError::invalid_parms, "the VDI has only " + std::to_string(vdi->objects()) +
+                                                  " objects, and one request covers at most 65536");
   Waiting waiting;
   waiting.answer = sources ? Waiting::Answer::sources : Waiting::Answer::data;
   waiting.length = sources ? count * ObjectMap::answer_size : (count + 7) / 8;
@@ -108,8 +108,7 @@ void DataRequests::check(const cluster::Vdi& vdi, std::uint64_t first) {
   waiting.objects = vdi.objects();
   waiting.what = "check of VDI " + quoted(vdi.full_name());
   if (first > waiting.objects)
-    return call_.fail(SdError::invalid_parms,
-                      "the VDI has no more than " + std::to_string(waiting.objects) + " objects");
+    return call_.fail(SdError::invalid_parms, "the VDI has only " + std::to_string(waiting.objects) + " objects");
   if (first == waiting.objects || vdi.owner == 0) {  // nobody ever served it, so nothing was written
     VdiCheckReport report;
     report.next = report.end = waiting.objects;

@@ -18,7 +18,7 @@ namespace {
 std::string too_few_up(const cluster::State& state, std::uint8_t policy) {
   const std::size_t zones = storing_zones(state, false);
   if (policy == 0 || zones >= Redundancy::of_policy(policy).data) return {};
-  return "nothing can be written with " + to_string(Redundancy::of_policy(policy)) + " while nodes are up in only " +
+  return "cannot write with " + to_string(Redundancy::of_policy(policy)) + " while nodes are up in only " +
          std::to_string(zones) + " zones; start the missing nodes first";
 }
 
@@ -42,7 +42,7 @@ void DiskRequests::on(NewVdi& request) {
   if (!base || (!base->is_disk() && !base->is_snapshot()))
     return call_.fail(SdError::no_base_vdi, "no VDI has number " + std::to_string(request.base_vid));
   if (request.vdi_size != base->size)
-    return call_.fail(SdError::invalid_parms, "a clone is as large as its base; resize it afterwards");
+    return call_.fail(SdError::invalid_parms, "a clone has the size of its base; resize it afterwards");
   VdiClone clone{base->full_name(), request.name};
   SnapshotRequests(call_).on(clone);
 }
@@ -60,8 +60,9 @@ void DiskRequests::on(VdiResize& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || !sized_well(request.size)) return;
   if (request.size < vdi->size)
-    return call_.fail(SdError::invalid_parms, "VDI " + quoted(request.name) + " holds " + std::to_string(vdi->size) +
-                                                  " bytes; to lose what lies behind: dog vdi resize --allow-shrink");
+    return call_.fail(SdError::invalid_parms,
+                      "VDI " + quoted(request.name) + " has " + std::to_string(vdi->size) +
+                          " bytes; to discard the data past the new end, use `dog vdi resize --allow-shrink`");
   Waiting waiting;
   waiting.what = "resize VDI " + quoted(request.name);
   call_.propose(cluster::ResizeVdi{call_.target(*vdi), request.size}, std::move(waiting));
@@ -82,8 +83,8 @@ void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint
     const cluster::Vdi& next = *call_.backend.state().find(vdi.successor);
     const Redundancy wanted = redundancy_of(copies, policy), under_way = redundancy_of(next.copies, next.policy);
     if (wanted != under_way)
-      return call_.fail(SdError::again, "VDI " + quoted(vdi.name) + " is being changed to " + to_string(under_way) +
-                                            "; wait until that is done, `dog vdi list` shows how far it is");
+      return call_.fail(SdError::again, "VDI " + quoted(vdi.name) + " is being converted to " + to_string(under_way) +
+                                            "; wait until that has finished (`dog vdi list` shows the progress)");
   } else if (const std::string away = too_few_up(call_.backend.state(), policy); !away.empty()) {
     return call_.fail(SdError::halt, away);
   } else if (const std::string why = cannot_raise(call_.backend.state(), vdi, redundancy_of(copies, policy));
@@ -121,7 +122,7 @@ void DiskRequests::on(EntryTrack& request) {
 void DiskRequests::track(const cluster::Vdi& vdi, std::uint64_t object) {
   if (object >= vdi.objects())
     return call_.fail(SdError::invalid_parms,
-                      "the VDI has no more than " + std::to_string(vdi.objects()) + " objects, counted from 0");
+                      "the VDI has only " + std::to_string(vdi.objects()) + " objects, numbered from 0");
   const Oid oid = Oid::data(vdi.vid, static_cast<std::uint32_t>(object));
   const cluster::Placement placement(call_.backend.state());
   ObjectPlaces places;
@@ -224,7 +225,7 @@ void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint
   if (copies > limits::max_copies)
     return call_.fail(SdError::invalid_parms, "at most " + std::to_string(limits::max_copies) + " copies are possible");
   if (call_.backend.state().find(std::string_view(name)))
-    return call_.fail(SdError::vdi_exist, "a VDI called " + quoted(name) + " exists already");
+    return call_.fail(SdError::vdi_exist, "a VDI named " + quoted(name) + " already exists");
   const std::size_t zones = storing_zones(call_.backend.state(), true);
   if (policy != 0) {
     const std::string problem = policy_problem(policy, zones);
@@ -266,7 +267,7 @@ bool DiskRequests::sized_well(std::uint64_t size) {
 
 bool DiskRequests::live_version(std::uint32_t snap_id) {
   if (snap_id <= live_snap_id) return true;
-  call_.fail(SdError::no_tag, "snapshots have tags here, and no numbers");
+  call_.fail(SdError::no_tag, "snapshots are identified by tag, not by number");
   return false;
 }
 

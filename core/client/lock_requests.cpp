@@ -44,7 +44,7 @@ void LockRequests::on(VdiTransferLock& request) {
   if (!vdi || !has_holders_level() || !is_valid_holder(request.to) || !can_fence(*vdi)) return;
   if (!request.from.empty() && !is_valid_holder(request.from)) return;
   if (request.to == request.from)
-    return call_.fail(SdError::invalid_parms, "the new holder needs another name than the one that it replaces");
+    return call_.fail(SdError::invalid_parms, "the new holder's name must differ from the current holder's");
   Waiting waiting;
   waiting.what = "transfer the lock of VDI " + quoted(request.name) + " to " + quoted(request.to);
   call_.propose(cluster::TransferLock{vdi->vid, vdi->known_as, request.to, request.from}, std::move(waiting));
@@ -99,7 +99,7 @@ bool LockRequests::can_fence(const cluster::Vdi& vdi) {
   const cluster::State& state = call_.backend.state();
   if (state.holders_of(vdi).current.empty() || state.can_fence(vdi)) return true;
   call_.fail(SdError::no_space,
-             "too many fenced holders are on record; remove those that are gone with `dog vdi lock readmit`");
+             "too many fenced holders are recorded; remove those that no longer run with `dog vdi lock readmit`");
   return false;
 }
 

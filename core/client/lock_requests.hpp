@@ -29,7 +29,7 @@ template <typename Destructive>
 void propose_destructive(Call& call, const cluster::Vdi& vdi, bool force, Destructive command, Waiting waiting) {
   if (!force && vdi.lock.held())
     return call.fail(SdError::vdi_locked,
-                     "VDI " + quoted(vdi.name) + " is attached exclusively; `dog vdi lock list` shows by whom");
+                     "VDI " + quoted(vdi.name) + " is attached exclusively; see `dog vdi lock list`");
   if (force || call.backend.state().level < holders_level) return call.propose(std::move(command), std::move(waiting));
   call.propose(cluster::UnlessLocked<Destructive>{std::move(command)}, std::move(waiting));
 }

@@ -140,14 +140,15 @@ void NodeRequests::on(SetNodeWeights& request) {
     const cluster::Member* member = state.member(weight.id);
     if (!member) return call_.fail(SdError::not_found, "no node has the id " + id_text(weight.id));
     if (weight.vnodes == 0 || member->vnodes == 0)
-      return call_.fail(SdError::invalid_parms,
-                        "a node that stores data has at least 1 vnode, and a gateway has none: start it anew for that");
+      return call_.fail(
+          SdError::invalid_parms,
+          "a storage node needs at least 1 vnode, and a gateway has none; restart the node to change its role");
     command.weights.emplace_back(weight.id, weight.vnodes);
   }
   if (command.weights.empty() || command.weights.size() > limits::max_members)
-    return call_.fail(SdError::invalid_parms, "no nodes were named, or too many");
+    return call_.fail(SdError::invalid_parms, "the list of nodes is empty or too long");
   Waiting waiting;
-  waiting.what = "change how much of the data nodes get";
+  waiting.what = "change node weights";
   call_.propose(std::move(command), std::move(waiting));
 }
 
@@ -164,7 +165,7 @@ void NodeRequests::on(GetLogLevel&) {
 
 void NodeRequests::on(SetLogLevel& request) {
   if (request.level > syslog_levels[3].second)
-    return call_.fail(SdError::invalid_parms, "log levels are those of syslog: 3 (errors) to 7 (debug)");
+    return call_.fail(SdError::invalid_parms, "the log level must be a syslog level from 3 (error) to 7 (debug)");
   LogLine::Level level = LogLine::Level::error;
   for (const auto& [each, number] : syslog_levels)
     if (number <= request.level) level = each;
@@ -195,10 +196,10 @@ void NodeRequests::on(NodeDisks&) {
 }
 
 void NodeRequests::on(NodeDiskChange& request) {
-  constexpr const char* names[] = {"plug", "unplug", "unplug at once", "drain", "fill"};
+  constexpr const char* names[] = {"plug", "unplug", "unplug immediately", "drain", "fill"};
   if (request.path.empty() || request.path.front() != '/')
-    return call_.fail(SdError::invalid_parms, "a disk is named by the whole path of its directory on the node");
-  call_.audit(std::string(names[static_cast<std::size_t>(request.change)]) + " the disk " + quoted(request.path));
+    return call_.fail(SdError::invalid_parms, "name a drive by the absolute path of its directory on the node");
+  call_.audit(std::string(names[static_cast<std::size_t>(request.change)]) + " drive " + quoted(request.path));
   const std::string why = call_.backend.change_disk(request.path, request.change);
   if (!why.empty()) return call_.fail(SdError::invalid_parms, quoted(request.path) + ": " + why);
   call_.done(Success{});

@@ -30,9 +30,9 @@ void ObjectRequests::on(ReadObj& request) {
   const cluster::Vdi* vdi = readable(call_, oid.vid());
   if (!vdi) return;
   const std::uint64_t base = std::uint64_t{oid.index()} * limits::object_size;
-  if (base >= vdi->size) return call_.fail(SdError::no_obj, "the object lies behind the end of the VDI");
+  if (base >= vdi->size) return call_.fail(SdError::no_obj, "the object is past the end of the VDI");
   if (request.offset > limits::object_size || request.length > limits::object_size - request.offset)
-    return call_.fail(SdError::invalid_parms, "the range crosses objects");
+    return call_.fail(SdError::invalid_parms, "the range crosses an object boundary");
   const std::uint32_t wanted = request.length == 0 ? limits::object_size - request.offset : request.length;
   // An object is 4 MB to its readers even if the VDI ends inside it.
   const std::uint64_t after = vdi->size - base;
@@ -62,12 +62,12 @@ void ObjectRequests::write_object(std::uint64_t value, std::uint32_t offset, Pay
   const std::size_t length = total_size(data);
   if (!call_.usable()) return;
   // Inodes are made from the cluster's state here; clients have no say in them.
-  if (!oid.is_data()) return call_.fail(SdError::read_only, "clients write data objects only");
+  if (!oid.is_data()) return call_.fail(SdError::read_only, "clients can write only data objects");
   const cluster::Vdi* vdi = call_.live(oid.vid());
   if (!vdi) return;
   const std::uint64_t start = std::uint64_t{oid.index()} * limits::object_size + offset;
   if (offset > limits::object_size || length > limits::object_size - offset)
-    return call_.fail(SdError::invalid_parms, "the range crosses objects");
+    return call_.fail(SdError::invalid_parms, "the range crosses an object boundary");
   if (!call_.in_range(*vdi, start, length)) return;
   if (length == 0) return call_.done(Obj{vdi->copies, offset});
   IoRequest request{IoRequest::Kind::write, vdi->vid, start, static_cast<std::uint32_t>(length), false,
@@ -83,13 +83,13 @@ void ObjectRequests::write_object(std::uint64_t value, std::uint32_t offset, Pay
 void ObjectRequests::zero_object(std::uint64_t value, std::uint32_t offset, std::uint32_t length, Waiting waiting) {
   const Oid oid{value};
   if (!call_.usable()) return;
-  if (!oid.is_data()) return call_.fail(SdError::read_only, "clients change data objects only");
+  if (!oid.is_data()) return call_.fail(SdError::read_only, "clients can change only data objects");
   const cluster::Vdi* vdi = call_.live(oid.vid());
   if (!vdi) return;
   const std::uint64_t base = std::uint64_t{oid.index()} * limits::object_size;
   if (offset > limits::object_size || length > limits::object_size - offset)
-    return call_.fail(SdError::invalid_parms, "the range crosses objects");
-  if (base >= vdi->size) return call_.fail(SdError::no_obj, "the object lies behind the end of the VDI");
+    return call_.fail(SdError::invalid_parms, "the range crosses an object boundary");
+  if (base >= vdi->size) return call_.fail(SdError::no_obj, "the object is past the end of the VDI");
   waiting.copies = vdi->copies;
   waiting.offset = offset;
   waiting.what = "discard in VDI " + quoted(vdi->name);
@@ -119,7 +119,7 @@ void ObjectRequests::read_inode(Oid oid, std::uint32_t offset, std::uint32_t len
   inode.vdi_id = vdi->vid;
   inode.mapped = std::min(vdi->objects(), max_inline_objects);
   const std::string bytes = encode(inode);
-  if (offset > bytes.size()) return call_.fail(SdError::invalid_parms, "the range lies behind the inode");
+  if (offset > bytes.size()) return call_.fail(SdError::invalid_parms, "the range is past the end of the inode");
   // Like the reference: as much as there is, if more is asked for.
   const std::size_t size = length == 0 ? bytes.size() - offset : std::min<std::size_t>(length, bytes.size() - offset);
   Payload data;

@@ -16,7 +16,7 @@ void RecoveryRequests::on(CompleteRecovery& request) {
   const std::string epoch = "epoch " + std::to_string(request.epoch);
   if (request.epoch > state.epoch()) return call_.fail(SdError::invalid_epoch, epoch + " has not begun");
   if (!state.epochs.empty() && request.epoch > state.epochs.front().epoch)
-    return call_.fail(SdError::incomplete, "recovery of " + epoch + " goes on, and ends by itself");
+    return call_.fail(SdError::incomplete, "recovery of " + epoch + " is in progress and finishes automatically");
   call_.done(Success{});
 }
 
@@ -76,14 +76,14 @@ void RecoveryRequests::on(NodeRecovery&) {
 void RecoveryRequests::switch_recovery(bool enabled) {
   if (!call_.usable()) return;
   Waiting waiting;
-  waiting.what = enabled ? "switching recovery on" : "switching recovery off";
+  waiting.what = enabled ? "enable recovery" : "disable recovery";
   call_.propose(cluster::SwitchRecovery{enabled}, std::move(waiting));
 }
 
 void RecoveryRequests::set_throttle(cluster::RecoveryRates rates) {
   if (!call_.usable()) return;
   Waiting waiting;
-  waiting.what = "set the throttle of recovery";
+  waiting.what = "set the recovery throttle";
   call_.propose(cluster::SetThrottle{rates}, std::move(waiting));
 }
 

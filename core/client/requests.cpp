@@ -55,8 +55,10 @@ struct Families : ClusterRequests,
 
 void perform(Call& call, Session::Request& request) {
   if (call.header.proto_ver > own_version)
-    return call.fail(SdError::ver_mismatch, "this daemon speaks protocol versions up to 16; update it");
-  if (request.malformed) return call.fail(SdError::invalid_parms, "the request is malformed");
+    return call.fail(SdError::ver_mismatch, "this node supports protocol versions up to 16; upgrade it");
+  if (request.malformed)
+    return call.fail(SdError::invalid_parms,
+                     "the request is malformed; if client and node are of different releases, upgrade the older one");
   Families families(call);
   request.request.visit([&]<typename T>(T& body) {
     if (T::number >= first_own_variant && !call.own() && !std::is_same_v<T, Unsupported>)

@@ -18,17 +18,17 @@ std::vector<std::string> members_without_keys(const cluster::State& state) {
 // Whoever asks must be able to ask again.
 void SecurityRequests::on(ClusterSecure& request) {
   if (request.on && call_.who.role == access::Role::unknown)
-    return call_.fail(SdError::invalid_parms,
-                      "this connection has no key itself, so it would be the first to be refused; name the key file "
-                      "with --cluster-key, or a directory with --tls-certificates");
+    return call_.fail(
+        SdError::invalid_parms,
+        "this connection is not authenticated and would be locked out; pass --cluster-key or --tls-certificates");
   if (const auto lacking = members_without_keys(call_.backend.state()); request.on && !lacking.empty()) {
     std::string names;
     for (const std::string& address : lacking) names += (names.empty() ? "" : ", ") + address;
-    return call_.fail(SdError::invalid_parms, "these nodes have no keys yet, and would be cut off: " + names +
+    return call_.fail(SdError::invalid_parms, "these nodes have no keys yet and would be locked out: " + names +
                                                   "; start them with --cluster-key or --tls-certificates");
   }
   Waiting waiting;
-  waiting.what = request.on ? "take nothing without a key" : "take connections without a key again";
+  waiting.what = request.on ? "require authentication" : "allow unauthenticated connections";
   call_.propose(cluster::Secure{request.on}, std::move(waiting));
 }
 
@@ -54,10 +54,10 @@ void SecurityRequests::on(VdiGrant& request) {
   if (request.use > static_cast<std::uint8_t>(access::Use::write) ||
       (!request.client.empty() && !access::valid_name(request.client)))
     return call_.fail(SdError::invalid_parms,
-                      "no client can be called " + quoted(request.client) + ": " + std::string(access::name_rule));
+                      "invalid client name " + quoted(request.client) + ": " + std::string(access::name_rule));
   const auto use = static_cast<access::Use>(request.use);
   Waiting waiting;
-  waiting.what = request.client.empty()     ? "take away the list of VDI " + quoted(request.name)
+  waiting.what = request.client.empty()     ? "remove the access list of VDI " + quoted(request.name)
                  : use == access::Use::none ? "deny VDI " + quoted(request.name) + " to client " + request.client
                  : use == access::Use::read ? "allow client " + request.client + " to read VDI " + quoted(request.name)
                                             : "allow client " + request.client + " to use VDI " + quoted(request.name);

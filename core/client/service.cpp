@@ -122,12 +122,10 @@ bool Service::turn_away(StreamId stream, Open& open, const std::optional<Session
   if (open.who.role != access::Role::unknown || backend.takes_plain()) return false;
   if (request)
     fail(stream, request->slot, SdError::invalid_parms,
-         "this cluster takes no orders without a key: name the file of yours with --cluster-key, or a directory with "
-         "--tls-certificates",
-         effects);
+         "authentication required: pass --cluster-key or --tls-certificates", effects);
   else if (open.session.wanted() == 0 && !open.session.broken())
     return false;  // the head of its first request is not complete yet
-  effects.log.push_back({LogLine::Level::warning, "a client without a key was refused"});
+  effects.log.push_back({LogLine::Level::warning, "refused a client without a key"});
   close(stream, open, effects);
   return true;
 }
@@ -154,11 +152,10 @@ void Service::look_again(Time now, ServiceEffects& effects) {
     if (ended.backend->is_current(ended.since) || only_asks(ended.request.request))
       go_on(stream, open, std::move(ended.request), *ended.backend, effects);
     else
-      fail(
-          stream, ended.request.slot, SdError::again,
-          "this node cannot find out which disks there are, since the cluster's leader does not answer it: nothing was "
-          "done; try again, or ask another node",
-          effects);
+      fail(stream, ended.request.slot, SdError::again,
+           "this node cannot look up VDIs because the leader does not reply; nothing was changed. Retry, or use "
+           "another node",
+           effects);
     account(stream, open);
     settle(stream, open, effects);
   }
@@ -244,7 +241,7 @@ void Service::on_proposed(std::uint64_t ticket, const cluster::Result& result, B
   if (result.status != Status::ok) {
     std::string why(to_string(result.status));
     if (result.status == Status::unavailable)
-      why = "no majority of the cluster can be reached; nothing was done, and nothing will be";
+      why = "no majority of the cluster can be reached; the request was cancelled and has no effect";
     if (result.status == Status::not_enough_nodes && !waiting.without_nodes.empty()) why = waiting.without_nodes;
     fail(waiting.stream, waiting.slot, to_error(result.status), waiting.what + ": " + why, effects);
   } else if (waiting.answer == Waiting::Answer::vdi) {
@@ -319,7 +316,7 @@ void Service::answer_check(const Waiting& waiting, const Payload& data, ServiceE
   const auto found = decode_check_answer(bytes);
   if (!found)
     return fail(waiting.stream, waiting.slot, SdError::system_error,
-                waiting.what + ": the disk's owner gave an answer that makes no sense", effects);
+                waiting.what + ": the VDI's owner node sent an invalid reply", effects);
   const VdiCheckReport report{found->counts, std::min(found->next, waiting.objects), waiting.objects};
   answer(waiting.stream, waiting.slot, Data{bincode::to_bytes(report)}, effects);
 }

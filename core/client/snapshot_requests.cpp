@@ -16,9 +16,9 @@ void SnapshotRequests::take(const std::string& name, const std::string& tag, Wai
   const cluster::Vdi* vdi = call_.changeable(name);
   if (!vdi || is_changing(*vdi)) return;
   if (const std::string problem = cluster::name_problem(tag); !problem.empty())
-    return call_.fail(SdError::invalid_parms, "the tag " + quoted(tag) + " will not do: " + problem);
+    return call_.fail(SdError::invalid_parms, "the tag " + quoted(tag) + " is invalid: " + problem);
   if (call_.backend.state().find(name + "@" + tag))
-    return call_.fail(SdError::vdi_exist, "there is a snapshot " + quoted(name + "@" + tag) + " already");
+    return call_.fail(SdError::vdi_exist, "snapshot " + quoted(name + "@" + tag) + " already exists");
   Waiting waiting;
   waiting.answer = answer;
   waiting.what = "take a snapshot of VDI " + quoted(name);
@@ -28,8 +28,8 @@ void SnapshotRequests::take(const std::string& name, const std::string& tag, Wai
 bool SnapshotRequests::is_changing(const cluster::Vdi& vdi) {
   if (vdi.successor == 0) return false;
   call_.fail(SdError::again, "VDI " + quoted(vdi.name) +
-                                 " is being changed to another redundancy; wait until that is done, `dog vdi list` "
-                                 "shows how far it is");
+                                 " is being converted to another redundancy; wait until that has finished (`dog vdi "
+                                 "list` shows the progress)");
   return true;
 }
 
@@ -39,7 +39,7 @@ bool SnapshotRequests::name_is_free(const std::string& name) {
     return false;
   }
   if (!call_.backend.state().find(std::string_view(name))) return true;
-  call_.fail(SdError::vdi_exist, "a VDI called " + quoted(name) + " exists already");
+  call_.fail(SdError::vdi_exist, "a VDI named " + quoted(name) + " already exists");
   return false;
 }
 
@@ -75,7 +75,7 @@ void SnapshotRequests::shrink(const VdiShrink& request, bool force) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || is_changing(*vdi)) return;
   if (request.size == 0 || request.size % limits::sector_size != 0 || request.size > vdi->size)
-    return call_.fail(SdError::invalid_parms, "the size must be a multiple of 512, above 0 and at most the present " +
+    return call_.fail(SdError::invalid_parms, "the size must be a multiple of 512, above 0 and at most the current " +
                                                   std::to_string(vdi->size) + " bytes");
   Waiting waiting;
   waiting.what = "shrink VDI " + quoted(request.name);

@@ -8,13 +8,13 @@ namespace sd::cluster {
 namespace {
 
 std::string_view problem_of(char32_t code_point) {
-  if (code_point == '/' || code_point == '@' || code_point == '?') return "the name has '/', '@' or '?' in it";
+  if (code_point == '/' || code_point == '@' || code_point == '?') return "the name contains '/', '@' or '?'";
   switch (appearance(code_point)) {
     case Appearance::shown: break;
-    case Appearance::control: return "the name has control characters in it";
-    case Appearance::separator: return "the name has a separator of lines or paragraphs in it";
-    case Appearance::direction: return "the name has a character in it that changes the direction of text";
-    case Appearance::hidden: return "the name has an invisible character in it";
+    case Appearance::control: return "the name contains control characters";
+    case Appearance::separator: return "the name contains a line or paragraph separator";
+    case Appearance::direction: return "the name contains a character that changes the text direction";
+    case Appearance::hidden: return "the name contains an invisible character";
   }
   return {};
 }
@@ -25,7 +25,7 @@ std::string name_problem(std::string_view name) {
   if (name.empty()) return "a VDI needs a name";
   if (name.size() > limits::max_vdi_name)
     return "the name is longer than " + std::to_string(limits::max_vdi_name) + " bytes";
-  if (name == "." || name == "..") return "'.' and '..' are no names";
+  if (name == "." || name == "..") return "'.' and '..' are not valid names";
   while (!name.empty()) {
     const auto code_point = first_code_point(name);
     if (!code_point) return "the name is not valid UTF-8";

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/rejoin_advice.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/control/asked_for.hpp"
 
@@ -31,8 +32,9 @@ void ControlPlane::open(Time now, BufferPool& pool, std::uint64_t random_seed) {
 void ControlPlane::run(Time now, Random& random) {
   if (context_.raft->empty() && context_.identity.had_log() && !SD_BUG(accept_lost_log)) {
     context_.fx.fatal =
-        "the cluster log of this node is gone (`raft` in the data directory), and with it the votes that it has given. "
-        "Bring the files back, or empty the whole data directory to let the node join as a new one";
+        "this node's cluster log (`raft` in the data directory) is missing, and with it the record of its votes. Put "
+        "the files back if they were moved" +
+        rejoin_advice();
     return;
   }
   context_.stage = Stage::running;
@@ -71,7 +73,7 @@ bool ControlPlane::settle(Time now) {
     if (snapshot) {
       auto state = cluster::State::decode(*snapshot, context_.options.levels);
       if (!state) {
-        context_.fx.fatal = "the cluster log holds a snapshot that cannot be read";
+        context_.fx.fatal = "the cluster log contains a snapshot that cannot be read";
         return false;
       }
       // A snapshot can hide a removal that was followed by a new join. The lease has lapsed then.
@@ -105,7 +107,7 @@ void ControlPlane::apply(raft::Entry& entry, Time now) {
   }
   const auto command = cluster::decode_command(entry.data);
   if (!command) {
-    context_.fx.fatal = "the cluster log holds a command that this version does not know; upgrade this node";
+    context_.fx.fatal = "the cluster log contains a command that this version does not know; upgrade this node";
     return;
   }
   const bool was_member = context_.is_member();
@@ -170,7 +172,8 @@ bool ControlPlane::misses_leader(Time now) {
 void ControlPlane::log_no_leader() {
   const auto& voters = context_.raft->config().voters;
   if (voters.empty()) return;
-  std::string text = "no leader: " + std::to_string(voters.size() / 2 + 1) + " of the voters have to reach each other:";
+  std::string text =
+      "no leader: " + std::to_string(voters.size() / 2 + 1) + " of these voters must be able to reach each other:";
   for (const NodeId voter : voters) text += " " + name_of(voter);
   context_.log(LogLine::Level::warning, std::move(text));
 }
@@ -180,8 +183,8 @@ void ControlPlane::tell_refusals(Time now) {
   const raft::Refusals& seen = context_.raft->refusals();
   if (seen.count == refusals_.told || now < refusals_.next) return;
   context_.log(LogLine::Level::warning, "refused " + std::to_string(seen.count - refusals_.told) +
-                                            " messages about the log, the last one from " + name_of(seen.last_from) +
-                                            ": " + std::string(seen.last_reason));
+                                            " Raft messages, the last one from " + name_of(seen.last_from) + ": " +
+                                            std::string(seen.last_reason));
   refusals_ = {seen.count, now + seconds(10)};
 }
 
@@ -293,7 +296,7 @@ std::string ControlPlane::force_new_configuration(Time now, Random& random) {
   if (context_.stage != Stage::running || context_.raft->empty()) return "this node is not part of a cluster";
   if (context_.raft->leader() != 0) return "the cluster has a leader, so its majority is not lost";
   if (now < leader_.followed_since() + context_.options.lease || lease_.holds(now))
-    return "the leader was heard just now; wait until it is sure to be gone";
+    return "the leader was reachable a moment ago; wait a few seconds and retry";
   context_.raft->commit_all(now, context_.fx.raft);
   while (found_group_ == 0 || found_group_ == context_.raft->group()) found_group_ = random.next();
   return {};
@@ -305,8 +308,9 @@ void ControlPlane::found_anew(Time now) {
   raft::Raft& raft = *context_.raft;
   const std::uint64_t group = std::exchange(found_group_, 0);
   if (raft.leader() != 0) return;  // just in time
-  context_.log(LogLine::Level::warning,
-               "an operator has given up the majority of the voters: this node goes on alone, under a new cluster log");
+  context_.log(
+      LogLine::Level::warning,
+      "an operator has declared the majority of the voters lost: this node continues alone with a new cluster log");
   const std::uint64_t index = context_.state.applied + jump;
   context_.state.found_anew(index, context_.self(), raft.group());
   std::string bytes;

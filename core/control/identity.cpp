@@ -7,6 +7,7 @@
 
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
+#include "core/base/rejoin_advice.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/peer/message.hpp"
 
@@ -92,7 +93,8 @@ std::string why_unreadable(std::span<const std::byte> file, const Levels& can) {
   for (std::size_t at = 0; at + limits::block_size <= file.size(); at += limits::block_size) {
     const auto slot = file.subspan(at, limits::block_size);
     if (Reader(slot).u32() == disk_label_magic)
-      return "this directory is a further disk of a node, and not its data directory: name that one first";
+      return "this directory is a data drive of a node, not its data directory: name the data directory first, and "
+             "this one with --disk";
     if (const Level level = level_of(slot); level != 0)
       if (std::string why = misfit(can, level, "this program"); !why.empty()) return why;
   }
@@ -176,13 +178,15 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     const bool blank = std::ranges::all_of(done.data.bytes(), [](std::byte b) { return b == std::byte{0}; });
     if (!blank)
       return fail(
-          "the identity file is damaged; restore it from a backup, or empty the data directory and let the node join "
-          "as a new one");
+          "the identity file (`node` in the data directory) is damaged; restore it from a backup made since the node "
+          "last started" +
+          rejoin_advice());
   }
   id_ = best ? best->id : only_;
   if (only_ != 0 && id_ != only_)
-    return fail("the certificate of this node is for " + id_text(only_) + ", and its data directory is that of " +
-                id_text(id_) + "; issue one with --id " + id_text(id_));
+    return fail("the certificate of this node is for " + id_text(only_) + ", but its data directory belongs to node " +
+                id_text(id_) + "; issue a certificate with `dog security issue node NAME --ca DIR` and --id " +
+                id_text(id_));
   while (id_ == 0) id_ = random.next();
   if (best) {
     level_ = best->level;

@@ -26,7 +26,7 @@ void Leader::note_election(Time now) {
   leadership_.emplace(Leadership::Timing{o.lease, o.lease_margin, o.election_timeout_min}, elected());
   // What a follower noticed long ago says nothing about now.
   context_.links.forget_refusals_before(now - std::min(now, refusal_counts));
-  context_.log(LogLine::Level::info, "leading, term " + std::to_string(context_.raft->term()));
+  context_.log(LogLine::Level::info, "elected leader, term " + std::to_string(context_.raft->term()));
 }
 
 void Leader::note_followed(Time now) {
@@ -190,7 +190,7 @@ void Leader::remove_silent(Time now) {
   cluster::Remove remove;
   for (const auto& member : leadership_->silent(now, context_.state, context_.self(), is_gone)) {
     context_.log(LogLine::Level::warning, "removing " + to_string(context_.state.member(member.id)->address) +
-                                              (member.gone ? ": its process is gone" : ": it is silent"));
+                                              (member.gone ? ": its process has ended" : ": it missed its heartbeats"));
     remove.with.emplace_back(member.id, member.incarnation);
   }
   if (remove.with.empty()) return;
@@ -205,9 +205,9 @@ void Leader::expel_absent(Time now) {
   if (context_.state.shut_down) return;
   for (const NodeId node : leadership_->to_expel(now, context_.state)) {
     const cluster::Member& member = *context_.state.member(node);
-    context_.log(
-        LogLine::Level::warning,
-        to_string(member.address) + " has been away for longer than the grace time: others take its share of the data");
+    context_.log(LogLine::Level::warning,
+                 to_string(member.address) +
+                     " has been down for longer than the grace time: its data is reassigned to other nodes");
     context_.propose(now, cluster::Expel{node, member.incarnation});
   }
 }
@@ -221,8 +221,8 @@ void Leader::forget_gone(Time now) {
     if (raft.config().is_learner(node)) return erase_learner(now, node);
     if (!leadership_->may_forget(now, node)) continue;
     SD_SOMETIMES(true, member_forgotten);
-    context_.log(LogLine::Level::info, "node " + id_text(node) + ", which was " + to_string(member.address) +
-                                           ", is gone for good and leaves the list");
+    context_.log(LogLine::Level::info, "node " + id_text(node) + ", formerly at " + to_string(member.address) +
+                                           ", is permanently removed from the node list");
     context_.propose(now, cluster::Forget{node, member.incarnation});
   }
 }
@@ -234,7 +234,7 @@ void Leader::forget_strangers(Time now) {
   if (raft.config_index() > raft.commit_index()) return;
   for (const NodeId node : raft.config().learners) {
     if (leadership_->stranger_for(now, node) < patience || raft.contact(node, now) + patience > now) continue;
-    context_.log(LogLine::Level::info, "node " + id_text(node) + " asked to join and never came; it is forgotten");
+    context_.log(LogLine::Level::info, "node " + id_text(node) + " did not complete its join and is removed");
     return erase_learner(now, node);
   }
 }

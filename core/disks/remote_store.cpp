@@ -39,7 +39,7 @@ void RemoteStore::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes,
 
 void RemoteStore::give_up(Time, std::string why, StoreEffects& effects) {
   if (failed()) return;
-  effects.notices.push_back("the object store has failed: " + why);
+  effects.notices.push_back("the local store has failed: " + why);
   close(effects);
 }
 

@@ -115,7 +115,7 @@ void NbdFront::give_up_requests(Time now, StreamEffects& fx) {
     while (!waiting.empty() && !connection.session.is_in_flight(waiting.front().second)) waiting.pop_front();
     if (waiting.empty() || now < waiting.front().first + patience_) continue;
     fx.log.push_back({LogLine::Level::warning,
-                      "requests of an NBD client failed: nobody could serve them for as long as --nbd-timeout says"});
+                      "requests of an NBD client failed: the cluster did not serve them within --nbd-timeout"});
     host_.abandon(*this, stream);
     connection.zeroings.clear();
     connection.comparisons.clear();
@@ -140,9 +140,8 @@ void NbdFront::close_idlers(Time now, StreamEffects& fx) {
     if (fresh || !connection.session.awaits_client()) {
       connection.patience.begin(moved);
     } else if (connection.patience.ends(moved, passed) && !connection.closing) {
-      fx.log.push_back(
-          {LogLine::Level::warning,
-           "an NBD client kept memory that others waited for, and did nothing; its connection was closed"});
+      fx.log.push_back({LogLine::Level::warning,
+                        "closed an NBD connection that was stalled while holding memory needed by other clients"});
       close(connection, fx);
     }
   }
@@ -323,7 +322,7 @@ void NbdFront::carry_out(Time now, StreamId stream, Connection& connection, nbd:
     }
     if (closes && nfx.misbehaved)
       fx.log.push_back({LogLine::Level::warning, "an NBD client at " + host_.origin_of(stream) +
-                                                     " broke the protocol (" + nfx.close_reason +
+                                                     " violated the protocol (" + nfx.close_reason +
                                                      "); its connection was closed"});
     else if (closes)
       fx.log.push_back({LogLine::Level::debug, "NBD connection closed: " + nfx.close_reason});
@@ -394,8 +393,9 @@ void NbdFront::judge_anew(StreamEffects& fx) {
     const nbd::ExportInfo& served = connection.session.export_info();
     const auto* vdi = disk_of_export(served.export_id);
     if (!vdi || use_of(connection.who, *vdi) >= (served.read_only ? access::Use::read : access::Use::write)) continue;
-    fx.log.push_back({LogLine::Level::info, access::to_string(connection.who) + " may not use VDI '" + served.name +
-                                                "' as before any more; its connection was closed"});
+    fx.log.push_back({LogLine::Level::info, access::to_string(connection.who) +
+                                                " no longer has the same access to VDI '" + served.name +
+                                                "'; its connection was closed"});
     close(connection, fx);
   }
 }

@@ -403,7 +403,7 @@ void Conversion::propose(Time now, ConversionEffects& out) {
 void Conversion::window_failed(Time now, Status status, ConversionEffects& out) {
   SD_SOMETIMES(true, move_given_up);
   if (!std::exchange(complained_, true))
-    out.notices.push_back("VDI " + entry()->name + ": moving its data to another redundancy waits at object " +
+    out.notices.push_back("VDI " + entry()->name + ": conversion to the new redundancy is blocked at object " +
                           std::to_string(moved_) + " of " + std::to_string(entry()->objects()) + ": " +
                           std::string(to_string(status)));
   window_end_ = moved_;

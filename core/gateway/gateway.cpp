@@ -243,8 +243,9 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
   // An earlier owner may have carried it out before the disk was converted, where nobody can look any more.
   if (changes(r.kind) && attempt != Attempt::first &&
       p.first_index < std::min(state_.generation(vdi.vid), vdi.moved_all)) {
-    out.volume.notices.push_back("VDI " + vdi.name +
-                                 ": a write came too late to know whether it was carried out before; it fails");
+    out.volume.notices.push_back(
+        "VDI " + vdi.name +
+        ": a retried write arrived too late to tell whether it was already applied; the write fails");
     finish(now, id, Status::io_error, {}, out);
     return;
   }

@@ -50,7 +50,7 @@ void Copying::note_lost(const Damage& damage) {
   if (lost == 0) return;
   context_.out->store.notices.push_back("object " + to_string(request_.oid) + ", chunk " +
                                         std::to_string(damage.chunk) + ": " + std::to_string(lost) +
-                                        " blocks are damaged at every member; reads of them fail");
+                                        " blocks are damaged in every copy; reads of these blocks fail");
   read_.lost = static_cast<std::uint16_t>(read_.lost + lost);
   context_.stats.lost_blocks += static_cast<unsigned>(lost);
 }

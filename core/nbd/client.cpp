@@ -70,9 +70,9 @@ bool Client::on_greeting(ClientEffects& effects) {
   if (staging_.size() < greeting_size) return false;
   BigEndianReader in(staging_.readable().first(greeting_size));
   const bool known = in.u64() == init_magic;
-  if (!known || in.u64() != option_magic) return fail("the server does not speak newstyle NBD", effects);
+  if (!known || in.u64() != option_magic) return fail("the server does not support newstyle NBD", effects);
   const auto flags = in.u16();
-  if (!(flags & handshake_flag::fixed_newstyle)) return fail("the server does not speak fixed newstyle NBD", effects);
+  if (!(flags & handshake_flag::fixed_newstyle)) return fail("the server does not support fixed newstyle NBD", effects);
   staging_.consume(greeting_size);
   BigEndianWriter out(scratch_);
   out.u32(flags & (handshake_flag::fixed_newstyle | handshake_flag::no_zeroes));
@@ -128,10 +128,9 @@ bool Client::on_option_reply(ClientEffects& effects) {
   const auto asked = state_ == State::structured_reply   ? Option::structured_reply
                      : state_ == State::set_meta_context ? Option::set_meta_context
                                                          : Option::go;
-  if (magic != option_reply_magic || option != asked)
-    return fail("a reply to another option than the one sent", effects);
+  if (magic != option_reply_magic || option != asked) return fail("a reply to an option that was not sent", effects);
   if (length > max_option_reply_data || option_replies_ >= max_option_replies)
-    return fail("an option's reply is too long", effects);
+    return fail("an option reply is too long", effects);
   if (staging_.size() < option_reply_header_size + length) return false;
   ++option_replies_;
   const auto data = in.bytes(length);
@@ -151,7 +150,7 @@ bool Client::on_option_reply(ClientEffects& effects) {
         const auto name = context.bytes(context.remaining());
         if (context.failed() ||
             std::string_view(reinterpret_cast<const char*>(name.data()), name.size()) != allocation_context)
-          return fail("a metadata context that was not asked for", effects);
+          return fail("a metadata context that was not requested", effects);
         served_.block_status = true;
         return true;
       }
@@ -246,14 +245,15 @@ bool Client::on_reply_header(ClientEffects& effects) {
     const auto error = static_cast<Error>(in.u32());
     handle_ = in.u64();
     Slot* slot = slots_.find(handle_);
-    if (!slot) return fail("a reply to no request", effects);
+    if (!slot) return fail("a reply that matches no request", effects);
     if (served_.structured_replies && (slot->command == Command::read || slot->command == Command::block_status))
-      return fail("a simple reply where a structured one was agreed on", effects);
+      return fail("a simple reply although structured replies were negotiated", effects);
     staging_.consume(simple_reply_size);
     slot->error = error;
     chunk_last_ = true;
     if (error == Error::ok && slot->command == Command::read && slot->length > 0) {
-      if (!start_content(*slot, slot->offset, slot->length)) return fail("a read longer than can be answered", effects);
+      if (!start_content(*slot, slot->offset, slot->length))
+        return fail("a read that exceeds the maximum reply size", effects);
       data_at_ = 0;
       chunk_left_ = slot->length;
       state_ = State::read_data;
@@ -270,7 +270,7 @@ bool Client::on_reply_header(ClientEffects& effects) {
   chunk_left_ = in.u32();
   chunk_last_ = flags & chunk_done;
   const Slot* slot = slots_.find(handle_);
-  if (!slot) return fail("a reply to no request", effects);
+  if (!slot) return fail("a reply that matches no request", effects);
   const bool is_read = slot->command == Command::read;
   switch (chunk_type_) {
     case Chunk::none:
@@ -310,7 +310,7 @@ bool Client::on_chunk(ClientEffects& effects) {
     case Chunk::offset_data: {
       const auto offset = in.u64();
       if (!start_content(slot, offset, chunk_left_))
-        return fail("a data chunk outside the request or over another", effects);
+        return fail("a data chunk outside the request or overlapping another chunk", effects);
       data_at_ = offset - slot.offset;
       state_ = State::read_data;
       return true;
@@ -319,14 +319,14 @@ bool Client::on_chunk(ClientEffects& effects) {
       const auto offset = in.u64();
       const auto length = in.u32();
       if (!start_content(slot, offset, length))
-        return fail("a hole outside the request or over another chunk", effects);
+        return fail("a hole outside the request or overlapping another chunk", effects);
       std::memset(slot.data.mutable_data() + (offset - slot.offset), 0, length);
       slot.hole_bytes += length;
       return end_chunk(effects);
     }
     case Chunk::block_status:
       if (in.u32() != context_id_ || !served_.block_status)
-        return fail("block status of a context that was not asked for", effects);
+        return fail("block status of a context that was not requested", effects);
       slot.extents_seen = true;
       state_ = State::extents;
       return true;
@@ -393,7 +393,7 @@ bool Client::complete(ClientEffects& effects) {
   if (slot.error == Error::ok && slot.command == Command::read) {
     std::uint64_t covered = 0;
     for (const auto& range : slot.covered) covered += range.end - range.begin;
-    if (covered != slot.length) return fail("a read's reply with parts missing", effects);
+    if (covered != slot.length) return fail("an incomplete read reply", effects);
     done.data = std::move(slot.data);
     done.hole_bytes = slot.hole_bytes;
   }

@@ -88,10 +88,9 @@ bool Handshake::on_option(Effects& effects) {
   pending_option_ = option;
   if (options_.demands_tls && !tls_ && option != Option::starttls && option != Option::abort) {
     if (option == Option::export_name)  // knows no error reply
-      close("the client asked for an export before TLS, which is demanded", effects);
+      close("the client requested an export without TLS, which is required", effects);
     else
-      refuse_option(OptionReply::error_tls_required,
-                    "this server wants TLS first: give the client a key or certificate");
+      refuse_option(OptionReply::error_tls_required, "TLS is required: give the client a key or certificate");
     return true;
   }
   carry_out(option, data, effects);
@@ -126,7 +125,7 @@ void Handshake::carry_out(Option option, std::span<const std::byte> data, Effect
       if (!data.empty()) {
         refuse_option(OptionReply::error_invalid, "STRUCTURED_REPLY takes no data");
       } else if (agreed_.extended) {
-        refuse_option(OptionReply::error_extended_headers_required, "extended headers are on already");
+        refuse_option(OptionReply::error_extended_headers_required, "extended headers are already enabled");
       } else {
         agreed_.structured = true;
         send_option_reply(OptionReply::ack, {});
@@ -152,8 +151,8 @@ void Handshake::carry_out(Option option, std::span<const std::byte> data, Effect
 void Handshake::on_start_tls(std::span<const std::byte> data, Effects& effects) {
   if (!options_.offers_tls) return refuse_option(OptionReply::error_unsupported, {});
   if (!data.empty()) return refuse_option(OptionReply::error_invalid, "STARTTLS takes no data");
-  if (tls_) return refuse_option(OptionReply::error_invalid, "TLS is on already");
-  if (staging_.size() > 0) return close_misbehaved("more behind STARTTLS than there may be", effects);
+  if (tls_) return refuse_option(OptionReply::error_invalid, "TLS is already active");
+  if (staging_.size() > 0) return close_misbehaved("unexpected data after STARTTLS", effects);
   send_option_reply(OptionReply::ack, {});
   state_ = State::await_tls;
   effects.start_tls = true;
@@ -243,18 +242,19 @@ void Handshake::on_export(const std::expected<ExportInfo, Status>& info, Effects
   state_ = State::option;
   const bool by_name_only = pending_option_ == Option::export_name;
   if (!info && by_name_only) {
-    close("no such export, or not now", effects);  // this option knows no error reply
+    close("the export does not exist or is currently unavailable", effects);  // this option knows no error reply
     return;
   }
   if (!info) {
     const auto type = info.error() == Status::not_found       ? OptionReply::error_unknown
                       : info.error() == Status::shutting_down ? OptionReply::error_shutdown
                                                               : OptionReply::error_policy;
-    refuse_option(type, !why.empty()                        ? why
-                        : info.error() != Status::not_found ? to_string(info.error())
-                        : pending_name_.empty()
-                            ? "name a disk: there is a default only while there is one disk; `dog vdi list` shows them"
-                            : "no disk has this name; `dog vdi list` shows those there are");
+    refuse_option(type,
+                  !why.empty()                        ? why
+                  : info.error() != Status::not_found ? to_string(info.error())
+                  : pending_name_.empty()
+                      ? "name a VDI: a default export exists only while there is exactly one VDI; see `dog vdi list`"
+                      : "no VDI has this name; see `dog vdi list`");
   } else if (by_name_only) {
     BigEndianWriter out(scratch_);
     out.u64(info->size);

@@ -226,7 +226,7 @@ void ReconnectingClient::end(Status status, ReconnectingEffects& fx) {
 
 void ReconnectingClient::close(ReconnectingEffects& fx) {
   if (state_ == State::ended) return;
-  problem_ = "the disk was closed";
+  problem_ = "the VDI was closed";
   if (state_ != State::serving) return end(Status::unavailable, fx);
   fail_all(Status::unavailable, fx);
   client_->disconnect();
@@ -249,18 +249,18 @@ void ReconnectingClient::tick(Time now, ReconnectingEffects& fx) {
     const bool unanswered = !sent_.empty();
     fail_all(Status::unavailable, fx);
     // What is under way there must not be carried out after it was said to have failed.
-    if (unanswered) return leave(now, "nothing was answered", fx);
+    if (unanswered) return leave(now, "no reply was received", fx);
   }
   if (state_ == State::serving) {
     if (sent_.empty() || now < moved_at_ + silence_limit_) return;
     silence_limit_ = std::min(2 * silence_limit_, longest_silence_limit);
-    return leave(now, "the gateway does not answer", fx);
+    return leave(now, "the gateway does not reply", fx);
   }
   if (now < deadline_) return;
   if (state_ == State::pausing)
     dial(now, fx);
   else
-    leave(now, "the gateway does not answer", fx);
+    leave(now, "the gateway does not reply", fx);
 }
 
 void ReconnectingClient::check_invariants() const {

@@ -147,7 +147,7 @@ class ReconnectingClient {
   ClientEffects client_effects_;
   ServedExport served_;
   std::uint64_t identity_;  // of the VDI; 0: not known yet
-  std::string problem_ = "no gateway was asked yet";
+  std::string problem_ = "no gateway has been contacted yet";
 
   SlotTable<Entry> entries_;
   std::deque<std::uint64_t> ready_;  // not sent yet, and free to be

@@ -215,8 +215,8 @@ bool Session::on_request_header(Effects& effects) {
     return false;
   }
   if (has_payload && length > limits::max_nbd_payload) {
-    close_misbehaved("a write of " + std::to_string(length) + " bytes, and " + std::to_string(limits::max_nbd_payload) +
-                         " are the maximum",
+    close_misbehaved("a write of " + std::to_string(length) + " bytes; the maximum is " +
+                         std::to_string(limits::max_nbd_payload) + " bytes",
                      effects);
     return false;
   }
@@ -371,12 +371,12 @@ void Session::shutdown(Effects& effects) {
   if (transmission)
     after_reply(effects);
   else
-    close("the server stops", effects);
+    close("the server is stopping", effects);
 }
 
 void Session::after_reply(Effects& effects) {
   if (state_ == State::disconnecting && slots_.size() == 0)
-    close("nothing is in flight, and the client disconnected or the server stops", effects);
+    close("nothing is in flight, and the client disconnected or the server is stopping", effects);
   else
     resume(effects);
 }

@@ -100,33 +100,40 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
   entry.state = State::labelling;
   const auto bytes = done.data.bytes();
   const auto make_new = [&] {
-    if (entry.too_small) return refuse(entry, "it is too small for a journal (--journal-size) and the reserve");
+    if (entry.too_small) return refuse(entry, "it is too small for a journal (--journal-size) and the reserved space");
     entry.fresh = true;
     do entry.id = random_.next();
     while (entry.id == 0);
   };
   if (std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; })) return make_new();
   const auto label = decode(bytes);
-  if (!label) return refuse(entry, "it is no disk of a node, but perhaps a node's data directory: choose another");
+  if (!label)
+    return refuse(entry, "it has no valid drive label and may be a node's data directory: choose another directory");
   if (label->node != identity_.id())
-    return refuse(entry, "it belongs to node " + id_text(label->node) + "; to use it here, empty it first");
+    return refuse(entry, "it belongs to node " + id_text(label->node) +
+                             ". To reuse it here, wait until `dog cluster check` passes without it, then empty it and "
+                             "run `dog node md plug`");
   const auto same = [&](const Entry& other) {
     return &other != &entry && other.id == label->id && other.state < State::refused;
   };
   if (const auto other = std::ranges::find_if(entries_, same); other != entries_.end())
-    return refuse(entry, "it is a copy of " + other->path + "; empty it, and it is a disk of its own");
+    return refuse(entry, "it is a copy of " + other->path +
+                             "; to use it as a separate drive, empty the copy and run `dog node md plug`");
   const auto known = std::ranges::find(identity_.disks(), label->id, &control::DiskRecord::id);
   if (known == identity_.disks().end() && !label->used) return make_new();  // it was being added when the node died
   if (known == identity_.disks().end())
-    return refuse(entry, "the node has gone on without it, so what is on it is old; empty it, and it is a new one");
+    return refuse(entry,
+                  "its data is stale: the node has continued without it. To reuse it, wait until `dog cluster check` "
+                  "passes, then empty it and run `dog node md plug`");
   if (known->lost && !(take_back_ && starting_))
     return refuse(entry,
-                  "the node has gone on without it, so what is on it is old; keep it until the cluster is healthy, and "
-                  "if objects wait for a whole copy, start the node once with --take-back-disks");
+                  "its data is stale: the node has continued without it. If objects wait for a complete copy, restart "
+                  "the node once with --take-back-disks. Otherwise keep it until `dog cluster check` passes, then "
+                  "empty it and run `dog node md plug`");
   if (known->stamp != label->stamp && known->stamp != label->previous)
     return refuse(entry,
-                  "it is older than what the node knows of it, as if an image had been put back; empty it, and "
-                  "it is a new one");
+                  "its data is stale, as if it had been restored from an image. To reuse it, wait until `dog cluster "
+                  "check` passes, then empty it and run `dog node md plug`");
   entry.id = label->id;
   entry.previous = known->stamp;
   if (!known->lost) entry.use = known->use;
@@ -145,8 +152,8 @@ void FurtherDisks::judge_missing() {
   if (!missing) return;
   if (identity_.has_only_copies() && !forget_) {
     fatal_ =
-        "a disk of this node is missing, and some VDIs have no other copy of what is on it: mount it, or mend it; or "
-        "lose that for good and start once with --forget-missing-disks";
+        "a drive of this node is missing and may hold the only copy of some VDIs' data: mount or repair it. To accept "
+        "the permanent loss of that data, start once with --forget-missing-disks";
     for (const Entry& entry : entries_)
       if (!entry.why.empty()) fatal_ += ". " + entry.path + ": " + entry.why;
     return;

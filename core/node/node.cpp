@@ -177,7 +177,7 @@ void Node::Impl::close_strangers(Time now, Effects& fx) {
   if (now < due.places) return;
   due.places = now + place_interval;
   for (const StreamId stream : places.overdue(now, streams)) {
-    log(fx, LogLine::Level::debug, "a connection was closed: it did not say what it came for");
+    log(fx, LogLine::Level::debug, "closed a connection that did not complete its handshake in time");
     fx.close.push_back(stream);
   }
 }

@@ -87,8 +87,10 @@ void Node::Impl::state_changed(Time now, Effects& fx) {
 // The cluster takes nothing without a key from now on.
 void Node::Impl::close_plain(Effects& fx) {
   if (!options.security.has_keys)
-    return fail("this cluster is secure, and this node has no keys: start it with --cluster-key or --tls-certificates",
-                fx);
+    return fail(
+        "this cluster requires authentication, and this node has no keys: start it with --cluster-key or "
+        "--tls-certificates",
+        fx);
   std::size_t closed = 0;
   streams.each([&](StreamId stream) {
     if (proved.contains(stream)) return;
@@ -96,8 +98,7 @@ void Node::Impl::close_plain(Effects& fx) {
     ++closed;
   });
   log(fx, LogLine::Level::info,
-      "the cluster is secure: nothing is taken without a key; " + std::to_string(closed) +
-          " connections without one were closed");
+      "the cluster now requires authentication; " + std::to_string(closed) + " connections without a key were closed");
 }
 
 // --- Requests for objects, and what comes of them
@@ -196,7 +197,8 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
   if (!peers.fatal().empty()) fail(peers.fatal(), fx);
   if (control.raft().corrupt()) fail("the cluster log cannot be used: " + control.raft().reason(), fx);
   if (store->failed())
-    fail("the disk of the journal or of the objects failed; this node stops so that the others can take over", fx);
+    fail("the drive that holds the journal or the objects has failed; this node stops so that the others can take over",
+         fx);
 }
 
 // --- Messages

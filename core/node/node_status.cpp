@@ -31,10 +31,10 @@ RecoveryStatus Node::Impl::recovery_at(Time now) const {
 
 std::string Node::Impl::trouble_at(Time now) const {
   if (!control.opened()) return "starting";
-  if (phase < Phase::running) return "starting: reading the log and the journal";
+  if (phase < Phase::running) return "starting: reading the cluster log and the journal";
   if (phase > Phase::running) return "stopping";
-  if (!control.is_member()) return "has yet to join the cluster; no member that is part of a majority can be reached";
-  if (!control.lease().holds(now)) return "no lease: a majority of the cluster cannot be reached";
+  if (!control.is_member()) return "has not joined the cluster yet: no node that is part of a majority can be reached";
+  if (!control.lease().holds(now)) return "a majority of the cluster cannot be reached, so this node has no lease";
   if (!control.state().formatted) return "the cluster is not formatted; run `dog cluster format`";
   if (control.state().shut_down) return "the cluster is shutting down";
   return {};

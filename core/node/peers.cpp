@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/access/rules.hpp"
+#include "core/base/rejoin_advice.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/peer/introduction.hpp"
@@ -68,7 +69,7 @@ void Peers::on_closed(Time now, StreamId stream, StreamEffects& fx) {
     const bool datagrams = out->second.datagrams;
     links_for(fx, datagrams).on_closed(now, to, stream, running && !datagrams);
     if (datagrams)
-      fx.log.push_back({LogLine::Level::info, "the data plane to " + to_string(to) + " is down; TCP takes its place"});
+      fx.log.push_back({LogLine::Level::info, "the UDP transport to " + to_string(to) + " is down; using TCP"});
     out_.erase(out);
   } else if (const auto in = in_.find(stream); in != in_.end()) {
     if (in->second.hello) {
@@ -97,7 +98,7 @@ void Peers::on_dialed(Time now, StreamId stream, DialResult result, StreamEffect
   const bool datagrams = at->second.datagrams;
   const bool gone = links_for(fx, datagrams).on_dialed(now, to, stream, result) && !datagrams;
   if (datagrams && result == DialResult::connected)
-    fx.log.push_back({LogLine::Level::info, "the data plane to " + to_string(to) + " is up"});
+    fx.log.push_back({LogLine::Level::info, "the UDP transport to " + to_string(to) + " is up"});
   if (result != DialResult::connected) {
     out_.erase(stream);
     streams_.erase(stream);
@@ -199,8 +200,8 @@ bool Peers::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffe
   if (!in.receiver.error()) return whole;
   const std::string why(peer::to_string(*in.receiver.error()));
   if (in.receiver.error() != peer::FrameError::old_release) {
-    fx.log.push_back({LogLine::Level::warning,
-                      "a peer connection from " + sink_.origin_of(stream) + " sent bad data (" + why + "); closed"});
+    fx.log.push_back({LogLine::Level::warning, "a peer connection from " + sink_.origin_of(stream) +
+                                                   " sent invalid data (" + why + "); closed"});
   } else if (now >= report_old_release_at_) {  // such a node reconnects many times a second
     report_old_release_at_ = now + old_release_report_interval;
     fx.log.push_back({LogLine::Level::warning, "refused a node on " + sink_.origin_of(stream) + ": " + why});
@@ -312,10 +313,10 @@ void Peers::on_known_incarnation(Time now, Incarnation incarnation, const Endpoi
   }
   // The leader gives leases to the newest incarnation alone. So whoever says this is wrong, or lies.
   if (control_.lease().holds(now)) return;
-  fatal_ = "this node's disk is older than what the cluster knows of it: " + to_string(from) +
-           " has seen its incarnation " + std::to_string(starts_of(incarnation)) +
-           ", of which this disk knows nothing. Was its data directory restored from a backup or an image? Empty it to "
-           "let it join as a new node";
+  fatal_ = "this node's data directory is stale: " + to_string(from) + " has seen its incarnation " +
+           std::to_string(starts_of(incarnation)) +
+           ", which this directory has no record of. It may have been restored from a backup or an image" +
+           rejoin_advice();
 }
 
 }  // namespace sd

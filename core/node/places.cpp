@@ -57,7 +57,7 @@ bool Places::admit(Service service, const Endpoint& from, const StreamTable& str
   if (of.taken < of.quota) return true;
   evicted = longest_stranger(of, streams);
   why = "too many connections for " + std::string(name_of(service)) +
-        (evicted == 0 ? "; one was refused" : "; one that has not introduced itself was closed for another");
+        (evicted == 0 ? "; one was refused" : "; one without a handshake was closed to admit a new one");
   if (evicted == 0) return false;
   remove(evicted);
   return true;

@@ -76,7 +76,7 @@ Disks& Storage::open(Time now, Effects& fx) {
   if (further_.misses_some()) {
     store_->miss(0);
     store_->miss_alone(further_.missed_alone());
-    log(fx, LogLine::Level::warning, "a disk that this node had is missing; its objects are copied from other members");
+    log(fx, LogLine::Level::warning, "a drive of this node is missing; its objects are recovered from other nodes");
   }
   for (const FurtherDisks::Entry& disk : further_.entries())
     if (disk.state == FurtherDisks::State::refused) release_refused(disk, fx);
@@ -117,7 +117,7 @@ FurtherDisks::Entry Storage::entry_of(std::uint8_t number, std::string path, std
 bool Storage::set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx) {
   if (disk != 0) {  // only this one is given up, not the node
     if (oldest < options_.disk_patience || !store_) return false;
-    store_->take_out(now, disk, "it does not answer", store_fx_);
+    store_->take_out(now, disk, "the drive does not respond, or was unmounted or replaced", store_fx_);
     return true;
   }
   auto line = watch_.look(oldest);
@@ -176,7 +176,7 @@ void Storage::on_label(DiskDone&& done, Effects& fx) {
 
 // The driver must close the directory, or it could not be plugged again.
 void Storage::release_refused(const FurtherDisks::Entry& disk, Effects& fx) {
-  log(fx, LogLine::Level::error, "the disk " + disk.path + " is not used: " + disk.why);
+  log(fx, LogLine::Level::error, "drive " + disk.path + " is not used: " + disk.why);
   detach_wanted_.push_back(disk.number);
 }
 
@@ -204,7 +204,7 @@ bool Storage::can_do_without_a_disk(bool log_applied) const {
 
 bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
   for (const std::uint8_t number : store_->take_unusable()) {
-    further_.gone(number, false, "no journal can be made on it", fx.disk);
+    further_.gone(number, false, "a journal cannot be created on it", fx.disk);
     detach_wanted_.push_back(number);
   }
   const std::vector<std::uint8_t> failed = store_->take_failed();
@@ -212,9 +212,9 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
   if (!can_do_without_a_disk(log_applied)) {
     const FurtherDisks::Entry* disk = further_.find(failed.front());
     const std::string path = disk ? disk->path : "";
-    fail("the disk " + path +
-             " has failed, and not everything on it is known to be elsewhere; this node stops, and tries it again "
-             "when it is started. To go on without it, start the node without it",
+    fail("drive " + path +
+             " has failed and may hold the only current copy of some objects; this node stops. If the drive works "
+             "again, restart the node. Otherwise restart it without the drive",
          fx);
     return false;
   }
@@ -222,9 +222,8 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
     const FurtherDisks::Entry* disk = further_.find(number);
     const std::string path = disk ? disk->path : std::to_string(number);
     const bool wanted = disk && disk->use == DiskUse::leaving;
-    log(fx, LogLine::Level::error,
-        "the disk " + path + " is not used any more; its objects are copied from other members");
-    further_.gone(number, true, wanted ? "it was taken out before it was empty" : DiskStatus::has_failed, fx.disk);
+    log(fx, LogLine::Level::error, "drive " + path + " is no longer used; its objects are recovered from other nodes");
+    further_.gone(number, true, wanted ? "it was unplugged before it was drained" : DiskStatus::has_failed, fx.disk);
     detach_wanted_.push_back(number);
   }
   tell_loss_after_ = std::max<std::uint64_t>(state_.applied, 1);
@@ -241,12 +240,13 @@ void Storage::watch_space(std::span<const Disks::Info> disks, Effects& fx) {
     const Fullness step = fullness(disk.free, disk.total, options_.reserve_bytes);
     if (std::exchange(spaces_[disk.number].told, step) == step) continue;
     const FurtherDisks::Entry* entry = further_.find(disk.number);
-    const std::string left = "the disk " + (entry ? entry->path : options_.directory) + " has " +
-                             std::to_string(disk.free >> 20) + " of " + std::to_string(disk.total >> 20) + " MB left";
+    const std::string left = "drive " + (entry ? entry->path : options_.directory) + " has " +
+                             std::to_string(disk.free >> 20) + " of " + std::to_string(disk.total >> 20) + " MB free";
     if (step == Fullness::full)
-      log(fx, LogLine::Level::warning, left + ": it is full, and takes only writes that need no space");
+      log(fx, LogLine::Level::warning, left + ": it is full and accepts only writes that need no new space");
     else if (step == Fullness::nearly_full)
-      log(fx, LogLine::Level::warning, left + ": that is kept for guests, and recovery brings no more to it");
+      log(fx, LogLine::Level::warning,
+          left + ": the rest is reserved for client writes, so recovery to this drive is paused");
     else
       log(fx, LogLine::Level::info, left);
   }
@@ -260,8 +260,8 @@ void Storage::tick(Time now, Effects& fx) {
     if (disk.use != DiskUse::leaving || disk.state != FurtherDisks::State::used || !store_->is_empty(disk.number))
       continue;
     store_->take_out(now, disk.number, Store::not_needed, store_fx_);
-    log(fx, LogLine::Level::info, "the disk " + disk.path + " is empty, and is not used any more");
-    further_.gone(disk.number, false, "it was taken out", fx.disk);
+    log(fx, LogLine::Level::info, "drive " + disk.path + " is drained and no longer used");
+    further_.gone(disk.number, false, "it was unplugged", fx.disk);
     detach_wanted_.push_back(disk.number);
   }
   further_.note_uses(fx.disk);
@@ -275,37 +275,39 @@ void Storage::tick(Time now, Effects& fx) {
 
 std::string Storage::change(Time now, const std::string& path, client::DiskChange change) {
   using Change = client::DiskChange;
-  if (options_.vnodes == 0) return "this node is a gateway: it stores nothing";
+  if (options_.vnodes == 0) return "this node is a gateway and stores no data";
   const auto entry = std::ranges::find_if(further_.entries(), [&](const FurtherDisks::Entry& disk) {
     return disk.path == path && disk.state < FurtherDisks::State::refused;
   });
   const bool first = path == options_.directory;
   if (change == Change::plug) {
-    if (first || entry != further_.entries().end()) return "the node has that disk already";
+    if (first || entry != further_.entries().end())
+      return "the node already uses this drive; if you have just replaced it, retry in a few seconds";
     if (last_disk_ + 1 >= cache_file.disk || further_.entries().size() >= control::max_disk_records)
-      return "the node has had so many disks that it has to be restarted before it takes another one";
+      return "too many drives were plugged since the node started; restart it before adding another";
     attach_wanted_.push_back({++last_disk_, path});
     return {};
   }
-  if (!first && entry == further_.entries().end()) return "the node has no disk of that name";
+  if (!first && entry == further_.entries().end()) return "the node uses no drive at this path; see `dog node md info`";
   if (first && (change == Change::unplug || change == Change::unplug_now))
-    return "that is the node's data directory, which has its identity and log: it can be emptied (drain), and stays";
+    return "the node's data directory holds its identity and cluster log and cannot be unplugged; `dog node md drain` "
+           "moves its objects to the other drives";
   const bool empties = change != Change::fill;
   const std::uint8_t number = first ? 0 : entry->number;
   if (change == Change::unplug_now && !store_->is_empty(number) && !can_do_without_a_disk(true))
-    return "not every object has another copy now" + with_one_copy(state_) +
-           ": see `dog cluster check`, or let it be emptied first (without --now)";
+    return "some objects have no other copy right now" + with_one_copy(state_) +
+           ": see `dog cluster check`, or unplug without --now to drain the drive first";
   const std::vector<Disks::Info> all = store_->infos();
   const auto takes = [&](const Disks::Info& disk) { return !disk.emptying && !disk.opening && disk.number != number; };
   if (empties && change != Change::unplug_now && std::ranges::none_of(all, takes))
-    return "no other disk of the node is left to take its objects";
+    return "the node has no other drive to take its objects";
   if (empties && change != Change::unplug_now && !fits_elsewhere(number))
-    return "the node's other disks have no room for its objects, beside what is kept for guests: add a disk first";
+    return "the node's other drives have too little unreserved free space for its objects: add a drive first";
   store_->empty(number, empties);
   if (first) return {};
   entry->use = !empties ? DiskUse::filled : change == Change::drain ? DiskUse::emptied : DiskUse::leaving;
   if (change == Change::unplug_now && !store_->is_empty(number))
-    store_->take_out(now, number, "it was taken out by an operator", store_fx_);
+    store_->take_out(now, number, "an operator unplugged the drive", store_fx_);
   return {};
 }
 
@@ -340,7 +342,7 @@ std::vector<DiskStatus> Storage::list() const {
     if (at == stores.end()) return disk;
     disk.objects = at->objects;
     disk.state = at->opening ? State::starting : at->emptying ? State::emptying : State::used;
-    if (at->stuck) disk.why = "the node's other disks have no room for its objects";
+    if (at->stuck) disk.why = "the node's other drives have too little free space for its objects";
     return disk;
   };
   if (options_.vnodes == 0) return disks;

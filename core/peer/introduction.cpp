@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/rejoin_advice.hpp"
 #include "core/base/sim_bug.hpp"
 
 namespace sd::peer {
@@ -17,33 +18,31 @@ bool follows(Incarnation known, Incarnation incarnation, std::span<const Incarna
 
 Welcome welcome(const Listener& self, const Hello* hello, std::string& why) {
   if (!hello || hello->node == 0) {
-    why = "a connection to the peer port introduced itself wrongly; closed. Is a client using the peer port?";
+    why = "closed a connection to the peer port after an invalid handshake. Is a client using the peer port?";
     return Welcome::no;
   }
   const std::string who = "refused " + to_string(hello->address) + ": ";
   if (hello->node == self.node && self.moved_here) {
-    why = "this node's data directory is a copy of that of " + to_string(hello->address) +
-          ", which runs: empty this one to let it join as a new node";
+    why = "this node's data directory is a copy of that of " + to_string(hello->address) + ", which is running" +
+          rejoin_advice();
     return Welcome::superseded;
   }
   if (hello->node == self.node) {
-    why = who + "it has this node's own identity; is its data directory a copy of this one's?";
+    why = who + "it has the same identity as this node; is its data directory a copy of this node's?";
     return Welcome::no;
   }
   if (hello->group != 0 && self.group != 0 && hello->group != self.group) {
     if (hello->replaced_group == self.group) {
       why =
-          "an operator has replaced this node's cluster by a new configuration (`dog cluster recover force`), in which "
-          "this node has no part; empty its "
-          "data directory to let it join as a new node";
+          "`dog cluster recover force` has replaced the cluster configuration, and this node is not part of the new "
+          "one" +
+          rejoin_advice();
       return Welcome::superseded;
     }
-    why =
-        who + (hello->group == self.replaced_group
-                   ? "it belongs to the configuration that `dog cluster recover force` has replaced; empty its data "
-                     "directory to let it join as a new node"
-                   : "it belongs to another cluster than this node; the one that is to join the other's needs an empty "
-                     "data directory");
+    why = who + (hello->group == self.replaced_group
+                     ? "it belongs to the configuration that `dog cluster recover force` has replaced" + rejoin_advice()
+                     : "it belongs to another cluster; check its --seed. A node can change clusters only with a new "
+                       "data directory; keep the old one while its VDIs are needed");
     return Welcome::no;
   }
   if (hello->group != 0 && !self.can.hold(hello->level)) {
@@ -55,8 +54,9 @@ Welcome welcome(const Listener& self, const Hello* hello, std::string& why) {
     return Welcome::misfit;
   }
   if (self.up_at != Endpoint{}) {
-    why = who + "the node of this identity is up at " + to_string(self.up_at) +
-          "; if this one's data directory is a copy, empty it to let it join as a new node";
+    why = who + "a node with the same identity is up at " + to_string(self.up_at) +
+          "; if it has just moved, it is admitted within seconds. Otherwise its data directory is a copy" +
+          rejoin_advice();
     return Welcome::no;
   }
   const auto name = [](Incarnation which) { return std::to_string(starts_of(which)); };
@@ -65,9 +65,8 @@ Welcome welcome(const Listener& self, const Hello* hello, std::string& why) {
     return Welcome::no;
   }
   if (!follows(self.known_incarnation, hello->incarnation, hello->earlier)) {
-    why = who + "its disk knows nothing of incarnation " + name(self.known_incarnation) +
-          " of this node. If its data directory was restored from a backup or an image: empty it to let "
-          "it join as a new node";
+    why = who + "its data directory has no record of its incarnation " + name(self.known_incarnation) +
+          ", and may have been restored from a backup or an image" + rejoin_advice();
     return Welcome::old_disk;
   }
   return Welcome::yes;

@@ -154,7 +154,7 @@ void Links::drop_stuck(Time now) {
       link.sent = sent;
       link.progress_at = now;
     } else if (now - link.progress_at > lease_) {
-      transport_.log("the connection to " + to_string(to) + " is stuck; dropped");
+      transport_.log("the connection to " + to_string(to) + " has stalled and was closed");
       begin_again(now, link);
     }
   }

@@ -61,12 +61,13 @@ void encode(const Message& message, std::string& out, Level level) {
 
 std::string_view to_string(FrameError error) {
   switch (error) {
-    case FrameError::bad_magic: return "not a frame of this protocol";
-    case FrameError::unknown_level: return "a message of a level that this program cannot do; see `dog upgrade status`";
+    case FrameError::bad_magic: return "not the Sheepdog peer protocol";
+    case FrameError::unknown_level:
+      return "a message at a format level that this program does not support; see `dog upgrade status`";
     case FrameError::too_large: return "frame larger than allowed";
     case FrameError::bad_checksum: return "checksum mismatch";
     case FrameError::malformed: return "malformed message";
-    case FrameError::not_introduced: return "the sender did not introduce itself";
+    case FrameError::not_introduced: return "no handshake";
     case FrameError::old_release:
       return "it runs release 1739b1e (0.1.0), which cannot form a cluster with this release. Stop the old nodes and "
              "copy their VDIs with `dog upgrade migrate DIR...` (docs/upgrade.md)";

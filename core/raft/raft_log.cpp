@@ -7,6 +7,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
+#include "core/base/rejoin_advice.hpp"
 #include "core/base/runs.hpp"
 #include "core/base/sim_bug.hpp"
 
@@ -226,7 +227,7 @@ void RaftLog::on_read(std::size_t file, DiskDone&& done, std::vector<DiskOp>& op
   read_tag_[file] = 0;
   if (done.kind == DiskOp::Kind::sync && done.status == Status::ok) return read_more(file, ops);
   if (done.kind == DiskOp::Kind::sync && done.status != Status::not_found)
-    return fail("raft log: the disk failed while the log was opened");
+    return fail("raft log: the drive failed while the log was opened");
   if (done.status == Status::ok) {
     exists_[file] = true;
     bytes_[file].append(done.data.text());
@@ -235,24 +236,24 @@ void RaftLog::on_read(std::size_t file, DiskDone&& done, std::vector<DiskOp>& op
       return read_more(file, ops);
     }
   } else if (done.status != Status::not_found) {
-    return fail("raft log: the disk failed to read file " + std::to_string(file));
+    return fail("raft log: the drive failed to read file " + std::to_string(file));
   }
   if (read_tag_[0] == 0 && read_tag_[1] == 0) choose(ops);
 }
 
 namespace {
 std::string shortened(Index acknowledged) {
-  return "raft log: it has lost what this node had acknowledged, up to entry " + std::to_string(acknowledged) +
-         ", and maybe a vote. A disk that loses what was synced cannot be trusted with anything else either. Check the "
-         "disk, and empty the data directory to let the node join as a new one";
+  return "raft log: entries that this node had acknowledged are lost, up to entry " + std::to_string(acknowledged) +
+         ", and possibly a vote. The drive loses synced writes: check or replace it" + rejoin_advice();
 }
 }  // namespace
 
 std::string RaftLog::of_another_node(NodeId owner) const {
   return "raft log: it belongs to " + (owner == 0 ? "no node" : "node " + id_text(owner)) + ", and this is node " +
          id_text(owner_) +
-         ". Was this data directory put together from two? Bring back the `raft` directory and the file `node` that "
-         "belong together, or empty the data directory and let the node join as a new one";
+         ". The `raft` directory and the file `node` come from different nodes: put back the pair that belongs "
+         "together" +
+         rejoin_advice();
 }
 
 void RaftLog::choose(std::vector<DiskOp>& ops) {
@@ -269,7 +270,7 @@ void RaftLog::choose(std::vector<DiskOp>& ops) {
   }
   if (!best) {
     for (const Parsed& f : files) {
-      if (f.numbered && f.number > 1) return fail("raft log: only an unfinished file is left");
+      if (f.numbered && f.number > 1) return fail("raft log: only an incomplete file is left");
     }
   }
 
@@ -443,7 +444,7 @@ void RaftLog::on_disk(Time now, DiskDone&& done, std::vector<DiskOp>& ops) {
   } else if (phase_ == Phase::cleaning && done.tag == stage_tag_) {
     stage_tag_ = 0;
     if (done.status != Status::ok && done.status != Status::not_found)
-      return fail("raft log: the disk failed while the log was opened");
+      return fail("raft log: the drive failed while the log was opened");
     clean_next(ops);
   } else if (phase_ == Phase::running) {
     if (stage_ != Stage::idle && done.tag == stage_tag_)
@@ -462,7 +463,7 @@ void RaftLog::on_stage(Time now, const DiskDone& done, std::vector<DiskOp>& ops)
     return;
   }
   // After a failed sync nobody knows what the disk holds, so a second try would prove nothing.
-  if (done.status != Status::ok) return fail("raft log: the disk failed to write");
+  if (done.status != Status::ok) return fail("raft log: the drive failed to write");
   const FileId file = file_id(new_file_ ? (has_file_ ? 1u - file_ : 0u) : file_);
   const auto next = [&](Stage stage, DiskOp::Kind kind) {
     stage_ = stage;
@@ -510,7 +511,7 @@ void RaftLog::frame_durable(std::vector<DiskOp>& ops) {
 void RaftLog::on_cleanup(const DiskDone& done, std::vector<DiskOp>& ops) {
   cleanup_tag_ = 0;
   // A file that stayed would be written over next, and its old frames taken for damage.
-  if (done.status != Status::ok) return fail("raft log: the disk failed to remove the old file");
+  if (done.status != Status::ok) return fail("raft log: the drive failed to remove the old file");
   if (done.kind == DiskOp::Kind::remove) {
     cleanup_tag_ = new_tag();
     ops.push_back({.kind = DiskOp::Kind::sync_directory,

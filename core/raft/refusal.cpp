@@ -8,35 +8,35 @@ namespace sd::raft {
 namespace {
 
 std::string_view why_impossible(const Entry& e, Term before, const Message& m, const Options& options) {
-  if (e.term < std::max<Term>(before, 1) || e.term > m.term) return "an entry is of a term that cannot stand there";
+  if (e.term < std::max<Term>(before, 1) || e.term > m.term) return "an entry has an invalid term";
   switch (e.kind) {
     case Entry::Kind::noop: return e.data.empty() ? "" : "an entry without a command has data";
-    case Entry::Kind::config: return config_from(e.data) ? "" : "an entry holds no configuration that can be read";
+    case Entry::Kind::config: return config_from(e.data) ? "" : "an entry has an unreadable configuration";
     case Entry::Kind::command: break;
   }
-  if (options.readable_command && !options.readable_command(e.data)) return "an entry holds a command that is unknown";
+  if (options.readable_command && !options.readable_command(e.data)) return "an entry has an unknown command";
   return {};
 }
 
 // What the message says by itself.
 std::string_view why_impossible(const Message& m, const Options& options) {
-  if (m.log_term > m.term) return "its log is of a later term than its sender";
+  if (m.log_term > m.term) return "its log has a later term than its sender";
   // It goes on from there, or from further on.
-  if (m.acknowledged > m.index) return "it counts on more than what stands before it";
+  if (m.acknowledged > m.index) return "its acknowledged index is beyond its previous index";
   if (m.type == Message::Type::append) {
-    if ((m.index == 0) != (m.log_term == 0)) return "only the beginning of a log has no term";
+    if ((m.index == 0) != (m.log_term == 0)) return "its previous index and term are inconsistent";
     Term term = m.log_term;
     Index index = m.index;
     for (const Entry& e : m.entries) {
-      if (e.index != ++index) return "its entries do not follow each other";
+      if (e.index != ++index) return "its entries are not consecutive";
       if (const auto why = why_impossible(e, term, m, options); !why.empty()) return why;
       term = e.term;
     }
   } else if (m.type == Message::Type::snapshot) {
-    if (m.index == 0 || m.log_term == 0 || m.config.empty()) return "its snapshot replaces nothing";
+    if (m.index == 0 || m.log_term == 0 || m.config.empty()) return "its snapshot covers no entries";
     if (m.snapshot_size > max_snapshot || m.snapshot_offset > m.snapshot_size ||
         m.snapshot.size() > m.snapshot_size - m.snapshot_offset)
-      return "a part of its snapshot lies outside of it";
+      return "a snapshot chunk is out of range";
   }
   return {};
 }
@@ -57,11 +57,12 @@ bool agrees_with_what_is_committed(const Message& m, const Raft& node) {
 
 std::string_view why_refused(const Message& m, const Raft& node) {
   if (node.term() > 0 && m.term > node.term() && m.term - node.term() > max_term_jump)
-    return "its term is far beyond that of this group";
+    return "its term is far ahead of this group's";
   if (const auto why = why_impossible(m, node.options()); !why.empty()) return why;
   if ((m.type != Message::Type::append && m.type != Message::Type::snapshot) || m.term < node.term()) return {};
-  if (m.term == node.term() && node.leader() != 0 && node.leader() != m.from) return "another node leads its term";
-  if (!agrees_with_what_is_committed(m, node)) return "it contradicts what is committed";
+  if (m.term == node.term() && node.leader() != 0 && node.leader() != m.from)
+    return "another node is the leader of its term";
+  if (!agrees_with_what_is_committed(m, node)) return "it conflicts with committed entries";
   return {};
 }
 

@@ -244,15 +244,14 @@ struct Fit {
 
 void tell_misfit(Context& context, const Object& object, const CodedIo& io, std::uint32_t at, std::uint8_t wrong) {
   std::string text = "object " + to_string(object.oid) + ": ";
-  text +=
-      wrong != 0 ? "strip " + std::to_string(wrong) + " does not fit the others" : "its strips do not fit each other";
-  text += " at block " + std::to_string((io.row_begin + at) / block_size) + ", though all checksums are right; ";
+  text += wrong != 0 ? "strip " + std::to_string(wrong) + " does not match the others" : "its strips do not match";
+  text += " at block " + std::to_string((io.row_begin + at) / block_size) + ", although all checksums are valid; ";
   if (wrong != 0)
-    text += "it is made from them";
+    text += "it is rebuilt from the others";
   else if (io.parts.size() < object.redundancy.size())
     text += "nothing is changed while a strip is missing";
   else
-    text += "which one is wrong cannot be known: the data count, and the parity is made anew";
+    text += "the wrong strip cannot be identified: the data strips are kept and the parity is recomputed";
   context.notice(std::move(text));
 }
 

@@ -177,7 +177,7 @@ bool ObjectLog::answered_without_members(Object& object, std::uint64_t id, const
     // So late that nobody can say whether it was. An error leaves that open, as it is; carrying it out could undo what
     // was written since.
     context_.notice("object " + to_string(object.oid) +
-                    ": a write came too late to know whether it was carried out before; it fails");
+                    ": a retried write arrived too late to tell whether it was already applied; the write fails");
     context_.finish(id, Status::io_error);
     return true;
   }
@@ -277,7 +277,7 @@ void ObjectLog::peer(Object& object) {
   }
   if (object.round_used && object.round + 1 >= 1u << Version::round_bits) {
     context_.notice("object " + to_string(object.oid) +
-                    ": its members failed too often; requests for it fail until the next epoch");
+                    ": its nodes failed too often; requests for it fail until the next epoch");
     postpone(object);
     fail_waiting(object, Status::io_error);
     return;

@@ -130,10 +130,10 @@ Question Peering::question() const {
 Next Peering::decide() {
   const Verdict verdict = judge(question());
   switch (verdict.outcome) {
-    case Verdict::Outcome::no_whole_copy: return wait_for_members(": waits for a member with a whole copy");
+    case Verdict::Outcome::no_whole_copy: return wait_for_members(": waiting for a node with a complete copy");
     case Verdict::Outcome::waits_for_members:
       SD_SOMETIMES(true, peering_waits_for_members);
-      return wait_for_members(": waits for members that may hold newer data");
+      return wait_for_members(": waiting for nodes that may hold newer data");
     case Verdict::Outcome::given_up: return object_.oid.is_data() ? lose() : rebuild_index();
     case Verdict::Outcome::decided: break;
   }
@@ -165,7 +165,7 @@ Next Peering::lose() {
     strips_ = assign_strips(question(), {});
   }
   context_.notice("object " + to_string(object_.oid) +
-                  ": every copy was on nodes that were given up; reads fail where it is not written again");
+                  ": every copy was on nodes that were declared lost; reads fail until the data is rewritten");
   lost_ = !SD_BUG(lost_is_unwritten);
   return establish();
 }
@@ -178,7 +178,7 @@ Next Peering::rebuild_index() {
   if (vdi.parent != 0 || vdi.objects() > limits::index_entries_per_object) return fail_lost();
   context_.notice(
       "object " + to_string(object_.oid) +
-      ": every copy was on nodes that were given up; this index is made anew from the objects that are left");
+      ": every copy was on nodes that were declared lost; this index is rebuilt from the remaining objects");
   std::string bytes;
   Writer entries(bytes);
   for (std::uint64_t i = 0; i < vdi.objects() && !SD_BUG(lost_is_unwritten); ++i) {
@@ -191,9 +191,9 @@ Next Peering::rebuild_index() {
 
 Next Peering::fail_lost() {
   if (!std::exchange(object_.doubts.told_lost, true))
-    context_.notice("object " + to_string(object_.oid) + ": every copy was on nodes that were given up; VDI '" +
+    context_.notice("object " + to_string(object_.oid) + ": every copy was on nodes that were declared lost; VDI '" +
                     context_.state.find(context_.vid)->full_name() +
-                    "' fails there, and recovery ends when it is deleted");
+                    "' returns errors in this range, and recovery cannot finish until the VDI is deleted");
   return {Next::Kind::fail, Status::io_error};
 }
 
@@ -386,9 +386,9 @@ void Peering::tell_without_room(NodeId member) {
   if (contains(context_.told_without_room, member)) return;
   add_sorted(context_.told_without_room, member);
   const auto* m = context_.state.member(member);
-  context_.notice((m ? to_string(m->address) : std::to_string(member)) + " has no room for its copy of object " +
+  context_.notice((m ? to_string(m->address) : std::to_string(member)) + " has no free space for its copy of object " +
                   to_string(object_.oid) +
-                  " and maybe others: they are read from the other copies, and writes to them are refused");
+                  " and possibly others: reads use the other copies, and writes to these objects are rejected");
 }
 
 // --- Writing the decision down

@@ -62,7 +62,7 @@ void Reads::read_failed(Object& object, std::uint64_t id, Op& op) {
     queues_.demote(object);
     return;
   }
-  context_.notice("object " + to_string(object.oid) + ": no member returned good data for a read; the read fails");
+  context_.notice("object " + to_string(object.oid) + ": no node returned valid data; the read fails");
   context_.finish(id, Status::io_error);
 }
 
@@ -147,7 +147,7 @@ void Reads::on_read_data(std::uint64_t id, Op& op, Payload&& payload) {
   end_read(object, id);
   if (op.failures.bad_copy) {
     for (const NodeId member : op.failures.tried) ask_to_repair(object, member, op);
-    context_.notice("object " + to_string(object.oid) + ": damaged blocks are being replaced from another member");
+    context_.notice("object " + to_string(object.oid) + ": repairing damaged blocks from another copy");
   }
   context_.finish(id, Status::ok, std::move(payload));
 }
@@ -317,7 +317,7 @@ void Reads::write_failed(Object& object, std::uint64_t id, Op& op) {
     return;
   }
   context_.notice("object " + to_string(object.oid) +
-                  ": too few strips could be read to change a part of it; the write fails");
+                  ": too few strips are readable for a partial update; the write fails");
   context_.finish(id, Status::io_error);
 }
 

@@ -100,7 +100,7 @@ Status Checkpoint::on_job(std::uint32_t index, const DiskDone& done) {
   if (done.status == Status::no_space && step_ == Step::write_slots)
     retry_.push_back(index);
   else
-    context_.fail("a step of a checkpoint failed: " + std::string(to_string(done.status)));
+    context_.fail("a checkpoint failed: " + std::string(to_string(done.status)));
   return done.status;
 }
 

@@ -85,8 +85,8 @@ void Opening::listed() {
   const auto found = journal::decode_super(listing_.super_blocks.bytes());
   if (!found && journal::has_other_version(listing_.super_blocks.bytes())) {
     context_.fail(
-        "its journal was written by another version of sheep, which this one cannot read; start that version, "
-        "or empty the data directory to let the node join as a new one");
+        "its journal was written by another version of sheep, which this one cannot read; keep the directory, and "
+        "start that version");
     return;
   }
   listing_ = {};
@@ -167,7 +167,7 @@ void Opening::format_step() {
 
 void Opening::on_format(Status status) {
   if (status != Status::ok)
-    context_.fail("cannot make the journal: " + std::string(to_string(status)));
+    context_.fail("cannot create the journal: " + std::string(to_string(status)));
   else
     format_step();
 }
@@ -465,7 +465,7 @@ void Opening::check_pending() {
     if (is_chain(*o) && !(o->exists && o->meta.incomplete)) continue;
     if (!o->exists || !o->meta.incomplete)
       context_.notice("object " + to_string(o->key) +
-                      " has lost changes that were made before those that are pending; it must be re-synchronised");
+                      " has lost updates that precede its pending ones; it will be recovered from other nodes");
     changes_.mark_lost(*o);
   }
 }
@@ -486,7 +486,7 @@ void Opening::note_lost_changes(Object& o, const journal::Record& record) {
     o.lost_changes = true;
     SD_SOMETIMES(true, metadata_lost);
     context_.notice("object " + to_string(o.key) +
-                    " has lost changes together with its newest metadata; it must be re-synchronised");
+                    " has lost updates together with its latest metadata; it will be recovered from other nodes");
   }
 }
 
@@ -550,7 +550,7 @@ void Opening::probe() {
     if (!header || !is_later_batch(*header, bytes)) continue;
     SD_SOMETIMES(true, journal_damaged);
     context_.notice("the journal is damaged: batch " + std::to_string(scan_.sequence) +
-                    " was durable and cannot be read; it and later updates are lost here");
+                    " was durable but cannot be read; it and later updates are lost on this node");
     break;
   }
   finish();
@@ -562,7 +562,7 @@ void Opening::drop_or_report(ObjectKey key, const Entry& entry) {
   if (!entry.object && announced) {
     changes_.drop_files(cache_.activate(key, cache_.entry(key)));
   } else if (!entry.object || (entry.object->exists && entry.object->meta.torn)) {
-    context_.notice("object " + to_string(key) + " has lost its metadata; it must be re-synchronised");
+    context_.notice("object " + to_string(key) + " has lost its metadata; it will be recovered from other nodes");
   }
 }
 

@@ -60,7 +60,7 @@ void PlacedFiles::go_on() {
 bool PlacedFiles::on_sync(Status status) {
   --in_flight_;
   if (status != Status::ok && status != Status::not_found && !SD_BUG(ignore_failed_sync)) {  // not found: removed since
-    context_.fail("cannot sync what was written to object files");
+    context_.fail("cannot sync the object files");
     return false;
   }
   go_on();

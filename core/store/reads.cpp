@@ -236,7 +236,8 @@ void Reads::unreadable(Read& r, const Piece& piece) {
   if (r.purpose == Purpose::read_chunk)
     r.chunk.damaged |= static_cast<std::uint16_t>(1u << (piece.first % blocks_per_chunk));
   ++context_.counts.unreadable;
-  context_.notice("object " + to_string(r.object->key) + ": the disk cannot read block " + std::to_string(piece.first));
+  context_.notice("object " + to_string(r.object->key) + ": the drive cannot read block " +
+                  std::to_string(piece.first));
 }
 
 void Reads::check(Read& r, Piece& piece, Slice&& data) {

@@ -180,7 +180,7 @@ void Store::Impl::drop_requests(Status status) {
 
 void Store::Impl::note_failure() {
   if (!context.failed() || state == State::failed) return;
-  if (context.failure != not_needed) context.notice("the object store has failed: " + context.failure);
+  if (context.failure != not_needed) context.notice("the local store has failed: " + context.failure);
   state = State::failed;
   opening.reset();
   parts->journal.drop_flight(Status::io_error, Status::io_error);
@@ -191,7 +191,7 @@ void Store::Impl::on_batch(std::uint64_t sequence, Status status) {
   const Status written = parts->journal.on_batch(sequence, status);
   if (written == Status::no_space) {
     if (!running()) return;
-    context.notice("the disk of the journal is full; writes fail until there is space");
+    context.notice("the journal's drive is full; writes fail until space is freed");
     state = State::restarting;
     drop_requests(Status::no_space);
   } else if (written != Status::ok) {

@@ -55,7 +55,7 @@ JournalPoint WriteBack::carry(const JournalPoint& end) {
   if (!journal_.fits(pending_.carry_bytes())) {
     const JournalPoint oldest = pending_.oldest();
     if (oldest.through < journal_.tail_sequence())
-      context_.fail("the journal is damaged: it has no room left for what is pending");
+      context_.fail("the journal is damaged: it has no space left for pending updates");
     return oldest;
   }
   for (const Object* o : pending_.objects())
@@ -248,7 +248,7 @@ void WriteBack::on_job(std::uint32_t index, const DiskDone& done) {
 }
 
 void WriteBack::note_disk_full() {
-  if (!disk_full_) context_.notice("the disk is full; writes that need space are refused");
+  if (!disk_full_) context_.notice("the drive is full; writes that need space are rejected");
   disk_full_ = true;
   retry_deadline_ = context_.now + retry_delay;
 }

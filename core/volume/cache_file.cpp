@@ -52,7 +52,7 @@ void CacheFile::on_disk(DiskDone&& done) {
   const Block& block = transfer.block;
   users_[block.place] = transfer.read == 0 ? 0 : static_cast<std::uint8_t>(users_[block.place] - 1);
   if (done.status != Status::ok && !std::exchange(failed_, true))
-    effects_.notices.push_back("the cache is not used any more: its disk has failed or is full");
+    effects_.notices.push_back("the read cache is disabled: its drive has failed or is full");
   Read* read = reads_.find(transfer.read);
   if (!read) return;
   if (done.data.size() != limits::block_size || crc32c(done.data.bytes()) != block.crc)

@@ -108,8 +108,7 @@ void DiskCheck::begin_some(Check& check) {
     if (!page_loaded(check, page)) {
       if (context_.now - check.since < patience) return;
       ++check.counts.unchecked;
-      context_.notice("check: " + to_string(index_object) +
-                      " cannot be read; which objects there are behind it is not known");
+      context_.notice("check: " + to_string(index_object) + " cannot be read; the objects that it indexes are unknown");
       check.next = std::min<std::uint64_t>(check.end, std::uint64_t{page + 1} * ObjectMap::page_entries);
       continue;
     }
@@ -127,8 +126,7 @@ void DiskCheck::give_up(Checked& checked) {
   if (checked.op != 0) context_.ops.erase(checked.op);
   ++checked.counts.objects;
   ++checked.counts.unchecked;
-  context_.notice("check: object " + to_string(checked.oid) +
-                  " cannot be checked, or not all its copies be made whole, for now");
+  context_.notice("check: object " + to_string(checked.oid) + " cannot be checked or fully repaired right now");
 }
 
 // True when the object is done with.
@@ -183,7 +181,7 @@ bool DiskCheck::compare(Checked& checked) {
   if (context_.placement.periods().size() > 1) {
     ++checked.counts.misfits;
     context_.notice("check: the copies of object " + to_string(checked.oid) +
-                    " differ, though all checksums are right; check again when recovery has ended");
+                    " differ, although all checksums are valid; check again when recovery has finished");
     return false;
   }
   const auto most = std::ranges::max(copies, {}, alike);
@@ -198,9 +196,9 @@ bool DiskCheck::compare(Checked& checked) {
     if (copy.digest != good) op.waiting_for.push_back(copy.member);
   checked.counts.misfits += op.waiting_for.size();
   if (known) checked.counts.refitted += op.waiting_for.size();
-  context_.notice("check: the copies of object " + to_string(checked.oid) +
-                  " differ, though all checksums are right; " +
-                  (known ? "what most members have counts" : "what was read here counts"));
+  context_.notice(
+      "check: the copies of object " + to_string(checked.oid) + " differ, although all checksums are valid; " +
+      (known ? "the majority's version is kept" : "there is no majority, so the copy that was read is kept"));
   const ActingSet odd = op.waiting_for;
   checked.removing = true;
   checked.op = context_.ops.insert(std::move(op));
