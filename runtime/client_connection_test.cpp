@@ -119,7 +119,7 @@ TEST(ClientConnection, AnAbsurdLengthIsAnErrorAndReservesNothing) {
   auto connection = ClientConnection::open("127.0.0.1", server.port, 5000);
   const auto answer = connection->exchange("x");
   ASSERT_FALSE(answer);
-  EXPECT_NE(answer.error().find("is a port for HTTP"), std::string::npos) << answer.error();
+  EXPECT_NE(answer.error().find("is an HTTP port"), std::string::npos) << answer.error();
   connection = std::unexpected(std::string());
 }
 
@@ -143,7 +143,7 @@ TEST(ClientConnection, DoesNotWaitForever) {
   auto connection = ClientConnection::open("127.0.0.1", server.port, 50);
   const auto answer = connection->exchange("x");
   ASSERT_FALSE(answer);
-  EXPECT_NE(answer.error().find("no answer"), std::string::npos) << answer.error();
+  EXPECT_NE(answer.error().find("no reply"), std::string::npos) << answer.error();
   connection = std::unexpected(std::string());
 }
 

@@ -196,7 +196,7 @@ TEST_F(DiskClientTest, SaysWhatIsWrong) {
   const auto opened = missing.open(asio::use_future).get();
   ASSERT_FALSE(opened);
   EXPECT_EQ(opened.error().status, Status::not_found);
-  EXPECT_NE(opened.error().text.find("cannot open the disk none through 127.0.0.1"), std::string::npos)
+  EXPECT_NE(opened.error().text.find("cannot open VDI none through 127.0.0.1"), std::string::npos)
       << opened.error().text;
 
   DiskClient nobody(io_.get_executor(), pool_,

@@ -29,7 +29,8 @@ TEST_F(Limit, LetsOneOfManyEqualWarningsThroughAndCountsTheRest) {
   now_ += milliseconds(9'999);
   EXPECT_TRUE(left_out().empty());
   now_ += milliseconds(1);
-  EXPECT_THAT(left_out(), ::testing::ElementsAre("53999 more like this were left out in 10 s: a client sent rubbish"));
+  EXPECT_THAT(left_out(),
+              ::testing::ElementsAre("53999 similar messages were suppressed in 10 s: a client sent rubbish"));
   EXPECT_TRUE(left_out().empty());
   EXPECT_TRUE(admit(Level::warning, "a client sent rubbish")) << "the next 10 s";
 }
@@ -39,7 +40,7 @@ TEST_F(Limit, TellsTheCountBeforeTheNextLineToo) {
   admit(Level::warning, "bad");
   now_ += seconds(11);
   EXPECT_TRUE(admit(Level::warning, "bad"));
-  EXPECT_THAT(left_out(), ::testing::ElementsAre("1 more like this were left out in 10 s: bad"));
+  EXPECT_THAT(left_out(), ::testing::ElementsAre("1 similar messages were suppressed in 10 s: bad"));
 }
 
 TEST_F(Limit, LinesThatDifferInNumbersHaveOneCauseAndGetAFewLines) {
@@ -70,14 +71,15 @@ TEST_F(Limit, HoldsABoundedNumberOfCausesAndLetsErrorsThrough) {
   EXPECT_TRUE(admit(Level::error, "the disk failed"));
   EXPECT_EQ(limit_.causes(), LogLimit::max_causes);
   now_ += seconds(10);
-  EXPECT_THAT(left_out(), ::testing::ElementsAre("344 lines of more than 256 causes were left out"));
+  EXPECT_THAT(left_out(), ::testing::ElementsAre(
+                              "344 messages were suppressed: more than 256 different kinds were logged at once"));
   EXPECT_EQ(limit_.causes(), 0u);
 }
 
 TEST_F(Limit, TellsEverythingAtTheEnd) {
   admit(Level::error, "bad");
   admit(Level::error, "bad");
-  EXPECT_THAT(left_out(true), ::testing::ElementsAre("1 more like this were left out in 10 s: bad"));
+  EXPECT_THAT(left_out(true), ::testing::ElementsAre("1 similar messages were suppressed in 10 s: bad"));
 }
 
 }  // namespace log_limit_test

@@ -87,7 +87,7 @@ TEST_F(LogFile, LeavesOutWhatComesTooOftenAndSaysSo) {
   for (int i = 0; i < 20; ++i) log->debug("asked for");
   log->tell_left_out(true);
   const std::string text = text_of(path_);
-  EXPECT_NE(text.find("warning 999 more like this were left out in 10 s: rubbish\n"), text.npos) << text;
+  EXPECT_NE(text.find("warning 999 similar messages were suppressed in 10 s: rubbish\n"), text.npos) << text;
   EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 22) << text;
 }
 

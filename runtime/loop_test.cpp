@@ -202,7 +202,7 @@ TEST_P(LoopTest, LivesThroughTheSignalsThatAskForNothing) {
                   EXPECT_TRUE(says("incarnation 1"));
                   std::filesystem::rename(file, file + ".1");
                   ::kill(::getpid(), SIGHUP);
-                  EXPECT_TRUE(says("received SIGHUP: the log file was opened anew"));
+                  EXPECT_TRUE(says("received SIGHUP: the log file was reopened"));
                   ::kill(::getpid(), SIGUSR1);
                   EXPECT_TRUE(says("received SIGUSR1"));
                   ::kill(::getpid(), SIGUSR2);
@@ -237,7 +237,7 @@ TEST_P(LoopTest, OnlyADeadSocketIsReplaced) {
   std::ofstream(path) << "letter";
   const auto over_a_file = Loop::create(options(), Log::none());
   ASSERT_FALSE(over_a_file);
-  EXPECT_NE(over_a_file.error().find("no socket"), std::string::npos) << over_a_file.error();
+  EXPECT_NE(over_a_file.error().find("not a socket"), std::string::npos) << over_a_file.error();
   EXPECT_EQ(std::filesystem::file_size(path), 6u);
   std::filesystem::remove(path);
 

@@ -42,8 +42,8 @@ for (( round = 0; round < rounds; round++ )); do
   for carrier in "${carriers[@]}"; do
     stop_all && : >"$(node_log 0)" && start_with "$carrier" && wait_healthy 0 || die "the nodes do not start with $carrier"
     writes 4k 1 >>"$work/$carrier-small" && writes 1M 8 >>"$work/$carrier-large" || die "fio failed over $carrier"
-    [[ $carrier == tcp ]] || grep -q 'data plane to .* is up' "$(node_log 0)" || die "$carrier was not used"
-    ! grep -q 'TCP takes its place' "$(node_log 0)" || warn "TCP took the place of $carrier for a while"
+    [[ $carrier == tcp ]] || grep -q 'UDP transport to .* is up' "$(node_log 0)" || die "$carrier was not used"
+    ! grep -q 'is down; using TCP' "$(node_log 0)" || warn "TCP took the place of $carrier for a while"
   done
 done
 for carrier in "${carriers[@]}"; do

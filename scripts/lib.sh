@@ -247,7 +247,7 @@ healthy_without() {
   (( code == 0 )) && return 0
   (( code == 6 )) || return 1
   while read -r line; do
-    [[ $line != *"more than 85% of the disk"* ]] || continue  # a note about this machine
+    [[ $line != *"more than 85% of the drive"* ]] || continue  # a note about this machine
     for address in "$@"; do [[ $line == *"node $address is down"* ]] && continue 2; done
     printf '%s\n' "$said"
     return 1

@@ -230,7 +230,7 @@ fault_narrow() {
   wait "${writers[@]}" 2>/dev/null
   tells "it sent $(in_node "$v" tc -s qdisc show dev eth0 | awk '/Sent/ { print int($2 / 1e6) }') MB; taken for silent: $(( $(removed_as_silent) - before ))"
 }
-removed_as_silent() { cat "$SD_STATE"/node*.log | grep -c 'it is silent'; }
+removed_as_silent() { cat "$SD_STATE"/node*.log | grep -c 'it missed its heartbeats'; }
 # Takes all but a little of the space, and the little is drawn: the disk runs full at another place each time.
 fault_full() {
   draw_node; local v=$REPLY free

@@ -125,7 +125,7 @@ check "nodes have details, whichever is asked" json 0 "node info $SD_BIND:$(node
 check "space is counted" json 0 'cluster df' "d['size'] > 0 and len(d['nodes']) == 3"
 check "three copies fill every node" json 0 'cluster df' "0 <= min(n['free'] for n in d['nodes']) - d['writable'] < 4096"
 check "recovery that is switched off is told" eval "dog_on 0 cluster recover disable && dog_on 0 cluster info | grep 'switched off'"
-check_exit 6 'switched off' "and no good health" dog_on 1 cluster check
+check_exit 6 'recovery is disabled' "and no good health" dog_on 1 cluster check
 check "with a code" eval "[[ \$(dog_on 1 --json cluster check) == *RECOVERY_OFF* ]]"
 check "until it is on" eval "dog_on 0 cluster recover enable && dog_on 0 cluster wait healthy"
 for name in vm-10 vm-9 .hidden; do dog_on 0 vdi create "$name" 1.5M >/dev/null; done
@@ -197,9 +197,9 @@ check "all that are there are" eval "dog_on 0 vdi create disk2 1M && dog_on 0 vd
 check_exit 64 'say how many copies' "a format without a number" dog_on 0 cluster format
 check_exit 64 '1h30m' "no time" dog_on 0 cluster grace 5x
 check_exit 5 'no node is called' "no node" dog_on 0 node info nobody
-check_exit 1 'counted from 0' "an object behind the end" dog_on 0 vdi track disk 99999
+check_exit 1 'numbered from 0' "an object behind the end" dog_on 0 vdi track disk 99999
 check_exit 64 'vdi backup --help' "no name at all" dog_on 0 vdi backup
-check_exit 3 'exists already' "a name that is taken" dog_on 0 vdi create disk 1M
+check_exit 3 'already exists' "a name that is taken" dog_on 0 vdi create disk 1M
 
 phase "Bytes in and out"
 truncate -s 24M "$work/image"
@@ -449,8 +449,8 @@ check "two nodes are killed" eval "kill_node 1; kill_node 2"
 check_exit 6 'has just gone|no leader|is down|may have just gone' "that is noticed at once" dog_on 0 cluster check
 no_leader() { dog_on 0 --json cluster info | grep NO_MAJORITY; }
 check "the third one knows no leader" wait_until 20 "no leader" no_leader
-check_exit 8 'nothing was done' "a deletion fails, and says that it will not happen" dog_on 0 vdi delete image --force
-check_exit 8 'nothing was done' "so does another grace time" dog_on 0 cluster grace 77
+check_exit 8 'cancelled and has no effect' "a deletion fails, and says that it will not happen" dog_on 0 vdi delete image --force
+check_exit 8 'cancelled and has no effect' "so does another grace time" dog_on 0 cluster grace 77
 check "the others are back" eval "start_node 1 && start_node 2"
 check "and the cluster healthy" dog_on 0 cluster wait healthy
 sleep 2

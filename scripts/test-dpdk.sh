@@ -112,7 +112,7 @@ refused() {  # CODE TEXT WHAT OPTIONS...
 }
 phase "Bad input"
 refused 64 'no meaning without --dpdk' "an address for DPDK without DPDK" --dpdk-addr 10.78.0.9
-check_exit 2 'cannot take datagrams.*no such address' "an address of another machine" \
+check_exit 2 'cannot listen for UDP.*no such address' "an address of another machine" \
   timeout 30 "$sheep" -b 192.0.2.1 -p $(( SD_BASE_PORT + 28 )) --data-plane udp "$SD_STATE/refused"
 has_dpdk=1
 if "$sheep" --check --dpdk --dpdk-addr 10.78.0.1 -b 127.0.0.1 "$SD_STATE/none" 2>&1 | grep -q 'built without'; then

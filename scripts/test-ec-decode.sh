@@ -58,6 +58,6 @@ check "it says whose object it is" eval "decode $work/8:3 | grep -q 'type=data v
 check_exit 0 "Example" "--help has an example" "$SD_ROOT/scripts/manual-ec-decode.sh" --help
 check_exit 64 "unknown option" "an unknown option is refused" decode "$work/8:3" --nonsense
 check_exit 64 "needs a value" "an option without its value is refused" decode "$work/8:3" --oid
-check_exit 1 "as in 4:2" "a policy that is none is refused with the right form" decode "$work/8:3" --layout 16:2
+check_exit 1 "for example, 4:2" "a policy that is none is refused with the right form" decode "$work/8:3" --layout 16:2
 check_exit 1 "no strip files" "a folder without strips is refused" decode "$work" --oid "$oid"
 summary

@@ -48,7 +48,7 @@ fill_once() {
 phase "1. Two data strips and a parity on three nodes"
 check "the cluster starts" start_cluster || exit 1
 for wrong in 0:1 3 16:2 4:0 4: x; do
-  check_exit '64' 'as in 4:2' "policy $wrong is refused with the form that is right" dog_on 0 cluster format --copy-policy "$wrong"
+  check_exit '64' 'for example, 4:2' "policy $wrong is refused with the form that is right" dog_on 0 cluster format --copy-policy "$wrong"
 done
 check_exit '[1-9]*' 'needs nodes in 6 zones' "4:2 is refused on three nodes" dog_on 0 cluster format --copy-policy 4:2
 check "the cluster is formatted" dog_on 0 cluster format --copy-policy 2:1 || exit 1
@@ -130,7 +130,7 @@ check "the others count them out" wait_until 20 "four nodes" sees_nodes 0 4
 check "all of it is read through the others" all_is_there 0 1 2 3
 check "writes without them" write_some 0 3
 check "all of it is there" all_is_there 1 2
-check_exit '[1-9]*' 'nothing can be written with 5:1' "a code that the others cannot write is refused" dog_on 0 vdi alter-copy once --copy-policy 5:1
+check_exit '[1-9]*' 'cannot write with 5:1' "a code that the others cannot write is refused" dog_on 0 vdi alter-copy once --copy-policy 5:1
 check_exit 0 'survives 0 more losses' "of one that they just can, a warning is given" dog_on 0 vdi create thin 4M
 check_exit 0 '4:2' "vdi object names the code" dog_on 0 vdi object once
 

@@ -58,7 +58,7 @@ test_inodes() {
   check "it takes writes" wait_until 20 "space" guest disk 'for i in range(8): h.pwrite(b"a" * 4096, i * 4 * MB)'
   use_up_inodes
   check "the store gets stuck when others take the last inodes" \
-    wait_until 30 "a stuck round" grep -q "the disk is full; writes" "$(node_log 0)"
+    wait_until 30 "a stuck round" grep -q "the drive is full; writes" "$(node_log 0)"
   check "that VDI is deleted too" dog_on 0 vdi delete disk
   check "its files go without a restart" wait_until 30 "no objects" no_objects
 }

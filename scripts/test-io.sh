@@ -83,7 +83,7 @@ check_exit 2 'in use' "a Unix socket in use is refused" timeout 20 "$sheep" -b "
 check_exit 64 'sheep: .*--help' "an unknown option is a matter of usage" "$sheep" --sheer "$work/other"
 check_exit 2 'no data directory' "storedump takes no directory for an empty one" "$SD_BIN/storedump" "$work/nowhere"
 check_exit 2 'closed the connection' "dog on the port between nodes says so" "$dog" -a "$SD_BIND" -p $(( $(node_port 0) + 1 )) vdi list
-check_exit 2 'is a port for NBD' "dog on an NBD port says so" "$dog" -a "$SD_BIND" -p "$(node_nbd_port 0)" vdi list
+check_exit 2 'is an NBD port' "dog on an NBD port says so" "$dog" -a "$SD_BIND" -p "$(node_nbd_port 0)" vdi list
 check "all nodes still serve" wait_healthy 0
 
 phase "Basic: write, then read through another node"
@@ -172,8 +172,8 @@ assert e[\"is_read_only\"] is False and e[\"export-size\"] == 128 << 20, e
 assert e[\"block_size_minimum\"] == 512 and e[\"block_size_preferred\"] >= 4096 and e[\"block_size_maximum\"] == 32 << 20, e'"
 check "nbdinfo lists the disks, over a Unix socket" eval "nbdinfo --list 'nbd+unix:///?socket=$(node_socket 1)' | grep -c 'export=\"protocol\"'"
 check "qemu-nbd lists the disks" eval "qemu-nbd --list -b $SD_BIND -p $(node_nbd_port 2) | grep -c \"'basic'\""
-check_exit 1 'no disk has this name.*dog vdi list' "an unknown disk is refused" qemu-img info "$(nbd_uri 0 nothing)"
-check "a client that breaks the protocol stands in the log" grep -q 'broke the protocol (a request with a wrong magic number)' "$(node_log 0)"
+check_exit 1 'no VDI has this name.*dog vdi list' "an unknown disk is refused" qemu-img info "$(nbd_uri 0 nothing)"
+check "a client that breaks the protocol stands in the log" grep -q 'violated the protocol (a request with a wrong magic number)' "$(node_log 0)"
 create many 64M
 check "an hour of a disk's life in three seconds (random reads, writes, trims, flushes)" \
   "$SD_PYTHON" "$SD_ROOT/scripts/nbd-oracle.py" run "$work/many" --uri "$(nbd_unix_uri 1 many)" --seconds 3 --depth 32

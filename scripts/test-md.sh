@@ -60,7 +60,7 @@ check "what is read again comes from the file" wait_until 20 "a hit" found_there
 check_exit 0 '"cache_hit_bytes": [1-9]' "the disk's counters say so" dog_on 0 --json vdi stat coded
 check "it is not shown after a write" coded 'write -P 2 0 64k' 'read -P 2 0 64k'
 check "nor when the file has lost it" eval "wait_until 20 'a hit' found_there 2 && truncate -s 0 '$cache/sheep.cache' && coded 'read -P 2 0 64k'"
-check_exit 2 'another sheep has its own' "two nodes do not share one" \
+check_exit 2 'another sheep uses it' "two nodes do not share one" \
   "$sheep" -b "$SD_BIND" -p "$(node_port 3)" --cache-dir "$cache" "$work/other"
 check "that disk goes" dog_on 1 vdi delete coded --force
 
@@ -68,8 +68,8 @@ phase "A disk more, while clients write"
 mkdir -p "$(disk_of 1 2)"
 check "it is added" md 1 plug "$(disk_of 1 2)"
 check "it gets its share" wait_until 60 "objects on the new disk" holds_some "$(disk_of 1 2)"
-check_exit 1 'has that disk already' "not twice" md 1 plug "$(disk_of 1 2)"
-check_exit 1 'lies within' "nor one within another" md 1 plug "$(disk_of 1 2)/inside"
+check_exit 1 'already uses this drive' "not twice" md 1 plug "$(disk_of 1 2)"
+check_exit 1 'is inside' "nor one within another" md 1 plug "$(disk_of 1 2)/inside"
 check_exit 1 'neither empty nor' "nor what is no empty directory" md 1 plug "$work"
 check_exit 1 'does not exist' "nor what is not there: its disk may not be mounted" md 1 plug "$SD_STATE/none/disk"
 check_exit 64 'whole path' "a disk has a whole path" md 1 plug disk7
@@ -78,12 +78,12 @@ check "what was written is still there" reads_back 2
 phase "A disk less"
 check "it is emptied, and taken out" md 1 unplug "$(disk_of 1 2)" --wait
 check "nothing is on it any more" holds_none "$(disk_of 1 2)"
-check_exit 1 'what is on it is old' "it comes back only when it was emptied" md 1 plug "$(disk_of 1 2)"
+check_exit 1 'its data is stale' "it comes back only when it was emptied" md 1 plug "$(disk_of 1 2)"
 rm -rf "${SD_STATE:?}/node1-disk2"
 check "then it does" eval "mkdir '$(disk_of 1 2)' && md 1 plug '$(disk_of 1 2)'"
 check "a disk is drained, and stays" md 1 drain "$(disk_of 1 1)" --wait
 check "and filled again" md 1 undrain "$(disk_of 1 1)"
-check_exit 1 'identity and log' "the data directory stays" md 1 unplug "$(node_dir 1)"
+check_exit 1 'identity and cluster log' "the data directory stays" md 1 unplug "$(node_dir 1)"
 check "what was written is still there" reads_back 0
 
 phase "A disk is lost"
@@ -108,7 +108,7 @@ import fcntl, os, struct
 fcntl.ioctl(os.open('$(disk_of 2 2)', os.O_RDONLY), 0x8004587d, struct.pack('I', 2))"
   check "the node goes on without it" wait_until 60 "the disk to be given up" disks 2 "s['fails']['state'] == 'gone'"
   check_exit 0 'up, [0-9] disks? failed' "the list of nodes says so" dog_on 0 node list
-  check_exit '[06]' "the disk $fails of node .* has failed" "and the check names the disk" dog_on 0 cluster check
+  check_exit '[06]' "drive $fails of node .* has failed" "and the check names the disk" dog_on 0 cluster check
   mkdir "$SD_STATE/tiny" && mount -t tmpfs -o size=8m tmpfs "$SD_STATE/tiny"
   check_exit 1 'too small' "a disk that is too small is refused" md 2 plug "$SD_STATE/tiny"
   umount -l "$SD_STATE/tiny"
@@ -127,9 +127,9 @@ check "each copy of it is whole" check_disk 2
 phase "At a start"
 check "the load goes on" kill -0 "$load"
 check "node 0 is killed, and starts without its second disk" eval "kill_node 0 && start_node 0"
-check "it says so" grep -q 'a disk that this node had is missing' "$(node_log 0)"
+check "it says so" grep -q 'a drive of this node is missing' "$(node_log 0)"
 check "the objects are copied to its other disk" wait_healthy 1
-check "the disk comes back, and is refused" eval "stop_node 0 && start_with_disks 0 && disks 0 \"s['disk1']['state'] == 'refused' and 'old' in s['disk1']['reason']\""
+check "the disk comes back, and is refused" eval "stop_node 0 && start_with_disks 0 && disks 0 \"s['disk1']['state'] == 'refused' and 'stale' in s['disk1']['reason']\""
 check "the node works without it" reads_back 0
 check "all copies are there" wait_healthy 0
 check "until here the load has seen no error and no wrong byte" eval "kill -0 $load && kill $load; wait $load; ! grep -iE 'verify.*(fail|bad)|error=|err= *[1-9]' '$work/fio.log'"
@@ -144,7 +144,7 @@ on_all() { local i; for i in 0 1 2; do eval "$1" || return; done; }
 check "all objects are on further disks" eval 'mkdir "${further[0]}" && md 0 plug "${further[0]}" &&
   on_all "md \$i drain \$(node_dir \$i) --wait"'
 check "the nodes are killed, and start without them" eval "on_all 'kill_node \$i' && on_all 'start_node \$i'"
-check "objects wait" wait_until 60 "a line in a log" grep -q 'waits for a member with a whole copy' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
+check "objects wait" wait_until 60 "a line in a log" grep -q 'waiting for a node with a complete copy' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
 check "node 0 starts with its disk again" eval 'kill_node 0 && start_node 0 --disk "${further[0]}"'
 check "it is refused, with the advice to keep it" disks 0 "'--take-back-disks' in s['disk3']['reason']"
 check "the nodes take them back" on_all 'kill_node $i && start_node $i --disk "${further[i]}" --take-back-disks'
@@ -168,7 +168,7 @@ check "node 0 keeps all on a further disk" eval 'mkdir "$(disk_of 0 4)" && md 0 
 check "and still does after a restart" eval 'stop_node 0 && start_node 0 --disk "$(disk_of 0 4)" && wait_healthy 0 && disks 0 "d[0][\"state\"] == \"emptying\""'
 check "it is written again without node 1" eval 'kill_node 1 && pattern 60 -c "write -P 2 0 128M" -c flush'
 check "node 0 starts without that disk, and node 1 returns" eval 'stop_node 0 && start_node 0 && start_node 1 --disk "$(disk_of 1 2)"'
-check "objects wait" wait_until 60 "a line in a log" grep -q 'waits for members that may hold newer' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
+check "objects wait" wait_until 60 "a line in a log" grep -q 'waiting for nodes that may hold newer' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
 check "the disk is taken back" eval 'stop_node 0 && start_node 0 --disk "$(disk_of 0 4)" --take-back-disks && wait_healthy 0'
 check "nothing is lost" pattern 60 -c 'read -P 2 0 128M'
 

@@ -59,7 +59,7 @@ check "the witness is killed too" kill_node 2
 check_exit 64 'add --witness' "its directory does not become a mere monitor's" timeout 20 "$shepherd" -p 0 "$(node_dir 2)"
 check_exit 64 'needs --witness' "nor are a witness's options ignored" timeout 20 "$shepherd" -p 0 -l "$SD_BIND" "$work/new"
 check "node 1 sees that it is alone" wait_until 20 "no majority" no_leader 1
-check "and stops serving when its lease ends" wait_until 20 "its lease to end" grep -q 'not serving: no lease' "$(node_log 1)"
+check "and stops serving when its lease ends" wait_until 20 "its lease to end" grep -q 'not serving: a majority of the cluster cannot be reached' "$(node_log 1)"
 check_exit 0 'no lease' "dog node info answers, and says why it does not serve" dog_on 1 node info
 check_exit 0 "Waits for: +127.0.0.1:$(node_port 0), a voter" "dog cluster info names whom it waits for" dog_on 1 cluster info
 check_exit 6 'no leader' "dog cluster check ends with 6" dog_on 1 cluster check
@@ -72,7 +72,7 @@ check "and can be written" write_data 1 disk
 # It may have given up before anybody sees that it answers.
 SD_SHEEP_ARGS="--seed $SD_BIND:$(node_port 1)" start_node 0 >/dev/null 2>&1
 check "node 0 comes back, and gives up: it has no part in the new configuration" wait_until 20 "node 0 to end" node_dead 0
-check "its log says what to do" grep -q 'empty its data directory' "$(node_log 0)"
+check "its log says what to do" grep -q 'start with an empty data directory; keep the old one' "$(node_log 0)"
 rm -rf "$(node_dir 0)"
 SD_SHEEP_ARGS="--seed $SD_BIND:$(node_port 1)" check "with an empty directory it joins as a new node" start_node 0
 check "it is up" wait_until 30 "two members" sees_nodes 1 2

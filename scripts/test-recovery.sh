@@ -204,7 +204,7 @@ check "all of it is there through every node" all_is_there 0 1 2 3
 check "a block of all copies is found, and cannot be repaired" wait_until 30 "the damage to be found" \
   rots 4 "code == 6 and said['lost_blocks'] == 1 and said['repaired_blocks'] == 0"
 node=$(holders | head -n 1)
-check_exit 6 'damaged at every member' "its member says so, and a repair cannot help" dog_on "$node" cluster check --repair
+check_exit 6 'damaged in every copy' "its member says so, and a repair cannot help" dog_on "$node" cluster check --repair
 check "it is written again" nbdcopy --flush "$work/once" "$(nbd_uri 1 once)"
 repairs_all() {
   dog_on "$1" --json cluster check --repair >"$work/repaired"
@@ -213,7 +213,7 @@ repairs_all() {
 import json
 said = json.load(open('$work/repaired'))
 assert len(said['disks']) == 2 and all(disk['good'] for disk in said['disks'])
-assert any('damaged at every member' in finding['text'] for finding in said['findings_before'])
+assert any('damaged in every copy' in finding['text'] for finding in said['findings_before'])
 assert not said['findings']"
 }
 check "with that a repair finds everything good" repairs_all "$node"

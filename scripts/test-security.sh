@@ -54,7 +54,7 @@ check "and one for a monitor" "$dog" --cluster-key cluster.key security issue mo
 vm1=$(cut -d: -f1 vm1/keys.psk)
 uri="nbds://$vm1@$address:$(node_nbd_port 1)/disk?tls-psk-file=$SD_STATE/vm1/keys.psk"
 psk="tls-creds-psk,dir=$SD_STATE/vm1,username=$vm1"
-check_exit 1 'permits no disk' "a client that no list names is told so" qemu_io "$psk" 0 disk 'read 0 4k'
+check_exit 1 'has no access to a VDI' "a client that no list names is told so" qemu_io "$psk" 0 disk 'read 0 4k'
 check "the disk's list names it" dog_on 0 vdi acl disk allow vm1
 head -c 1M /dev/zero | tr '\0' m | sed 's/mmmmmmmmmmmmmmmm/marked-plaintext/g' >marked
 check "QEMU writes and reads" qemu_io "$psk" 0 disk 'write -P 0xab 8M 1M' flush 'read -P 0xab 8M 1M'
@@ -62,7 +62,7 @@ check "nbdcopy writes marked data" nbdcopy marked "$uri"
 check "nbdinfo and nbdcopy read it back" eval 'nbdinfo --size "$uri" && nbdcopy "$uri" copy && cmp -n 1048576 marked copy'
 check "dog reads it through another node" eval 'dog_on 2 vdi read disk 0 1M | cmp marked -'
 check "what was written is on the disks" eval 'grep -lr marked-plaintext "$SD_STATE"/node*/ >/dev/null'
-check "nodes carried it by datagrams" eval 'grep -q "the data plane to .* is up" "$SD_STATE"/node*.log'
+check "nodes carried it by datagrams" eval 'grep -q "the UDP transport to .* is up" "$SD_STATE"/node*.log'
 
 phase "The object store"
 https() { local i=$1 path=$2; shift 2; curl -sS --fail -m 30 --cacert http.pem "https://$address:$(http_port "$i")$path" "$@"; }
@@ -89,10 +89,10 @@ check_exit 2 'need a certificate' "a node with a key does not serve plain HTTP u
 phase "Who is refused"
 check_exit 1 'TLS|require' "an NBD client without TLS" nbdinfo "$(nbd_uri 0 disk)"
 check "which gets no export by any option, and no way around TLS" helper downgrade "$address" "$(node_nbd_port 0)"
-check_exit 1 'without a key' "dog without a key" env -u SHEEPDOG_CLUSTER_KEY "$dog" -a "$address" -p "$(node_port 0)" vdi list
-check "the node says so too" is_logged 'client without a key was refused'
+check_exit 1 'authentication required' "dog without a key" env -u SHEEPDOG_CLUSTER_KEY "$dog" -a "$address" -p "$(node_port 0)" vdi list
+check "the node says so too" is_logged 'refused a client without a key'
 "$dog" security key other.key >/dev/null
-check_exit 2 'does not believe' "dog with another cluster's key" with_key other.key vdi list
+check_exit 2 'authentication with .* failed' "dog with another cluster's key" with_key other.key vdi list
 check "the node says so too" is_logged 'refused a connection.*no key that this one believes'
 check_exit 1 'monitor graphs may not' "a monitor that wants to change something" with_key graphs/keys.psk vdi delete disk
 check "it may look" with_key graphs/keys.psk vdi list

@@ -31,7 +31,7 @@ check "a node starts" start_cluster --journal-size 32 --log-file "$log" || exit 
 check "it is formatted" format_cluster 1
 check "and has an object" eval "dog_on 0 vdi create disk 4M && head -c 4M /dev/urandom | dog_on 0 vdi write disk"
 mv "$log" "$log.1"
-check "SIGHUP opens the log anew" eval "signal HUP && wait_until 10 'a line' logged 'received SIGHUP: the log file was opened anew'"
+check "SIGHUP opens the log anew" eval "signal HUP && wait_until 10 'a line' logged 'received SIGHUP: the log file was reopened'"
 check "SIGUSR1 and SIGUSR2 leave a line" eval "signal USR1 && signal USR2 && wait_until 10 'lines' logged SIGUSR1 && wait_until 10 'lines' logged SIGUSR2"
 signal PIPE
 check "it goes on, after SIGPIPE too" serves
@@ -50,7 +50,7 @@ check "it stops" stop_node 0
 phase "A directory that is not the node's"
 mkdir "$SD_STATE/unmounted" "$SD_STATE/photos"
 touch "$SD_STATE/photos/me.jpg" "$SD_STATE/photos/you.jpg"
-check_exit 2 "holds no node, and --existing makes no new one" "an empty mount point is refused with --existing" starts --existing "$SD_STATE/unmounted"
+check_exit 2 "holds no node, and --existing forbids creating one" "an empty mount point is refused with --existing" starts --existing "$SD_STATE/unmounted"
 check_exit 1 '' "and stays empty" eval "ls -A '$SD_STATE/unmounted' | grep ."
 check_exit 2 "holds me.jpg" "somebody else's files are refused, and one is named" starts "$SD_STATE/photos"
 check_exit 0 '^me.jpg you.jpg$' "and are left alone" eval "ls -A '$SD_STATE/photos' | xargs"
@@ -72,7 +72,7 @@ rm "$object" && mkdir "$object"
 check "the node starts" start_node 0 --journal-size 32 --log-file "$log"
 check "it serves" wait_until 20 "it to serve" serves
 check_exit '[^0]' '' "the object of that name cannot be read" eval "dog_on 0 vdi read disk >/dev/null"
-check "the log names it" logged "$object is no file"
+check "the log names it" logged "$object is not a regular file"
 check "the others can" eval "dog_on 0 vdi read other | cmp - '$SD_STATE/other'"
 check "it can be written" eval "dog_on 0 vdi write disk <'$SD_STATE/other'"
 check "and read then" eval "dog_on 0 vdi read disk | cmp - '$SD_STATE/other'"
@@ -125,11 +125,11 @@ lines_of() { (( $(grep -c . "$log") - $1 <= $2 )) || { tail -n 20 "$log"; return
 before=$(grep -c . "$log")
 check "3000 connections send rubbish" rubbish 1000
 check "the log gets a few lines" lines_of "$before" 30
-check "and says how many it left out" wait_until 20 "a count" logged '[0-9]{2,} more like this were left out in 10 s: '
+check "and says how many it left out" wait_until 20 "a count" logged '[0-9]{2,} similar messages were suppressed in 10 s: '
 check "it stops" stop_node 0
 
 phase "Few open files"
-check_exit 2 "may open 100 files only, and a node needs 128" "a node refuses to start with 100 file descriptors" eval "(ulimit -n 100; starts '$dir')"
+check_exit 2 "may open only 100 files, and a node needs 128" "a node refuses to start with 100 file descriptors" eval "(ulimit -n 100; starts '$dir')"
 # Connections that stay open, more than there are descriptors; and then none.
 crowd() {
   "$SD_PYTHON" - "$SD_BIND" "$(node_port 0)" <<'PY'
@@ -160,7 +160,7 @@ check "it stops" stop_node 0
 
 phase "Seeds"
 check_exit 2 'cannot resolve the address nobody.invalid' "a new node is refused if no seed can be resolved" starts --seed nobody.invalid:7000 "$SD_STATE/new"
-check_exit 2 'names no host|no valid port' "what is no seed is refused" starts --seed "$SD_BIND:x" "$dir"
+check_exit 2 'has no host|no valid port' "what is no seed is refused" starts --seed "$SD_BIND:x" "$dir"
 rm -f "$log"
 check "a member starts without" start_node 0 --journal-size 32 --log-file "$log" --seed nobody.invalid:7000
 check "it serves" wait_until 20 "it to serve" serves
@@ -194,9 +194,9 @@ run_quietly strayed $refusing $babbling $silent $closing
 said=$output
 says() { grep -Eq -- "$1" <<<"$said" || { echo "$said"; return 1; }; }
 check "the log names a seed that refuses" says "the seed $SD_BIND:$refusing .*cannot be reached: Connection refused"
-check "and one that is another service" says "the seed $SD_BIND:$babbling .*answers as no node does"
+check "and one that is another service" says "the seed $SD_BIND:$babbling .*does not speak the peer protocol"
 check "and one that closes" says "the seed $SD_BIND:$closing .*has closed the connection"
-check "and, after a while, all of them" says "no node has let this one in so far; its seeds are .*:$silent"
+check "and, after a while, all of them" says "has not joined a cluster yet; its seeds are .*:$silent"
 check_exit 0 '^[1-5]$' "not often" grep -c warning <<<"$said"
 kill $services; wait $services 2>/dev/null
 # It began a cluster of its own, since its first start named nobody.
@@ -208,7 +208,7 @@ alone_says() { # alone_says TEXT [OPTIONS...]: it runs until it says that
   return $code
 }
 check "a node begins a cluster of its own" alone_says 'epoch 1'
-other="it belongs to another cluster than this node"
+other="it belongs to another cluster"
 check "told of a seed, it says that it has one" alone_says "$SD_BIND:$(node_port 0): $other" --seed "$SD_BIND:$(node_port 0)"
 check "and so does its seed" logged "$SD_BIND:$(node_port 5): $other"
 check "the node stops" stop_node 0
@@ -225,7 +225,7 @@ check "one has begun to stop" eval "signal TERM && wait_until 10 'the beginning'
 signal INT
 ends_with() { local ended=0; wait "$(node_pid 0)" || ended=$?; (( ended == $1 )) || { echo "exit code $ended"; return 1; }; }
 check "a second signal ends it at once, with exit code 1" ends_with 1
-check "the log says so" logged 'stopping at once: a second signal came'
+check "the log says so" logged 'stopping immediately: received a second signal'
 kill_node 1
 kill_node 2
 rm -f "$SD_STATE/node0.pid"
@@ -237,7 +237,7 @@ phase "A copy of a data directory"
 check "the cluster is healthy" wait_healthy 0
 cp -a "$(node_dir 1)" "$SD_STATE/copy"
 copy() { timeout 20 "$sheep" -b "$SD_BIND" -p "$(node_port 5)" --journal-size 32 --seed "$SD_BIND:$(node_port 0)" "$SD_STATE/copy"; }
-check_exit 3 "is a copy of that of $SD_BIND:$(node_port 1), which runs" "a copy of a node that runs gives up" copy
+check_exit 3 "is a copy of that of $SD_BIND:$(node_port 1), which is running" "a copy of a node that runs gives up" copy
 check "the node itself goes on" node_alive 1
 check "and the cluster is healthy" dog_on 0 cluster check
 check "they stop" stop_all
@@ -256,11 +256,11 @@ guessing() {
 }
 if (( $(id -u) == 0 )) && unshare -n ip link add eth7 type bridge 2>/dev/null; then
   check_exit 124 '10.1.0.5:7000 .a guess: eth7 has it; --advertise names another' "is the only real one, and is logged" guessing "virbr0 192.168.122.1,docker0 172.17.0.1,eth7 10.1.0.5"
-  check_exit 2 'several addresses: 10.1.0.5 .eth7., 10.2.0.5 .eth8.; name the one .* with --advertise' "is refused if there are several, which are listed" guessing "eth7 10.1.0.5,eth8 10.2.0.5,docker0 172.17.0.1"
+  check_exit 2 'several addresses: 10.1.0.5 .eth7., 10.2.0.5 .eth8.; use --advertise to choose' "is refused if there are several, which are listed" guessing "eth7 10.1.0.5,eth8 10.2.0.5,docker0 172.17.0.1"
   check_exit 124 'sheep 10.2.0.5:7000 serves' "need not be guessed" guessing "eth7 10.1.0.5,eth8 10.2.0.5" --advertise 10.2.0.5
   check_exit 2 'virtual interfaces only: 172.17.0.1 .docker0.' "is never a virtual one" guessing "docker0 172.17.0.1"
   rm -rf "$SD_STATE/guess"
-  check_exit 2 'no address at which nodes on other machines could reach it' "is not 127.0.0.1 with seeds" guessing "" --seed 10.0.0.1:7000
+  check_exit 2 'no address that other machines can reach' "is not 127.0.0.1 with seeds" guessing "" --seed 10.0.0.1:7000
   check_exit 124 '127.0.0.1:7000 .a guess' "is 127.0.0.1 for a node without" guessing ""
 else
   warn "no network namespaces with bridges here: the guess is tested by runtime_test alone"

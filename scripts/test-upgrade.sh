@@ -78,13 +78,13 @@ for node in $(all_nodes); do
   check "node $node becomes the next release" restart_as "$node" --next-release
   check "writing goes on" writing_goes_on
   check "$(( 2 - node )) nodes are missing" status_is "s['level'], s['next_level'], len(s['missing'])" "($level, $next, $(( 2 - node )))"
-  (( node == 2 )) || check_exit 1 'not all nodes can do the next level' "the level cannot be raised yet" dog_on "$node" upgrade finalize
+  (( node == 2 )) || check_exit 1 'all nodes must support the next format level' "the level cannot be raised yet" dog_on "$node" upgrade finalize
 done
 check_exit 0 'upgrade finalize' "dog cluster check says what is left to do" dog_on 1 cluster check
 
 phase "It has not proved itself: one goes back, and comes again"
 check "node 1 becomes the old release" restart_as 1
-check_exit 1 'not all nodes can do the next level' "the level cannot be raised" dog_on 2 upgrade finalize
+check_exit 1 'all nodes must support the next format level' "the level cannot be raised" dog_on 2 upgrade finalize
 check "node 1 becomes the next release" restart_as 1 --next-release
 check "writing goes on" writing_goes_on
 
@@ -102,11 +102,11 @@ else
 fi
 
 phase "Nobody goes back any more"
-why="at level $next, and this program can do $level at most: install the release"
+why="at format level $next, and this program supports level $level at most: install the release"
 check "node 1 stops" stop_node 1
 check_exit 3 "$why" "the old release touches nothing, and says what to do" old_sheep 1
 check "a new node of the old release is not let in, and says why" new_node_is_told
-check "the others say so too" grep -q "its program can do $level at most" "$(node_log 0)"
+check "the others say so too" grep -q "its program supports level $level at most" "$(node_log 0)"
 check "node 1 starts as the next release" start_node 1 --next-release
 check "the cluster becomes healthy" wait_healthy 0
 for disk in one two; do check "all of '$disk' is there" oracle verify "$work/$disk" --uri "$(nbd_uri 1 $disk)"; done

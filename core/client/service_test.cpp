@@ -697,8 +697,8 @@ TEST_F(ServiceTest, TheCheckFindsWhatIsWrong) {
   backend.status_.full = true;
   std::string all;
   for (const Finding& finding : check_cluster(backend.state(), backend.status()).findings) all += finding.text + "\n";
-  for (const auto* part : {"10.0.0.3:7000 is down", "no leader", "no lease", "1 VDI wants more copies",
-                           "recovery is under way", "is full"})
+  for (const auto* part : {"10.0.0.3:7000 is down", "no leader", "no lease", "1 VDI needs more copies",
+                           "recovery is in progress", "is full"})
     EXPECT_THAT(all, HasSubstr(part));
 }
 
@@ -1103,7 +1103,7 @@ TEST_F(ServiceTest, WhoHasNoKeyIsToldSoAndSentAway) {
   const auto result = ask(ClusterStatus{});
   const auto* failure = std::get_if<Failure>(&result);
   ASSERT_TRUE(failure);
-  EXPECT_THAT(failure->message, HasSubstr("without a key"));
+  EXPECT_THAT(failure->message, HasSubstr("authentication required"));
   EXPECT_THAT(effects.close, ElementsAre(1));
   service.open(2);
   send(frame(encode_request({own_version, 0, 1}, VdiWrite{"a", 0, false, {}}, std::string(1 << 20, 'x'))), 2, 4096);
@@ -1117,7 +1117,7 @@ TEST_F(ServiceTest, WhatChangesAnythingIsAudited) {
   create("plain", mb);
   ASSERT_EQ(effects.log.size(), 1u);
   EXPECT_EQ(effects.log[0].level, LogLine::Level::info) << "of strangers there may be too many";
-  EXPECT_EQ(effects.log[0].text, "somebody at this machine: create VDI 'plain'");
+  EXPECT_EQ(effects.log[0].text, "unauthenticated client at this machine: create VDI 'plain'");
   access::Principal alice;
   alice.role = access::Role::admin;
   alice.name = "alice";

@@ -49,8 +49,8 @@ TEST(VdiName, WhatIsNoTextOrMisleadsIsRefusedInWords) {
   const std::vector<Bad> table = {
       {"", "needs a name"},
       {std::string(256, 'a'), "longer than 255 bytes"},
-      {".", "are no names"},
-      {"..", "are no names"},
+      {".", "are not valid names"},
+      {"..", "are not valid names"},
       {"a/b", "'/', '@' or '?'"},
       {"a@b", "'/', '@' or '?'"},
       {"a?b", "'/', '@' or '?'"},

@@ -35,14 +35,14 @@ TEST(EcPolicy, WhatIsNoPolicyIsRefusedWithTheRightForm) {
         "a:b"}) {
     const auto policy = parse_policy(text);
     ASSERT_FALSE(policy) << text;
-    EXPECT_THAT(policy.error(), HasSubstr("as in 4:2")) << text;
+    EXPECT_THAT(policy.error(), HasSubstr("for example, 4:2")) << text;
   }
 }
 
 TEST(EcPolicy, TheErrorNamesWhatIsWrong) {
-  EXPECT_THAT(parse_policy("3").error(), HasSubstr("\"3\" is no policy"));
+  EXPECT_THAT(parse_policy("3").error(), HasSubstr("\"3\" is not an erasure coding policy"));
   EXPECT_THAT(parse_policy("0:1").error(), HasSubstr("has no data strip"));
-  EXPECT_THAT(parse_policy("4:0").error(), HasSubstr("would survive no loss"));
+  EXPECT_THAT(parse_policy("4:0").error(), HasSubstr("would not survive any loss"));
   EXPECT_THAT(parse_policy("16:2").error(), HasSubstr("more than 15 data strips"));
   EXPECT_THAT(parse_policy("2:16").error(), HasSubstr("more than 15 parity strips"));
   const auto long_one = parse_policy(std::string(100'000, '\n'));

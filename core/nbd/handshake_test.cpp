@@ -147,8 +147,8 @@ TEST_F(HandshakeTest, failed_lookups_are_told_apart) {
 
 TEST_F(HandshakeTest, a_client_that_names_no_disk_is_told_what_to_do) {
   for (const auto& [name, text] :
-       {std::pair{"nothing", "no disk has this name; `dog vdi list` shows those there are"},
-        std::pair{"", "name a disk: there is a default only while there is one disk; `dog vdi list` shows them"}}) {
+       {std::pair{"nothing", "no VDI has this name; see `dog vdi list`"},
+        std::pair{"", "name a VDI: a default export exists only while there is exactly one VDI; see `dog vdi list`"}}) {
     server.feed(option(Option::go, go_data(name)));
     server.session.on_export(std::unexpected(Status::not_found), server.effects);
     EXPECT_BYTES(server.sent(), option_reply(7, OptionReply::error_unknown, text));
@@ -318,7 +318,7 @@ TEST(Tls, begins_when_the_client_asks_and_nothing_agreed_before_holds) {
     EXPECT_TRUE(s.session.receive_buffer().empty()) << "nothing is taken that is not under TLS";
     s.session.on_tls(s.effects);
     s.feed(option(Option::starttls));
-    EXPECT_BYTES(s.sent(), option_reply(5, OptionReply::error_invalid, "TLS is on already"));
+    EXPECT_BYTES(s.sent(), option_reply(5, OptionReply::error_invalid, "TLS is already active"));
     s.feed(option(Option::set_meta_context, context_data("disk", {"base:allocation"})));
     EXPECT_NE(s.sent().find("negotiate structured replies first"), std::string::npos);
     s.feed(option(Option::structured_reply));

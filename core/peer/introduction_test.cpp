@@ -29,14 +29,14 @@ TEST_F(Introduction, ANodeThatHasYetToJoinIsWelcome) {
 
 TEST_F(Introduction, AStrangerIsToldFromANode) {
   EXPECT_EQ(welcome(self, nullptr, why), Welcome::no);
-  EXPECT_NE(why.find("introduced itself wrongly"), std::string::npos);
+  EXPECT_NE(why.find("invalid handshake"), std::string::npos);
   hello.node = 0;
-  refused("introduced itself wrongly");
+  refused("invalid handshake");
 }
 
 TEST_F(Introduction, ACopyOfTheDataDirectoryIsRefused) {
   hello.node = 1;
-  refused("own identity");
+  refused("same identity as this node");
 }
 
 TEST_F(Introduction, ACopyAtAnotherAddressIsRefusedAsLongAsTheNodeIsUp) {
@@ -67,7 +67,7 @@ TEST_F(Introduction, ANodeOfTheReplacedConfigurationIsRefused) {
 TEST_F(Introduction, ANodeWhoseClusterWasReplacedHasToGo) {
   hello.group = 99;
   hello.replaced_group = 77;
-  refused("no part", Welcome::superseded);
+  refused("not part of the new one", Welcome::superseded);
 }
 
 TEST_F(Introduction, AnEarlierIncarnationIsRefused) {
@@ -96,11 +96,11 @@ TEST_F(Introduction, AProgramThatCannotDoTheLevelIsTold) {
   self.can = {2, 3};
   self.level = hello.level = 3;
   hello.can = {1, 2};
-  refused("its program can do 2 at most: install the release", Welcome::misfit);
+  refused("its program supports level 2 at most: install the release", Welcome::misfit);
   hello.group = 0;
-  refused("its program can do 2 at most", Welcome::misfit);
+  refused("its program supports level 2 at most", Welcome::misfit);
   hello.can = {4, 5};
-  refused("its program can do no less than 4: install the release before it", Welcome::misfit);
+  refused("its program needs at least level 4: first install the previous release", Welcome::misfit);
   self.group = 0;  // nobody knows yet which level that will be
   EXPECT_EQ(welcome(self, &hello, why), Welcome::yes);
 }
@@ -109,9 +109,9 @@ TEST_F(Introduction, AProgramThatCannotDoTheLevelOfItsClusterHasToGo) {
   hello.level = next_level;
   hello.can = {first_level, next_level};
   self.can = {first_level, first_level};
-  refused("this program can do 1 at most: install the release", Welcome::superseded);
+  refused("this program supports level 1 at most: install the release", Welcome::superseded);
   self.group = 0;  // a stranger's cluster is no reason to stop
-  refused("this program can do 1 at most");
+  refused("this program supports level 1 at most");
   self.can = {first_level, next_level};
   EXPECT_EQ(welcome(self, &hello, why), Welcome::yes);
 }

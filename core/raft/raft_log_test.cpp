@@ -269,7 +269,7 @@ TEST(RaftLog, a_log_of_another_node_is_refused_and_left_alone) {
     EXPECT_NE(f.log->reason().find("belongs to node 0000000000000005, and this is node 0000000000000006"),
               std::string::npos)
         << f.log->reason();
-    EXPECT_NE(f.log->reason().find("empty the data directory"), std::string::npos);
+    EXPECT_NE(f.log->reason().find("start with an empty data directory; keep the old one"), std::string::npos);
     f.log->append(command(1, 4, "x"));
     f.write();
     EXPECT_EQ(*f.disk.bytes(rewritten ? 1 : 0), before);

@@ -132,33 +132,33 @@ TEST(RaftRefusal, EntriesOfOlderTermsBehindTheCommitIndex) {
       f.append(
           5, 1, 1,
           {{1, 2, Entry::Kind::noop, ""}, {1, 3, Entry::Kind::command, "c"}, {1, 4, Entry::Kind::command, "other"}}),
-      "it contradicts what is committed");
+      "it conflicts with committed entries");
   f.expect_alive();
   // And when everything is committed they would be put behind the last one.
   f.expect_refused(f.append(6, 5, 1, {{1, 6, Entry::Kind::noop, ""}, {1, 7, Entry::Kind::noop, ""}}),
-                   "it contradicts what is committed");
+                   "it conflicts with committed entries");
   f.expect_alive();
 }
 
 TEST(RaftRefusal, AnotherPastForWhatIsCommitted) {
   Follower f;
   f.fill();
-  f.expect_refused(f.append(6, 3, 3), "it contradicts what is committed");
-  f.expect_refused(f.append(6, 2, 2, {{4, 3, Entry::Kind::command, "c"}}), "it contradicts what is committed");
+  f.expect_refused(f.append(6, 3, 3), "it conflicts with committed entries");
+  f.expect_refused(f.append(6, 2, 2, {{4, 3, Entry::Kind::command, "c"}}), "it conflicts with committed entries");
   EXPECT_EQ(f.raft->term(), 5u) << "not even its term is taken over";
-  f.expect_refused(f.snapshot(6, 3, 5, "state"), "it contradicts what is committed");
-  f.expect_refused(f.snapshot(6, 9, 3, "state"), "it contradicts what is committed");
+  f.expect_refused(f.snapshot(6, 3, 5, "state"), "it conflicts with committed entries");
+  f.expect_refused(f.snapshot(6, 9, 3, "state"), "it conflicts with committed entries");
   f.expect_alive();
 }
 
 TEST(RaftRefusal, TheBeginningOfALogHasNoTerm) {
   Follower f;
   // Nothing is committed.
-  f.expect_refused(f.append(5, 0, 1), "only the beginning of a log has no term");
-  f.expect_refused(f.append(5, 0, 5, {{5, 1, Entry::Kind::noop, ""}}), "only the beginning of a log has no term");
-  f.expect_refused(f.append(5, 1, 0), "only the beginning of a log has no term");
+  f.expect_refused(f.append(5, 0, 1), "its previous index and term are inconsistent");
+  f.expect_refused(f.append(5, 0, 5, {{5, 1, Entry::Kind::noop, ""}}), "its previous index and term are inconsistent");
+  f.expect_refused(f.append(5, 1, 0), "its previous index and term are inconsistent");
   f.fill();
-  f.expect_refused(f.append(5, 0, 1), "only the beginning of a log has no term");
+  f.expect_refused(f.append(5, 0, 1), "its previous index and term are inconsistent");
   f.expect_alive();
 }
 
@@ -166,20 +166,19 @@ TEST(RaftRefusal, EntriesThatNoLeaderWrites) {
   Follower f;
   f.fill();
   const auto one = [&](Entry e) { return f.append(5, 5, 5, {std::move(e)}); };
-  const std::string_view term = "an entry is of a term that cannot stand there";
+  const std::string_view term = "an entry has an invalid term";
   f.expect_refused(one({4, 6, Entry::Kind::noop, ""}), term);
   f.expect_refused(one({6, 6, Entry::Kind::noop, ""}), term);
   f.expect_refused(one({5, 6, Entry::Kind::noop, "data"}), "an entry without a command has data");
-  f.expect_refused(one({5, 6, Entry::Kind::config, "data"}), "an entry holds no configuration that can be read");
-  f.expect_refused(f.append(5, 5, 6), "its log is of a later term than its sender");
+  f.expect_refused(one({5, 6, Entry::Kind::config, "data"}), "an entry has an unreadable configuration");
+  f.expect_refused(f.append(5, 5, 6), "its log has a later term than its sender");
   f.expect_alive();
 }
 
 TEST(RaftRefusal, ACommandThatTheStateMachineCannotRead) {
   Follower f;
   f.fill();
-  f.expect_refused(f.append(5, 5, 5, {{5, 6, Entry::Kind::command, "unknown"}}),
-                   "an entry holds a command that is unknown");
+  f.expect_refused(f.append(5, 5, 5, {{5, 6, Entry::Kind::command, "unknown"}}), "an entry has an unknown command");
   f.expect_alive();
   f.start();
   EXPECT_EQ(f.raft->last_index(), 6u) << "nothing of it was stored";
@@ -228,19 +227,19 @@ TEST(RaftRefusal, ASnapshotThatCannotBeReadIsNotStored) {
 TEST(RaftRefusal, SnapshotsOfNothing) {
   Follower f;
   f.fill();
-  f.expect_refused(f.snapshot(5, 0, 0, "state"), "its snapshot replaces nothing");
-  f.expect_refused(f.snapshot(5, 9, 0, "state"), "its snapshot replaces nothing");
+  f.expect_refused(f.snapshot(5, 0, 0, "state"), "its snapshot covers no entries");
+  f.expect_refused(f.snapshot(5, 9, 0, "state"), "its snapshot covers no entries");
   Message m = f.snapshot(5, 9, 5, "state");
   m.config = {};
-  f.expect_refused(m, "its snapshot replaces nothing");
+  f.expect_refused(m, "its snapshot covers no entries");
   m = f.snapshot(5, 9, 5, "state");
   m.snapshot_offset = 1;
-  f.expect_refused(m, "a part of its snapshot lies outside of it");
+  f.expect_refused(m, "a snapshot chunk is out of range");
   m.snapshot_offset = ~0ull;
-  f.expect_refused(m, "a part of its snapshot lies outside of it");
+  f.expect_refused(m, "a snapshot chunk is out of range");
   m = f.snapshot(5, 9, 5, "state");
   m.snapshot_size = max_snapshot + 1;
-  f.expect_refused(m, "a part of its snapshot lies outside of it");
+  f.expect_refused(m, "a snapshot chunk is out of range");
 }
 
 TEST(RaftRefusal, ATermBeyondReachBarsNobody) {
@@ -250,9 +249,9 @@ TEST(RaftRefusal, ATermBeyondReachBarsNobody) {
                           Message::Type::vote, Message::Type::pre_vote, Message::Type::take_over}) {
     Message m = f.message(type, 1ull << 62);
     m.reject = true;
-    f.expect_refused(m, "its term is far beyond that of this group");
+    f.expect_refused(m, "its term is far ahead of this group's");
     m.term = 5 + max_term_jump + 1;
-    f.expect_refused(m, "its term is far beyond that of this group");
+    f.expect_refused(m, "its term is far ahead of this group's");
   }
   f.expect_alive();
   // One that comes to a group late may be far behind.
@@ -266,10 +265,10 @@ TEST(RaftRefusal, ASecondLeaderOfOneTerm) {
   f.fill();
   Message m = f.append(5, 5, 5);
   m.from = 3;
-  f.expect_refused(m, "another node leads its term");
+  f.expect_refused(m, "another node is the leader of its term");
   m = f.snapshot(5, 9, 5, "state");
   m.from = 3;
-  f.expect_refused(m, "another node leads its term");
+  f.expect_refused(m, "another node is the leader of its term");
   // Nor does anybody but the leader hand its term over.
   m = f.message(Message::Type::take_over, 5);
   m.from = 3;
