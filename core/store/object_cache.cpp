@@ -74,7 +74,7 @@ bool ObjectCache::on_load(Object& o, DiskDone&& done, bool replaying) {
       o.meta = {};
       o.meta.torn = o.meta.incomplete = true;
       if (!replaying)
-        context_.notice("object " + to_string(o.key) + " has lost its metadata; it will be recovered from other nodes");
+        context_.notice("object " + to_string(o.key) + " has lost its metadata; it must be recovered from other nodes");
     }
   } else if (!replaying) {
     o.load_status = Status::io_error;

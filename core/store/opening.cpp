@@ -465,7 +465,7 @@ void Opening::check_pending() {
     if (is_chain(*o) && !(o->exists && o->meta.incomplete)) continue;
     if (!o->exists || !o->meta.incomplete)
       context_.notice("object " + to_string(o->key) +
-                      " has lost updates that precede its pending ones; it will be recovered from other nodes");
+                      " has lost updates that precede its pending ones; it must be recovered from other nodes");
     changes_.mark_lost(*o);
   }
 }
@@ -486,7 +486,7 @@ void Opening::note_lost_changes(Object& o, const journal::Record& record) {
     o.lost_changes = true;
     SD_SOMETIMES(true, metadata_lost);
     context_.notice("object " + to_string(o.key) +
-                    " has lost updates together with its latest metadata; it will be recovered from other nodes");
+                    " has lost updates together with its latest metadata; it must be recovered from other nodes");
   }
 }
 
@@ -562,7 +562,7 @@ void Opening::drop_or_report(ObjectKey key, const Entry& entry) {
   if (!entry.object && announced) {
     changes_.drop_files(cache_.activate(key, cache_.entry(key)));
   } else if (!entry.object || (entry.object->exists && entry.object->meta.torn)) {
-    context_.notice("object " + to_string(key) + " has lost its metadata; it will be recovered from other nodes");
+    context_.notice("object " + to_string(key) + " has lost its metadata; it must be recovered from other nodes");
   }
 }
 
