@@ -1,6 +1,9 @@
 #include "core/client/cluster_check.hpp"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include "core/client/fake_backend.hpp"
 
 namespace sd::client {
 namespace cluster_check_test {
@@ -27,6 +30,55 @@ TEST(JoinedFindings, SayOnceThatNodesAreOpenToEverybody) {
   const CheckReport joined = join_findings(first, others);
   ASSERT_EQ(codes(joined), "NO_KEYS a; ");
   EXPECT_NE(joined.findings[0].text.find("node a or of 2 other nodes"), std::string::npos) << joined.findings[0].text;
+}
+
+// Three nodes in three zones, formatted with three copies.
+class Advice : public ::testing::Test {
+ protected:
+  Advice() {
+    for (const std::uint32_t id : {1u, 2u, 3u}) backend.join(id, id);
+    backend.apply(cluster::Format{1, 3, false, 0});
+    backend.apply(cluster::MarkClean{backend.state().epoch()});
+  }
+
+  std::string text_of(std::string_view code) const {
+    for (const Finding& finding : check_cluster(backend.state(), backend.status()).findings)
+      if (finding.code == code) return finding.text;
+    return "no such finding";
+  }
+  Status drain(NodeId id) { return backend.apply(cluster::Drain{id, true}).status; }
+
+  BufferPool pool;
+  FakeBackend backend{pool};
+  const std::string drain_now = "permanently lost, run `dog node drain " + id_text(3) + "`";
+};
+
+TEST_F(Advice, AsksForAnotherZoneBeforeADrainThatWouldBeRefused) {
+  backend.apply(cluster::Remove{3, 1, false});
+  EXPECT_THAT(text_of("NODE_DOWN"), ::testing::HasSubstr("first start a storage node in 1 more zone"));
+  EXPECT_EQ(drain(3), Status::not_enough_nodes);
+
+  backend.join(4, backend.state().member(1)->zone);
+  EXPECT_THAT(text_of("NODE_DOWN"), ::testing::HasSubstr("first start a storage node in 1 more zone"));
+  EXPECT_EQ(drain(3), Status::not_enough_nodes);
+
+  backend.join(5, 99);
+  EXPECT_THAT(text_of("NODE_DOWN"), ::testing::HasSubstr(drain_now));
+  EXPECT_EQ(drain(3), Status::ok);
+  EXPECT_THAT(text_of("NODE_DOWN"), ::testing::HasSubstr("it is being drained"));
+}
+
+TEST_F(Advice, OffersTheDrainOnceTheGraceTimeHasEnded) {
+  backend.apply(cluster::Remove{3, 1, false});
+  backend.apply(cluster::Expel{3, 1});
+  EXPECT_THAT(text_of("NODE_DOWN"), ::testing::HasSubstr(drain_now));
+  EXPECT_EQ(drain(3), Status::ok);
+}
+
+TEST_F(Advice, OffersNoDrainWithoutALeader) {
+  backend.apply(cluster::Remove{3, 1, false});
+  backend.status_.leader_id = 0;
+  EXPECT_THAT(text_of("NODE_DOWN"), ::testing::HasSubstr("cannot be removed until the cluster has a leader"));
 }
 
 }  // namespace cluster_check_test

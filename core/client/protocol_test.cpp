@@ -145,8 +145,10 @@ TEST(ClientProtocol, NoRequestSurvivesBeingCutOrExtended) {
   BufferPool pool;
   for_each_request(pool, [&](const SdRequest& request) {
     const std::string body = encode_request({own_version, 1, 2}, request);
+    const bool has_old_form = request.is<VdiCreate>() || request.is<VdiDelete>();  // of release 1739b1e
     for (std::size_t size = min_body; size < body.size(); ++size)
-      EXPECT_FALSE(decode_whole(body.substr(0, size), pool)) << request.index();
+      EXPECT_EQ(decode_whole(body.substr(0, size), pool).has_value(), has_old_form && size + 1 == body.size())
+          << request.index();
     EXPECT_FALSE(decode_whole(body + '\0', pool)) << request.index();
   });
 }
