@@ -10,7 +10,7 @@ read_options '' "$@"
 need_binaries
 private_cluster advice
 SD_NODES=4
-head -c 32M /dev/urandom >"$work/data"
+head -c 64M /dev/urandom >"$work/data"
 
 drive() { echo "$SD_STATE/drive$1"; }
 # Node 1 has a data drive; node 2 has one too, and encrypts both.
@@ -22,11 +22,11 @@ start() {
   esac
   start_node "$1" "${options[@]}"
 }
-drive_is() {
-  dog_on "$1" --json node md info | "$SD_PYTHON" -c '
-import json, sys
-sys.exit(json.load(sys.stdin)[-1]["state"] != sys.argv[1])' "$2"
+drive_field() {
+  dog_on "$1" --json node md info | "$SD_PYTHON" -c "import json, sys; print(json.load(sys.stdin)[-1]['$2'])"
 }
+drive_is() { [[ $(drive_field "$1" state) == "$2" ]]; }
+drive_has_objects() { [[ $(drive_field "$1" objects) == [1-9]* ]]; }
 await_drive() { wait_until 30 "the drive of node $1 to be $2" drive_is "$1" "$2"; }
 # Keeps the old drive as $work/old.
 exchange_drive() { rm -rf "$work/old" && mv "$(drive "$1")" "$work/old" && mkdir "$(drive "$1")"; }
@@ -44,7 +44,7 @@ follow() {
 nothing_is_lost() { wait_healthy 0 && dog_on 0 vdi read data | cmp - "$work/data" && dog_on 0 vdi check data; }
 set_up() {
   "$dog" security disk-key "$work/drive.key" && start 0 && start 1 && start 2 &&
-    dog_on 0 cluster format --nodes 3 -c 2 && dog_on 0 vdi create data 32M &&
+    dog_on 0 cluster format --nodes 3 -c 2 && dog_on 0 vdi create data 64M &&
     dog_on 0 vdi write data <"$work/data" && wait_healthy 0
 }
 check "three nodes store a VDI" set_up || exit 1
@@ -75,6 +75,8 @@ check "the emptied drive is accepted" dog_on 2 node md plug "$(drive 2)"
 check "nothing is lost" nothing_is_lost
 
 phase "A drive is replaced while its node runs"
+check "the drive of node 1 holds objects" wait_until 60 "objects on it" drive_has_objects 1
+check "that of node 2 holds none" dog_on 2 node md drain "$(drive 2)" --wait
 for node in 1 2; do
   check "the drive of node $node is exchanged" exchange_drive $node
   check "the node stops using the old one" await_drive $node gone
@@ -92,10 +94,11 @@ check "the advised command is accepted" follow 0 'node drain'
 check "nothing is lost" nothing_is_lost
 
 phase "A drive may hold the only copy"
-check "a VDI has one copy" dog_on 0 vdi create single 32M -c 1
+check "a VDI has one copy" dog_on 0 vdi create single 64M -c 1
 check "it is written" dog_on 0 vdi write single <"$work/data"
 check "the cluster is healthy" wait_healthy 0
-check "the drive of node 1 is exchanged" exchange_drive 1
+check "node 1 keeps all its objects on the drive" dog_on 1 node md drain "$(node_dir 1)" --wait
+check "the drive is exchanged" exchange_drive 1
 check "the node stops rather than continue without it" wait_until 30 "node 1 to stop" node_dead 1
 start 1 2>/dev/null
 check "it does not start with the empty drive" \

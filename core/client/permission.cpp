@@ -34,7 +34,7 @@ std::string why_forbidden(const SdRequest& request, const access::Principal& who
     const cluster::Vdi* vdi = state.find(std::string_view(*need.disk));
     if (vdi && access::use_of(who, state.list_of(*vdi), plain) >= need.use) return {};
     return access::to_string(who) +
-           " does not have this access to that VDI; an admin can grant it with `dog vdi acl NAME allow CLIENT`";
+           " may not use that VDI in this way; an admin can grant access with `dog vdi acl NAME allow CLIENT`";
   }
   return access::to_string(who) + " may not do that: an admin key is required";
 }

@@ -117,7 +117,13 @@ FurtherDisks::Entry Storage::entry_of(std::uint8_t number, std::string path, std
 bool Storage::set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx) {
   if (disk != 0) {  // only this one is given up, not the node
     if (oldest < options_.disk_patience || !store_) return false;
+    const FurtherDisks::Entry* entry = further_.find(disk);
+    const bool empty = entry && entry->state == FurtherDisks::State::used && store_->is_empty(disk);
     store_->take_out(now, disk, "the drive does not respond, or was unmounted or replaced", store_fx_);
+    if (empty) {  // nothing is lost, so take_failed() will not name it
+      further_.gone(disk, false, DiskStatus::has_failed, fx.disk);
+      detach_wanted_.push_back(disk);
+    }
     return true;
   }
   auto line = watch_.look(oldest);
