@@ -449,8 +449,8 @@ check "two nodes are killed" eval "kill_node 1; kill_node 2"
 check_exit 6 'has just gone|no leader|is down|may have just gone' "that is noticed at once" dog_on 0 cluster check
 no_leader() { dog_on 0 --json cluster info | grep NO_MAJORITY; }
 check "the third one knows no leader" wait_until 20 "no leader" no_leader
-check_exit 8 'cancelled and has no effect' "a deletion fails, and says that it will not happen" dog_on 0 vdi delete image --force
-check_exit 8 'cancelled and has no effect' "so does another grace time" dog_on 0 cluster grace 77
+check_exit 8 'nothing was changed|cancelled and has no effect' "a deletion fails, and says that it will not happen" dog_on 0 vdi delete image --force
+check_exit 8 'nothing was changed|cancelled and has no effect' "so does another grace time" dog_on 0 cluster grace 77
 check "the others are back" eval "start_node 1 && start_node 2"
 check "and the cluster healthy" dog_on 0 cluster wait healthy
 sleep 2
