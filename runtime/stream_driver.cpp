@@ -8,6 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <chrono>
@@ -15,8 +16,10 @@
 #include <thread>
 #include <utility>
 
+#include "core/peer/message.hpp"
 #include "runtime/address.hpp"
 #include "runtime/file_cache.hpp"
+#include "runtime/release_probe.hpp"
 #include "runtime/secure/channel.hpp"
 
 namespace sd::runtime {
@@ -39,6 +42,11 @@ constexpr int peer_unsent = 128 << 10;
 // process does nothing. Clients connect again.
 constexpr int user_timeout_ms = 60'000;
 
+Endpoint client_port_of(Endpoint peer) {
+  --peer.port;
+  return peer;
+}
+
 void set_option(int fd, int level, int name, int value) { ::setsockopt(fd, level, name, &value, sizeof value); }
 
 // A predecessor that was killed gives its ports up a moment after the lock of its data directory.
@@ -57,9 +65,9 @@ std::expected<void, std::string> remove_stale(const sockaddr_un& address) {
   if (::lstat(path, &s) != 0) return {};  // none there, or bind says what is wrong
   if (!S_ISSOCK(s.st_mode))
     return std::unexpected(
-        fmt::format("cannot listen on {}: there is something that is no socket: choose another path", path));
+        fmt::format("cannot listen on {}: the path exists and is not a socket: choose another path", path));
   const int probe = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (probe < 0) return std::unexpected(fmt::format("cannot make a socket: {}", std::strerror(errno)));
+  if (probe < 0) return std::unexpected(fmt::format("cannot create a socket: {}", std::strerror(errno)));
   const bool dead = ::connect(probe, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 &&
                     (errno == ECONNREFUSED || errno == ENOENT);
   ::close(probe);
@@ -151,7 +159,7 @@ std::expected<void, std::string> StreamDriver::listen(const Endpoint& endpoint, 
   sockaddr_storage address;
   const socklen_t size = to_socket_address(endpoint, address);
   const int fd = ::socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return std::unexpected(fmt::format("cannot make a socket: {}", std::strerror(errno)));
+  if (fd < 0) return std::unexpected(fmt::format("cannot create a socket: {}", std::strerror(errno)));
   set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
   if (!bind_soon(fd, reinterpret_cast<const sockaddr*>(&address), size) || ::listen(fd, 512) != 0) {
     const int error = errno;
@@ -175,7 +183,7 @@ std::expected<void, std::string> StreamDriver::listen_unix(const std::string& pa
   std::memcpy(address.sun_path, path.c_str(), path.size() + 1);
   if (auto ok = remove_stale(address); !ok) return ok;
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return std::unexpected(fmt::format("cannot make a socket: {}", std::strerror(errno)));
+  if (fd < 0) return std::unexpected(fmt::format("cannot create a socket: {}", std::strerror(errno)));
   const mode_t mask = ::umask(0777 & ~mode);
   const int bound = ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
   const int bind_error = errno;
@@ -223,7 +231,7 @@ void StreamDriver::accept_some(Listener& listener) {
     }
     if (errno == EINTR || errno == ECONNABORTED) continue;
     if (errno == EAGAIN) break;
-    log_.warning(fmt::format("cannot accept a connection: {}; none is accepted for a moment{}", std::strerror(errno),
+    log_.warning(fmt::format("cannot accept a connection: {}; pausing briefly{}", std::strerror(errno),
                              is_out_of_descriptors(errno) ? ". Raise the limit of open files" : ""));
     listener.paused = true;
     listener.timer.expires_after(accept_pause);
@@ -259,14 +267,28 @@ void StreamDriver::watch_seeds(const std::vector<Endpoint>& seeds) {
   for (const Endpoint& seed : seeds) seeds_.push_back({{seed.address, static_cast<std::uint16_t>(seed.port + 1)}, 0});
 }
 
+bool StreamDriver::seed_report_due(const Endpoint& dialed) {
+  const auto seed = std::ranges::find(seeds_, dialed, &Seed::dialed);
+  const Time now = steady_now();
+  if (seed == seeds_.end() || now < seed->tell_at || node_.status(now).member) return false;
+  seed->tell_at = now + seed_repeat;
+  return true;
+}
+
+void StreamDriver::report_seed(const Endpoint& dialed, std::string_view what) {
+  log_.warning(fmt::format("the seed {} (peer port {}) {}", to_string(client_port_of(dialed)), dialed.port, what));
+}
+
 void StreamDriver::complain_of_seed(const Endpoint& dialed, std::string_view what) {
-  for (Seed& seed : seeds_) {
-    const Time now = steady_now();
-    if (seed.dialed != dialed || now < seed.tell_at || node_.status(now).member) continue;
-    seed.tell_at = now + seed_repeat;
-    const Endpoint named{dialed.address, static_cast<std::uint16_t>(dialed.port - 1)};
-    log_.warning(fmt::format("the seed {} (its port for nodes is {}) {}", to_string(named), dialed.port, what));
-  }
+  if (seed_report_due(dialed)) report_seed(dialed, what);
+}
+
+void StreamDriver::explain_closed_seed(const Endpoint& dialed) {
+  if (!seed_report_due(dialed)) return;
+  probe_old_release(io_, client_port_of(dialed), [this, dialed](bool old_release) {
+    report_seed(dialed, old_release ? "is incompatible: " + std::string(peer::to_string(peer::FrameError::old_release))
+                                    : "has closed the connection: it stopped, or it refused this node; see its log");
+  });
 }
 
 void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
@@ -274,7 +296,7 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
   const socklen_t size = to_socket_address(to, address);
   const int fd = ::socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) {
-    log_.warning(fmt::format("cannot make a socket: {}", std::strerror(errno)));
+    log_.warning(fmt::format("cannot create a socket: {}", std::strerror(errno)));
     // The node must not hear of it inside its own call.
     asio::post(io_, [this, id] { node_.on_dialed(steady_now(), id, DialResult::failed, effects_); });
     return;
@@ -299,7 +321,7 @@ void StreamDriver::dial(StreamId id, const Endpoint& to, bool secure) {
   stream->timer.expires_after(dial_timeout);
   stream->timer.async_wait([this, stream](boost::system::error_code error) {
     if (error || stream->gone || !stream->connecting) return;
-    complain_of_seed(stream->dialed, "cannot be reached: no answer");
+    complain_of_seed(stream->dialed, "cannot be reached: no reply");
     forget(stream);
     node_.on_dialed(steady_now(), stream->id, DialResult::failed, effects_);
   });
@@ -364,7 +386,7 @@ void StreamDriver::read(const StreamPtr& stream) {
     const ssize_t n = ::recv(stream->fd(), buffer.data(), buffer.size(), MSG_DONTWAIT);
     if (n > 0) {
       if (stream->dialed != Endpoint{})  // nodes answer on connections of their own
-        complain_of_seed(stream->dialed, "answers as no node does: another service uses that port");
+        complain_of_seed(stream->dialed, "does not speak the peer protocol: another service uses that port");
       const auto size = static_cast<std::size_t>(n);
       node_.on_received(steady_now(), stream->id, size, effects_);
       taken += size;
@@ -374,10 +396,7 @@ void StreamDriver::read(const StreamPtr& stream) {
     }
     if (n < 0 && errno == EINTR) continue;
     if (n < 0 && errno == EAGAIN) return wait_read_after_flush(stream);
-    if (stream->dialed != Endpoint{})
-      complain_of_seed(stream->dialed,
-                       "has closed the connection: it stopped, or does not take this node, and its log "
-                       "says why; or it is no node of this version");
+    if (stream->dialed != Endpoint{}) explain_closed_seed(stream->dialed);
     return end(stream, n == 0);
   }
 }
@@ -547,7 +566,7 @@ void StreamDriver::use_keys(std::shared_ptr<const secure::Keys> keys) {
   for (const auto& [id, stream] : streams_)
     if (stream->proved && !stream->channel->believed_by(*keys_)) strangers.push_back(stream);
   for (const StreamPtr& stream : strangers) {
-    log_.warning(fmt::format("the connection of {} at {} was closed: its key is not believed any more",
+    log_.warning(fmt::format("the connection of {} at {} was closed: its key is no longer trusted",
                              access::to_string(stream->channel->other_end()), to_string(stream->from)));
     end(stream);
   }
@@ -598,7 +617,7 @@ void StreamDriver::read_secure(const StreamPtr& stream) {
     if (n <= 0) {
       if (stream->connecting)
         log_.warning(fmt::format(
-            "{} has closed the connection instead of proving who it is: it has no keys, or its log says why",
+            "{} closed the connection during the TLS handshake: it has no keys, or its log gives the reason",
             to_string(stream->from)));
       return end(stream, n == 0);
     }

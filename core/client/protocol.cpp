@@ -18,7 +18,7 @@ std::string_view to_string(SdError error) {
   static constexpr std::string_view names[] = {"unknown error",
                                                "no such object",
                                                "input/output error",
-                                               "the VDI exists already",
+                                               "the VDI already exists",
                                                "invalid parameters",
                                                "system error",
                                                "the VDI is locked",
@@ -57,7 +57,7 @@ std::string_view to_string(SdError error) {
                                                "not supported",
                                                "the node is recovering",
                                                "killed",
-                                               "the object exists",
+                                               "the object already exists",
                                                "try again",
                                                "the object is outdated",
                                                "cluster error",
@@ -134,6 +134,19 @@ bool with_variant(std::uint32_t number, auto&& f) {
     f(T{});
   });
   return known;
+}
+
+// Release 1739b1e sends VdiCreate and VdiDelete without their last field, which then keeps its default.
+template <typename T>
+void decode_fields(Reader& in, T& body) {
+  if constexpr (std::is_same_v<T, VdiCreate> || std::is_same_v<T, VdiDelete>) {
+    T::fields(body, [&](auto&... field) {
+      std::size_t left = sizeof...(field);
+      ((--left == 0 && in.remaining() == 0 ? void() : bincode::decode(in, field)), ...);
+    });
+  } else {
+    bincode::decode(in, body);
+  }
 }
 
 }  // namespace
@@ -213,7 +226,7 @@ std::optional<DecodedRequest> decode_request(std::span<const std::byte> head, Pa
   const std::uint32_t number = in.u32();
   if (in.failed()) return std::nullopt;
   const bool known = with_variant(number, [&]<typename T>(T body) {
-    bincode::decode(in, body);
+    decode_fields(in, body);
     if constexpr (carries_data<T>) {
       if (in.u64() != total_size(data)) in.fail();
       body.data = std::move(data);

@@ -7,6 +7,7 @@
 
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
+#include "core/base/rejoin_advice.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/peer/message.hpp"
 
@@ -21,7 +22,6 @@ namespace {
 // emptied, and the rest of each DiskRecord; CRC-32C of what stands before. The first eight bytes and the CRC are the
 // same at every level.
 constexpr std::uint32_t identity_magic = 0x31445348;
-constexpr std::uint32_t magic_before_1 = 0x49445348;  // of releases before 1.0
 constexpr std::size_t prefix_size = 8;
 enum Step : std::uint64_t { read, written, synced, linked, noted, note_synced, evicted };
 
@@ -92,11 +92,9 @@ std::optional<Stored> newest(std::span<const std::byte> file) {
 std::string why_unreadable(std::span<const std::byte> file, const Levels& can) {
   for (std::size_t at = 0; at + limits::block_size <= file.size(); at += limits::block_size) {
     const auto slot = file.subspan(at, limits::block_size);
-    if (Reader(slot).u32() == magic_before_1)
-      return "this data directory is of a release before 1.0, which this one cannot read: install that one again, or "
-             "empty the directory to let the node join as a new one";
     if (Reader(slot).u32() == disk_label_magic)
-      return "this directory is a further disk of a node, and not its data directory: name that one first";
+      return "this directory is a data drive of a node, not its data directory: name the data directory first, and "
+             "this one with --disk";
     if (const Level level = level_of(slot); level != 0)
       if (std::string why = misfit(can, level, "this program"); !why.empty()) return why;
   }
@@ -180,13 +178,15 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     const bool blank = std::ranges::all_of(done.data.bytes(), [](std::byte b) { return b == std::byte{0}; });
     if (!blank)
       return fail(
-          "the identity file is damaged; restore it from a backup, or empty the data directory and let the node join "
-          "as a new one");
+          "the identity file (`node` in the data directory) is damaged; restore it from a backup made since the node "
+          "last started" +
+          rejoin_advice());
   }
   id_ = best ? best->id : only_;
   if (only_ != 0 && id_ != only_)
-    return fail("the certificate of this node is for " + id_text(only_) + ", and its data directory is that of " +
-                id_text(id_) + "; issue one with --id " + id_text(id_));
+    return fail("the certificate of this node is for " + id_text(only_) + ", but its data directory belongs to node " +
+                id_text(id_) + "; issue a certificate with `dog security issue node NAME --ca DIR` and --id " +
+                id_text(id_));
   while (id_ == 0) id_ = random.next();
   if (best) {
     level_ = best->level;
