@@ -181,7 +181,10 @@ std::expected<void, std::string> Loop::Impl::open() {
   if (options.nbd)
     if (auto ok = streams.listen(*options.nbd, Service::nbd); !ok) return ok;
   if (!options.nbd_socket.empty())
-    if (auto ok = streams.listen_unix(options.nbd_socket, Service::nbd, options.nbd_socket_mode); !ok) return ok;
+    if (auto ok =
+            streams.listen_unix(options.nbd_socket, Service::nbd, options.nbd_socket_mode, options.nbd_socket_group);
+        !ok)
+      return ok;
   log.debug(fmt::format("disk operations go through {}", disks.at(0)->driver->engine_name()));
   return {};
 }

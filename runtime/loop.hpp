@@ -39,6 +39,7 @@ struct LoopOptions {
   std::optional<Endpoint> nbd;
   std::string nbd_socket;                    // path of a Unix socket; empty: none
   mode_t nbd_socket_mode = 0600;             // who may connect: whoever may write to it
+  std::optional<gid_t> nbd_socket_group;     // none: the group of the process
   secure::KeyPaths key_paths;                // files that are looked at again and again ...
   std::shared_ptr<const secure::Keys> keys;  // ... and what was in them; null: the node has none
   // Called once, when everything listens: other services of this process begin then.

@@ -166,7 +166,8 @@ std::expected<void, std::string> StreamDriver::listen(const Endpoint& endpoint, 
   return {};
 }
 
-std::expected<void, std::string> StreamDriver::listen_unix(const std::string& path, Service service, mode_t mode) {
+std::expected<void, std::string> StreamDriver::listen_unix(const std::string& path, Service service, mode_t mode,
+                                                           std::optional<gid_t> group) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (path.size() >= sizeof address.sun_path)
@@ -180,7 +181,8 @@ std::expected<void, std::string> StreamDriver::listen_unix(const std::string& pa
   const int bound = ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
   const int bind_error = errno;
   ::umask(mask);
-  if (bound != 0 || ::listen(fd, 512) != 0) {
+  // Nobody can connect before listen, so the group of the process never has access.
+  if (bound != 0 || (group && ::lchown(path.c_str(), static_cast<uid_t>(-1), *group) != 0) || ::listen(fd, 512) != 0) {
     const int error = bound != 0 ? bind_error : errno;
     ::close(fd);
     return std::unexpected(fmt::format("cannot listen on {}: {}", path, std::strerror(error)));

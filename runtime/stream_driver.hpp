@@ -15,6 +15,7 @@
 #include <expected>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -38,7 +39,8 @@ class StreamDriver {
   // The error is a sentence for the user. Accepting begins with `accept_all`.
   std::expected<void, std::string> listen(const Endpoint& endpoint, Service service);
   // The socket has exactly this mode from its first moment on. One that is there is replaced if nobody answers on it.
-  std::expected<void, std::string> listen_unix(const std::string& path, Service service, mode_t mode);
+  std::expected<void, std::string> listen_unix(const std::string& path, Service service, mode_t mode,
+                                               std::optional<gid_t> group);
   void accept_all();
   void stop_accepting();
 
