@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sys/mman.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
@@ -21,15 +22,32 @@ std::string qemu_option_value(std::string_view text) {
   return escaped;
 }
 
+// Where this machine reaches the NBD server of `node`, which `reported` its own address for it or none. Nothing if
+// that is the loopback address of another machine.
+std::optional<std::string> nbd_host(const std::string& node, const std::string& reported) {
+  if (reported.empty()) return runtime::split_address(node, {}).value().host;
+  const auto nbd = runtime::parse_address(reported, 1), at = runtime::parse_address(node, {});
+  if (!nbd || !at) return std::nullopt;
+  const auto is_node = [&](const runtime::OwnAddress& own) { return own.endpoint.address == at->address; };
+  const bool local = runtime::is_loopback(*at) || std::ranges::any_of(runtime::own_addresses(), is_node);
+  return local || !runtime::is_loopback(*nbd) ? std::optional(address_text(*nbd)) : std::nullopt;
+}
+
 std::string plain_nbd_options(const Options& options, Client& client, const std::string& vdi) {
-  for (const auto& answer : ask_all_nodes<client::NodeReport>(options, cluster_report(client), client::NodeDetail{})) {
+  const auto cluster = cluster_report(client);
+  const auto hosts = ask_all_nodes<client::NbdHostReport>(options, cluster, client::NbdHost{});
+  const auto details = ask_all_nodes<client::NodeReport>(options, cluster, client::NodeDetail{});
+  for (std::size_t i = 0; i < details.size(); ++i) {
+    const auto& answer = details[i];
     if (!answer.report || answer.report->nbd_port == 0 || !answer.report->serving) continue;
+    const auto host = nbd_host(answer.node.address, hosts[i].report.value_or(client::NbdHostReport{}).host);
+    if (!host) continue;
     return fmt::format("driver=raw,file.driver=nbd,file.host={},file.port={},file.reconnect-delay=60,file.export={}",
-                       runtime::split_address(answer.node.address, {}).value().host, answer.report->nbd_port,
-                       qemu_option_value(vdi));
+                       *host, answer.report->nbd_port, qemu_option_value(vdi));
   }
   throw CommandError(exit_code::failed,
-                     "no node serves NBD, which qemu-img needs; start one with --nbd, or use --format raw");
+                     "no node serves NBD to this machine, which qemu-img needs; start one with --nbd (and an "
+                     "--nbd-bind that is reachable from here), or use --format raw");
 }
 
 CommandError cannot_pass_credentials() {

@@ -72,6 +72,8 @@ void NodeRequests::on(NodeDetail&) {
   call_.done(Data{bincode::to_bytes(report)});
 }
 
+void NodeRequests::on(NbdHost&) { call_.done(Data{bincode::to_bytes(NbdHostReport{call_.backend.status().nbd_host})}); }
+
 void NodeRequests::on(DiskUsers&) {
   DiskUserList list;
   list.users = call_.backend.disk_users();

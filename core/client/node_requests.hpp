@@ -12,6 +12,7 @@ class NodeRequests {
   void on(StatSheep&);
   void on(Stat&);
   void on(NodeDetail&);
+  void on(NbdHost&);
   void on(DiskUsers&);
   void on(StoredObjects&);
   void on(DiskTraffic&);

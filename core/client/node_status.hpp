@@ -58,6 +58,7 @@ struct NodeStatus {
   Time disk_silent_for = 0;    // 0: the disk answers
   bool full = false;           // writes that need new space are refused
   std::uint16_t nbd_port = 0;  // 0: none
+  std::string nbd_host;        // empty: the node address
   std::uint32_t nbd_connections = 0, client_connections = 0, peer_links = 0;
   std::uint64_t reads = 0, writes = 0, flushes = 0, read_bytes = 0, write_bytes = 0;
   std::uint64_t requests = 0;   // of clients, under way

@@ -289,6 +289,7 @@ struct VdiFlush {  // -> Success
 };
 using NodeDetail = Plain<1005>;    // -> Data(NodeReport)
 using ClusterCheck = Plain<1006>;  // -> Data(CheckReport)
+using NbdHost = Plain<1190>;       // -> Data(NbdHostReport)
 struct VdiCreate {                 // -> Vdi
   static constexpr std::uint32_t number = 1007;
   std::string name;
@@ -579,7 +580,7 @@ using SdRequest =
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis>;
+          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -936,6 +937,11 @@ struct NodeReport {
       s.disk_silent_ms, s.unreadable_objects, s.has_data_plane, s.data_plane_nodes, s.cache_size, s.cache_used,
       s.cache_hit, s.cache_missed);
   }
+};
+// Not a field of NodeReport: released monitors reject a NodeReport that has grown.
+struct NbdHostReport {
+  std::string host;  // the IP address of NodeReport::nbd_port; empty: the node address
+  static void fields(auto& s, auto&& f) { f(s.host); }
 };
 struct RecoveryReport {  // see RecoveryStatus
   std::uint64_t id = 0;

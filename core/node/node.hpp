@@ -142,6 +142,7 @@ struct NodeOptions {
   // bytes of bulk committed to a peer's connection; what is more urgent waits behind them
   std::size_t send_ahead = 128u << 10;
   std::uint16_t nbd_port = 0;  // where the driver takes NBD clients, for those who ask; 0: by no port
+  std::string nbd_host;        // the address of that port; empty: the node address
   std::uint32_t nbd_preferred_block = 4096;
   Time nbd_patience = 0;                      // requests that take longer fail; 0: never
   std::uint64_t scrub_rate = 8u << 20;        // bytes per second; 0: no scrub

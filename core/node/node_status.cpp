@@ -62,6 +62,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   }
   s.trouble = trouble_at(now);
   s.nbd_port = options.nbd_port;
+  s.nbd_host = options.nbd_host;
   s.levels = options.levels;
   s.exposed = (options.security.exposed || options.security.has_keys) && fronts.takes_plain();
   s.key_findings = key_findings;
