@@ -28,6 +28,7 @@
 
 #include "core/datagram/packet.hpp"
 #include "runtime/dpdk/pool_size.hpp"
+#include "runtime/dpdk/prerequisites.hpp"
 
 namespace sd::runtime {
 
@@ -92,6 +93,12 @@ std::vector<std::string> arguments_of(const DpdkOptions& options) {
       arguments.insert(arguments.end(), {"-m", std::to_string(default_memory_mb(options, arguments))});
   }
   return arguments;
+}
+
+// `advice` is a guess, and gives way to a cause that is known.
+std::string with_cause(const DpdkOptions& options, const std::string& problem, const std::string& advice) {
+  const std::string missing = dpdk::missing_prerequisites(arguments_of(options));
+  return problem + ". " + (missing.empty() ? advice : missing);
 }
 
 class DpdkPort final : public PacketPort {
@@ -176,8 +183,10 @@ void DpdkPort::run(std::promise<std::string>& started) {
   std::vector<char*> words;
   for (std::string& argument : arguments) words.push_back(argument.data());
   if (rte_eal_init(static_cast<int>(words.size()), words.data()) < 0)
-    return started.set_value(fmt::format("DPDK does not start with --dpdk-eal-args \"{}\": {}. What it said is above",
-                                         options_.eal_args, rte_strerror(rte_errno)));
+    return started.set_value(with_cause(
+        options_,
+        fmt::format("DPDK failed to start with --dpdk-eal-args \"{}\": {}", options_.eal_args, rte_strerror(rte_errno)),
+        "See its messages above"));
   const std::string error = start();
   const bool good = error.empty();
   started.set_value(error);  // it is gone from here on
@@ -208,8 +217,9 @@ std::string DpdkPort::start() {
   std::uint16_t device = 0;
   RTE_ETH_FOREACH_DEV(device) there.push_back(device);
   if (there.empty())
-    return "DPDK has no network device: bind a card to vfio-pci (dpdk-devbind.py), or name a virtual one in "
-           "--dpdk-eal-args (--vdev=...)";
+    return with_cause(options_, "DPDK has no network device",
+                      "Bind a card to vfio-pci (dpdk-devbind.py), install its driver (librte-net-*) and give this user "
+                      "access to its file in /dev/vfio, or name a virtual device in --dpdk-eal-args (--vdev=...)");
   const auto& wanted = options_.devices.empty() ? there : options_.devices;
   if (rte_lcore_count() < options_.queues)
     return fmt::format(
@@ -229,8 +239,8 @@ std::string DpdkPort::start() {
   arrived_ = rte_ring_create("sheep-in", ring_size, SOCKET_ID_ANY, RING_F_SC_DEQ);
   leaving_ = rte_ring_create("sheep-out", ring_size, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
   if (!pool_ || !arrived_ || !leaving_)
-    return fmt::format("DPDK has too little memory for {} packets of {} bytes: give it more (-m in --dpdk-eal-args)",
-                       pool_size, room);
+    return with_cause(options_, fmt::format("DPDK cannot allocate {} packet buffers of {} bytes", pool_size, room),
+                      "It has too little memory: raise -m in --dpdk-eal-args");
   for (const std::uint16_t number : wanted) {
     if (std::string error = start_device(number); !error.empty()) return error;
     devices_.push_back(number);
