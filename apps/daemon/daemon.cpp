@@ -12,6 +12,7 @@
 #include <csignal>
 #include <cstdlib>
 #include <ctime>
+#include <filesystem>
 
 #include "runtime/address.hpp"
 #include "runtime/data_directory.hpp"
@@ -212,7 +213,29 @@ int refuse_start(const std::string& program, const std::string& why) {
   return exit_cannot_start;
 }
 
-int report_checked(const std::string& program) {
+// The conditions under which DataDirectory::open can find or create `path`. Permissions are left out, because the
+// check is often run by another user than the service.
+static std::expected<void, std::string> check_creatable(const std::string& path, const std::string& created_before) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  const auto without_slash = [&](const fs::path& name) {
+    const fs::path whole = fs::absolute(name, error);
+    return whole.has_filename() ? whole : whole.parent_path();
+  };
+  const fs::path directory = without_slash(path), parent = directory.parent_path();
+  const fs::file_status found = fs::status(directory, error);
+  if (fs::exists(found) && !fs::is_directory(found)) return std::unexpected(path + " is not a directory");
+  if (found.type() != fs::file_type::not_found || fs::is_directory(parent, error)) return {};
+  if (!created_before.empty() && parent.lexically_normal() == without_slash(created_before).lexically_normal())
+    return {};
+  return std::unexpected(
+      fmt::format("cannot create the directory {}: its parent directory does not exist; create that first", path));
+}
+
+int report_checked(const std::string& program, const Arguments& a) {
+  auto usable = check_creatable(a.directory, "");
+  if (usable && !a.journal.empty()) usable = check_creatable(a.journal, a.directory);
+  if (!usable) return refuse_start(program, usable.error());
   fmt::print("{}: the options are right; nothing was started\n", program);
   return 0;
 }
@@ -221,7 +244,7 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
         const std::function<std::string(const NodeOptions& node, const std::string& directory)>& describe) {
   const auto cannot_start = [&](const std::string& why) { return refuse_start(program, why); };
   if (!options) return cannot_start(options.error());
-  if (a.check_only) return report_checked(program);
+  if (a.check_only) return report_checked(program, a);
   std::signal(SIGPIPE, SIG_IGN);
   take_little_address_space();
   options->node.log_level = log_level(a);

@@ -71,6 +71,7 @@ std::expected<void, std::string> add_data_plane(const DataPlane& p, bool only_ch
   if (p.dpdk) return add_dpdk(p, only_check, o);
   Endpoint at = o.client;
   at.port = p.port != 0 ? p.port : static_cast<std::uint16_t>(o.client.port + 2);
+  if (only_check) return {};
   auto port = runtime::open_udp_port(at);
   if (!port) return std::unexpected(port.error());
   o.data_port = std::move(*port);

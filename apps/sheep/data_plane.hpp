@@ -23,7 +23,7 @@ struct DataPlane {
 void define(options::CommandLine& app, DataPlane& plane);
 // Throws a options::Misuse about options that do not go together.
 void check(const options::CommandLine& app, const DataPlane& plane);
-// Opens the port, if there is to be one; `only_check`: not even DPDK's. The error is a sentence for the user.
+// Opens the port, if there is to be one; `only_check`: opens nothing. The error is a sentence for the user.
 std::expected<void, std::string> add_data_plane(const DataPlane& plane, bool only_check, runtime::LoopOptions& options);
 
 }  // namespace sd::daemon

@@ -1,29 +1,24 @@
 // sheep: the storage daemon. Reads the command line, opens the data directory, runs one loop.
 #include <fmt/format.h>
 #include <sched.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <map>
-#include <memory>
-#include <optional>
 #include <random>
 
 #include "apps/daemon/daemon.hpp"
 #include "apps/sheep/data_plane.hpp"
+#include "apps/sheep/listen_address.hpp"
+#include "apps/sheep/services.hpp"
 #include "core/base/ids.hpp"
 #include "core/base/program_version.hpp"
 #include "core/ring/ring.hpp"
 #include "runtime/address.hpp"
 #include "runtime/data_directory.hpp"
-#include "runtime/http/object_server.hpp"
-#include "runtime/monitor/node_server.hpp"
-#include "runtime/nfs/server.hpp"
 #include "runtime/seeds.hpp"
 
 namespace {
@@ -32,20 +27,17 @@ using sd::options::Empty;
 using sd::options::Unit;
 
 struct Arguments : sd::daemon::Arguments {
-  std::string bind_address = "0.0.0.0", io_engine = "auto", cluster_driver = "sdcluster", nbd_socket;
-  std::string http_domain, http_log, http_tls, http_certificate, http_key;
-  std::string nbd_tls, store, cache_directory, vnodes = "128";
+  std::string bind_address = "0.0.0.0", io_engine = "auto", cluster_driver = "sdcluster";
+  std::string store, cache_directory, vnodes = "128";
   std::string guessed_from;  // the interface whose address is advertised; empty: nothing was guessed
-  std::string metrics_bind = "127.0.0.1";
-  std::uint16_t port = 7000, nbd_port = 10809, http_port = 0, metrics_port = 0;
-  std::uint16_t nfs_port = 2049, nfs_mount_port = 2050;
-  std::uint32_t disk_timeout_s = 20, nbd_timeout_s = 0;
+  std::uint16_t port = 7000;
+  std::uint32_t disk_timeout_s = 20;
   std::uint32_t copies = 0, loops = 0, poll_us = 100;
   std::uint64_t journal_mb = 256, random_seed = 0, cache_mb = 256, memory_mb = sd::daemon::default_memory() >> 20;
-  std::string nbd_socket_mode = "0600";
+  sd::daemon::ServiceOptions services;
   sd::daemon::DataPlane data_plane;
-  bool gateway = false, direct = false, cache = false, nbd = false, nfs = false, has_seed = false, existing = false,
-       forget_disks = false, take_back_disks = false, next_release = false;
+  bool gateway = false, direct = false, cache = false, has_seed = false, existing = false, forget_disks = false,
+       take_back_disks = false, next_release = false;
 };
 
 // See sd::NodeOptions::boot. Linux draws one; where there is none, each start counts as one of the machine.
@@ -53,14 +45,6 @@ std::uint64_t boot_of_machine() {
   std::string id;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
   return id.empty() ? std::random_device()() : sd::fnv1a(id.data(), id.size());
-}
-
-std::optional<mode_t> octal(std::string_view text) {
-  if (text.starts_with("0o")) text.remove_prefix(2);  // as TOML writes it
-  mode_t mode = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), mode, 8);
-  if (error != std::errc() || end != text.data() + text.size() || mode > 0777) return std::nullopt;
-  return mode;
 }
 
 void define(sd::options::CommandLine& app, Arguments& a) {
@@ -143,48 +127,7 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.option("--cluster-driver", a.cluster_driver, "sdcluster: a cluster of many nodes; local: this node alone")
       .show_default()
       .one_of({"sdcluster", "local"});
-  app.flag("--nbd", a.nbd, "Serve disks over NBD");
-  app.option("--nbd-port", a.nbd_port, "Port for NBD").show_default().range(1, 65535);
-  app.option("--nbd-tls", a.nbd_tls,
-             "TLS for NBD clients: require, allow or off (default: as for all other ports: require with keys, off "
-             "without)")
-      .one_of({"require", "allow", "off"})
-      .may_be_empty(Empty::nowhere);
-  app.option("--nbd-timeout", a.nbd_timeout_s,
-             "Requests over NBD that nobody can serve for so many seconds fail; 0: they wait")
-      .show_default()
-      .range(0, 86400)
-      .unit(Unit::seconds);
-  app.option("--nbd-socket", a.nbd_socket, "Serve NBD on this Unix socket too").may_be_empty(Empty::anywhere);
-  app.option("--nbd-socket-mode", a.nbd_socket_mode,
-             "Mode of that socket, octal: who may write to it may use every disk")
-      .show_default()
-      .check([](const std::string& mode) {
-        return octal(mode) ? std::string() : mode + " is no mode: give one such as 0660";
-      });
-  app.option("--http-port", a.http_port, "Serve buckets over HTTP (S3, Swift) on this port; 0: do not")
-      .show_default()
-      .range(0, 65535);
-  app.option("--http-domain", a.http_domain, "Hosts BUCKET.DOMAIN name a bucket").may_be_empty(Empty::anywhere);
-  app.option("--http-log", a.http_log, "Write a line for each HTTP request there").may_be_empty(Empty::anywhere);
-  app.option("--http-tls", a.http_tls,
-             "TLS for HTTP clients: require, allow or off (default: require with keys or --http-cert, off without)")
-      .one_of({"require", "allow", "off"})
-      .may_be_empty(Empty::nowhere);
-  app.option("--http-cert", a.http_certificate,
-             "Certificate chain that HTTP clients are shown, PEM (default: that of --tls-certificates)")
-      .value_name("FILE")
-      .may_be_empty(Empty::nowhere);
-  app.option("--http-key", a.http_key, "Its private key, PEM").value_name("FILE").may_be_empty(Empty::nowhere);
-  app.flag("--nfs", a.nfs, "Serve file systems (dog fs) by NFS, version 3");
-  app.option("--nfs-port", a.nfs_port, "Port for NFS").show_default().range(1, 65535);
-  app.option("--nfs-mount-port", a.nfs_mount_port, "Port for its MOUNT protocol").show_default().range(1, 65535);
-  app.option("--metrics-port", a.metrics_port,
-             "Serve /metrics for Prometheus, and /healthz, over HTTP on this port; 0: do not")
-      .show_default()
-      .range(0, 65535);
-  app.option("--metrics-bind", a.metrics_bind, "Address for that port; whoever reaches it may read them")
-      .show_default();
+  sd::daemon::define(app, a.services);
   app.option("--random-seed", a.random_seed).hidden();
   app.flag("--next-release", a.next_release, "For tests: be the release after this one, as core/base/level.hpp says")
       .hidden();
@@ -192,41 +135,10 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   sd::daemon::define(app, a);
 }
 
-// Two services cannot share a port, and the system would say that another process has it.
-void check_ports(const Arguments& a) {
-  std::map<int, std::string_view> taken{{a.port, "clients"}};
-  const auto take = [&](std::string_view option, int port, std::string_view service) {
-    const auto [at, free] = taken.emplace(port, service);
-    if (!free)
-      throw sd::options::Misuse(std::string(option), fmt::format("{} is the port for {} already: choose another for {}",
-                                                                 port, at->second, service));
-  };
-  if (a.cluster_driver != "local") take("--port", a.port + 1, "nodes");
-  if (a.nbd) take("--nbd-port", a.nbd_port, "NBD");
-  if (a.http_port != 0) take("--http-port", a.http_port, "HTTP");
-  if (a.nfs) take("--nfs-port", a.nfs_port, "NFS");
-  if (a.nfs) take("--nfs-mount-port", a.nfs_mount_port, "MOUNT");
-  if (a.metrics_port != 0 && (a.metrics_bind == a.bind_address || a.bind_address == "0.0.0.0"))
-    take("--metrics-port", a.metrics_port, "metrics");
-}
-
 void check(const sd::options::CommandLine& app, const Arguments& a) {
-  const auto needs = [&app](const char* option, const char* other, bool given) {
-    if (app.given(option) && !given) throw sd::options::Misuse(option, std::string("has no meaning without ") + other);
-  };
-  needs("--nbd-port", "--nbd", a.nbd);
-  needs("--nbd-socket-mode", "--nbd-socket", !a.nbd_socket.empty());
-  needs("--http-domain", "--http-port", a.http_port != 0);
-  needs("--http-log", "--http-port", a.http_port != 0);
-  needs("--http-tls", "--http-port", a.http_port != 0);
-  needs("--http-cert", "--http-port", a.http_port != 0);
-  needs("--http-cert", "--http-key", !a.http_key.empty());
-  needs("--http-key", "--http-cert", !a.http_certificate.empty());
-  needs("--nfs-port", "--nfs", a.nfs);
-  needs("--nfs-mount-port", "--nfs", a.nfs);
-  needs("--metrics-bind", "--metrics-port", a.metrics_port != 0);
-  needs("--cache-size", "--cache or --cache-dir", a.cache || !a.cache_directory.empty());
-  check_ports(a);
+  sd::daemon::check(app, a.services, {a.bind_address, a.port, a.cluster_driver != "local"});
+  if (app.given("--cache-size") && !a.cache && a.cache_directory.empty())
+    throw sd::options::Misuse("--cache-size", "has no meaning without --cache or --cache-dir");
   if (a.gateway && !a.disks.empty())
     throw sd::options::Misuse("--disk", "has no meaning with --gateway, which stores no data");
   if (a.cluster_driver == "local" && !a.seeds.empty())
@@ -309,9 +221,8 @@ std::uint16_t loops_of(const Arguments& a) {
 std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) {
   if (a.existing)
     if (auto ok = sd::runtime::check_existing(a.directory, a.journal); !ok) return std::unexpected(ok.error());
-  auto client = sd::runtime::parse_address(a.bind_address, a.port);
+  const auto client = sd::daemon::listen_address(a.bind_address, a.port);
   if (!client) return std::unexpected(client.error());
-  client->port = a.port;
   if (auto ok = guess_address(a, *client); !ok) return std::unexpected(ok.error());
   auto seeds = resolve_seeds(a);
   if (!seeds) return std::unexpected(seeds.error());
@@ -330,7 +241,6 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->node.forget_disks = a.forget_disks;
   o->node.take_back_disks = a.take_back_disks;
   o->node.disk_patience = sd::seconds(a.disk_timeout_s);
-  o->node.nbd_patience = sd::seconds(a.nbd_timeout_s);
   o->node.default_copies = static_cast<std::uint8_t>(a.copies);
   o->node.journal_bytes = a.journal_mb << 20;
   sd::daemon::share_memory(*o, a.memory_mb << 20);
@@ -349,96 +259,9 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->disk.engine = a.io_engine == "uring"     ? DiskEngineKind::uring
                    : a.io_engine == "threads" ? DiskEngineKind::threads
                                               : DiskEngineKind::automatic;
-  if (a.nbd) {
-    o->nbd = *client;
-    o->nbd->port = o->node.nbd_port = a.nbd_port;
-  }
-  if (auto ok = sd::daemon::use_keys(a, a.nbd_tls, *o); !ok) return std::unexpected(ok.error());
+  if (auto ok = sd::daemon::use_keys(a, a.services.nbd_tls, *o); !ok) return std::unexpected(ok.error());
   if (auto ok = sd::daemon::add_data_plane(a.data_plane, a.check_only, *o); !ok) return std::unexpected(ok.error());
-  o->nbd_socket = a.nbd_socket;
-  o->nbd_socket_mode = *octal(a.nbd_socket_mode);
   return o;
-}
-
-std::expected<void, std::string> add_http_tls(const Arguments& a, const sd::Security& security,
-                                              sd::http::ObjectServerOptions& http) {
-  const bool own = !a.http_certificate.empty();
-  http.plain_clients = a.http_tls.empty() ? security.takes_plain && (!own || a.allow_plain) : a.http_tls != "require";
-  if (a.http_tls == "off") return {};
-  if (!own && a.certificates.empty()) {
-    if (a.http_tls.empty() && http.plain_clients) return {};
-    return std::unexpected(
-        "clients of the object store need a certificate to believe this node: give --http-cert and --http-key, or "
-        "--tls-certificates; --http-tls off serves them in plain, unless the cluster is secure");
-  }
-  http.certificate_file = own ? a.http_certificate : a.certificates + "/server-cert.pem";
-  http.key_file = own ? a.http_key : a.certificates + "/server-key.pem";
-  auto loaded = sd::secure::Keys::load_open(http.certificate_file, http.key_file);
-  if (!loaded) return std::unexpected(std::move(loaded.error()));
-  http.certificate = std::move(*loaded);
-  ::prctl(PR_SET_DUMPABLE, 0);  // the key must not be in a core dump
-  return {};
-}
-
-// Object storage uses this node's disks like any other client, through a socket that nobody else may use.
-std::expected<void, std::string> add_object_storage(const Arguments& a, sd::runtime::LoopOptions& o,
-                                                    std::unique_ptr<sd::http::ObjectServer>& server) {
-  if (o.nbd_socket.empty()) o.nbd_socket = a.directory + "/nbd.sock";
-  sd::http::ObjectServerOptions http;
-  http.listen = o.client;
-  http.advertise = o.node.address;
-  http.listen.port = http.advertise.port = a.http_port;
-  http.client = o.client;
-  if (sd::runtime::is_unspecified(http.client)) http.client = o.node.address;
-  http.gateways = {o.nbd_socket};
-  http.s3.domain = a.http_domain;
-  http.access_log = a.http_log;
-  if (auto ok = add_http_tls(a, o.node.security, http); !ok) return ok;
-  o.started = [&server, http](const sd::runtime::Log& log, const sd::runtime::Inspector& node) {
-    auto started = sd::http::ObjectServer::start(http, log, node);
-    if (started)
-      server = std::move(*started);
-    else
-      log.error(started.error());
-  };
-  return {};
-}
-
-// Like object storage, the file systems use this node's disks as any client does.
-void add_file_systems(const Arguments& a, sd::runtime::LoopOptions& o, std::unique_ptr<sd::nfs::Server>& server) {
-  if (o.nbd_socket.empty()) o.nbd_socket = a.directory + "/nbd.sock";
-  sd::nfs::ServerOptions nfs;
-  nfs.listen = nfs.mount = o.client;
-  nfs.address = o.node.address;
-  nfs.listen.port = nfs.address.port = a.nfs_port;
-  nfs.mount.port = a.nfs_mount_port;
-  nfs.client = sd::runtime::is_unspecified(o.client) ? o.node.address : o.client;
-  nfs.gateways = {o.nbd_socket};
-  o.started = [&server, nfs, before = std::move(o.started)](const sd::runtime::Log& log,
-                                                            const sd::runtime::Inspector& node) mutable {
-    if (before) before(log, node);
-    nfs.log = [log](const std::string& line) { log.info(line); };
-    auto started = sd::nfs::Server::start(nfs);
-    if (started)
-      server = std::move(*started);
-    else
-      log.error(started.error());
-  };
-}
-
-// Takes the port at once: who asked for it is told if that cannot be.
-std::expected<void, std::string> add_metrics(const Arguments& a, sd::runtime::LoopOptions& o,
-                                             sd::monitor::NodeServer& server) {
-  auto at = sd::runtime::parse_address(a.metrics_bind, a.metrics_port);
-  if (!at) return std::unexpected(at.error());
-  at->port = a.metrics_port;
-  if (auto listens = server.listen(*at); !listens) return listens;
-  o.started = [&server, others = std::move(o.started)](const sd::runtime::Log& log,
-                                                       const sd::runtime::Inspector& node) {
-    server.serve(node);
-    if (others) others(log, node);
-  };
-  return {};
 }
 
 std::string describe(const Arguments& a, const sd::NodeOptions& node, const std::string& directory) {
@@ -462,15 +285,9 @@ int main(int argc, char** argv) {
   make_whole(a.directory);
   std::ranges::for_each(a.disks, make_whole);
   auto options = loop_options(a);
-  std::unique_ptr<sd::http::ObjectServer> object_server;  // ends after the node
-  if (options && a.http_port != 0)
-    if (auto added = add_object_storage(a, *options, object_server); !added)
-      options = std::unexpected(std::move(added.error()));
-  std::unique_ptr<sd::nfs::Server> nfs;  // ends after the node
-  if (options && a.nfs) add_file_systems(a, *options, nfs);
-  sd::monitor::NodeServer metrics;
-  if (options && a.metrics_port != 0)
-    if (auto added = add_metrics(a, *options, metrics); !added) options = std::unexpected(std::move(added.error()));
+  sd::daemon::Services services(a.services, a);  // ends after the node
+  if (options)
+    if (auto added = services.add_to(*options); !added) options = std::unexpected(std::move(added.error()));
   return sd::daemon::run("sheep", a, std::move(options),
                          [&a](const auto& node, const auto& directory) { return describe(a, node, directory); });
 }

@@ -7,6 +7,7 @@
 #include <csignal>
 
 #include "apps/daemon/daemon.hpp"
+#include "apps/shepherd/legacy_witness.hpp"
 #include "core/base/program_version.hpp"
 #include "runtime/address.hpp"
 #include "runtime/data_directory.hpp"
@@ -20,14 +21,13 @@ using sd::monitor::MonitorOptions;
 using sd::options::Empty;
 using sd::options::Unit;
 
-constexpr std::uint16_t witness_port = 7102;
 constexpr const char* default_directory = "/var/lib/shepherd";
 constexpr const char* witness_only[] = {
     "--listen", "--advertise", "--zone", "--heartbeat-timeout", "--witness-heartbeat", "--disk-key", "--allow-plain"};
 
 struct Arguments : sd::daemon::Arguments {
   std::string bind, listen, webhook, command;
-  std::uint16_t port = 7100;
+  std::uint16_t port = 7100, witness_port = 7102;
   double interval_s = 5;
   std::uint32_t failure_timeout_s = 30;
   bool witness = false;
@@ -99,7 +99,8 @@ void check(const sd::options::CommandLine& app, const Arguments& a) {
                               " holds a member of a cluster, or cannot be read: add --witness to let a witness go on "
                               "voting, or give the monitor another directory");
   for (const char* name : witness_only)
-    if (app.given(name)) throw sd::options::Misuse(std::string(name) + " needs --witness");
+    if (app.given(name))
+      throw sd::options::Misuse(std::string(name) + " needs --witness" + (a.seeds.empty() ? " and --seed" : ""));
 }
 
 std::expected<MonitorOptions, std::string> monitor_options(const Arguments& a) {
@@ -138,7 +139,7 @@ int run_witness(const Arguments& a, const sd::Endpoint& page, MonitorOptions mon
   const auto at = sd::runtime::parse_address(!a.listen.empty() ? a.listen
                                              : !a.bind.empty() ? a.bind
                                                                : "0.0.0.0",
-                                             witness_port);
+                                             a.witness_port);
   if (!at) return cannot_start(at.error());
   if (page.port == at->port || page.port == at->port + 1)
     return cannot_start(fmt::format("the witness takes the ports {} and {}: give the page another one with --port",
@@ -185,7 +186,7 @@ void follow(ClusterServer& server, const MonitorOptions& options, const sd::runt
 }
 
 int run_monitor(const Arguments& a, const sd::Endpoint& page, MonitorOptions options) {
-  if (a.check_only) return sd::daemon::report_checked("shepherd");
+  if (a.check_only) return sd::daemon::report_checked("shepherd", a);
   std::signal(SIGPIPE, SIG_IGN);
   const auto log = sd::daemon::open_log(a);
   if (!log) return cannot_start(log.error());
@@ -211,7 +212,15 @@ int main(int argc, char** argv) {
       "shepherd: the monitor of a Sheepdog cluster. Shows how it is, sends alerts, and may be a witness.", "shepherd");
   Arguments a;
   define(app, a);
-  if (const auto code = sd::daemon::parse(app, argc, argv, a, [&] { check(app, a); })) return *code;
+  std::vector<std::string> words(argv, argv + argc);
+  if (sd::daemon::rewrite_legacy_witness(words)) {
+    a.witness_port = sd::daemon::legacy_witness_port;
+    a.port = 0;  // no page, unless --port asks for one
+  }
+  std::vector<char*> rewritten;
+  for (std::string& word : words) rewritten.push_back(word.data());
+  const auto count = static_cast<int>(rewritten.size());
+  if (const auto code = sd::daemon::parse(app, count, rewritten.data(), a, [&] { check(app, a); })) return *code;
   sd::runtime::ignore_harmless_signals();
   auto options = monitor_options(a);
   if (!options) return cannot_start(options.error());

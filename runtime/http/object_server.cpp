@@ -235,6 +235,9 @@ std::expected<std::unique_ptr<ObjectServer>, std::string> ObjectServer::start(Ob
   auto server = Server::listen(impl->io, impl->options.listen, *impl);
   if (!server) return std::unexpected(std::move(server.error()));
   impl->server = std::move(*server);
+  if (impl->options.relay)
+    if (auto ok = impl->server->listen_for_relays(*impl->options.relay); !ok)
+      return std::unexpected(std::move(ok.error()));
   impl->seat = std::make_unique<catalog::Seat>(
       catalog::SeatOptions{.disk = catalog_disk,
                            .disks = {data_disk},

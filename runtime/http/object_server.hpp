@@ -3,6 +3,7 @@
 #pragma once
 #include <expected>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,7 +16,8 @@ namespace sd::http {
 
 struct ObjectServerOptions {
   Endpoint listen{};                    // HTTP
-  Endpoint advertise{};                 // the same as other nodes reach it
+  std::optional<Endpoint> relay{};      // a second listener, only for other nodes and `dog`
+  Endpoint advertise{};                 // where those reach this server
   Endpoint client{};                    // this node's client port
   std::vector<std::string> gateways{};  // serve NBD, as runtime::parse_gateway has them; this node first
   S3Options s3{};

@@ -28,6 +28,10 @@ void S3::serve() {
     error = Error{e.status == Status::no_space ? "InsufficientStorage" : "ServiceUnavailable", {}};
   }
   if (!error) return;
+  if (error->code == "AccessDenied" && error->message.empty() && user_.id.empty())
+    error->message =
+        "Access denied: the request is not signed. Sign it with an access key; an administrator creates one with `dog "
+        "http user add NAME`";
   if (exchange_.status() != 0) throw Disconnected();  // half of the answer is out: the client must not believe it
   fail(*error);
 }

@@ -76,6 +76,7 @@ struct Connection {
   bool keyed = false;    // a node or an admin has proved to be at the other end
   bool relayed = false;  // it began with a RelayLine
   bool waiting = true;   // for the head of a request
+  bool must_be_relayed = false;
   // Of a connection that was passed on, from here or to here: the holder's secret. It ends when that holder does.
   std::string holder_secret;
   std::shared_ptr<Stream> upstream;  // to the holder, while this node passes the connection on
@@ -105,9 +106,10 @@ struct Connection {
 
 struct Server::Impl : std::enable_shared_from_this<Impl> {
   Impl(asio::io_context& i, Application& a, const ServerLimits& l)
-      : io(i), application(a), limits(l), acceptor(i), timer(i) {}
+      : io(i), application(a), limits(l), acceptor(i), relay_acceptor(i), timer(i) {}
 
-  void accept();
+  std::expected<void, std::string> listen(tcp::acceptor& listener, const Endpoint& at);
+  void accept(tcp::acceptor& listener);
   bool make_room();
   void close_unwanted();
   void serve(Connection& connection, const asio::yield_context& yield);
@@ -124,7 +126,7 @@ struct Server::Impl : std::enable_shared_from_this<Impl> {
   asio::io_context& io;
   Application& application;
   ServerLimits limits;
-  tcp::acceptor acceptor;
+  tcp::acceptor acceptor, relay_acceptor;
   asio::steady_timer timer;
   BufferPool pool{2u << 20};
   std::list<Connection> connections;
@@ -268,27 +270,31 @@ class FiberExchange final : public Exchange {
 
 }  // namespace
 
-void Server::Impl::accept() {
-  acceptor.async_accept([self = shared_from_this()](const boost::system::error_code& error, tcp::socket socket) {
-    if (self->stopped) return;
-    if (!error && self->make_room()) {
-      boost::system::error_code ignored;
-      socket.set_option(tcp::no_delay(true), ignored);
-      std::string peer = socket.remote_endpoint(ignored).address().to_string();
-      const auto at = self->connections.emplace(self->connections.end(), std::move(socket), self->pool);
-      at->peer = std::move(peer);
-      at->deadline = Clock::now() + std::chrono::seconds(self->limits.greeting_s);
-      start_fiber(self->io, [self, at](const asio::yield_context& yield) {
-        try {
-          self->serve(*at, yield);
-        } catch (const std::exception&) {
-          // the client is gone, or was told already
+void Server::Impl::accept(tcp::acceptor& listener) {
+  listener.async_accept(
+      [self = shared_from_this(), &listener](const boost::system::error_code& error, tcp::socket socket) {
+        if (self->stopped) return;
+        if (!error && self->make_room()) {
+          boost::system::error_code ignored;
+          socket.set_option(tcp::no_delay(true), ignored);
+          // Not Asio's text: on a listener at ::, an IPv4 client must still match the IPv4 ranges of policies.
+          const tcp::endpoint remote = socket.remote_endpoint(ignored);
+          std::string peer = address_text(runtime::from_socket_address(*remote.data()).value_or(Endpoint{}));
+          const auto at = self->connections.emplace(self->connections.end(), std::move(socket), self->pool);
+          at->peer = std::move(peer);
+          at->must_be_relayed = &listener == &self->relay_acceptor;
+          at->deadline = Clock::now() + std::chrono::seconds(self->limits.greeting_s);
+          start_fiber(self->io, [self, at](const asio::yield_context& yield) {
+            try {
+              self->serve(*at, yield);
+            } catch (const std::exception&) {
+              // the client is gone, or was told already
+            }
+            self->connections.erase(at);
+          });
         }
-        self->connections.erase(at);
+        self->accept(listener);
       });
-    }
-    self->accept();
-  });
 }
 
 // Who says nothing, or says it slowly, keeps nobody out: the one whose time would be over next goes at once.
@@ -397,6 +403,10 @@ bool Server::Impl::serve_one(Connection& connection, const asio::yield_context& 
     }
   }
   if (stopped) return false;
+  if (connection.must_be_relayed && !connection.relayed) {
+    refuse(connection, 403, "This address serves only other nodes. Clients must use the --http-bind address.\n", yield);
+    return false;
+  }
   if (!connection.let_in_by(application.door())) {
     application.on_refused(connection.peer, "it has no TLS");
     refuse(connection, 403, "This port takes requests by TLS only: use https://\n", yield);
@@ -498,12 +508,30 @@ bool Server::Impl::pass_on(Connection& connection, const Application::Place& pla
   return true;
 }
 
+std::expected<void, std::string> Server::Impl::listen(tcp::acceptor& listener, const Endpoint& at) {
+  const tcp::endpoint endpoint = endpoint_of(at);
+  boost::system::error_code error;
+  listener.open(endpoint.protocol(), error);
+  if (!error) listener.set_option(tcp::acceptor::reuse_address(true), error);
+  if (!error && !at.is_v4()) listener.set_option(asio::ip::v6_only(false), error);
+  if (!error) listener.bind(endpoint, error);
+  if (!error) listener.listen(asio::socket_base::max_listen_connections, error);
+  if (error) return std::unexpected(fmt::format("cannot listen for HTTP on {}: {}", to_string(at), error.message()));
+  accept(listener);
+  return {};
+}
+
+std::expected<void, std::string> Server::listen_for_relays(const Endpoint& at) {
+  return impl_->listen(impl_->relay_acceptor, at);
+}
+
 Server::Server(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Server::~Server() {
   impl_->stopped = true;
   boost::system::error_code ignored;
   impl_->acceptor.close(ignored);
+  impl_->relay_acceptor.close(ignored);
   impl_->timer.cancel();
   for (Connection& connection : impl_->connections) connection.close();
 }
@@ -511,14 +539,7 @@ Server::~Server() {
 std::expected<std::unique_ptr<Server>, std::string> Server::listen(asio::io_context& io, const Endpoint& at,
                                                                    Application& application, ServerLimits limits) {
   auto impl = std::make_shared<Impl>(io, application, limits);
-  const tcp::endpoint endpoint = endpoint_of(at);
-  boost::system::error_code error;
-  impl->acceptor.open(endpoint.protocol(), error);
-  if (!error) impl->acceptor.set_option(tcp::acceptor::reuse_address(true), error);
-  if (!error) impl->acceptor.bind(endpoint, error);
-  if (!error) impl->acceptor.listen(asio::socket_base::max_listen_connections, error);
-  if (error) return std::unexpected(fmt::format("cannot listen for HTTP on {}: {}", to_string(at), error.message()));
-  impl->accept();
+  if (auto ok = impl->listen(impl->acceptor, at); !ok) return std::unexpected(std::move(ok.error()));
   impl->close_unwanted();
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }

@@ -60,6 +60,10 @@ class Server {
                                                                     Application& application, ServerLimits limits = {});
   ~Server();  // closes every connection
 
+  // Listens on a second address, where only connections that begin with a RelayLine are served. Call it at most once,
+  // before `io` runs.
+  std::expected<void, std::string> listen_for_relays(const Endpoint& at);
+
  private:
   struct Impl;
   explicit Server(std::shared_ptr<Impl> impl);

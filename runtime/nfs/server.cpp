@@ -33,8 +33,12 @@ constexpr std::size_t max_secret = 256;
 constexpr std::size_t stack_size = 64u << 10;
 
 struct Connection {
-  Connection(tcp::socket s, BufferPool& pool, const Endpoint& from)
-      : socket(std::move(s)), client(from), output(pool), gate(socket.get_executor()) {}
+  Connection(tcp::socket s, BufferPool& pool, const Endpoint& from, bool only_relays)
+      : socket(std::move(s)),
+        client(from),
+        awaits_relay_record(only_relays),
+        output(pool),
+        gate(socket.get_executor()) {}
   void close() {
     boost::system::error_code ignored;
     socket.close(ignored);
@@ -49,6 +53,7 @@ struct Connection {
 
   tcp::socket socket;
   Endpoint client;
+  bool awaits_relay_record;  // no other call is served before it
   OutQueue output;
   bool writing = false;
   std::size_t calls = 0;
@@ -80,7 +85,7 @@ struct Server::Impl {
   }
   std::expected<void, std::string> listen(const Endpoint& endpoint);
   void accept(tcp::acceptor& acceptor, asio::yield_context yield);
-  void welcome(tcp::socket socket, asio::yield_context yield);
+  void welcome(tcp::socket socket, bool only_relays, asio::yield_context yield);
   void serve(const ConnectionPtr& connection, asio::yield_context yield);
   bool take(const ConnectionPtr& connection, const Slice& record);
   void answer(const ConnectionPtr& connection, const Call& call, const Slice& record, asio::yield_context yield);
@@ -89,6 +94,7 @@ struct Server::Impl {
   void relay(tcp::socket& client, const Endpoint& from, const catalog::Seat::Role& role, asio::yield_context yield);
   void copy_both_ways(tcp::socket& client, tcp::socket& server, asio::yield_context yield);
   void keep_role(asio::yield_context yield);
+  void announce() const;
 
   ServerOptions options;
   BufferPool pool{64u << 20};  // outlives the loop, whose handlers hold slices
@@ -118,6 +124,7 @@ std::expected<void, std::string> Server::Impl::listen(const Endpoint& endpoint) 
   boost::system::error_code error;
   acceptor.open(at.protocol(), error);
   if (!error) acceptor.set_option(tcp::acceptor::reuse_address(true), error);
+  if (!error && !endpoint.is_v4()) acceptor.set_option(asio::ip::v6_only(false), error);
   if (!error) acceptor.bind(at, error);
   if (!error) acceptor.listen(asio::socket_base::max_listen_connections, error);
   if (error)
@@ -127,6 +134,7 @@ std::expected<void, std::string> Server::Impl::listen(const Endpoint& endpoint) 
 }
 
 void Server::Impl::accept(tcp::acceptor& acceptor, asio::yield_context yield) {
+  const bool only_relays = options.relay && &acceptor == &acceptors.back();
   for (;;) {
     boost::system::error_code error;
     tcp::socket socket = acceptor.async_accept(yield[error]);
@@ -137,16 +145,16 @@ void Server::Impl::accept(tcp::acceptor& acceptor, asio::yield_context yield) {
       pause.async_wait(yield[error]);
       continue;
     }
-    fiber([this, socket = std::move(socket)](asio::yield_context own) mutable {
+    fiber([this, only_relays, socket = std::move(socket)](asio::yield_context own) mutable {
       ++connections;
-      welcome(std::move(socket), own);
+      welcome(std::move(socket), only_relays, own);
       --connections;
     });
   }
 }
 
 // Serves the client, or passes it on, as soon as somebody holds the catalog.
-void Server::Impl::welcome(tcp::socket socket, asio::yield_context yield) {
+void Server::Impl::welcome(tcp::socket socket, bool only_relays, asio::yield_context yield) {
   boost::system::error_code error;
   const tcp::endpoint remote = socket.remote_endpoint(error);
   const auto from = error ? std::nullopt : runtime::from_socket_address(*remote.data());
@@ -155,9 +163,10 @@ void Server::Impl::welcome(tcp::socket socket, asio::yield_context yield) {
   socket.non_blocking(true, error);
   asio::steady_timer pause(io);
   for (const auto end = std::chrono::steady_clock::now() + role_patience; std::chrono::steady_clock::now() < end;) {
-    if (serving) return serve(std::make_shared<Connection>(std::move(socket), pool, *from), yield);
+    if (serving) return serve(std::make_shared<Connection>(std::move(socket), pool, *from, only_relays), yield);
     const auto role = seat->role();
     if (!role.holder.empty() && role.holder != to_string(options.address)) {
+      if (only_relays) return;  // the client reconnects, and its node finds the new holder
       relay(socket, *from, role, yield);
       if (!socket.is_open()) return;
       seat->look_again();  // it does not answer
@@ -257,8 +266,10 @@ bool Server::Impl::take(const ConnectionPtr& connection, const Slice& record) {
     const auto secret = in.text(max_secret);
     if (in.failed() || secret.empty() || secret != seat->role().secret) return false;
     std::ranges::copy(address, std::as_writable_bytes(std::span(connection->client.address)).begin());
+    connection->awaits_relay_record = false;
     return true;
   }
+  if (connection->awaits_relay_record) return false;
   const bool known = call.program == nfs_program || call.program == mount_program;
   if (known && call.version != version_3) return reply(wrong_version(call.xid, version_3, version_3));
   if (!known || call.procedure == 0) {
@@ -361,6 +372,18 @@ void Server::Impl::keep_role(asio::yield_context yield) {
   }
 }
 
+void Server::Impl::announce() const {
+  const auto registered = register_with_rpcbind(options.listen, options.mount);
+  const std::string advice =
+      fmt::format("Clients must mount with port={},mountport={}", options.listen.port, options.mount.port);
+  if (!registered)
+    options.warn(fmt::format("NFS: cannot register with rpcbind: {}. {}", registered.error(), advice));
+  else if (*registered == Registration::no_rpcbind)
+    options.log("NFS: rpcbind is not running. " + advice);
+  else
+    options.log("NFS: registered with rpcbind");
+}
+
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Server::~Server() {
@@ -376,6 +399,8 @@ std::expected<std::unique_ptr<Server>, std::string> Server::start(ServerOptions 
   if (auto ok = impl.listen(impl.options.listen); !ok) return std::unexpected(std::move(ok.error()));
   if (impl.options.mount.port != 0 && impl.options.mount != impl.options.listen)
     if (auto ok = impl.listen(impl.options.mount); !ok) return std::unexpected(std::move(ok.error()));
+  if (impl.options.relay)  // last: see accept
+    if (auto ok = impl.listen(*impl.options.relay); !ok) return std::unexpected(std::move(ok.error()));
   impl.seat = std::make_unique<catalog::Seat>(catalog::SeatOptions{.disk = std::string(catalog_disk),
                                                                    .disks = {},
                                                                    .gateways = impl.options.gateways,
@@ -388,8 +413,9 @@ std::expected<std::unique_ptr<Server>, std::string> Server::start(ServerOptions 
     impl.fiber([&impl, &acceptor](asio::yield_context yield) { impl.accept(acceptor, yield); });
   impl.fiber([&impl](asio::yield_context yield) { impl.keep_role(yield); });
   impl.thread = std::thread([&impl] {
-    register_with_rpcbind(impl.options.listen.port, impl.options.mount.port);
+    impl.announce();
     impl.io.run();
+    unregister_from_rpcbind(impl.options.listen, impl.options.mount);
   });
   return server;
 }

@@ -8,6 +8,7 @@
 #include <expected>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,11 +17,13 @@
 namespace sd::nfs {
 
 struct ServerOptions {
-  Endpoint listen, mount;                       // where to listen; both ports serve both programs
-  Endpoint address;                             // of `listen`, as other nodes reach it
-  std::vector<std::string> gateways;            // serve NBD, as runtime::parse_gateway has them; this node first
-  Endpoint client;                              // this node's client port
-  std::function<void(const std::string&)> log;  // lines for people; called on any thread
+  Endpoint listen, mount;                        // where to listen; both ports serve both programs
+  std::optional<Endpoint> relay;                 // a third listener, only for other nodes
+  Endpoint address;                              // where those reach this server
+  std::vector<std::string> gateways;             // serve NBD, as runtime::parse_gateway has them; this node first
+  Endpoint client;                               // this node's client port
+  std::function<void(const std::string&)> log;   // lines for people; called on any thread
+  std::function<void(const std::string&)> warn;  // the same, for warnings
 };
 
 class Server {

@@ -1,0 +1,184 @@
+#include "apps/sheep/services.hpp"
+
+#include <fmt/format.h>
+#include <sys/prctl.h>
+
+#include <functional>
+#include <utility>
+
+#include "apps/sheep/listen_address.hpp"
+#include "runtime/address.hpp"
+
+namespace sd::daemon {
+
+namespace {
+
+using runtime::Inspector, runtime::Log, runtime::LoopOptions;
+
+// Runs `start` when the loop has started, after the functions that were added before.
+void on_start(LoopOptions& loop, std::function<void(const Log&, const Inspector&)> start) {
+  loop.started = [earlier = std::move(loop.started), next = std::move(start)](const Log& log, const Inspector& node) {
+    if (earlier) earlier(log, node);
+    next(log, node);
+  };
+}
+
+// The node keeps running if a server cannot start: its VDIs do not depend on one.
+template <typename Server>
+void keep_or_log(std::expected<std::unique_ptr<Server>, std::string> started, std::unique_ptr<Server>& kept,
+                 const Log& log) {
+  if (started)
+    kept = std::move(*started);
+  else
+    log.error(started.error());
+}
+
+// Where threads of this process reach the node's client port.
+Endpoint own_client_port(const LoopOptions& loop) {
+  return runtime::is_unspecified(loop.client) ? loop.node.address : loop.client;
+}
+
+// The address at which dog reaches an NBD server on `nbd`; empty if that is the node address.
+std::string nbd_host(const Endpoint& nbd, const LoopOptions& loop) {
+  if (nbd.address == loop.client.address || covers(nbd, loop.node.address)) return {};
+  if (!runtime::is_unspecified(nbd)) return address_text(nbd);
+  const auto own = runtime::first_own_address(nbd.port);  // NBD is on 0.0.0.0, and the node address is IPv6
+  return own && own->is_v4() ? address_text(*own) : "127.0.0.1";
+}
+
+}  // namespace
+
+std::expected<void, std::string> Services::add_to(LoopOptions& loop) {
+  if (auto ok = add_nbd_port(loop); !ok) return ok;
+  if (auto ok = add_nbd_socket(loop); !ok) return ok;
+  if (auto ok = add_metrics(loop); !ok) return ok;
+  if (auto ok = add_http(loop); !ok) return ok;
+  return add_nfs(loop);
+}
+
+std::expected<Endpoint, std::string> Services::bind_address(const char* option, const std::string& host,
+                                                            std::uint16_t port, const LoopOptions& loop) const {
+  if (host.empty()) return Endpoint{loop.client.address, port};
+  auto address = listen_address(host, port);
+  if (!address) return std::unexpected(fmt::format("{}: {}", option, address.error()));
+  if (node_.check_only) return address;
+  if (const auto bindable = check_bindable(*address); !bindable)
+    return std::unexpected(
+        fmt::format("{}: cannot listen on {}: {}; use an address of this machine", option, host, bindable.error()));
+  return address;
+}
+
+std::expected<Services::Addresses, std::string> Services::relayed_addresses(const char* option, const std::string& host,
+                                                                            std::uint16_t port,
+                                                                            const LoopOptions& loop) const {
+  const auto clients = bind_address(option, host, port, loop);
+  if (!clients) return std::unexpected(clients.error());
+  const auto relay = relay_address(*clients, loop.client, loop.node.address);
+  if (relay && !node_.check_only)
+    if (const auto bindable = check_bindable(*relay); !bindable)
+      return std::unexpected(
+          fmt::format("{}: cannot listen on {} for requests that other nodes forward: {}; set --bind-addr to the local "
+                      "address on which other nodes connect",
+                      option, to_string(*relay), bindable.error()));
+  return Addresses{*clients, relay};
+}
+
+// The S3 gateway and NFS use VDIs as any NBD client does. Without --nbd-socket they get a private socket.
+std::string Services::internal_socket(LoopOptions& loop) const {
+  if (loop.nbd_socket.empty()) loop.nbd_socket = node_.directory + "/nbd.sock";
+  return loop.nbd_socket;
+}
+
+std::expected<void, std::string> Services::add_nbd_port(LoopOptions& loop) const {
+  loop.node.nbd_patience = seconds(options_.nbd_timeout_s);
+  if (!options_.nbd) return {};
+  const auto address = bind_address("--nbd-bind", options_.nbd_bind, options_.nbd_port, loop);
+  if (!address) return std::unexpected(address.error());
+  loop.nbd = *address;
+  loop.node.nbd_port = address->port;
+  loop.node.nbd_host = nbd_host(*address, loop);
+  if (!runtime::is_loopback(*address)) loop.node.security.exposed = true;
+  return {};
+}
+
+std::expected<void, std::string> Services::add_nbd_socket(LoopOptions& loop) const {
+  loop.nbd_socket = options_.nbd_socket;
+  loop.nbd_socket_mode = nbd_socket_mode(options_);
+  if (options_.nbd_socket_group.empty()) return {};
+  const auto group = nbd_socket_group(options_.nbd_socket_group);
+  if (!group) return std::unexpected(group.error());
+  loop.nbd_socket_group = *group;
+  return {};
+}
+
+std::expected<void, std::string> Services::add_http_tls(const Security& security,
+                                                        http::ObjectServerOptions& http) const {
+  const std::string& tls = options_.http_tls;
+  const bool own = !options_.http_certificate.empty();
+  http.plain_clients = tls.empty() ? security.takes_plain && (!own || node_.allow_plain) : tls != "require";
+  if (tls == "off") return {};
+  if (!own && node_.certificates.empty()) {
+    if (tls.empty() && http.plain_clients) return {};
+    return std::unexpected(
+        "the S3 gateway needs a certificate for TLS: give --http-cert and --http-key, or --tls-certificates; "
+        "--http-tls off serves plain HTTP instead, but not after `dog cluster secure on`");
+  }
+  http.certificate_file = own ? options_.http_certificate : node_.certificates + "/server-cert.pem";
+  http.key_file = own ? options_.http_key : node_.certificates + "/server-key.pem";
+  auto loaded = secure::Keys::load_open(http.certificate_file, http.key_file);
+  if (!loaded) return std::unexpected(std::move(loaded.error()));
+  http.certificate = std::move(*loaded);
+  ::prctl(PR_SET_DUMPABLE, 0);  // the key must not be in a core dump
+  return {};
+}
+
+std::expected<void, std::string> Services::add_http(LoopOptions& loop) {
+  if (options_.http_port == 0) return {};
+  const auto at = relayed_addresses("--http-bind", options_.http_bind, options_.http_port, loop);
+  if (!at) return std::unexpected(at.error());
+  http::ObjectServerOptions http;
+  http.listen = at->clients;
+  http.relay = at->relay;
+  http.advertise = {loop.node.address.address, options_.http_port};
+  http.client = own_client_port(loop);
+  http.gateways = {internal_socket(loop)};
+  http.s3.domain = options_.http_domain;
+  http.access_log = options_.http_log;
+  if (auto ok = add_http_tls(loop.node.security, http); !ok) return ok;
+  on_start(loop, [this, http](const Log& log, const Inspector& node) {
+    keep_or_log(http::ObjectServer::start(http, log, node), http_, log);
+  });
+  return {};
+}
+
+std::expected<void, std::string> Services::add_nfs(LoopOptions& loop) {
+  if (!options_.nfs) return {};
+  const auto at = relayed_addresses("--nfs-bind", options_.nfs_bind, options_.nfs_port, loop);
+  if (!at) return std::unexpected(at.error());
+  nfs::ServerOptions nfs;
+  nfs.listen = at->clients;
+  nfs.mount = {at->clients.address, options_.nfs_mount_port};
+  nfs.relay = at->relay;
+  nfs.address = {loop.node.address.address, options_.nfs_port};
+  nfs.client = own_client_port(loop);
+  nfs.gateways = {internal_socket(loop)};
+  on_start(loop, [this, nfs](const Log& log, const Inspector&) mutable {
+    nfs.log = [log](const std::string& line) { log.info(line); };
+    nfs.warn = [log](const std::string& line) { log.warning(line); };
+    keep_or_log(nfs::Server::start(nfs), nfs_, log);
+  });
+  return {};
+}
+
+// Binds the port now, so that a conflict stops the start.
+std::expected<void, std::string> Services::add_metrics(LoopOptions& loop) {
+  if (options_.metrics_port == 0) return {};
+  const auto at = listen_address(options_.metrics_bind, options_.metrics_port);
+  if (!at) return std::unexpected(at.error());
+  if (node_.check_only) return {};
+  if (auto listens = metrics_.listen(*at); !listens) return listens;
+  on_start(loop, [this](const Log&, const Inspector& node) { metrics_.serve(node); });
+  return {};
+}
+
+}  // namespace sd::daemon
