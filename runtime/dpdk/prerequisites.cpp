@@ -2,12 +2,14 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <rte_config.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 #include <fstream>
 #include <map>
 #include <string_view>
@@ -18,17 +20,22 @@ namespace {
 
 using Names = std::vector<std::string>;
 
-// The DPDK libraries in this process, with their ABI versions: librte_net_tap.so.23.0 is {"net_tap", "23"}.
-std::map<std::string, std::string> loaded_libraries() {
-  constexpr std::string_view prefix = "/librte_", suffix = ".so.";
+// The DPDK libraries in the plug-in directory or in this process (EAL's -d loads others), with their ABI versions:
+// librte_net_tap.so.23.0 is {"net_tap", "23"}.
+std::map<std::string, std::string> available_libraries() {
   std::map<std::string, std::string> libraries;
+  const auto add = [&](const std::string& path) {
+    constexpr std::string_view prefix = "/librte_", suffix = ".so.";
+    const std::size_t begin = path.rfind(prefix), end = path.find(suffix, begin);
+    if (end == std::string::npos) return;
+    const std::string version = path.substr(end + suffix.size());
+    libraries[path.substr(begin + prefix.size(), end - begin - prefix.size())] = version.substr(0, version.find('.'));
+  };
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(RTE_EAL_PMD_PATH, error), end; at != end; at.increment(error))
+    add(at->path().string());
   std::ifstream maps("/proc/self/maps");
-  for (std::string line; std::getline(maps, line);) {
-    const std::size_t begin = line.rfind(prefix), end = line.find(suffix, begin);
-    if (end == std::string::npos) continue;
-    const std::string version = line.substr(end + suffix.size());
-    libraries[line.substr(begin + prefix.size(), end - begin - prefix.size())] = version.substr(0, version.find('.'));
-  }
+  for (std::string line; std::getline(maps, line);) add(line);
   return libraries;
 }
 
@@ -47,24 +54,26 @@ Names virtual_drivers(const Names& arguments) {
   return drivers;
 }
 
-Names missing_packages(const Names& vdevs) {
-  const auto loaded = loaded_libraries();
-  if (!loaded.contains("eal")) return {};              // linked statically, drivers included
-  const auto is_loaded = [&](std::string_view name) {  // "net_bonding" is in the library net_bond
-    return std::ranges::any_of(loaded,
-                               [&](const auto& one) { return one.first.contains('_') && name.starts_with(one.first); });
-  };
-  const std::string& abi = loaded.at("eal");
-  Names needed{"mempool_ring", vdevs.empty() ? "bus_pci" : "bus_vdev"}, packages;
+Names missing_packages(const Names& vdevs, bool uses_cards) {
+  const auto libraries = available_libraries();
+  if (!libraries.contains("eal")) return {};  // linked statically, drivers included
+  const std::string& abi = libraries.at("eal");
+  Names needed{"mempool_ring"}, packages;
+  if (uses_cards) needed.emplace_back("bus_pci");
+  if (!vdevs.empty()) needed.emplace_back("bus_vdev");
   for (const std::string& driver : vdevs)
     if (driver.starts_with("net_") && std::ranges::count(needed, driver) == 0) needed.push_back(driver);
   for (std::string name : needed) {
-    if (is_loaded(name)) continue;
+    // The driver net_bonding is in the library net_bond. The library "net" is not a driver.
+    const auto provides = [&](const auto& library) {
+      return library.first.contains('_') && name.starts_with(library.first);
+    };
+    if (std::ranges::any_of(libraries, provides)) continue;
     std::ranges::replace(name, '_', '-');
     packages.push_back(fmt::format("librte-{}{}", name, abi));
   }
-  if (vdevs.empty() && std::ranges::none_of(loaded, [](const auto& one) { return one.first.starts_with("net_"); }))
-    packages.push_back(fmt::format("the card's driver (such as librte-net-ixgbe{})", abi));
+  if (uses_cards && std::ranges::none_of(libraries, [](const auto& one) { return one.first.starts_with("net_"); }))
+    packages.push_back(fmt::format("and the card's driver, such as librte-net-ixgbe{}", abi));
   return packages;
 }
 
@@ -74,7 +83,7 @@ bool was_denied(int fd) {
   return fd < 0 && (errno == EPERM || errno == EACCES || errno == EAFNOSUPPORT);
 }
 
-Names missing_permissions(const Names& arguments, const Names& vdevs) {
+Names missing_permissions(const Names& arguments, const Names& vdevs, bool uses_cards) {
   Names missing;
   if (std::ranges::count(vdevs, "net_af_packet") > 0 && was_denied(::socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0)))
     missing.emplace_back("packet sockets (CAP_NET_RAW and the address family AF_PACKET)");
@@ -83,7 +92,7 @@ Names missing_permissions(const Names& arguments, const Names& vdevs) {
   });
   if (default_huge_pages && ::access("/dev/hugepages", W_OK) != 0 && errno != ENOENT)
     missing.emplace_back("write access to /dev/hugepages");
-  if (!vdevs.empty()) return missing;
+  if (!uses_cards) return missing;
   if (was_denied(::open("/dev/vfio/vfio", O_RDWR | O_CLOEXEC))) missing.emplace_back("access to /dev/vfio");
   rlimit locked{};
   if (::geteuid() != 0 && ::getrlimit(RLIMIT_MEMLOCK, &locked) == 0 && locked.rlim_cur != RLIM_INFINITY)
@@ -94,8 +103,10 @@ Names missing_permissions(const Names& arguments, const Names& vdevs) {
 }  // namespace
 
 std::string missing_prerequisites(const Names& arguments) {
-  const Names vdevs = virtual_drivers(arguments), packages = missing_packages(vdevs),
-              permissions = missing_permissions(arguments, vdevs);
+  const Names vdevs = virtual_drivers(arguments);
+  const bool uses_cards = vdevs.empty() && std::ranges::count(arguments, "--no-pci") == 0;
+  const Names packages = missing_packages(vdevs, uses_cards),
+              permissions = missing_permissions(arguments, vdevs, uses_cards);
   Names advice;
   if (!packages.empty())
     advice.push_back(fmt::format("DPDK drivers are missing: install {}", fmt::join(packages, " ")));

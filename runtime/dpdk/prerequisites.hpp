@@ -7,7 +7,7 @@
 namespace sd::runtime::dpdk {
 
 // The packages and permissions that this process lacks for the EAL `arguments`, as advice for the user; empty if none
-// is known to be missing. Call it after rte_eal_init, which loads the plug-ins even if it then fails.
+// is known to be missing.
 std::string missing_prerequisites(const std::vector<std::string>& arguments);
 
 }  // namespace sd::runtime::dpdk
