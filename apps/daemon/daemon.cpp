@@ -31,35 +31,40 @@ LogLine::Level log_level(const Arguments& a) {
 
 options::Option define(CommandLine& app, Arguments& a, const std::string& interval_option) {
   app.option("-y,--advertise", a.advertise,
-             "ADDR[:PORT] at which others reach this node (default: the listening address, or this machine's first)")
+             "ADDR[:PORT] at which other nodes reach this one (default: the listening address; for 0.0.0.0, an address "
+             "of this machine)")
       .may_be_empty(Empty::anywhere);
-  app.option("-z,--zone", a.zone, "Failure zone; copies and votes go to different zones (default: from the address)")
+  app.option("-z,--zone", a.zone,
+             "Failure domain, a number; copies and voters are placed in different zones (default: derived from the "
+             "address)")
       .may_be_empty(Empty::nowhere);
-  app.option("--heartbeat-timeout", a.heartbeat_timeout_ms, "A node silent for this long is taken out, ms")
+  app.option("--heartbeat-timeout", a.heartbeat_timeout_ms,
+             "Mark a node down after this many milliseconds without a heartbeat")
       .show_default()
       .range(300, 600000)
       .unit(Unit::milliseconds);
-  app.option(interval_option, a.heartbeat_interval_ms, "Time between heartbeats, ms")
+  app.option(interval_option, a.heartbeat_interval_ms, "Milliseconds between heartbeats")
       .show_default()
       .range(10, 60000)
       .unit(Unit::milliseconds);
-  app.option("--log-file", a.log_file, "Write the log there instead of the terminal").may_be_empty(Empty::anywhere);
-  app.option("--log-format", a.log_format, "text, or json: an object in each line")
+  app.option("--log-file", a.log_file, "Write the log to this file instead of standard error")
+      .may_be_empty(Empty::anywhere);
+  app.option("--log-format", a.log_format, "Log format; json writes one object per line")
       .show_default()
       .one_of({"text", "json"});
   app.option("--cluster-key", a.cluster_key,
-             "File with the key that all nodes share (`dog security key` makes one); nobody is let in without it")
+             "File with the cluster key (`dog security key`); connections must then authenticate")
       .may_be_empty(Empty::nowhere);
   app.option("--tls-certificates", a.certificates,
-             "Directory with this node's certificate and the roots to believe (`dog security issue node`)")
+             "Directory with this node's certificate and the trusted CA certificates (`dog security issue node`)")
       .may_be_empty(Empty::nowhere);
   app.option("--disk-key", a.disk_key,
-             "Encrypt what DIR holds, with the key in this file (`dog security disk-key` makes one); only for a new "
-             "node, and needed at each start from then on")
+             "Encrypt stored data with the drive key in this file (`dog security disk-key`); must be given from a "
+             "node's first start on")
       .value_name("FILE")
       .may_be_empty(Empty::nowhere);
   app.flag("--allow-plain", a.allow_plain,
-           "With keys: take connections without one too, until `dog cluster secure on`, while all nodes get theirs");
+           "With keys, also accept unauthenticated connections until `dog cluster secure on`");
   return app.option("--seed", a.seeds, "HOST:PORT of a node of the cluster to join; may be repeated")
       .split_at(',')
       .one_at_a_time()
@@ -85,7 +90,8 @@ std::expected<runtime::LoopOptions, std::string> loop_options(const Arguments& a
     auto advertised = parse_address(a.advertise, client.port);
     if (!advertised) return std::unexpected(advertised.error());
     if (is_unspecified(*advertised))
-      return std::unexpected(a.advertise + " is no address others can reach: give --advertise a specific one");
+      return std::unexpected(a.advertise +
+                             " is not an address that other nodes can reach: give --advertise a specific one");
     o.node.address = *advertised;
   } else if (is_unspecified(client)) {
     o.node.address = first_own_address(client.port).value_or(Endpoint::v4(127, 0, 0, 1, client.port));
@@ -129,7 +135,7 @@ std::expected<void, std::string> use_keys(const Arguments& a, const std::string&
   if (!keys) return std::unexpected(std::move(keys.error()));
   const access::Principal& self = (*keys)->self();
   if (self.role != access::Role::node && self.role != access::Role::cluster)
-    return std::unexpected("a node needs the cluster key or a certificate for a node, and this key is that of " +
+    return std::unexpected("a node needs the cluster key or a node certificate, but this key belongs to " +
                            access::to_string(self));
   o.keys = std::move(*keys);
   s.has_keys = true;
@@ -236,7 +242,7 @@ int report_checked(const std::string& program, const Arguments& a) {
   auto usable = check_creatable(a.directory, "");
   if (usable && !a.journal.empty()) usable = check_creatable(a.journal, a.directory);
   if (!usable) return refuse_start(program, usable.error());
-  fmt::print("{}: the options are right; nothing was started\n", program);
+  fmt::print("{}: the options are valid; nothing was started", program);
   return 0;
 }
 

@@ -21,9 +21,8 @@ using options::Unit;
 inline constexpr int exit_cannot_start = 2;
 // For --help.
 inline constexpr std::string_view exit_codes =
-    "Exit code: 0 stopped; 1 stopped in a hurry; 2 cannot start; 3 gave up (the log says why: its disk failed, its "
-    "files are damaged or older\n"
-    "than what the cluster knows, or the cluster went on without it); 64 wrong usage.";
+    "Exit codes: 0 clean stop; 1 forced stop; 2 cannot start; 3 fatal error (see the log: a drive failed, the "
+    "node's\nfiles are damaged or outdated, or the cluster removed the node); 64 usage error.";
 
 struct Arguments {
   std::string directory, journal, advertise, log_level = "info", log_format = "text", log_file;

@@ -18,7 +18,7 @@ namespace {
 // Every option with what it does: as a line of a configuration file if it was given, and else as a comment with its
 // default.
 std::string as_file(const CLI::App& app) {
-  std::string out = fmt::format("# Options of {}, one in a line: NAME = VALUE\n", app.get_name());
+  std::string out = fmt::format("# Options of {}, one per line: NAME = VALUE\n", app.get_name());
   for (const CLI::Option* option : app.get_options()) {
     if (!option->get_configurable() || option->get_group().empty()) continue;
     const bool given = option->count() > 0, flag = option->get_expected_max() == 0,
@@ -153,13 +153,14 @@ Option CommandLine::wrap(CLI::Option* option) { return {option, settings_->rule(
 
 void CommandLine::configuration(bool& check_only) {
   CLI::App& app = *app_;
-  settings_->add_config_option("Read options from this file, one in a line: NAME = VALUE. Variables such as " +
-                               variable_of(app, "log-level") + " count more, and the command line most");
+  settings_->add_config_option(
+      "Read options from this file, one NAME = VALUE per line. Environment variables such as " +
+      variable_of(app, "log-level") + " override the file, and the command line overrides both");
   app.add_flag_callback(
          "--print-config", [&app] { throw CLI::CallForVersion(as_file(app), 0); },
-         "Print all options in the form of such a file, and end")
+         "Print all options as a configuration file and exit")
       ->configurable(false);
-  app.add_flag("--check", check_only, "Only say whether the options are right; nothing is started or written")
+  app.add_flag("--check", check_only, "Validate the options and exit; nothing is started or written")
       ->configurable(false);
 }
 

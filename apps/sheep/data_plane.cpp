@@ -10,36 +10,37 @@ namespace sd::daemon {
 
 void define(options::CommandLine& app, DataPlane& p) {
   app.option("--data-plane", p.carrier,
-             "What carries data between nodes: tcp, or udp, with nodes that have that too (docs/data-plane.md)")
+             "Transport for data between nodes; udp is used only with nodes that also enable it")
       .show_default()
       .one_of({"tcp", "udp"});
-  app.option("--data-port", p.port, "UDP port for that; 0: the client port + 2").show_default().range(0, 65535);
-  app.flag("--dpdk", p.dpdk, "Carry data between nodes past the kernel, by DPDK");
-  app.option("--dpdk-addr", p.dpdk_address, "This node's IPv4 address there; the kernel must not have it");
-  app.option("--dpdk-port", p.dpdk_port, "UDP port there").show_default().range(1, 65535);
-  app.option("--dpdk-eal-args", p.eal_args, "Arguments for DPDK's environment, such as \"-l 2 -a 0000:03:00.0\"")
+  app.option("--data-port", p.port, "Port of the UDP transport; 0: the client port + 2").show_default().range(0, 65535);
+  app.flag("--dpdk", p.dpdk, "Run the UDP transport over DPDK, bypassing the kernel");
+  app.option("--dpdk-addr", p.dpdk_address,
+             "This node's IPv4 address on the DPDK network; it must not be assigned to a kernel interface");
+  app.option("--dpdk-port", p.dpdk_port, "UDP port on the DPDK network").show_default().range(1, 65535);
+  app.option("--dpdk-eal-args", p.eal_args, "Arguments for DPDK's EAL, such as \"-l 2 -a 0000:03:00.0\"")
       .may_be_empty(options::Empty::anywhere);
-  app.option("--dpdk-ports", p.dpdk_devices, "Which of DPDK's devices to use, by number (default: all)").split_at(',');
-  app.option("--dpdk-queues", p.dpdk_queues, "Queues of each device; each takes a core of its own")
+  app.option("--dpdk-ports", p.dpdk_devices, "Numbers of the DPDK devices to use (default: all)").split_at(',');
+  app.option("--dpdk-queues", p.dpdk_queues, "Queues per DPDK device; each needs its own CPU core")
       .show_default()
       .range(1, 64);
-  app.option("--dpdk-mtu", p.dpdk_mtu, "Largest packet of that network").show_default().range(1280, 9000);
+  app.option("--dpdk-mtu", p.dpdk_mtu, "MTU of the DPDK network").show_default().range(1280, 9000);
   app.option("--dpdk-neighbour", p.dpdk_neighbours,
-             "ADDRESS=MAC of another node there, which is then not asked for by ARP; may be repeated");
-  app.option("--dpdk-poll-idle", p.poll_idle, "What a polling thread does without packets: spin, or sleep")
+             "Static ARP entry for another node, as ADDRESS=MAC; may be repeated");
+  app.option("--dpdk-poll-idle", p.poll_idle, "What an idle DPDK polling thread does")
       .show_default()
       .one_of({"spin", "sleep"});
 }
 
 void check(const options::CommandLine& app, const DataPlane& p) {
   if (p.dpdk && p.carrier == "udp")
-    throw options::Misuse("--dpdk", "takes the place of --data-plane udp: leave one of them out");
+    throw options::Misuse("--dpdk", "cannot be used with --data-plane udp; remove one of the two");
   if (p.dpdk && p.dpdk_address.empty())
-    throw options::Misuse("--dpdk", "needs --dpdk-addr, an IPv4 address that nobody else has");
+    throw options::Misuse("--dpdk", "needs --dpdk-addr, an IPv4 address that is not in use");
   if (p.dpdk) return;
   for (const char* option : {"--dpdk-addr", "--dpdk-port", "--dpdk-eal-args", "--dpdk-ports", "--dpdk-queues",
                              "--dpdk-mtu", "--dpdk-neighbour", "--dpdk-poll-idle"})
-    if (app.given(option)) throw options::Misuse(option, "has no meaning without --dpdk");
+    if (app.given(option)) throw options::Misuse(option, "cannot be used without --dpdk");
 }
 
 namespace {
@@ -49,7 +50,7 @@ std::expected<void, std::string> add_dpdk(const DataPlane& p, bool only_check, r
   auto address = runtime::parse_address(p.dpdk_address, p.dpdk_port);
   if (!address) return std::unexpected(address.error());
   if (!address->is_v4() || runtime::is_unspecified(*address) || runtime::is_loopback(*address))
-    return std::unexpected(p.dpdk_address + " is no address for --dpdk-addr: give an IPv4 address of that network");
+    return std::unexpected(p.dpdk_address + " is not valid for --dpdk-addr: give an IPv4 address on the DPDK network");
   o.node.data_address = *address;
   if (only_check) return {};
   auto port = runtime::open_dpdk_port(
@@ -60,7 +61,7 @@ std::expected<void, std::string> add_dpdk(const DataPlane& p, bool only_check, r
 #else
   (void)p, (void)only_check, (void)o;
   return std::unexpected(
-      "this program was built without DPDK: install libdpdk-dev and build it again, or use --data-plane udp");
+      "this program was built without DPDK: install libdpdk-dev and rebuild it, or use --data-plane udp");
 #endif
 }
 

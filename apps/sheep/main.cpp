@@ -51,86 +51,94 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.version(sd::version_line("sheep"));
   app.configuration(a.check_only);
   app.footer(
-      "Example, three nodes on one machine, and a disk for QEMU:\n"
+      "Example with three nodes on one machine and a VDI for QEMU:\n"
       "  sheep -b 127.0.0.1 -p 7000 --nbd /var/lib/sheep0\n"
       "  sheep -b 127.0.0.1 -p 7010 --seed 127.0.0.1:7000 /var/lib/sheep1\n"
       "  sheep -b 127.0.0.1 -p 7020 --seed 127.0.0.1:7000 /var/lib/sheep2\n"
-      "  dog cluster format --nodes 3 && dog vdi create disk 10G\n"
-      "  qemu-system-x86_64 -drive file=nbd://127.0.0.1:10809/disk,format=raw,if=virtio\n"
-      "Port PORT serves clients, PORT + 1 the other nodes.\n" +
+      "  dog cluster format --nodes 3 && dog vdi create vm1 10G\n"
+      "  qemu-system-x86_64 -drive file=nbd://127.0.0.1:10809/vm1,format=raw,if=virtio\n"
+      "Clients connect to --port, other nodes to the next port.\n" +
       std::string(sd::daemon::exit_codes));
   app.option("DIR,--directory", a.directory,
-             "Directory for this node's data; created if missing; its parent must exist. DIR,DISK,... gives it "
-             "further disks, as --disk does")
+             "Data directory; created if missing, but its parent must exist. DIR,DRIVE,... adds data drives, as --disk "
+             "does")
       .required();
   app.option("--disk", a.disks,
-             "Directory on a further disk, for objects only; may be repeated. `dog node md` adds and removes disks "
-             "while the node runs")
+             "Directory on a data drive, which holds only objects; may be repeated. `dog node md` adds and removes "
+             "drives while the node runs")
       .one_at_a_time()
       .may_be_empty(Empty::nowhere);
   app.flag("--forget-missing-disks", a.forget_disks,
-           "Start although a disk is missing that may hold the only copy of something: that is lost then");
+           "Start even if a missing drive may hold the only copy of some data; that data is then lost");
   app.flag("--take-back-disks", a.take_back_disks,
-           "Use disks again that the node has gone on without, if the cluster still misses what is on them");
-  app.flag("--existing", a.existing, "Refuse to start unless DIR holds a node already: its disk may not be mounted");
-  app.option("-b,--bind-addr", a.bind_address, "Address to listen on").show_default().may_be_empty(Empty::nowhere);
-  app.option("-p,--port", a.port, "Client port; other nodes connect to the next one").show_default().range(1, 65534);
+           "Use drives again that the node has dropped, if the cluster still lacks their data");
+  app.flag("--existing", a.existing,
+           "Refuse to start unless DIR already holds a node; guards against a drive that is not mounted");
+  app.option("-b,--bind-addr", a.bind_address,
+             "Address to listen on for dog and other nodes; also the default for NBD, HTTP and NFS")
+      .show_default()
+      .may_be_empty(Empty::nowhere);
+  app.option("-p,--port", a.port, "Client port; other nodes connect to the next port").show_default().range(1, 65534);
   app.flag("-g,--gateway", a.gateway, "Serve clients but store no data");
-  app.option("-c,--copies", a.copies, "Copies kept of each object unless a format or disk names another number")
+  app.option("-c,--copies", a.copies,
+             "Default number of copies, used when neither `dog cluster format` nor the VDI sets one")
       .range(1, 31);
-  app.option("-v,--vnodes", a.vnodes, "Weight of this node: its share of the data; auto: 128 for each TB of its disks")
+  app.option("-v,--vnodes", a.vnodes,
+             "Weight of this node, which sets its share of the data; auto: 128 per TB of drive capacity")
       .show_default()
       .range_or(1, 65535, "auto");
   app.option("-j,--journal", a.journal, "Directory for the journal (default: inside DIR)")
       .may_be_empty(Empty::if_quoted);
-  app.option("--journal-size", a.journal_mb, "Size of the journal, MB")
+  app.option("--journal-size", a.journal_mb, "Journal size in MiB")
       .show_default()
       .range(32, 1 << 20)
       .unit(Unit::mebibytes);
   app.option("--memory", a.memory_mb,
-             "Memory for what is on its way between clients, disk and other nodes, MB (default: a quarter of this "
-             "machine's, 1024 at most)")
+             "Memory limit for data in flight, in MiB (default: a quarter of the machine's memory, at most 1024)")
       .show_default()
       .range(int{sd::daemon::least_memory >> 20}, 1 << 20)
       .unit(Unit::mebibytes);
-  app.flag("-w,--cache", a.cache,
-           "Keep in memory what clients read here and other nodes store, and erasure-coded disks");
-  app.option("--cache-size", a.cache_mb, "Size of that cache, MB")
+  app.flag("-w,--cache", a.cache, "Enable the read cache, for data on other nodes and for erasure-coded VDIs");
+  app.option("--cache-size", a.cache_mb, "Size of the read cache in MiB")
       .show_default()
       .range(1, 1 << 20)
       .unit(Unit::mebibytes);
-  app.option("--cache-dir", a.cache_directory, "Keep that cache in a file in this directory, on a fast disk")
+  app.option("--cache-dir", a.cache_directory,
+             "Enable the read cache and keep it in a file in this directory instead of in memory")
       .may_be_empty(Empty::anywhere);
   app.option("--loops", a.loops,
-             "Event loops: one serves the network, and the disks are dealt out to the others (default: 1 with one "
-             "disk; else one more than the disks, at most the cores)")
+             "Number of event loops: one serves the network, the others share the drives (default: 1 with one drive, "
+             "otherwise drives + 1, at most one per CPU)")
       .range(1, 256);
   app.option("--disk-timeout", a.disk_timeout_s,
-             "A disk that does not answer for so many seconds counts as failed, and the node stops")
+             "Treat a drive as failed if it does not respond for this many seconds; the node stops if it is the drive "
+             "of DIR or of the journal")
       .show_default()
       .range(6, 86400)
       .unit(Unit::seconds);
-  app.option("-l,--log-level", a.log_level, "debug, info, warning or error")
+  app.option("-l,--log-level", a.log_level, "Lowest severity that is logged")
       .show_default()
       .one_of({"debug", "info", "warning", "error"});
   app.option("--store", a.store,
-             "How objects lie on this node's disks: plain (obj/OID) or tree (obj/VID/OID); disks are converted at the "
-             "start (default: as each is; a new one is plain)")
+             "Layout of object files: plain (obj/OID) or tree (obj/VID/OID); drives are converted at startup (default: "
+             "keep each drive's layout; new drives use the cluster's)")
       .one_of({"plain", "tree"});
   app.flag("--directio", a.direct, "Bypass the page cache for objects and journal");
-  app.option("--poll-us", a.poll_us,
-             "While requests follow each other this closely, stay awake between them, us; 0: always sleep")
+  app.option("--poll-us", a.poll_us, "Busy-poll while requests arrive at most this many microseconds apart; 0: never")
       .show_default()
       .range(0, 1000)
       .unit(Unit::microseconds);
-  app.option("--io-engine", a.io_engine, "auto, uring or threads").show_default().one_of({"auto", "uring", "threads"});
-  app.option("--cluster-driver", a.cluster_driver, "sdcluster: a cluster of many nodes; local: this node alone")
+  app.option("--io-engine", a.io_engine,
+             "I/O engine for drives; auto uses io_uring if it is available, otherwise threads")
+      .show_default()
+      .one_of({"auto", "uring", "threads"});
+  app.option("--cluster-driver", a.cluster_driver,
+             "sdcluster: form a cluster with other nodes; local: run as a single node")
       .show_default()
       .one_of({"sdcluster", "local"});
   sd::daemon::define(app, a.services);
   app.option("--random-seed", a.random_seed).hidden();
-  app.flag("--next-release", a.next_release, "For tests: be the release after this one, as core/base/level.hpp says")
-      .hidden();
+  app.flag("--next-release", a.next_release, "For tests: act as the next release (see core/base/level.hpp)").hidden();
   sd::daemon::define(app, a.data_plane);
   sd::daemon::define(app, a);
 }
@@ -138,11 +146,11 @@ void define(sd::options::CommandLine& app, Arguments& a) {
 void check(const sd::options::CommandLine& app, const Arguments& a) {
   sd::daemon::check(app, a.services, {a.bind_address, a.port, a.cluster_driver != "local"});
   if (app.given("--cache-size") && !a.cache && a.cache_directory.empty())
-    throw sd::options::Misuse("--cache-size", "has no meaning without --cache or --cache-dir");
+    throw sd::options::Misuse("--cache-size", "cannot be used without --cache or --cache-dir");
   if (a.gateway && !a.disks.empty())
-    throw sd::options::Misuse("--disk", "has no meaning with --gateway, which stores no data");
+    throw sd::options::Misuse("--disk", "cannot be used with --gateway, which stores no data");
   if (a.cluster_driver == "local" && !a.seeds.empty())
-    throw sd::options::Misuse("--seed", "has no meaning with --cluster-driver local: leave one of them out");
+    throw sd::options::Misuse("--seed", "cannot be used with --cluster-driver local; remove one of the two");
   sd::daemon::check(app, a.data_plane);
 }
 
@@ -266,8 +274,10 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
 
 std::string describe(const Arguments& a, const sd::NodeOptions& node, const std::string& directory) {
   const std::string guess =
-      a.guessed_from.empty() ? "" : fmt::format(" (a guess: {} has it; --advertise names another)", a.guessed_from);
-  return fmt::format("sheep {}{} serves {} (zone {}, {}); payload takes at most {} MB of memory",
+      a.guessed_from.empty()
+          ? ""
+          : fmt::format(" (guessed from interface {}; override it with --advertise)", a.guessed_from);
+  return fmt::format("sheep {}{} serves {} (zone {}, {}); memory limit for data in flight: {} MiB",
                      sd::to_string(node.address), guess, directory, node.zone,
                      node.vnodes == 0 ? std::string("gateway") : fmt::format("{} vnodes", node.vnodes), a.memory_mb);
 }
@@ -276,7 +286,8 @@ std::string describe(const Arguments& a, const sd::NodeOptions& node, const std:
 
 int main(int argc, char** argv) {
   sd::options::CommandLine app(
-      "sheep: one node of a distributed block store. Serves virtual disks to QEMU and other NBD clients.", "sheep");
+      "sheep: a storage node of a Sheepdog cluster. Serves virtual disk images (VDIs) to QEMU and other NBD clients.",
+      "sheep");
   Arguments a;
   define(app, a);
   if (const auto code = sd::daemon::parse(app, argc, argv, a, [&] { split_directory(a), check(app, a); })) return *code;

@@ -41,47 +41,53 @@ void define(sd::options::CommandLine& app, Arguments& a) {
       "Examples:\n"
       "  shepherd --seed 10.0.0.1:7000      # the page is at http://127.0.0.1:7100/\n"
       "  shepherd --seed 10.0.0.1:7000 --alert-command 'logger -p daemon.crit \"$SHEEPDOG_ALERT\"'\n"
-      "  shepherd --witness -l 10.0.0.3 --seed 10.0.0.1:7000 --seed 10.0.0.2:7000      # a third vote for two sheep\n"
-      "It needs some megabytes of disk, and little else. It never holds data of disks.\n" +
+      "  shepherd --witness -l 10.0.0.3 --seed 10.0.0.1:7000 --seed 10.0.0.2:7000      # third vote for two nodes\n"
+      "shepherd needs a few MiB of storage and never stores VDI data.\n"
+      "--seed with -l, -y, -z or --heartbeat-timeout, but without --witness or --config, also starts a witness: its "
+      "port\n"
+      "defaults to 7100, --heartbeat-interval means --witness-heartbeat, and the web page is off unless --port is "
+      "given.\n" +
       std::string(sd::daemon::exit_codes));
   app.option("DIR,--directory", a.directory,
-             "Directory for the history, and a witness's copy of the cluster log; created if missing")
+             "Directory for the history and a witness's copy of the cluster log; created if missing")
       .show_default()
       .may_be_empty(Empty::nowhere);
   app.option("-b,--bind-addr,--http-bind", a.bind,
-             "Address of the page; whoever reaches it may read it (default: 127.0.0.1)")
+             "Address to listen on for the web page, which needs no authentication (default: 127.0.0.1)")
       .may_be_empty(Empty::anywhere);
-  app.option("-p,--port,--http-port", a.port, "Port of the page, /metrics and /healthz; 0: none")
+  app.option("-p,--port,--http-port", a.port, "Port of the web page, /metrics and /healthz; 0: off")
       .show_default()
       .range(0, 65535);
-  app.option("--heartbeat-interval", a.interval_s, "Seconds between two looks at all nodes")
+  app.option("--heartbeat-interval", a.interval_s, "Seconds between polls of the nodes")
       .show_default()
       .range(0.1, 60.0)
       .unit(Unit::seconds);
-  app.option("--failure-timeout", a.failure_timeout_s, "What is wrong for so many seconds causes an alert")
+  app.option("--failure-timeout", a.failure_timeout_s,
+             "Send an alert when a warning or error has lasted this many seconds")
       .show_default()
       .range(0, 86400)
       .unit(Unit::seconds);
-  app.option("--alert-webhook", a.webhook, "POST alerts there, as JSON; needs curl")
+  app.option("--alert-webhook", a.webhook, "POST alerts to this URL as JSON; requires curl")
       .value_name("URL")
       .may_be_empty(Empty::if_quoted);
   app.option("--alert-command", a.command,
-             "Run this shell command for alerts: JSON is on its input, the text in $SHEEPDOG_ALERT")
+             "Run this shell command for alerts, with JSON on standard input and the text in $SHEEPDOG_ALERT")
       .may_be_empty(Empty::if_quoted);
-  app.flag("--witness", a.witness, "Also join the cluster, and vote");
+  app.flag("--witness", a.witness, "Also join the cluster as a witness, which votes but stores no data");
   app.option("-l,--listen", a.listen,
-             "ADDR[:PORT] for clients (dog); other nodes connect to the next port (default: the address of -b if "
-             "given, else all; port 7102)")
+             "ADDR[:PORT] of the witness for dog; other nodes connect to the next port (default: --bind-addr if given, "
+             "otherwise 0.0.0.0; port 7102)")
       .may_be_empty(Empty::anywhere);
-  app.option("--log-level", a.log_level, "debug, info, warning or error")
+  app.option("--log-level", a.log_level, "Lowest severity that is logged")
       .show_default()
       .one_of({"debug", "info", "warning", "error"});
   sd::daemon::define(app, a, "--witness-heartbeat")
       .describe("HOST:PORT of a node of the cluster; may be repeated (default without --witness: 127.0.0.1:7000)");
   app.find("--cluster-key")
-      .describe("File with a monitor's key (`dog security issue monitor`); a witness needs the cluster's");
+      .describe("File with a monitor key (`dog security issue monitor`); a witness needs the cluster key");
   app.find("--tls-certificates")
-      .describe("Directory with a monitor's certificate and the roots to believe; a witness needs a node's");
+      .describe(
+          "Directory with a monitor certificate and the trusted CA certificates; a witness needs a node certificate");
   for (const char* name : witness_only) app.find(name).under("With --witness");
 }
 
@@ -96,8 +102,8 @@ void check(const sd::options::CommandLine& app, const Arguments& a) {
   // The cluster counts on that vote. A monitor in its place would run, and look well.
   if (sd::runtime::has_identity(a.directory))
     throw sd::options::Misuse(a.directory +
-                              " holds a member of a cluster, or cannot be read: add --witness to let a witness go on "
-                              "voting, or give the monitor another directory");
+                              " belongs to a cluster member, or cannot be read: add --witness if it is a witness's "
+                              "directory, or give the monitor another directory");
   for (const char* name : witness_only)
     if (app.given(name))
       throw sd::options::Misuse(std::string(name) + " needs --witness" + (a.seeds.empty() ? " and --seed" : ""));
@@ -132,7 +138,7 @@ std::expected<void, std::string> listen(const Arguments& a, const sd::Endpoint& 
 }
 
 std::string describe_page(const sd::Endpoint& page) {
-  return page.port == 0 ? "it serves no page" : fmt::format("its page is at http://{}/", sd::to_string(page));
+  return page.port == 0 ? "the web page is off" : fmt::format("the web page is at http://{}/", sd::to_string(page));
 }
 
 int run_witness(const Arguments& a, const sd::Endpoint& page, MonitorOptions monitor) {
@@ -142,8 +148,8 @@ int run_witness(const Arguments& a, const sd::Endpoint& page, MonitorOptions mon
                                              a.witness_port);
   if (!at) return cannot_start(at.error());
   if (page.port == at->port || page.port == at->port + 1)
-    return cannot_start(fmt::format("the witness takes the ports {} and {}: give the page another one with --port",
-                                    at->port, at->port + 1));
+    return cannot_start(fmt::format(
+        "the witness uses ports {} and {}: choose another port for the web page with --port", at->port, at->port + 1));
   auto o = sd::daemon::loop_options(a, *at);
   if (!o) return cannot_start(o.error());
   if (const auto ok = sd::daemon::use_keys(a, "", *o); !ok) return cannot_start(ok.error());
@@ -158,7 +164,7 @@ int run_witness(const Arguments& a, const sd::Endpoint& page, MonitorOptions mon
   monitor.first.insert(monitor.first.begin(), o->node.address);
   o->started = [&](const sd::runtime::Log& log, const auto&) { server.follow(monitor, log); };
   return sd::daemon::run("shepherd", a, std::move(o), [&](const sd::NodeOptions& node, const std::string& directory) {
-    return fmt::format("shepherd {} is a witness, and keeps the cluster log in {} (zone {}); {}",
+    return fmt::format("shepherd {} is a witness and keeps the cluster log in {} (zone {}); {}",
                        sd::to_string(node.address), directory, node.zone, describe_page(page));
   });
 }
@@ -181,7 +187,7 @@ void follow(ClusterServer& server, const MonitorOptions& options, const sd::runt
     if (signal == SIGHUP) log.on_sighup();
   }
   manager.stopping();
-  log.info("the monitor stops");
+  log.info("the monitor is stopping");
   log.tell_left_out(true);
 }
 
@@ -194,12 +200,12 @@ int run_monitor(const Arguments& a, const sd::Endpoint& page, MonitorOptions opt
   if (!directory) {
     // Any user may have a look at a cluster, without making a place for that first.
     if (a.directory != default_directory) return cannot_start(directory.error());
-    log->warning("no history is kept: " + directory.error());
+    log->warning("history is disabled: " + directory.error());
     options.history_path.clear();
   }
   ClusterServer server;
   if (const auto ok = listen(a, page, server); !ok) return cannot_start(ok.error());
-  log->info(fmt::format("shepherd follows the cluster of {}, and does not vote; {}", sd::to_string(options.first[0]),
+  log->info(fmt::format("shepherd monitors the cluster of {} and does not vote; {}", sd::to_string(options.first[0]),
                         describe_page(page)));
   follow(server, options, *log);
   return 0;
@@ -209,7 +215,8 @@ int run_monitor(const Arguments& a, const sd::Endpoint& page, MonitorOptions opt
 
 int main(int argc, char** argv) {
   sd::options::CommandLine app(
-      "shepherd: the monitor of a Sheepdog cluster. Shows how it is, sends alerts, and may be a witness.", "shepherd");
+      "shepherd: the monitor of a Sheepdog cluster. Serves a status page, sends alerts, and can be a witness.",
+      "shepherd");
   Arguments a;
   define(app, a);
   std::vector<std::string> words(argv, argv + argc);

@@ -84,7 +84,7 @@ std::string key_of(const client::Finding& finding) {
 }
 
 std::string to_string(const Alert& alert) {
-  if (alert.resolved) return "over: " + key_of(alert.finding);
+  if (alert.resolved) return "resolved: " + key_of(alert.finding);
   return std::string(text_of(alert.finding.severity)) + " " + alert.finding.code + ": " + alert.finding.text;
 }
 
@@ -135,7 +135,7 @@ void ClusterStory::close_findings(const Look& next, std::vector<Alert>& alerts) 
       ++at;
       continue;
     }
-    tell(next, Severity::note, open.finding.code == no_answer ? "the cluster answers again" : "over: " + key);
+    tell(next, Severity::note, open.finding.code == no_answer ? "the cluster is reachable again" : "resolved: " + key);
     if (open.alerted) alerts.push_back({open.finding, open.since_ms, true});
     alerted_ms_.erase(key);
     at = past_.open.erase(at);
@@ -145,7 +145,7 @@ void ClusterStory::close_findings(const Look& next, std::vector<Alert>& alerts) 
 void ClusterStory::note_epoch(const Look& next) {
   if (next.trouble.empty() && look_.cluster.epoch != 0 && next.cluster.epoch != look_.cluster.epoch)
     tell(next, Severity::note,
-         "epoch " + std::to_string(next.cluster.epoch) + ": the members that hold data have changed");
+         "epoch " + std::to_string(next.cluster.epoch) + ": the set of nodes that store data changed");
 }
 
 // A node that was started anew counts from nothing.
@@ -229,6 +229,7 @@ json ClusterStory::overview() const {
     const client::NodeEntry& entry = node.entry;
     json one = {{"address", entry.address},
                 {"zone", entry.zone},
+                {"default_zone", node.default_zone},
                 {"state", state_of(node)},
                 {"up", entry.up},
                 {"role", entry.witness       ? "witness"
@@ -255,16 +256,18 @@ json ClusterStory::overview() const {
                    {"rate", recovery_rate_},
                    {"seconds_left", recovery_left_s_ ? json(*recovery_left_s_) : json()}};
   const Space space = space_of(look_);
-  json out = {{"time", look_.time_ms},
-              {"findings", std::move(findings)},
-              {"formatted", cluster.formatted},
-              {"epoch", cluster.epoch},
-              {"disks", look_.disks.size()},
-              {"disk_bytes", cluster.vdi_bytes},
-              {"size", space.size},
-              {"free", space.free},
-              {"recovery", std::move(recovery)},
-              {"nodes", std::move(nodes)}};
+  json out = {
+      {"time", look_.time_ms},
+      {"findings", std::move(findings)},
+      {"formatted", cluster.formatted},
+      {"epoch", cluster.epoch},
+      {"disks", look_.disks.size()},
+      {"snapshots", std::ranges::count_if(look_.disks, [](const client::VdiEntry& vdi) { return vdi.snapshot; })},
+      {"disk_bytes", cluster.vdi_bytes},
+      {"size", space.size},
+      {"free", space.free},
+      {"recovery", std::move(recovery)},
+      {"nodes", std::move(nodes)}};
   if (!past_.points.empty() && past_.points.back().time_ms == look_.time_ms) {
     const Point& p = past_.points.back();
     out["point"] = {p.time_ms, p.read_rate, p.write_rate, p.requests, p.latency_us, p.used, p.size};
@@ -314,7 +317,7 @@ json ClusterStory::disks(const std::string& search, std::size_t first) const {
 }
 
 std::string ClusterStory::trouble() const {
-  if (look_.time_ms == 0) return "the cluster was not asked yet\n";
+  if (look_.time_ms == 0) return "the cluster has not been polled yet\n";
   std::string text;
   for (const client::Finding& finding : look_.findings.findings)
     if (finding.severity == Severity::error) text += finding.code + ": " + finding.text + "\n";
@@ -324,26 +327,25 @@ std::string ClusterStory::trouble() const {
 std::span<const Metric<Look>> cluster_metrics() {
   using enum MetricKind;
   static constexpr Metric<Look> table[] = {
-      {"sheepdog_cluster_answers", gauge, "1 if some node answers",
+      {"sheepdog_cluster_answers", gauge, "1 if any node replies",
        [](const Look& l, Samples& s) { s.add(l.trouble.empty()); }},
-      {"sheepdog_cluster_finding", gauge, "1 for each thing that `dog cluster check` says",
+      {"sheepdog_cluster_finding", gauge, "1 for each finding of `dog cluster check`",
        [](const Look& l, Samples& s) {
          for (const client::Finding& f : l.findings.findings)
            s.add(1, {{"severity", text_of(f.severity)}, {"code", f.code}, {"subject", f.node}});
        }},
-      {"sheepdog_cluster_node_up", gauge, "1 if the node is up, by its address",
+      {"sheepdog_cluster_node_up", gauge, "1 if the node is up",
        [](const Look& l, Samples& s) {
          for (const Look::Node& node : l.nodes) s.add(node.entry.up, {{"node", node.entry.address}});
        }},
-      {"sheepdog_cluster_space_bytes", gauge, "Size of all nodes' disks",
+      {"sheepdog_cluster_space_bytes", gauge, "Total drive capacity",
        [](const Look& l, Samples& s) { s.add(space_of(l).size); }},
-      {"sheepdog_cluster_space_free_bytes", gauge, "Free space there",
+      {"sheepdog_cluster_space_free_bytes", gauge, "Total free space",
        [](const Look& l, Samples& s) { s.add(space_of(l).free); }},
-      {"sheepdog_cluster_disks", gauge, "Virtual disks and snapshots",
-       [](const Look& l, Samples& s) { s.add(l.disks.size()); }},
-      {"sheepdog_cluster_sweep_objects", gauge, "Objects to go through since members changed",
+      {"sheepdog_cluster_disks", gauge, "VDIs and snapshots", [](const Look& l, Samples& s) { s.add(l.disks.size()); }},
+      {"sheepdog_cluster_sweep_objects", gauge, "Objects in the recovery scan",
        [](const Look& l, Samples& s) { s.add(swept(l).all); }},
-      {"sheepdog_cluster_sweep_done_objects", gauge, "Those of them that have all their copies again",
+      {"sheepdog_cluster_sweep_done_objects", gauge, "Scanned objects with full redundancy",
        [](const Look& l, Samples& s) { s.add(swept(l).done); }},
   };
   return table;

@@ -26,6 +26,7 @@ struct Look {
     std::optional<client::RecoveryReport> recovery;
     std::map<std::string, client::Traffic> traffic;  // by disk
     std::map<std::string, std::size_t> clients;      // connections, by disk
+    bool default_zone = false;                       // its zone is derived from its address
   };
   std::int64_t time_ms = 0;                       // since 1970
   std::string trouble;                            // no node answers, and why; then all below is empty

@@ -147,13 +147,13 @@ std::optional<std::string> filesystem_on(std::string_view disk) {
 
 std::string filesystem_name_problem(std::string_view name) {
   if (name.empty() || name.size() > max_filesystem_name)
-    return "the name has to have 1 to " + std::to_string(max_filesystem_name) + " characters";
+    return "the name must have 1 to " + std::to_string(max_filesystem_name) + " characters";
   const bool good = std::ranges::all_of(name, [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_' ||
            c == '.';
   });
   if (!good || name.front() == '.')
-    return "the name may have letters, digits, '-', '_' and '.', and begins with no '.'";
+    return "the name may contain only letters, digits, '-', '_' and '.', and must not start with '.'";
   return {};
 }
 

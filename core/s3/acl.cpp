@@ -33,16 +33,16 @@ std::expected<Grant, Error> grantee(std::string_view kind, std::string_view valu
   Grant grant;
   if (http::equal_ignoring_case(kind, "uri")) {
     const auto group = group_of(value);
-    if (!group) return failure("InvalidArgument", "There is no such group");
+    if (!group) return failure("InvalidArgument", "The group does not exist");
     grant.to = *group;
   } else if (http::equal_ignoring_case(kind, "emailAddress")) {
     grant.user = users.by_email(value);
     if (grant.user.empty()) return failure("UnresolvableGrantByEmailAddress");
   } else if (http::equal_ignoring_case(kind, "id")) {
     grant.user = users.by_id(value);
-    if (grant.user.empty()) return failure("InvalidArgument", "There is no such user");
+    if (grant.user.empty()) return failure("InvalidArgument", "The user does not exist");
   } else {
-    return failure("InvalidArgument", "A grantee is named by id, uri or emailAddress");
+    return failure("InvalidArgument", "A grantee must be named by id, uri or emailAddress");
   }
   return grant;
 }
@@ -92,7 +92,7 @@ std::expected<std::optional<Acl>, Error> acl_of_headers(const http::Headers& hea
                                                             "x-amz-grant-full-control"};
   if (const auto canned = headers.find("x-amz-acl"); canned && !canned->empty()) {
     auto acl = canned_acl(*canned, owner, bucket_owner);
-    if (!acl) return failure("InvalidArgument", "There is no such canned ACL");
+    if (!acl) return failure("InvalidArgument", "The canned ACL is unknown");
     return acl;
   }
   Acl acl;
@@ -144,7 +144,7 @@ std::expected<Acl, Error> parse_acl(std::string_view xml, std::string_view owner
   const auto root = parse_xml(document, xml, "AccessControlPolicy");
   if (!root || !root.child("AccessControlList")) return failure("MalformedACLError");
   const std::string_view named = root.child("Owner").child("ID").text().get();
-  if (!named.empty() && named != owner) return failure("AccessDenied", "An owner cannot be replaced");
+  if (!named.empty() && named != owner) return failure("AccessDenied", "The owner cannot be changed");
   Acl acl;
   for (const auto& node : root.child("AccessControlList").children("Grant")) {
     const auto who = node.child("Grantee");

@@ -54,12 +54,12 @@ std::optional<CopySource> parse_copy_source(std::string_view header) {
 }
 
 std::optional<Error> check_tags(const Tags& tags, std::size_t most) {
-  if (tags.size() > most) return Error{"InvalidTag", "There are too many tags"};
+  if (tags.size() > most) return Error{"InvalidTag", "Too many tags"};
   for (std::size_t i = 0; i < tags.size(); ++i) {
     if (tags[i].first.empty() || characters(tags[i].first) > 128) return Error{"InvalidTag", {}};
     if (characters(tags[i].second) > 256) return Error{"InvalidTag", {}};
     for (std::size_t j = 0; j < i; ++j)
-      if (tags[i].first == tags[j].first) return Error{"InvalidTag", "A tag is there twice"};
+      if (tags[i].first == tags[j].first) return Error{"InvalidTag", "A tag key appears twice"};
   }
   return std::nullopt;
 }
@@ -132,7 +132,7 @@ std::expected<std::vector<PartClaim>, Error> parse_complete(std::string_view xml
       if (const std::string_view name = child.name(); name.starts_with("Checksum")) part.checksum = child.text().get();
     parts.push_back(std::move(part));
   }
-  if (parts.empty()) return failure("MalformedXML", "An upload has at least one part");
+  if (parts.empty()) return failure("MalformedXML", "An upload must have at least one part");
   return parts;
 }
 

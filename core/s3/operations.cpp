@@ -223,7 +223,7 @@ std::optional<Error> add_query_headers(const http::Query& query, http::Headers& 
     // The JavaScript SDK presigns uploads with the checksum of an empty body, since it has not seen the real one.
     if (name == "x-amz-checksum-crc32" && value == "AAAAAA==") continue;
     if (!http::is_header_name(name) || !http::is_header_value(value))
-      return Error{"InvalidArgument", "An x-amz- query parameter contains characters that a header cannot"};
+      return Error{"InvalidArgument", "An x-amz- query parameter contains characters that are not allowed in a header"};
     headers.add(name, value);
   }
   return std::nullopt;

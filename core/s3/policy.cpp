@@ -82,7 +82,7 @@ std::optional<std::string> structure_problem(const json& statement) {
   for (const std::string name : {"Principal", "Action", "Resource"}) {
     const std::string opposite = "Not" + name;
     if (statement.contains(name) == statement.contains(opposite))
-      return "A statement has either " + name + " or " + opposite;
+      return "A statement must have either " + name + " or " + opposite;
     const json& value = statement[statement.contains(name) ? name : opposite];
     if (value.empty()) return name + " must not be empty";
     if (value.is_object())
@@ -94,21 +94,22 @@ std::optional<std::string> structure_problem(const json& statement) {
 }  // namespace
 
 std::expected<Policy::Statement, Error> Policy::read_statement(const json& from, std::string_view bucket) {
-  if (!from.is_object()) return malformed("A statement is an object");
+  if (!from.is_object()) return malformed("A statement must be an object");
   const auto part = [&](const char* name) -> const json& {
     static const json absent;
     return from.contains(name) ? from[name] : absent;
   };
-  if (part("Effect") != "Allow" && part("Effect") != "Deny") return malformed("Effect is Allow or Deny");
+  if (part("Effect") != "Allow" && part("Effect") != "Deny") return malformed("Effect must be Allow or Deny");
   Statement s{.allow = part("Effect") == "Allow",
               .not_principal = from.contains("NotPrincipal"),
               .not_action = from.contains("NotAction"),
               .not_resource = from.contains("NotResource")};
-  if (s.not_principal && s.allow) return malformed("Allow and NotPrincipal do not go together");
+  if (s.not_principal && s.allow) return malformed("NotPrincipal cannot be used with Allow");
   const auto principals = principals_of(part(s.not_principal ? "NotPrincipal" : "Principal"));
   const auto actions = texts_of(part(s.not_action ? "NotAction" : "Action"));
   const auto resources = texts_of(part(s.not_resource ? "NotResource" : "Resource"));
-  if (!principals || !actions || !resources) return malformed("A statement has a Principal, an Action and a Resource");
+  if (!principals || !actions || !resources)
+    return malformed("A statement must have a Principal, an Action and a Resource");
   s.principals = *principals;
   s.actions = *actions;
   s.problem = structure_problem(from);
@@ -117,14 +118,15 @@ std::expected<Policy::Statement, Error> Policy::read_statement(const json& from,
   for (const std::string& resource : *resources) {
     const auto name = resource_name(resource);
     if (!name || !(matches(name->substr(0, name->find('/')), bucket) || matches(*name, bucket)))
-      s.problem = "A resource of the policy is not this bucket, nor in it";
-    if (has_unknown_variable(resource)) s.problem = "The only variables are ${aws:username} and ${aws:userid}";
+      s.problem = "Every resource must be this bucket or objects in it";
+    if (has_unknown_variable(resource))
+      s.problem = "Only the variables ${aws:username} and ${aws:userid} are supported";
     if (name) s.resources.emplace_back(*name);
   }
   if (!from.contains("Condition")) return s;
-  if (!from["Condition"].is_object()) return malformed("Condition is an object");
+  if (!from["Condition"].is_object()) return malformed("Condition must be an object");
   for (const auto& [name, keys] : from["Condition"].items()) {
-    if (!keys.is_object()) return malformed("A condition names its keys");
+    if (!keys.is_object()) return malformed("A condition must name its keys");
     for (const auto& [key, values] : keys.items()) {
       const auto texts = texts_of(values);
       auto condition = texts ? Condition::make(name, key, *texts) : std::nullopt;
@@ -138,9 +140,9 @@ std::expected<Policy::Statement, Error> Policy::read_statement(const json& from,
 
 std::expected<Policy, Error> Policy::read(const json& document, std::string_view bucket) {
   if (!document.is_object() || !document.contains("Statement"))
-    return malformed("A policy is an object with a Statement");
+    return malformed("The policy must be an object with a Statement");
   const json& list = document["Statement"];
-  if (!list.is_structured() || list.empty()) return malformed("Statement is a list");
+  if (!list.is_structured() || list.empty()) return malformed("Statement must be a list");
   Policy policy;
   for (std::size_t i = 0; i < (list.is_array() ? list.size() : 1); ++i) {
     auto statement = read_statement(list.is_array() ? list[i] : list, bucket);

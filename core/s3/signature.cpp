@@ -68,7 +68,7 @@ std::expected<Claim, Error> parse_v4_query(const SignedRequest& request, const Q
       claim.signature.empty())
     return failure("AuthorizationQueryParametersError");
   if (!seconds || *seconds == 0 || *seconds > max_expiry)
-    return failure("AuthorizationQueryParametersError", "X-Amz-Expires is from 1 to 604800 seconds");
+    return failure("AuthorizationQueryParametersError", "X-Amz-Expires must be between 1 and 604800 seconds");
   claim.expires = *date + static_cast<http::Moment>(*seconds) * 1000;
   claim.payload_hash = request.headers.find("x-amz-content-sha256").value_or(unsigned_payload);
   if (const auto hash = query.find("X-Amz-Content-Sha256")) claim.payload_hash = *hash;
@@ -222,7 +222,7 @@ std::expected<Claim, Error> parse_claim(const SignedRequest& request, http::Mome
       return claim;
     }
     if (authorization->starts_with("AWS ")) return parse_v2_header(request, *authorization, now);
-    return failure("InvalidArgument", "This kind of authorization is not known here");
+    return failure("InvalidArgument", "The authorization type is not supported");
   }
   if (query.has("X-Amz-Algorithm") || query.has("X-Amz-Signature")) return parse_v4_query(request, query);
   if (query.has("AWSAccessKeyId") && query.has("Signature")) return parse_v2_query(query);

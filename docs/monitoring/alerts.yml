@@ -1,4 +1,4 @@
-# Alerts for Prometheus. `job` is the name of the job that scrapes the sheep.
+# Alerts for Prometheus. `job` must be the name of the job that scrapes the nodes.
 groups:
   - name: sheepdog
     rules:
@@ -7,59 +7,59 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'The sheep at {{ $labels.instance }} does not answer'
-          description: 'Look at its log, and start it again. After the grace time others copy its share of the data.'
+          summary: 'Node {{ $labels.instance }} is not responding'
+          description: 'Check its log and restart it. After the grace time, its data is recovered on the other nodes.'
       - alert: SheepdogNodeDoesNotServe
         expr: sheepdog_serving == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'The sheep at {{ $labels.instance }} runs and does not serve'
-          description: '/healthz and `dog node info` say why.'
+          summary: 'Node {{ $labels.instance }} is running but not serving clients'
+          description: 'Its /healthz and `dog node info` give the reason.'
       - alert: SheepdogError
         expr: max by (code, subject) (sheepdog_finding{severity="error"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.code }} {{ $labels.subject }}'
-          description: '`dog cluster check` says what is wrong and what to do.'
+          description: 'Run `dog cluster check` for details and advice.'
       - alert: SheepdogWarning
         expr: max by (code, subject) (sheepdog_finding{severity="warning"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.code }} {{ $labels.subject }}'
-          description: '`dog cluster check` says what is wrong and what to do.'
+          description: 'Run `dog cluster check` for details and advice.'
       - alert: SheepdogFillsUp
         expr: predict_linear(sheepdog_space_free_bytes[6h], 3 * 86400) < 0 and sheepdog_space_free_bytes < 0.3 * sheepdog_space_bytes
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'The disk of {{ $labels.instance }} will be full within three days'
-          description: 'Add a node, or delete or trim virtual disks.'
+          summary: 'Node {{ $labels.instance }} will run out of space within three days'
+          description: 'Add a node or a drive, or delete or trim VDIs.'
       - alert: SheepdogDataLost
         expr: increase(sheepdog_lost_blocks_total[1h]) > 0
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} has found blocks of which no node has a good copy'
-          description: 'The log of the node names them; restore them from a backup, and run `dog vdi check`.'
+          summary: 'Node {{ $labels.instance }} found damaged blocks that have no good copy'
+          description: 'The node log names the objects. Restore the affected VDIs from a backup, then run `dog vdi check VDI`.'
       - alert: SheepdogDiskDamages
         expr: increase(sheepdog_damaged_blocks_total[1d]) > 0
         labels: {severity: warning}
         annotations:
-          summary: 'The disk of {{ $labels.instance }} returns damaged blocks'
-          description: 'They are repaired from other nodes. Replace the disk before more fail.'
+          summary: 'A drive of node {{ $labels.instance }} returns damaged blocks'
+          description: 'The blocks are repaired from other nodes. Replace the drive before more blocks fail.'
       - alert: SheepdogSlowSyncs
         expr: histogram_quantile(0.99, rate(sheepdog_disk_sync_seconds_bucket[10m])) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'The disk of {{ $labels.instance }} takes long to sync'
-          description: 'All that is written waits for the slowest disk. Look at the machine.'
+          summary: 'Drive sync latency (p99) on node {{ $labels.instance }} is above 0.5 s'
+          description: 'Writes wait for their slowest copy. Check the drives and the load of this machine.'
       - alert: SheepdogSlowRequests
         expr: histogram_quantile(0.99, sum by (op, le) (rate(sheepdog_request_seconds_bucket[10m]))) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'One in a hundred requests ({{ $labels.op }}) takes more than a second'
-          description: 'See the dashboard: the syncs of disks, memory that is used up, or recovery.'
+          summary: 'Latency (p99) of {{ $labels.op }} requests is above 1 s'
+          description: 'Check the dashboard for slow drive syncs, exhausted memory or recovery.'

@@ -137,7 +137,7 @@ std::expected<std::unique_ptr<Catalog>, std::string> Catalog::open(std::unique_p
   db.run("BEGIN");
   schema(db);
   db.run("COMMIT");
-  if (db.failed()) return std::unexpected("the database cannot be prepared: " + db.failure_text());
+  if (db.failed()) return std::unexpected("cannot initialize the catalog database: " + db.failure_text());
   impl->thread = std::thread([state = impl.get()] { state->run(); });
   return std::unique_ptr<Catalog>(new Catalog(std::move(impl)));
 }

@@ -57,16 +57,14 @@ std::expected<std::unique_ptr<Database>, std::string> Database::open(Vfs& vfs, s
   const int result =
       sqlite3_open_v2("catalog", &handle, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, vfs.name());
   std::unique_ptr<Database> database(new Database(&vfs, handle));
-  if (result != SQLITE_OK)
-    return std::unexpected(fmt::format("the database cannot be opened: {}", sqlite3_errstr(result)));
+  if (result != SQLITE_OK) return std::unexpected(fmt::format("cannot open the database: {}", sqlite3_errstr(result)));
   // Exclusive before all else: then the index of the log is in this process's memory.
   database->script(
       "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
       "PRAGMA wal_autocheckpoint = 4096; PRAGMA journal_size_limit = 33554432;"
       "PRAGMA foreign_keys = OFF; PRAGMA temp_store = MEMORY");
   database->script(fmt::format("PRAGMA cache_size = -{}", cache_bytes >> 10).c_str());
-  if (database->failed())
-    return std::unexpected(fmt::format("the database cannot be opened: {}", database->failure_text()));
+  if (database->failed()) return std::unexpected(fmt::format("cannot open the database: {}", database->failure_text()));
   return database;
 }
 

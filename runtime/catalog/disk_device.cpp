@@ -150,7 +150,7 @@ std::expected<std::string, std::string> peek(const Endpoint& client, const std::
   auto answer = ask(client, client::VdiRead{name, offset, length});
   if (!answer) return std::unexpected(std::move(answer.error().message));
   auto* data = std::get_if<client::Data>(&*answer);
-  if (!data || data->bytes.size() != length) return std::unexpected("the node's answer makes no sense");
+  if (!data || data->bytes.size() != length) return std::unexpected("the node sent a malformed reply");
   return std::move(data->bytes);
 }
 

@@ -93,7 +93,7 @@ bool Seat::Impl::prepare() {
   auto made = ensure_disk(options.client, options.disk, disk_size);
   for (const std::string& disk : options.disks)
     if (made) made = ensure_disk(options.client, disk, data_disk_size);
-  if (!made) tell(fmt::format("the disk {} cannot be made: {}", options.disk, made.error()));
+  if (!made) tell(fmt::format("cannot create VDI {}: {}", options.disk, made.error()));
   return made.has_value();
 }
 
@@ -132,7 +132,7 @@ void Seat::Impl::hold(std::shared_ptr<Catalog> catalog) {
   while (!stopping && !catalog->lost()) changed.wait_for(lock, watch_interval);
   role = {};
   lock.unlock();
-  if (catalog->lost()) tell(fmt::format("{} was lost to this node", options.disk));
+  if (catalog->lost()) tell(fmt::format("{} is no longer served by this node", options.disk));
   catalog->close();  // also if requests still know it
 }
 

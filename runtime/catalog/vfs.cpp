@@ -160,13 +160,13 @@ Vfs::~Vfs() { sqlite3_vfs_unregister(&registered_->vfs); }
 const char* Vfs::name() const { return registered_->name.c_str(); }
 
 std::expected<std::unique_ptr<Vfs>, std::string> Vfs::open(BlockDevice& device) {
-  if (sqlite3_initialize() != SQLITE_OK) return std::unexpected("SQLite cannot be initialised");
+  if (sqlite3_initialize() != SQLITE_OK) return std::unexpected("cannot initialize SQLite");
   if (device.size() < least_device)
     return std::unexpected(
-        fmt::format("the disk has {} GB, and a catalog needs {}", device.size() >> 30, least_device >> 30));
+        fmt::format("the VDI has {} GiB, but a catalog needs {}", device.size() >> 30, least_device >> 30));
   std::array<std::byte, block_size> block;
   if (const Status status = device.read(0, block); status != Status::ok)
-    return std::unexpected(fmt::format("the disk cannot be read: {}", to_string(status)));
+    return std::unexpected(fmt::format("cannot read the VDI: {}", to_string(status)));
   std::unique_ptr<Vfs> vfs(new Vfs(device));
   if (std::ranges::all_of(block, [](std::byte b) { return b == std::byte{0}; })) return vfs;
   const std::string_view bytes(reinterpret_cast<const char*>(block.data()), record_size);
@@ -174,10 +174,10 @@ std::expected<std::unique_ptr<Vfs>, std::string> Vfs::open(BlockDevice& device) 
   const bool known = in.u64() == magic;
   for (std::uint64_t& size : vfs->kept_) size = in.u64();
   if (!known || in.u32() != crc32c(bytes.data(), record_size - 4))
-    return std::unexpected("the disk holds something else than a catalog, or one of another version");
+    return std::unexpected("the VDI does not hold a catalog, or holds one of another version");
   for (std::size_t i = 0; i < files; ++i) vfs->files_[i].set_size(vfs->kept_[i]);
   if (const Status status = vfs->finish_log_deletion(); status != Status::ok)
-    return std::unexpected(fmt::format("the old write-ahead log cannot be erased: {}", to_string(status)));
+    return std::unexpected(fmt::format("cannot erase the old write-ahead log: {}", to_string(status)));
   return vfs;
 }
 

@@ -163,7 +163,7 @@ class DpdkPort final : public PacketPort {
 
 std::expected<void, std::string> DpdkPort::open() {
   event_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (event_ < 0) return std::unexpected("cannot make an event descriptor");
+  if (event_ < 0) return std::unexpected("cannot create an eventfd for DPDK");
   std::promise<std::string> started;
   auto outcome = started.get_future();
   thread_ = std::thread([this, &started] { run(started); });
@@ -183,10 +183,11 @@ void DpdkPort::run(std::promise<std::string>& started) {
   std::vector<char*> words;
   for (std::string& argument : arguments) words.push_back(argument.data());
   if (rte_eal_init(static_cast<int>(words.size()), words.data()) < 0)
-    return started.set_value(with_cause(
-        options_,
-        fmt::format("DPDK failed to start with --dpdk-eal-args \"{}\": {}", options_.eal_args, rte_strerror(rte_errno)),
-        "See its messages above"));
+    return started.set_value(
+        with_cause(options_,
+                   fmt::format("DPDK failed to start with --dpdk-eal-args \"{}\": {} (its messages are above)",
+                               options_.eal_args, rte_strerror(rte_errno)),
+                   "Check those arguments"));
   const std::string error = start();
   const bool good = error.empty();
   started.set_value(error);  // it is gone from here on
@@ -222,14 +223,12 @@ std::string DpdkPort::start() {
                       "access to its file in /dev/vfio, or name a virtual device in --dpdk-eal-args (--vdev=...)");
   const auto& wanted = options_.devices.empty() ? there : options_.devices;
   if (rte_lcore_count() < options_.queues)
-    return fmt::format(
-        "{} queues need as many cores, and DPDK was given {}: name more of them with -l in "
-        "--dpdk-eal-args",
-        options_.queues, rte_lcore_count());
+    return fmt::format("{} queues need as many cores, but DPDK has {}: add cores with -l in --dpdk-eal-args",
+                       options_.queues, rte_lcore_count());
   std::size_t descriptors_per_queue = 0;
   for (const std::uint16_t number : wanted) {
     if (std::ranges::find(there, number) == there.end())
-      return fmt::format("DPDK has no device {}: it has {} of them, from 0", number, there.size());
+      return fmt::format("DPDK has no device {}: it has {}, numbered from 0", number, there.size());
     const auto [in, out] = descriptors_of(number);
     descriptors_per_queue += in + out;
   }
@@ -256,19 +255,20 @@ std::string DpdkPort::add_neighbour(const std::string& text) {
   Neighbour neighbour{{}, devices_.front(), true};
   if (equals == text.npos || ::inet_pton(AF_INET, text.substr(0, equals).c_str(), &address) != 1 ||
       rte_ether_unformat_addr(text.c_str() + equals + 1, &neighbour.mac) != 0)
-    return text + " is no neighbour for --dpdk-neighbour: give ADDRESS=MAC, such as 10.0.0.2=52:54:00:12:34:56";
+    return text + " is not valid for --dpdk-neighbour: give ADDRESS=MAC, such as 10.0.0.2=52:54:00:12:34:56";
   neighbours_[address.s_addr] = neighbour;
   return {};
 }
 
 std::string DpdkPort::start_device(std::uint16_t device) {
   const auto failed = [&](std::string_view what, int code) {
-    return fmt::format("DPDK's device {}: {}: {}", device, what, rte_strerror(-code));
+    return fmt::format("DPDK device {}: {}: {}", device, what, rte_strerror(-code));
   };
   rte_eth_dev_info info{};
-  if (const int code = rte_eth_dev_info_get(device, &info); code != 0) return failed("says nothing of itself", code);
+  if (const int code = rte_eth_dev_info_get(device, &info); code != 0)
+    return failed("cannot read its properties", code);
   if (info.max_rx_queues < options_.queues || info.max_tx_queues < options_.queues)
-    return fmt::format("DPDK's device {} has fewer than {} queues: lower --dpdk-queues", device, options_.queues);
+    return fmt::format("DPDK device {} has fewer than {} queues: lower --dpdk-queues", device, options_.queues);
   rte_eth_conf configuration{};
   if (options_.queues > 1) {  // flows are spread over the queues
     configuration.rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;
@@ -278,12 +278,12 @@ std::string DpdkPort::start_device(std::uint16_t device) {
     return failed("cannot be configured", code);
   if (const int code = options_.mtu > 1500 ? rte_eth_dev_set_mtu(device, options_.mtu) : 0;
       code != 0 && code != -ENOTSUP)
-    return failed(fmt::format("does not take packets of {} bytes (--dpdk-mtu)", options_.mtu), code);
+    return failed(fmt::format("does not support an MTU of {} (--dpdk-mtu)", options_.mtu), code);
   const auto [in, out] = descriptors_of(device);
   for (std::uint16_t queue = 0; queue < options_.queues; ++queue) {
     int code = rte_eth_rx_queue_setup(device, queue, in, SOCKET_ID_ANY, nullptr, pool_);
     if (code == 0) code = rte_eth_tx_queue_setup(device, queue, out, SOCKET_ID_ANY, nullptr);
-    if (code != 0) return failed("cannot make its queues", code);
+    if (code != 0) return failed("cannot set up its queues", code);
   }
   if (const int code = rte_eth_dev_start(device); code != 0) return failed("cannot be started", code);
   rte_eth_promiscuous_enable(device);  // virtual devices may not know their own address

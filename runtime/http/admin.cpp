@@ -84,10 +84,10 @@ json add_user(Database& db, const json& request) {
   user.owner = !request.contains("member") || request["member"] != true;
   if (user.id.empty() || user.account.empty() || user.id.size() > 255 ||
       user.id.find_first_of("/\n\r ") != std::string::npos)
-    return {{"error", "a user's id has 1 to 255 characters, no spaces and no slashes"}, {"status", 400}};
+    return {{"error", "a user ID must have 1 to 255 characters and no spaces or slashes"}, {"status", 400}};
   const Key key = key_of(request);
   if (!store::add_user(db, user, key))
-    return {{"error", "there is a user " + user.id + ", or such a key, already"}, {"status", 409}};
+    return {{"error", "user " + user.id + " or that access key already exists"}, {"status", 409}};
   json answer = as_json(user);
   answer["keys"] = json::array({as_json(key)});
   return answer;
@@ -110,15 +110,15 @@ json list_users(Database& db, const json&) {
 
 json remove_user(Database& db, const json& request) {
   const std::string id = text_of(request, "id");
-  if (!store::find_user(db, id)) return {{"error", "there is no user " + id}, {"status", 404}};
-  if (!store::remove_user(db, id)) return {{"error", id + " has buckets: remove them first"}, {"status", 409}};
+  if (!store::find_user(db, id)) return {{"error", "no such user: " + id}, {"status", 404}};
+  if (!store::remove_user(db, id)) return {{"error", id + " still owns buckets; remove them first"}, {"status", 409}};
   return {{"removed", id}};
 }
 
 json limit_user(Database& db, const json& request) {
   const std::string id = text_of(request, "id");
   const auto user = store::find_user(db, id);
-  if (!user) return {{"error", "there is no user " + id}, {"status", 404}};
+  if (!user) return {{"error", "no such user: " + id}, {"status", 404}};
   store::set_limits(db, id, number_of(request, "max_buckets", user->max_buckets),
                     number_of(request, "max_bytes", user->max_bytes));
   return as_json(*store::find_user(db, id));
@@ -126,15 +126,15 @@ json limit_user(Database& db, const json& request) {
 
 json add_key(Database& db, const json& request) {
   const std::string id = text_of(request, "id");
-  if (!store::find_user(db, id)) return {{"error", "there is no user " + id}, {"status", 404}};
+  if (!store::find_user(db, id)) return {{"error", "no such user: " + id}, {"status", 404}};
   const Key key = key_of(request);
-  if (!store::add_key(db, id, key)) return {{"error", "there is such a key already"}, {"status", 409}};
+  if (!store::add_key(db, id, key)) return {{"error", "the access key already exists"}, {"status", 409}};
   return as_json(key);
 }
 
 json remove_key(Database& db, const json& request) {
   const std::string access = text_of(request, "access");
-  if (!store::remove_key(db, access)) return {{"error", "there is no key " + access}, {"status", 404}};
+  if (!store::remove_key(db, access)) return {{"error", "no such access key: " + access}, {"status", 404}};
   return {{"removed", access}};
 }
 
@@ -149,7 +149,7 @@ json list_buckets(Database& db, const json& request) {
 
 json bucket_info(Database& db, const json& request) {
   const auto bucket = store::find_bucket(db, text_of(request, "name"));
-  if (!bucket) return {{"error", "there is no such bucket"}, {"status", 404}};
+  if (!bucket) return {{"error", "no such bucket"}, {"status", 404}};
   json info = as_json(*bucket);
   info["upload_bytes"] = store::upload_bytes(db, bucket->id);
   return info;
@@ -159,9 +159,10 @@ json create_bucket(Database& db, const json& request) {
   const std::string name = text_of(request, "name");
   const auto owner = store::find_user(db, text_of(request, "owner"));
   if (!s3::is_bucket_name(name))
-    return {{"error", "a bucket's name has 3 to 63 lowercase letters, digits, dots and hyphens"}, {"status", 400}};
-  if (!owner) return {{"error", "a bucket belongs to a user that there is"}, {"status", 404}};
-  if (store::find_bucket(db, name)) return {{"error", "there is a bucket " + name + " already"}, {"status", 409}};
+    return {{"error", "a bucket name must have 3 to 63 lowercase letters, digits, dots and hyphens"}, {"status", 400}};
+  if (!owner)
+    return {{"error", "the bucket's owner must be an existing user; see `dog http user list`"}, {"status", 404}};
+  if (store::find_bucket(db, name)) return {{"error", "bucket " + name + " already exists"}, {"status", 409}};
   Bucket bucket;
   bucket.name = name;
   bucket.owner = owner->account;
@@ -174,14 +175,14 @@ json create_bucket(Database& db, const json& request) {
 
 json remove_bucket(Database& db, const json& request, store::FreedList& freed) {
   const auto bucket = store::find_bucket(db, text_of(request, "name"));
-  if (!bucket) return {{"error", "there is no such bucket"}, {"status", 404}};
+  if (!bucket) return {{"error", "no such bucket"}, {"status", 404}};
   if (store::remove_bucket(db, bucket->id, freed)) return {{"error", "the bucket is not empty"}, {"status", 409}};
   return {{"removed", bucket->name}};
 }
 
 json limit_bucket(Database& db, const json& request) {
   auto bucket = store::find_bucket(db, text_of(request, "name"));
-  if (!bucket) return {{"error", "there is no such bucket"}, {"status", 404}};
+  if (!bucket) return {{"error", "no such bucket"}, {"status", 404}};
   bucket->max_bytes = number_of(request, "max_bytes", bucket->max_bytes);
   bucket->max_objects = number_of(request, "max_objects", bucket->max_objects);
   store::update_bucket(db, *bucket);
@@ -198,7 +199,8 @@ json carry_out(Database& db, const json& request, store::FreedList& freed) {
   const std::string what = text_of(request, "do");
   if (what == "bucket-remove") return remove_bucket(db, request, freed);
   const auto at = functions.find(what);
-  if (at == functions.end()) return {{"error", "this server does not know how to " + what}, {"status", 400}};
+  if (at == functions.end())
+    return {{"error", "the S3 gateway does not support the operation " + what}, {"status", 400}};
   return at->second(db, request);
 }
 
@@ -207,11 +209,12 @@ json carry_out(Database& db, const json& request, store::FreedList& freed) {
 void administrate(Exchange& exchange, ObjectStore& store) {
   const json request =
       parse_json(exchange.read_text(max_admin_request).value_or(""), max_admin_request).value_or(json());
-  json answer = {{"error", "a request is a JSON object"}, {"status", 400}};
+  json answer = {{"error", "the request must be a JSON object"}, {"status", 400}};
   // dog has made the disk for a bucket's own redundancy.
   const std::string disk = request.is_object() ? text_of(request, "disk") : std::string();
   if (!disk.empty() && (!disk.starts_with(std::string(data_disk) + ".") || !store.use_disk(exchange, disk))) {
-    answer = {{"error", "the disk " + disk + " cannot be used for bodies now"}, {"status", 500}};
+    answer = {{"error", "VDI " + disk + " cannot be attached for object data; run `dog cluster check`, then retry"},
+              {"status", 500}};
   } else if (request.is_object()) {
     store::FreedList freed;
     answer = store.run(exchange, [&](Database& db) { return carry_out(db, request, freed); });

@@ -19,7 +19,7 @@ namespace sd::http {
 
 // The client went away, sent nothing for too long, or sent less than it said. Nobody is there to be told.
 struct Disconnected : std::exception {
-  const char* what() const noexcept override { return "the client is gone"; }
+  const char* what() const noexcept override { return "the client disconnected"; }
 };
 
 struct Request {

@@ -46,7 +46,7 @@ struct ObjectServer::Impl final : Application {
   bool confirm_here(Exchange& exchange) override;
   Door door() override;
   void on_refused(const std::string& peer, std::string_view why) override {
-    log.warning(fmt::format("the object store refused a connection from {}: {}", peer, why));
+    log.warning(fmt::format("the S3 gateway refused a connection from {}: {}", peer, why));
   }
   void handle(Exchange& exchange) override;
   void renew_certificate();
@@ -102,8 +102,8 @@ void ObjectServer::Impl::renew_certificate() {
   auto loaded = secure::Keys::load_open(options.certificate_file, options.key_file);
   if (!loaded)
     return log.warning(
-        fmt::format("the keys have changed, and cannot be used: {}; the old ones are used on", loaded.error()));
-  log.info("the certificate of the object store has changed; it was loaded anew");
+        fmt::format("cannot load the S3 gateway's new certificate: {}; the old one stays in use", loaded.error()));
+  log.info("the S3 gateway reloaded its certificate");
   options.certificate = std::move(*loaded);
 }
 
@@ -158,7 +158,7 @@ std::shared_ptr<DataDisk> ObjectServer::Impl::open_disk(const std::shared_ptr<ca
   return DataDisk::open(io, pool, full, options.gateways,
                         [this, catalog, full, done = std::move(done), opened = false](Status status) mutable {
                           if (status != Status::ok)
-                            log.warning(fmt::format("the disk {} is not attached: {}", full, to_string(status)));
+                            log.warning(fmt::format("the S3 gateway cannot use VDI {}: {}", full, to_string(status)));
                           if (!std::exchange(opened, true)) return done(status);
                           if (store && store->catalog() == catalog) store.reset();
                           catalog->close();
@@ -187,7 +187,7 @@ void ObjectServer::Impl::handle(Exchange& exchange) {
   const auto serving = store;
   if (!serving) {
     exchange.respond(503, {{"content-type", "text/plain"}, {"retry-after", "1"}},
-                     "The object store is not served by any node right now; `dog cluster check` says more.\n");
+                     "No node is serving S3 and Swift at the moment. Retry, or run `dog cluster check`.\n");
   } else if (request.path == admin_path) {
     const std::string secret = seat->role().secret;
     // The secret alone will not do where there are keys: an admin whose key was revoked may remember it.
@@ -245,7 +245,7 @@ std::expected<std::unique_ptr<ObjectServer>, std::string> ObjectServer::start(Ob
                            .client = impl->options.client,
                            .address = to_string(impl->options.advertise),
                            .schema = store::schema,
-                           .log = [own = impl->log](const std::string& line) { own.info("object store: " + line); },
+                           .log = [own = impl->log](const std::string& line) { own.info("S3 gateway: " + line); },
                            .catalog = {}});
   impl->expire_later();
   std::promise<void> ended;

@@ -24,7 +24,7 @@ namespace sd::http {
 // The cluster cannot do it now: no space, or this node holds the catalog no more.
 struct Unavailable : std::exception {
   explicit Unavailable(Status s) : status(s) {}
-  const char* what() const noexcept override { return "the object store cannot be reached"; }
+  const char* what() const noexcept override { return "the S3 gateway's storage is unavailable"; }
   Status status;
 };
 

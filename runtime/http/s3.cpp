@@ -129,7 +129,7 @@ void S3::dispatch() {
   if (!route) throw route.error();
   if (const auto owner = request_.headers.find("x-amz-expected-bucket-owner");
       owner && bucket_ && *owner != bucket_->owner)
-    throw Error{"AccessDenied", "The bucket belongs to somebody else"};
+    throw Error{"AccessDenied", "The bucket's owner does not match x-amz-expected-bucket-owner"};
   read_document(**route);
   run(**route);
 }
@@ -155,7 +155,7 @@ void S3::run(const s3::Route& route) {
                             .open("Error")
                             .text("Type", "Sender")
                             .text("Code", "InvalidAction")
-                            .text("Message", "Only S3 and Swift are served here")
+                            .text("Message", "This server supports only S3 and Swift requests")
                             .close()
                             .text("RequestId", request_.id)
                             .finish(),
@@ -192,7 +192,7 @@ void S3::run(const s3::Route& route) {
     case Op::put_object_acl: return put_object_acl();
     case Op::get_tagging: return get_tagging();
     case Op::put_tagging: return put_tagging();
-    case Op::get_torrent: throw Error{"NoSuchKey", "No object has a torrent here"};
+    case Op::get_torrent: throw Error{"NoSuchKey", "Torrents are not supported"};
     case Op::start_upload: return start_upload();
     case Op::put_part: return put_part();
     case Op::copy_part: return copy_part();

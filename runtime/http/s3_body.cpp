@@ -34,7 +34,7 @@ S3Body::S3Body(Exchange& exchange, const Headers& headers, const s3::Claim& clai
   if (std::ranges::count_if(headers, [](const auto& one) { return s3::algorithm_of_header(one.first).has_value(); }) +
           headers.has("x-amz-trailer") >
       1)
-    throw Error{"InvalidRequest", "A request has at most one x-amz-checksum- header or trailer"};
+    throw Error{"InvalidRequest", "Only one x-amz-checksum- header or trailer is allowed"};
   // Some clients name the coding without using it.
   chunked_ =
       hash.starts_with("STREAMING-") || (headers.has("x-amz-decoded-content-length") &&
@@ -42,7 +42,7 @@ S3Body::S3Body(Exchange& exchange, const Headers& headers, const s3::Claim& clai
   if (chunked_) {
     const auto decoded = headers.find("x-amz-decoded-content-length");
     length_ = parse_number(decoded.value_or(""));
-    if (decoded && !length_) throw Error{"InvalidArgument", "x-amz-decoded-content-length is no number"};
+    if (decoded && !length_) throw Error{"InvalidArgument", "x-amz-decoded-content-length is not a number"};
     if (hash.starts_with("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")) signatures_.emplace(claim, secret);
     signed_trailers_ = hash == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER";
     buffer_.resize(chunk_buffer);
@@ -69,7 +69,7 @@ std::size_t S3Body::read(std::span<std::byte> to) {
   if (own_) own_->update(bytes);
   received_ += n;
   if (length_ && received_ > *length_)
-    throw Error{"InvalidRequest", "More came than x-amz-decoded-content-length says"};
+    throw Error{"InvalidRequest", "The body is longer than x-amz-decoded-content-length"};
   return n;
 }
 
@@ -91,7 +91,7 @@ std::size_t S3Body::read_chunks(std::span<std::byte> to) {
     pending_.remove_prefix(offered.size() - in.size());
     switch (step) {
       case ChunkReader::Step::more: break;
-      case ChunkReader::Step::error: throw Error{"InvalidRequest", "The chunks of the body cannot be told apart"};
+      case ChunkReader::Step::error: throw Error{"InvalidRequest", "The chunked encoding of the body is malformed"};
       case ChunkReader::Step::head: {
         // The signature of a chunk stands in front of it, and is compared behind it.
         end_chunk();

@@ -41,7 +41,7 @@ void S3::create_bucket() {
   bucket.acl = acl_of_request(bucket, user_.account, false);
   if (!location->empty()) bucket.settings["location"] = *location;
   if (const auto rule = request_.headers.find("x-amz-object-ownership")) {
-    if (!s3::is_ownership(*rule)) throw Error{"InvalidArgument", "There is no such ownership"};
+    if (!s3::is_ownership(*rule)) throw Error{"InvalidArgument", "The object ownership setting is not valid"};
     bucket.settings["ownershipControls"] =
         s3::XmlWriter("OwnershipControls").open("Rule").text("ObjectOwnership", *rule).finish();
     if (*rule == "BucketOwnerEnforced" && !is_private(bucket)) throw Error{"InvalidBucketAclWithObjectOwnership", {}};
@@ -188,13 +188,14 @@ void S3::preflight() {
   bucket_ = store_->bucket(exchange_, bucket_name_);
   const std::string_view origin = request_.headers.get("origin");
   const std::string_view method = request_.headers.get("access-control-request-method");
-  if (origin.empty() || method.empty()) throw Error{"InvalidRequest", "A preflight names its origin and its method"};
+  if (origin.empty() || method.empty())
+    throw Error{"InvalidRequest", "A preflight request needs Origin and Access-Control-Request-Method"};
   const std::string* text = need_bucket().setting("cors");
   const auto rules = text ? s3::parse_cors(*text) : std::vector<s3::CorsRule>{};
   const auto headers =
       rules ? s3::allow_origin(*rules, origin, method, request_.headers.get("access-control-request-headers"))
             : std::nullopt;
-  if (!headers) throw Error{"AccessDenied", "No rule of the bucket allows this"};
+  if (!headers) throw Error{"AccessDenied", "No CORS rule of the bucket allows this request"};
   answer(200, *headers);
 }
 

@@ -80,7 +80,7 @@ void S3::post_form() {
     if (const std::string_view credential = fields.get("x-amz-credential"); !credential.empty())
       access_key = credential.substr(0, credential.find('/'));
     if (access_key.empty() || (!fields.has("signature") && !fields.has("x-amz-signature")))
-      throw Error{"InvalidArgument", "A form with a policy has an access key and a signature"};
+      throw Error{"InvalidArgument", "A form with a policy needs an access key and a signature"};
     const auto identity = store_->identity(exchange_, access_key);
     if (!identity) throw Error{"InvalidAccessKeyId", {}};
     if (auto error = verify_policy(fields, identity->secret)) throw *error;
@@ -111,7 +111,7 @@ void S3::post_form() {
     throw Error{"InvalidArgument", "success_action_redirect contains a control character"};
   const std::string owner = user_.id.empty() ? bucket.owner : user_.account;
   const auto acl = s3::canned_acl(fields.has("acl") ? fields.get("acl") : "private", owner, bucket.owner);
-  if (!acl) throw Error{"InvalidArgument", "There is no such canned ACL"};
+  if (!acl) throw Error{"InvalidArgument", "The canned ACL is unknown"};
   if (acl->is_public() && access_block(bucket).block_acls) throw Error{"AccessDenied", {}};
   object.acl = *acl;
 

@@ -23,11 +23,11 @@ struct Page {
     query.delimiter = from.get("delimiter");
     if (const auto most = from.find(most_name); most && !most->empty()) {
       const auto number = parse_number(*most);
-      if (!number) throw Error{"InvalidArgument", std::string(most_name) + " is no number"};
+      if (!number) throw Error{"InvalidArgument", std::string(most_name) + " is not a number"};
       query.most = std::min(*number, most_keys);
     }
     if (const auto encoding = from.find("encoding-type")) {
-      if (*encoding != "url") throw Error{"InvalidArgument", "The only encoding-type is url"};
+      if (*encoding != "url") throw Error{"InvalidArgument", "encoding-type must be url"};
       encoded = true;
     }
   }
@@ -75,11 +75,11 @@ void S3::list_objects(bool second_version) {
   page.query.after = start;
   if (second_version && !token.empty()) {
     const auto decoded = from_base64(token);
-    if (!decoded) throw Error{"InvalidArgument", "The continuation token is not one of this bucket's"};
+    if (!decoded) throw Error{"InvalidArgument", "The continuation token is not valid for this bucket"};
     page.query.after = *decoded;
   }
   if (query_.get("allow-unordered") == "true" && !page.query.delimiter.empty())
-    throw Error{"InvalidArgument", "allow-unordered and delimiter do not go together"};
+    throw Error{"InvalidArgument", "allow-unordered cannot be used with delimiter"};
   const auto listing =
       store_->run(exchange_, [&](catalog::Database& db) { return store::list_objects(db, bucket.id, page.query); });
   s3::XmlWriter out("ListBucketResult");

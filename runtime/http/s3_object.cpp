@@ -41,7 +41,7 @@ Headers S3::headers_to_store(const Headers& from) {
     const bool own = name.starts_with("x-amz-meta-");
     if (!own && std::ranges::find(kept_headers, name) == kept_headers.end()) continue;
     if (!is_header_name(name) || !is_header_value(value))
-      throw Error{"InvalidArgument", "The metadata contains characters that a header cannot"};
+      throw Error{"InvalidArgument", "The metadata contains characters that are not allowed in a header"};
     std::string text = value;
     if (name == "content-encoding" && value.find("aws-chunked") != std::string::npos) {
       // The coding of the transfer is none of the object's.
@@ -53,7 +53,7 @@ Headers S3::headers_to_store(const Headers& from) {
       if (text.empty()) continue;
     }
     if (name == "x-amz-storage-class" && text != "STANDARD" && text != "REDUCED_REDUNDANCY")
-      throw Error{"InvalidStorageClass", "There is the class STANDARD only"};
+      throw Error{"InvalidStorageClass", "Only the storage class STANDARD is supported"};
     if (own) size += name.size() + value.size();
     // A header that came several times is one with several values.
     if (const auto former = kept.find(name); former && own) text = std::string(*former) + "," + text;
@@ -123,7 +123,7 @@ void S3::put_object() {
 
 S3::Source S3::find_copy_source(std::string_view range) {
   const auto named = s3::parse_copy_source(request_.headers.get("x-amz-copy-source"));
-  if (!named) throw Error{"InvalidArgument", "x-amz-copy-source is BUCKET/KEY"};
+  if (!named) throw Error{"InvalidArgument", "x-amz-copy-source must be BUCKET/KEY"};
   const std::string& key = named->key;
   const std::string version_name = named->version.value_or("");
   const auto version = parse_version(version_name);
@@ -133,7 +133,7 @@ S3::Source S3::find_copy_source(std::string_view range) {
   if (!source.bucket) throw Error{"NoSuchBucket", {}};
   if (const auto owner = request_.headers.find("x-amz-source-expected-bucket-owner");
       owner && *owner != source.bucket->owner)
-    throw Error{"AccessDenied", "The source bucket belongs to somebody else"};
+    throw Error{"AccessDenied", "The source bucket's owner does not match x-amz-source-expected-bucket-owner"};
   source.found = find(*source.bucket, key, version, range);
   const auto& object = source.found.object;
   const Wish wish{.action = version ? "s3:GetObjectVersion" : "s3:GetObject",
@@ -158,10 +158,10 @@ void S3::copy_object() {
   const std::string directive(request_.headers.get("x-amz-metadata-directive"));
   const bool replaces = equal_ignoring_case(directive, "REPLACE");
   if (!directive.empty() && !replaces && !equal_ignoring_case(directive, "COPY"))
-    throw Error{"InvalidArgument", "x-amz-metadata-directive is COPY or REPLACE"};
+    throw Error{"InvalidArgument", "x-amz-metadata-directive must be COPY or REPLACE"};
   if (source.bucket->id == bucket.id && from.key == key_ && from.latest && !replaces &&
       !request_.headers.has("x-amz-storage-class") && !request_.headers.has("x-amz-website-redirect-location"))
-    throw Error{"InvalidRequest", "An object is copied to itself only to change its metadata"};
+    throw Error{"InvalidRequest", "An object can be copied to itself only to change its metadata"};
   // The stored body is the manifest, which means the same only with its headers, and in the same account.
   if (is_static_manifest(from) &&
       (replaces || source.bucket->owner != bucket.owner || !ObjectStore::share_disk(*source.bucket, bucket)))
@@ -198,7 +198,7 @@ std::optional<std::int64_t> S3::wanted_version() const {
   const auto text = query_.find("versionId");
   if (!text) return std::nullopt;
   const auto version = parse_version(*text);
-  if (!version) throw Error{"InvalidArgument", "This is no version's id"};
+  if (!version) throw Error{"InvalidArgument", "The version ID is not valid"};
   return version;
 }
 
@@ -258,7 +258,8 @@ void S3::get_object() {
   std::optional<std::uint32_t> part;
   if (const auto text = query_.find("partNumber")) {
     const auto number = parse_number(*text);
-    if (!number || *number == 0 || *number > s3::max_parts) throw Error{"InvalidArgument", "This is no part's number"};
+    if (!number || *number == 0 || *number > s3::max_parts)
+      throw Error{"InvalidArgument", "The part number is not valid"};
     part = static_cast<std::uint32_t>(*number);
   }
   Found found = need_object({.action = query_.has("versionId") ? "s3:GetObjectVersion" : "s3:GetObject"},
@@ -289,7 +290,7 @@ void S3::get_object() {
     headers.set("x-amz-tagging-count", std::to_string(tags.size()));
   for (const auto& [name, value] : query_.parts) {
     if (!name.starts_with("response-")) continue;
-    if (user_.id.empty()) throw Error{"InvalidRequest", "Only signed requests may replace headers"};
+    if (user_.id.empty()) throw Error{"InvalidRequest", "Only signed requests may override response headers"};
     if (std::ranges::find(replaceable_headers, name.substr(9)) == replaceable_headers.end() || !is_header_value(value))
       throw Error{"InvalidArgument", "The parameter " + name + " is unknown or contains a control character"};
     headers.set(name.substr(9), value);

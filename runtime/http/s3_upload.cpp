@@ -36,12 +36,12 @@ void S3::start_upload() {
   Headers headers;
   if (const auto name = request_.headers.find(algorithm_header)) {
     const auto algorithm = s3::algorithm_of_name(*name);
-    if (!algorithm) throw Error{"InvalidArgument", "There is no such checksum"};
+    if (!algorithm) throw Error{"InvalidArgument", "The checksum algorithm is not supported"};
     std::string type(request_.headers.get(type_header));
     if (type.empty()) type = *algorithm == Algorithm::crc64nvme ? "FULL_OBJECT" : "COMPOSITE";
     const bool hash = *algorithm == Algorithm::sha1 || *algorithm == Algorithm::sha256;
     if ((type != "FULL_OBJECT" && type != "COMPOSITE") || (hash && type == "FULL_OBJECT"))
-      throw Error{"InvalidRequest", "This checksum does not combine like that"};
+      throw Error{"InvalidRequest", "The checksum type is not supported with this algorithm"};
     headers.set(algorithm_header, s3::name_of(*algorithm));
     headers.set(type_header, type);
     for (const auto& [own, value] : headers) upload.headers.set(own, value);
@@ -75,7 +75,7 @@ void S3::store_part(const Upload& upload, const Part& part, const ObjectStore::I
 std::uint32_t S3::part_number() const {
   const auto number = parse_number(query_.get("partNumber"));
   if (!number || *number == 0 || *number > s3::max_parts)
-    throw Error{"InvalidArgument", "A part's number is from 1 to 10000"};
+    throw Error{"InvalidArgument", "The part number must be between 1 and 10000"};
   return static_cast<std::uint32_t>(*number);
 }
 
@@ -113,7 +113,7 @@ void S3::copy_part() {
     const bool plain = range.starts_with("bytes=") && dash != std::string::npos &&
                        parse_number(std::string_view(range).substr(6, dash - 6)) &&
                        parse_number(std::string_view(range).substr(dash + 1));
-    if (!plain) throw Error{"InvalidArgument", "x-amz-copy-source-range is bytes=FIRST-LAST"};
+    if (!plain) throw Error{"InvalidArgument", "x-amz-copy-source-range must be bytes=FIRST-LAST"};
   }
   Source source = find_copy_source(range);
   const Object& from = *source.found.object;
@@ -226,7 +226,7 @@ void S3::complete_upload() {
     const auto part = std::ranges::find(state.parts, claim.number, &Part::number);
     if (part == state.parts.end() || part->etag != claim.etag) throw Error{"InvalidPart", {}};
     if (!claim.checksum.empty() && !part->checksum.empty() && claim.checksum != part->checksum)
-      throw Error{"InvalidPart", "The checksum of a part is another one"};
+      throw Error{"InvalidPart", "The checksum of a part does not match"};
     if (&claim != &claims->back() && part->size < s3::least_part) throw Error{"EntityTooSmall", {}};
     object.size += part->size;
     numbers.push_back(claim.number);
@@ -234,7 +234,7 @@ void S3::complete_upload() {
     etags.update(from_hex(part->etag));
   }
   if (const auto size = request_.headers.find("x-amz-mp-object-size"); size && parse_number(*size) != object.size)
-    throw Error{"InvalidRequest", "x-amz-mp-object-size is not the size of the parts"};
+    throw Error{"InvalidRequest", "x-amz-mp-object-size does not match the total size of the parts"};
   object.key = key_;
   object.etag = to_hex(etags.finish()) + "-" + std::to_string(numbers.size());
   object.headers = state.upload->headers;

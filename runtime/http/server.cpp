@@ -341,12 +341,12 @@ bool Server::Impl::shake_hands(Connection& connection, const asio::yield_context
     return false;
   };
   const auto keys = keyed ? application.door().keys : application.door().certificate;
-  if (!keys) return refused("it wants TLS, and this node has no key for that");
+  if (!keys) return refused("it requested TLS, but this node has no key or certificate for that");
   if (std::byte greeting[1]; keyed) connection.stream.read(greeting, yield);
   if (!connection.stream.secure(keys, keyed ? Side::server : Side::open_server, yield))
     return refused(connection.stream.channel()->reason());
   if (keyed && connection.stream.channel()->other_end().role < access::Role::admin)
-    return refused("its key is neither a node's nor an admin's");
+    return refused("it authenticated as neither a node nor an admin");
   connection.keyed = keyed;
   connection.via = Via::https;
   return true;
@@ -398,7 +398,7 @@ bool Server::Impl::serve_one(Connection& connection, const asio::yield_context& 
     parsed += parser.put(connection.input.data() + parsed, error);
     if (parsed > limits.head) error = beast::http::error::header_limit;
     if (error && error != beast::http::error::need_more) {
-      refuse(connection, 400, "The request cannot be read: " + error.message() + "\n", yield);
+      refuse(connection, 400, "Malformed request: " + error.message() + "\n", yield);
       return false;
     }
   }
@@ -408,8 +408,8 @@ bool Server::Impl::serve_one(Connection& connection, const asio::yield_context& 
     return false;
   }
   if (!connection.let_in_by(application.door())) {
-    application.on_refused(connection.peer, "it has no TLS");
-    refuse(connection, 403, "This port takes requests by TLS only: use https://\n", yield);
+    application.on_refused(connection.peer, "it did not use TLS");
+    refuse(connection, 403, "This port requires TLS: use https://\n", yield);
     return false;
   }
   connection.waiting = false;

@@ -45,7 +45,7 @@ void Swift::serve() {
   } catch (const s3::Error& e) {
     refusal = Refusal{s3::status_of(e.code), std::string(s3::message_of(e.code))};
   } catch (const Unavailable& e) {
-    refusal = Refusal{e.status == Status::no_space ? 507 : 503, "The cluster cannot serve this now."};
+    refusal = Refusal{e.status == Status::no_space ? 507 : 503, "The cluster is temporarily unavailable."};
   }
   if (!refusal) return;
   if (exchange_.status() != 0) throw Disconnected();

@@ -33,7 +33,7 @@ const char* AlertSender::name() const { return receiver_.kind == Receiver::Kind:
 void AlertSender::send(const std::string& json, const std::string& text) {
   const std::lock_guard lock(mutex_);
   if (waiting_.size() == max_waiting) {
-    log_.error(fmt::format("too many alerts wait for the {}; the oldest is dropped", name()));
+    log_.error(fmt::format("too many alerts are queued for the {}; dropping the oldest", name()));
     waiting_.pop_front();
   }
   if (receiver_.kind == Receiver::Kind::webhook)

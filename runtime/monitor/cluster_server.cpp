@@ -31,7 +31,8 @@ Past ClusterServer::read_history(const std::string& path) {
   auto file = HistoryFile::open(path);
   auto past = file ? file->read() : std::unexpected(file.error());
   if (!past) {
-    log_.warning("no history is kept: " + path + ": " + past.error() + "; if it is damaged, remove it and restart");
+    log_.warning("history is disabled: " + path + ": " + past.error() +
+                 "; if the file is damaged, remove it and restart shepherd");
     return {};
   }
   history_ = std::move(*file);
@@ -43,7 +44,7 @@ std::string ClusterServer::status() {
   auto answer = promise.get_future();
   boost::asio::post(io_, [this, to = std::move(promise)]() mutable { to.set_value(story_.trouble()); });
   const std::string trouble = answer.get();
-  return trouble.empty() ? "the cluster has no error" : trouble.substr(0, trouble.find('\n'));
+  return trouble.empty() ? "the cluster reports no errors" : trouble.substr(0, trouble.find('\n'));
 }
 
 void ClusterServer::follow(const MonitorOptions& options, const runtime::Log& log) {
@@ -89,8 +90,7 @@ void ClusterServer::send_alerts(std::span<const Alert> alerts) {
 void ClusterServer::add(Look look) {
   send_alerts(story_.add(std::move(look)));
   if (history_)
-    if (const auto kept = history_->append(story_); !kept)
-      log_.warning("the history cannot be written: " + kept.error());
+    if (const auto kept = history_->append(story_); !kept) log_.warning("cannot write the history: " + kept.error());
   overview_ = text_of(story_.overview());
   ++looks_;
   for (const auto& resume : std::exchange(waiting_, {})) resume();
@@ -111,7 +111,7 @@ void ClusterServer::handle(http::Exchange& exchange) {
   const http::Request& request = exchange.request;
   constexpr std::string_view plain_text = "text/plain; charset=utf-8";
   if (request.method != "GET" && request.method != "HEAD")
-    return respond_text(exchange, 405, plain_text, "Only GET is answered here.\n");
+    return respond_text(exchange, 405, plain_text, "Only GET and HEAD are supported.\n");
   if (request.path == "/") return respond_text(exchange, 200, "text/html; charset=utf-8", page_html);
   if (request.path == "/api/events") return send_events(exchange);
   if (request.path == "/api/overview") return respond_json(exchange, story_.overview());
@@ -128,7 +128,7 @@ void ClusterServer::handle(http::Exchange& exchange) {
     const std::string trouble = story_.trouble();
     return respond_text(exchange, trouble.empty() ? 200 : 503, plain_text, trouble.empty() ? "ok\n" : trouble);
   }
-  respond_text(exchange, 404, plain_text, "There is no such page.\n");
+  respond_text(exchange, 404, plain_text, "Not found.\n");
 }
 
 }  // namespace sd::monitor

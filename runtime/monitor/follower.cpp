@@ -110,7 +110,11 @@ Look Follower::look() {
   if (ask_any(look, asked)) {
     auto nodes = std::move(look.cluster.nodes);
     client::sort_by_address(nodes);
-    for (auto& node : nodes) look.nodes.push_back({std::move(node), {}, {}, {}, {}});
+    for (auto& node : nodes) {
+      const auto address = runtime::parse_address(node.address, std::nullopt);
+      const bool default_zone = address && runtime::default_zone(*address) == node.zone;
+      look.nodes.push_back({std::move(node), {}, {}, {}, {}, default_zone});
+    }
 
     std::vector<std::optional<client::CheckReport>> findings(look.nodes.size());
     const auto ask_one = [&](std::size_t i) {
@@ -150,7 +154,7 @@ Look Follower::look() {
     });
     ask_for_disks(look, asked);
   } else {
-    look.trouble = "no node answers: " + problem_;
+    look.trouble = "no node replies: " + problem_;
   }
   look.time_ms =
       std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch())

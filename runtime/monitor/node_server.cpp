@@ -43,12 +43,12 @@ std::optional<NodeMetrics> NodeServer::ask(http::Exchange& exchange) {
 void NodeServer::handle(http::Exchange& exchange) {
   const http::Request& request = exchange.request;
   if (request.method != "GET" && request.method != "HEAD")
-    return respond_text(exchange, 405, plain_text, "Only GET is answered here.\n");
+    return respond_text(exchange, 405, plain_text, "Only GET and HEAD are supported.\n");
   const bool metrics = request.path == "/metrics";
   if (!metrics && request.path != "/healthz")
-    return respond_text(exchange, 404, plain_text, "There are /metrics and /healthz.\n");
+    return respond_text(exchange, 404, plain_text, "Not found. This port serves /metrics and /healthz.\n");
   auto node = ask(exchange);
-  if (!node) return respond_text(exchange, 503, plain_text, "The node does not answer: its disk may hang.\n");
+  if (!node) return respond_text(exchange, 503, plain_text, "The node does not respond; a drive may be hanging.\n");
   if (metrics)
     return respond_text(exchange, 200, exposition_type,
                         exposition(node_metrics(), NodeMeasured{std::move(*node), own_process()}));

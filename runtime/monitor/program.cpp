@@ -94,7 +94,7 @@ std::expected<void, std::string> run_program(Program program, std::chrono::milli
   ::kill(-pid, SIGKILL);
   while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {
   }
-  return std::unexpected("it did not end in time");
+  return std::unexpected("timed out");
 }
 
 }  // namespace sd::monitor

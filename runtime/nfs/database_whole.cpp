@@ -128,20 +128,20 @@ std::vector<std::string> DatabaseStore::check(const Filesystem& filesystem) {
     const char* sql;  // the inodes that break it
   };
   static constexpr Rule rules[] = {
-      {"names that lead to no file",
+      {"directory entries without a file",
        "SELECT d.id FROM inodes d CROSS JOIN entries ON directory = d.id LEFT JOIN inodes f ON f.id = inode "
        "WHERE d.filesystem = ?1 AND (f.filesystem IS NOT ?1 OR d.type != 2)"},
-      {"files that no path leads to",
+      {"unreachable files",
        "WITH RECURSIVE reached (id) AS (SELECT root FROM filesystems WHERE number = ?1 "
        "UNION SELECT inode FROM reached CROSS JOIN entries ON directory = id) "
        "SELECT id FROM inodes WHERE filesystem = ?1 AND id NOT IN reached"},
-      {"files with a wrong count of links",
+      {"files with a wrong link count",
        "SELECT f.id FROM inodes d CROSS JOIN entries ON directory = d.id CROSS JOIN inodes f ON f.id = inode "
        "WHERE d.filesystem = ?1 GROUP BY f.id HAVING count(*) != iif(f.type = 2, 1, f.links)"},
-      {"directories with a wrong count of subdirectories",
+      {"directories with a wrong subdirectory count",
        "SELECT id FROM inodes d WHERE filesystem = ?1 AND type = 2 AND links != 2 + (SELECT count(*) FROM entries "
        "CROSS JOIN inodes f ON f.id = inode WHERE directory = d.id AND f.type = 2 AND f.parent = d.id)"},
-      {"roots that are missing, or whose sums of files and bytes are wrong",
+      {"root directories that are missing or have wrong file and byte totals",
        "SELECT root FROM filesystems WHERE number = ?1 AND (files, used, 1) IS NOT "
        "(SELECT count(*), sum(used), sum(id = root) FROM inodes WHERE filesystem = ?1)"}};
   std::vector<std::string> problems;
@@ -149,7 +149,7 @@ std::vector<std::string> DatabaseStore::check(const Filesystem& filesystem) {
     std::uint64_t count = 0, inode = 0;
     for (auto row = db_.query(rule.sql, filesystem.number); row.next(); ++count)
       inode = static_cast<std::uint64_t>(row.integer(0));
-    if (count > 0) problems.push_back(fmt::format("{}: {}, one at inode {}", rule.broken, count, inode));
+    if (count > 0) problems.push_back(fmt::format("{}: {}, for example inode {}", rule.broken, count, inode));
   }
   // Each object is exactly one of these: a file's, garbage, free, or not given out yet.
   std::int64_t next = first_object, twice = 0, lost = 0;
@@ -164,9 +164,9 @@ std::vector<std::string> DatabaseStore::check(const Filesystem& filesystem) {
     if (begin < next) twice += std::min(next, end) - begin;
     next = std::max(next, end);
   }
-  if (twice > 0) problems.push_back(fmt::format("objects that are given out twice: {}", twice));
+  if (twice > 0) problems.push_back(fmt::format("objects allocated twice: {}", twice));
   if (lost > 0 && !is_snapshot(filesystem.name))  // a snapshot lists only the objects of its files
-    problems.push_back(fmt::format("objects that are neither used nor free: {}", lost));
+    problems.push_back(fmt::format("leaked objects (neither used nor free): {}", lost));
   return problems;
 }
 

@@ -19,7 +19,7 @@ std::expected<client::VdiPage, std::string> list(runtime::ClientConnection& conn
   if (!answer) return std::unexpected(std::move(answer.error().message));
   const auto* data = std::get_if<client::Data>(&*answer);
   auto page = data ? client::bincode::from_bytes<client::VdiPage>(data->bytes) : std::nullopt;
-  if (!page) return std::unexpected("the node's answer makes no sense");
+  if (!page) return std::unexpected("the node sent a malformed reply");
   return std::move(*page);
 }
 
@@ -81,7 +81,7 @@ std::expected<void, std::string> snapshot_data(const Endpoint& node, const std::
     if (!page->vdis.empty() && page->vdis.front().ready) return {};
     std::this_thread::sleep_for(seal_interval);
   }
-  return std::unexpected("its data disk does not become durable; see `dog cluster check`");
+  return std::unexpected("timed out waiting for its data VDI to become durable; run `dog cluster check`");
 }
 
 }  // namespace sd::nfs

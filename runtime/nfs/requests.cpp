@@ -14,7 +14,7 @@ namespace {
 constexpr std::chrono::milliseconds drain_interval{2};
 
 std::string catalog_problem(Error error) {
-  return error == Error::nospc ? "the cluster has no space left" : "the catalog has refused the work";
+  return error == Error::nospc ? "the cluster has no free space" : "the catalog transaction failed";
 }
 
 }  // namespace
@@ -44,7 +44,7 @@ void Service::carry_out(const Request& request, const std::vector<Filesystem>& k
     if (!found) return;
     result.problems = *found;
   } else {
-    result.problems.push_back("it is not served; see the log of the node that serves NFS");
+    result.problems.push_back("the file system is not being served; see the log of the node that serves NFS");
   }
   if (lost()) return;  // the next server answers
   write_used(yield);

@@ -346,7 +346,7 @@ void Server::Impl::keep_role(asio::yield_context yield) {
       if (!role.secret.empty() && one.secret != role.secret) one.upstream.close(ignored);
     if (service && (service->lost() || !role.catalog)) {
       serving = false;
-      options.log("NFS: this node does not hold the catalog any more");
+      options.log("NFS: this node no longer serves the file systems");
       for (const auto& connection : std::exchange(served, {}))
         if (const auto open = connection.lock()) open->close();
       while (calls > 0) {

@@ -81,7 +81,7 @@ Status Service::transact(catalog::Catalog::Work work, asio::yield_context yield,
 bool Service::refresh(asio::yield_context yield) {
   const auto found = worker_.run([node = options_.client] { return find_filesystems(node); }, yield);
   if (!found) {
-    options_.log("NFS: the list of file systems cannot be read: " + found.error());
+    options_.log("NFS: cannot list the file systems: " + found.error());
     return false;
   }
   cluster_ = found->space;
