@@ -33,7 +33,7 @@ def point(ms):
 
 def finding(since):
     return {"severity": "error", "code": "NODE_DOWN", "node": down, "since": since,
-            "text": f"node {down} is down; start it again, or, if it is gone for good, `dog node drain` it; its share of the data is kept for it"}
+            "text": f"node {down} is down; restart it. Its data is not reassigned until the grace time ends"}
 
 
 def overview(since):
@@ -47,7 +47,8 @@ def overview(since):
             node.update(size=8 * TB, free=int(8 * TB * (1 - used[i])), clients=chance.randrange(90), read=chance.randrange(30 * MB),
                         written=chance.randrange(12 * MB), trouble="")
         nodes.append(node)
-    return {"time": now, "findings": [finding(since)], "formatted": True, "epoch": 17, "disks": disk_count, "disk_bytes": sum(d["size"] for d in disks),
+    return {"time": now, "findings": [finding(since)], "formatted": True, "epoch": 17, "disks": disk_count, "snapshots": 0,
+            "disk_bytes": sum(d["size"] for d in disks),
             "size": 8 * TB * node_count, "free": int(8 * TB * (node_count - sum(used))),
             "recovery": {"under_way": False, "enabled": True, "done": 0, "all": 0, "rate": 0, "seconds_left": None},
             "nodes": nodes, "point": point(now), "events": []}

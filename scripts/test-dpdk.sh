@@ -111,7 +111,7 @@ refused() {  # CODE TEXT WHAT OPTIONS...
   check_exit "$code" "$text" "$what" timeout 30 "$sheep" -b 127.0.0.1 -p $(( SD_BASE_PORT + 28 )) "$@" "$SD_STATE/refused"
 }
 phase "Bad input"
-refused 64 'no meaning without --dpdk' "an address for DPDK without DPDK" --dpdk-addr 10.78.0.9
+refused 64 'cannot be used without --dpdk' "an address for DPDK without DPDK" --dpdk-addr 10.78.0.9
 check_exit 2 'cannot take datagrams.*no such address' "an address of another machine" \
   timeout 30 "$sheep" -b 192.0.2.1 -p $(( SD_BASE_PORT + 28 )) --data-plane udp "$SD_STATE/refused"
 has_dpdk=1
@@ -121,8 +121,8 @@ else
   refused 64 'needs --dpdk-addr' "DPDK without an address" --dpdk
   refused 2 'give an IPv4 address' "the loopback address for DPDK" --dpdk --dpdk-addr 127.0.0.1
   refused 2 'no network device.*dpdk-devbind' "DPDK without a device" --dpdk --dpdk-addr 10.78.0.9 --dpdk-eal-args "-l 0 --no-pci"
-  refused 2 'does not start with --dpdk-eal-args' "arguments that DPDK does not know" --dpdk --dpdk-addr 10.78.0.9 --dpdk-eal-args --nonsense
-  refused 2 'is no neighbour' "a neighbour without a MAC" --dpdk --dpdk-addr 10.78.0.9 --dpdk-neighbour 10.78.0.2 \
+  refused 2 'failed to start with --dpdk-eal-args' "arguments that DPDK does not know" --dpdk --dpdk-addr 10.78.0.9 --dpdk-eal-args --nonsense
+  refused 2 'not valid for --dpdk-neighbour' "a neighbour without a MAC" --dpdk --dpdk-addr 10.78.0.9 --dpdk-neighbour 10.78.0.2 \
     --dpdk-eal-args "-l 0 --no-pci --vdev=net_null0"
   refused 2 'has no device 7' "a device that there is not" --dpdk --dpdk-addr 10.78.0.9 --dpdk-ports 7 \
     --dpdk-eal-args "-l 0 --no-pci --vdev=net_null0"

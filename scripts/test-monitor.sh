@@ -62,10 +62,11 @@ page() {
   local answer
   echo "$*" >&"${browser[1]}" && read -r -t 90 answer <&"${browser[0]}" && [[ $answer == ok ]] || { echo "${answer:-the browser does not answer}"; return 1; }
 }
-check "it says that all is well" page wait 'All is well'
+check "it says that all is well" page wait 'The cluster is healthy'
 check "and shows nodes and disks" page wait "(?s)$SD_BIND:$(node_port 2).*<img.*vm-1\\b.*vm-2\\b.*vm-10\\b"
+check "zones and sizes are shown as dog shows them" page wait '(?s)\sauto\s.*64.0 MiB'
 dog_on 0 vdi write vm-1 </dev/urandom >/dev/null 2>&1 &
-check "it shows what clients do" page wait '[1-9][0-9]* requests in a second'
+check "it shows what clients do" page wait '[1-9][0-9]* IOPS'
 if (( busy )); then
   for i in 1 2; do
     fio --name=x --ioengine=nbd --uri="$(nbd_uri 1 vm-$i)" --rw=randrw --bs=16k --size=64M --rate_iops=100 --time_based --runtime="$busy" >/dev/null 2>&1 &
@@ -76,7 +77,7 @@ check "a picture is taken" page shot "$shots/healthy.png" 1200 light
 check "nothing is cut off on a telephone" page fits 400
 check "a picture is taken there" page shot "$shots/narrow.png" 400 dark
 check "a node is killed" kill_node 2
-check "the page says so by itself" page wait "Something is wrong"
+check "the page says so by itself" page wait "The cluster has errors"
 check "which node, and what to do" page wait "node $SD_BIND:$(node_port 2) (is down|has just gone)"
 check "a picture is taken of that" page shot "$shots/node-down.png" 1200 light
 check "/healthz says so too" answers healthz 503
@@ -86,26 +87,26 @@ check "the webhook is told, though it refuses at first" told webhook "firing NOD
 check "the log says why it had to try again" eval 'grep "did not reach the webhook.*503" "$log" && grep -i "did not reach.*redirect" "$log"'
 check_exit 1 '' "and does not give its URL away" grep secret "$log"
 check "the node returns" start_node 2
-check "the page says that all is well again" page wait 'All is well'
-check "and what happened" page wait 'over: NODE_DOWN'
+check "the page says that all is well again" page wait 'The cluster is healthy'
+check "and what happened" page wait 'resolved: NODE_DOWN'
 check "the webhook is told that it is over" told webhook "resolved NODE_DOWN"
 check "it loses its disk, and comes back empty" eval '
   kill_node 2 && rm -r "$(node_dir 2)" && dog_on 0 node recovery set-throttle --busy 2M --idle 2M && start_node 2'
-check "the page shows how far recovery is" page wait '[1-9][0-9]* of [1-9][0-9]* objects have all their copies; [1-9]'
+check "the page shows how far recovery is" page wait '[1-9][0-9]* of [1-9][0-9]* objects recovered, [1-9]'
 check "a picture is taken of that" page shot "$shots/recovering.png" 1200 light
-check "at full speed it is soon over" eval 'dog_on 0 node recovery set-throttle --busy none --idle none && page wait "All is well"'
+check "at full speed it is soon over" eval 'dog_on 0 node recovery set-throttle --busy none --idle none && page wait "The cluster is healthy"'
 check "searching finds a disk" eval 'page type "#search" vm-10 && page wait "1 to 1 of 1"'
 check "the console had no error" page errors
 kill -TERM $monitor
 check "the monitor stops cleanly" wait $monitor
-check "the page says that it is gone" page wait 'The monitor does not answer'
+check "the page says that it is gone" page wait 'The monitor is not responding'
 close_page
 
 phase "The monitor starts anew"
 dog_on 0 cluster recover disable >/dev/null
 start_monitor 0
 check "a warning causes an alert too" told webhook "firing RECOVERY_OFF"
-check "the history is still there" eval 'get api/history | grep "over: NODE_DOWN"'
+check "the history is still there" eval 'get api/history | grep "resolved: NODE_DOWN"'
 { kill -KILL $monitor; wait $monitor; } 2>/dev/null
 dog_on 0 cluster recover enable >/dev/null
 start_monitor 0
@@ -114,7 +115,7 @@ kill -TERM $monitor; wait $monitor
 head -c 8192 /dev/urandom >"$SD_STATE/monitor/history.db"
 start_monitor 0
 check "with a damaged history it works" wait_until 30 "a healthy cluster" answers healthz 200
-check "and says so" grep 'no history is kept' "$log"
+check "and says so" grep 'history is disabled' "$log"
 kill_all
 check "a cluster that is gone causes an alert" told webhook "firing NO_ANSWER"
 kill -TERM $monitor; wait $monitor
@@ -125,7 +126,7 @@ setsid "$SD_PYTHON" "$SD_ROOT/scripts/monitor-model.py" "$http" 200 10000 >"$SD_
 model=$!
 check "they are served" wait_until 20 "the model" answers '' 200
 open_page
-check "the page shows them" page wait '199 of 200 nodes up, 10000 disks'
+check "the page shows them" page wait '199 of 200 nodes up, 10000 VDIs'
 check "and what it is told within a second" page renders 1000
 check "a picture is taken" page shot "$shots/large.png" 1200 light
 check "the console had no error" page errors

@@ -58,7 +58,7 @@ nbd-port = $(node_nbd_port 0)
 metrics-port = $(( port + 20 ))
 log-file = "/var/log/sheepdog/sheep.log"
 END
-check_exit 0 'are right' "sheep --check takes its configuration" "${inside[@]}" sheep --check --config /etc/sheepdog/sheep.conf
+check_exit 0 'are valid' "sheep --check takes its configuration" "${inside[@]}" sheep --check --config /etc/sheepdog/sheep.conf
 check_exit 0 "port = .?$port" "sheep --print-config shows it" "${inside[@]}" sheep --config /etc/sheepdog/sheep.conf --print-config
 check_exit 64 'nonsense' "an option that there is not is refused" "${inside[@]}" sh -c 'echo "nonsense = 1" >/tmp/conf; sheep --config /tmp/conf --check /tmp/x'
 "${inside[@]}" python3 /run-unit.py /lib/systemd/system/sheep.service >"$SD_STATE/unit.log" 2>&1 &

@@ -80,10 +80,10 @@ check "a policy lets everybody read who comes by TLS" aws_on 2 s3api put-bucket-
   "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::safe/*", "Condition": {"Bool": {"aws:SecureTransport": "true"}}}}'
 for i in 0 1 2; do check "it holds at node $i" eval 'https $i /safe/marked | cmp marked -'; done
 check_exit 0 'storage-url: https://' "clients of Swift are sent on by TLS" https 1 /auth/v1.0 -i -H 'X-Auth-User: alice' -H 'X-Auth-Key: marked-plaintext'
-check_exit 0 'by TLS only' "a secure cluster refuses plain HTTP, whatever the node allows" curl -s "http://$address:$(http_port 0)/safe/marked"
-check "the node says so too" is_logged 'object store refused a connection.*no TLS'
+check_exit 0 'requires TLS' "a secure cluster refuses plain HTTP, whatever the node allows" curl -s "http://$address:$(http_port 0)/safe/marked"
+check "the node says so too" is_logged 'S3 gateway refused a connection.*did not use TLS'
 check "a new certificate is used without a restart" eval 'new_http_certificate && wait_until 30 "the new certificate" https 0 /'
-check_exit 2 'need a certificate' "a node with a key does not serve plain HTTP unasked" \
+check_exit 2 'needs a certificate' "a node with a key does not serve plain HTTP unasked" \
   "$sheep" --check -b "$address" --cluster-key cluster.key --http-port 8000 "$SD_STATE/node9"
 
 phase "Who is refused"
@@ -100,7 +100,7 @@ check_exit 1 'client vm1 may not' "a client that wants to list the nodes" with_k
 check "it may read its disk" eval 'with_key vm1/keys.psk vdi read disk 0 1M | cmp marked -'
 check_exit 2 'version' "TLS 1.1" helper old-tls "$address" "$(node_port 0)"
 check "the node says so too" is_logged 'speaks no TLS of version 1.2'
-check_exit 2 'cluster key or a certificate' "a node with a client's key" timeout 10 "$sheep" -b "$address" -p "$(node_port 9)" --cluster-key vm1/keys.psk "$SD_STATE/node9"
+check_exit 2 'cluster key or a node certificate' "a node with a client's key" timeout 10 "$sheep" -b "$address" -p "$(node_port 9)" --cluster-key vm1/keys.psk "$SD_STATE/node9"
 timeout 6 "$sheep" -b "$address" -p "$(node_port 9)" --seed "$address:$(node_port 0)" "$SD_STATE/node9" >node9.log 2>&1
 check "a node without a key" is_logged 'has no key, and this cluster takes no node without one'
 timeout 6 "$sheep" -b "$address" -p "$(node_port 9)" --cluster-key other.key --seed "$address:$(node_port 0)" "$SD_STATE/node9" >node9.log 2>&1

@@ -87,8 +87,8 @@ check "it starts with a mode, over the socket of a killed one" start_node 0 --jo
 check "the socket has it" mode_is 660
 check "it stops" stop_node 0
 check_exit 1 '' "the socket is gone" test -e "$(node_socket 0)"
-check_exit 64 "is no mode" "a mode that is none is refused" starts --nbd-socket "$(node_socket 0)" --nbd-socket-mode 0999 "$dir"
-check_exit 64 "no meaning without" "so is one without a socket" starts --nbd-socket-mode 0660 "$dir"
+check_exit 64 "not a valid mode" "a mode that is none is refused" starts --nbd-socket "$(node_socket 0)" --nbd-socket-mode 0999 "$dir"
+check_exit 64 "cannot be used without" "so is one without a socket" starts --nbd-socket-mode 0660 "$dir"
 
 phase "A cluster in somebody else's directory"
 mkdir "$SD_STATE/theirs"
@@ -99,9 +99,9 @@ if chown nobody "$SD_STATE/theirs" 2>/dev/null; then
 fi
 
 phase "Options that do not fit"
-check_exit 64 "is the port for clients already" "a port for two services is refused" starts --nbd --nbd-port "$(node_port 0)" "$dir"
-check_exit 64 "is the port for nodes already" "also one that was not named" starts --http-port $(( $(node_port 0) + 1 )) "$dir"
-check_exit 64 "no meaning without --nbd;" "a port for what is not served is refused" starts --nbd-port "$(node_nbd_port 0)" "$dir"
+check_exit 64 "is already used for clients" "a port for two services is refused" starts --nbd --nbd-port "$(node_port 0)" "$dir"
+check_exit 64 "is already used for nodes" "also one that was not named" starts --http-port $(( $(node_port 0) + 1 )) "$dir"
+check_exit 64 "cannot be used without --nbd;" "a port for what is not served is refused" starts --nbd-port "$(node_nbd_port 0)" "$dir"
 check_exit 2 "create its directory first" "a log in no directory is refused" starts --log-file "$SD_STATE/none/log" "$dir"
 check_exit 1 '' "and none is made" test -e "$SD_STATE/none"
 
@@ -255,13 +255,13 @@ guessing() {
     timeout 2 "$@"' - "$1" "$sheep" --journal-size 32 "${@:2}" "$SD_STATE/guess"
 }
 if (( $(id -u) == 0 )) && unshare -n ip link add eth7 type bridge 2>/dev/null; then
-  check_exit 124 '10.1.0.5:7000 .a guess: eth7 has it; --advertise names another' "is the only real one, and is logged" guessing "virbr0 192.168.122.1,docker0 172.17.0.1,eth7 10.1.0.5"
+  check_exit 124 '10.1.0.5:7000 .guessed from interface eth7; override it with --advertise' "is the only real one, and is logged" guessing "virbr0 192.168.122.1,docker0 172.17.0.1,eth7 10.1.0.5"
   check_exit 2 'several addresses: 10.1.0.5 .eth7., 10.2.0.5 .eth8.; name the one .* with --advertise' "is refused if there are several, which are listed" guessing "eth7 10.1.0.5,eth8 10.2.0.5,docker0 172.17.0.1"
   check_exit 124 'sheep 10.2.0.5:7000 serves' "need not be guessed" guessing "eth7 10.1.0.5,eth8 10.2.0.5" --advertise 10.2.0.5
   check_exit 2 'virtual interfaces only: 172.17.0.1 .docker0.' "is never a virtual one" guessing "docker0 172.17.0.1"
   rm -rf "$SD_STATE/guess"
   check_exit 2 'no address at which nodes on other machines could reach it' "is not 127.0.0.1 with seeds" guessing "" --seed 10.0.0.1:7000
-  check_exit 124 '127.0.0.1:7000 .a guess' "is 127.0.0.1 for a node without" guessing ""
+  check_exit 124 '127.0.0.1:7000 .guessed from' "is 127.0.0.1 for a node without" guessing ""
 else
   warn "no network namespaces with bridges here: the guess is tested by runtime_test alone"
 fi

@@ -62,7 +62,7 @@ TEST(ClusterStory, AFindingIsToldOnceAndAgainWhenItIsOver) {
   const auto events = story.history()["events"];
   ASSERT_EQ(events.size(), 2u);
   EXPECT_EQ(events[0]["text"], "node b is down");
-  EXPECT_EQ(events[1]["text"], "over: NODE_DOWN b");
+  EXPECT_EQ(events[1]["text"], "resolved: NODE_DOWN b");
 }
 
 // Nobody can say that what was wrong is over.
@@ -90,7 +90,7 @@ Look full_at(std::int64_t time_ms) {
 std::string told(ClusterStory& story, Look look) {
   return alert_message(story.add(std::move(look)), 0)["text"].get<std::string>();
 }
-constexpr const char *firing = "error DISK_FULL: full", *resolved = "over: DISK_FULL 10.0.0.1:7000";
+constexpr const char *firing = "error DISK_FULL: full", *resolved = "resolved: DISK_FULL 10.0.0.1:7000";
 
 TEST(Alerts, WhatLastsIsToldAndRepeatedAndResolved) {
   ClusterStory story(30'000);
@@ -117,7 +117,7 @@ TEST(Alerts, SilenceResolvesNothing) {
   no_leader.cluster.leader = 0;
   EXPECT_EQ(told(story, node_silent), "");
   EXPECT_EQ(told(story, all_silent), "error NO_ANSWER: nobody");
-  EXPECT_EQ(told(story, no_leader), "over: NO_ANSWER");
+  EXPECT_EQ(told(story, no_leader), "resolved: NO_ANSWER");
   EXPECT_EQ(told(story, full_at(5000)), "");
   EXPECT_EQ(story.overview()["findings"][0]["since"], 1000);
   Look node_left = look_at(6000, 0);

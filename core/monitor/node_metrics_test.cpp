@@ -47,8 +47,8 @@ void expect_documented(const std::string& heading, const std::string& rows) {
 }
 
 TEST(Metrics, AreAllInTheDocument) {
-  expect_documented("## Of a node", rows_of(node_metrics()));
-  expect_documented("## Of the cluster", rows_of(cluster_metrics()));
+  expect_documented("## Node metrics", rows_of(node_metrics()));
+  expect_documented("## Cluster metrics", rows_of(cluster_metrics()));
 }
 
 TEST(NodeMetrics, AlertsAndDashboardsUseNoOthers) {

@@ -25,10 +25,10 @@ TEST(Program, AFailureQuotesItsFirstWords) {
 TEST(Program, NeedNotReadItsInput) { EXPECT_EQ(outcome("true", std::string(200'000, 'x')), "ok"); }
 
 TEST(Program, IsKilledIfItHangs) {
-  EXPECT_EQ(outcome("sleep 600", "", 50ms), "it did not end in time");
+  EXPECT_EQ(outcome("sleep 600", "", 50ms), "timed out");
   std::stop_source stop;
   stop.request_stop();
-  EXPECT_EQ(outcome("sleep 600", "", 1h, stop.get_token()), "it did not end in time");
+  EXPECT_EQ(outcome("sleep 600", "", 1h, stop.get_token()), "timed out");
 }
 
 TEST(Program, InheritsNoOpenFile) {

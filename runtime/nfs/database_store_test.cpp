@@ -200,14 +200,14 @@ TEST(DatabaseStore, AnUnfinishedSnapshotIsNotServedAndLeavesNothing) {
 
 TEST(DatabaseStore, ACheckFindsEachKindOfDamage) {
   const std::pair<const char*, const char*> cases[] = {
-      {"DELETE FROM inodes WHERE id = 3", "lead to no file: 1"},
-      {"UPDATE entries SET directory = 2 WHERE inode = 2", "no path leads to: 4"},
-      {"UPDATE inodes SET links = 2 WHERE id = 4", "links: 1, one at inode 4"},
-      {"UPDATE inodes SET parent = 2 WHERE id = 2", "subdirectories: 1"},
-      {"UPDATE filesystems SET used = 1", "sums"},
+      {"DELETE FROM inodes WHERE id = 3", "entries without a file: 1"},
+      {"UPDATE entries SET directory = 2 WHERE inode = 2", "unreachable files: 4"},
+      {"UPDATE inodes SET links = 2 WHERE id = 4", "link count: 1, for example inode 4"},
+      {"UPDATE inodes SET parent = 2 WHERE id = 2", "subdirectory count: 1"},
+      {"UPDATE filesystems SET used = 1", "byte totals"},
       {"INSERT INTO free VALUES (1, 1, 2, 1)", "twice: 1"},
       {"UPDATE filesystems SET next_object = 2", "twice: 2"},
-      {"DELETE FROM extents WHERE inode = 5", "neither used nor free: 1"}};
+      {"DELETE FROM extents WHERE inode = 5", "(neither used nor free): 1"}};
   for (const auto& [damage, said] : cases) {
     Filled kept(3);
     kept.db->run(damage);
