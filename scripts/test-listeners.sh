@@ -59,9 +59,9 @@ check_exit 2 'set --bind-addr' "so does a node address on which forwarded reques
   try_start -y 10.9.9.9 --http-port 8000 --http-bind 127.0.0.2
 
 phase "--check and directories"
-check_exit 2 'parent directory does not exist' "a missing parent is refused" "$sheep" -b ::1 --check "$work/no/dir"
-check_exit 2 'parent directory does not exist' "also the journal's" validate -j "$work/no/journal"
-check_exit 2 'parent directory does not exist' "also the monitor's" "$shepherd" --check "$work/no/dir"
+check_exit 2 'parent does not exist' "a missing parent is refused" "$sheep" -b ::1 --check "$work/no/dir"
+check_exit 2 'parent does not exist' "also the journal's" validate -j "$work/no/journal"
+check_exit 2 'parent does not exist' "also the monitor's" "$shepherd" --check "$work/no/dir"
 check_exit 2 'not a directory' "a file is refused" "$sheep" -b ::1 --check "$work/data"
 check "the journal may be inside a new data directory" validate -j "$work/unused/journal/"
 check "nothing was created" test ! -e "$work/unused"

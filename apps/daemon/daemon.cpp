@@ -235,7 +235,7 @@ static std::expected<void, std::string> check_creatable(const std::string& path,
   if (!created_before.empty() && parent.lexically_normal() == without_slash(created_before).lexically_normal())
     return {};
   return std::unexpected(
-      fmt::format("cannot create the directory {}: its parent directory does not exist; create that first", path));
+      fmt::format("cannot create the directory {}: its parent does not exist; create that first", path));
 }
 
 int report_checked(const std::string& program, const Arguments& a) {
