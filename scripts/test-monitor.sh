@@ -68,6 +68,7 @@ check "zones and sizes are shown as dog shows them" page wait '(?s)\sauto\s.*64.
 dog_on 0 vdi write vm-1 </dev/urandom >/dev/null 2>&1 &
 check "it shows what clients do" page wait '[1-9][0-9]* IOPS'
 if (( busy )); then
+  dog_on 0 vdi delete --yes '<img src=x onerror=fail()>' >/dev/null  # not for the pictures
   for i in 1 2; do
     fio --name=x --ioengine=nbd --uri="$(nbd_uri 1 vm-$i)" --rw=randrw --bs=16k --size=64M --rate_iops=100 --time_based --runtime="$busy" >/dev/null 2>&1 &
   done
