@@ -144,7 +144,10 @@ bool DiskCheck::go_on(Checked& checked) {
   }
   if (read_copies(object, checked) || compare(checked) || verify(object, checked)) return false;
   if (object.version != Version{}) {
-    const std::size_t size = context_.redundancy(checked.oid).size();
+    std::size_t size = context_.redundancy(checked.oid).size();
+    // The index of a single-copy VDI gets its second copy only if the cluster has a second zone.
+    if (size > context_.data_redundancy.size())
+      size = context_.placement.current().ring.locate(checked.oid, size).size();
     ++checked.counts.objects;
     checked.counts.absent += size - std::min(size, object.acting.size());
   }
