@@ -182,7 +182,7 @@ real_programs() {
     step "test-$name" "scripts/test-$name.sh"
   done
   step 'test-docs' scripts/test-docs.py
-  for name in fixtures migrate interface certificates dog-defaults build cluster lint; do step "test-$name" "scripts/test-$name.sh"; done
+  for name in fixtures migrate interface certificates advice listeners dog-defaults old-release build cluster lint; do step "test-$name" "scripts/test-$name.sh"; done
   step 'reference' scripts/reference.py --check
   for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
   if (( long )); then

@@ -38,7 +38,7 @@ std::string_view to_string(Role role) {
 }
 
 std::string to_string(const Principal& who) {
-  if (who.role == Role::unknown) return "somebody without a key";
+  if (who.role == Role::unknown) return "an unauthenticated client";
   if (who.role == Role::cluster) return "the cluster key";
   return std::string(to_string(who.role)) + " " + who.name;
 }
