@@ -1,5 +1,5 @@
 // Which erasure-coded objects of a disk have writes that are not settled, and when a flush is due to settle them
-// (docs/erasure-coding.md, "No write hole"). It lives for one generation.
+// (docs/design/erasure-coding.md, "No write hole"). It lives for one generation.
 //
 // One flush settles at a time: what was acknowledged when it began, and no more. So only the end of that very flush
 // counts. One that began earlier, also in an earlier generation, may have passed a member before these writes did.
