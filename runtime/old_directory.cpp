@@ -35,7 +35,7 @@ std::expected<void, std::string> check_not_old_release(const std::string& direct
   return std::unexpected(
       fmt::format("{} was written by release 1739b1e (0.1.0), whose format this release cannot open. The directory was "
                   "not changed; keep it. Start a cluster on new directories, then copy every VDI into it with `dog "
-                  "upgrade migrate DIR...`, naming the data directories of all stopped old nodes (docs/upgrade.md)",
+                  "upgrade migrate DIR...`, naming the data directories of all stopped old nodes (docs/migrate.md)",
                   old_identity || journal_directory.empty() ? directory : journal));
 }
 

@@ -33,7 +33,8 @@ TEST(SimBugs, ThatAreLeftToTestsAreEachPlantedByOne) {
 }
 
 TEST(SimBugs, AreInTheTableOfPromises) {
-  SourceFile page{"docs/design/simulation.md", lines_of(std::filesystem::path(SD_SOURCE_DIR) / "docs/design/simulation.md")};
+  SourceFile page{"docs/design/simulation.md",
+                  lines_of(std::filesystem::path(SD_SOURCE_DIR) / "docs/design/simulation.md")};
   const std::string text = page.text();
   for (const SimBugInfo& bug : sim_bugs)
     EXPECT_NE(text.find("`" + std::string(bug.name) + "`"), text.npos)

@@ -70,7 +70,7 @@ std::string_view to_string(FrameError error) {
     case FrameError::not_introduced: return "no handshake";
     case FrameError::old_release:
       return "it runs release 1739b1e (0.1.0), which cannot form a cluster with this release. Stop the old nodes and "
-             "copy their VDIs with `dog upgrade migrate DIR...` (docs/upgrade.md)";
+             "copy their VDIs with `dog upgrade migrate DIR...` (docs/migrate.md)";
   }
   return "unknown frame error";
 }
