@@ -78,9 +78,10 @@ std::expected<void, std::string> probe_calls(const std::string& directory, const
   OpenFile parent, file;
   parent.fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   file.fd = ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-  const bool syncs = !is_unsupported_call(::fdatasync(file.fd)) && !is_unsupported_call(::fsync(parent.fd));
-  const bool punches =
-      !is_unsupported_call(::fallocate(file.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, limits::block_size));
+  const bool syncs = (file.fd < 0 || !is_unsupported_call(::fdatasync(file.fd))) &&
+                     (parent.fd < 0 || !is_unsupported_call(::fsync(parent.fd)));
+  const bool punches = file.fd < 0 || !is_unsupported_call(::fallocate(
+                                          file.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, limits::block_size));
   ::unlink(name.c_str());
   if (!syncs)
     return std::unexpected(

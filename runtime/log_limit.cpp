@@ -83,8 +83,8 @@ bool LogLimit::make_room(Clock::time_point now, Level level) {
 void LogLimit::forget(Causes::iterator cause) {
   const Cause& c = cause->second;
   if (c.left_out > 0)
-    told_.push_back(
-        {c.level, fmt::format("{} similar messages were suppressed in {} s: {}", c.left_out, period.count(), c.last)});
+    told_.push_back({c.level, fmt::format("{} similar {} suppressed in {} s: {}", c.left_out,
+                                          c.left_out == 1 ? "message was" : "messages were", period.count(), c.last)});
   causes_.erase(cause);
 }
 

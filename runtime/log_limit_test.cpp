@@ -40,7 +40,7 @@ TEST_F(Limit, TellsTheCountBeforeTheNextLineToo) {
   admit(Level::warning, "bad");
   now_ += seconds(11);
   EXPECT_TRUE(admit(Level::warning, "bad"));
-  EXPECT_THAT(left_out(), ::testing::ElementsAre("1 similar messages were suppressed in 10 s: bad"));
+  EXPECT_THAT(left_out(), ::testing::ElementsAre("1 similar message was suppressed in 10 s: bad"));
 }
 
 TEST_F(Limit, LinesThatDifferInNumbersHaveOneCauseAndGetAFewLines) {
@@ -79,7 +79,7 @@ TEST_F(Limit, HoldsABoundedNumberOfCausesAndLetsErrorsThrough) {
 TEST_F(Limit, TellsEverythingAtTheEnd) {
   admit(Level::error, "bad");
   admit(Level::error, "bad");
-  EXPECT_THAT(left_out(true), ::testing::ElementsAre("1 similar messages were suppressed in 10 s: bad"));
+  EXPECT_THAT(left_out(true), ::testing::ElementsAre("1 similar message was suppressed in 10 s: bad"));
 }
 
 }  // namespace log_limit_test

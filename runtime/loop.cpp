@@ -277,8 +277,8 @@ void Loop::Impl::settle() {
     perform();  // the log says why
     if (options.node.security.node != 0 && exit_code != exit_gave_up)
       log.warning(
-          "this node takes its id from its certificate: if it has to rejoin with an empty data directory, first renew "
-          "the certificate with --new-id (see `dog security issue --help`)");
+          "this node takes its id from its certificate: to rejoin as a new node, renew the certificate with --new-id "
+          "(see `dog security issue --help`), and then start it with an empty data directory");
     exit_code = exit_gave_up;
     return;
   }

@@ -65,11 +65,11 @@ def read_help(program: Path, *words: str) -> Help:
 def option_cells(entry: Entry) -> tuple[str, str]:
     """Returns an option's name with its value, and its description with its default."""
     names, _, rest = entry.syntax.partition(" ")
-    value = re.match(r"[A-Z][A-Z0-9_:/@]*?(?=:INT|:UINT|:\(|:\{|:FLOAT|[= ]|$)", rest)
+    value = re.match(r"[A-Z]+=[A-Z_]+\b(?= |$)|[A-Z][A-Z0-9_:/@]*?(?=:INT|:UINT|:\(|:\{|:FLOAT|[= ]|$)", rest)
     choices = re.match(r"\w+:\{([^}]*)\}", rest)
     shown = choices[1].replace(",", "|") if choices else value[0] if value else ""
     shown = {"UINT": "N", "INT": "N", "FLOAT": "N"}.get(shown, shown)
-    default = re.search(r"=(\S+)", rest)
+    default = re.search(r"=(\S+)", rest[value.end() if value else 0:])
     description = entry.description.replace("<", "\\<")
     # A default that depends on the machine is explained in the description.
     if default and "default" not in description.lower():

@@ -69,6 +69,9 @@ PYTHON
 }
 check "a full and an incremental backup" eval 'vdi create d 64K && echo first | vdi write d && vdi snapshot d -s 1 &&
   vdi backup d@1 1.backup && echo second | vdi write d 8K && vdi snapshot d -s 2 && vdi backup d@2 2.backup --since 1'
+check_exit 5 'restore the full backup first' "an incremental backup without its base" vdi restore 2.backup absent
+check_exit 0 'its size of 64' "a rollback says that it changes the size" eval 'vdi create r 64K && vdi snapshot r -s 1 &&
+  vdi resize r 128K && vdi rollback r -s 1 && vdi delete r r@1'
 digest() { dog_on 0 --json vdi restore --check "$1" | grep -Eo '"digest": "[0-9a-f]{64}"'; }
 same_digest() { local one; one=$(digest "$1") && [[ $one == "$(digest "$2")" ]]; }
 check "the digest is that of the whole VDI in both" eval 'vdi backup d@2 full2.backup && same_digest 2.backup full2.backup'

@@ -120,6 +120,9 @@ issue node rack --days 100 --address other.example >/dev/null
 check "--address replaces only the addresses" has_names ca/rack/server-cert.pem "${names%%,*},DNS:other.example"
 has_new_id() { issue node rack --new-id && [[ $(names_in ca/rack/server-cert.pem) == URI:*,DNS:other.example ]] && ! has_names ca/rack/server-cert.pem "${names%%,*},DNS:other.example"; }
 check "--new-id replaces only the id" has_new_id
+check_exit 0 'rack .* superseded' "the list marks renewed certificates" "$dog" security list --ca ca
+issue client brief --days 3 >/dev/null
+check_exit 0 'brief .* expiring' "and those that expire soon" "$dog" security list --ca ca
 check_exit 1 'name of a node' "another role cannot overwrite a node's files" issue client rack --days 100
 check_exit 1 'reserved' "nor a holder the CA's files" issue client root-2.key --days 100
 check_exit 1 'not a host name' "an address cannot corrupt the CA's records" issue node odd --days 100 --address $'a\nb'

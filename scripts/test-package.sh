@@ -103,7 +103,7 @@ port = $(( port + 21 ))
 END
 "${inside[@]}" "$SD_PYTHON" /run-unit.py /lib/systemd/system/shepherd.service >"$SD_STATE/monitor.log" 2>&1 &
 monitor=$!
-check "the monitor's service says how the cluster is" wait_until 30 "its status" grep -q '^STATUS=the cluster has no error' "$SD_STATE/monitor.log"
+check "the monitor's service says how the cluster is" wait_until 30 "its status" grep -q '^STATUS=the cluster reports no errors' "$SD_STATE/monitor.log"
 check "and gives signs of life" wait_until 30 "one" grep -q '^WATCHDOG=1' "$SD_STATE/monitor.log"
 check "its configuration can be checked while it runs" "${inside[@]}" shepherd --check --config /etc/sheepdog/shepherd.conf
 kill -HUP $monitor

@@ -243,7 +243,7 @@ int report_checked(const std::string& program, const Arguments& a) {
   auto usable = check_creatable(a.directory, "");
   if (usable && !a.journal.empty()) usable = check_creatable(a.journal, a.directory);
   if (!usable) return refuse_start(program, usable.error());
-  fmt::print("{}: the options are valid; nothing was started", program);
+  fmt::print("{}: the options are valid; nothing was started\n", program);
   return 0;
 }
 

@@ -455,6 +455,10 @@ client::VdiEntry expect_base(const Options& options, Client& client, const Backu
 
 std::uint64_t restore_changes(const Options& options, Client& client, BackupReader& reader, const BackupHeader& about,
                               const std::string& name, bool read_all) {
+  if (!look_for(client, name))
+    throw CommandError(
+        exit_code::missing,
+        fmt::format("VDI '{}' not found, and this backup is incremental: restore the full backup first", name));
   const auto vdi = find_vdi(client, name);
   const auto base = expect_base(options, client, about, vdi);
   try {

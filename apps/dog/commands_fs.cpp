@@ -162,7 +162,7 @@ void create_filesystem(const Options& options, Client& client, const FsArguments
   else
     fmt::print(
         "Created file system '{0}'. Nodes that run with --nfs serve it within seconds:\n"
-        "  mount -t nfs -o vers=3,tcp,nolock NODE:/{0} /mnt\n",
+        "  mount -t nfs -o vers=3,tcp,nolock,port=2049,mountport=2050 NODE:/{0} /mnt\n",
         arguments.name);
 }
 
@@ -270,7 +270,9 @@ void snapshot_filesystem(const Options& options, Client& client, const FsArgumen
   if (options.json)
     fmt::print("{}\n", as_json(taken).dump(2));
   else
-    fmt::print("Created snapshot '{0}':\n  mount -t nfs -o vers=3,tcp,nolock,ro NODE:/{0} /mnt\n", name);
+    fmt::print(
+        "Created snapshot '{0}':\n  mount -t nfs -o vers=3,tcp,nolock,ro,port=2049,mountport=2050 NODE:/{0} /mnt\n",
+        name);
 }
 
 void check_filesystem(const Options& options, Client& client, const FsArguments& arguments) {

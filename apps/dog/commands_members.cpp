@@ -57,7 +57,7 @@ void drain(const Options& options, Client& client, const std::string& name, bool
     look();
   }
   const std::string note = vote_note(report, node);
-  if (on && (!node || !node->up)) {
+  if (on && !before.witness && (!node || !node->up)) {
     const std::size_t zones = zones_up(report);
     if (std::ranges::any_of(all_vdis(client, false), [&](const auto& vdi) { return vdi.copies > zones; }))
       return print_drain(options, before, !node,

@@ -241,14 +241,21 @@ void list(const Options& options, const SecurityArguments& a) {
     return;
   }
   Table table({{"ROLE"}, {"NAME"}, {"NODE"}, {"EXPIRES"}, {"STATE"}});
+  std::map<std::pair<access::Role, std::string>, const secure::Issued*> newest;
+  for (const auto& one : authority.issued()) newest[{one.role, one.name}] = &one;
   constexpr std::time_t soon = std::time_t{secure::expiry_warning_days} * 24 * 3600;
   for (const auto& one : authority.issued()) {
     const bool good = one.revoked == 0 && one.expires >= now;
+    const bool renewed = newest.at({one.role, one.name}) != &one,
+               expiring = good && !renewed && one.expires < now + soon;
+    const char* shown = expiring ? "expiring" : good && renewed ? "superseded" : state(one);
     table.add({{std::string(access::to_string(one.role))},
                {one.name},
                {id_text(one.node)},
-               {secure::date_text(one.expires), good && one.expires < now + soon ? Tone::warning : Tone::plain},
-               {state(one), good ? Tone::good : Tone::bad}});
+               {secure::date_text(one.expires), expiring ? Tone::warning : Tone::plain},
+               {unless_plain(options, shown, state(one)), expiring ? Tone::warning
+                                                          : good   ? Tone::good
+                                                                   : Tone::bad}});
   }
   fmt::print("{}", table.text());
 }

@@ -70,18 +70,20 @@ void clone(const Options& options, Client& client, const SnapshotArguments& argu
 }
 
 void rollback(const Options& options, Client& client, const SnapshotArguments& arguments) {
-  find_vdi(client, arguments.name + "@" + arguments.tag);
+  const auto snapshot = find_vdi(client, arguments.name + "@" + arguments.tag);
   expect_not_internal(client, arguments.name, arguments.force);
   if (!arguments.force) expect_unused(options, client, arguments.name);
   if (arguments.dry_run)
     return print_made(options, client, arguments.name,
                       fmt::format("VDI '{}' would lose all writes since the snapshot '{}'.",
                                   find_vdi(client, arguments.name).name, arguments.tag));
+  const std::uint64_t size = find_vdi(client, arguments.name).size;
   call_destructive(client, client::VdiRollback{arguments.name, arguments.tag}, arguments.force,
                    client::VdiForceRollback{arguments.name, arguments.tag});
   print_made(options, client, arguments.name,
-             fmt::format("VDI '{}' was rolled back to '{}@{}'. Its clients must reconnect.", arguments.name,
-                         arguments.name, arguments.tag));
+             fmt::format("VDI '{}' was rolled back to '{}@{}'{}. Its clients must reconnect.", arguments.name,
+                         arguments.name, arguments.tag,
+                         size == snapshot.size ? "" : ", and to its size of " + client::format_size(snapshot.size)));
 }
 
 void rename(const Options& options, Client& client, const SnapshotArguments& arguments) {
@@ -93,7 +95,7 @@ void rename(const Options& options, Client& client, const SnapshotArguments& arg
 }
 
 std::string label(const VdiTreeNode& node) {
-  return node.name.empty() ? "(deleted, still shared)"
+  return node.name.empty() ? "(shared base)"
                            : fmt::format("{}  {}", client::printable(node.name), client::format_size(node.size));
 }
 

@@ -35,7 +35,7 @@ void status(const Options& options, Client& client) {
   if (report.possible > report.level) next = report.possible;
   std::vector<std::string> missing;
   json nodes = json::array();
-  Table table({{"NODE"}, {"STATE"}, {"PROGRAM"}, {"LEVEL", Table::Align::right}});
+  Table table({{"NODE"}, {"STATE"}, {"RELEASE"}, {"LEVEL", Table::Align::right}});
   for (const auto& member : report.members) {
     const auto program = member.up ? programs.find(member.address) : programs.end();
     const bool known = program != programs.end();

@@ -76,7 +76,8 @@ void expect_all_data_present(const nlohmann::json& info) {
   std::map<std::uint64_t, std::uint64_t> file_sizes;  // keys as in data_files
   for (const auto& [offset, path] : data_files(info)) {
     const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-    file_sizes[offset] = static_cast<std::uint64_t>(::lseek(file.fd, 0, SEEK_END));  // no limit if it is no local file
+    // No limit applies to a file that is not local.
+    file_sizes[offset] = file.fd < 0 ? UINT64_MAX : static_cast<std::uint64_t>(::lseek(file.fd, 0, SEEK_END));
   }
   bool truncated = false;
   const auto check_extent = [&](std::string_view line) {  // one flat object a line

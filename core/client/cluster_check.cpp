@@ -180,7 +180,7 @@ void Check::redundancy() {
   if (const NameList thin = thin_disks(); thin.count() > 0)
     add(Severity::error, "FEW_COPIES",
         counted(thin.count(), "VDI needs", "VDIs need") + " more copies than there are zones with nodes up (" +
-            std::to_string(zones) + "), so redundancy is reduced; " + more_zones + " (" + thin.text() + ")");
+            std::to_string(zones) + "), so redundancy is reduced for " + thin.text() + "; " + more_zones);
   const char* finalize = state_.level < shared_redundancy_level ? "run `dog upgrade finalize`, then " : "";
   NameList vdis, snapshots;
   for (const auto& [vid, effective] : cluster::weak_vdis(state_)) {

@@ -37,8 +37,9 @@ void ClusterRequests::on(MakeFs& request) {
     if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   } else if (copies > zones)
     return call_.fail(SdError::halt,
-                      std::to_string(copies) + " copies need nodes in as many zones; zones with nodes up: " +
-                          std::to_string(zones) + "; start nodes in more zones (--zone), or request fewer copies");
+                      std::to_string(copies) +
+                          " copies need nodes in as many zones; zones with nodes up: " + std::to_string(zones) +
+                          "; start nodes in more zones (--zone), or request fewer with --copies");
   Waiting waiting;
   waiting.what = "format";
   const cluster::Format format{call_.backend.random().next(), copies, force, request.copy_policy};

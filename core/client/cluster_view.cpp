@@ -54,7 +54,7 @@ std::string redundancy_problem(std::uint8_t copies, std::uint8_t policy, std::si
   if (copies > limits::max_copies) return "at most " + std::to_string(limits::max_copies) + " copies are possible";
   if (copies <= zones) return {};
   return std::to_string(copies) + " copies need nodes in as many zones, and the cluster has nodes in " +
-         std::to_string(zones) + "; start nodes in more zones (--zone), or request fewer copies";
+         std::to_string(zones) + "; start nodes in more zones (--zone), or request fewer with --copies";
 }
 
 void sort_by_address(std::vector<NodeEntry>& nodes) {

@@ -185,8 +185,8 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
   id_ = best ? best->id : only_;
   if (only_ != 0 && id_ != only_)
     return fail("the certificate of this node is for " + id_text(only_) + ", but its data directory belongs to node " +
-                id_text(id_) + "; issue a certificate with `dog security issue node NAME --ca DIR` and --id " +
-                id_text(id_));
+                id_text(id_) + ". To keep the directory, run `dog security issue node NAME --ca DIR` with --id " +
+                id_text(id_) + ". After --new-id, start with an empty data directory instead");
   while (id_ == 0) id_ = random.next();
   if (best) {
     level_ = best->level;

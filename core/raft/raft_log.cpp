@@ -244,7 +244,9 @@ void RaftLog::on_read(std::size_t file, DiskDone&& done, std::vector<DiskOp>& op
 namespace {
 std::string shortened(Index acknowledged) {
   return "raft log: entries that this node had acknowledged are lost, up to entry " + std::to_string(acknowledged) +
-         ", and possibly a vote. The drive loses synced writes: check or replace it" + rejoin_advice();
+         ", and possibly a vote. Unless the data directory was emptied, the drive loses synced writes: check or "
+         "replace it" +
+         rejoin_advice();
 }
 }  // namespace
 

@@ -33,6 +33,8 @@ Checks:
   - -bugprone-standalone-empty
   - -bugprone-stringview-nullptr
   - -bugprone-suspicious-semicolon
+CheckOptions:
+  bugprone-unused-return-value.AllowCastToVoid: true
 WarningsAsErrors: '*'
 # The analyzer's default depth takes minutes for a folder.
 ExtraArgs: [-Xclang, -analyzer-config, -Xclang, 'mode=shallow,max-nodes=20000']

@@ -7,7 +7,6 @@ mypy. clang-tidy takes its flags from the release build, so run `cmake --preset 
 import argparse
 import hashlib
 import json
-import operator
 import os
 import re
 import shlex
@@ -89,7 +88,7 @@ def clang_tidy(files: list[Path], flags: list[str]) -> Result:
             return rule
         digest = hashlib.blake2b(repr((text, flags, run("clang-tidy-19", "--version").stdout)).encode())
         included = shlex.split(rule.stdout.replace("\\\n", " "))[2:]
-        for name in (str(TIDY_CONFIG), __file__, *included):
+        for name in (str(TIDY_CONFIG), *included):
             digest.update(Path(name).read_bytes())
         stamp = CACHE / digest.hexdigest()[:40]
         result = Result([], 0, "")
@@ -136,7 +135,8 @@ def main() -> int:
 
     failed = 0
     with ThreadPoolExecutor(arguments.jobs) as pool:
-        for name, result in zip(selected, pool.map(operator.call, selected.values())):
+        for name, future in [(name, pool.submit(check)) for name, check in selected.items()]:
+            result = future.result()
             print(f"FAIL  {name}\n{result.stdout}" if result.returncode else f"ok    {name}", flush=True)
             failed += result.returncode != 0
     print(f"{len(selected) - failed} passed, {failed} failed")
