@@ -198,8 +198,8 @@ std::vector<Feature> make_rows() { return {
    .setup = [](FeatureDraw& d) {
      d.config.guests_per_vdi = 2 + d.below(Site::holders, 2);
      d.config.workload.readers = 0;
-   }},  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
-}; }
+   }},
+}; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 
 // --- The lists of names, resolved
