@@ -21,6 +21,8 @@ objects = {}
 for path in args.dump:
     for line in open(path):
         name, version, state, digest = line.rstrip('\n').split(' ', 3)
+        if '_' in name:
+            continue  # a strip of an erasure-coded object has no copies to compare
         if args.vdi is None or int(name, 16) >> 32 & 0xffffff in args.vdi:
             objects.setdefault(name, []).append((tuple(map(int, version.split('.'))), state, digest, os.path.basename(path)))
 compared, wrong = 0, 0

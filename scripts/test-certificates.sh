@@ -35,7 +35,7 @@ run_page() {
 names_in() { openssl x509 -in "$1" -noout -ext subjectAltName | tail -n 1 | tr -d ' '; }
 has_names() { [[ $(names_in "$1") == "$2" ]] || { names_in "$1"; return 1; }; }
 issue() { dog security issue "$@" --ca ca; }
-findings() { dog cluster check 2>&1 || true; }
+findings() { dog cluster check 2>&1 || true; }  # findings make it exit with 6; callers check the text
 reports() { grep -Eq -- "$1" <<<"$(findings)"; }
 announces() { wait_until 20 "a finding like '$1'" reports "$1" || { findings; return 1; }; }
 is_healthy() { wait_healthy 0 20 || { findings; return 1; }; }

@@ -57,7 +57,7 @@ stop_daemon() {  # NAME; it may have exited already
 }
 crash_daemon() {  # NAME
   kill -KILL "${pids[$1]}"
-  wait "${pids[$1]}" 2>/dev/null || true
+  wait "${pids[$1]}" 2>/dev/null || true  # a killed process has status 137
 }
 
 # Stands in for systemd, with the command line of the packaged units.
@@ -121,7 +121,7 @@ set -E
 trap on_error ERR
 
 make_machine "$2"
-for hook in $(compgen -A function "${name}_before_" || true); do
+for hook in $(compgen -A function "${name}_before_" || true); do  # compgen fails if the page has no hooks
   grep -qF "begin_block ${hook#"${name}_before_"};" $script || die "$page has no block for $hook"
 done
 "${name}_setup"

@@ -275,7 +275,7 @@ held() {
 { dog_on 0 vdi import "$work/day" moving && dog_on 0 vdi snapshot moving -s a; } >/dev/null
 check "a snapshot does not disturb a read" held 'dog_on 1 vdi snapshot moving -s b' vdi read moving
 check_exit 1 'mix of two VDIs' "a rollback does" held 'dog_on 1 vdi rollback moving -s a' vdi read moving
-check_exit 1 'mix of two VDIs' "a backup fails if its snapshot is taken anew" \
+check_exit 1 'mix of two VDIs' "a backup fails if its snapshot is recreated" \
   held '{ dog_on 1 vdi delete moving@b && dog_on 1 vdi snapshot moving -s b; } >&2' vdi backup moving@b
 check_exit 1 'is truncated' "and is not whole" dog_on 0 vdi restore --check "$work/held"
 check_exit 1 'mix of two VDIs' "a write fails too" \

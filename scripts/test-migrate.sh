@@ -22,6 +22,7 @@ verify() { helper verify "$@" --dog "${new_dog[@]}"; }
 # migrates PREFIX FIXTURE ARGUMENTS...: the command succeeds, and all VDIs are as in the model.
 migrates() { migrate --prefix "$1" "${@:3}" && verify "$2" --prefix "$1"; }
 # holds PYTHON_EXPRESSION COMMAND...: about `it`, the JSON that the command prints.
+# The exit code is ignored because dog also prints JSON for a failed migration. No output fails the check.
 holds() { { "${@:2}" || true; } | "$SD_PYTHON" -c "import json, sys; it = json.load(sys.stdin); assert $1, it"; }
 has_no_vdi() { holds "not [v for v in it if v['name'].startswith('$1')]" dog_on 0 --json vdi list --all; }
 # object FIXTURE VDI NUMBER [10]: the file name of a data object, or with 10 of an index object.

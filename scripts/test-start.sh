@@ -31,7 +31,7 @@ check "a node starts" start_cluster --journal-size 32 --log-file "$log" || exit 
 check "it is formatted" format_cluster 1
 check "and has an object" eval "dog_on 0 vdi create disk 4M && head -c 4M /dev/urandom | dog_on 0 vdi write disk"
 mv "$log" "$log.1"
-check "SIGHUP opens the log anew" eval "signal HUP && wait_until 10 'a line' logged 'received SIGHUP: the log file was reopened'"
+check "SIGHUP reopens the log" eval "signal HUP && wait_until 10 'a line' logged 'received SIGHUP: the log file was reopened'"
 check "SIGUSR1 and SIGUSR2 leave a line" eval "signal USR1 && signal USR2 && wait_until 10 'lines' logged SIGUSR1 && wait_until 10 'lines' logged SIGUSR2"
 signal PIPE
 check "it goes on, after SIGPIPE too" serves

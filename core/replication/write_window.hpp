@@ -1,4 +1,4 @@
-// How much of a disk's erasure-coded writes may be under way (docs/design/erasure-coding.md, "No write hole").
+// Limits a VDI's erasure-coded writes in flight (docs/design/erasure-coding.md, "No write hole").
 //
 // Members have room for only so many writes that are not settled, and a write is settled only when all have it. If
 // owners send all that their clients ask for, each fills another member, and none gets a write through. So an owner
