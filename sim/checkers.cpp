@@ -35,6 +35,7 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
     std::uint64_t& newest = owner_indices_[vdi.name];
     newest = std::max(newest, vdi.owner_since);
   }
+  if (world_.config.min_copies > 0) floor.on_state(state);
   scratch_.clear();
   state.encode(scratch_);
   const std::uint64_t digest = std::hash<std::string>{}(scratch_);
@@ -49,6 +50,13 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
 std::uint64_t Checkers::owner_index(const std::string& disk) const {
   const auto at = owner_indices_.find(disk);
   return at == owner_indices_.end() ? 0 : at->second;
+}
+
+std::uint64_t Checkers::oldest_index() const {
+  std::uint64_t oldest = UINT64_MAX;
+  for (const auto& machine : world_.nodes)
+    if (machine->running()) oldest = std::min(oldest, machine->node()->state().applied);
+  return oldest == UINT64_MAX ? 0 : oldest;
 }
 
 void Checkers::check_one_server(const NodeMachine& machine, const Node::Standing& status) {

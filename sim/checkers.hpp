@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "core/node/node.hpp"
+#include "sim/floor_checker.hpp"
 
 namespace sd::sim {
 
@@ -34,6 +35,10 @@ class Checkers {
   void on_fatal(const NodeMachine& machine);
   // The last log index, of those that any node has applied, at which a disk of that name got an owner; 0: none.
   std::uint64_t owner_index(const std::string& disk) const;
+  // The least that a running node has applied of the log.
+  std::uint64_t oldest_index() const;
+
+  FloorChecker floor;
 
  private:
   struct Seen {

@@ -144,14 +144,16 @@ struct Config {
   Time chaos = seconds(10);        // how long they go on
   // lose more than the copies allow for: every request is answered, if with an error, and never wrongly
   bool break_plan = false;
-  bool checks = false;      // an operator checks the disks again and again; then nobody scrubs
-  bool snapshots = false;   // somebody takes snapshots and clones of the guests' disks
-  bool holders = false;     // the guests of a VDI take turns as its VM, with named holders (ha_manager.hpp)
-  bool keys = false;        // nodes prove to each other who they are
-  std::uint32_t disks = 1;  // of each node that stores anything
-  std::uint32_t loops = 1;  // of each node
-  bool cache_file = false;  // every node has a cache, in a file; else some have one in memory
-  bool baselines = false;   // sweeps pass over what is known to be whole, as those of large disks do
+  bool checks = false;           // an operator checks the disks again and again; then nobody scrubs
+  bool snapshots = false;        // somebody takes snapshots and clones of the guests' disks
+  bool holders = false;          // the guests of a VDI take turns as its VM, with named holders (ha_manager.hpp)
+  bool persists = false;         // a fault lasts, and guests must be served meanwhile (endurance.hpp)
+  std::uint32_t min_copies = 0;  // the cluster's floor on redundancy
+  bool keys = false;             // nodes prove to each other who they are
+  std::uint32_t disks = 1;       // of each node that stores anything
+  std::uint32_t loops = 1;       // of each node
+  bool cache_file = false;       // every node has a cache, in a file; else some have one in memory
+  bool baselines = false;        // sweeps pass over what is known to be whole, as those of large disks do
   // Nodes that start anew may be the next release, and somebody raises the cluster's level as soon as that is possible,
   // or before; or (back) they may be the release before again, and nobody does.
   enum class Upgrade : std::uint8_t { none, ahead, back } upgrade = Upgrade::none;

@@ -55,6 +55,8 @@ enum class Site : std::uint8_t {
   loops,
   replay,
   holders,
+  persist,
+  min_copies,
   count
 };
 

@@ -199,6 +199,12 @@ std::vector<Feature> make_rows() { return {
      d.config.guests_per_vdi = 2 + d.below(Site::holders, 2);
      d.config.workload.readers = 0;
    }},
+  {.name = "min_copies", .odds = one_in(Site::min_copies, 8), .needs = has_copies, .excludes = "upgrade",
+   .avoids = "break_plan lose_majority", .is_on = [](const Config& c) { return c.min_copies > 0; },
+   .setup = [](FeatureDraw& d) { d.config.min_copies = 2 + d.below(Site::min_copies, d.config.copies - 1); }},
+  {.name = "persists", .odds = one_in(Site::persist, 6),
+   .needs = [](const Config& c) { return c.nodes >= 3 && c.copies >= 2; },
+   .excludes = "upgrade break_plan evil holders min_copies", .flag = &Config::persists},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

@@ -132,6 +132,7 @@ void Guest::drop(const char* why) {
     ++errors_;
   }
   open_.clear();
+  answered_at_ = world_.now;
   client_.reset();
   gateway_ =
       pinned_ ? *pinned_ : static_cast<MachineId>((gateway_ + 1 + choose(world_.gateways())) % world_.gateways());
@@ -255,6 +256,7 @@ void Guest::issue(Task task, bool scripted) {
         world_.now, task.asked};
   op.after_fence = vm_.standing == Vm::Standing::fenced;
   if (op.after_fence) model_->fence(op.id);
+  if (world_.config.min_copies > 0) op.oldest_index = world_.checkers->oldest_index();
   const std::uint64_t offset = task.first * sector_size;
   const std::uint32_t length = task.count * sector_size;
   switch (task.kind) {
@@ -356,6 +358,10 @@ void Guest::complete(nbd::Completion& completion) {
   const Op op = *at;
   open_.erase(at);
   ++operations_;
+  answered_at_ = world_.now;
+  if (completion.status == Status::ok && model_kind(op.kind) == DeviceModel::Kind::write &&
+      !world_.checkers->floor.may_acknowledge(export_name_, op.oldest_index))
+    world_.fail(Violation::Class::safety, name_ + ": a write was acknowledged by fewer replicas than --min-copies");
   const bool lied_to = world_.evil && !world_.evil->is_over();
   world_.hash.fold(std::uint64_t{op.id} << 8 | static_cast<std::uint64_t>(completion.error));
   if (completion.status == Status::ok) {

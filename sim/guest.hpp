@@ -69,6 +69,7 @@ class Guest final : public Host {
     unknown,  // the connection ended first
   };
   Answer answer(std::size_t number) const { return answers_[number]; }
+  Time answered_at() const { return answered_at_; }  // the last request, or when the connection last ended
   // Of the last block status that was asked for so and answered.
   const std::vector<nbd::Extent>& extents() const { return extents_; }
 
@@ -99,6 +100,7 @@ class Guest final : public Host {
     Time began = 0;
     std::size_t asked = no_ask;
     bool after_fence = false;
+    std::uint64_t oldest_index = 0;  // see FloorChecker
   };
   struct Task {
     OpClass kind{};
@@ -163,6 +165,7 @@ class Guest final : public Host {
   Time retry_at_ = 0;
   Time next_issue_ = 0;
   Time wake_at_ = never;
+  Time answered_at_ = 0;
   MachineId gateway_ = 0;
   bool working_ = true;
   bool takes_nothing_ = false;

@@ -6,6 +6,7 @@
 #include <type_traits>
 
 #include "sim/config.hpp"
+#include "sim/endurance.hpp"
 #include "sim/features.hpp"
 
 namespace sd::sim {
@@ -227,6 +228,7 @@ bool apply_override(Config& config, std::string_view word) {
     config.replay_window_bytes = Config{}.replay_window_bytes;
     config.limits = {};
     config.loops = 1;
+    config.min_copies = 0;
     if (!parse_names(value, fault_names, config.faults)) return false;
     if (config.faults & bit(FaultClass::evil)) {
       // Two that are honest are a majority, and hold what the liar holds.
@@ -301,6 +303,12 @@ bool apply_override(Config& config, std::string_view word) {
     config.upgrade = is_allowed(*find_feature(key), config) ? static_cast<Config::Upgrade>(n) : Config::Upgrade::none;
   } else if (key == "loops" && n >= 1 && n <= 256) {
     config.loops = n;
+  } else if (key == "min_copies" && n <= limits::max_copies) {
+    config.min_copies = n;
+    config.persists = config.persists && n == 0;
+  } else if (key == "persists" && n == 1) {
+    Endurance::make_room(config);
+    config.persists = true;
   } else if (key == "disks" && n == 1) {
     config.disks = 1;
     config.faults &= ~bit(FaultClass::disk_loss);
@@ -356,6 +364,7 @@ std::string shape_text(const Config& config) {
   for (const Feature& feature : features())
     if (feature.flag && feature.in(config)) add(text, feature.name, 1);
   if (config.network.late_resume) add(text, "late_resume", 1);
+  if (config.min_copies > 0) add(text, "min_copies", config.min_copies);
   if (config.loops > 1) add(text, "loops", config.loops);
   if (config.data_strips > 1) add(text, "data_strips", config.data_strips);
   return text;

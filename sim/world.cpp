@@ -5,6 +5,7 @@
 #include "core/base/sim_probe.hpp"
 #include "sim/admin.hpp"
 #include "sim/checkers.hpp"
+#include "sim/endurance.hpp"
 #include "sim/evil.hpp"
 #include "sim/faults.hpp"
 #include "sim/guest.hpp"
@@ -22,6 +23,7 @@ constexpr Time poll = milliseconds(20);
 // Bounds of simulated time within which a healed cluster has to do things.
 constexpr Time setup_limit = seconds(60);
 constexpr Time read_back_limit = seconds(90);
+constexpr Time endurance_limit = seconds(180);
 
 // For four copies of each object that guests use, holes too. On the slowest paths one takes ten seconds.
 Time copying_time(const Config& config) { return 4 * config.vdis * config.workload.regions.size() * seconds(10); }
@@ -158,6 +160,7 @@ World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remem
   if (config.holders) ha = std::make_unique<HaManager>(*this);
   if (config.upgrade != Config::Upgrade::none) upgrade = std::make_unique<Upgrade>(*this);
   if (config.faults & bit(FaultClass::evil)) evil = std::make_unique<Evil>(*this);
+  if (config.persists) endurance = std::make_unique<Endurance>(*this);
   faults = std::make_unique<Faults>(*this);
 }
 
@@ -264,12 +267,17 @@ std::string World::troubles() const {
 }
 
 void World::enter(Phase phase, Time limit) {
-  static constexpr std::string_view names[] = {"setup", "chaos", "settle",     "drain",      "restore", "read back",
-                                               "flush", "dark",  "read again", "redundancy", "over"};
+  static constexpr std::string_view names[] = {"setup", "chaos", "settle",     "drain",  "restore",    "read back",
+                                               "flush", "dark",  "read again", "endure", "redundancy", "over"};
   phase_ = phase;
   phase_began_ = now;
   phase_limit_ = now + limit;
   trace("world", "phase: " + std::string(names[static_cast<std::size_t>(phase)]));
+}
+
+void World::begin_endurance() {
+  enter(Phase::endure, endurance_limit);
+  endurance->begin();
 }
 
 void World::on_phase() {
@@ -283,6 +291,7 @@ void World::on_phase() {
                                               "a healed cluster cannot be flushed",
                                               "",
                                               "after a loss of power the cluster cannot be read back",
+                                              "guests are not served before or while a fault persists",
                                               "copies are not restored in time",
                                               ""};
   bool all_idle = true;
@@ -313,6 +322,8 @@ void World::on_phase() {
       if (!admin->done()) break;
       nodes[0]->order(cluster::SetGrace{config.grace_ms});
       nodes[0]->order(cluster::SetThrottle{{8u << 20, 64u << 20}});
+      if (config.min_copies > 0)
+        nodes[0]->order(cluster::SetMinCopies{{}, static_cast<std::uint8_t>(config.min_copies)});
       if (config.checks) admin->keep_checking();
       if (ha)
         ha->begin();
@@ -330,6 +341,12 @@ void World::on_phase() {
         for (auto& guest : guests) guest->stop_new_work();
       faults->heal_all();
       if (evil) evil->put_out();
+      if (endurance && endurance->begins_unrecovered()) return begin_endurance();
+      enter(Phase::settle, seconds(1));
+      break;
+    case Phase::endure:
+      if (endurance->poll()) break;
+      scrubs_wanted_.clear();
       enter(Phase::settle, seconds(1));
       break;
     case Phase::settle:
@@ -366,6 +383,7 @@ void World::on_phase() {
       break;
     case Phase::redundancy:
       if (!has_rested() || !collected()) break;
+      if (endurance && endurance->wanted()) return begin_endurance();
       if (!config.final_power_loss || powered_off_) {
         enter(Phase::over, 0);
         break;

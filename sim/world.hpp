@@ -29,6 +29,7 @@ class Snapshots;
 class HaManager;
 class Upgrade;
 class Evil;
+class Endurance;
 class Faults;
 class Checkers;
 
@@ -124,6 +125,7 @@ class World {
   std::unique_ptr<HaManager> ha;         // likewise
   std::unique_ptr<Upgrade> upgrade;      // likewise
   std::unique_ptr<Evil> evil;            // if one node lies
+  std::unique_ptr<Endurance> endurance;  // if a fault persists
   std::unique_ptr<Faults> faults;
   std::unique_ptr<Checkers> checkers;
 
@@ -138,12 +140,14 @@ class World {
     flush,
     dark,
     read_again,
+    endure,
     redundancy,
     over
   };
   void dispatch(const Event& event);
   void on_phase();
   void enter(Phase phase, Time limit);
+  void begin_endurance();
   void check_models();
   void check_copies();
   std::vector<std::uint64_t> scrubs_wanted_;  // passes of each node

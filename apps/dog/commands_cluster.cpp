@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/min_copies.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/size_text.hpp"
@@ -41,6 +42,7 @@ void info(const Options& options, Client& client) {
   const auto report = cluster_report(client);
   const std::uint64_t up = nodes_up(report);
   const bool recovering = report.formatted && report.clean_epoch != report.epoch;
+  const MinCopies floor(client, {});
   if (options.json) {
     const json out = {{"status", state_text(report)},
                       {"code", state_code(report)},
@@ -49,6 +51,7 @@ void info(const Options& options, Client& client) {
                       {"uuid", report.formatted ? json(id_text(report.uuid)) : json()},
                       {"copies", report.copies},
                       {"policy", policy_json(report.policy)},
+                      {"min_copies", floor.as_json()},
                       {"epoch", report.epoch},
                       {"clean_epoch", report.clean_epoch},
                       {"recovering", recovering},
@@ -72,6 +75,7 @@ void info(const Options& options, Client& client) {
   if (report.formatted) {
     fmt::print("Cluster id:     {}\n", id_text(report.uuid));
     fmt::print("Redundancy:     {}\n", to_string(redundancy_of(report.copies, report.policy)));
+    if (floor.is_set()) fmt::print("Min copies:     {}\n", floor.text());
   }
   fmt::print("Epoch:          {}{}\n", report.epoch,
              recovering ? toned(Tone::warning, fmt::format(" (recovering since epoch {})", report.clean_epoch)) : "");
@@ -154,6 +158,7 @@ void wait(const Options& options, Client& client, const WaitArguments& arguments
 
 struct FormatArguments {
   unsigned copies = 0, nodes = 0;
+  std::optional<unsigned> min_copies;
   std::string policy, store = "plain";
   bool force = false;
   bool yes = false;
@@ -193,6 +198,8 @@ void format(const Options& options, Client& client, const FormatArguments& argum
     wait_until(client, static_cast<unsigned>(options.timeout_s),
                [&](Client& c) { return missing_nodes(c, arguments.nodes); });
   const auto before = report_once_started(options, client, redundancy_of(wish.copies, wish.policy).size());
+  const RedundancyWish chosen{static_cast<std::uint8_t>(std::min<std::size_t>(zones_up(before), usual_copies)), 0};
+  expect_min_copies(client, arguments.min_copies, wish.copies == 0 && wish.policy == 0 ? chosen : wish);
   if (before.formatted) {
     if (!arguments.force)
       throw CommandError(
@@ -205,6 +212,7 @@ void format(const Options& options, Client& client, const FormatArguments& argum
   if (arguments.secure) client.call(client::ClusterSecure{true});
   const std::uint16_t flags = arguments.force ? client::format_force : std::uint16_t{0};
   client.call(client::MakeFs{wish.copies, wish.policy, flags, arguments.store});
+  if (arguments.min_copies) set_min_copies(client, {}, *arguments.min_copies);
   const auto after = cluster_report(client);
   if (wish.copies == 0 && wish.policy == 0 && after.copies < usual_copies && !options.json)
     fmt::print(stderr,
@@ -221,9 +229,14 @@ void format(const Options& options, Client& client, const FormatArguments& argum
 
 void alter_copy(const Options& options, Client& client, const FormatArguments& arguments) {
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
-  if (wish.copies == 0 && wish.policy == 0)
-    throw CommandError(exit_code::usage, "specify the default redundancy: --copies N or --copy-policy D:P");
-  client.call(client::ClusterAlterCopy{wish.copies, wish.policy});
+  const bool floor_only = wish.copies == 0 && wish.policy == 0;
+  if (floor_only && !arguments.min_copies)
+    throw CommandError(exit_code::usage,
+                       "specify the default redundancy: --copies N or --copy-policy D:P, or --min-copies N");
+  expect_min_copies(client, arguments.min_copies, wish);
+  if (!floor_only) client.call(client::ClusterAlterCopy{wish.copies, wish.policy});
+  if (arguments.min_copies) set_min_copies(client, {}, *arguments.min_copies);
+  if (floor_only) return print_min_copies(options, client, {});
   if (options.json)
     fmt::print("{}\n", json({{"copies", redundancy_of(wish.copies, wish.policy).size()},
                              {"policy", wish.policy == 0 ? json() : json(arguments.policy)}})
@@ -292,6 +305,7 @@ void add_cluster_commands(CLI::App& app, const Options& options, Client& client)
                 {"dog cluster format -c 2 --force", "delete every VDI and format again (asks first)"}}));
   add_redundancy_options(sub, arguments->copies, arguments->policy,
                          ", each in a different zone; default: one per zone, at most 3");
+  add_min_copies_option(sub, arguments->min_copies, "no minimum");
   sub->add_option("--nodes", arguments->nodes, "Wait until this many nodes have joined")
       ->check(CLI::Range(1u, static_cast<unsigned>(limits::max_members)))
       ->type_name("N");
@@ -303,10 +317,13 @@ void add_cluster_commands(CLI::App& app, const Options& options, Client& client)
   sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation");
   sub->callback([&options, &client, arguments] { format(options, client, *arguments); });
 
-  sub = cluster->add_subcommand("alter-copy", "Change the default redundancy of new VDIs");
-  sub->footer(examples({{"dog cluster alter-copy --copy-policy 4:2", "new VDIs get six strips each"},
-                        {"dog cluster alter-copy -c 2", "new VDIs get two copies"}}));
+  sub = cluster->add_subcommand("alter-copy", "Change the default redundancy of new VDIs, or the minimum for writes");
+  sub->footer(
+      examples({{"dog cluster alter-copy --copy-policy 4:2", "new VDIs get six strips each"},
+                {"dog cluster alter-copy -c 2", "new VDIs get two copies"},
+                {"dog cluster alter-copy --min-copies 2", "no VDI acknowledges a write that has only one copy"}}));
   add_redundancy_options(sub, arguments->copies, arguments->policy);
+  add_min_copies_option(sub, arguments->min_copies, "no minimum");
   sub->callback([&options, &client, arguments] { alter_copy(options, client, *arguments); });
 
   sub = cluster->add_subcommand("shutdown", "Stop all nodes cleanly");

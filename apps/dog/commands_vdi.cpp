@@ -14,6 +14,7 @@
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/internal_guard.hpp"
+#include "apps/dog/min_copies.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
@@ -33,6 +34,7 @@ struct VdiArguments {
   std::optional<std::string> tag;
   std::string size;
   unsigned copies = 0;
+  std::optional<unsigned> min_copies;
   std::string policy;
   bool no_wait = false;
   bool allow_shrink = false;
@@ -118,9 +120,11 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   const std::uint64_t size = vdi_size_argument(arguments.size);
   expect_disk_size(size);
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
+  expect_min_copies(client, arguments.min_copies, wish);
   const auto result = client.call(client::VdiCreate{arguments.name, size, wish.copies, wish.policy});
   const auto* vdi = std::get_if<client::VdiId>(&result);
   if (!vdi) throw client.invalid_reply();
+  if (arguments.min_copies) set_min_copies(client, arguments.name, *arguments.min_copies);
   const auto made = find_changed(client, arguments.name, "the VDI was created");
   warn_of_absent_zones(client, redundancy_of(made.copies, made.policy));
   if (client::is_hidden_name(arguments.name) && !options.json)
@@ -193,13 +197,24 @@ void resize(const Options& options, Client& client, const VdiArguments& argument
 
 void alter_copy(const Options& options, Client& client, const VdiArguments& arguments) {
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
-  if (wish.copies == 0 && wish.policy == 0)
-    throw CommandError(exit_code::usage, "specify the new redundancy: --copies N or --copy-policy D:P");
+  if (wish.copies == 0 && wish.policy == 0) {
+    if (!arguments.min_copies)
+      throw CommandError(exit_code::usage,
+                         "specify the new redundancy: --copies N or --copy-policy D:P, or --min-copies N");
+    const auto vdi = find_vdi(client, arguments.name);
+    expect_min_copies(
+        client, arguments.min_copies,
+        is_changing(vdi) ? RedundancyWish{vdi.next_copies, vdi.next_policy} : RedundancyWish{vdi.copies, vdi.policy});
+    set_min_copies(client, arguments.name, *arguments.min_copies);
+    return print_min_copies(options, client, arguments.name);
+  }
+  expect_min_copies(client, arguments.min_copies, wish);
   const Effective before(client);
   const auto keeping = std::ranges::count_if(all_vdis(client, false), [&](const auto& each) {
     return each.name.starts_with(arguments.name + "@") && before.of(each) != redundancy_of(wish.copies, wish.policy);
   });
   client.call(client::VdiAlterCopy{arguments.name, wish.copies, wish.policy});
+  if (arguments.min_copies) set_min_copies(client, arguments.name, *arguments.min_copies);
   warn_of_absent_zones(client, redundancy_of(wish.copies, wish.policy));
   const auto look = [&] {
     return find_changed(client, arguments.name, "the conversion has started and continues in the background");
@@ -309,11 +324,13 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   const UsedSpace used = space.of(vdi);
   const auto shared = shared_space(options, space, {vdi}).front();
   const auto users = users_of_disks(options, client, arguments.name);
+  const MinCopies floor(client, arguments.name);
   if (options.json) {
     json out = as_json(vdi, effective);
     out["used"] = used.data;
     out["used_on_nodes"] = used.raw;
     out["shared"] = shared ? json(*shared) : json();
+    out["min_copies"] = floor.as_json();
     out["clients"] = json::array();
     for (const auto& user : users.users)
       out["clients"].push_back({{"address", user.user.address.empty() ? json() : json(user.user.address)},
@@ -328,6 +345,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
              client::format_size(used.data), client::format_size(used.raw), known_size_cell(shared).text,
              redundancy_text(vdi, effective),
              vdi.owner_address.empty() ? "no node yet" : client::printable(vdi.owner_address));
+  fmt::print("Min copies: {}\n", floor.text());
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
 }
@@ -477,6 +495,7 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
       ->required()
       ->type_name("SIZE");
   add_redundancy_options(create_command, arguments->copies, arguments->policy, "; default: the cluster's");
+  add_min_copies_option(create_command, arguments->min_copies, "the cluster's minimum");
   create_command->callback([&options, &client, arguments] { create(options, client, *arguments); });
 
   auto* resize_command = command("resize", "Grow or shrink a VDI");
@@ -497,8 +516,10 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
   auto* alter_command = command("alter-copy", "Change the redundancy of a VDI, also while it is in use");
   alter_command->footer(
       examples({{"dog vdi alter-copy vm1 --copy-policy 4:2", "convert to erasure coding and show the progress"},
-                {"dog vdi alter-copy vm1 -c 3 --no-wait", "convert to three copies in the background"}}));
+                {"dog vdi alter-copy vm1 -c 3 --no-wait", "convert to three copies in the background"},
+                {"dog vdi alter-copy vm1 --min-copies 2", "writes wait rather than have only one copy"}}));
   add_redundancy_options(alter_command, arguments->copies, arguments->policy);
+  add_min_copies_option(alter_command, arguments->min_copies, "the cluster's minimum");
   alter_command->add_flag("--no-wait", arguments->no_wait, "Return once the conversion has started");
   alter_command->add_flag("--wait")
       ->description("Wait until the conversion is complete (default)")

@@ -9,6 +9,7 @@
 #include "core/client/fullness.hpp"
 #include "core/client/internal_vdis.hpp"
 #include "core/cluster/drain.hpp"
+#include "core/cluster/min_copies.hpp"
 #include "core/cluster/redundancy.hpp"
 
 namespace sd::client {
@@ -61,6 +62,7 @@ class Check {
   void members();
   NameList thin_disks() const;
   void redundancy();
+  void write_floor();
   void recovery();
   void each_disk();
   void own_disk();
@@ -201,6 +203,24 @@ void Check::redundancy() {
             finalize + "clone it and run `dog vdi alter-copy` on the clone");
 }
 
+void Check::write_floor() {
+  if (state_.epochs.empty()) return;
+  std::map<std::uint8_t, std::size_t> writers;  // by the number of replicas
+  NameList waiting;
+  for (const auto& [name, vid] : state_.live_disks()) {
+    const cluster::Vdi& vdi = *state_.find(vid);
+    if (cluster::spare_replicas(state_, vdi) == 0) continue;
+    const auto [known, first] = writers.try_emplace(vdi.copies);
+    if (first) known->second = cluster::fewest_writers(state_.epochs.back(), vdi.copies);
+    if (const std::size_t floor = cluster::min_replicas(state_, vdi); known->second < floor)
+      waiting.add("'" + name + "' (" + std::to_string(known->second) + " of " + std::to_string(floor) + ")");
+  }
+  if (waiting.count() > 0)
+    add(Severity::error, "BELOW_MIN_COPIES",
+        "writes wait, because fewer replicas are available than --min-copies requires: " + waiting.text() +
+            "; bring the nodes back, or accept the risk with `dog vdi alter-copy NAME --min-copies N`");
+}
+
 void Check::recovery() {
   if (!state_.formatted) return;
   const bool open = state_.epochs.size() > 1;
@@ -328,6 +348,7 @@ CheckReport check_cluster(const cluster::State& state, const NodeStatus& status,
   check.service();
   check.members();
   check.redundancy();
+  check.write_floor();
   check.recovery();
   check.each_disk();
   check.own_disk();

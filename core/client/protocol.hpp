@@ -568,6 +568,20 @@ struct VdiForceShrink {
   static void fields(auto& s, auto&& f) { f(s.name, s.size); }
 };
 
+// --- The floor on redundancy, of the named VDI or without a name of the cluster
+
+struct SetMinCopies {  // -> Success
+  static constexpr std::uint32_t number = 1280;
+  std::string name;
+  std::uint8_t replicas = 0;  // copies or strips; 0 removes the floor
+  static void fields(auto& s, auto&& f) { f(s.name, s.replicas); }
+};
+struct GetMinCopies {  // -> Data(MinCopiesReport)
+  static constexpr std::uint32_t number = 1281;
+  std::string name;
+  static void fields(auto& s, auto&& f) { f(s.name); }
+};
+
 using SdRequest =
     OneOf<Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi,
           GetVdiInfo, ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster,
@@ -580,7 +594,7 @@ using SdRequest =
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost>;
+          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -942,6 +956,12 @@ struct NodeReport {
 struct NbdHostReport {
   std::string host;  // the IP address of NodeReport::nbd_port; empty: the node address
   static void fields(auto& s, auto&& f) { f(s.host); }
+};
+struct MinCopiesReport {
+  std::uint8_t replicas = 0;  // copies or strips that must acknowledge a write
+  bool strips = false;
+  bool own = false;  // set for this VDI, or for the cluster; otherwise inherited or the default
+  static void fields(auto& s, auto&& f) { f(s.replicas, s.strips, s.own); }
 };
 struct RecoveryReport {  // see RecoveryStatus
   std::uint64_t id = 0;

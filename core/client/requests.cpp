@@ -6,6 +6,7 @@
 #include "core/client/data_requests.hpp"
 #include "core/client/disk_requests.hpp"
 #include "core/client/lock_requests.hpp"
+#include "core/client/min_copies_requests.hpp"
 #include "core/client/node_requests.hpp"
 #include "core/client/object_requests.hpp"
 #include "core/client/recovery_requests.hpp"
@@ -22,6 +23,7 @@ struct Families : ClusterRequests,
                   DataRequests,
                   DiskRequests,
                   LockRequests,
+                  MinCopiesRequests,
                   NodeRequests,
                   ObjectRequests,
                   RecoveryRequests,
@@ -33,6 +35,7 @@ struct Families : ClusterRequests,
         DataRequests(call),
         DiskRequests(call),
         LockRequests(call),
+        MinCopiesRequests(call),
         NodeRequests(call),
         ObjectRequests(call),
         RecoveryRequests(call),
@@ -43,6 +46,7 @@ struct Families : ClusterRequests,
   using DataRequests::on;
   using DiskRequests::on;
   using LockRequests::on;
+  using MinCopiesRequests::on;
   using NodeRequests::on;
   using ObjectRequests::on;
   using RecoveryRequests::on;

@@ -257,13 +257,20 @@ struct FormatTree {
   static void fields(auto& c, auto& f) { f(c.format); }
 };
 
+// The floor on redundancy (min_copies.hpp) of a VDI, or with vid 0 of the cluster. `copies` 0 removes it.
+struct SetMinCopies {
+  DiskId disk;
+  std::uint8_t copies = 0;
+  static void fields(auto& c, auto& f) { f(c.disk, c.copies); }
+};
+
 // The index is the value in the log, so alternatives are only ever appended.
 using CommandBody = OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean,
                           Shutdown, SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi,
                           MoveOn, AlterDefault, SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi,
                           ShrinkVdi, LockDisk, UnlockDisk, Secure, SetGrant, SetAttribute, SetWeights, LoseDisk,
                           RaiseLevel, FormatTree, AttachHolder, DetachHolder, TransferLock, ReadmitHolder, ReserveLock,
-                          UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>, UnlessLocked<ShrinkVdi>>;
+                          UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>, UnlessLocked<ShrinkVdi>, SetMinCopies>;
 
 struct Command {
   NodeId proposer = 0;

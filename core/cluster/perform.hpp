@@ -21,6 +21,10 @@ Result perform(State& state, std::uint64_t index, const AlterDefault&);
 // A disk with nothing but the redundancy that these ask for, or why it cannot have that.
 std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t copies, std::uint8_t policy);
 
+// --- min_copies.cpp
+
+Result perform(State& state, std::uint64_t index, const SetMinCopies&);
+
 // --- perform_members.cpp
 
 Result perform(State& state, std::uint64_t index, const Join&);

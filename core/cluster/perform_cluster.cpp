@@ -45,6 +45,7 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   state.uuid = format.uuid;
   state.copies = static_cast<std::uint8_t>(wanted);
   state.policy = format.policy;
+  state.min_copies = 0;
   // What an earlier format left is removed in the background; until then its numbers stay taken, so nothing old can
   // show through.
   for (auto& [vid, vdi] : state.vdis)

@@ -151,6 +151,7 @@ Result perform(State& state, std::uint64_t index, const AlterVdi& alter) {
   successor->vid = free_vid(state, vdi->name);
   successor->name = vdi->name;
   successor->size = vdi->size;
+  successor->min_copies = vdi->min_copies;
   successor->created_index = index;
   successor->known_as = vdi->known_as;
   successor->predecessor = vdi->vid;

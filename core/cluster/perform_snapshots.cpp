@@ -42,6 +42,7 @@ Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::
   child.size = child.inherited = parent.size;
   child.copies = parent.copies;
   child.policy = parent.policy;
+  child.min_copies = parent.min_copies;
   child.created_index = child.known_as = index;
   child.parent = parent.vid;
   state.lookup.add(child);
@@ -123,6 +124,7 @@ Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {
   if (state.level >= heirs_level) {
     child.copies = wanted.copies;
     child.policy = wanted.policy;
+    child.min_copies = wanted.min_copies;
     if (vdi->lock.held() && vdi->lock.node == 0) set_lock(state, child, {0, 0, vdi->lock.attachment, index});
   }
   return {Status::ok, child.vid};

@@ -122,6 +122,7 @@ struct Vdi {
   std::uint64_t frozen = 0;     // log index since which no write of a client begins; 0: it is no snapshot
   bool sealed = false;          // of a frozen one: what had begun has ended, and is durable
   bool hidden = false;          // of a frozen one: it is there for its children alone
+  std::uint8_t min_copies = 0;  // see min_copies.hpp; 0: the cluster's
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
   // "disk", or "disk@tag".
@@ -145,6 +146,7 @@ struct Vdi {
     f(v.parent, v.inherited);
     f.text(v.tag, limits::max_vdi_name);
     f(v.frozen, v.sealed, v.hidden);
+    if (f.level >= min_copies_level) f(v.min_copies);
   }
 };
 

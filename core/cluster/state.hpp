@@ -34,6 +34,7 @@ class State {
   std::uint64_t replaced_group = 0;  // the log's group before an operator replaced it; 0: never
   std::uint8_t copies = 0;           // default for new VDIs
   std::uint8_t policy = 0;           // likewise
+  std::uint8_t min_copies = 0;       // for VDIs that have no floor of their own; see min_copies.hpp
   // long enough for a machine to restart, short against the time in which a second one fails
   std::uint32_t grace_ms = 600'000;
   RecoveryRates recovery_rates;
@@ -123,6 +124,7 @@ class State {
     f.map(s.attributes, limits::max_attributes);
     if (f.level >= tree_level) f(s.tree);
     if (f.level >= holders_level) f.map(s.holders, limits::max_vdis);
+    if (f.level >= min_copies_level) f(s.min_copies);
     if (f.level >= next_level) f(s.level_since);
   }
 };

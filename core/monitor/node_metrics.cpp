@@ -168,6 +168,8 @@ constexpr Metric<NodeMeasured> table[] = {
      [](const M& m, S& s) { s.add(m.node.status.recovery.scrubbed_bytes); }},
 
     // --- The data plane, if the node has one
+    {"sheepdog_replica_requests_total", counter, "Requests sent to replicas",
+     [](const M& m, S& s) { s.add(m.node.replica_requests); }},
     {"sheepdog_data_plane_nodes", gauge, "Peers on the UDP transport",
      [](const M& m, S& s) { s.add(m.node.data_plane_nodes); }},
     {"sheepdog_datagrams_total", counter, "Datagrams sent and received",

@@ -32,6 +32,7 @@ struct NodeMetrics {
   client::TrafficReport traffic;  // by disk
 
   StoreStats store;
+  std::uint64_t replica_requests = 0;  // sent to replicas, this node's own included
   std::uint64_t payload_bytes = 0;     // in memory, for clients, disk and other nodes
   std::uint64_t data_plane_nodes = 0;  // that are spoken to by datagrams
 

@@ -174,6 +174,7 @@ struct Node::Impl final : Peers::Sink {
   ReplicaEffects replica_fx;
   GatewayEffects gateway_fx;
   Carried carried;
+  std::uint64_t replica_requests = 0;
 
   // --- Machines
   control::Identity identity;

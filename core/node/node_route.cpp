@@ -106,6 +106,7 @@ void Node::Impl::close_plain(Effects& fx) {
 // To members, this one among them.
 void Node::Impl::send_object_requests(Time now) {
   const bool member = control.is_member();
+  replica_requests += carried.requests.size();
   for (auto& [to, request] : carried.requests) {
     if (to == identity.id())
       replica->on_request(now, to, std::move(request), member, replica_fx);

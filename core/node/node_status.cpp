@@ -112,6 +112,7 @@ NodeMetrics Node::Impl::metrics_at(Time now) const {
   m.requests = fronts.counters.latencies();
   m.traffic = fronts.traffic();
   if (store) m.store = store->stats();
+  m.replica_requests = replica_requests;
   m.payload_bytes = pool.outstanding_bytes();
   m.data_plane_nodes = peers.reached_by_datagrams();
   return m;

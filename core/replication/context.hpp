@@ -175,6 +175,8 @@ struct Context {
   Time generation_since = 0;
   std::optional<ec::Codec> code;                 // of the disk's data, if they are erasure-coded
   Redundancy data_redundancy, other_redundancy;  // of the disk's data, and of what describes them
+  std::uint8_t spare_replicas = 0;               // the floor on redundancy: core/cluster/min_copies.hpp
+  bool told_below_floor = false;                 // in this generation
   bool serving = true;
   SlotTable<Op> ops;
   Baseline baseline;

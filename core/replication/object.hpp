@@ -43,6 +43,7 @@ struct Object {
   bool round_used = false;
   std::deque<std::uint64_t> writes;   // sent, not yet acknowledged by all; in version order
   std::deque<std::uint64_t> waiting;  // not yet sent, in order of arrival
+  std::deque<std::uint64_t> parked;   // left `waiting` while too few replicas take writes: write_floor.hpp
   // Of an erasure-coded object: writes that wait for what they must know of the strips, in order of arrival; and reads
   // of whole rows.
   std::deque<std::uint64_t> preparing;
@@ -60,7 +61,10 @@ struct Object {
   bool unpeered() const { return !ready && !peering; }
   // Nothing keeps it from being peered now.
   bool may_be_peered(Time now) const { return unpeered() && (doubts.retry_at == never || now >= doubts.retry_at); }
-  bool has_work() const { return !writes.empty() || !waiting.empty() || !preparing.empty() || reads > 0 || peering; }
+  bool has_operations() const {
+    return !writes.empty() || !waiting.empty() || !parked.empty() || !preparing.empty() || reads > 0;
+  }
+  bool has_work() const { return has_operations() || peering; }
   // Nothing was written to it, but perhaps the decision that this is so.
   bool holds_nothing() const { return ready && version == blank && !has_work(); }
   // Forgetting it loses nothing but time: it is peered again when touched.

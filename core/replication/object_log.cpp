@@ -6,6 +6,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/replication/write_floor.hpp"
 
 namespace sd::replication {
 
@@ -78,7 +79,7 @@ bool ObjectLog::forget(Oid oid) {
   const auto at = objects_.find(oid);
   if (at == objects_.end()) return true;
   Object& object = *at->second;
-  if (!object.writes.empty() || !object.waiting.empty() || !object.preparing.empty() || object.reads > 0) return false;
+  if (object.has_operations()) return false;
   end_peering(object);
   reads_.unprepare(object);
   forgotten_round_ = std::max(forgotten_round_, std::min(object.round + 1, (1u << Version::round_bits) - 1));
@@ -99,14 +100,16 @@ void ObjectLog::enqueue(Object& object, std::uint64_t id) {
 void ObjectLog::pump(Object& object) {
   if (!object.ready) pump_reads(object);
   if (object.unpeered()) {
-    if (!object.waiting.empty() && object.may_be_peered(context_.now)) peer(object);
+    if ((!object.waiting.empty() || !object.parked.empty()) && object.may_be_peered(context_.now)) peer(object);
     return;
   }
   pump_ready(object);
 }
 
 void ObjectLog::pump_ready(Object& object) {
+  write_floor::release(context_, object);
   while (object.ready && !object.waiting.empty()) {
+    if (write_floor::park_next(context_, object)) continue;
     const std::uint64_t id = object.waiting.front();
     Op& op = *context_.ops.find(id);
     if (op.kind == Op::Kind::read) {
@@ -323,13 +326,17 @@ void ObjectLog::ready(Object& object) {
   const std::deque<std::uint64_t> under_way = std::exchange(object.writes, {});
   std::vector<std::uint64_t> done;
   std::deque<std::uint64_t> again;
+  const bool too_few = write_floor::is_unmet(context_, object) && !SD_BUG(ack_in_flight_below_floor);
   for (const std::uint64_t id : under_way) {
-    const bool held = context_.ops.find(id)->version <= adopted;
+    Op& op = *context_.ops.find(id);
+    const bool held = op.version <= adopted;
     SD_SOMETIMES(held, write_found_done);
     SD_SOMETIMES(!held, write_sent_again);
-    if (held)
+    // Below the floor it waits even if it was applied. Later it is recognized, as a retried write is.
+    if (held && too_few) op.attempt = Attempt::any;
+    if (held && !too_few)
       done.push_back(id);
-    else if (object.redundancy.coded())
+    else if (object.redundancy.coded() || too_few)
       again.push_back(id);
     else
       writes_.start(object, id);
@@ -381,7 +388,7 @@ void ObjectLog::on_generation() {
 void ObjectLog::on_serving() {
   std::vector<Oid> oids;
   for (const auto& [oid, object] : objects_)
-    if (!object->waiting.empty()) oids.push_back(oid);
+    if (!object->waiting.empty() || !object->parked.empty()) oids.push_back(oid);
   for (const Oid oid : oids)
     if (Object* object = find(oid)) pump(*object);
 }

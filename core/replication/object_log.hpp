@@ -54,7 +54,7 @@ class ObjectLog final : private Queues {
   void on_generation();
   // The node was not the owner for a while, or no member: what it did before counts as an earlier owner's.
   void on_break() { earlier_ = {}; }
-  // The node may serve again.
+  // The node may serve again, or the floor on redundancy has changed.
   void on_serving();
   // Sends again what has not been answered, and begins what had to wait.
   void tick();

@@ -7,6 +7,7 @@
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/cluster/min_copies.hpp"
 
 namespace sd {
 
@@ -45,6 +46,7 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
   context_.data_redundancy = vdi->redundancy(Oid::data(vid, 0));
   if (context_.data_redundancy.coded()) context_.code.emplace(ec::policy_of(context_.data_redundancy));
   context_.other_redundancy = vdi->redundancy(Oid::inode(vid));
+  context_.spare_replicas = cluster::spare_replicas(state, *vdi);
   power_.begin();
   // An earlier owner's writes may not have been flushed anywhere.
   for (const auto& period : placement.periods())
@@ -470,7 +472,12 @@ void Volume::on_state(Time now, VolumeEffects& out) {
     ancestors_.on_state();
     if (vdi->owner_since > context_.generation || !context_.is_up(context_.self)) objects_.on_break();
     const std::uint64_t generation = context_.state.generation(context_.vid);
-    if (generation == context_.generation) return;
+    const std::uint8_t spare = cluster::spare_replicas(context_.state, *vdi);
+    const bool floor_lowered = spare < std::exchange(context_.spare_replicas, spare);
+    if (generation == context_.generation) {
+      if (floor_lowered) objects_.on_serving();
+      return;
+    }
     if (power_.on_generation())
       give_up();
     else
@@ -483,6 +490,7 @@ void Volume::begin_generation(std::uint64_t generation) {
   context_.generation_since = context_.now;
   cached_.forget();
   context_.told_without_room.clear();
+  context_.told_below_floor = false;
   recovery_.on_generation();
   check_.on_generation();
   objects_.on_generation();

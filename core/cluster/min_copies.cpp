@@ -1,0 +1,48 @@
+#include "core/cluster/min_copies.hpp"
+
+#include <set>
+
+#include "core/cluster/perform.hpp"
+#include "core/cluster/redundancy.hpp"
+
+namespace sd::cluster {
+
+std::uint8_t spare_replicas(const State& state, const Vdi& vdi) {
+  const std::uint8_t copies = vdi.min_copies != 0 ? vdi.min_copies : state.min_copies;
+  return copies == 0 ? 0 : std::min(static_cast<std::uint8_t>(copies - 1), requested_redundancy(vdi).parity);
+}
+
+std::uint8_t min_replicas(const State& state, const Vdi& vdi) {
+  return min_replicas(requested_redundancy(vdi), spare_replicas(state, vdi));
+}
+
+// An object has one replica in each of some zones. At worst these are the zones in which a node does not write.
+std::size_t fewest_writers(const EpochRecord& epoch, std::size_t replicas) {
+  std::set<std::uint32_t> zones, impaired;
+  for (const RingMember& member : epoch.members) {
+    zones.insert(member.zone);
+    if (!member.up) impaired.insert(member.zone);
+  }
+  const std::size_t placed = std::min(replicas, zones.size());
+  return placed - std::min(placed, impaired.size());
+}
+
+Result perform(State& state, std::uint64_t, const SetMinCopies& set) {
+  if (state.level < min_copies_level) return {Status::not_supported};
+  if (!state.formatted) return {Status::not_formatted};
+  if (set.copies > limits::max_copies) return {Status::invalid};
+  if (set.disk.vid == 0) {
+    state.min_copies = set.copies;
+    return {};
+  }
+  Vdi* vdi = entry_of(state, set.disk);
+  if (!vdi || !vdi->is_disk()) return {Status::not_found};
+  vdi->min_copies = set.copies;
+  if (vdi->successor != 0) state.vdis.at(vdi->successor).min_copies = set.copies;
+  // The writes that an unsealed snapshot waits for are this VDI's.
+  for (Vid above = vdi->parent; state.unsealed().contains(above); above = state.vdis.at(above).parent)
+    state.vdis.at(above).min_copies = set.copies;
+  return {};
+}
+
+}  // namespace sd::cluster

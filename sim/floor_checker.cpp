@@ -1,0 +1,29 @@
+#include "sim/floor_checker.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "core/cluster/redundancy.hpp"
+
+namespace sd::sim {
+
+void FloorChecker::on_state(const cluster::State& state) {
+  if (state.epochs.empty()) return;
+  std::set<std::uint32_t> zones;
+  for (const cluster::RingMember& member : state.epochs.back().members)
+    if (member.up) zones.insert(member.zone);
+  for (const auto& [vid, vdi] : state.vdis) {
+    if (!vdi.is_disk() && vdi.predecessor == 0) continue;
+    const Redundancy redundancy = cluster::requested_redundancy(vdi);
+    const std::size_t floor = std::min<std::size_t>(redundancy.data + state.min_copies - 1u, redundancy.size());
+    std::uint64_t& last = last_writable_[vdi.name];
+    if (state.min_copies == 0 || zones.size() >= floor) last = std::max(last, state.applied);
+  }
+}
+
+bool FloorChecker::may_acknowledge(const std::string& vdi, std::uint64_t oldest_index) const {
+  const auto known = last_writable_.find(vdi);
+  return known == last_writable_.end() || known->second >= oldest_index;
+}
+
+}  // namespace sd::sim
