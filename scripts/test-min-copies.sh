@@ -32,10 +32,10 @@ begin_write() {
 take_down() { stop_node 1 && wait_until 30 "the finding" finds "min-copies requires: 'safe' (1 of 2)"; }
 
 start 0 && start 1 && start 2 || exit 1
-check_exit 2 'between 1 and 2' "a floor above the copies is refused" dog_on 0 cluster format --nodes 3 -c 2 --min-copies 3
+check_exit 64 'between 1 and 2' "a floor above the copies is refused" dog_on 0 cluster format --nodes 3 -c 2 --min-copies 3
 check "the cluster is formatted with a floor" dog_on 0 cluster format --nodes 3 -c 2 --min-copies 2 || exit 1
 check_exit 0 '"min_copies": 2' "cluster info shows it" dog_on 0 --json cluster info
-check_exit 2 'between 1 and 2' "so is a VDI's" dog_on 0 vdi create fast 16M --min-copies 3
+check_exit 64 'between 1 and 2' "so is a VDI's" dog_on 0 vdi create fast 16M --min-copies 3
 check "a VDI inherits the floor" dog_on 0 vdi create safe 16M
 check "another has its own, and the refused command had created nothing" dog_on 0 vdi create fast 16M --min-copies 1
 check_exit 0 'Min copies: 2 copies' "vdi info shows the floor" dog_on 0 vdi info safe

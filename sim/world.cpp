@@ -48,6 +48,14 @@ bool loses_only_copies(const Config& config) {
   return config.break_plan && (config.faults & bit(FaultClass::disk_loss)) != 0;
 }
 
+// A node that returns with an empty drive may join before its old identity is removed, which then keeps its share for the
+// grace time. A run that needs all copies cannot wait for long.
+std::uint32_t grace_of(const Config& config) {
+  constexpr FaultSet new_identities = bit(FaultClass::wipe) | bit(FaultClass::old_image) | bit(FaultClass::replace);
+  const bool needs_all_copies = config.persists || config.min_copies > 0;
+  return needs_all_copies && (config.faults & new_identities) != 0 ? std::min(config.grace_ms, 4000u) : config.grace_ms;
+}
+
 // Rot is found by the scrub, unless somebody checks the disks.
 bool scrubs_often(const Config& config) {
   return (config.faults & (bit(FaultClass::rot) | bit(FaultClass::lone_rot))) != 0 && !config.checks;
@@ -203,11 +211,11 @@ bool World::has_rested() const {
   return nodes.front()->node()->state().epochs.size() == 1;
 }
 
-bool World::redundant() const {
-  if (!clean()) return false;
-  for (const auto& [id, member] : nodes.front()->node()->state().members)
-    if (member.placed && !member.up) return false;
-  return true;
+bool World::redundant() const { return clean() && !has_absent_share(); }
+
+bool World::has_absent_share() const {
+  return std::ranges::any_of(nodes.front()->node()->state().members,
+                             [](const auto& each) { return each.second.placed && !each.second.up; });
 }
 
 bool World::all_up() const {
@@ -320,7 +328,7 @@ void World::on_phase() {
   switch (phase_) {
     case Phase::setup:
       if (!admin->done()) break;
-      nodes[0]->order(cluster::SetGrace{config.grace_ms});
+      nodes[0]->order(cluster::SetGrace{grace_of(config)});
       nodes[0]->order(cluster::SetThrottle{{8u << 20, 64u << 20}});
       if (config.min_copies > 0)
         nodes[0]->order(cluster::SetMinCopies{{}, static_cast<std::uint8_t>(config.min_copies)});
@@ -383,7 +391,10 @@ void World::on_phase() {
       break;
     case Phase::redundancy:
       if (!has_rested() || !collected()) break;
-      if (endurance && endurance->wanted()) return begin_endurance();
+      if (endurance && endurance->wanted()) {
+        if (!has_absent_share()) begin_endurance();
+        break;
+      }
       if (!config.final_power_loss || powered_off_) {
         enter(Phase::over, 0);
         break;

@@ -147,6 +147,7 @@ class World {
   void dispatch(const Event& event);
   void on_phase();
   void enter(Phase phase, Time limit);
+  bool has_absent_share() const;
   void begin_endurance();
   void check_models();
   void check_copies();

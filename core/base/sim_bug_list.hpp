@@ -130,6 +130,7 @@
   X(lock_over_writes, "a client that attaches a disk exclusively is served while writes of others are under way")     \
   X(ignore_min_copies, "writes are acknowledged by fewer replicas than --min-copies asks for")                        \
   X(ack_in_flight_below_floor, "a write in flight is acknowledged although its replicas fell below --min-copies")     \
+  X(admit_deaf_node, "a node is let in although it does not reply to the leader")                                     \
   X(pending_shown, "what is copied to others shows what is pending")                                                  \
   X(tail_over_pending, "the journal's tail moves over a pending update")                                              \
   X(one_incarnation_for_all,                                                                                          \

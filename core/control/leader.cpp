@@ -133,6 +133,8 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   // again that it holds some.
   const raft::Raft& raft = *context_.raft;
   if (known ? raft.match(request.id) + close_to_commit < raft.commit_index() : !holds_log(request.id)) return;
+  // A node that sends but receives nothing could never get a lease, and would hold up writes until its next removal.
+  if (!hears(now, request.id) && !SD_BUG(admit_deaf_node)) return;
   // What it has acknowledged to this leader, in whatever incarnation, is gone from its disk: the log tells it so.
   if (request.durable < raft.match(request.id) && !SD_BUG(accept_lost_log)) return;
   if (!leadership_->may_let_in(now, request.id)) return;
