@@ -32,6 +32,8 @@ Config config_of(const Shape& shape) {
   config.lease_margin = shape.lease_margin;
   config.network.late_resume = shape.late_resume;
   config.keys = shape.keys;
+  config.baselines = shape.large_stores;
+  config.loops = shape.loops;
   config.limits = shape.limits;
   config.workload.vdi_sectors = shape.objects * Scenario::object;
   config.workload.ops = 0;
@@ -385,7 +387,7 @@ bool Scenario::holds_index(std::uint32_t node, std::uint32_t vdi) const {
 
 bool Scenario::came_by([[maybe_unused]] Probe probe) const {
 #ifdef SD_SIM_BUGS
-  return (probes_reached >> static_cast<unsigned>(probe) & 1) != 0;
+  return probes_reached[static_cast<std::size_t>(probe)];
 #else
   return true;
 #endif

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "core/base/sim_probe.hpp"
 #include "sim/config.hpp"
 #include "sim/datagrams.hpp"
 #include "sim/device_model.hpp"
@@ -58,7 +59,7 @@ struct Report {
   std::uint64_t hash = 0, steps = 0;
   Time simulated = 0;
   std::uint64_t operations = 0, errors = 0, checked_sectors = 0, faults = 0, restarts = 0, inconclusive = 0;
-  std::uint64_t probes = 0;       // rare paths that it came by (core/base/sim_probe.hpp)
+  Probes probes;                  // rare paths that it came by (core/base/sim_probe.hpp)
   std::vector<TraceStep> hashes;  // after each step, if asked for
 };
 

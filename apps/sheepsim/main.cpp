@@ -113,7 +113,7 @@ class ProbeTable {
  public:
   void add(const SeedResult& result) {
     for (std::size_t i = 0; i < std::size(probes); ++i) {
-      if ((result.report.probes >> i & 1) == 0) continue;
+      if (!result.report.probes[i]) continue;
       if (seeds_[i]++ == 0 || result.seed < first_[i]) first_[i] = result.seed;
     }
   }
@@ -252,6 +252,8 @@ bool try_data_plane(const SimBugInfo& bug) {
 // of the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {
+    SimBug::sweep_skips_changed, SimBug::scan_ignores_versions, SimBug::scan_rewrites, SimBug::scan_skips_index,
+    SimBug::scan_without_coverage, SimBug::keep_superseded, SimBug::keep_outranking, SimBug::stale_version_table,
     SimBug::write_after_hang_up, SimBug::keep_clients_when_removed, SimBug::reconnect_without_barrier,
     SimBug::grant_while_removing, SimBug::believe_old_reads, SimBug::lost_copy_untold, SimBug::promote_unheard,
     SimBug::call_nobody, SimBug::collect_unread, SimBug::tell_unwritten, SimBug::skip_establish,
@@ -287,7 +289,6 @@ const RareBug rare_bugs[] = {
     {SimBug::ignore_generation},
     {SimBug::move_unflushed},
     {SimBug::stale_exports, {"operates=1"}},
-    {SimBug::sweep_skips_changed, {"baselines=1", "final_power=0"}},
     {SimBug::one_incarnation_for_all,
      {"nodes=5", "gateways=0", "witnesses=0", "ops=10", "faults=kill,power_all", "fault_gap=100000000",
       "fault_length=200000000", "chaos=12000000000"}},

@@ -141,6 +141,13 @@
   X(differences_as_chunk, "a rebuild takes a repeated answer about what has changed for its first chunk")             \
   X(keep_pending_room, "a write that some members have no room for keeps its room at the others for ever")            \
   X(left_pending_untold, "a member keeps to itself that writes of an earlier generation take its room")               \
+  X(scan_ignores_versions, "the recovery scan skips an object whose replicas differ in version")                      \
+  X(scan_rewrites, "the recovery scan peers, and so rewrites, objects whose replicas are equal")                      \
+  X(scan_skips_index, "the recovery scan does not compare index objects")                                             \
+  X(scan_without_coverage, "the recovery scan relies on the lists although all replicas of an object may be down")    \
+  X(keep_superseded, "a version wins that a node kept to itself while an epoch became clean without it")              \
+  X(keep_outranking, "a misplaced copy stays newer than the acting replicas, so it is never collected")               \
+  X(stale_version_table, "a checkpoint does not record the new version of an object that the table already has")      \
   X(read_overtaken, "a read shows a write that began later and is not acknowledged")                                  \
   X(query_passes_first, "a member answers a query while it looks into a first write that came before")                \
   X(source_gone_for_good, "a rebuild gives a block up without asking again who failed once")                          \

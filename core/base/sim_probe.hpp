@@ -4,6 +4,7 @@
 //
 // One list, so that nobody forgets one. It ends at the empty line.
 #pragma once
+#include <bitset>
 #include <cstdint>
 #include <string_view>
 
@@ -71,6 +72,10 @@
   X(repaired_by_leftover, "blocks that were lost are found in a copy that was about to be removed")               \
   X(check_finds_old_copy, "a check of a disk meets a member without a whole copy")                                \
   X(check_gives_up, "a check of a disk leaves an object as it is")                                                \
+  X(scan_skips_degraded, "the recovery scan skips an object while one of its replicas is down")                   \
+  X(scan_walks_index, "so many nodes are down that the recovery scan cannot rely on their lists")                 \
+  X(version_superseded, "a node returns with a version that lost against a clean epoch")                          \
+  X(version_table_loaded, "a store that opens takes its versions from the version table")                         \
   X(block_damaged, "a read finds a damaged block")
 
 namespace sd {
@@ -81,7 +86,7 @@ enum class Probe : std::uint8_t {
 #undef SD_PROBE_ENUM
       count
 };
-static_assert(static_cast<unsigned>(Probe::count) <= 64, "a run's probes are one number");
+using Probes = std::bitset<static_cast<std::size_t>(Probe::count)>;
 
 struct ProbeInfo {
   std::string_view name;
@@ -107,10 +112,9 @@ inline constexpr ProbeInfo probes[] = {
 
 #ifdef SD_SIM_BUGS
 // The probes that this run came by, a bit each. Set to 0 by the simulator before a run.
-inline std::uint64_t probes_reached = 0;
+inline Probes probes_reached;
 #define SD_SOMETIMES(condition, name) \
-  static_cast<void>((condition) &&    \
-                    (::sd::probes_reached |= std::uint64_t{1} << static_cast<unsigned>(::sd::Probe::name)))
+  static_cast<void>((condition) && (::sd::probes_reached.set(static_cast<std::size_t>(::sd::Probe::name)), true))
 #else
 #define SD_SOMETIMES(condition, name) static_cast<void>(0)
 #endif
