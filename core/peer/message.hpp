@@ -187,6 +187,7 @@ struct ObjectRequest {
     // of a strip: pending writes up to `version` take effect, and, with `drop`, later ones of rounds before this one
     // go; answer: behind if the member was never at that version
     settle,
+    list,  // the objects of the VDI from `oid` on, at most `length`; the reply's payload is a Listing (listing.hpp)
   };
   std::uint64_t id = 0;
   Asker asker = Asker::owner;
@@ -220,7 +221,7 @@ struct ObjectRequest {
   static void fields(auto& m, auto& f) {
     f(m.id);
     f.choice(m.asker, Asker::stop);
-    f.choice(m.op, Op::settle);
+    f.choice(m.op, f.level >= listing_level ? Op::list : Op::settle);
     f(m.vid, m.generation, m.oid, m.version, m.previous, m.offset, m.length, m.source, m.origin);
     f(m.fua, m.incomplete, m.damaged, m.blocks, m.background);
     f(m.strip, m.delta, m.drop, m.settled, m.redundancy.data, m.redundancy.parity);
