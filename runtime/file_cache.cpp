@@ -40,6 +40,7 @@ FileCache::~FileCache() {
 std::string FileCache::directory(FileKind kind) const {
   switch (kind) {
     case FileKind::cache:
+    case FileKind::versions:
     case FileKind::identity: return directory_;
     case FileKind::raft: return directory_ + "/raft";
     case FileKind::journal: return journal_directory_;
@@ -53,6 +54,7 @@ std::string FileCache::path(const FileId& file) const {
   switch (file.kind) {
     case FileKind::identity: return directory_ + "/node";
     case FileKind::cache: return CacheDirectory::file_in(directory_);
+    case FileKind::versions: return directory_ + "/versions";
     case FileKind::raft: return fmt::format("{}/raft/log.{}", directory_, file.id);
     case FileKind::journal: return journal_directory_ + "/journal";
     default: break;

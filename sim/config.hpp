@@ -151,7 +151,7 @@ struct Config {
   std::uint32_t disks = 1;  // of each node that stores anything
   std::uint32_t loops = 1;  // of each node
   bool cache_file = false;  // every node has a cache, in a file; else some have one in memory
-  bool baselines = false;   // sweeps pass over what is known to be whole, as those of large disks do
+  bool baselines = false;   // small stores keep version tables, and small VDIs baselines, as large ones do
   // Nodes that start anew may be the next release, and somebody raises the cluster's level as soon as that is possible,
   // or before; or (back) they may be the release before again, and nobody does.
   enum class Upgrade : std::uint8_t { none, ahead, back } upgrade = Upgrade::none;

@@ -19,7 +19,8 @@ constexpr std::uint32_t most_steps_at_once = 100'000;
 std::string describe(const DiskOp& op) {
   static constexpr std::string_view kinds[] = {"read",   "write", "sync",     "sync_directory",
                                                "remove", "punch", "truncate", "list"};
-  static constexpr std::string_view files[] = {"identity", "raft", "journal", "object", "object_meta", "cache"};
+  static constexpr std::string_view files[] = {"identity",    "raft",  "journal", "object",
+                                               "object_meta", "cache", "versions"};
   std::uint64_t length = op.length;
   for (const Slice& slice : op.slices) length += slice.size();
   char text[120];

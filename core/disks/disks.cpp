@@ -202,7 +202,21 @@ std::uint64_t Disks::space_left() const {
   return most;
 }
 
+std::size_t Disks::list(Time now, std::uint64_t ticket, Oid from, std::uint32_t count, StoreEffects& out) {
+  std::size_t asked = 0;
+  for (Disk& disk : disks_.all) {
+    if (!disk.used) continue;
+    StoreCall call{StoreCall::Kind::list, ticket, from};
+    call.length = count;
+    call.keep_versions = keep_versions_;
+    disk.store->call(now, std::move(call), out);
+    ++asked;
+  }
+  return asked;
+}
+
 void Disks::call(Time now, StoreCall&& call, StoreEffects& out) {
+  call.keep_versions = keep_versions_;
   if (call.kind != StoreCall::Kind::flush) return disks_.of(call.key.oid).call(now, std::move(call), out);
   const std::uint64_t ticket = call.ticket;
   if (unnoted_) {

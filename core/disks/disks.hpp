@@ -92,6 +92,9 @@ class Disks final : public StoreCalls {
   // False: other disks have yet to answer, and the ticket stays in use.
   bool ended(StoreDone& done);
   void call(Time now, StoreCall&& call, StoreEffects& out) override;
+  // Calls VersionTable::list on every drive. Returns the number of replies that the ticket will get.
+  std::size_t list(Time now, std::uint64_t ticket, Oid from, std::uint32_t count, StoreEffects& out);
+  void keep_versions(bool allowed) { keep_versions_ = allowed; }  // see StoreCall
   void give_up_sync(ObjectKey key) override { disks_.of(key.oid).give_up_sync(key); }
   std::vector<std::uint8_t> strips(Oid oid) const override { return disks_.of(oid).strips(oid); }
   bool holds(Oid oid) const override { return disks_.of(oid).holds(oid); }
@@ -128,6 +131,7 @@ class Disks final : public StoreCalls {
   std::optional<std::uint64_t> missing_since_;
   Incarnation missing_alone_ = 0;
   bool unnoted_ = false;
+  bool keep_versions_ = false;
   std::vector<std::uint8_t> failed_, unusable_;
   std::map<std::uint64_t, Flush> flushes_;  // on several disks, by ticket
 

@@ -147,8 +147,8 @@ struct NodeOptions {
   Time nbd_patience = 0;                      // requests that take longer fail; 0: never
   std::uint64_t scrub_rate = 8u << 20;        // bytes per second; 0: no scrub
   Time scrub_every = seconds(7 * 24 * 3600);  // from the beginning of one pass to that of the next
-  // Of a disk with so many objects, recovery looks only at those that have changed (core/replication/baseline.hpp).
-  // Smaller ones are swept within seconds anyway, and that finds lost metadata sooner than the scrub does.
+  // From this many objects on, recovery does not read the metadata of each: a store keeps a version table, and below
+  // listing_level a VDI has a baseline. Fewer are read within seconds, which finds lost metadata sooner than the scrub.
   std::uint64_t baseline_objects = 4096;
   Time baseline_every = seconds(600);  // from a change to the sweep that makes it part of the baseline
   // Drawn anew each time that the machine starts, and the same for all processes until it does.

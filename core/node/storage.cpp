@@ -18,6 +18,7 @@ StoreOptions store_options(const NodeOptions& options) {
   s.probe_bytes = 16 * options.replay_window_bytes;
   s.min_placed_bytes = options.min_placed_bytes;
   s.meta_cache = static_cast<std::uint32_t>(options.meta_cache);
+  s.version_table_objects = options.baseline_objects;
   s.reserve_bytes = options.reserve_bytes / 4;  // the owner stops at the whole of it; see Replica::set_full
   s.remembered_writes = options.remembered_writes;
   s.max_batch_records = options.limits.batch_records;

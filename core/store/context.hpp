@@ -22,6 +22,7 @@ enum class Tag : std::uint8_t {
   remove_ahead,
   place,
   job,
+  versions,
   list_objects,
   list_metas,
   evict_journal,

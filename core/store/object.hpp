@@ -27,6 +27,8 @@ struct Entry {
   Object* object = nullptr;  // if loaded
   bool object_file = false;  // the files exist
   bool meta_file = false;
+  bool version_noted = false;  // the version table has `version`, or gets it at the next checkpoint
+  Version version;             // while it is not loaded; {0, 0}: only its metadata can tell
 };
 
 // Calls in the order in which they came.

@@ -98,6 +98,7 @@ void ObjectCache::settle(Object& o) {
 void ObjectCache::release(Object& o) {
   SD_ASSERT(o.frozen.overlay.empty() && o.current.empty() && o.queue.empty(), "only an idle object is forgotten");
   lru_remove(o);
+  versions_.note(o);
   Entry& entry = *o.entry;
   entry.object = nullptr;
   if (!o.exists && o.load_status == Status::ok && !entry.object_file && !entry.meta_file) entries_.erase(o.key);

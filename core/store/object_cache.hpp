@@ -9,6 +9,7 @@
 
 #include "core/store/context.hpp"
 #include "core/store/object.hpp"
+#include "core/store/version_table.hpp"
 
 namespace sd::store_detail {
 
@@ -20,6 +21,7 @@ class ObjectCache {
   const std::map<ObjectKey, Entry>& entries() const { return entries_; }
   Entry* find(ObjectKey key);
   Entry& entry(ObjectKey key) { return entries_[key]; }  // makes one
+  VersionTable& versions() { return versions_; }
 
   // The object in memory; not `loaded` while its metadata are read. Whoever calls this ends with settle().
   Object& activate(ObjectKey key, Entry& entry, bool replaying = false);
@@ -44,6 +46,7 @@ class ObjectCache {
   Context& context_;
   std::map<ObjectKey, Entry> entries_;
   std::vector<std::unique_ptr<Object>> objects_;  // by id
+  VersionTable versions_{context_, entries_, objects_};
   std::vector<Object*> spare_;
   Object* oldest_ = nullptr;
   Object* newest_ = nullptr;

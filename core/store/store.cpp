@@ -142,7 +142,7 @@ void Store::Impl::pump() {
   if (opening) {
     const bool scanning = opening->scanning();
     opening->advance();
-    if (opening->done()) {
+    if (opening->done() && parts->cache.versions().load(parts->journal)) {
       opening.reset();
       state = State::running;
     }
@@ -234,6 +234,7 @@ void Store::Impl::on_disk(Tag tag, std::uint32_t low, std::uint32_t middle, Disk
       if (parts->placer.on_place(object(), done.status)) go_on_with(object());
       return;
     case Tag::job: parts->write_back.on_job(low, done); return;
+    case Tag::versions: parts->cache.versions().on_disk(done); return;
     default: break;
   }
   SD_ASSERT(opening, "only an opening asks for these");
@@ -280,6 +281,8 @@ void Store::call(Time now, StoreCall&& op, StoreEffects& effects) {
   impl_->enter(now, effects, [&] {
     if (!impl_->is_valid(op)) return impl_->context.finish(op.ticket, Status::invalid);
     if (!ready()) return impl_->context.finish(op.ticket, impl_->not_now());
+    if (op.keep_versions) impl_->parts->cache.versions().allow();
+    if (op.kind == OpKind::list) return impl_->parts->cache.versions().list(op, impl_->parts->journal.completed());
     if (op.kind == OpKind::flush) return impl_->parts->journal.flush(op.ticket);
     if (op.length == 0 && (op.kind == OpKind::write || op.kind == OpKind::prepare)) op.offset = 0;
     impl_->parts->operations.submit(std::move(op));

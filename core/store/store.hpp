@@ -21,6 +21,7 @@
 //   pending.hpp         updates that are kept and have no effect yet
 //   placer.hpp          copies from other members, written once
 //   fresh_writes.hpp    large writes to what was never written, written once
+//   version_table.hpp   the version of every object, without reading its metadata
 //   reads.hpp, object_cache.hpp
 //   journal.hpp, object_meta.hpp, overlay.hpp: formats and containers, no decisions
 //
@@ -80,6 +81,7 @@ struct StoreOptions {
   Time checkpoint_delay = seconds(5);           // after the first change since the last checkpoint
   std::uint32_t max_dirty_objects = 4096;       // changed since the last checkpoint; half of it starts one
   std::uint32_t meta_cache = 2048;              // unchanged objects whose metadata stays in memory (5.5 KB each)
+  std::uint64_t version_table_objects = 4096;   // a store with fewer objects keeps no version table
   std::size_t remembered_writes = max_recent;   // to each object, by whose they were; at most max_recent
   std::uint32_t max_pending = 160;              // updates of one object that are not settled; beyond it Status::busy
   std::uint32_t max_all_pending = 8192;         // updates of all objects; beyond it those with blocks are refused
@@ -155,6 +157,7 @@ struct StoreDone {
   std::vector<PendingVersion> pending;
   // prepare, busy: some objects that take the room, others each time, with the oldest version that is pending
   std::vector<std::pair<Oid, Version>> in_the_way;
+  std::vector<std::pair<ObjectKey, Version>> listed;  // list: see VersionTable::list
 };
 
 // Blocks of a chunk whose contents nobody has any more. Reads of them answer damaged, until they are overwritten whole
@@ -216,6 +219,7 @@ struct StoreCall {
     map,
     chunks_since,
     read_chunk,
+    list,
     flush,
   };
   Kind kind{};
@@ -234,6 +238,7 @@ struct StoreCall {
   RecentWrites recent{};                   // end_sync
   Prepare mode{};                          // prepare
   bool uncached = false;                   // write
+  bool keep_versions = false;              // the cluster's format level allows the store to write a version table
 
   bool changes() const { return kind <= Kind::repair; }
 };

@@ -32,7 +32,8 @@ bool WriteBack::round_wanted() const {
 void WriteBack::begin(bool replaying) {
   SD_ASSERT(idle() && journal_.nothing_pending(), "a round begins between batches");
   bool with_checkpoint = !replaying && checkpoint_wanted();
-  if (changes_.nothing_dirty() && changes_.nothing_unapplied() && journal_.used() == 0) with_checkpoint = false;
+  if (changes_.nothing_dirty() && changes_.nothing_unapplied() && journal_.used() == 0 && !cache_.versions().due())
+    with_checkpoint = false;
   wants_.round = false;
   if (!replaying) wants_.checkpoint = false;
   changes_.forget_apply_deadline();
@@ -46,6 +47,7 @@ void WriteBack::begin(bool replaying) {
   if (!with_checkpoint) return;
   std::vector<Object*> changed;
   changes_.list(changed, journal_.super().journal_id, round_->point.through);
+  cache_.versions().begin_save(journal_.super().journal_id, round_->point.through);
   checkpoint_.emplace(context_, journal_, directories_, round_->tail, std::move(changed));
 }
 
@@ -78,6 +80,7 @@ void WriteBack::advance() {
   start_applies();
   if (round_->left > 0) return;
   if (checkpoint_) {
+    if (!cache_.versions().save()) return;
     checkpoint_->advance();
     if (!checkpoint_->done()) return;
   }
@@ -108,6 +111,7 @@ void WriteBack::tick() {
     wants_.checkpoint = true;
     changes_.forget_checkpoint_deadline();
   }
+  if (cache_.versions().tick()) wants_.checkpoint = true;
   if (retry_deadline_ > context_.now) return;
   retry_deadline_ = never;
   if (!round_ || round_->removals > 0) return;
@@ -116,7 +120,8 @@ void WriteBack::tick() {
 }
 
 Time WriteBack::next_deadline() const {
-  return std::min({changes_.apply_deadline(), changes_.checkpoint_deadline(), retry_deadline_});
+  return std::min(
+      {changes_.apply_deadline(), changes_.checkpoint_deadline(), retry_deadline_, cache_.versions().deadline()});
 }
 
 // --- applying
