@@ -5,6 +5,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/member/lister.hpp"
 #include "core/member/pull.hpp"
 #include "core/member/rebuild.hpp"
 #include "core/member/repair.hpp"
@@ -92,6 +93,7 @@ bool Replica::works_on(Vid vid) const {
 void Replica::on_state(Time now, bool member, ReplicaEffects& out) {
   enter(now, out);
   member_ = member;
+  context_.store.keep_versions(context_.state.level >= listing_level);
   if (context_.store.missing_since() && has_everything()) context_.store.miss_nothing();
   admit_parked();
   settle();
@@ -274,6 +276,10 @@ void Replica::on_store_done(StoreDone&& done) {
     if (server_.on_store(id, *served, std::move(done))) context_.jobs.erase(id);
   } else if (auto* copy = std::get_if<std::unique_ptr<Copying>>(job)) {
     act(id, (*copy)->on_store(std::move(done)));
+  } else if (std::get_if<member_detail::ListJob>(job)) {
+    member_detail::on_drive_listed(context_, id, done);
+  } else if (std::get_if<member_detail::ListQuery>(job)) {
+    member_detail::on_list_query(context_, id, done);
   } else if (std::get_if<member_detail::Moving>(job)) {
     on_moving(id, std::move(done));
   } else {
