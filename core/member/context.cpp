@@ -1,5 +1,7 @@
 #include "core/member/context.hpp"
 
+#include <algorithm>
+
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/member/copying.hpp"
@@ -25,6 +27,18 @@ void Context::forget(Oid oid) {
 
 void Context::look(const Look& look, ObjectKey key) {
   store.read_chunk(now, jobs.insert(look), key, look.chunk, out->store);
+}
+
+// The first epoch that counts began before the loss: a later clean one would have ended it. If everything was redundant
+// at the loss, that is the only one.
+std::uint64_t Context::blind_through() const {
+  std::uint64_t through = 0;
+  for (const cluster::EpochRecord& epoch : state.epochs) {
+    const auto me = std::ranges::find(epoch.members, self, &cluster::RingMember::id);
+    if (through == 0 || (me != epoch.members.end() && starts_of(me->incarnation) <= starts_of(store.missing_alone())))
+      through = epoch.log_index;
+  }
+  return through;
 }
 
 void Context::tell_owner(std::uint64_t job, const Request& request) {

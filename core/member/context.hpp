@@ -15,6 +15,7 @@
 #include "core/cluster/state.hpp"
 #include "core/cluster/throttle.hpp"
 #include "core/disks/disks.hpp"
+#include "core/peer/listing.hpp"
 #include "core/peer/message.hpp"
 
 namespace sd {
@@ -79,8 +80,25 @@ struct Served {
   bool perhaps_lost = false;              // query: the object is not here, and a disk is missing
 };
 
+// A request for a list of objects; see lister.hpp.
+struct ListJob {
+  NodeId from = 0;
+  Request request;
+  Status status = Status::ok;
+  std::size_t calls = 0;            // of the store, in flight
+  std::vector<Oid> unsettled = {};  // ordered: objects whose version this list does not report
+  peer::Listing listing = {};
+  std::size_t next = 0;  // the first of `listing` that may still need a query
+};
+
+// The query for one object of the job `parent`.
+struct ListQuery {
+  std::uint64_t parent = 0;
+  std::size_t position = 0;
+};
+
 // What an answer of the store, or of another member, belongs to. Its id is the ticket of the store's calls.
-using Job = std::variant<Ignored, Moving, Look, Differences, Served, std::unique_ptr<Copying>>;
+using Job = std::variant<Ignored, Moving, Look, Differences, Served, ListJob, ListQuery, std::unique_ptr<Copying>>;
 
 struct Context {
   Context(NodeId self_id, BufferPool& buffers, Disks& objects, const cluster::State& s, const cluster::Placement& p);
@@ -106,6 +124,8 @@ struct Context {
   void forget(Oid oid);
   // Reads a chunk of this member's own copy; the answer goes to the job look.parent.
   void look(const Look& look, ObjectKey key);
+  // Reply::blind_through, while a drive is missing.
+  std::uint64_t blind_through() const;
   // What every answer says.
   Reply reply_to(const Request& request, Status status) const {
     Reply reply;

@@ -9,6 +9,7 @@
 #include "core/ec/geometry.hpp"
 #include "core/member/copying.hpp"
 #include "core/member/delta.hpp"
+#include "core/member/lister.hpp"
 #include "core/peer/inventory.hpp"
 
 namespace sd::member_detail {
@@ -49,19 +50,6 @@ bool is_read_elsewhere(const Context& context, NodeId owner, Oid oid) {
   return cluster::first_reader(context.placement.acting(oid, context.redundancy(oid).size()), owner) != context.self;
 }
 
-// The first epoch that counts began before the loss: a later clean one would have ended it. If everything was redundant
-// at the loss, that is the only one.
-std::uint64_t blind_through(const Context& context) {
-  std::uint64_t through = 0;
-  for (const cluster::EpochRecord& epoch : context.state.epochs) {
-    const auto self = std::ranges::find(epoch.members, context.self, &cluster::RingMember::id);
-    if (through == 0 ||
-        (self != epoch.members.end() && starts_of(self->incarnation) <= starts_of(context.store.missing_alone())))
-      through = epoch.log_index;
-  }
-  return through;
-}
-
 // After the loss of a disk, what is here may be what a move left behind.
 Reply inventory(const Context& context, const Request& request) {
   Reply reply = context.reply_to(request, Status::ok, std::nullopt);
@@ -78,6 +66,11 @@ Reply inventory(const Context& context, const Request& request) {
 void Server::start(NodeId from, Request&& request, bool copying) {
   using Op = Request::Op;
   const Op op = request.op;
+  if (op == Op::list) {
+    std::vector<Oid> first_writes;
+    for (const auto& [oid, queued] : looking_) first_writes.push_back(oid);
+    return start_list(context_, from, std::move(request), std::move(first_writes));
+  }
   if (op == Op::query && request.blocks) return context_.answer(from, inventory(context_, request));
   if (op == Op::query && !SD_BUG(query_passes_first) && waits_for_first(from, request)) return;
   if (op == Op::query && request.version.round() > 0) fence(request.oid, request.version.generation);
@@ -177,9 +170,10 @@ void Server::begin(std::uint64_t id, Served& served) {
       return;
     case Op::pull:
     case Op::repair:
+    case Op::list:
     case Op::lost: break;
   }
-  SD_ASSERT(false, "pulls and repairs are jobs of their own, and `lost` is for an owner");
+  SD_ASSERT(false, "pulls, repairs and lists are jobs of their own, and `lost` is for an owner");
 }
 
 void Server::write(std::uint64_t id, Served& served) {
@@ -359,7 +353,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
   reply.chunks = done.chunks;
   if (status == Status::ok && r.op == Op::query) {
     reply.exists = Context::is_here(done);
-    if (served.perhaps_lost) reply.blind_through = blind_through(context_);
+    if (served.perhaps_lost) reply.blind_through = context_.blind_through();
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }
