@@ -1,4 +1,5 @@
-// Which data objects of a disk its owner knows to be whole, without asking their members.
+// Which data objects of a disk its owner knows to be whole, without asking their members. It is used below
+// listing_level; from there on the members list their versions (core/volume/replica_lists.hpp).
 //
 // When a sweep ends with all members up, every object is equal and durable on those that the ring of that time names.
 // Only the owner changes that, and it notes each object that it writes, peers or repairs. All others stay whole on

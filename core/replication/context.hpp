@@ -39,7 +39,7 @@ struct Op {
     check,
     clear,
     room,       // see room.hpp
-    inventory,  // see volume/inventory.hpp
+    inventory,  // see volume/inventory.hpp and volume/replica_lists.hpp
   };
   // Why it was begun; means something to whoever did, and is told when it ends.
   struct Cause {
@@ -103,6 +103,9 @@ class OpOwner {
  protected:
   ~OpOwner() = default;
 };
+
+// How long a generation waits for members that are away and may hold what those that restarted have lost.
+inline constexpr Time absence_patience = seconds(30);
 
 struct Limits {
   std::size_t objects = 16384;                 // remembered; beyond it idle ones are forgotten

@@ -19,6 +19,8 @@ struct Doubts {
   ActingSet bad_sources;   // a pull from them failed: they cannot read their copy
   bool waits = false;      // said so in the log
   bool told_lost = false;  // likewise
+  // A node that peering does not ask has a newer version. The decision is recorded, so that its copy can be collected.
+  bool outranked = false;
   // Versions that were given to winners and not by all members taken yet, each with its `adopted`: being above the
   // writes under way does not mean including them.
   std::vector<std::pair<Version, Version>> established;

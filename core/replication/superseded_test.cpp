@@ -1,0 +1,55 @@
+#include "core/replication/superseded.hpp"
+
+#include <gtest/gtest.h>
+
+namespace sd::replication {
+namespace superseded_test {
+
+Version at(std::uint64_t log_index, std::uint64_t sequence) { return {Version::generation_of(log_index, 0), sequence}; }
+
+// Node 1 was down in the clean epoch, which began at log index 10, and is back.
+Question returned(std::vector<Answer> answers) {
+  Question q;
+  q.periods = {{10, {2, 3}, {}, {}}, {20, {1, 2, 3}, {}, {}}};
+  q.acting = q.places = {1, 2, 3};
+  q.redundancy = Redundancy::copies(3);
+  q.answers = std::move(answers);
+  return q;
+}
+
+Version winner(Question q) {
+  drop_superseded(q);
+  return judge(q).winner;
+}
+
+TEST(Superseded, AVersionThatTheCleanEpochLacksLoses) {
+  EXPECT_EQ(winner(returned({{1, at(5, 8)}, {2, at(5, 7)}, {3, at(5, 7)}})), at(5, 7));
+  EXPECT_EQ(winner(returned({{1, at(5, 1)}, {2, {}}, {3, {}}})), Version{});
+}
+
+TEST(Superseded, AVersionThatOneWitnessHasStays) {
+  EXPECT_EQ(winner(returned({{1, at(5, 7)}, {2, {}}, {3, at(5, 7)}})), at(5, 7));
+}
+
+TEST(Superseded, AReplicaThatLostItsCopyIsNoWitness) {
+  Question q = returned({{1, at(5, 7)}, {2, {}, true}, {3, {}, true}});
+  EXPECT_FALSE(drop_superseded(q));
+}
+
+TEST(Superseded, ANewReplicaIsAWitnessOnceTheObjectWasWritten) {
+  Question q = returned({{1, at(5, 8)}, {2, at(15, 8)}, {4, at(5, 7)}});
+  q.periods = {{10, {2, 3}, {2}, {}}, {15, {2, 4}, {2}, {}}, {20, {1, 2, 4}, {}, {}}};
+  q.acting = q.places = {1, 2, 4};
+  q.patience_over = true;
+  EXPECT_EQ(winner(q), at(5, 7)) << "neither of the two unacknowledged writes";
+}
+
+TEST(Superseded, AStripKeepsTheVersionsBeforeIt) {
+  Question q = returned({{1, at(5, 9), false, 1, {at(5, 7), at(5, 8)}}, {2, at(5, 7), false, 2}});
+  EXPECT_TRUE(drop_superseded(q));
+  EXPECT_EQ(q.answers[0].version, at(5, 7));
+  EXPECT_TRUE(q.answers[0].earlier.empty());
+}
+
+}  // namespace superseded_test
+}  // namespace sd::replication
