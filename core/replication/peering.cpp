@@ -6,6 +6,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/replication/object.hpp"
+#include "core/replication/superseded.hpp"
 
 namespace sd::replication {
 
@@ -20,8 +21,6 @@ namespace {
 // Below it a member takes the write that makes a strip lost for an empty one, and shows zeros.
 constexpr Level lost_strips_level = 2;
 constexpr Time pull_patience = seconds(6);
-constexpr Time absence_patience =
-    seconds(30);  // for members that are away and may hold what those that restarted have lost
 
 sd::replication::Answer answer_of(NodeId from, const Reply& reply) {
   Answer answer{from, reply.newest(), reply.incomplete, reply.strip, {}, reply.blind_through};
@@ -128,7 +127,9 @@ Question Peering::question() const {
 }
 
 Next Peering::decide() {
-  const Verdict verdict = judge(question());
+  Question asked = question();
+  const bool superseded = context_.state.level >= listing_level && drop_superseded(asked);
+  const Verdict verdict = judge(asked);
   switch (verdict.outcome) {
     case Verdict::Outcome::no_whole_copy: return wait_for_members(": waiting for a node with a complete copy");
     case Verdict::Outcome::waits_for_members:
@@ -137,7 +138,7 @@ Next Peering::decide() {
     case Verdict::Outcome::given_up: return object_.oid.is_data() ? lose() : rebuild_index();
     case Verdict::Outcome::decided: break;
   }
-  final_ = verdict.final;
+  final_ = verdict.final && !superseded && !object_.doubts.outranked;
   winner_ = adopted_ = decided_ = verdict.winner;
   for (const auto& [version, stands_for] : object_.doubts.established)
     if (version == verdict.winner && !SD_BUG(newer_means_done)) adopted_ = stands_for;
