@@ -349,7 +349,7 @@ void Volume::dispatch(Op& op, NodeId from, peer::ObjectReply&& reply) {
       if (const auto io = flushes_.on_reply(id, op, from, reply)) finish_part(*io, 0, Status::ok, {});
       return;
     case Op::Kind::check: check_.on_reply(id, op, from, reply); return;
-    case Op::Kind::inventory: recovery_.inventory().on_reply(from, reply); return;
+    case Op::Kind::inventory: recovery_.on_inventory(from, reply); return;
     case Op::Kind::clear: index_.on_clear_reply(id, op, from, reply); return;
     default: objects_.on_reply(id, op, from, std::move(reply)); return;
   }
@@ -569,7 +569,7 @@ void Volume::repeat_operations() {
       case Op::Kind::settle: objects_.writes().repeat_settling(op); return;
       case Op::Kind::room: op.object->room.repeat(context_, op); return;
       case Op::Kind::flush: flushes_.send(id, op); return;
-      case Op::Kind::inventory: recovery_.inventory().ask(); return;
+      case Op::Kind::inventory: recovery_.repeat_inventory(); return;
       case Op::Kind::clear: index_.repeat_clear(id, op); return;
       case Op::Kind::check: check_.repeat(id, op); return;
       default: return;
