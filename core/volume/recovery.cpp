@@ -1,5 +1,8 @@
 #include "core/volume/recovery.hpp"
 
+#include "core/base/sim_bug.hpp"
+#include "core/base/sim_probe.hpp"
+
 namespace sd::volume_detail {
 
 void DiskRecovery::start(std::size_t budget, Time until) {
@@ -10,6 +13,9 @@ void DiskRecovery::start(std::size_t budget, Time until) {
 
 void DiskRecovery::begin_sweep() {
   sweep_ = Sweep(context_.generation);
+  compares_lists_ = context_.state.level >= listing_level;
+  lists_.reset();
+  next_index_object_ = 0;
   inventory_.reset();
   renew_at_ = never;
   context_.baseline.on_sweep_begun();
@@ -17,7 +23,18 @@ void DiskRecovery::begin_sweep() {
 
 void DiskRecovery::on_generation() {
   sweep_.close_all();
+  lists_.reset();
   inventory_.reset();
+}
+
+void DiskRecovery::on_inventory(NodeId from, const peer::ObjectReply& reply) {
+  if (lists_) lists_->on_reply(from, reply);
+  if (inventory_) inventory_->on_reply(from, reply);
+}
+
+void DiskRecovery::repeat_inventory() {
+  if (lists_) lists_->ask();
+  if (inventory_) inventory_->ask();
 }
 
 bool DiskRecovery::all_up() const {
@@ -26,7 +43,7 @@ bool DiskRecovery::all_up() const {
 
 bool DiskRecovery::renews(Time now) {
   if (sweep_.generation() == context_.generation && !sweep_.done()) return true;
-  if (!context_.baseline.has_changes()) return false;
+  if (context_.state.level >= listing_level || !context_.baseline.has_changes()) return false;
   if (renew_at_ == never) renew_at_ = now + context_.limits.baseline_every;
   if (now < renew_at_ || context_.state.find(context_.vid)->objects() < context_.limits.baseline_objects || !all_up())
     return false;
@@ -37,6 +54,7 @@ bool DiskRecovery::renews(Time now) {
 void DiskRecovery::on_request_ended(std::uint64_t io, bool ok) {
   if (!sweep_.ends_with(io)) return;
   sweep_.on_flushed(ok);
+  lists_.reset();
   inventory_.reset();
   if (!done() || !all_up()) return;
   const bool large = progress().found >= context_.limits.baseline_objects;
@@ -54,10 +72,22 @@ bool DiskRecovery::is_ready(Oid oid) {
   return object->ready;
 }
 
+// An object that the owner is using may have changed since it was listed.
+bool DiskRecovery::skips(Oid oid, ReplicaLists::Finding finding) {
+  if (finding != ReplicaLists::Finding::equal || objects_.find(oid)) return false;
+  sweep_.found();
+  return true;
+}
+
 // False: the sweep waits.
 bool DiskRecovery::see_to(std::uint32_t index) {
   if (index_.drops(index)) return false;
   const Oid oid = Oid::data(context_.vid, index);
+  if (lists_) {
+    const auto finding = lists_->compare(oid);
+    if (!skips(oid, finding)) touch(oid, finding == ReplicaLists::Finding::outranked);
+    return true;
+  }
   const ActingSet acting = context_.acting(oid);
   if (acting.size() >= context_.data_redundancy.data && !objects_.find(oid) &&
       context_.baseline.is_whole(oid, context_.data_redundancy.size(), acting)) {
@@ -73,9 +103,14 @@ bool DiskRecovery::see_to(std::uint32_t index) {
   return true;
 }
 
-void DiskRecovery::touch(Oid oid) {
+void DiskRecovery::touch(Oid oid, bool outranked) {
   replication::Object& object = objects_.get(oid);
   sweep_.found();
+  // A version of this generation outranks every copy that peering does not see.
+  if (outranked && !(object.ready && object.version.log_index() == context_.generation)) {
+    object.doubts.outranked = true;
+    objects_.demote(object);
+  }
   if (is_ready(oid)) return;
   sweep_.open(oid);
   objects_.touch(object);
@@ -106,22 +141,71 @@ bool DiskRecovery::read_index(std::uint32_t index) {
   return true;
 }
 
+bool DiskRecovery::walk_index(std::uint32_t index) {
+  if (!read_index(index)) return false;
+  if (sweep_.next() != index) return true;
+  if (index_.may_have_own(index) && !see_to(index)) return false;
+  const std::uint32_t page = ObjectMap::page_of(index);
+  sweep_.advance(index_.has_none_in(page) ? ObjectMap::page_entries - index % ObjectMap::page_entries : 1);
+  return true;
+}
+
+// The index is read only for an object that needs peering: one that it does not name is left to the collector.
+bool DiskRecovery::scan_listed_data(std::uint32_t index) {
+  const Oid oid = Oid::data(context_.vid, index);
+  if (const Oid next = lists_->next(oid); next != oid) {
+    sweep_.advance(std::min(next.value - oid.value, context_.state.find(context_.vid)->objects() - index));
+    return true;
+  }
+  if (!skips(oid, lists_->compare(oid))) {
+    waits_ = !index_.load(ObjectMap::page_of(index));
+    if (waits_ || (index_.may_have_own(index) && !see_to(index))) return false;
+  }
+  sweep_.advance();
+  return true;
+}
+
+void DiskRecovery::scan_listed_index(Oid oid) {
+  if (const Oid next = lists_->next(oid); next != oid || SD_BUG(scan_skips_index)) {
+    next_index_object_ += std::clamp<std::uint64_t>(next.value - oid.value, 1, UINT32_MAX);
+    return;
+  }
+  const auto finding = lists_->compare(oid);
+  if (!skips(oid, finding)) touch(oid, finding == ReplicaLists::Finding::outranked);
+  ++next_index_object_;
+}
+
+bool DiskRecovery::scanned() const {
+  const std::uint64_t objects = context_.state.find(context_.vid)->objects();
+  return sweep_.next() >= objects &&
+         (!compares_lists_ || next_index_object_ * limits::index_entries_per_object >= objects);
+}
+
+// Goes past one object, or past a range in which there is none. False: the scan waits.
+bool DiskRecovery::step() {
+  const auto index = static_cast<std::uint32_t>(sweep_.next());
+  if (!compares_lists_) return walk_index(index);
+  const Oid oid = sweep_.next() < context_.state.find(context_.vid)->objects()
+                      ? Oid::data(context_.vid, index)
+                      : Oid::index_object(context_.vid, static_cast<std::uint32_t>(next_index_object_));
+  if (!lists_) lists_ = std::make_unique<ReplicaLists>(context_);
+  waits_ = !lists_->cover(oid);
+  if (waits_) return false;
+  SD_SOMETIMES(!lists_->exhaustive(), scan_walks_index);
+  if (oid.is_data()) return lists_->exhaustive() ? scan_listed_data(index) : walk_index(index);
+  scan_listed_index(oid);
+  return true;
+}
+
 void DiskRecovery::go_on() {
   waits_ = false;
   if (sweep_.generation() != context_.generation) begin_sweep();
   sweep_.close_if([&](Oid oid) { return is_ready(oid); });
-  const std::uint64_t objects = context_.state.find(context_.vid)->objects();
-  for (std::size_t steps = 0; sweep_.next() < objects && sweep_.open_objects() < budget_ && steps < 4096; ++steps) {
-    const auto index = static_cast<std::uint32_t>(sweep_.next());
-    if (!read_index(index)) return;
-    if (sweep_.next() != index) continue;
-    if (index_.may_have_own(index) && !see_to(index)) return;
-    const std::uint32_t page = ObjectMap::page_of(index);
-    sweep_.advance(index_.has_none_in(page) ? ObjectMap::page_entries - index % ObjectMap::page_entries : 1);
-  }
+  for (std::size_t steps = 0; !scanned() && sweep_.open_objects() < budget_ && steps < 4096; ++steps)
+    if (!step()) return;
   // While clients use the disk the sweep keeps to the pace of `start`.
   waits_ = sweep_.open_objects() >= budget_ && requests_.size() == 0;
-  if (sweep_.next() < objects || sweep_.open_objects() > 0 || index_.copies().any_old_unnamed()) return;
+  if (!scanned() || sweep_.open_objects() > 0 || index_.copies().any_old_unnamed()) return;
   const std::uint64_t request = requests_.insert_flush();
   sweep_.begin_flush(request);
   for (const auto& m : context_.placement.current().record.members) member_set::add_sorted(context_.dirty, m.id);

@@ -1,9 +1,15 @@
-// The recovery of a disk by its owner: every object that exists is made redundant in the current generation, some at a
-// time, and then all is flushed (sweep.hpp). It passes over objects that the baseline knows to be whole, if their
-// members still have them (replication/baseline.hpp, inventory.hpp).
+// The recovery scan of a VDI by its owner: every object that exists is made redundant in the current generation, some
+// at a time, and then all is flushed (sweep.hpp).
+//
+// The scan goes through the objects that the nodes list, and peers only those whose replicas differ
+// (replica_lists.hpp). It walks the index only if so many nodes are down that an object could be on no list.
+//
+// Below listing_level it always walks the index. It then skips objects that the baseline knows to be complete, if their
+// replicas still have them (replication/baseline.hpp, inventory.hpp).
 #pragma once
 #include "core/volume/index.hpp"
 #include "core/volume/inventory.hpp"
+#include "core/volume/replica_lists.hpp"
 #include "core/volume/requests.hpp"
 #include "core/volume/sweep.hpp"
 
@@ -32,7 +38,9 @@ class DiskRecovery {
   void on_request_ended(std::uint64_t io, bool ok);
   // While all is redundant. True: a sweep for a new baseline is due or under way, and wants `start`.
   bool renews(Time now);
-  Inventory& inventory() { return *inventory_; }  // while an operation of that kind is under way
+  // While an operation of the kind `inventory` is in flight.
+  void on_inventory(NodeId from, const peer::ObjectReply& reply);
+  void repeat_inventory();
 
   bool done() const { return sweep_.done() && sweep_.generation() == context_.generation; }
   bool flushing() const { return sweep_.flushing(); }
@@ -41,10 +49,16 @@ class DiskRecovery {
 
  private:
   void go_on();
-  bool read_index(std::uint32_t index);
-  void touch(Oid oid);
-  void begin_sweep();
+  bool scanned() const;
+  bool step();
+  bool walk_index(std::uint32_t index);
+  bool scan_listed_data(std::uint32_t index);
+  void scan_listed_index(Oid oid);
   bool see_to(std::uint32_t index);
+  bool skips(Oid oid, ReplicaLists::Finding finding);
+  bool read_index(std::uint32_t index);
+  void touch(Oid oid, bool outranked = false);
+  void begin_sweep();
   bool is_ready(Oid oid);
   bool all_up() const;
 
@@ -57,6 +71,9 @@ class DiskRecovery {
   std::size_t budget_ = 0;
   bool waits_ = false;  // for an answer
   Time until_ = 0;
+  bool compares_lists_ = false;  // the format level allowed it when the scan began
+  std::unique_ptr<ReplicaLists> lists_;
+  std::uint64_t next_index_object_ = 0;  // to be compared, after the data objects
   std::optional<Inventory> inventory_;
   Time renew_at_ = never;  // never: nothing has changed
 };

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "core/base/codec.hpp"
+#include "core/base/sim_bug.hpp"
 #include "core/cluster/some_members.hpp"
 #include "core/volume/volume.hpp"
 
@@ -57,6 +58,7 @@ class FullDisk : public ::testing::Test {
       answer_all();
     }
   }
+  void lose_write(std::uint32_t index) { versions_.erase({3, Oid::data(vid_, index)}); }
   void lose(std::uint32_t index) { versions_[{3, Oid::data(vid_, index)}] = {}; }
 
   std::uint64_t objects = 5000;
@@ -131,6 +133,18 @@ TEST_F(FullDisk, AnAbsenceCostsWhatChanged) {
   EXPECT_LT(messages, of_all / 200);
   std::cout << objects << " objects: " << messages << " requests instead of " << of_all << "\n";
 }
+
+#ifdef SD_SIM_BUGS
+TEST_F(FullDisk, APlantedBugMissesWhatChanged) {
+  planted_bug = SimBug::sweep_skips_changed;
+  write(7);
+  leave();
+  lose_write(7);
+  come_back();
+  planted_bug = SimBug::count;
+  EXPECT_EQ(pulled, Indexes{});
+}
+#endif
 
 TEST_F(FullDisk, WhatChangedLongAgoIsPassedOver) {
   write(7);

@@ -1,0 +1,168 @@
+#include "core/volume/replica_lists.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "core/base/sim_bug.hpp"
+#include "core/base/sim_probe.hpp"
+#include "core/replication/verdict.hpp"
+
+namespace sd::volume_detail {
+
+// --- Fetching
+
+// Every replica that peering could ask; and nodes that are being drained, which may hold misplaced copies.
+ActingSet ReplicaLists::nodes_to_ask() const {
+  std::set<NodeId> nodes;
+  for (const auto& period : context_.placement.periods())
+    for (const cluster::RingMember& member : period.record.members)
+      if (member.up && context_.is_up(member.id)) nodes.insert(member.id);
+  for (const auto& [id, member] : context_.state.members)
+    if (member.draining && member.vnodes > 0 && context_.is_up(id)) nodes.insert(id);
+  return {nodes.begin(), nodes.end()};
+}
+
+bool ReplicaLists::cover(Oid oid) {
+  if (op_ != 0) return false;
+  if (oid >= begin_ && oid < end_) return true;
+  begin_ = oid;
+  end_ = peer::Listing::no_end;
+  copies_.clear();
+  replication::Op op;
+  op.kind = replication::Op::Kind::inventory;
+  op.waiting_for = nodes_to_ask();
+  if (op.waiting_for.empty()) {
+    on_range_complete();
+    return true;
+  }
+  op_ = context_.ops.insert(std::move(op));
+  ask();
+  return false;
+}
+
+void ReplicaLists::ask() {
+  replication::Op& op = *context_.ops.find(op_);
+  op.sent = context_.now;
+  for (const NodeId node : op.waiting_for) {
+    auto request = context_.make(peer::ObjectRequest::Op::list, op_, begin_);
+    request.length = static_cast<std::uint32_t>(std::clamp<std::size_t>(context_.limits.objects, 1, peer::max_listed));
+    context_.send(node, std::move(request));
+  }
+}
+
+void ReplicaLists::on_reply(NodeId from, const peer::ObjectReply& reply) {
+  if (reply.generation != context_.generation || reply.status != Status::ok) return;  // asked again
+  const auto listing = peer::decode_listing(joined(reply.payload, context_.pool).text(), begin_);
+  if (!listing) return;
+  end_ = std::min(end_, listing->end);
+  blind_through_[from] = listing->blind_through;
+  const auto before = std::ssize(copies_);
+  for (const peer::Listed& object : listing->objects) copies_.push_back({object, from});
+  std::ranges::inplace_merge(copies_, copies_.begin() + before, {}, &Copy::oid);
+  copies_.erase(std::ranges::lower_bound(copies_, end_, {}, &Copy::oid), copies_.end());
+  ActingSet& waiting_for = context_.ops.find(op_)->waiting_for;
+  member_set::take(waiting_for, from);
+  if (!waiting_for.empty()) return;
+  context_.ops.erase(std::exchange(op_, 0));
+  on_range_complete();
+}
+
+void ReplicaLists::on_range_complete() {
+  const auto& periods = context_.placement.periods();
+  const std::uint64_t created = context_.state.find(context_.vid)->created_index;
+  const auto same_share = [](const cluster::RingMember& a, const cluster::RingMember& b) {
+    return a.id == b.id && a.zone == b.zone && a.vnodes == b.vnodes;
+  };
+  replicas_.clear();
+  rings_.clear();
+  exhaustive_[false] = exhaustive_[true] = true;
+  for (std::size_t i = 0; i < periods.size(); ++i) {
+    if (i == 0 || !std::ranges::equal(periods[i - 1].record.members, periods[i].record.members, same_share))
+      rings_.push_back(periods[i].ring);
+    if (i + 1 == periods.size() || periods[i + 1].record.log_index <= created || SD_BUG(scan_without_coverage))
+      continue;
+    for (const bool late : {false, true})
+      exhaustive_[late] = exhaustive_[late] && covers_every_placement(periods[i], late);
+  }
+}
+
+// The coverage rule of peering (verdict.hpp), for any object that the ring could place: all replicas of the epoch have
+// replied, or one that cannot have lost a write. The replicas of an object are in different zones.
+bool ReplicaLists::covers_every_placement(const cluster::Placement::Period& period, bool patience_over) const {
+  bool all_replied = true;
+  std::set<std::uint32_t> doubtful_zones;
+  for (const cluster::RingMember& member : period.record.members) {
+    const auto reply = blind_through_.find(member.id);
+    const bool replied = reply != blind_through_.end() && reply->second < period.record.log_index && !member.given_up;
+    all_replied = all_replied && (replied || !member.up);
+    const bool kept = patience_over || context_.state.is_up(member.id, member.incarnation);
+    if (!member.up || !replied || reply->second != 0 || !kept) doubtful_zones.insert(member.zone);
+  }
+  const std::size_t replicas = std::min(context_.data_redundancy.size(), context_.other_redundancy.size());
+  return all_replied || doubtful_zones.size() < std::min(replicas, period.ring.zones());
+}
+
+// --- Comparing
+
+Oid ReplicaLists::next(Oid oid) const {
+  const auto at = std::ranges::lower_bound(copies_, oid, {}, &Copy::oid);
+  return at == copies_.end() ? end_ : at->oid;
+}
+
+const ReplicaLists::Replicas& ReplicaLists::replicas_of(Oid oid) {
+  const Redundancy redundancy = context_.redundancy(oid);
+  ActingSet key{NodeId{oid.is_data()} * 2 + patience_over()};
+  for (const Ring& ring : rings_) {
+    const ActingSet places = ring.locate(oid, redundancy.size());
+    key.insert(key.end(), places.begin(), places.end());
+  }
+  const auto [at, is_new] = replicas_.try_emplace(std::move(key));
+  Replicas& replicas = at->second;
+  if (!is_new) return replicas;
+  replicas.acting = context_.acting(oid);
+  replicas.asked = context_.members_to_ask(oid);
+  if (replicas.acting.size() < redundancy.data) return replicas;
+  replication::Question question;
+  question.periods = replication::periods_of(context_.state, context_.placement, oid, redundancy.size());
+  question.acting = question.places = replicas.acting;
+  question.redundancy = redundancy;
+  question.created_index = context_.state.find(context_.vid)->created_index;
+  question.patience_over = patience_over();
+  for (const NodeId node : replicas.asked) {  // any version will do, if the acting replicas have different strips
+    const auto place = std::ranges::find(replicas.acting, node) - replicas.acting.begin();
+    const auto strip = static_cast<std::uint8_t>(redundancy.coded() ? place % std::ssize(question.places) + 1 : 0);
+    question.answers.push_back({node, Version{1, 1}, false, strip});
+  }
+  replicas.sufficient = replication::judge(question).outcome == replication::Verdict::Outcome::decided;
+  return replicas;
+}
+
+ReplicaLists::Finding ReplicaLists::compare(Oid oid) {
+  const Replicas& replicas = replicas_of(oid);
+  const Redundancy redundancy = context_.redundancy(oid);
+  const std::uint64_t created = context_.state.find(context_.vid)->created_index;
+  Version newest, oldest{UINT64_MAX, 0}, misplaced;
+  std::size_t found = 0;
+  std::uint64_t strips = 0;
+  bool strips_fit = true;
+  for (const Copy& copy : std::ranges::equal_range(copies_, oid, {}, &Copy::oid)) {
+    if (!member_set::contains(replicas.asked, copy.node)) {
+      misplaced = std::max(misplaced, copy.version == Version{} ? Version{UINT64_MAX, 0} : copy.version);
+      continue;
+    }
+    ++found;
+    newest = std::max(newest, copy.version);
+    oldest = std::min(oldest, copy.version);
+    if (!redundancy.coded() || !member_set::contains(replicas.acting, copy.node)) continue;
+    strips_fit = strips_fit && copy.strip >= 1 && copy.strip <= redundancy.size() && (strips >> copy.strip & 1) == 0;
+    if (strips_fit) strips |= std::uint64_t{1} << copy.strip;
+  }
+  // A version from before the VDI was created is of a deleted VDI with the same id.
+  if (misplaced > newest && misplaced.log_index() >= created && !SD_BUG(keep_outranking)) return Finding::outranked;
+  const bool equal = replicas.sufficient && found == replicas.asked.size() && strips_fit &&
+                     oldest.log_index() >= created && (oldest == newest || SD_BUG(scan_ignores_versions));
+  SD_SOMETIMES(equal && replicas.acting.size() < redundancy.size(), scan_skips_degraded);
+  return equal && !SD_BUG(scan_rewrites) ? Finding::equal : Finding::differs;
+}
+
+}  // namespace sd::volume_detail

@@ -1,0 +1,71 @@
+// Which objects of a VDI need recovery, found by comparing the versions that the nodes list (core/peer/listing.hpp).
+//
+// An object needs none if peering would find the same version on every replica that it asks, and would wait for no
+// other. Peering it anyway would record the decision whenever a replica is down, and that replica would then be behind
+// on every object. What makes the record unnecessary is in core/replication/superseded.hpp.
+//
+// The lists are fetched one range of objects at a time. They are valid for one generation: an object changes only after
+// this owner has peered it.
+#pragma once
+#include <map>
+#include <vector>
+
+#include "core/peer/listing.hpp"
+#include "core/replication/context.hpp"
+
+namespace sd::volume_detail {
+
+class ReplicaLists {
+ public:
+  enum class Finding : std::uint8_t {
+    equal,      // nothing is to be done
+    differs,    // it needs peering
+    outranked,  // likewise, and a node that peering does not ask may have a newer version
+  };
+
+  explicit ReplicaLists(replication::Context& context) : context_(context) {}
+  ~ReplicaLists() { context_.ops.erase(op_); }
+  ReplicaLists(const ReplicaLists&) = delete;
+  ReplicaLists& operator=(const ReplicaLists&) = delete;
+
+  // True if the lists for this object are here. Otherwise they are being fetched.
+  bool cover(Oid oid);
+  void ask();  // again, the nodes that have not replied
+  void on_reply(NodeId from, const peer::ObjectReply& reply);
+
+  // The rest needs cover() of its object to be true.
+
+  // Whether an object that nobody lists is known to hold no acknowledged write. If not, only the index can tell which
+  // objects exist.
+  bool exhaustive() const { return exhaustive_[patience_over()]; }
+  // The first object from this one on that some node lists, or else the end of the range.
+  Oid next(Oid oid) const;
+  Finding compare(Oid oid);
+
+ private:
+  struct Copy : peer::Listed {
+    NodeId node = 0;
+  };
+  // What is the same for all objects that the rings of the history place alike.
+  struct Replicas {
+    ActingSet acting, asked;
+    bool sufficient = false;  // peering can decide if all of `asked` have one version
+  };
+
+  bool patience_over() const { return context_.now - context_.generation_since >= replication::absence_patience; }
+  ActingSet nodes_to_ask() const;
+  void on_range_complete();
+  bool covers_every_placement(const cluster::Placement::Period& period, bool patience_over) const;
+  const Replicas& replicas_of(Oid oid);
+
+  replication::Context& context_;
+  std::uint64_t op_ = 0;  // 0: no request is in flight
+  Oid begin_, end_;
+  std::vector<Copy> copies_;                       // ordered by object once all nodes have replied
+  std::map<NodeId, std::uint64_t> blind_through_;  // of each node that has replied
+  bool exhaustive_[2] = {};                        // before and after absence_patience
+  std::vector<Ring> rings_;                        // of the history, without repetitions
+  std::map<ActingSet, Replicas> replicas_;         // by kind of object and its places on `rings_`; for this range
+};
+
+}  // namespace sd::volume_detail
