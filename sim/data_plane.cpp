@@ -639,6 +639,7 @@ void DataPlane::join(DataNode& at) {
   join.member.address = Endpoint::v4(10, 0, 0, static_cast<std::uint8_t>(at.id), 7000);
   join.member.zone = static_cast<std::uint32_t>(at.id);
   join.member.vnodes = at.stores ? 8 : 0;
+  join.member.newest = options_.seed % 2 == 0 ? newest_level : first_level;  // their recovery scans differ
   join.follows = known ? known->incarnation : 0;
   hurt_.insert(at.id);
   tell([&] { return "node " + std::to_string(at.id) + " is let in"; });
