@@ -1,6 +1,8 @@
 // What a node's absence costs during the grace time, and what the node may bring back.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "core/cluster/placement.hpp"
 #include "core/node/metrics.hpp"
 #include "sim/scenario.hpp"
 #include "sim/with_bug_test.hpp"
@@ -104,7 +106,8 @@ Cost idle_absence(Shape shape, std::uint32_t written, End end, bool of_owner = t
 void expect_only_lists(const Cost& cost, const Cost& of_one_object, std::uint64_t objects) {
   constexpr std::uint64_t listed_bytes = 22, lists_sent = 1 + 2;
   EXPECT_EQ(changes(cost), "");
-  EXPECT_LE(cost.drive_operations, of_one_object.drive_operations + 10) << "no metadata file is read";
+  // The node that starts reads more of a journal that has been used more, but no metadata files.
+  EXPECT_LE(cost.drive_operations, of_one_object.drive_operations + 40);
   EXPECT_LE(cost.messages, of_one_object.messages + 30);
   EXPECT_LE(cost.bytes, of_one_object.bytes + objects * listed_bytes * lists_sent + 2000);
 }
@@ -127,8 +130,9 @@ TEST(Absence, AThinVdiCostsWhatExists) {
 }
 
 TEST(Absence, RewritesNothingWithStripsSeveralDrivesOrShortLists) {
-  EXPECT_EQ(changes(idle_absence({.data_strips = 2, .objects = 16}, 16, End::power)), "");
-  EXPECT_EQ(changes(idle_absence({.nodes = 5, .disks = 2, .objects = 16, .loops = 2}, 16, End::kill)), "");
+  EXPECT_EQ(changes(idle_absence({.copies = 2, .data_strips = 2, .objects = 16}, 16, End::power)), "");
+  // Simulated nodes keep moving objects between their drives, and an object that is being moved is peered.
+  EXPECT_LE(idle_absence({.disks = 2, .objects = 16, .loops = 2}, 16, End::kill).copied, 3u);
   EXPECT_EQ(changes(idle_absence({.nodes = 4, .objects = 16, .limits = {.known_objects = 3}}, 16, End::stop)), "");
 }
 
@@ -164,7 +168,7 @@ std::uint64_t absence_with_two_writes(const Shape& shape, End end) {
 TEST(Absence, OnlyWrittenObjectsAreCopied) {
   for (const End end : {End::stop, End::power}) {
     EXPECT_EQ(absence_with_two_writes({}, end), 2u);
-    EXPECT_EQ(absence_with_two_writes({.data_strips = 2}, end), 2u);
+    EXPECT_EQ(absence_with_two_writes({.copies = 2, .data_strips = 2}, end), 2u);
   }
 }
 
@@ -195,14 +199,15 @@ void lose_owner_with_a_write(Cluster& c, std::uint32_t nodes, std::uint64_t sect
   c.heal_network();
 }
 
+// The device model lets a write without a reply land at any time, so this checks which way the object is copied.
 std::string read_then_return(const Shape& shape) {
   Cluster c(shape);
   EXPECT_TRUE(c.write_all(0, 2));
   lose_owner_with_a_write(c, shape.nodes, 0);
   EXPECT_EQ(c.read(1, 0, 8), Answer::ok);
   c.bring_back(0);
-  if (!c.came_by(Probe::version_superseded)) return "the unacknowledged write was not dropped; " + c.settle();
-  return c.settle();
+  const bool replaced = c.status(0).recovery.pulled_objects == 1;
+  return (replaced ? "" : "the scan did not replace the write; ") + c.settle();
 }
 
 TEST(Absence, AnUnacknowledgedWriteDoesNotAppearAfterARead) {
@@ -215,30 +220,37 @@ TEST(Absence, AnotherNodeMayBeDownWhenTheWriteComesBack) {
   std::uint32_t index = 0, other = 1;
   while (!c.holds(0, index)) ++index;
   while (!c.holds(other, index)) ++other;
+  const std::uint32_t reader = other % 4 + 1;
   ASSERT_TRUE(c.write_all(0, 8));
   lose_owner_with_a_write(c, 5, index * object);
-  ASSERT_EQ(c.read(1, index * object, 8), Answer::ok);
+  ASSERT_EQ(c.read(reader, index * object, 8), Answer::ok);
   c.kill({other});
   c.start({0});
   ASSERT_TRUE(c.until([&] { return c.serves(0); }));
-  EXPECT_EQ(c.read(0, index * object, 8), Answer::ok);
+  EXPECT_EQ(c.read(reader, index * object, 8), Answer::ok);
+  EXPECT_TRUE(c.came_by(Probe::version_superseded));
   EXPECT_EQ(c.settle(), "");
 }
 
 // The collector removes a misplaced copy only if the acting replicas have one that is no older.
-std::string return_without_a_share() {
+std::string return_with_a_smaller_share() {
   Cluster c({.nodes = 4});
-  std::uint32_t index = 0;
-  while (!c.holds(0, index)) ++index;
-  EXPECT_TRUE(c.write_all(0, 8));
   const NodeId id = c.status(0).id;
+  const Vid vid = c.state(0).find("vol0")->vid;
+  std::vector<RingNode> nodes;
+  for (const auto& [each, member] : c.state(0).members)
+    nodes.push_back({each, member.zone, each == id ? std::uint16_t{1} : member.vnodes});
+  const auto keeps = [ring = Ring(nodes), id, vid](std::uint32_t index) {
+    return std::ranges::count(ring.locate(Oid::data(vid, index), 3), id) != 0;
+  };
+  std::uint32_t index = 0;
+  while (!c.holds(0, index) || keeps(index)) ++index;
+  EXPECT_EQ(c.write(0, index * object, 8), Answer::ok);
   lose_owner_with_a_write(c, 4, index * object);
-  EXPECT_TRUE(c.machine(1).order(cluster::Drain{id, true}));
-  EXPECT_TRUE(c.until([&] { return c.state(1).is_drained(id); }));
-  c.start({0});
-  const auto stored = [&] { return c.machine(0).node()->metrics(c.machine(0).local_time()).store.objects; };
-  EXPECT_TRUE(c.machine(1).order(cluster::Drain{id, true}));
-  return c.until([&] { return c.serves(0) && stored() == 0; }, seconds(20)) ? "" : "a copy stays; " + c.trouble();
+  EXPECT_TRUE(c.machine(1).order(cluster::SetWeights{{{id, 1}}}));
+  c.run(seconds(2));
+  EXPECT_TRUE(c.bring_back(0));
+  return c.until([&] { return c.objects_on(0, vid) == 0; }, seconds(15)) ? "" : "the copy stays; " + c.trouble();
 }
 
 bool is_clean_without_the_only_copy() {
@@ -251,7 +263,7 @@ bool is_clean_without_the_only_copy() {
 
 TEST(Absence, AnEpochWithoutTheOnlyCopyIsNotClean) { EXPECT_FALSE(is_clean_without_the_only_copy()); }
 
-TEST(Absence, AMisplacedUnacknowledgedWriteIsCollected) { EXPECT_EQ(return_without_a_share(), ""); }
+TEST(Absence, AMisplacedUnacknowledgedWriteIsCollected) { EXPECT_EQ(return_with_a_smaller_share(), ""); }
 
 #ifdef SD_SIM_BUGS
 TEST(Absence, PlantedBugsAreCaught) {
@@ -262,11 +274,10 @@ TEST(Absence, PlantedBugsAreCaught) {
   EXPECT_EQ(with_bug(SimBug::scan_skips_index, [] { return std::to_string(copied_after_new_index_entry()); }), "0");
   EXPECT_NE(with_bug(SimBug::scan_without_coverage, [] { return is_clean_without_the_only_copy() ? "clean" : ""; }),
             "");
-  EXPECT_NE(with_bug(SimBug::keep_outranking, return_without_a_share), "");
-  for (const SimBug bug : {SimBug::keep_superseded, SimBug::stale_version_table}) {
-    const std::string said = with_bug(bug, [] { return read_then_return({.large_stores = true}); });
-    EXPECT_NE(said.find("sector"), std::string::npos) << "the device model sees the write appear: " << said;
-  }
+  EXPECT_NE(with_bug(SimBug::keep_outranking, return_with_a_smaller_share), "");
+  const auto unacknowledged = [] { return read_then_return({.large_stores = true}); };
+  EXPECT_THAT(with_bug(SimBug::keep_superseded, unacknowledged), ::testing::HasSubstr("did not replace"));
+  EXPECT_THAT(with_bug(SimBug::stale_version_table, unacknowledged), ::testing::HasSubstr("did not replace"));
 }
 #endif
 

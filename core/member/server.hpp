@@ -16,7 +16,7 @@ class Server {
  public:
   explicit Server(Context& context) : context_(context) {}
 
-  // Any request but a pull, a repair, a list and `lost`. `copying`: the object is being pulled or repaired.
+  // Any request but a pull, a repair and `lost`. `copying`: the object is being pulled or repaired.
   void start(NodeId from, Request&& request, bool copying);
   // The store's answer to the job `id`, which is over unless another call of the store was made for it. Returns whether
   // it is over.
