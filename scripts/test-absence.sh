@@ -3,7 +3,7 @@
 # rewritten or copied except the objects that were written meanwhile. A nearly empty 1 PB VDI is there too.
 #
 #   scripts/test-absence.sh [options]
-#     --objects N    of the VDI, each with one 4 KB write (default 300; from 4096 on the nodes keep version tables)
+#     --objects N    of the VDI, each with one 4 KB write (default 4200; from 4096 on the nodes keep version tables)
 #     --cpu          also require that the owner's absence takes at most 3 times the CPU time of the other node's; for the release build
 #                    with --objects 100000, which needs 4 GB of space
 #     --keep         leave data and logs
@@ -11,7 +11,7 @@
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-objects=300 cpu=0
+objects=4200 cpu=0
 read_options "--objects=objects --cpu!=cpu" "$@"
 need_binaries
 SD_NODES=3 SD_SHEEP_ARGS+=' --poll-us 0 --journal-size 32'
@@ -112,6 +112,7 @@ of_owner=$spent
 idle_absence 'another node' stop_node
 (( ! cpu )) || check "the owner's absence takes at most 3 times the CPU time: $of_owner ms against $spent ms" test "$of_owner" -le $(( 3 * spent ))
 idle_absence owner kill_node
+(( objects < 4096 )) || check "the nodes keep version tables" test -s "$(node_dir 0)/versions" -a -s "$(node_dir 1)/versions"
 
 check "node 1 is away while 5 objects are written" absence 1 kill_node 5 || exit 1
 check "  only these are copied ($copied objects)" test "$copied" = 5
