@@ -101,7 +101,7 @@ inline constexpr Probe probes_of_scenarios[] = {
     Probe::raft_log_lost,          Probe::old_incarnation_shown, Probe::peering_fails_waiting,
     Probe::request_fenced,         Probe::peering_patience_over, Probe::read_from_older_copy,
     Probe::lease_refused_removing, Probe::forward_behind_end,    Probe::strips_do_not_fit,
-    Probe::write_recalled,         Probe::placed_lost,
+    Probe::write_recalled,         Probe::placed_lost,           Probe::version_superseded,
 };
 
 inline constexpr ProbeInfo probes[] = {
