@@ -263,6 +263,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::show_unwritten_zeros, SimBug::scrub_ignores_parity, SimBug::check_compares_nothing, SimBug::pending_shown,
     SimBug::cut_early, SimBug::copy_unflushed, SimBug::copy_partly, SimBug::forget_before_cut, SimBug::release_shared,
     SimBug::keep_hidden, SimBug::write_frozen, SimBug::collect_copies, SimBug::keep_older_double,
+    SimBug::count_at_stale_replica, SimBug::count_trimmed_blocks,
     SimBug::deny_lost_disk, SimBug::lost_is_unwritten, SimBug::speak_early, SimBug::raise_without_absent,
     SimBug::believe_any_sender, SimBug::ack_unkept, SimBug::ignore_window, SimBug::old_session_begins,
     SimBug::mix_sessions, SimBug::deliver_again, SimBug::placed_unsynced, SimBug::place_unannounced,

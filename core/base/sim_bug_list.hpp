@@ -144,6 +144,9 @@
   X(read_overtaken, "a read shows a write that began later and is not acknowledged")                                  \
   X(query_passes_first, "a member answers a query while it looks into a first write that came before")                \
   X(source_gone_for_good, "a rebuild gives a block up without asking again who failed once")                          \
+  X(count_trimmed_blocks, "blocks that were trimmed still count as allocated")                                        \
+  X(count_at_stale_replica, "a replica that has missed writes counts the object's used bytes")                        \
+  X(count_at_every_replica, "each replica counts the object's used bytes")                                            \
   X(keep_old_address, "a member is called at its address in the log, although its next incarnation names another")    \
   X(raise_without_absent, "the level is raised although a member that is down cannot do it")                          \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")

@@ -22,6 +22,7 @@
 #include "core/base/payload.hpp"
 #include "core/base/status.hpp"
 #include "core/client/bincode.hpp"
+#include "core/client/usage_protocol.hpp"
 #include "core/volume/check.hpp"
 
 namespace sd::client {
@@ -580,7 +581,7 @@ using SdRequest =
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost>;
+          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SpaceUsage>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -827,7 +828,7 @@ struct AttributeList {
 };
 struct StoredDisk {
   std::uint32_t vid = 0;
-  std::uint64_t objects = 0;  // data objects of it that this node holds a copy or a strip of
+  std::uint64_t objects = 0;  // its allocated data on this node, in full copies or strips of objects, rounded up
   static void fields(auto& s, auto&& f) { f(s.vid, s.objects); }
 };
 struct UsageReport {

@@ -59,7 +59,10 @@ struct Fill {
   void operator()(std::string& v) { v = "näme" + std::to_string(next += 1); }
   template <typename T>
   void operator()(std::vector<T>& v) {
-    T::fields(v.emplace_back(), [&](auto&... field) { ((*this)(field), ...); });
+    if constexpr (WireInteger<T>)
+      (*this)(v.emplace_back());
+    else
+      T::fields(v.emplace_back(), [&](auto&... field) { ((*this)(field), ...); });
   }
 };
 
