@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <tuple>
 
 #include "core/base/assert.hpp"
 #include "core/base/sim_probe.hpp"
@@ -236,6 +237,35 @@ bool Disks::ended(StoreDone& done) {
 StoreStats Disks::stats() const {
   StoreStats all;
   for (const Disk& disk : disks_.all) all += disk.store->stats();
+  return all;
+}
+
+// --- Allocated space
+
+void Disks::start_census(Time now, StoreEffects& out) {
+  for (Disk& disk : disks_.all) disk.store->start_census(now, out);
+}
+
+std::uint64_t Disks::uncounted() const {
+  std::uint64_t objects = 0;
+  for (const Disk& disk : disks_.all) objects += disk.store->ready() ? disk.store->stats().uncounted : !disk.fresh;
+  return objects;
+}
+
+AllocationPage Disks::allocations(Oid from, Oid until, std::size_t most) const {
+  if (disks_.all.size() == 1) return disks_.all.front().store->allocations(from, until, most);
+  AllocationPage all;
+  for (const Disk& disk : disks_.all) {
+    const AllocationPage page = disk.store->allocations(from, all.next.value_or(until), most / disks_.all.size());
+    all.objects.insert(all.objects.end(), page.objects.begin(), page.objects.end());
+    if (page.next) all.next = page.next;
+  }
+  std::erase_if(all.objects, [&](const AllocatedObject& each) { return each.key.oid >= all.next.value_or(until); });
+  std::ranges::sort(all.objects, {}, [](const AllocatedObject& each) {
+    return std::tuple(each.key, -each.allocation.blocks, each.allocation.meta_slots);
+  });
+  const auto duplicates = std::ranges::unique(all.objects, {}, &AllocatedObject::key);
+  all.objects.erase(duplicates.begin(), duplicates.end());
   return all;
 }
 

@@ -98,6 +98,11 @@ class Disks final : public StoreCalls {
   std::vector<Oid> objects() const override;  // of all disks
   StoreStats stats() const;                   // likewise, added up
 
+  // As DiskStore has them. An object that is being moved between two drives is listed once.
+  void start_census(Time now, StoreEffects& out);
+  AllocationPage allocations(Oid from, Oid until, std::size_t most) const;
+  std::uint64_t uncounted() const;  // 0: every store is open and knows all its allocations
+
   std::vector<Info> infos() const;
   // Each that runs in this loop, for those who check or count what is inside.
   void each(auto&& look) const {  // look(disk, store)

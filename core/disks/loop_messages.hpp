@@ -26,11 +26,12 @@ struct LoopOrder {
   struct Space {
     std::uint64_t free = 0, total = 0, inodes = 0;
   };
+  struct StartCensus {};
   struct Close {};  // the last one; nothing is answered any more
 
   std::uint8_t loop = 0;  // from 1
   std::uint8_t disk = 0;
-  std::variant<Close, Open, Call, GiveUpSync, Space> what;
+  std::variant<Close, Open, Call, GiveUpSync, Space, StartCensus> what;
 };
 
 // A store as it was at one moment.
@@ -46,12 +47,15 @@ struct LoopReport {
   struct Answer {
     StoreDone done;
     std::optional<bool> stored;  // the call's object, afterwards; nothing: the store cannot tell now
+    Allocation allocation;       // likewise
   };
   using Contents = std::vector<ObjectKey>;  // all that it holds, just before a view says that it is ready
+  // Of all that it holds: after Contents, and before a view says that the census has ended.
+  using Allocations = std::vector<AllocatedObject>;
   using Notice = std::string;
 
   std::uint8_t disk = 0;
-  std::variant<StoreView, Answer, Contents, Notice> what;
+  std::variant<StoreView, Answer, Contents, Allocations, Notice> what;
 };
 
 }  // namespace sd

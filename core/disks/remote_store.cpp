@@ -37,6 +37,10 @@ void RemoteStore::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes,
   if (!failed()) order(LoopOrder::Space{free_bytes, total_bytes, free_inodes});
 }
 
+void RemoteStore::start_census(Time, StoreEffects&) {
+  if (ready() && view_.stats.uncounted > 0) order(LoopOrder::StartCensus{});
+}
+
 void RemoteStore::give_up(Time, std::string why, StoreEffects& effects) {
   if (failed()) return;
   effects.notices.push_back("the local store has failed: " + why);
@@ -62,6 +66,9 @@ void RemoteStore::on_report(LoopReport&& report, StoreEffects& effects) {
     if (failed()) close(effects);
   } else if (const auto* keys = std::get_if<LoopReport::Contents>(&report.what)) {
     on_contents(*keys);
+  } else if (const auto* objects = std::get_if<LoopReport::Allocations>(&report.what)) {
+    for (const auto& [key, allocation] : *objects)
+      if (const auto at = known_.find(key); at != known_.end()) at->second.allocation = allocation;
   } else {
     effects.notices.push_back(std::get<LoopReport::Notice>(std::move(report.what)));
   }
@@ -75,6 +82,7 @@ void RemoteStore::on_answer(LoopReport::Answer&& answer, StoreEffects& effects) 
     Known& known = at->second;
     known.creating -= call->may_create;
     known.stored = answer.stored.value_or(true);
+    known.allocation = answer.allocation;
     if (!known.stored && known.creating == 0) known_.erase(at);
   }
   answer.done.ticket = call->ticket;
@@ -105,6 +113,10 @@ std::vector<std::uint8_t> RemoteStore::strips(Oid oid) const {
 bool RemoteStore::holds(Oid oid) const {
   const auto at = known_.lower_bound({oid, 0});
   return at != known_.end() && at->first.oid == oid;
+}
+
+AllocationPage RemoteStore::allocations(Oid from, Oid until, std::size_t most) const {
+  return allocation_page(known_, from, until, most, [](const Known& known) { return known.allocation; });
 }
 
 // To whoever waits for the store to be quiet, a call on its way is as an operation of the disk.

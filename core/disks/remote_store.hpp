@@ -36,6 +36,8 @@ class RemoteStore final : public DiskStore {
   std::vector<std::uint8_t> strips(Oid oid) const override;
   bool holds(Oid oid) const override;
   StoreStats stats() const override;
+  void start_census(Time now, StoreEffects& effects) override;
+  AllocationPage allocations(Oid from, Oid until, std::size_t most) const override;
 
  private:
   struct UnderWay {
@@ -45,6 +47,7 @@ class RemoteStore final : public DiskStore {
   };
   struct Known {
     bool stored = false;
+    Allocation allocation{.known = true};
     std::uint32_t creating = 0;  // calls under way
   };
 

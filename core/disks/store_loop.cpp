@@ -19,6 +19,8 @@ void StoreLoop::on_order(Time now, LoopOrder&& order, Effects& out) {
   } else if (const auto* space = std::get_if<LoopOrder::Space>(&order.what)) {
     disk.store.set_space(space->free, space->total, space->inodes);
     disk.news = true;
+  } else if (std::holds_alternative<LoopOrder::StartCensus>(order.what)) {
+    disk.store.start_census(now, effects_);
   } else if (std::holds_alternative<LoopOrder::Close>(order.what)) {
     disks_.erase(at);
     return;
@@ -50,6 +52,7 @@ void StoreLoop::tick(Time now, Effects& out) {
     if (now < disk.store.next_deadline()) continue;
     disk.store.tick(now, effects_);
     collect(disk, out);
+    disk.news = disk.news || disk.told.stats.uncounted != disk.store.stats().uncounted;
   }
 }
 
@@ -76,7 +79,7 @@ void StoreLoop::collect(Disk& disk, Effects& out) {
     const auto [ticket, key] = *disk.calls.take(done.ticket);
     done.ticket = ticket;
     const auto stored = store.ready() ? std::optional(store.holds_strip(key)) : std::nullopt;
-    out.reports.push_back({disk.number, LoopReport::Answer{std::move(done), stored}});
+    out.reports.push_back({disk.number, LoopReport::Answer{std::move(done), stored, store.allocation(key)}});
     disk.news = true;
   }
   effects_.disk.clear();
@@ -91,7 +94,11 @@ void StoreLoop::collect(Disk& disk, Effects& out) {
 }
 
 void StoreLoop::tell(Disk& disk, Effects& out) {
-  disk.told = {disk.store.ready(), disk.store.failed(), disk.told.opened, disk.store.space_left(), disk.store.stats()};
+  const Store& store = disk.store;
+  const StoreStats stats = store.stats();
+  if (store.ready() && (!disk.told.ready || (stats.uncounted == 0 && disk.told.stats.uncounted > 0)))
+    out.reports.push_back({disk.number, store.allocations(Oid{}, Oid{UINT64_MAX}, SIZE_MAX).objects});
+  disk.told = {store.ready(), store.failed(), disk.told.opened, store.space_left(), stats};
   disk.news = false;
   out.reports.push_back({disk.number, disk.told});
 }

@@ -1,7 +1,10 @@
 #include "core/store/object.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
+
+#include "core/base/sim_bug.hpp"
 
 namespace sd::store_detail {
 
@@ -30,6 +33,32 @@ void Edges::fill(std::uint32_t block, std::byte* whole) const {
 ObjectInfo info_of(const Object& o) {
   if (!o.exists) return {};
   return {true, o.meta.incomplete, o.meta.version, o.meta.base, o.meta.allocated_blocks(), o.meta.lossy};
+}
+
+Allocation allocation_of(const Entry& entry) {
+  const Object* o = entry.object;
+  if (!o || !o->loaded) return entry.allocation;
+  Allocation allocation = o->load_status == Status::ok ? Allocation{} : entry.allocation;
+  allocation.known = true;
+  if (!o->exists && o->pending.empty()) return allocation;
+  BlockMap blocks = o->meta.allocated;
+  for (const PendingUpdate& update : o->pending)
+    for (const PendingPart& part : update.parts)
+      set_blocks(blocks, part.record.first, part.record.count, part.record.kind == journal::Kind::write);
+  unsigned count = 0, full_runs = 0;
+  for (const std::uint64_t word : blocks) {
+    if (word == 0) continue;
+    count += static_cast<unsigned>(std::popcount(word));
+    std::uint64_t full = word & word >> 4;
+    full &= full >> 2;
+    full_runs += static_cast<unsigned>(std::popcount(full & full >> 1 & 0x0101010101010101ull));
+  }
+  if (SD_BUG(count_trimmed_blocks)) count = std::max<unsigned>(count, entry.allocation.blocks);
+  allocation.blocks = static_cast<std::uint16_t>(count);
+  allocation.full_runs = static_cast<std::uint8_t>(full_runs);
+  const bool will_write_slot = o->dirty || o->checkpoint.pending || !o->pending.empty();
+  allocation.meta_slots = o->slots.newest.sequence + will_write_slot > 1 ? 2 : 1;
+  return allocation;
 }
 
 }  // namespace sd::store_detail

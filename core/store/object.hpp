@@ -27,6 +27,7 @@ struct Entry {
   Object* object = nullptr;  // if loaded
   bool object_file = false;  // the files exist
   bool meta_file = false;
+  Allocation allocation;  // when the object last left memory; see allocation_of
 };
 
 // Calls in the order in which they came.
@@ -178,5 +179,7 @@ struct Object {
 };
 
 ObjectInfo info_of(const Object& o);
+// Derived from the metadata while that is in memory, so updates have no count to maintain.
+Allocation allocation_of(const Entry& entry);
 
 }  // namespace sd::store_detail

@@ -99,6 +99,7 @@ void ObjectCache::release(Object& o) {
   SD_ASSERT(o.frozen.overlay.empty() && o.current.empty() && o.queue.empty(), "only an idle object is forgotten");
   lru_remove(o);
   Entry& entry = *o.entry;
+  entry.allocation = allocation_of(entry);
   entry.object = nullptr;
   if (!o.exists && o.load_status == Status::ok && !entry.object_file && !entry.meta_file) entries_.erase(o.key);
   const std::uint32_t id = o.id;

@@ -31,6 +31,10 @@ class ObjectCache {
   bool on_load(Object& o, DiskDone&& done, bool replaying);
   // May forget the object: the last thing that is done with one.
   void settle(Object& o);
+  // After settle: frees its place in the cache now instead of last.
+  void forget_if_idle(Object& o) {
+    if (o.lru.in) release(o);
+  }
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
 

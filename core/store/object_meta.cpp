@@ -73,10 +73,10 @@ std::uint32_t ObjectMeta::allocated_blocks() const {
   return n;
 }
 
-void ObjectMeta::clear_blocks(std::uint32_t first, std::uint32_t count) {
+void set_blocks(BlockMap& map, std::uint32_t first, std::uint32_t count, bool value) {
   const std::uint32_t end = first + count;
   for (std::uint32_t w = first / 64; count > 0 && w <= (end - 1) / 64; ++w)
-    allocated[w] &= ~mask_in_word(w, first, end);
+    map[w] = value ? map[w] | mask_in_word(w, first, end) : map[w] & ~mask_in_word(w, first, end);
 }
 
 void ObjectMeta::take_chunk(std::uint32_t chunk, const ObjectMeta& other) {

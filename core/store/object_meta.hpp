@@ -15,6 +15,10 @@
 
 namespace sd {
 
+// One bit for each block of an object.
+using BlockMap = std::array<std::uint64_t, limits::blocks_per_object / 64>;
+void set_blocks(BlockMap& map, std::uint32_t first, std::uint32_t count, bool value);
+
 struct ObjectMeta {
   Version version;
   Version base;             // see ObjectInfo
@@ -22,7 +26,7 @@ struct ObjectMeta {
   // the metadata was lost: nothing is known about the data; version stays {0, 0} until end_sync
   bool torn = false;
   bool lossy = false;  // blocks were lost once (LostBlocks): whether some still are is known by reading
-  std::array<std::uint64_t, limits::blocks_per_object / 64> allocated{};
+  BlockMap allocated{};
   // CRC-32C; means something for allocated blocks only
   std::array<std::uint32_t, limits::blocks_per_object> block_crc{};
   std::array<Version, limits::chunks_per_object> chunk_version{};  // of the last change of each chunk
@@ -36,7 +40,7 @@ struct ObjectMeta {
     allocated[block / 64] |= 1ull << (block % 64);
     block_crc[block] = crc;
   }
-  void clear_blocks(std::uint32_t first, std::uint32_t count);
+  void clear_blocks(std::uint32_t first, std::uint32_t count) { set_blocks(allocated, first, count, false); }
   // Everything about this chunk as `other` has it.
   void take_chunk(std::uint32_t chunk, const ObjectMeta& other);
   // Chunks that hold any of these blocks changed at `v`.

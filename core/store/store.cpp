@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "core/base/assert.hpp"
+#include "core/store/census.hpp"
 #include "core/store/opening.hpp"
 #include "core/store/operations.hpp"
 #include "core/store/store_invariants.hpp"
@@ -33,7 +34,8 @@ struct Parts {
         reads(context),
         placer(context, journal, write_back.directories()),
         fresh_writes(context, cache, journal, placer),
-        operations(context, cache, journal, pending, changes, write_back, reads, placer, fresh_writes) {}
+        operations(context, cache, journal, pending, changes, write_back, reads, placer, fresh_writes),
+        census(context, cache) {}
 
   store_detail::ObjectCache cache;
   store_detail::JournalWriter journal;
@@ -44,6 +46,7 @@ struct Parts {
   store_detail::Placer placer;
   store_detail::FreshWrites fresh_writes;
   store_detail::Operations operations;
+  store_detail::Census census;
 };
 
 bool in_object(std::uint64_t offset, std::uint64_t length) {
@@ -145,6 +148,7 @@ void Store::Impl::pump() {
     if (opening->done()) {
       opening.reset();
       state = State::running;
+      parts->census.on_opened();
     }
     if (scanning) return;
   }
@@ -152,7 +156,7 @@ void Store::Impl::pump() {
 }
 
 void Store::Impl::run_rounds() {
-  auto& [cache, journal, pending, changes, write_back, reads, placer, fresh_writes, operations] = *parts;
+  auto& [cache, journal, pending, changes, write_back, reads, placer, fresh_writes, operations, census] = *parts;
   while (running()) {
     write_back.advance();
     operations.run_blocked();
@@ -226,6 +230,7 @@ void Store::Impl::on_disk(Tag tag, std::uint32_t low, std::uint32_t middle, Disk
     case Tag::read: on_read(low, middle, std::move(done)); return;
     case Tag::load:
       if (parts->cache.on_load(object(), std::move(done), !running())) go_on_with(object());
+      parts->census.on_load(object());
       return;
     case Tag::apply: parts->write_back.on_apply(object(), done); return;
     case Tag::remove_files: parts->write_back.on_remove_files(object(), done.status); return;
@@ -314,6 +319,19 @@ bool Store::holds_strip(ObjectKey key) const {
   return entry && is_there(*entry);
 }
 
+Allocation Store::allocation(ObjectKey key) const {
+  const store_detail::Entry* entry = impl_->parts->cache.find(key);
+  return entry ? store_detail::allocation_of(*entry) : Allocation{.known = true};
+}
+
+AllocationPage Store::allocations(Oid from, Oid until, std::size_t most) const {
+  return allocation_page(impl_->parts->cache.entries(), from, until, most, store_detail::allocation_of);
+}
+
+void Store::start_census(Time now, StoreEffects& effects) {
+  if (ready() && impl_->parts->census.left() > 0) impl_->enter(now, effects, [&] { impl_->parts->census.start(); });
+}
+
 void Store::give_up(Time now, std::string why, StoreEffects& effects) {
   impl_->enter(now, effects, [&] { impl_->context.fail(std::move(why)); });
 }
@@ -334,12 +352,14 @@ void Store::checkpoint(Time now, StoreEffects& effects) {
 void Store::tick(Time now, StoreEffects& effects) {
   impl_->enter(now, effects, [&] {
     if (impl_->running() || impl_->opening) impl_->parts->write_back.tick();
+    if (impl_->running()) impl_->parts->census.tick();
   });
 }
 
 Time Store::next_deadline() const {
-  const bool replaying = impl_->opening && impl_->opening->scanning();
-  return impl_->running() || replaying ? impl_->parts->write_back.next_deadline() : never;
+  const Parts& parts = *impl_->parts;
+  if (impl_->running()) return std::min(parts.write_back.next_deadline(), parts.census.next_deadline());
+  return impl_->opening && impl_->opening->scanning() ? parts.write_back.next_deadline() : never;
 }
 
 void Store::on_disk(Time now, DiskDone&& done, StoreEffects& effects) {
@@ -383,7 +403,8 @@ StoreStats& StoreStats::operator+=(const StoreStats& o) {
        {&StoreStats::objects, &StoreStats::dirty_bytes, &StoreStats::pending_bytes, &StoreStats::pending_updates,
         &StoreStats::journal_used, &StoreStats::journal_capacity, &StoreStats::batches, &StoreStats::records,
         &StoreStats::journal_syncs, &StoreStats::applies, &StoreStats::checkpoints, &StoreStats::placed_chunks,
-        &StoreStats::placed_writes, &StoreStats::carried, &StoreStats::damaged_blocks, &StoreStats::unreadable})
+        &StoreStats::placed_writes, &StoreStats::carried, &StoreStats::damaged_blocks, &StoreStats::unreadable,
+        &StoreStats::uncounted})
     this->*field += o.*field;
   for (const auto field :
        {&StoreStats::dirty_objects, &StoreStats::loaded_objects, &StoreStats::queued_ops, &StoreStats::disk_in_flight})
@@ -395,6 +416,7 @@ StoreStats Store::stats() const {
   const Parts& parts = *impl_->parts;
   StoreStats s = impl_->context.counts;
   s.objects = parts.cache.entries().size();
+  s.uncounted = parts.census.left();
   s.dirty_bytes = parts.changes.bytes() + parts.pending.bytes();
   s.pending_bytes = parts.pending.bytes();
   s.pending_updates = parts.pending.updates();

@@ -21,6 +21,7 @@
 //   pending.hpp         updates that are kept and have no effect yet
 //   placer.hpp          copies from other members, written once
 //   fresh_writes.hpp    large writes to what was never written, written once
+//   census.hpp          learns the space that each object takes
 //   reads.hpp, object_cache.hpp
 //   journal.hpp, object_meta.hpp, overlay.hpp: formats and containers, no decisions
 //
@@ -58,6 +59,7 @@
 #include "core/base/status.hpp"
 #include "core/base/time.hpp"
 #include "core/disk/disk.hpp"
+#include "core/store/allocation.hpp"
 
 namespace sd {
 
@@ -172,6 +174,7 @@ struct StoreEffects {
 
 struct StoreStats {
   std::uint64_t objects = 0;
+  std::uint64_t uncounted = 0;      // about so many objects remain for the census
   std::uint64_t dirty_bytes = 0;    // payload in memory that is not in object files yet, pending or not
   std::uint64_t pending_bytes = 0;  // ... of updates that are pending
   std::uint64_t pending_updates = 0;
@@ -357,6 +360,10 @@ class DiskStore : public StoreCalls {
   // What was last said to be free, less what the updates taken since then will need; at most space_for_inodes.
   virtual std::uint64_t space_left() const = 0;
   virtual StoreStats stats() const = 0;
+  // Starts to read the allocations that are not known, if the store is ready. Repeat it: the store may open again.
+  virtual void start_census(Time now, StoreEffects& effects) = 0;
+  // See allocation_page. Does no I/O.
+  virtual AllocationPage allocations(Oid from, Oid until, std::size_t most) const = 0;
 };
 
 struct StoreObservation;
@@ -380,6 +387,7 @@ class Store final : public DiskStore {
   void checkpoint(Time now, StoreEffects& effects);
   std::vector<ObjectKey> keys() const;    // of objects(), in ascending order
   bool holds_strip(ObjectKey key) const;  // it is among strips()
+  Allocation allocation(ObjectKey key) const;
 
   void open(Time now, StoreEffects& effects) override;
   bool ready() const override;
@@ -394,6 +402,8 @@ class Store final : public DiskStore {
   std::vector<std::uint8_t> strips(Oid oid) const override;
   bool holds(Oid oid) const override;
   StoreStats stats() const override;
+  void start_census(Time now, StoreEffects& effects) override;
+  AllocationPage allocations(Oid from, Oid until, std::size_t most) const override;
 
  private:
   friend StoreObservation observe(const Store& store);
