@@ -45,6 +45,7 @@ class Backend {
   virtual std::vector<DiskUser> disk_users() const { return {}; }  // NBD connections of this node
   virtual access::Principal principal_of(const DiskUser&) const { return {}; }
   virtual UsageReport stored_objects() const { return {}; }
+  virtual UsagePage usage(const SpaceUsage&) { return {}; }
   virtual TrafficReport traffic() const { return {}; }
   virtual CacheHitList cache_hits() const { return {}; }
   virtual void empty_cache() {}

@@ -83,6 +83,8 @@ void NodeRequests::on(DiskUsers&) {
 
 void NodeRequests::on(StoredObjects&) { call_.done(Data{bincode::to_bytes(call_.backend.stored_objects())}); }
 
+void NodeRequests::on(SpaceUsage& request) { call_.done(Data{bincode::to_bytes(call_.backend.usage(request))}); }
+
 void NodeRequests::on(DiskTraffic&) { call_.done(Data{bincode::to_bytes(call_.backend.traffic())}); }
 
 void NodeRequests::on(DiskCacheHits&) { call_.done(Data{bincode::to_bytes(call_.backend.cache_hits())}); }

@@ -15,6 +15,7 @@ class NodeRequests {
   void on(NbdHost&);
   void on(DiskUsers&);
   void on(StoredObjects&);
+  void on(SpaceUsage& request);
   void on(DiskTraffic&);
   void on(DiskCacheHits&);
   void on(NodeStop&);

@@ -106,6 +106,7 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
 void Node::Impl::maybe_run(Time now) {
   if (phase != Phase::opening || !control.ready() || !store->ready()) return;
   phase = Phase::running;
+  due.census = std::min(due.census, now + options.census_delay);
   control.run(now, rng);
   peers.turn_away_old_disks(now);
 }
@@ -170,6 +171,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
   replica->keep_free(storage.keep_free());
   replica->rebalance(now, replica_fx);
+  if (now >= due.census) store->start_census(now, replica_fx.store);
   work_in_background(now);
 }
 

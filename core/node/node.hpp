@@ -33,6 +33,7 @@
 #include "core/base/stream_handler.hpp"
 #include "core/base/time.hpp"
 #include "core/client/node_status.hpp"
+#include "core/client/usage_protocol.hpp"
 #include "core/cluster/state.hpp"
 #include "core/disk/disk.hpp"
 #include "core/disks/loop_messages.hpp"
@@ -149,6 +150,7 @@ struct NodeOptions {
   Time scrub_every = seconds(7 * 24 * 3600);  // from the beginning of one pass to that of the next
   // Of a disk with so many objects, recovery looks only at those that have changed (core/replication/baseline.hpp).
   // Smaller ones are swept within seconds anyway, and that finds lost metadata sooner than the scrub does.
+  Time census_delay = seconds(60);  // from the start to the census, unless a client needs it earlier
   std::uint64_t baseline_objects = 4096;
   Time baseline_every = seconds(600);  // from a change to the sweep that makes it part of the baseline
   // Drawn anew each time that the machine starts, and the same for all processes until it does.
@@ -226,7 +228,8 @@ class Node {
     std::size_t requests = 0;          // under way
   };
   Standing standing(Time now) const;
-  NodeMetrics metrics(Time now) const;  // core/node/metrics.hpp
+  NodeMetrics metrics(Time now) const;                         // core/node/metrics.hpp
+  client::UsagePage usage(const client::SpaceUsage& request);  // as the client port replies
   const cluster::State& state() const;
   LogLine::Level log_level() const;  // what is below is not to be written; clients of the node change it
 

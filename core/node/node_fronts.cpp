@@ -1,9 +1,9 @@
 #include <algorithm>
-#include <functional>
 
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/node/node_impl.hpp"
+#include "core/node/usage_page.hpp"
 #include "core/ring/ring.hpp"
 
 namespace sd {
@@ -81,20 +81,14 @@ std::vector<client::DiskUser> Node::Impl::Fronts::disk_users() const {
 }
 
 client::UsageReport Node::Impl::Fronts::stored_objects() const {
-  client::UsageReport report;
-  if (!node_.store) return report;
-  for (const Oid oid : node_.store->objects()) {
-    if (!oid.is_data()) continue;
-    if (report.disks.empty() || report.disks.back().vid != oid.vid()) report.disks.push_back({oid.vid(), 0});
-    ++report.disks.back().objects;
-  }
-  if (report.disks.size() > client::bincode::max_elements) {
-    std::ranges::nth_element(report.disks, report.disks.begin() + client::bincode::max_elements, std::greater(),
-                             &client::StoredDisk::objects);
-    report.disks.resize(client::bincode::max_elements);
-    std::ranges::sort(report.disks, {}, &client::StoredDisk::vid);
-  }
-  return report;
+  node_.due.census = 0;
+  return node_.store ? usage_in_objects(*node_.store, state()) : client::UsageReport{};
+}
+
+client::UsagePage Node::Impl::Fronts::usage(const client::SpaceUsage& request) {
+  node_.due.census = 0;
+  if (node_.phase < Phase::running) return {.uncounted = 1};
+  return usage_page({node_.identity.id(), *node_.store, state(), node_.placement}, request);
 }
 
 bool Node::Impl::Fronts::is_current(Time since) {

@@ -71,6 +71,7 @@ struct Node::Impl final : Peers::Sink {
     std::vector<client::DiskUser> disk_users() const override;
     access::Principal principal_of(const client::DiskUser& user) const override { return nbd.principal_of(user.id); }
     client::UsageReport stored_objects() const override;
+    client::UsagePage usage(const client::SpaceUsage& request) override;
     client::CacheHitList cache_hits() const override;
     client::TrafficReport traffic() const override { return counters.by_disk(node_.now_, state()); }
     void empty_cache() override;
@@ -115,6 +116,7 @@ struct Node::Impl final : Peers::Sink {
     Time housekeeping = 0;
     Time places = 0;          // connections that hold a place in vain are looked for
     Time leave = never;       // a node that stops asks to leave, even if the log has not confirmed its locks
+    Time census = never;      // the stores read the allocations that they do not know
     Time next_phase = never;  // a node that stops goes on, whatever is left of this phase
   };
 

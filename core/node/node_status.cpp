@@ -134,6 +134,7 @@ Node::Standing Node::standing(Time now) const {
 
 LogLine::Level Node::log_level() const { return impl_->options.log_level; }
 NodeMetrics Node::metrics(Time now) const { return impl_->metrics_at(now); }
+client::UsagePage Node::usage(const client::SpaceUsage& request) { return impl_->fronts.usage(request); }
 const cluster::State& Node::state() const { return impl_->control.state(); }
 
 }  // namespace sd
