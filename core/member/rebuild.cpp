@@ -230,7 +230,7 @@ bool Rebuild::try_again(Chunk& chunk) {
 
 void Rebuild::put(Chunk& chunk) {
   const std::uint16_t lost = static_cast<std::uint16_t>(chunk.gather.missing() & chunk.gather.allocated());
-  const std::uint16_t present = static_cast<std::uint16_t>(chunk.gather.allocated() & ~lost);
+  auto present = static_cast<std::uint16_t>(chunk.gather.allocated() & ~lost);
   LostBlocks gone;
   gone.mask = lost;
   // Nobody knows what they held. There will be a hole, and this is not the checksum of zeros: reads find it wrong.
@@ -243,6 +243,7 @@ void Rebuild::put(Chunk& chunk) {
   }
   ++storing_;
   Slice data = chunk.gather.make_all(context_.pool);
+  chunk.gather.restore_holes(present, data, context_.pool);
   context_.store.put_chunk(context_.now, id_, key(), chunk.number, chunk.gather.version(), present, std::move(data),
                            context_.out->store, gone);
 }

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "core/base/crc32c.hpp"
+#include "core/base/runs.hpp"
 
 namespace sd::member_detail {
 
@@ -129,6 +130,23 @@ Slice StripGather::make_all(BufferPool& pool) const {
     at += block_size;
   }
   return all;
+}
+
+void StripGather::restore_holes(std::uint16_t& present, Slice& data, BufferPool& pool) const {
+  if (wanted_ > redundancy_.data || allocated() == 0xffff) return;
+  std::array<Slice, blocks_per_chunk> kept{};
+  const std::uint16_t before = present;
+  each_block(before, 0, {&data, 1}, [&](std::uint32_t i, Slice&& bytes) {
+    const auto has_data = [i](const Strip& other) { return !is_zero(other.blocks[i].bytes()); };
+    const auto has_block = [&](const Strip& other) {
+      return other.number == wanted_ && (other.allocated >> i & 1) != 0;
+    };
+    if (is_zero(bytes.bytes()) && std::ranges::any_of(strips_, has_data) && std::ranges::none_of(strips_, has_block))
+      present = static_cast<std::uint16_t>(present & ~(1u << i));
+    else
+      kept[i] = std::move(bytes);
+  });
+  if (present != before) data = join_blocks(kept, pool);
 }
 
 }  // namespace sd::member_detail
