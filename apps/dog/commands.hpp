@@ -81,25 +81,10 @@ void expect_name(const std::string& name);
 std::string grace_text(std::uint32_t milliseconds);  // "10 minutes"
 std::string duration_text(std::uint64_t seconds);    // "17 min"
 
-// What the objects of disks take, over all nodes.
-struct UsedSpace {
-  std::uint64_t data = 0;  // what guests have written, in objects of 4 MB
-  std::uint64_t raw = 0;   // with all copies or strips
-};
-struct SpaceUse {
-  std::map<std::uint32_t, std::uint64_t> objects;  // copies and strips, by vid
-  std::vector<std::string> silent;                 // nodes that do not answer
-  // What a deleted snapshot holds counts for its heir, the first of those who share it.
-  std::map<std::uint32_t, std::uint32_t> heirs;  // by the vid of the deleted one
-  std::map<std::uint32_t, UsedSpace> inherited;  // by the vid of the heir
-  std::set<std::uint32_t> children;              // vids of the entries that have a parent
-  UsedSpace of(const client::VdiEntry& vdi) const;
-};
-SpaceUse used_space(const Options& options, Client& client);
-// For each disk, the bytes that it shows of objects which count as used by others. Only a disk's owner knows that. So
-// there is no figure if an owner does not answer soon, nor for a disk of more than 16 TB.
-std::vector<std::optional<std::uint64_t>> shared_space(const Options& options, const SpaceUse& use,
-                                                       const std::vector<client::VdiEntry>& vdis);
+// For what only a VDI's owner knows, in commands that have to answer also while the VDI is not served.
+Options impatient(Options options);
+// The entry that has the data of each object, or 0.
+std::vector<Vid> sources_of(Client& client, const std::string& name, std::uint64_t first, std::uint32_t count);
 
 // As `-o` says.
 void print(const Options& options, const Table& table);

@@ -12,6 +12,7 @@
 
 #include "apps/dog/client_keys.hpp"
 #include "apps/dog/commands.hpp"
+#include "apps/dog/space.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/redundancy.hpp"
@@ -44,21 +45,6 @@ std::vector<std::uint64_t> objects_of(Client& client, const client::VdiEntry& vd
       if ((static_cast<unsigned char>(bits[i / 8]) >> (i % 8) & 1) != 0) found.push_back(first + i);
   }
   return found;
-}
-
-// For what only a disk's owner knows, in commands that have to answer also while the disk is not served.
-Options impatient(Options options) {
-  options.timeout_s = std::min(options.timeout_s, 3);
-  return options;
-}
-
-// The entry that has the data of each object, or 0.
-std::vector<Vid> sources_of(Client& client, const std::string& name, std::uint64_t first, std::uint32_t count) {
-  const std::string bytes = client.bytes(client.call(client::VdiSources{name, first, count}));
-  Reader reader(bytes);
-  std::vector<Vid> sources(count);
-  for (Vid& source : sources) source = reader.u32();
-  return sources;
 }
 
 // `only`: no other object than this one.
@@ -157,66 +143,6 @@ void show_objects(const Options& options, Client& client, InsideArguments argume
     throw CommandError(exit_code::usage,
                        "expected: dog vdi object [map] NAME, or dog vdi object location NAME -i OBJECT");
   track(options, client, arguments);
-}
-
-// --- Space
-
-UsedSpace space_of(std::uint64_t copies_or_strips, Redundancy redundancy) {
-  return {(copies_or_strips + redundancy.size() - 1) / redundancy.size() * limits::object_size,
-          copies_or_strips * limits::object_size / redundancy.data};
-}
-
-std::uint64_t shared_bytes(Client& client, const SpaceUse& use, const client::VdiEntry& vdi) {
-  const std::uint64_t end = (vdi.size + limits::object_size - 1) / limits::object_size;
-  std::uint64_t objects = 0;
-  for (std::uint64_t first = 0; first < end; first += client::max_mapped_objects) {
-    const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(end - first, client::max_mapped_objects));
-    for (const Vid source : sources_of(client, vdi.name, first, count)) {
-      const auto heir = use.heirs.find(source);
-      if (source != 0 && (heir == use.heirs.end() ? source : heir->second) != vdi.vid) ++objects;
-    }
-  }
-  return std::min(objects * limits::object_size, vdi.size);
-}
-
-void usage(const Options& options, Client& client, const InsideArguments& arguments) {
-  auto vdis = arguments.name.empty() ? all_vdis(client, arguments.all)
-                                     : std::vector<client::VdiEntry>{find_vdi(client, arguments.name)};
-  const auto used = used_space(options, client);
-  json out = json::array();
-  using Align = Table::Align;
-  Table table({{"NAME"},
-               {"SIZE", Align::right},
-               {"USED", Align::right},
-               {"SHARED", Align::right},
-               {unless_plain(options, "RAW USED", "ON NODES"), Align::right}});
-  const auto shared = shared_space(options, used, vdis);
-  std::uint64_t size = 0, data = 0, raw = 0;
-  for (std::size_t i = 0; i < vdis.size(); ++i) {
-    const auto& vdi = vdis[i];
-    const UsedSpace space = used.of(vdi);
-    size += vdi.size;
-    data += space.data;
-    raw += space.raw;
-    out.push_back({{"name", vdi.name},
-                   {"size", vdi.size},
-                   {"used", space.data},
-                   {"shared", shared[i] ? json(*shared[i]) : json()},
-                   {"used_on_nodes", space.raw}});
-    table.add({{vdi.name},
-               {format_size(vdi.size)},
-               {format_size(space.data)},
-               known_size_cell(shared[i]),
-               {format_size(space.raw)}});
-  }
-  if (options.json) {
-    fmt::print("{}\n", out.dump(2));
-    return;
-  }
-  if (vdis.size() > 1) table.add({{"all"}, {format_size(size)}, {format_size(data)}, {""}, {format_size(raw)}});
-  fmt::print("{}", table.text());
-  for (const auto& node : used.silent)
-    fmt::print(stderr, "dog: node {} does not reply; its objects are not counted\n", node);
 }
 
 // --- Traffic
@@ -426,65 +352,17 @@ std::string duration_text(std::uint64_t seconds) {
   return fmt::format("{} days", seconds / 86400);
 }
 
-SpaceUse used_space(const Options& options, Client& client) {
-  SpaceUse use;
-  for (auto& answer : ask_all_nodes<client::UsageReport>(options, cluster_report(client), client::StoredObjects{})) {
-    if (!answer.report) {
-      use.silent.push_back(answer.node.address);
-      continue;
-    }
-    for (const auto& disk : answer.report->disks) use.objects[disk.vid] += disk.objects;
-  }
-  const auto tree = whole_tree(client);
-  std::map<std::uint32_t, const client::VdiTreeNode*> by_vid;
-  for (const auto& node : tree.nodes) by_vid[node.vid] = &node;
-  for (const auto& node : tree.nodes) {
-    if (node.parent != 0) use.children.insert(node.vid);
-    if (node.name.empty()) continue;
-    auto up = by_vid.find(node.parent);
-    while (up != by_vid.end() && up->second->name.empty() && use.heirs.emplace(up->first, node.vid).second)
-      up = by_vid.find(up->second->parent);
-  }
-  std::map<std::uint32_t, Redundancy> redundancies;
-  for (const auto& entry : tree.hidden) redundancies.emplace(entry.vid, redundancy_of(entry.copies, entry.policy));
-  for (const auto& [hidden, heir] : use.heirs) {
-    const auto redundancy = redundancies.find(hidden);
-    if (redundancy == redundancies.end()) {  // an older sheep does not tell it; the heir's is the best guess
-      use.objects[heir] += use.objects[hidden];
-      continue;
-    }
-    const UsedSpace space = space_of(use.objects[hidden], redundancy->second);
-    use.inherited[heir].data += space.data;
-    use.inherited[heir].raw += space.raw;
-  }
-  return use;
+Options impatient(Options options) {
+  options.timeout_s = std::min(options.timeout_s, 3);
+  return options;
 }
 
-UsedSpace SpaceUse::of(const client::VdiEntry& vdi) const {
-  const UsedSpace own =
-      space_of(objects.contains(vdi.vid) ? objects.at(vdi.vid) : 0, redundancy_of(vdi.copies, vdi.policy));
-  const UsedSpace more = inherited.contains(vdi.vid) ? inherited.at(vdi.vid) : UsedSpace{};
-  return {std::min(own.data + more.data, vdi.size), own.raw + more.raw};
-}
-
-std::vector<std::optional<std::uint64_t>> shared_space(const Options& options, const SpaceUse& use,
-                                                       const std::vector<client::VdiEntry>& vdis) {
-  constexpr std::uint64_t largest = std::uint64_t{16} << 40;  // 64 requests
-  const Options briefly = impatient(options);
-  Client client(briefly);
-  std::vector<std::optional<std::uint64_t>> shared(vdis.size());
-  bool answers = true;
-  for (std::size_t i = 0; i < vdis.size(); ++i) {
-    try {
-      if (!use.children.contains(vdis[i].vid))
-        shared[i] = 0;
-      else if (answers && vdis[i].size <= largest)
-        shared[i] = shared_bytes(client, use, vdis[i]);
-    } catch (const CommandError& error) {
-      answers = error.code == exit_code::missing;  // nobody wants to wait for each of a thousand disks
-    }
-  }
-  return shared;
+std::vector<Vid> sources_of(Client& client, const std::string& name, std::uint64_t first, std::uint32_t count) {
+  const std::string bytes = client.bytes(client.call(client::VdiSources{name, first, count}));
+  Reader reader(bytes);
+  std::vector<Vid> sources(count);
+  for (Vid& source : sources) source = reader.u32();
+  return sources;
 }
 
 void add_inside_commands(CLI::App& app, const Options& options, Client& client) {
@@ -501,10 +379,10 @@ void add_inside_commands(CLI::App& app, const Options& options, Client& client) 
   };
 
   auto* sub = command("du", "Show the space used by VDIs", false);
-  sub->footer(examples({{"dog vdi du", "data written, in 4 MiB objects, and raw space including redundancy"},
+  sub->footer(examples({{"dog vdi du", "allocated data, shared data, and raw space including redundancy"},
                         {"dog vdi du vm1", "one VDI"}}));
   sub->add_flag("-A,--all", arguments->all, "Include hidden VDIs, whose names begin with a dot");
-  sub->callback([&options, &client, arguments] { usage(options, client, *arguments); });
+  sub->callback([&options, &client, arguments] { show_space(options, client, arguments->name, arguments->all); });
 
   sub = command("object", "List the allocated objects of a VDI");
   sub->footer(examples({{"dog vdi object vm1", "objects are 4 MiB each, numbered from 0"},

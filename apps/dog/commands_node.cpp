@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/space.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/node_status.hpp"
 #include "core/client/printable_text.hpp"
@@ -281,24 +282,35 @@ void df(const Options& options, Client& client) {
   std::vector<client::NodeRoom> rooms;
   json nodes = json::array();
   using Align = Table::Align;
-  Table table(
-      {{"NODE"}, {"SIZE", Align::right}, {"USED", Align::right}, {"FREE", Align::right}, {"USE", Align::right}});
-  const auto add = [&](const std::string& name, std::uint64_t total, std::uint64_t left, bool full) {
+  const ClusterSpace space(options, client, report);
+  std::vector<Table::Column> columns{
+      {"NODE"}, {"SIZE", Align::right}, {"USED", Align::right}, {"FREE", Align::right}, {"USE", Align::right}};
+  const bool with_objects = options.output != "plain";
+  if (with_objects) columns.push_back({"OBJECT DATA", Align::right});
+  Table table(columns);
+  const auto add_row = [&](std::vector<Table::Cell> row, std::optional<std::uint64_t> stored) {
+    if (with_objects) row.push_back(known_size_cell(stored));
+    table.add(std::move(row));
+  };
+  const auto add = [&](const std::string& name, std::uint64_t total, std::uint64_t left, bool full,
+                       std::optional<std::uint64_t> stored) {
     const std::uint64_t percent = total == 0 ? 0 : (total - left) / (total / 100 + 1);
     const Tone tone = full || percent >= 95 ? Tone::bad : percent >= 80 ? Tone::warning : Tone::plain;
-    table.add(
-        {{name}, size_cell(total), size_cell(total - left), size_cell(left), {fmt::format("{} %", percent), tone}});
+    add_row({{name}, size_cell(total), size_cell(total - left), size_cell(left), {fmt::format("{} %", percent), tone}},
+            stored);
   };
   for (const auto& node : report.nodes) {
     if (node.vnodes == 0) continue;
     const auto at = details.find(node.id);
     if (at == details.end()) {
       nodes.push_back({{"address", node.address}, {"size", nullptr}, {"free", nullptr}, {"full", nullptr}});
-      table.add({{node.address},
-                 {"-"},
-                 {"-"},
-                 {"-"},
-                 {node.up ? unless_plain(options, "no reply", "does not answer") : "down", Tone::bad}});
+      space.describe(nodes.back(), node.id);
+      add_row({{node.address},
+               {"-"},
+               {"-"},
+               {"-"},
+               {node.up ? unless_plain(options, "no reply", "does not answer") : "down", Tone::bad}},
+              std::nullopt);
       continue;
     }
     const auto& n = at->second;
@@ -307,26 +319,27 @@ void df(const Options& options, Client& client) {
     free += left;
     nodes.push_back({{"address", node.address}, {"size", n.space_total}, {"free", left}, {"full", n.full}});
     if (!node.draining) rooms.push_back({node.zone, node.vnodes, n.full ? 0 : left});
-    add(node.address, n.space_total, left, n.full);
+    space.describe(nodes.back(), node.id);
+    add(node.address, n.space_total, left, n.full, space.stored_on(node.id));
   }
   const Redundancy redundancy = redundancy_of(report.copies, report.policy);
   const std::uint64_t writable = client::writable_space(rooms, redundancy);
   if (options.json) {
-    fmt::print("{}\n", json({{"size", size},
-                             {"free", free},
-                             {"writable", report.formatted ? json(writable) : json()},
-                             {"provisioned", report.vdi_bytes},
-                             {"nodes", nodes}})
-                           .dump(2));
+    json out = {{"size", size},
+                {"free", free},
+                {"writable", report.formatted ? json(writable) : json()},
+                {"provisioned", report.vdi_bytes}};
+    space.describe(out);
+    out["nodes"] = nodes;
+    fmt::print("{}\n", out.dump(2));
     return;
   }
-  if (report.nodes.size() > 1) add("all", size, free, false);
+  if (report.nodes.size() > 1) add("all", size, free, false, space.stored());
   print(options, table);
   if (options.output == "plain" || !report.formatted) return;
   fmt::print("Clients can write about {} more with {} before the first node is full.\n", format_size(writable),
              to_string(redundancy));
-  fmt::print("VDIs have {} provisioned, before redundancy; `dog vdi du` shows their actual usage.\n",
-             format_size(report.vdi_bytes));
+  space.print_summary(report.vdi_bytes);
 }
 
 }  // namespace
