@@ -15,6 +15,7 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/internal_guard.hpp"
 #include "apps/dog/progress.hpp"
+#include "apps/dog/space.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/internal_vdis.hpp"
@@ -240,10 +241,11 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       };
       return !fits(vdi.name) && !fits(vdi.name.substr(0, vdi.name.find('@')));
     });
-  const auto used = arguments.names_only && arguments.sort != "used" ? SpaceUse{} : used_space(options, client);
+  const bool needs_space = !vdis.empty() && (!arguments.names_only || arguments.sort == "used");
+  const auto used = needs_space ? used_space(options, client, vdis) : client::SpaceAccount{};
   if (arguments.sort == "size") std::ranges::stable_sort(vdis, std::greater(), &client::VdiEntry::size);
   if (arguments.sort == "used")
-    std::ranges::stable_sort(vdis, std::greater(), [&](const auto& vdi) { return used.of(vdi).data; });
+    std::ranges::stable_sort(vdis, std::greater(), [&](const auto& vdi) { return used.of(vdi).used; });
   if (arguments.names_only && options.json) {
     json out = json::array();
     for (const auto& vdi : vdis) out.push_back(vdi.name);
@@ -266,7 +268,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     json out = json::array();
     for (const auto& vdi : vdis) {
       out.push_back(as_json(vdi, effective));
-      out.back()["used"] = used.of(vdi).data;
+      add_used(out.back(), used.of(vdi));
       out.back()["in_use"] = users.contains(vdi.name);
     }
     fmt::print("{}\n", out.dump(2));
@@ -291,7 +293,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     const auto& vdi = vdis[i];
     std::vector<Table::Cell> row{{vdi.name},
                                  size_cell(vdi.size),
-                                 size_cell(used.of(vdi).data),
+                                 used_cell(used.of(vdi)),
                                  {redundancy_text(vdi, effective)},
                                  {fmt::format("{:06x}", vdi.vid)},
                                  {vdi.owner_address.empty() ? "-" : vdi.owner_address}};
@@ -300,19 +302,20 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     table.add(std::move(row));
   }
   print(options, table);
+  explain_space(used, vdis, false);
 }
 
 void info(const Options& options, Client& client, const VdiArguments& arguments) {
   const auto vdi = find_vdi(client, arguments.name);
   const Effective effective(client);
-  const SpaceUse space = used_space(options, client);
-  const UsedSpace used = space.of(vdi);
-  const auto shared = shared_space(options, space, {vdi}).front();
+  const client::SpaceAccount space = used_space(options, client, {&vdi, 1});
+  const client::VdiSpace used = space.of(vdi);
+  const auto shared = shared_space(options, space, {&vdi, 1}).front();
   const auto users = users_of_disks(options, client, arguments.name);
   if (options.json) {
     json out = as_json(vdi, effective);
-    out["used"] = used.data;
-    out["used_on_nodes"] = used.raw;
+    add_used(out, used);
+    add_stored(out, used);
     out["shared"] = shared ? json(*shared) : json();
     out["clients"] = json::array();
     for (const auto& user : users.users)
@@ -324,12 +327,12 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   }
   fmt::print("Name:       {}\nNumber:     {:06x}\nSize:       {} ({} bytes)\n", client::printable(vdi.name), vdi.vid,
              client::format_size(vdi.size), vdi.size);
-  fmt::print("Used:       {}, {} on the nodes\nShared:     {}\nRedundancy: {}\nServed by:  {}\n",
-             client::format_size(used.data), client::format_size(used.raw), known_size_cell(shared).text,
-             redundancy_text(vdi, effective),
+  fmt::print("Used:       {}\nShared:     {}\nRedundancy: {}\nServed by:  {}\n", used_text(used),
+             known_size_cell(shared).text, redundancy_text(vdi, effective),
              vdi.owner_address.empty() ? "no node yet" : client::printable(vdi.owner_address));
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
+  explain_space(space, {&vdi, 1}, true);
 }
 
 }  // namespace
