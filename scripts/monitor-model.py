@@ -20,7 +20,7 @@ chance = random.Random(1)
 owners = [f"10.0.{i // 100}.{i % 100 + 1}:7000" for i in range(node_count)]
 used = [chance.uniform(0.5, 0.7) for _ in owners]
 down = owners[node_count // 3]
-disks = [{"name": f"vm-{i:05}", "size": 100 << 30, "stored": chance.randrange(300 << 30), "redundancy": "3 copies", "snapshot": False,
+disks = [{"name": f"vm-{i:05}", "size": 100 << 30, "used": (i * 7919 % 100) << 30, "stored": chance.randrange(300 << 30), "redundancy": "3 copies", "snapshot": False,
           "owner": chance.choice(owners), "clients": 1,
           "read": chance.randrange(MB), "written": chance.randrange(MB), "requests": chance.randrange(200)}
          for i in range(disk_count)]

@@ -151,4 +151,18 @@ std::expected<std::vector<client::NodeEntry>, int> Cluster::nodes() {
   return std::move(cluster->nodes);
 }
 
+std::optional<std::uint64_t> Cluster::allocated(const VdiRef& vdi) {
+  const auto entry = locate(vdi);
+  if (!entry) return std::nullopt;
+  if (survey_pace_.is_due()) {
+    survey_pace_.begin();
+    const auto members = nodes();
+    auto lineage = client::read_lineage([&](Vid first) { return report<client::VdiTreePage>(client::VdiTree{first}); });
+    if (!members || !lineage) return std::nullopt;
+    space_ = {std::move(*lineage), runtime::survey_nodes(*members, {}, {connect_timeout_ms})};
+    survey_pace_.end();
+  }
+  return space_.with_ancestors(*entry);
+}
+
 }  // namespace sd::sheepfs

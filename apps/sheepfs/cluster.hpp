@@ -9,8 +9,10 @@
 #include <vector>
 
 #include "core/client/protocol.hpp"
+#include "core/client/space_account.hpp"
 #include "runtime/address.hpp"
 #include "runtime/client_connection.hpp"
+#include "runtime/node_survey.hpp"
 
 namespace sd::sheepfs {
 
@@ -62,6 +64,9 @@ class Cluster {
   // In the order in which they are numbered below /node.
   std::expected<std::vector<client::NodeEntry>, int> nodes();
 
+  // An upper bound of the data that the VDI shows, by the nodes' counts. In a large cluster it may be some seconds old.
+  std::optional<std::uint64_t> allocated(const VdiRef& vdi);
+
   const std::string& problem() const { return problem_; }  // a sentence about the last failure
 
  private:
@@ -82,6 +87,8 @@ class Cluster {
   std::string problem_;
   bool sent_ = false;  // the request under way has been sent to some node, which may have carried it out
   bool patient_ = true;
+  client::SpaceAccount space_;
+  runtime::SurveyPace survey_pace_;
 };
 
 }  // namespace sd::sheepfs

@@ -10,7 +10,7 @@ namespace {
 constexpr Time idle_limit = seconds(10);    // then a connection that no open file needs is closed
 constexpr Time used_limit = seconds(5);     // for so long the count of used bytes is believed
 constexpr std::uint64_t step = 2ull << 30;  // of a request for zeros or extents
-constexpr std::size_t max_counting = 4096;  // requests for the used bytes of one disk; the rest counts as used
+constexpr std::size_t max_counting = 4096;  // requests for the used bytes of one disk; beyond it the nodes are asked
 
 std::uint64_t whole_sectors(std::uint64_t bytes) {
   return (std::max<std::uint64_t>(bytes, 1) + limits::sector_size - 1) / limits::sector_size * limits::sector_size;
@@ -40,6 +40,7 @@ int to_errno(Status status) {
 DiskFile::DiskFile(Disks& disks, const client::VdiEntry& entry, std::uint64_t number)
     : name(entry.name), inode(number), disks_(disks), vdi_(entry), size_(entry.size) {
   snapshot = entry.snapshot;
+  coded_ = entry.policy != 0;
   if (snapshot) mode = 0400;
   modified = accessed = now_of_day();
   owner = ::getuid();
@@ -57,6 +58,7 @@ void DiskFile::update(const client::VdiEntry& entry) {
   }
   vdi_ = VdiRef(entry);
   locked_ = entry.lock != 0;
+  coded_ = entry.policy != 0 || entry.next_policy != 0;
   updated_at = runtime::steady_now();
 }
 
@@ -178,22 +180,34 @@ std::expected<std::uint64_t, int> DiskFile::seek(std::uint64_t offset, bool data
   return end;
 }
 
-std::uint64_t DiskFile::used(asio::yield_context yield) {
-  const Time now = runtime::steady_now();
-  if (used_at_ != 0 && now < used_at_ + used_limit) return std::min(used_, length());
-  if ((locked_ && !is_open()) || reach(length(), yield) != 0) return length();
+std::optional<std::uint64_t> DiskFile::count_extents(asio::yield_context yield) {
+  if ((locked_ && !is_open()) || reach(length(), yield) != 0) return std::nullopt;
   const auto client = client_;
   std::uint64_t count = 0, offset = 0;
   for (std::size_t i = 0; offset < length() && i < max_counting; ++i) {
     const auto extents =
         client->block_status(offset, static_cast<std::uint32_t>(std::min(length() - offset, step)), yield);
-    if (!extents) return length();
+    if (!extents) return std::nullopt;
     for (const nbd::Extent& extent : *extents) {
       if ((extent.flags & nbd::state_hole) == 0) count += extent.length;
       offset += extent.length;
     }
   }
-  if (offset < length()) count += length() - offset;
+  return offset < length() ? std::nullopt : std::optional(count);
+}
+
+std::uint64_t DiskFile::used(asio::yield_context yield) {
+  const Time now = runtime::steady_now();
+  if (used_at_ != 0 && now < used_at_ + used_limit) return std::min(used_, length());
+  const auto in_extents = count_extents(yield);
+  std::uint64_t count = in_extents.value_or(length());
+  // Block status reports whole objects of an erasure-coded VDI.
+  if (count > 0 && (!in_extents || coded_)) {
+    const auto allocated =
+        disks_.worker.run([&cluster = disks_.cluster, vdi = vdi_] { return cluster.allocated(vdi); }, yield);
+    // The figure may be old, and archivers skip the contents of a file that has no blocks.
+    count = std::min(count, std::max<std::uint64_t>(allocated.value_or(count), limits::block_size));
+  }
   used_ = count;
   used_at_ = now;
   return std::min(used_, length());

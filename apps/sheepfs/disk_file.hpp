@@ -84,12 +84,15 @@ class DiskFile {
   timespec modified{}, accessed{};
 
  private:
+  // By block status; nothing if the VDI is locked, does not reply, or has too many extents.
+  std::optional<std::uint64_t> count_extents(asio::yield_context yield);
   int refresh(asio::yield_context yield);
   int extend(std::uint64_t end, std::uint64_t offset, Slice data, asio::yield_context yield);
 
   Disks& disks_;
   VdiRef vdi_;
-  bool locked_ = false;                  // a connection would have to wait for the holder
+  bool locked_ = false;  // a connection would have to wait for the holder
+  bool coded_ = false;
   std::uint64_t size_;                   // of the disk
   std::optional<std::uint64_t> length_;  // of the file, if it is not the disk's; never more than that
   std::shared_ptr<runtime::DiskClient> client_;

@@ -295,23 +295,23 @@ json ClusterStory::disks(const std::string& search, std::size_t first) const {
   for (const client::VdiEntry& disk : look_.disks) {
     if (!disk.name.contains(search) || matching++ < first || found.size() == disks_at_once) continue;
     const Redundancy redundancy = redundancy_of(disk.copies, disk.policy);
-    const auto stored = look_.stored.find(disk.vid);
+    const client::VdiSpace space = look_.space.of(disk);
     const auto rates = disk_rates_.find(disk.name);
     const Rates of = rates == disk_rates_.end() ? Rates{} : rates->second;
     std::size_t clients = 0;
     for (const Look::Node& node : look_.nodes)
       if (const auto at = node.clients.find(disk.name); at != node.clients.end()) clients += at->second;
-    found.push_back(
-        {{"name", disk.name},
-         {"size", disk.size},
-         {"stored", stored == look_.stored.end() ? 0 : stored->second * limits::object_size / redundancy.data},
-         {"redundancy", to_string(look_.weak.contains(disk.vid) ? look_.weak.at(disk.vid) : redundancy)},
-         {"snapshot", disk.snapshot},
-         {"owner", disk.owner_address},
-         {"clients", clients},
-         {"read", of.read},
-         {"written", of.write},
-         {"requests", of.requests}});
+    found.push_back({{"name", disk.name},
+                     {"size", disk.size},
+                     {"used", space.complete ? json(space.used) : json()},
+                     {"stored", space.complete ? json(space.stored) : json()},
+                     {"redundancy", to_string(look_.weak.contains(disk.vid) ? look_.weak.at(disk.vid) : redundancy)},
+                     {"snapshot", disk.snapshot},
+                     {"owner", disk.owner_address},
+                     {"clients", clients},
+                     {"read", of.read},
+                     {"written", of.write},
+                     {"requests", of.requests}});
   }
   return {{"matching", matching}, {"first", first}, {"disks", std::move(found)}};
 }
@@ -343,6 +343,24 @@ std::span<const Metric<Look>> cluster_metrics() {
       {"sheepdog_cluster_space_free_bytes", gauge, "Total free space",
        [](const Look& l, Samples& s) { s.add(space_of(l).free); }},
       {"sheepdog_cluster_disks", gauge, "VDIs and snapshots", [](const Look& l, Samples& s) { s.add(l.disks.size()); }},
+      {"sheepdog_cluster_disk_used_bytes", gauge, "Allocated data per VDI or snapshot; absent while unknown",
+       [](const Look& l, Samples& s) {
+         for (const client::VdiEntry& disk : l.disks)
+           if (const auto space = l.space.of(disk); space.complete) s.add(space.used, {{"disk", disk.name}});
+       }},
+      {"sheepdog_cluster_disk_stored_bytes", gauge, "Allocated data per VDI or snapshot, with redundancy",
+       [](const Look& l, Samples& s) {
+         for (const client::VdiEntry& disk : l.disks)
+           if (const auto space = l.space.of(disk); space.complete) s.add(space.stored, {{"disk", disk.name}});
+       }},
+      {"sheepdog_cluster_node_stored_bytes", gauge, "Object data and metadata per node",
+       [](const Look& l, Samples& s) {
+         for (const client::UsageSurvey::Node& node : l.space.survey.nodes) {
+           if (!node.gives_figures() || l.space.survey.whole_objects) continue;
+           s.add(node.stored, {{"node", node.entry.address}, {"kind", "data"}});
+           s.add(node.metadata, {{"node", node.entry.address}, {"kind", "metadata"}});
+         }
+       }},
       {"sheepdog_cluster_sweep_objects", gauge, "Objects in the recovery scan",
        [](const Look& l, Samples& s) { s.add(swept(l).all); }},
       {"sheepdog_cluster_sweep_done_objects", gauge, "Scanned objects with full redundancy",

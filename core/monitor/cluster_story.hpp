@@ -13,6 +13,7 @@
 
 #include "core/base/redundancy.hpp"
 #include "core/client/protocol.hpp"
+#include "core/client/space_account.hpp"
 #include "core/monitor/exposition.hpp"
 
 namespace sd::monitor {
@@ -28,13 +29,13 @@ struct Look {
     std::map<std::string, std::size_t> clients;      // connections, by disk
     bool default_zone = false;                       // its zone is derived from its address
   };
-  std::int64_t time_ms = 0;                       // since 1970
-  std::string trouble;                            // no node answers, and why; then all below is empty
-  client::ClusterReport cluster;                  // without its nodes
-  std::vector<Node> nodes;                        // by address
-  std::vector<client::VdiEntry> disks;            // by name
-  std::map<std::uint32_t, std::uint64_t> stored;  // copies and strips of data objects, by vid
-  std::map<std::uint32_t, Redundancy> weak;       // effective redundancy, where it is below the requested one
+  std::int64_t time_ms = 0;             // since 1970
+  std::string trouble;                  // no node answers, and why; then all below is empty
+  client::ClusterReport cluster;        // without its nodes
+  std::vector<Node> nodes;              // by address
+  std::vector<client::VdiEntry> disks;  // by name
+  client::SpaceAccount space;
+  std::map<std::uint32_t, Redundancy> weak;  // effective redundancy, where it is below the requested one
   client::CheckReport findings;
 };
 

@@ -91,15 +91,24 @@ void Follower::ask_for_disks(Look& look, const std::string& asked) {
       if (page->next_vid <= next) break;
       next = page->next_vid;
     }
-    stored_.clear();
-    for (const Look::Node& node : look.nodes)
-      if (node.report && node.entry.vnodes > 0)
-        if (const auto usage = ask<client::UsageReport>(node.entry.address, client::StoredObjects{}))
-          for (const auto& disk : usage->disks) stored_[disk.vid] += disk.objects;
+    if (survey_pace_.is_due()) ask_for_space(look, asked);
   }
   look.disks = disks_;
-  look.stored = stored_;
+  look.space = space_;
   look.weak = weak_;
+}
+
+void Follower::ask_for_space(const Look& look, const std::string& asked) {
+  auto lineage =
+      client::read_lineage([&](Vid first) { return ask<client::VdiTreePage>(asked, client::VdiTree{first}); });
+  if (!lineage) return;
+  std::vector<client::NodeEntry> nodes;
+  for (const Look::Node& node : look.nodes) nodes.emplace_back(node.entry).up = node.report.has_value();
+  survey_pace_.begin();
+  // A long census is not waited for: a later survey has the result.
+  space_ = {std::move(*lineage),
+            runtime::survey_nodes(nodes, {.census_wait_ms = 200}, {patience_ms, keys_.keys(), &ended_})};
+  survey_pace_.end();
 }
 
 // Adds the KEYS findings that no storage node reports: those of witnesses and of the monitor itself.

@@ -10,6 +10,7 @@
 
 #include "core/monitor/cluster_story.hpp"
 #include "runtime/client_connection.hpp"
+#include "runtime/node_survey.hpp"
 #include "runtime/secure/key_watch.hpp"
 
 namespace sd::monitor {
@@ -32,6 +33,7 @@ class Follower {
   std::optional<Report> ask(const std::string& address, const client::SdRequest& request);
   bool ask_any(Look& look, std::string& asked);
   void ask_for_disks(Look& look, const std::string& asked);
+  void ask_for_space(const Look& look, const std::string& asked);
   void check_certificates(Look& look);
 
   std::atomic<bool> ended_ = false;
@@ -44,7 +46,8 @@ class Follower {
   // What takes long to count is asked for now and then.
   unsigned looks_ = 0;
   std::vector<client::VdiEntry> disks_;
-  std::map<std::uint32_t, std::uint64_t> stored_;
+  client::SpaceAccount space_;
+  runtime::SurveyPace survey_pace_;
   std::map<std::uint32_t, Redundancy> weak_;
 };
 
