@@ -7,6 +7,7 @@
 // - A node's terms, commits and applied entries never go back within an incarnation.
 // - At the end: no buffer, stream or disk operation is left over, and every acting member of every object holds an
 //   equal, complete copy, as a store finds it that is opened on what the disk holds.
+// - At the end: the reported space is what those stores hold (usage_checker.hpp).
 //
 // Not checked here: what guests read (device_model.hpp). With bad disks the copies of the node that has one are not
 // compared.
@@ -22,9 +23,11 @@ namespace sd::sim {
 
 class World;
 class NodeMachine;
+class UsageChecker;
 
 // The copies, of a world at rest whose processes are gone; `state` is what they agreed on. Empty if all is well.
-std::string compare_copies(World& world, const cluster::State& state, const std::vector<NodeId>& ids);
+std::string compare_copies(World& world, const cluster::State& state, const std::vector<NodeId>& ids,
+                           UsageChecker& usage);
 
 class Checkers {
  public:

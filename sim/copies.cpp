@@ -13,6 +13,7 @@
 #include "sim/checkers.hpp"
 #include "sim/faults.hpp"
 #include "sim/node_machine.hpp"
+#include "sim/usage_checker.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim {
@@ -212,7 +213,8 @@ std::string compare_strips(const std::vector<Strip>& strips, Redundancy code, bo
 
 }  // namespace
 
-std::string compare_copies(World& world, const cluster::State& state, const std::vector<NodeId>& ids) {
+std::string compare_copies(World& world, const cluster::State& state, const std::vector<NodeId>& ids,
+                           UsageChecker& usage) {
   const FaultSet bad_disks =
       bit(FaultClass::read_error) | bit(FaultClass::full) | bit(FaultClass::lost_write) | bit(FaultClass::lying_sync);
   const std::uint32_t left_out = world.config.faults & bad_disks ? world.faults->bad_disk() : world.config.nodes;
@@ -325,7 +327,11 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
       }
     }
   }
-  return "";
+  for (std::uint32_t i = 0; i < world.config.nodes; ++i)
+    for (const Oid oid : i == left_out ? std::vector<Oid>{} : readers[i]->objects())
+      for (const std::uint8_t strip : readers[i]->strips(oid))
+        usage.found(i, {oid, strip}, readers[i]->query({oid, strip}));
+  return usage.verdict(state);
 }
 
 }  // namespace sd::sim

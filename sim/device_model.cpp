@@ -80,6 +80,25 @@ OpId DeviceModel::begin(Kind kind, std::uint64_t first, std::uint32_t count, boo
   return id;
 }
 
+std::pair<std::uint64_t, std::uint64_t> DeviceModel::live_blocks() const {
+  constexpr std::uint64_t sectors_per_block = 8;
+  std::map<std::uint64_t, std::pair<Tick, Tick>> blocks;  // when its last sure write began, and its last zeroing ended
+  for (const Op& op : ops_) {
+    if (op.count == 0 || (op.kind != Kind::write && op.kind != Kind::zeros)) continue;
+    const bool sure = op.state == State::done && op.ended != 0 && op.losses == losses_;
+    for (std::uint64_t b = op.first / sectors_per_block; b <= (op.first + op.count - 1) / sectors_per_block; ++b) {
+      auto& [written, zeroed] = blocks[b];
+      if (op.kind == Kind::zeros)
+        zeroed = std::max(zeroed, op.ended != 0 ? op.ended : no_tick);
+      else if (sure)
+        written = op.invoked;
+    }
+  }
+  const auto live =
+      std::ranges::count_if(blocks, [](const auto& each) { return each.second.first > each.second.second; });
+  return {static_cast<std::uint64_t>(live), blocks.size()};
+}
+
 void DeviceModel::fill(OpId op, std::span<std::byte> out) const {
   SD_ASSERT(out.size() == ops_[op].count * sector_bytes, "a payload has 512 bytes for each sector");
   SectorWords buffer;

@@ -81,6 +81,8 @@ class DeviceModel {
   bool has_been(std::uint64_t sectors) const { return sectors >= first_sectors_ && sectors <= sectors_count_; }
   std::uint64_t checked_sectors() const { return checked_; }
   std::uint64_t inconclusive() const;
+  // Blocks of 4 KB that certainly hold data now, and blocks that any operation may have allocated.
+  std::pair<std::uint64_t, std::uint64_t> live_blocks() const;
   bool open(OpId op) const { return ops_[op].state == State::open; }
 
  private:

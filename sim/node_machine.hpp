@@ -73,7 +73,8 @@ class NodeMachine final : public Host {
   const std::string& name() const { return name_; }
   std::uint32_t incarnations() const { return incarnation_; }
   Time local_time() const { return local(now()); }
-  Node::Standing standing() const { return node_->standing(local_time()); }  // it must run
+  Node::Standing standing() const { return node_->standing(local_time()); }                     // it must run
+  client::UsagePage usage(const client::SpaceUsage& request) { return node_->usage(request); }  // it must run
   const NodeOptions& options() const { return options_; }
 
   SimDisk disk;

@@ -13,6 +13,7 @@
 #include "sim/operator.hpp"
 #include "sim/snapshots.hpp"
 #include "sim/upgrade.hpp"
+#include "sim/usage_checker.hpp"
 
 namespace sd::sim {
 
@@ -85,6 +86,8 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.min_placed_bytes = std::max<std::uint32_t>(static_cast<std::uint32_t>(config.apply_bytes / 64), 4096);
   options.reserve_bytes = 1u << 20;
   options.meta_cache = config.meta_cache;
+  // With a small cache the census runs among the faults. Otherwise it waits until somebody asks.
+  options.census_delay = config.meta_cache < 64 ? milliseconds(300) : seconds(100'000);
   options.remembered_writes = std::min<std::size_t>(config.remembered_writes, max_recent);
   options.send_ahead = config.send_ahead;
   options.limits = config.limits;
@@ -234,7 +237,7 @@ bool World::collected() {
     if (first) scrubs_wanted_.push_back(recovery.scrub_passes + 2);
     all = all && recovery.collected && (!scrubs_often(config) || recovery.scrub_passes >= scrubs_wanted_[i]);
   }
-  return all;
+  return all && census_is_over(*this);
 }
 
 std::string World::troubles() const {
@@ -431,8 +434,9 @@ void World::check_copies() {
   const cluster::State state = nodes[0]->node()->state();
   std::vector<NodeId> ids;
   for (const auto& machine : nodes) ids.push_back(machine->standing().id);
+  UsageChecker usage(*this, phase_ == Phase::over);
   for (const auto& machine : nodes) machine->die(false);
-  const std::string trouble = compare_copies(*this, state, ids);
+  const std::string trouble = compare_copies(*this, state, ids, usage);
   if (!trouble.empty()) fail(Violation::Class::safety, trouble);
 }
 
