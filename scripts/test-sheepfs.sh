@@ -40,6 +40,8 @@ check "holes stay holes" cp --sparse=always "$work/sparse" "$mnt/vdi/holes"
 check "a sparse file reads as it was" cmp "$work/sparse" "$mnt/vdi/holes"
 check "... and takes the space of its data" eval '(( $(stat -c %b "$mnt/vdi/holes") * 512 <= 16 << 20 ))'
 check "... back again, too" eval 'cp --sparse=auto "$mnt/vdi/holes" "$work/back" && cmp "$work/sparse" "$work/back" && (( $(stat -c %b "$work/back") * 512 <= 16 << 20 ))'
+check "an erasure-coded VDI takes the space of its blocks, not of its objects" eval "dog_on 0 vdi create coded 64M -c 2:1 &&
+  head -c 64K /dev/urandom | dog_on 0 vdi write coded && same \"\$(stat -c %b '$mnt/vdi/coded')\" 128 && rm '$mnt/vdi/coded'"
 check "random operations do what they do to other files" "$SD_PYTHON" "$files" "$mnt/vdi/model" 400 1
 check "a disk is renamed" mv "$mnt/vdi/second" "$mnt/vdi/third"
 check "... in the cluster" eval 'dog_on 1 vdi read third | cmp - "$work/data"'
