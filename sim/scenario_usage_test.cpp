@@ -35,6 +35,9 @@ Figures figures(Scenario& s) {
   return figures_now(s);
 }
 
+// Nodes that go down keep their share of the data.
+void allow_absence(Scenario& s) { EXPECT_EQ(s.order(client::GraceTime{600'000}), ""); }
+
 void stop(Scenario& s, std::uint32_t node) {
   s.stop({node});
   s.run(seconds(1));
@@ -63,6 +66,7 @@ std::string trim_after_restart() {
 // Node 2 returns without having caught up. Returns the used blocks.
 std::uint64_t used_with_stale_replica() {
   Scenario s({.objects = 16});
+  allow_absence(s);
   EXPECT_EQ(s.order(client::DisableRecover{}), "");
   EXPECT_TRUE(s.write_all(0, 1));
   stop(s, 2);
@@ -89,6 +93,7 @@ TEST(Usage, IgnoresAReplicaThatMissedWrites) { EXPECT_EQ(used_with_stale_replica
 
 TEST(Usage, IsKnownWhenEveryReplicaMissedWrites) {
   Scenario s({.objects = 16});
+  allow_absence(s);
   ASSERT_EQ(s.order(client::DisableRecover{}), "");
   for (std::uint32_t node = 0; node < 3; ++node) {
     stop(s, node);
@@ -101,6 +106,7 @@ TEST(Usage, IsKnownWhenEveryReplicaMissedWrites) {
 
 TEST(Usage, IsTheSameWithNodesDownUntilNoCopyIsLeft) {
   Scenario s({.nodes = 5, .copies = 2, .objects = 16});
+  allow_absence(s);
   ASSERT_TRUE(s.write_all(0, 16));
   s.kill({4});
   EXPECT_EQ(figures_now(s), (Figures{16, 32})) << "before the cluster has noticed";
@@ -126,17 +132,21 @@ TEST(Usage, StaysTheSameWhileTheOnlyCopiesMove) {
 }
 
 TEST(Usage, StaysTheSameDuringAConversion) {
-  Scenario s({.copies = 2, .objects = 24});
-  ASSERT_TRUE(s.write_all(0, 24));
+  constexpr std::uint64_t objects = 12, used = objects * limits::blocks_per_chunk;
+  Scenario s({.copies = 2, .objects = objects});
+  for (std::uint64_t i = 0; i < objects; ++i) ASSERT_EQ(s.write(0, i * Scenario::object, 128), Answer::ok);
   ASSERT_EQ(s.order(client::VdiAlterCopy{"vol0", 3, 0}, 0), "");
-  const auto agreed = [&] { return s.world().all_up(); };
-  for (int i = 0; i < 200; ++i) {
-    s.run(milliseconds(5));
-    ASSERT_TRUE(s.until(agreed));
-    ASSERT_EQ(figures_now(s).used, 24u);
+  std::uint64_t most_stored = 0;
+  for (int i = 0; i < 2000 && s.state(0).find("vol0")->moved < objects; ++i) {
+    s.run(milliseconds(10));
+    ASSERT_TRUE(s.until([&] { return s.world().all_up(); }));  // and they agree on what has moved
+    const Figures now = figures_now(s);
+    ASSERT_EQ(now.used, used);
+    most_stored = std::max(most_stored, now.stored);
   }
+  EXPECT_GT(most_stored, 3 * used) << "objects were stored in both redundancies at once";
   ASSERT_TRUE(s.until([&] { return s.state(0).converting().empty(); }));
-  EXPECT_EQ(figures(s), (Figures{24, 72}));
+  EXPECT_EQ(figures(s), (Figures{used, 3 * used}));
 }
 
 void lose_strips(std::uint32_t data, std::uint32_t parity) {
@@ -148,7 +158,6 @@ void lose_strips(std::uint32_t data, std::uint32_t parity) {
   EXPECT_EQ(figures_now(s), expected) << "pending updates count";
   ASSERT_EQ(s.flush(0), Answer::ok);
   for (std::uint32_t node = 0; node < nodes; ++node) EXPECT_EQ(figures_now(s, node), expected) << "without " << node;
-  ASSERT_EQ(s.order(client::GraceTime{1000}), "");
   s.cut_power({1});
   s.wipe(1);
   s.run(seconds(3));

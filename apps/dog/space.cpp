@@ -88,7 +88,8 @@ std::string used_text(const client::VdiSpace& space) {
   if (!space.complete) return "unknown, at least " + format_size(space.used);
   std::string text = fmt::format("{}, {} on the nodes", format_size(space.used), format_size(space.stored));
   if (space.metadata > 0) text += fmt::format(" plus {} of metadata", format_size(space.metadata));
-  if (space.inherited > 0) text += fmt::format("; includes {} of deleted snapshots", format_size(space.inherited));
+  if (space.inherited > 0)
+    text += fmt::format("; includes {} of deleted or implicit snapshots", format_size(space.inherited));
   return text;
 }
 
@@ -189,7 +190,7 @@ void show_space(const Options& options, Client& client, const std::string& name,
   if (!options.json && options.output != "plain" && sum.complete) {
     if (sum.metadata > 0) fmt::print("Metadata takes another {} on the nodes.\n", format_size(sum.metadata));
     if (sum.inherited > 0)
-      fmt::print("USED includes {} of deleted snapshots that is still shared.\n", format_size(sum.inherited));
+      fmt::print("USED includes {} that deleted or implicit snapshots keep for sharing.\n", format_size(sum.inherited));
   }
   if (!options.json) explain_space(account, vdis, true);
 }

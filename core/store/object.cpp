@@ -53,7 +53,8 @@ Allocation allocation_of(const Entry& entry) {
     full &= full >> 2;
     full_runs += static_cast<unsigned>(std::popcount(full & full >> 1 & 0x0101010101010101ull));
   }
-  if (SD_BUG(count_trimmed_blocks)) count = std::max<unsigned>(count, entry.allocation.blocks);
+  if (SD_BUG(count_trimmed_blocks))  // their checksums stay
+    count = limits::blocks_per_object - static_cast<unsigned>(std::ranges::count(o->meta.block_crc, 0u));
   allocation.blocks = static_cast<std::uint16_t>(count);
   allocation.full_runs = static_cast<std::uint8_t>(full_runs);
   const bool will_write_slot = o->dirty || o->checkpoint.pending || !o->pending.empty();
