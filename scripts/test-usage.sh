@@ -116,7 +116,9 @@ http=$(( SD_BASE_PORT + 30 ))
 "$SD_BIN/shepherd" -b "$SD_BIND" -p "$http" --heartbeat-interval 1 --seed "$SD_BIND:$(node_port 0)" \
   "$SD_STATE/monitor" </dev/null >"$SD_STATE/shepherd.log" 2>&1 &
 get() { curl -sS --noproxy '*' --max-time 10 "http://$SD_BIND:$http/$1"; }
-page_agrees() { get 'api/disks?search=sparse' | holds "[(e['used'], e['stored']) for e in d['disks']] == [(512 * K, 1536 * K)]"; }
+page_agrees() {
+  get 'api/disks?search=sparse' | holds "[(e['used'], e['stored']) for e in d['disks']] == [(512 * K, 1536 * K)]"
+}
 has_metric() { get metrics | grep -xF "$1"; }
 check "its page has the same figures" wait_until 30 "the monitor's figures" page_agrees
 check "as have its metrics" has_metric "sheepdog_cluster_disk_used_bytes{disk=\"sparse\"} $(( 512 * K ))"

@@ -32,7 +32,8 @@ class StripGather {
   // All blocks that are allocated and not missing, in one slice.
   Slice make_all(BufferPool& pool) const;
   // Takes the blocks out of `present` and `data` (of make_all) that are zeros only because another strip has data in
-  // their row, so that a sparse data strip stays sparse. Full chunks and rows of zeros, which may be preallocated, stay.
+  // their row, so that a sparse data strip stays sparse. Full chunks and rows of zeros may be preallocated, and
+  // stay.
   void restore_holes(std::uint16_t& present, Slice& data, BufferPool& pool) const;
   // Of the newest change of the chunk in any strip.
   Version version() const { return version_; }
