@@ -42,9 +42,10 @@ constexpr int connect_timeout_ms = 5000;
 // Whether it may leave something changed. Of those that only ask nothing can take effect late.
 bool changes(const client::SdRequest& request) {
   using namespace client;
-  return !request.is<ClusterStatus, VdiList, VdiRead, NodeDetail, ClusterCheck, NodeRecovery, client::DiskUsers,
-                     VdiCheck, VdiMap, VdiSources, VdiTree, VdiTrack, VdiAttributes, StoredObjects, DiskTraffic,
-                     DiskCacheHits, GetLogLevel, NodeDisks, EntryCheck, EntryTrack, DiskUserKeys, VdiHolders>();
+  return !request
+              .is<ClusterStatus, VdiList, VdiRead, NodeDetail, ClusterCheck, NodeRecovery, client::DiskUsers, VdiCheck,
+                  VdiMap, VdiSources, VdiTree, VdiTrack, VdiAttributes, StoredObjects, DiskTraffic, DiskCacheHits,
+                  GetLogLevel, NodeDisks, EntryCheck, EntryTrack, DiskUserKeys, VdiHolders, DegradedVdis>();
 }
 
 std::vector<runtime::HostPort> endpoints_of(const Options& options) {

@@ -144,6 +144,8 @@
   X(read_overtaken, "a read shows a write that began later and is not acknowledged")                                  \
   X(query_passes_first, "a member answers a query while it looks into a first write that came before")                \
   X(source_gone_for_good, "a rebuild gives a block up without asking again who failed once")                          \
+  X(count_nodes_as_zones, "the health check takes nodes that share a zone for separate zones")                        \
+  X(forget_failed_drive, "a failed drive is no longer reported once its objects are recovered")                       \
   X(keep_old_address, "a member is called at its address in the log, although its next incarnation names another")    \
   X(raise_without_absent, "the level is raised although a member that is down cannot do it")                          \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")

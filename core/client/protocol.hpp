@@ -530,6 +530,19 @@ struct NodeDiskChange {         // -> Success, when it has begun; NodeDisks tell
   static void fields(auto& s, auto&& f) { f(s.path, s.change); }
 };
 
+// Ends the warning about a failed, missing or refused drive of the asked node.
+struct DismissDrive {  // -> Success
+  static constexpr std::uint32_t number = 1270;
+  std::string name;  // NodeDisk::path
+  static void fields(auto& s, auto&& f) { f(s.name); }
+};
+// VDIs and snapshots that have fewer copies or strips than they should.
+struct DegradedVdis {  // -> Data(DegradedVdiPage)
+  static constexpr std::uint32_t number = 1271;
+  std::uint32_t first_vid = 0;
+  static void fields(auto& s, auto&& f) { f(s.first_vid); }
+};
+
 using UpgradeStatus = Plain<1110>;    // -> Data(UpgradeReport)
 using UpgradeFinalize = Plain<1111>;  // -> Success; the cluster is at the highest level that all its nodes can do
 using DiskCacheHits = Plain<1120>;    // -> Data(CacheHitList): of the disks that the asked node owns
@@ -580,7 +593,7 @@ using SdRequest =
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost>;
+          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, DismissDrive, DegradedVdis>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -907,6 +920,20 @@ struct WeakVdiPage {
   std::vector<EntryRedundancy> vdis;  // the effective redundancy of each, by vid
   std::uint32_t next_vid = 0;         // the next page starts here; 0: this is the last
   static void fields(auto& s, auto&& f) { f(s.vdis, s.next_vid); }
+};
+struct DegradedVdi {
+  std::uint32_t vid = 0;
+  std::uint8_t copies = 0, policy = 0, available = 0;  // see cluster::Shortfall
+  std::uint32_t cause = 0;                             // index into DegradedVdiPage::causes
+  static void fields(auto& s, auto&& f) { f(s.vid, s.copies, s.policy, s.available, s.cause); }
+};
+struct DegradedVdiPage {
+  std::vector<DegradedVdi> vdis;
+  std::vector<std::string> causes;
+  std::uint32_t next_vid = 0;  // the next page starts here; 0: this is the last
+  bool current = false;        // false: the node has no leader, so more VDIs may be degraded
+  bool recovering = false;
+  static void fields(auto& s, auto&& f) { f(s.vdis, s.causes, s.next_vid, s.current, s.recovering); }
 };
 struct NodeReport {
   std::uint64_t id = 0, incarnation = 0;
