@@ -39,7 +39,8 @@ Disks::~Disks() = default;
 
 // --- Which there are
 
-void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh) {
+void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh,
+                const std::string& path) {
   SD_ASSERT(id != 0 && (!disks_.all.empty() || number == 0) && !disks_.find(number),
             "each disk has a number of its own");
   const auto after = std::ranges::find_if(disks_.all, [&](const Disk& other) { return other.number > number; });
@@ -49,6 +50,7 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
   disk.fresh = fresh;
   StoreOptions options = options_;
   options.disk = number;
+  if (!path.empty()) options.notice_prefix = "drive " + path + ": ";
   if (store_loops_ == 0) {
     auto store = std::make_unique<Store>(options, pool_, random_.next());
     disk.local = store.get();

@@ -39,7 +39,8 @@ void RemoteStore::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes,
 
 void RemoteStore::give_up(Time, std::string why, StoreEffects& effects) {
   if (failed()) return;
-  effects.notices.push_back("the local store has failed: " + why);
+  if (why != Store::not_needed)
+    effects.notices.push_back(open_.options.notice_prefix + "the local store has failed: " + why);
   close(effects);
 }
 

@@ -78,7 +78,7 @@ struct Context {
   void disk(DiskOp::Kind kind, FileId file, std::uint64_t tag, std::uint64_t offset = 0, std::uint32_t length = 0) {
     disk({kind, file, tag, offset, length, {}});
   }
-  [[gnu::cold]] void notice(std::string text) { fx->notices.push_back(std::move(text)); }
+  [[gnu::cold]] void notice(const std::string& text) { fx->notices.push_back(options.notice_prefix + text); }
   void finish(std::uint64_t ticket, Status status) {
     StoreDone& d = fx->done.emplace_back();
     d.ticket = ticket;

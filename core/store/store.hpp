@@ -65,7 +65,8 @@ namespace sd {
 inline constexpr std::uint64_t store_disk_tag = 0x02ull << 56;
 
 struct StoreOptions {
-  std::uint8_t disk = 0;  // FileId::disk of all its files
+  std::uint8_t disk = 0;      // FileId::disk of all its files
+  std::string notice_prefix;  // names the drive in the log
   // used when the journal is created; a multiple of 4096, at least min_journal_bytes
   std::uint64_t journal_bytes = 256u << 20;
   std::uint64_t apply_bytes = 32u << 20;      // start applying when this much waits ...
