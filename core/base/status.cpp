@@ -14,7 +14,7 @@ std::string_view to_string(Status status) {
     case Status::not_enough_nodes: return "more copies than nodes; start more nodes or request fewer copies";
     case Status::stale: return "superseded by a newer configuration";
     case Status::behind: return "the node has not caught up with the cluster yet";
-    case Status::unavailable: return "unavailable; too few nodes can be reached";
+    case Status::unavailable: return "unavailable; a node is down, busy or not ready";
     case Status::damaged: return "stored data is damaged";
     case Status::busy: return "too many requests at once; try again";
     case Status::shutting_down: return "the cluster is shutting down";

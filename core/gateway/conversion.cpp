@@ -6,6 +6,7 @@
 #include "core/base/runs.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/cluster/degradation.hpp"
 
 namespace sd {
 
@@ -403,9 +404,10 @@ void Conversion::propose(Time now, ConversionEffects& out) {
 void Conversion::window_failed(Time now, Status status, ConversionEffects& out) {
   SD_SOMETIMES(true, move_given_up);
   if (!std::exchange(complained_, true))
-    out.notices.push_back("VDI " + entry()->name + ": conversion to the new redundancy is blocked at object " +
-                          std::to_string(moved_) + " of " + std::to_string(entry()->objects()) + ": " +
-                          std::string(to_string(status)));
+    out.notices.push_back(
+        "VDI " + entry()->name + ": conversion to the new redundancy is blocked at object " + std::to_string(moved_) +
+        " of " + std::to_string(entry()->objects()) + ": " +
+        (status == Status::unavailable ? cluster::why_unavailable(state_, *entry()) : std::string(to_string(status))));
   window_end_ = moved_;
   failed_ = Status::ok;
   window_objects_ = std::max<std::uint64_t>(window_objects_ / 2, 1);

@@ -1,0 +1,240 @@
+#include "core/cluster/degradation.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <set>
+
+#include "core/base/name_list.hpp"
+#include "core/base/sim_bug.hpp"
+
+namespace sd::cluster {
+
+namespace {
+
+// --- How many copies
+
+const RingMember* ring_member_of(const EpochRecord& record, NodeId id) {
+  const auto at = std::ranges::lower_bound(record.members, id, {}, &RingMember::id);
+  return at != record.members.end() && at->id == id ? &*at : nullptr;
+}
+
+struct EpochZones {
+  std::size_t all = 0;
+  std::size_t impaired = 0;  // with a node that may lack the writes of the epoch
+  std::uint64_t end = 0;     // log index at which the next epoch began
+};
+
+// `next` is null for the current epoch. A node that restarted may have lost writes or a drive. An epoch that changes
+// nothing on the ring may report a failed drive.
+EpochZones zones_of_epoch(const EpochRecord& record, const EpochRecord* next) {
+  std::set<std::uint32_t> all, impaired;
+  for (const RingMember& member : record.members) {
+    all.insert(member.zone);
+    const RingMember* later = next ? ring_member_of(*next, member.id) : nullptr;
+    if (!member.up || (later && later->incarnation != member.incarnation)) impaired.insert(member.zone);
+  }
+  if (SD_BUG(count_nodes_as_zones)) return {record.members.size(), impaired.size(), UINT64_MAX};
+  const std::size_t failed_drives = next && next->members == record.members ? 1 : 0;
+  return {all.size(), std::max(impaired.size(), failed_drives), next ? next->log_index : UINT64_MAX};
+}
+
+class CopyCounter {
+ public:
+  CopyCounter(const State& state, Horizon horizon) : awaits_nodes_(!state.missing().empty()) {
+    const std::size_t count = state.epochs.size();
+    for (std::size_t i = horizon == Horizon::now ? 0 : count - 1; i < count; ++i)
+      epochs_.push_back(zones_of_epoch(state.epochs[i], i + 1 < count ? &state.epochs[i + 1] : nullptr));
+  }
+
+  // Of the entry's own objects. Epochs that ended before its creation do not count.
+  std::optional<Shortfall> of(const Vdi& entry) {
+    const Redundancy wanted = redundancy_of(entry.copies, entry.policy);
+    const auto first = std::ranges::upper_bound(epochs_, entry.created_index, {}, &EpochZones::end);
+    const std::uint8_t available = fewest_since(wanted)[static_cast<std::size_t>(first - epochs_.begin())];
+    return available < wanted.size() ? std::optional(Shortfall{wanted, available}) : std::nullopt;
+  }
+
+ private:
+  // For each epoch, the fewest copies in it or any later one.
+  const std::vector<std::uint8_t>& fewest_since(Redundancy wanted) {
+    std::vector<std::uint8_t>& fewest = fewest_[{wanted.data, wanted.parity}];
+    if (!fewest.empty()) return fewest;
+    fewest.assign(epochs_.size() + 1, wanted.size());
+    for (std::size_t i = epochs_.size(); i-- > 0;) {
+      const std::size_t placed = std::min<std::size_t>(wanted.size(), epochs_[i].all);
+      std::size_t left = placed - std::min(placed, epochs_[i].impaired);
+      // Past writes were acknowledged by enough nodes to read them, and none of those is awaited.
+      if (i + 1 < epochs_.size() && !awaits_nodes_) left = std::max<std::size_t>(left, wanted.data);
+      fewest[i] = std::min(static_cast<std::uint8_t>(left), fewest[i + 1]);
+    }
+    return fewest;
+  }
+
+  bool awaits_nodes_;
+  std::vector<EpochZones> epochs_;
+  std::map<std::pair<std::uint8_t, std::uint8_t>, std::vector<std::uint8_t>> fewest_;
+};
+
+// The one that survives fewer further failures; on a tie, the first.
+std::optional<Shortfall> worse_shortfall(const std::optional<Shortfall>& a, const std::optional<Shortfall>& b) {
+  if (!a || !b) return a ? a : b;
+  return b->available - b->wanted.data < a->available - a->wanted.data ? b : a;
+}
+
+// --- Why
+
+constexpr std::size_t named_per_cause = 4;
+
+bool is_storage_node(const State& state, const Member& member) {
+  return member.vnodes > 0 && !member.draining && !state.is_replaced(member);
+}
+
+// Ordered by address, so that the same nodes always give the same text.
+std::vector<const Member*> members_by_address(const State& state) {
+  std::vector<const Member*> members;
+  members.reserve(state.members.size());
+  for (const auto& [id, member] : state.members) members.push_back(&member);
+  std::ranges::stable_sort(members, {}, [](const Member* member) { return member->address; });
+  return members;
+}
+
+std::string zones_needed_text(Redundancy wanted) {
+  const std::string size = std::to_string(wanted.size());
+  if (wanted.size() == 1) return "1 copy needs 1 zone";
+  return size + (wanted.coded() ? " strips need " : " copies need ") + size + " zones";
+}
+
+// Causes that remain when every node is up.
+std::vector<Cause> layout_causes(const State& state, Redundancy wanted) {
+  std::map<std::uint32_t, NameList> zones;
+  NameList others(named_per_cause);
+  std::size_t storing = 0;
+  bool can_undrain = false;
+  for (const Member* member : members_by_address(state)) {
+    const std::string address = to_string(member->address);
+    if (is_storage_node(state, *member)) {
+      ++storing;
+      zones.try_emplace(member->zone, named_per_cause).first->second.add(address);
+    } else if (member->vnodes == 0) {
+      others.add(address + (member->witness ? " is a witness" : " is a gateway"));
+    } else if (member->draining) {
+      others.add(address + (state.is_drained(member->id) ? " is drained" : " is being drained"));
+      can_undrain = can_undrain || member->up;
+    }
+  }
+  std::vector<Cause> causes;
+  if (zones.size() >= wanted.size()) return causes;
+  if (storing > zones.size()) {
+    NameList shared(2);
+    for (const auto& [zone, nodes] : zones)
+      if (nodes.count() > 1) shared.add("nodes " + nodes.text() + " share zone " + std::to_string(zone));
+    causes.push_back(
+        {Cause::Kind::shared_zone, shared.text(), "restart nodes that share a zone with different --zone values"});
+  }
+  if (storing < wanted.size())
+    causes.push_back({Cause::Kind::too_few_nodes,
+                      (storing == 0   ? "no node stores data"
+                       : storing == 1 ? "only 1 node stores data"
+                                      : "only " + std::to_string(storing) + " nodes store data") +
+                          (others.count() > 0 ? " (" + others.text() + ")" : ""),
+                      can_undrain ? "add a storage node in a new zone, or cancel a drain with `dog node undrain`"
+                                  : "add a storage node in a new zone"});
+  else
+    causes.back().remedy += ", or add a storage node in a new zone";
+  causes.back().text += "; " + zones_needed_text(wanted);
+  return causes;
+}
+
+// A node that is down matters while it is on the ring, and afterwards if no other zone can take its copies.
+std::vector<Cause> absence_causes(const State& state, Redundancy wanted) {
+  const EpochRecord& ring = state.epochs.back();
+  std::set<std::uint32_t> zones;
+  for (const RingMember& member : ring.members) zones.insert(member.zone);
+  const std::vector<NodeId> awaited = state.missing();
+  NameList down(named_per_cause), bypassed(named_per_cause);
+  for (const Member* member : members_by_address(state)) {
+    if (const RingMember* placed = ring_member_of(ring, member->id)) {
+      if (!placed->up) (member->up ? bypassed : down).add(to_string(member->address));
+    } else if (std::ranges::binary_search(awaited, member->id) ||
+               (zones.size() < wanted.size() && !zones.contains(member->zone) && is_storage_node(state, *member))) {
+      down.add(to_string(member->address));
+    }
+  }
+  std::vector<Cause> causes;
+  if (down.count() > 0)
+    causes.push_back({Cause::Kind::nodes_down, down.counted("node is", "nodes are") + " down (" + down.text() + ")",
+                      "start the missing nodes, or replace them"});
+  if (bypassed.count() > 0)
+    causes.push_back(
+        {Cause::Kind::out_of_write_path,
+         bypassed.counted("node is", "nodes are") + " up but out of the write path (" + bypassed.text() + ")",
+         "check the drives and links of the nodes that are out of the write path"});
+  return causes;
+}
+
+}  // namespace
+
+std::string to_string(const Shortfall& shortfall) {
+  const char* unit = shortfall.wanted.coded() ? " strips" : shortfall.wanted.size() == 1 ? " copy" : " copies";
+  return std::to_string(shortfall.available) + " of " + std::to_string(shortfall.wanted.size()) + unit;
+}
+
+std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon) {
+  std::map<Vid, Shortfall> degraded;
+  if (!state.formatted || state.epochs.empty()) return degraded;
+  CopyCounter counter(state, horizon);
+  if (std::ranges::none_of(state.vdis, [&](const auto& entry) { return counter.of(entry.second).has_value(); }))
+    return degraded;
+  std::vector<std::pair<Vid, std::optional<Shortfall>>> left;  // an entry, and the worst of its ancestors
+  for (const auto& [vid, vdi] : state.vdis)
+    if (!state.find(vdi.parent)) left.emplace_back(vid, std::nullopt);
+  while (!left.empty()) {
+    const auto [vid, shared] = left.back();
+    left.pop_back();
+    const Vdi& vdi = state.vdis.at(vid);
+    std::optional<Shortfall> worst = worse_shortfall(counter.of(vdi), shared);
+    // An entry that never had an owner holds no data for its children.
+    for (const Vid child : state.children(vid)) left.emplace_back(child, vdi.owner != 0 ? worst : shared);
+    if (const Vdi* successor = state.find(vdi.successor)) worst = worse_shortfall(worst, counter.of(*successor));
+    if (worst && (vdi.is_disk() || vdi.is_snapshot())) degraded.emplace(vid, *worst);
+  }
+  return degraded;
+}
+
+std::size_t usable_zones(const State& state) {
+  std::set<std::uint32_t> zones;
+  for (const auto& [id, member] : state.members)
+    if (member.up && is_storage_node(state, member)) zones.insert(member.zone);
+  return zones.size();
+}
+
+std::vector<Cause> causes_of_degradation(const State& state, Redundancy wanted, Horizon horizon) {
+  if (state.epochs.empty()) return {};
+  std::vector<Cause> causes = layout_causes(state, wanted);
+  for (Cause& cause : absence_causes(state, wanted)) causes.push_back(std::move(cause));
+  if (horizon == Horizon::after_recovery || state.epochs.size() == 1) return causes;
+  if (state.recovery_off)
+    causes.push_back({Cause::Kind::recovery_off, "recovery is disabled", "run `dog cluster recover enable`"});
+  else
+    causes.push_back({Cause::Kind::recovering, "recovery has not finished", {}});
+  return causes;
+}
+
+std::string explain(const std::vector<Cause>& causes) {
+  std::string text, remedies;
+  for (const Cause& cause : causes) {
+    text += (text.empty() ? "" : "; ") + cause.text;
+    if (!cause.remedy.empty()) remedies += (remedies.empty() ? ". To fix this, " : "; ") + cause.remedy;
+  }
+  return text + remedies;
+}
+
+std::string why_unavailable(const State& state, const Vdi& vdi) {
+  const Vdi* successor = state.find(vdi.successor);
+  const Vdi& widest = successor && successor->copies > vdi.copies ? *successor : vdi;
+  const auto causes =
+      causes_of_degradation(state, redundancy_of(widest.copies, widest.policy), Horizon::after_recovery);
+  return causes.empty() ? "all its nodes are up, but one was busy or did not reply in time" : explain(causes);
+}
+
+}  // namespace sd::cluster
