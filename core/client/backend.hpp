@@ -55,7 +55,8 @@ class Backend {
   virtual std::string change_disk(const std::string& path, DiskChange change) {
     return static_cast<void>(path), static_cast<void>(change), "not possible here";
   }
-  virtual LogLine::Level log_level() const { return LogLine::Level::info; }  // of this node
+  virtual std::string dismiss_drive(const std::string&) { return "not possible here"; }  // likewise
+  virtual LogLine::Level log_level() const { return LogLine::Level::info; }              // of this node
   virtual void set_log_level(LogLine::Level) {}
   virtual Random& random() = 0;
   // For an operator who has lost the majority of the voters for good: this node goes on alone. Empty, or why not.

@@ -5,7 +5,9 @@
 #include <iterator>
 #include <utility>
 
-#include "core/client/cluster_view.hpp"
+#include "core/base/name_list.hpp"
+#include "core/client/degraded_report.hpp"
+#include "core/client/drive_findings.hpp"
 #include "core/client/fullness.hpp"
 #include "core/client/internal_vdis.hpp"
 #include "core/cluster/drain.hpp"
@@ -21,23 +23,6 @@ constexpr std::uint64_t slow_recovery = 1u << 20;  // bytes per second: less har
 std::string counted(std::size_t n, const char* one, const char* many) {
   return std::to_string(n) + " " + (n == 1 ? one : many);
 }
-
-// "a, b, c and 7 more". A finding has room for only a few names.
-class NameList {
- public:
-  void add(const std::string& name) {
-    if (++count_ > most) return;
-    text_ += (count_ > 1 ? ", " : "") + name;
-  }
-  std::size_t count() const { return count_; }
-  std::string text() const { return count_ > most ? text_ + " and " + std::to_string(count_ - most) + " more" : text_; }
-
- private:
-  static constexpr std::size_t most = 6;
-  static_assert(most * (2 * limits::max_vdi_name + 64) + 512 <= bincode::max_string);
-  std::size_t count_ = 0;
-  std::string text_;
-};
 
 constexpr std::string_view no_keys = "NO_KEYS";
 
@@ -59,7 +44,6 @@ class Check {
 
   void service();
   void members();
-  NameList thin_disks() const;
   void redundancy();
   void recovery();
   void each_disk();
@@ -73,6 +57,7 @@ class Check {
   void add(Severity severity, const char* code, std::string text, std::string node = {}) {
     report_.findings.push_back({severity, code, std::move(text), std::move(node)});
   }
+  bool has_enough_zones() const;
   void down(const cluster::Member& member);
   std::string how_to_remove(const cluster::Member& member) const;
 
@@ -87,7 +72,9 @@ void Check::service() {
   if (!status_.open)
     add(Severity::error, "STARTING", "node " + self_ + " is still starting: it is reading its cluster log and journal",
         self_);
-  if (status_.leader_id == 0)
+  if (status_.open && status_.starting && status_.leader_id == 0)
+    add(Severity::error, "STARTING", "node " + self_ + " is still starting: it has not heard from a leader yet", self_);
+  if (status_.leader_id == 0 && !status_.starting)
     add(Severity::error, "NO_MAJORITY",
         "no leader: node " + self_ +
             " cannot reach a majority of the cluster; start the missing nodes or repair the network",
@@ -110,6 +97,12 @@ std::string Check::how_to_remove(const cluster::Member& member) const {
          " to take its copies, and then " + drain;
 }
 
+bool Check::has_enough_zones() const {
+  const std::size_t zones = cluster::usable_zones(state_);
+  return std::ranges::all_of(state_.vdis,
+                             [&](const auto& entry) { return entry.second.deleting || entry.second.copies <= zones; });
+}
+
 void Check::down(const cluster::Member& member) {
   const std::string address = to_string(member.address);
   if (state_.is_replaced(member))
@@ -126,8 +119,7 @@ void Check::down(const cluster::Member& member) {
                    how_to_remove(member),
                address);
   const std::string share = member.vnodes == 0 ? ""
-                            : !member.placed
-                                ? (thin_disks().count() == 0 ? "; its data is assigned to other nodes" : "")
+                            : !member.placed   ? (has_enough_zones() ? "; its data is assigned to other nodes" : "")
                             : state_.epochs.size() > 1 ? ""
                                                        : "; its data is not reassigned until the grace time ends";
   add(Severity::error, "NODE_DOWN",
@@ -161,26 +153,12 @@ void Check::members() {
     add(Severity::error, "NODE_DOWN", "and " + counted(count - max_named, "more node is", "more nodes are") + " down");
 }
 
-// Those that want more copies than there are zones with nodes up.
-NameList Check::thin_disks() const {
-  const std::size_t zones = storing_zones(state_, false);
-  NameList thin;
-  for (const auto& [name, vid] : state_.live_disks())
-    if (state_.find(vid)->copies > zones) thin.add("'" + name + "'");
-  return thin;
-}
-
 // A snapshot's redundancy cannot be changed. So a weak snapshot is only a note: it must not keep the cluster unhealthy.
 void Check::redundancy() {
-  const std::size_t zones = storing_zones(state_, false);
-  const char* more_zones =
-      storing_zones(state_, true) > zones
-          ? "start the missing nodes"
-          : "add a node in another zone, or restart nodes that share a zone with different --zone values";
-  if (const NameList thin = thin_disks(); thin.count() > 0)
-    add(Severity::error, "FEW_COPIES",
-        counted(thin.count(), "VDI needs", "VDIs need") + " more copies than there are zones with nodes up (" +
-            std::to_string(zones) + "), so redundancy is reduced for " + thin.text() + "; " + more_zones);
+  for (Finding& finding : degradation_findings(state_)) {
+    if (status_.leader_id == 0) finding.text = "when this node last had a leader: " + finding.text;
+    report_.findings.push_back(std::move(finding));
+  }
   const char* finalize = state_.level < shared_redundancy_level ? "run `dog upgrade finalize`, then " : "";
   NameList vdis, snapshots;
   for (const auto& [vid, effective] : cluster::weak_vdis(state_)) {
@@ -204,10 +182,11 @@ void Check::redundancy() {
 void Check::recovery() {
   if (!state_.formatted) return;
   const bool open = state_.epochs.size() > 1;
+  const std::string degraded = open ? degraded_until_recovered(state_) : "";
   if (state_.recovery_off)
     add(Severity::warning, "RECOVERY_OFF",
-        std::string("recovery is disabled: lost copies are not rebuilt") + (open ? ", and some are missing now" : "") +
-            "; run `dog cluster recover enable`");
+        std::string("recovery is disabled: lost copies are not rebuilt") +
+            (open ? ", and recovery is needed now" : "") + "; run `dog cluster recover enable`" + degraded);
   const auto slow = [](std::uint64_t rate) { return rate != 0 && rate < slow_recovery; };
   if (slow(state_.recovery_rates.busy) || slow(state_.recovery_rates.idle))
     add(Severity::warning, "RECOVERY_SLOW",
@@ -215,9 +194,8 @@ void Check::recovery() {
         "--idle RATE`");
   if (open && !state_.recovery_off)
     add(Severity::warning, "RECOVERING",
-        "recovery is in progress: redundancy has been reduced since epoch " +
-            std::to_string(state_.epochs.front().epoch) + " (current epoch: " + std::to_string(state_.epoch()) +
-            "); see `dog node recovery`");
+        "recovery is in progress since epoch " + std::to_string(state_.epochs.front().epoch) +
+            " (current epoch: " + std::to_string(state_.epoch()) + "); see `dog node recovery`" + degraded);
 }
 
 // Of a node with several disks. While another has room, one that is full stops no guest.
@@ -226,15 +204,8 @@ void Check::each_disk() {
   using State = DiskStatus::State;
   for (const DiskStatus& disk : status_.disks) {
     const std::string which = "drive " + disk.path + " of node " + self_;
-    if (disk.state == State::refused) {
-      add(Severity::note, "DISK_REFUSED", "node " + self_ + " does not use drive " + disk.path + ": " + disk.why,
-          self_);
-    } else if (disk.state == State::gone) {
-      if (disk.why == DiskStatus::has_failed)
-        add(Severity::note, "DISK_FAILED",
-            which + " has failed and is no longer used; replace it, then run `dog node md plug " + disk.path + " " +
-                id_text(status_.id) + "`",
-            self_);
+    if (disk.state >= State::refused) {
+      if (auto finding = unused_drive_finding(disk, status_.id, self_)) report_.findings.push_back(std::move(*finding));
     } else if (!disk.why.empty()) {
       add(Severity::warning, "DISK_NOT_EMPTIED", which + " cannot be drained: " + disk.why, self_);
     } else if (const Fullness step = fullness(disk.free, disk.total, 0); step != Fullness::roomy) {
@@ -275,6 +246,12 @@ void Check::own_disk() {
         "less than 5% of the storage of node " + self_ +
             " is free; the rest is reserved for client writes, so recovery to this node is paused; add a drive or a "
             "node, or free some space",
+        self_);
+  else if (status_.recovery_paused && state_.epochs.size() > 1)
+    add(Severity::warning, "DISK_NEARLY_FULL",
+        "the free space of node " + self_ +
+            " is reserved for client writes, so recovery to this node is paused; add a drive or a node, or free some "
+            "space",
         self_);
   else if (step == Fullness::filling && status_.disks.size() < 2)
     add(Severity::note, "DISK_FILLING",
@@ -366,6 +343,10 @@ CheckReport join_findings(CheckReport first, std::span<const NodeFindings> other
   // Mostly it is so of all nodes, and one line says it.
   const auto open = std::ranges::find(joined.findings, no_keys, &Finding::code);
   if (open != joined.findings.end() && more_open > 0) open->text = open_ports(open->node, more_open);
+  // Each node knows only its own free space.
+  const auto recovering = std::ranges::find(joined.findings, "RECOVERING", &Finding::code);
+  if (const std::string full = recovery_lacks_space(joined); recovering != joined.findings.end() && !full.empty())
+    recovering->text += ". " + full;
   std::ranges::stable_sort(joined.findings, std::greater(), &Finding::severity);
   return joined;
 }

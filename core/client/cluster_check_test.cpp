@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "core/client/degraded_report.hpp"
 #include "core/client/fake_backend.hpp"
 
 namespace sd::client {
@@ -30,6 +31,13 @@ TEST(JoinedFindings, SayOnceThatNodesAreOpenToEverybody) {
   const CheckReport joined = join_findings(first, others);
   ASSERT_EQ(codes(joined), "NO_KEYS a; ");
   EXPECT_NE(joined.findings[0].text.find("node a or of 2 other nodes"), std::string::npos) << joined.findings[0].text;
+}
+
+TEST(JoinedFindings, NameTheFullNodeForWhichRecoveryWaits) {
+  const CheckReport first{{{Severity::warning, "RECOVERING", "in progress", ""}}};
+  const std::vector<NodeFindings> others = {{"b", CheckReport{{{Severity::warning, "DISK_NEARLY_FULL", "", "b"}}}}};
+  EXPECT_THAT(join_findings(first, others).findings[0].text,
+              ::testing::HasSubstr("1 node has no free space for recovery (b)"));
 }
 
 // Three nodes in three zones, formatted with three copies.
@@ -79,6 +87,19 @@ TEST_F(Advice, OffersNoDrainWithoutALeader) {
   backend.apply(cluster::Remove{3, 1, false});
   backend.status_.leader_id = 0;
   EXPECT_THAT(text_of("NODE_DOWN"), ::testing::HasSubstr("cannot be removed until the cluster has a leader"));
+}
+
+TEST_F(Advice, NamesAFewOfManyDegradedVdisAndListsThemAll) {
+  constexpr std::size_t count = 5000;
+  for (std::size_t i = 0; i < count; ++i)
+    backend.apply(cluster::CreateVdi{std::string(240, 'v') + std::to_string(i), limits::object_size});
+  backend.apply(cluster::Remove{3, 1, false});
+  EXPECT_THAT(text_of("FEW_COPIES"), ::testing::StartsWith("5000 VDIs need"));
+  EXPECT_LT(text_of("FEW_COPIES").size(), bincode::max_string / 2);
+  const DegradedVdiPage first = degraded_page(backend.state(), 0, true);
+  const DegradedVdiPage second = degraded_page(backend.state(), first.next_vid, true);
+  EXPECT_EQ(first.vdis.size() + second.vdis.size(), count);
+  EXPECT_EQ(second.next_vid, 0u);
 }
 
 }  // namespace cluster_check_test

@@ -6,6 +6,7 @@
 #include "core/base/program_version.hpp"
 #include "core/client/cluster_check.hpp"
 #include "core/client/cluster_view.hpp"
+#include "core/client/degraded_report.hpp"
 
 namespace sd::client {
 
@@ -33,13 +34,14 @@ void ClusterRequests::on(MakeFs& request) {
   const std::size_t zones = storing_zones(state, false);
   if (zones == 0) return call_.fail(SdError::halt, "no storage node is up; start one, or wait until one has joined");
   if (request.copy_policy != 0) {
-    const std::string problem = policy_problem(request.copy_policy, zones);
+    const std::string problem = policy_problem(request.copy_policy, state, zones);
     if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   } else if (copies > zones)
     return call_.fail(SdError::halt,
                       std::to_string(copies) +
                           " copies need nodes in as many zones; zones with nodes up: " + std::to_string(zones) +
-                          "; start nodes in more zones (--zone), or request fewer with --copies");
+                          "; start nodes in more zones (--zone), or request fewer with --copies" +
+                          zone_shortage(state, Redundancy::copies(copies)));
   Waiting waiting;
   waiting.what = "format";
   const cluster::Format format{call_.backend.random().next(), copies, force, request.copy_policy};
@@ -120,6 +122,11 @@ void ClusterRequests::on(ClusterCheck&) {
       bincode::to_bytes(check_cluster(call_.backend.state(), call_.backend.status(), call_.backend.gone_members()))});
 }
 
+void ClusterRequests::on(DegradedVdis& request) {
+  const bool has_leader = call_.backend.status().leader_id != 0;
+  call_.done(Data{bincode::to_bytes(degraded_page(call_.backend.state(), request.first_vid, has_leader))});
+}
+
 void ClusterRequests::on(UpgradeStatus&) {
   const cluster::State& state = call_.backend.state();
   const Levels can = call_.backend.status().levels;
@@ -168,8 +175,7 @@ void ClusterRequests::on(GraceTime& request) {
 
 void ClusterRequests::on(ClusterAlterCopy& request) {
   if (!call_.usable()) return;
-  const std::string problem =
-      redundancy_problem(request.copies, request.policy, storing_zones(call_.backend.state(), true));
+  const std::string problem = redundancy_problem(request.copies, request.policy, call_.backend.state());
   if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   Waiting waiting;
   waiting.what = "change the default redundancy";

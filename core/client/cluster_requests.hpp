@@ -16,6 +16,7 @@ class ClusterRequests {
   void on(Cleanup&);
   void on(ClusterStatus&);
   void on(ClusterCheck&);
+  void on(DegradedVdis& request);
   void on(UpgradeStatus&);
   void on(UpgradeFinalize&);
   void on(NodeDrain& request);

@@ -9,12 +9,16 @@
 namespace sd::client {
 
 // Why no disk can have this erasure code, with so many zones to keep strips in; empty if one can.
-std::string policy_problem(std::uint8_t policy, std::size_t zones);
-// Likewise of so many copies, if `policy` is 0.
-std::string redundancy_problem(std::uint8_t copies, std::uint8_t policy, std::size_t zones);
+std::string policy_problem(std::uint8_t policy, const cluster::State& state, std::size_t zones);
+// Likewise of so many copies, if `policy` is 0, with the zones of all storage nodes.
+std::string redundancy_problem(std::uint8_t copies, std::uint8_t policy, const cluster::State& state);
+// To be appended to a refusal for lack of zones: the cause, as a further sentence.
+std::string zone_shortage(const cluster::State& state, Redundancy wanted);
 // Zones with members that store data: those that are up, or all.
 std::size_t storing_zones(const cluster::State& state, bool also_down);
 std::size_t members_up(const cluster::State& state);
+// Without a majority the member list is stale, so voters that the asked node cannot reach do not count.
+std::size_t nodes_known_up(const ClusterReport& report);
 // Those that are up, as the reference names them. Only the asked node's space is known.
 std::vector<SdNode> node_list(const cluster::State& state, const NodeStatus& status);
 // Addresses of those without whom the cluster, or some of its data, cannot go on.

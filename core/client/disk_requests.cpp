@@ -77,7 +77,7 @@ void DiskRequests::on(AlterVdiCopy& request) {
 }
 
 void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy) {
-  const std::string problem = redundancy_problem(copies, policy, storing_zones(call_.backend.state(), true));
+  const std::string problem = redundancy_problem(copies, policy, call_.backend.state());
   if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   if (vdi.successor != 0) {
     const cluster::Vdi& next = *call_.backend.state().find(vdi.successor);
@@ -228,13 +228,13 @@ void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint
     return call_.fail(SdError::vdi_exist, "a VDI named " + quoted(name) + " already exists");
   const std::size_t zones = storing_zones(call_.backend.state(), true);
   if (policy != 0) {
-    const std::string problem = policy_problem(policy, zones);
+    const std::string problem = policy_problem(policy, call_.backend.state(), zones);
     if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
     if (const std::string away = too_few_up(call_.backend.state(), policy); !away.empty())
       return call_.fail(SdError::halt, away);
     copies = 0;
   } else if (copies > zones) {
-    if (call_.own()) return call_.fail(SdError::halt, redundancy_problem(copies, 0, zones));
+    if (call_.own()) return call_.fail(SdError::halt, redundancy_problem(copies, 0, call_.backend.state()));
     copies = 0;  // the reference's `dog` asks for three on any cluster; the answer tells what it got
   }
   Waiting waiting;

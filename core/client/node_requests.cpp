@@ -207,6 +207,13 @@ void NodeRequests::on(NodeDiskChange& request) {
   call_.done(Success{});
 }
 
+void NodeRequests::on(DismissDrive& request) {
+  call_.audit("dismiss drive " + quoted(request.name));
+  const std::string why = call_.backend.dismiss_drive(request.name);
+  if (!why.empty()) return call_.fail(SdError::invalid_parms, quoted(request.name) + ": " + why);
+  call_.done(Success{});
+}
+
 void NodeRequests::on(MdPlug& request) {
   NodeDiskChange same{std::move(request.path), DiskChange::plug};
   on(same);

@@ -28,6 +28,7 @@ class NodeRequests {
   void on(MdUnplug&);
   void on(NodeDisks&);
   void on(NodeDiskChange&);
+  void on(DismissDrive& request);
   void on(Reweight&);
   void on(SetNodeWeights& request);
   void on(GetLogLevel&);

@@ -35,6 +35,7 @@ struct DiskStatus {
   std::string why;  // it is refused or gone, or cannot be emptied
   static constexpr const char* has_failed = "it has failed";
   std::uint64_t objects = 0, free = 0, total = 0;
+  bool needs_operator = false;  // failed, missing or refused, and neither replaced nor dismissed
 };
 
 // A view for operators, checkers and tests.
@@ -52,7 +53,8 @@ struct NodeStatus {
   std::uint64_t term = 0, commit_index = 0, applied_index = 0, last_index = 0;
   std::uint64_t objects = 0, journal_used = 0, dirty_bytes = 0;
   std::vector<DiskStatus> disks;
-  bool misses_disk = false;  // it has lost one, and not every object has been copied to it again
+  bool misses_disk = false;      // it has lost one, and not every object has been copied to it again
+  bool recovery_paused = false;  // its free space is reserved for client writes
   RecoveryStatus recovery;
   std::uint64_t space_free = 0, space_total = 0;
   Time disk_silent_for = 0;    // 0: the disk answers

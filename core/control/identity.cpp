@@ -19,8 +19,8 @@ namespace {
 // level, zero, size without the CRC; node id, incarnation, how often it was written since that began, whether there was
 // a cluster log, whether some virtual disk has but one copy, number of earlier incarnations, these (newest first),
 // number of further disks, these (id, stamp, whether it is lost); from lost_disk_level on, whether the first disk is
-// emptied, and the rest of each DiskRecord; CRC-32C of what stands before. The first eight bytes and the CRC are the
-// same at every level.
+// emptied, and the rest of each DiskRecord; from former_drives_level on, DrivePaths, unless the node never had a
+// data drive; CRC-32C of what stands before. The first eight bytes and the CRC are the same at every level.
 constexpr std::uint32_t identity_magic = 0x31445348;
 constexpr std::size_t prefix_size = 8;
 enum Step : std::uint64_t { read, written, synced, linked, noted, note_synced, evicted };
@@ -33,6 +33,7 @@ struct Stored {
   bool had_log = false, has_only_copies = false, first_is_emptied = false;
   std::vector<Incarnation> earlier;
   std::vector<DiskRecord> disks;
+  std::vector<FormerDrive> former_drives;
   std::uint8_t slot = 0;
 };
 
@@ -70,6 +71,12 @@ std::optional<Stored> decode(std::span<const std::byte> slot) {
       disk.was_redundant = r.boolean();
       disk.use = std::min(static_cast<DiskUse>(r.u8()), DiskUse::leaving);
     }
+  }
+  const std::size_t size = Reader(slot.subspan(prefix_size - 2)).u16();
+  if (stored.level >= former_drives_level && slot.size() - r.remaining() < size) {
+    DrivePaths paths = decode_drive_paths(r, stored.disks.size());
+    stored.former_drives = std::move(paths.former);
+    for (std::size_t i = 0; i < stored.disks.size(); ++i) stored.disks[i].path = std::move(paths.used[i]);
   }
   if (r.failed() || stored.id == 0) return {};
   return stored;
@@ -145,6 +152,11 @@ Slice Identity::encoded(BufferPool& pool) const {
       w.u8(static_cast<std::uint8_t>(disk.use));
     }
   }
+  if (level_ >= former_drives_level && !(disks_.empty() && former_drives_.empty())) {
+    DrivePaths paths{former_drives_, {}};
+    for (const DiskRecord& disk : disks_) paths.used.push_back(disk.lost ? "" : disk.path);
+    encode_drive_paths(paths, limits::block_size - 4 - bytes.size(), bytes);
+  }
   const auto size = static_cast<std::uint16_t>(bytes.size());
   std::memcpy(bytes.data() + prefix_size - 2, &size, 2);
   w.u32(crc32c(bytes.data(), bytes.size()));
@@ -194,6 +206,7 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     has_only_copies_ = best->has_only_copies;
     first_is_emptied_ = best->first_is_emptied;
     disks_ = std::move(best->disks);
+    former_drives_ = std::move(best->former_drives);
     slot_ = best->slot;
     earlier_ = std::move(best->earlier);
     if (earlier_.size() == max_kept_incarnations) earlier_.pop_back();

@@ -21,6 +21,7 @@
 #include "core/base/limits.hpp"
 #include "core/base/random.hpp"
 #include "core/base/slice.hpp"
+#include "core/control/former_drives.hpp"
 #include "core/disk/disk.hpp"
 
 namespace sd::control {
@@ -39,13 +40,15 @@ struct DiskRecord {
   bool lost = false;
   bool was_redundant = false;  // at its loss, all that it held was known to be elsewhere too
   DiskUse use = DiskUse::filled;
+  std::string path = {};  // at which it was last used; empty: not known
   friend bool operator==(const DiskRecord&, const DiskRecord&) = default;
 };
 inline constexpr std::size_t max_disk_records = 32;
 
 // Incarnations that the identity file keeps, of which a slot is one block.
 inline constexpr std::size_t max_kept_incarnations = 400;
-static_assert(4 + 4 + 8 + 8 + 4 + 1 + 1 + 4 + 8 * max_kept_incarnations + 4 + 19 * max_disk_records + 1 + 4 <=
+static_assert(4 + 4 + 8 + 8 + 4 + 1 + 1 + 4 + 8 * max_kept_incarnations + 4 + 19 * max_disk_records + 1 +
+                  min_drive_paths_size(max_former_drives, max_disk_records) + 4 <=
               limits::block_size);
 
 class Identity {
@@ -77,8 +80,11 @@ class Identity {
   // It has one now. Writes that down, once; nothing waits for it.
   void note_log(BufferPool& pool, std::vector<DiskOp>& disk);
   const std::vector<DiskRecord>& disks() const { return disks_; }
+  const std::vector<FormerDrive>& former_drives() const { return former_drives_; }
   // Writes them down; durable when `noting` says no more.
   void set_disks(std::vector<DiskRecord> disks, BufferPool& pool, std::vector<DiskOp>& disk);
+  // Written with the next set_disks. At most max_former_drives.
+  void set_former_drives(std::vector<FormerDrive> drives) { former_drives_ = std::move(drives); }
   // Of the disk that has this file.
   bool first_is_emptied() const { return first_is_emptied_; }
   void note_first_emptied(bool emptied, BufferPool& pool, std::vector<DiskOp>& disk);
@@ -115,6 +121,7 @@ class Identity {
   bool has_only_copies_ = false;
   bool first_is_emptied_ = false;
   std::vector<DiskRecord> disks_;
+  std::vector<FormerDrive> former_drives_;
   std::uint32_t notes_ = 0;  // written in this incarnation, after the first write
   std::uint8_t slot_ = 0;    // in which the newest is
   bool noting_ = false, note_again_ = false;

@@ -34,6 +34,12 @@ class File {
     identity.note_level(level, pool_, ops);
     perform(identity, ops, 100);
   }
+  void set_drives(Identity& identity, std::vector<DiskRecord> used, std::vector<FormerDrive> former) {
+    std::vector<DiskOp> ops;
+    identity.set_former_drives(std::move(former));
+    identity.set_disks(std::move(used), pool_, ops);
+    perform(identity, ops, 100);
+  }
   std::vector<std::byte>& bytes() { return bytes_; }
 
  private:
@@ -171,6 +177,38 @@ TEST(Identity, RemembersSoManyIncarnationsAndShowsTheOneThatWasAskedFor) {
   file.start();
   file.start();
   EXPECT_TRUE(file.start().has_been(first));
+}
+
+TEST(Identity, KeepsPathsAndFailedDrivesOnlyFromTheirLevelOn) {
+  const std::vector<DiskRecord> used{{.id = 1, .path = "/mnt/a"}};
+  const std::vector<FormerDrive> former{{7, "/mnt/b", true}, {0, "/mnt/c", false}};
+  File file;
+  Identity identity = file.start();
+  file.note_level(identity, former_drives_level - 1);
+  file.set_drives(identity, used, former);
+  identity = file.start();
+  EXPECT_EQ(identity.disks().at(0).path, "");
+  EXPECT_TRUE(identity.former_drives().empty());
+
+  file.set_drives(identity, used, former);
+  file.note_level(identity, former_drives_level);
+  identity = file.start();
+  EXPECT_EQ(identity.disks(), used);
+  EXPECT_EQ(identity.former_drives(), former);
+}
+
+TEST(Identity, ThatIsFullKeepsEveryFailedDriveWithoutItsPath) {
+  File file;
+  for (std::size_t i = 0; i < max_kept_incarnations; ++i) file.start();
+  Identity identity = file.start();
+  file.note_level(identity, former_drives_level);
+  const std::string path(200, 'x');
+  file.set_drives(identity, std::vector<DiskRecord>(max_disk_records, {.id = 1, .path = path}),
+                  std::vector<FormerDrive>(max_former_drives, {7, path, true}));
+  identity = file.start();
+  EXPECT_EQ(identity.disks().size(), max_disk_records);
+  EXPECT_EQ(identity.former_drives(), std::vector<FormerDrive>(max_former_drives, {7, "", true}));
+  EXPECT_EQ(identity.former_drives().at(0).name(), "drive-7");
 }
 
 }  // namespace identity_test

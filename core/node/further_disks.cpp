@@ -7,6 +7,8 @@
 
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
+#include "core/base/sim_bug.hpp"
+#include "core/client/drive_findings.hpp"
 
 namespace sd {
 
@@ -39,6 +41,8 @@ std::optional<Label> decode(std::span<const std::byte> bytes) {
   return label;
 }
 
+std::uint32_t short_drive_id(std::uint64_t id) { return static_cast<std::uint32_t>(id); }
+
 DiskOp operation(DiskOp::Kind kind, std::uint8_t number, Step step) {
   DiskOp op;
   op.kind = kind;
@@ -64,7 +68,12 @@ void FurtherDisks::start(std::vector<Entry> offered, bool forget, bool take_back
   forget_ = forget;
   entries_ = std::move(offered);
   starting_ = !entries_.empty() || !identity_.disks().empty();
+  // An unplugged or dismissed drive matters only while the configuration names it.
+  forget_former([&](const control::FormerDrive& drive) {
+    return !drive.failed && std::ranges::find(entries_, drive.path, &Entry::path) == entries_.end();
+  });
   for (Entry& entry : entries_) {
+    entry.expected = true;
     if (entry.why.empty())
       read_label(entry, disk);
     else
@@ -75,8 +84,9 @@ void FurtherDisks::start(std::vector<Entry> offered, bool forget, bool take_back
 
 void FurtherDisks::add(Entry offered, std::vector<DiskOp>& disk) {
   // What is said of a disk that was refused, or is gone, ends when it is offered again.
-  std::erase_if(entries_,
-                [&](const Entry& entry) { return entry.path == offered.path && entry.state >= State::refused; });
+  const auto replaced = [&](const Entry& entry) { return entry.path == offered.path && entry.state >= State::refused; };
+  offered.expected = std::ranges::any_of(entries_, [&](const Entry& e) { return replaced(e) && e.expected; });
+  std::erase_if(entries_, replaced);
   Entry& entry = entries_.emplace_back(std::move(offered));
   if (entry.why.empty())
     read_label(entry, disk);
@@ -110,9 +120,10 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
   if (!label)
     return refuse(entry, "it has no valid drive label and may be a node's data directory: choose another directory");
   if (label->node != identity_.id())
-    return refuse(entry, "it belongs to node " + id_text(label->node) +
-                             ". To reuse it here, wait until `dog cluster check` passes without it, then empty it and "
-                             "run `dog node md plug`");
+    return refuse(entry,
+                  "it belongs to node " + id_text(label->node) +
+                      ". To reuse it here, wait until `dog cluster check` reports no other problem, then empty it and "
+                      "run `dog node md plug`");
   const auto same = [&](const Entry& other) {
     return &other != &entry && other.id == label->id && other.state < State::refused;
   };
@@ -124,16 +135,17 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
   if (known == identity_.disks().end())
     return refuse(entry,
                   "its data is stale: the node has continued without it. To reuse it, wait until `dog cluster check` "
-                  "passes, then empty it and run `dog node md plug`");
+                  "reports no other problem, then empty it and run `dog node md plug`");
   if (known->lost && !(take_back_ && starting_))
     return refuse(entry,
                   "its data is stale: the node has continued without it. If objects wait for a complete copy, restart "
-                  "the node once with --take-back-disks. Otherwise keep it until `dog cluster check` passes, then "
+                  "the node once with --take-back-disks. Otherwise keep it until `dog cluster check` reports no other "
+                  "problem, then "
                   "empty it and run `dog node md plug`");
   if (known->stamp != label->stamp && known->stamp != label->previous)
     return refuse(entry,
                   "its data is stale, as if it had been restored from an image. To reuse it, wait until `dog cluster "
-                  "check` passes, then empty it and run `dog node md plug`");
+                  "check` reports no other problem, then empty it and run `dog node md plug`");
   entry.id = label->id;
   entry.previous = known->stamp;
   if (!known->lost) entry.use = known->use;
@@ -148,9 +160,9 @@ void FurtherDisks::judge_missing() {
     const auto is = [&](const Entry& entry) { return entry.id == record.id && entry.state < State::refused; };
     if (record.lost || std::ranges::any_of(entries_, is)) continue;
     record.lost = missing = true;
+    remember({short_drive_id(record.id), record.path, record.use != control::DiskUse::leaving});
   }
-  if (!missing) return;
-  if (identity_.has_only_copies() && !forget_) {
+  if (missing && identity_.has_only_copies() && !forget_) {
     fatal_ =
         "a drive of this node is missing and may hold the only copy of some VDIs' data: mount or repair it. To accept "
         "the permanent loss of that data, start once with --forget-missing-disks";
@@ -158,13 +170,16 @@ void FurtherDisks::judge_missing() {
       if (!entry.why.empty()) fatal_ += ". " + entry.path + ": " + entry.why;
     return;
   }
-  for (Entry& entry : entries_)
-    if (entry.fresh && entry.state == State::labelling)
+  // An empty mount point must not pass for the replacement of a failed drive, at this start or a later one.
+  for (Entry& entry : entries_) {
+    const control::FormerDrive* former = former_at(entry.path);
+    if (entry.fresh && entry.state == State::labelling && (missing || (former && former->failed)))
       refuse(entry,
              "it is empty while a drive of this node is missing: check that the drive is mounted. If it is a "
              "replacement, run `dog node md plug " +
-                 entry.path + "` on the node");
-  pending_records_ = std::move(records);
+                 client::as_shell_word(entry.path) + " " + id_text(identity_.id()) + "`");
+  }
+  if (missing) pending_records_ = std::move(records);
 }
 
 void FurtherDisks::write_label(const Entry& entry, bool used, std::vector<DiskOp>& disk) {
@@ -190,10 +205,11 @@ void FurtherDisks::write_label(const Entry& entry, bool used, std::vector<DiskOp
 void FurtherDisks::note(std::vector<DiskOp>& disk) {
   std::vector<control::DiskRecord> records = pending_records_ ? std::move(*pending_records_) : identity_.disks();
   pending_records_.reset();
-  for (const Entry& entry : entries_) {
+  for (Entry& entry : entries_) {
     if (entry.state != State::noting) continue;
     std::erase_if(records, [&](const control::DiskRecord& record) { return record.id == entry.id; });
-    records.push_back({entry.id, identity_.incarnation(), false, false, entry.use});
+    records.push_back({entry.id, identity_.incarnation(), false, false, entry.use, entry.path});
+    note_return_or_replacement(entry);
   }
   while (records.size() > control::max_disk_records) records.erase(records.begin());
   identity_.set_disks(std::move(records), pool_, disk);
@@ -252,7 +268,7 @@ bool FurtherDisks::settled() const {
          std::ranges::all_of(entries_, [](const Entry& entry) { return entry.state >= State::used; });
 }
 
-void FurtherDisks::gone(std::uint8_t number, bool lost, std::string why, std::vector<DiskOp>& disk) {
+void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk) {
   Entry* entry = find(number);
   if (!entry) return;
   entry->state = State::gone;
@@ -260,6 +276,8 @@ void FurtherDisks::gone(std::uint8_t number, bool lost, std::string why, std::ve
   std::vector<control::DiskRecord> records = identity_.disks();
   const auto record = std::ranges::find(records, entry->id, &control::DiskRecord::id);
   if (record == records.end()) return;
+  if (how != Departure::unusable || entry->expected)
+    remember({short_drive_id(entry->id), entry->path, how != Departure::unplugged});
   if (lost)
     record->lost = record->was_redundant = true;
   else
@@ -287,9 +305,78 @@ bool FurtherDisks::misses_some() const {
 }
 
 void FurtherDisks::miss_nothing(std::vector<DiskOp>& disk) {
+  if (SD_BUG(forget_failed_drive)) identity_.set_former_drives({});
   std::vector<control::DiskRecord> records = identity_.disks();
   if (std::erase_if(records, [](const control::DiskRecord& record) { return record.lost; }) > 0)
     identity_.set_disks(std::move(records), pool_, disk);
+}
+
+// --- Former drives
+
+const control::FormerDrive* FurtherDisks::former_at(const std::string& name) const {
+  const auto at = std::ranges::find(identity_.former_drives(), name, &control::FormerDrive::name);
+  return at == identity_.former_drives().end() ? nullptr : &*at;
+}
+
+// Replaces what is known of the same name. If the list is full, a drive that has not failed goes first.
+void FurtherDisks::remember(control::FormerDrive drive) {
+  std::vector<control::FormerDrive> drives = identity_.former_drives();
+  std::erase_if(drives, [&](const control::FormerDrive& other) { return other.name() == drive.name(); });
+  drives.push_back(std::move(drive));
+  if (drives.size() > control::max_former_drives)
+    drives.erase(std::ranges::min_element(drives, {}, &control::FormerDrive::failed));
+  identity_.set_former_drives(std::move(drives));
+}
+
+void FurtherDisks::forget_former(const std::function<bool(const control::FormerDrive&)>& which) {
+  std::vector<control::FormerDrive> drives = identity_.former_drives();
+  std::erase_if(drives, which);
+  identity_.set_former_drives(std::move(drives));
+}
+
+// A new drive replaces the failed one at its path, or else one whose path is not known. This happens once per entry.
+void FurtherDisks::note_return_or_replacement(Entry& entry) {
+  const auto& drives = identity_.former_drives();
+  const control::FormerDrive* replaced = entry.fresh ? former_at(entry.path) : nullptr;
+  if (const auto unnamed = std::ranges::find(drives, "", &control::FormerDrive::path);
+      entry.fresh && !replaced && unnamed != drives.end())
+    replaced = &*unnamed;
+  const std::string name = replaced && !std::exchange(entry.has_replaced, true) ? replaced->name() : "";
+  entry.expected = entry.expected || (replaced && replaced->failed);
+  forget_former([&](const control::FormerDrive& drive) {
+    return drive.name() == name || drive.short_id == short_drive_id(entry.id) ||
+           (drive.path == entry.path && !drive.failed);
+  });
+}
+
+// A refused `dog node md plug` has told the operator itself.
+bool FurtherDisks::needs_operator(const Entry& entry) const {
+  if (entry.state < State::refused) return false;
+  const control::FormerDrive* former = former_at(entry.path);
+  return former ? former->failed : entry.expected;
+}
+
+std::vector<std::string> FurtherDisks::failed_without_entry() const {
+  std::vector<std::string> names;
+  for (const control::FormerDrive& drive : identity_.former_drives()) {
+    const auto stands_for = [&](const Entry& entry) {
+      // While the node starts it has not looked at the drive yet.
+      return entry.path == drive.path && (entry.state >= State::refused || starting_);
+    };
+    if (drive.failed && std::ranges::none_of(entries_, stands_for)) names.push_back(drive.name());
+  }
+  return names;
+}
+
+bool FurtherDisks::dismiss(const std::string& name, std::vector<DiskOp>& disk) {
+  const auto is_unused = [&](const Entry& entry) { return entry.path == name && entry.state >= State::refused; };
+  const control::FormerDrive* former = former_at(name);
+  if (!former && std::ranges::none_of(entries_, is_unused)) return false;
+  control::FormerDrive drive = former ? *former : control::FormerDrive{0, name};
+  drive.failed = false;
+  remember(std::move(drive));
+  identity_.set_disks(identity_.disks(), pool_, disk);
+  return true;
 }
 
 }  // namespace sd

@@ -9,9 +9,13 @@
 // disk of which the two do not agree is refused, with the reason; it may be emptied and added as a new one. A disk that
 // the node has had and does not find is lost: the node says so for as long as that matters (core/disks/disks.hpp).
 //
+// A drive that has failed or is missing is also kept as a FormerDrive, beyond recovery and across restarts, until a new
+// drive is used at its path, it is taken back, or an operator dismisses it.
+//
 // States of a disk: looking -> labelling -> noting -> (finishing, if it is new) -> used; or refused; or gone.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -33,7 +37,9 @@ class FurtherDisks {
     std::string why;  // refused or gone: a sentence for people
     std::uint64_t id = 0;
     control::DiskUse use = control::DiskUse::filled;
-    bool too_small = false;  // to be taken as a new one
+    bool too_small = false;     // to be taken as a new one
+    bool expected = false;      // named at the start, or plugged in place of a failed drive
+    bool has_replaced = false;  // a former drive
     // Of its label:
     Incarnation previous = 0;
     bool fresh = false;
@@ -58,8 +64,19 @@ class FurtherDisks {
   bool settled() const;
   // Disks that may be used from now on, each once.
   std::vector<Entry> take_ready() { return std::exchange(ready_, {}); }
-  // What was there is lost to the node, and is known to be elsewhere; or nothing is there any more.
-  void gone(std::uint8_t number, bool lost, std::string why, std::vector<DiskOp>& disk);
+  enum class Departure : std::uint8_t {
+    unplugged,  // on an operator's request
+    failed,
+    unusable,  // a new drive on which no store could be created
+  };
+  // `lost`: its objects are lost to the node, and are known to be elsewhere. Otherwise it held none.
+  void gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk);
+  // The drive is unused although it should be in use, and no operator has dismissed it.
+  bool needs_operator(const Entry& entry) const;
+  // Names of the failed drives that no entry stands for, such as those that the configuration no longer lists.
+  std::vector<std::string> failed_without_entry() const;
+  // Ends the warning about the drive. False if there is none, and never was.
+  bool dismiss(const std::string& name, std::vector<DiskOp>& disk);
   // Writes down each Entry::use that has changed.
   void note_uses(std::vector<DiskOp>& disk);
   // The last incarnation that used a lost disk which may have held the only copy of something; 0: there is none.
@@ -82,6 +99,10 @@ class FurtherDisks {
   void advance(std::vector<DiskOp>& disk);
   void write_label(const Entry& entry, bool used, std::vector<DiskOp>& disk);
   void note(std::vector<DiskOp>& disk);
+  const control::FormerDrive* former_at(const std::string& name) const;
+  void note_return_or_replacement(Entry& entry);
+  void remember(control::FormerDrive drive);
+  void forget_former(const std::function<bool(const control::FormerDrive&)>& which);
 
   control::Identity& identity_;
   BufferPool& pool_;

@@ -127,6 +127,10 @@ void Node::Impl::Fronts::abandon(const front::Front& front, StreamId stream) {
   for (const std::uint64_t number : orphans) node_.gateway->abandon(number, node_.gateway_fx);
 }
 
+std::string Node::Impl::Fronts::dismiss_drive(const std::string& name) {
+  return node_.phase == Phase::running ? node_.storage.dismiss(name) : "the node is starting or stopping";
+}
+
 std::string Node::Impl::Fronts::change_disk(const std::string& path, client::DiskChange change) {
   return node_.phase == Phase::running ? node_.storage.change(node_.now_, path, change)
                                        : "the node is starting or stopping";

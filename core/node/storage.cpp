@@ -6,6 +6,7 @@
 namespace sd {
 
 using control::DiskUse;
+using Departure = FurtherDisks::Departure;
 
 namespace {
 
@@ -70,7 +71,7 @@ Disks& Storage::open(Time now, Effects& fx) {
   const auto used = std::ranges::count(further_.entries(), FurtherDisks::State::used, &FurtherDisks::Entry::state);
   store_ = std::make_unique<Disks>(store_options(options_), 1 + static_cast<std::size_t>(used), pool_, random_.next(),
                                    static_cast<std::uint8_t>(options_.loops - 1));
-  store_->add(now, 0, identity_.id(), store_fx_);
+  store_->add(now, 0, identity_.id(), store_fx_, false, options_.directory);
   store_->empty(0, identity_.first_is_emptied());
   use_further_disks(now);
   if (further_.misses_some()) {
@@ -121,7 +122,8 @@ bool Storage::set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx) {
     const bool empty = entry && entry->state == FurtherDisks::State::used && store_->is_empty(disk);
     store_->take_out(now, disk, "the drive does not respond, or was unmounted or replaced", store_fx_);
     if (empty) {  // nothing is lost, so take_failed() will not name it
-      further_.gone(disk, false, DiskStatus::has_failed, fx.disk);
+      const Departure how = entry->use == DiskUse::leaving ? Departure::unplugged : Departure::failed;
+      further_.gone(disk, how, false, DiskStatus::has_failed, fx.disk);
       detach_wanted_.push_back(disk);
     }
     return true;
@@ -162,7 +164,7 @@ bool Storage::tells_of_loss(Time now) {
 
 void Storage::use_further_disks(Time now) {
   for (const FurtherDisks::Entry& disk : further_.take_ready()) {
-    store_->add(now, disk.number, disk.id, store_fx_, disk.fresh);
+    store_->add(now, disk.number, disk.id, store_fx_, disk.fresh, disk.path);
     store_->empty(disk.number, disk.use != DiskUse::filled);
     if (spaces_[disk.number].total > 0) pass_on_space(disk.number);
   }
@@ -210,7 +212,7 @@ bool Storage::can_do_without_a_disk(bool log_applied) const {
 
 bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
   for (const std::uint8_t number : store_->take_unusable()) {
-    further_.gone(number, false, "a journal cannot be created on it", fx.disk);
+    further_.gone(number, Departure::unusable, false, "a journal cannot be created on it", fx.disk);
     detach_wanted_.push_back(number);
   }
   const std::vector<std::uint8_t> failed = store_->take_failed();
@@ -229,7 +231,8 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
     const std::string path = disk ? disk->path : std::to_string(number);
     const bool wanted = disk && disk->use == DiskUse::leaving;
     log(fx, LogLine::Level::error, "drive " + path + " is no longer used; its objects are recovered from other nodes");
-    further_.gone(number, true, wanted ? "it was unplugged before it was drained" : DiskStatus::has_failed, fx.disk);
+    further_.gone(number, wanted ? Departure::unplugged : Departure::failed, true,
+                  wanted ? "it was unplugged before it was drained" : DiskStatus::has_failed, fx.disk);
     detach_wanted_.push_back(number);
   }
   tell_loss_after_ = std::max<std::uint64_t>(state_.applied, 1);
@@ -267,7 +270,7 @@ void Storage::tick(Time now, Effects& fx) {
       continue;
     store_->take_out(now, disk.number, Store::not_needed, store_fx_);
     log(fx, LogLine::Level::info, "drive " + disk.path + " is drained and no longer used");
-    further_.gone(disk.number, false, "it was unplugged", fx.disk);
+    further_.gone(disk.number, Departure::unplugged, false, "it was unplugged", fx.disk);
     detach_wanted_.push_back(disk.number);
   }
   further_.note_uses(fx.disk);
@@ -317,6 +320,16 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
   return {};
 }
 
+std::string Storage::dismiss(const std::string& name) {
+  if (further_.dismiss(name, store_fx_.disk)) return {};
+  const auto in_use = [&](const DiskStatus& disk) {
+    return disk.path == name && disk.state < DiskStatus::State::refused;
+  };
+  return std::ranges::any_of(list(), in_use)
+             ? "the node uses this drive; to remove it, run `dog node md unplug`"
+             : "the node has no failed or refused drive of this name; see `dog node md info`";
+}
+
 // Objects may be sparse, and others may use the file system: of two estimates that are too high, the lower counts.
 bool Storage::fits_elsewhere(std::uint8_t number) const {
   std::uint64_t needed = 0, room = 0;
@@ -353,9 +366,14 @@ std::vector<DiskStatus> Storage::list() const {
   };
   if (options_.vnodes == 0) return disks;
   add(0, options_.directory);
+  for (std::string& name : further_.failed_without_entry())
+    disks.push_back(
+        {.path = std::move(name), .state = State::gone, .why = DiskStatus::has_failed, .needs_operator = true});
   for (const FurtherDisks::Entry& entry : further_.entries()) {
     DiskStatus& disk = add(entry.number, entry.path);
     if (!entry.why.empty()) disk.why = entry.why;
+    disk.needs_operator = further_.needs_operator(entry);
+    if (disk.why == DiskStatus::has_failed && !disk.needs_operator) disk.why = "it has failed, and was dismissed";
     if (entry.state == FurtherDisks::State::refused) disk.state = State::refused;
     if (entry.state == FurtherDisks::State::gone) disk.state = State::gone;
     if (entry.use == DiskUse::leaving && entry.state == FurtherDisks::State::used) disk.state = State::leaving;
@@ -371,6 +389,7 @@ void Storage::describe(NodeStatus& s) const {
     s.space_total += space.total;
   }
   s.disks = list();
+  s.recovery_paused = store_ && store_->space_left() < keep_free_;
   s.disk_silent_for = watch_.silent_for();
 }
 

@@ -44,6 +44,8 @@ class Storage {
 
   // Empty, or why not.
   std::string change(Time now, const std::string& path, client::DiskChange change);
+  // Ends the warning about a failed or refused drive. Empty, or why not.
+  std::string dismiss(const std::string& name);
   // After each step of the node. `log_applied`: the cluster state can be believed. True: a disk was lost.
   bool end_step(bool log_applied, Effects& fx);
   void tick(Time now, Effects& fx);
