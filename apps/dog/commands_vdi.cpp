@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/health.hpp"
 #include "apps/dog/internal_guard.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/table.hpp"
@@ -98,15 +99,6 @@ std::string redundancy_text(const client::VdiEntry& vdi, const Effective& effect
                      percent_moved(vdi));
 }
 
-// Of an erasure code, for which a node that is away is a strip that is missing from the start.
-void warn_of_absent_zones(Client& client, Redundancy redundancy) {
-  if (!redundancy.coded()) return;
-  const std::size_t zones = zones_up(cluster_report(client));
-  if (zones < redundancy.size() && zones >= redundancy.data)
-    fmt::print(stderr, "warning: nodes are up in only {} zones; until the others return, {} tolerates {}\n", zones,
-               to_string(redundancy), counted(zones - redundancy.data, "more failure", "more failures"));
-}
-
 // A fraction such as 2.2T is rounded up to whole sectors. A number of bytes is taken as it is.
 std::uint64_t vdi_size_argument(const std::string& text) {
   const std::uint64_t size = size_argument(text, "size");
@@ -122,7 +114,7 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   const auto* vdi = std::get_if<client::VdiId>(&result);
   if (!vdi) throw client.invalid_reply();
   const auto made = find_changed(client, arguments.name, "the VDI was created");
-  warn_of_absent_zones(client, redundancy_of(made.copies, made.policy));
+  warn_if_degraded(options, client, made);
   if (client::is_hidden_name(arguments.name) && !options.json)
     fmt::print(stderr, "note: names that begin with a dot are listed only by `dog vdi list --all`\n");
   if (options.json)
@@ -200,11 +192,11 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
     return each.name.starts_with(arguments.name + "@") && before.of(each) != redundancy_of(wish.copies, wish.policy);
   });
   client.call(client::VdiAlterCopy{arguments.name, wish.copies, wish.policy});
-  warn_of_absent_zones(client, redundancy_of(wish.copies, wish.policy));
   const auto look = [&] {
     return find_changed(client, arguments.name, "the conversion has started and continues in the background");
   };
   auto vdi = look();
+  warn_if_degraded(options, client, vdi);
   if (!arguments.no_wait && is_changing(vdi)) {
     Progress progress("Moving", vdi.objects * limits::object_size);
     for (std::uint64_t moved = 0; is_changing(vdi);) {
@@ -255,6 +247,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     return;
   }
   const Effective effective(client);
+  const VdiHealth health(options, client);
   const bool wide = options.output == "wide";
   std::map<std::string, std::string> users;
   if (wide || options.json)
@@ -268,6 +261,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       out.push_back(as_json(vdi, effective));
       out.back()["used"] = used.of(vdi).data;
       out.back()["in_use"] = users.contains(vdi.name);
+      health.add_to(out.back(), vdi);
     }
     fmt::print("{}\n", out.dump(2));
     return;
@@ -292,7 +286,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     std::vector<Table::Cell> row{{vdi.name},
                                  size_cell(vdi.size),
                                  size_cell(used.of(vdi).data),
-                                 {redundancy_text(vdi, effective)},
+                                 health.marked(redundancy_text(vdi, effective), vdi),
                                  {fmt::format("{:06x}", vdi.vid)},
                                  {vdi.owner_address.empty() ? "-" : vdi.owner_address}};
     if (wide) row.push_back(known_size_cell(shared[i]));
@@ -309,11 +303,13 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   const UsedSpace used = space.of(vdi);
   const auto shared = shared_space(options, space, {vdi}).front();
   const auto users = users_of_disks(options, client, arguments.name);
+  const VdiHealth health(options, client);
   if (options.json) {
     json out = as_json(vdi, effective);
     out["used"] = used.data;
     out["used_on_nodes"] = used.raw;
     out["shared"] = shared ? json(*shared) : json();
+    health.add_to(out, vdi);
     out["clients"] = json::array();
     for (const auto& user : users.users)
       out["clients"].push_back({{"address", user.user.address.empty() ? json() : json(user.user.address)},
@@ -328,6 +324,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
              client::format_size(used.data), client::format_size(used.raw), known_size_cell(shared).text,
              redundancy_text(vdi, effective),
              vdi.owner_address.empty() ? "no node yet" : client::printable(vdi.owner_address));
+  if (const std::string text = health.text(vdi); !text.empty()) fmt::print("Health:     {}\n", text);
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
 }
