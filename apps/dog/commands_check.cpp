@@ -6,11 +6,10 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
-#include "apps/dog/certificate_findings.hpp"
 #include "apps/dog/commands.hpp"
+#include "apps/dog/health.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/table.hpp"
-#include "core/client/cluster_check.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 
@@ -117,18 +116,19 @@ void print_table(const Options& options, const std::vector<Checked>& disks) {
   fmt::print("{}", table.text());
 }
 
-// What is left to do, in words.
-void print_advice(const std::vector<Checked>& disks) {
+// What is left to do, in words. `why_missing` ends the sentence about missing copies.
+void print_advice(const std::vector<Checked>& disks, const std::string& why_missing) {
   client::VdiCheckReport sum;
   for (const Checked& disk : disks) sum.add(disk.found);
   if (sum.lost > 0)
     fmt::print(
-        "{}: no good copy of {} is available, so reads there fail. Start any nodes that are down; otherwise restore "
-        "the data from a backup\n",
+        "{}: no good copy of {} is available, so reads there fail. If `dog cluster check` names missing nodes, start "
+        "them; "
+        "otherwise restore the data from a backup\n",
         toned(Tone::bad, "error"), counted(sum.lost, "block", "blocks"));
   if (sum.absent > 0)
-    fmt::print("{}: {} on nodes that are down: see `dog cluster check`\n", toned(Tone::bad, "error"),
-               counted(sum.absent, "copy is", "copies are"));
+    fmt::print("{}: {} missing; {}\n", toned(Tone::bad, "error"), counted(sum.absent, "copy is", "copies are"),
+               why_missing);
   if (sum.unchecked > 0)
     fmt::print(
         "{}: {} could not be checked or repaired yet; see the log of the node that serves the VDI, then run the check "
@@ -151,31 +151,24 @@ void check_one(const Options& options, Client& client, const std::string& name) 
   check_entries(client, ancestors_of(tree, now == tree.end() ? vdi.vid : now->vid), checked);
   Checked all{name, {}};
   for (const Checked& each : checked) all.found.add(each.found);
+  const VdiHealth health(options, client);
+  client::VdiEntry current = vdi;
+  if (now != tree.end()) current.vid = now->vid;
   if (options.json) {
     json out = as_json(all);
+    health.add_to(out, current);
     for (const Checked& each : checked) out["parts"].push_back(as_json(each));
     fmt::print("{}\n", out.dump(2));
   } else {
     print_table(options, checked);
-    print_advice(checked);
+    const std::string degraded = health.text(current);
+    print_advice(checked, degraded.empty() ? "see `dog cluster check`" : "the VDI is " + degraded);
     if (all.good()) fmt::print("{}\n", toned(Tone::good, "Every copy is good."));
   }
   if (!all.good()) throw CommandError(exit_code::unhealthy, "");
 }
 
 // --- The cluster
-
-// What the asked node says of the cluster, and what each other one says of itself.
-client::CheckReport ask_for_findings(const Options& options, Client& client) {
-  auto report = client.report<client::CheckReport>(client::ClusterCheck{});
-  auto cluster = cluster_report(client);
-  std::erase_if(cluster.nodes, [&](const auto& node) { return node.id == cluster.node; });
-  add_certificate_findings(options, cluster, report);
-  std::vector<client::NodeFindings> others;
-  for (auto& answer : ask_all_nodes<client::CheckReport>(options, cluster, client::ClusterCheck{}))
-    others.push_back({answer.node.address, std::move(answer.report)});
-  return client::join_findings(std::move(report), others);
-}
 
 bool healthy(const client::CheckReport& report) {
   return std::ranges::none_of(report.findings,
@@ -233,7 +226,7 @@ void check_cluster(const Options& options, Client& client, bool repair) {
     if (!options.json) {
       if (!disks.empty()) print_table(options, disks);
       fmt::print("\nAfter the repair:\n");
-      print_advice(disks);
+      print_advice(disks, "the findings below give the cause");
     }
     report = ask_for_findings(options, client);
   }

@@ -9,8 +9,11 @@
 #include <thread>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/health.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
+#include "core/client/cluster_view.hpp"
+#include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 
 namespace sd::dog {
@@ -33,14 +36,20 @@ std::string_view state_code(const client::ClusterReport& report) {
   return report.waits_for.empty() ? "RUNNING" : "WAITING_FOR_NODES";
 }
 
-std::uint64_t nodes_up(const client::ClusterReport& report) {
-  return static_cast<std::uint64_t>(std::ranges::count_if(report.nodes, &client::NodeEntry::up));
+// The findings that name degraded VDIs and the cause.
+std::vector<std::string> degradation_texts(Client& client) {
+  std::vector<std::string> texts;
+  auto report = client.report<client::CheckReport>(client::ClusterCheck{});
+  for (client::Finding& finding : report.findings)
+    if (client::names_degraded_vdis(finding)) texts.push_back(std::move(finding.text));
+  return texts;
 }
 
 void info(const Options& options, Client& client) {
   const auto report = cluster_report(client);
-  const std::uint64_t up = nodes_up(report);
+  const std::uint64_t up = client::nodes_known_up(report);
   const bool recovering = report.formatted && report.clean_epoch != report.epoch;
+  const std::vector<std::string> degraded = report.leader != 0 ? degradation_texts(client) : std::vector<std::string>();
   if (options.json) {
     const json out = {{"status", state_text(report)},
                       {"code", state_code(report)},
@@ -55,6 +64,8 @@ void info(const Options& options, Client& client) {
                       {"recovery_enabled", !report.recovery_off},
                       {"nodes", report.nodes.size()},
                       {"nodes_up", up},
+                      {"members_current", report.leader != 0},
+                      {"degraded", report.leader != 0 ? json(!degraded.empty()) : json()},
                       {"vdis", report.vdis},
                       {"vdi_bytes", report.vdi_bytes},
                       {"node", id_text(report.node)},
@@ -67,7 +78,7 @@ void info(const Options& options, Client& client) {
     fmt::print("{}\n", out.dump(2));
     return;
   }
-  const bool running = state_code(report) == "RUNNING" && up == report.nodes.size() && !recovering;
+  const bool running = state_code(report) == "RUNNING" && up == report.nodes.size() && !recovering && degraded.empty();
   fmt::print("Cluster status: {}\n", toned(running ? Tone::good : Tone::warning, state_text(report)));
   if (report.formatted) {
     fmt::print("Cluster id:     {}\n", id_text(report.uuid));
@@ -77,8 +88,13 @@ void info(const Options& options, Client& client) {
              recovering ? toned(Tone::warning, fmt::format(" (recovering since epoch {})", report.clean_epoch)) : "");
   if (report.recovery_off)
     fmt::print("Recovery:       {}\n", toned(Tone::warning, "disabled; enable it with `dog cluster recover enable`"));
-  fmt::print("Nodes:          {}\n", toned(up == report.nodes.size() ? Tone::plain : Tone::bad,
-                                           fmt::format("{} of {} up", up, report.nodes.size())));
+  if (report.leader == 0)
+    fmt::print("Nodes:          {}\n",
+               toned(Tone::bad, fmt::format("{} when last known; which of them are up is unknown without a majority",
+                                            report.nodes.size())));
+  else
+    fmt::print("Nodes:          {}\n", toned(up == report.nodes.size() ? Tone::plain : Tone::bad,
+                                             fmt::format("{} of {} up", up, report.nodes.size())));
   fmt::print("Leader:         {}\n", report.leader ? id_text(report.leader) : toned(Tone::bad, "none"));
   for (const auto& address : report.waits_for)
     fmt::print("Waiting for:    {}\n",
@@ -87,6 +103,8 @@ void info(const Options& options, Client& client) {
   if (!report.waits_for.empty()) fmt::print("                (if permanently lost: dog cluster recover force)\n");
   fmt::print("Grace time:     {}\n", grace_text(report.grace_ms));
   fmt::print("VDIs:           {} ({} provisioned)\n", report.vdis, client::format_size(report.vdi_bytes));
+  for (const std::string& text : degraded)
+    fmt::print("Warning:        {}\n", toned(Tone::warning, client::printable(text)));
   if (!report.serving && !report.trouble.empty())
     fmt::print("This node:      {}\n", toned(Tone::bad, "not serving: " + report.trouble));
   if (!report.formatted && report.leader != 0) fmt::print("\nFormat it with: dog cluster format -c COPIES\n");
@@ -125,15 +143,21 @@ void wait_until(Client& client, unsigned limit_s, const std::function<std::strin
 
 std::string missing_nodes(Client& client, std::uint64_t wanted) {
   const auto report = cluster_report(client);
-  const std::uint64_t up = nodes_up(report);
+  const std::uint64_t up = client::nodes_known_up(report);
   if (report.leader == 0) return "no majority of the voters is reachable";
   return up >= wanted ? "" : fmt::format("{} of {} up", up, counted(wanted, "node is", "nodes are"));
 }
 
-std::string ill(Client& client) {
-  const auto report = client.report<client::CheckReport>(client::ClusterCheck{});
-  for (const auto& finding : report.findings)
-    if (finding.severity != client::Severity::note) return finding.text;
+// A node that `dog` cannot reach does not count, because scripts may reach only one node. Nor do the keys of other
+// nodes, which are renewed one node at a time.
+std::string ill(const Options& options, Client& client) {
+  const auto own = client.report<client::CheckReport>(client::ClusterCheck{});
+  for (const auto& finding : own.findings)
+    if (finding.severity != client::Severity::note && finding.code != "RECOVERING") return finding.text;
+  const auto all = ask_for_findings(options, client);
+  for (const auto& finding : all.findings)
+    if (finding.severity != client::Severity::note && finding.code != "NODE_SILENT" && finding.code != "KEYS")
+      return finding.text;
   return "";
 }
 
@@ -146,7 +170,7 @@ void wait(const Options& options, Client& client, const WaitArguments& arguments
       return report.formatted && report.serving ? "" : state_text(report);
     });
   else
-    wait_until(client, arguments.limit_s, ill);
+    wait_until(client, arguments.limit_s, [&](Client& c) { return ill(options, c); });
   if (options.json) fmt::print("{}\n", json({{"reached", true}}).dump(2));
 }
 
@@ -216,7 +240,7 @@ void format(const Options& options, Client& client, const FormatArguments& argum
         json({{"copies", after.copies}, {"policy", policy_json(after.policy)}, {"uuid", id_text(after.uuid)}}).dump(2));
   else
     fmt::print("Formatted with {} ({}).\n", to_string(redundancy_of(after.copies, after.policy)),
-               counted(nodes_up(after), "node has joined", "nodes have joined"));
+               counted(client::nodes_known_up(after), "node has joined", "nodes have joined"));
 }
 
 void alter_copy(const Options& options, Client& client, const FormatArguments& arguments) {

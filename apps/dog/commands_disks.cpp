@@ -163,6 +163,22 @@ void change(const Options& options, Client& client, const std::string& path, con
     throw CommandError(exit_code::failed, fmt::format("{} cannot be used: {}", whole, disk.why));
 }
 
+void dismiss(const Options& options, Client& client, const std::string& drive, const std::string& name) {
+  std::optional<Client> other;
+  if (!name.empty()) other.emplace(client_of(options, find_node(options, cluster_report(client), name)));
+  Client& node = other ? *other : client;
+  // A drive is listed as the node was told of it, or by a number if its path is not known.
+  const auto list = node.report<client::NodeDiskList>(client::NodeDisks{});
+  const bool as_listed = !drive.starts_with('/') || std::ranges::count(list.disks, drive, &client::NodeDisk::path) > 0;
+  const std::string path = as_listed ? drive : whole_path(drive);
+  node.call(client::DismissDrive{path});
+  if (options.json)
+    fmt::print("{}\n", json({{"path", client::printable(path)}, {"dismissed", true}}).dump(2));
+  else
+    fmt::print("{} is dismissed and no longer causes a warning. Remove it from the node's configuration too.\n",
+               client::printable(path));
+}
+
 }  // namespace
 
 void add_disk_commands(CLI::App& app, const Options& options, Client& client) {
@@ -195,6 +211,10 @@ void add_disk_commands(CLI::App& app, const Options& options, Client& client) {
   sub->callback([&options, &client, path, name, at_once, wait] {
     change(options, client, *path, *name, *at_once ? DiskChange::unplug_now : DiskChange::unplug, *wait);
   });
+
+  sub = add("dismiss", "End the warning about a failed, missing or refused drive that will not be replaced");
+  sub->footer(examples({{"dog node md dismiss /mnt/disk2/sheep 10.0.0.4", "the node continues without the drive"}}));
+  sub->callback([&options, &client, path, name] { dismiss(options, client, *path, *name); });
 
   sub = add("drain", "Move a drive's objects to the node's other drives, and keep it empty");
   sub->add_flag("--wait", *wait, "Wait until the drive is empty");

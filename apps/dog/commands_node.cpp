@@ -10,8 +10,9 @@
 #include <thread>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/health.hpp"
 #include "apps/dog/table.hpp"
-#include "core/client/node_status.hpp"
+#include "core/client/drive_findings.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/client/writable_space.hpp"
@@ -47,14 +48,16 @@ std::string zone_text(const client::NodeEntry& node) {
 std::map<std::uint64_t, std::size_t> failed_disks(Options options, const client::ClusterReport& report) {
   options.timeout_s = 1;
   std::map<std::uint64_t, std::size_t> failed;
-  for (const auto& [node, list] : ask_all_nodes<client::NodeDiskList>(options, report, client::NodeDisks{}))
-    if (list) failed[node.id] = std::ranges::count(list->disks, DiskStatus::has_failed, &client::NodeDisk::why);
+  for (const auto& [node, check] : ask_all_nodes<client::CheckReport>(options, report, client::ClusterCheck{}))
+    if (check) failed[node.id] = std::ranges::count_if(check->findings, client::is_failed_drive);
   return failed;
 }
 
 void list_nodes(const Options& options, Client& client) {
   const auto report = cluster_report(client);
   const auto failed = failed_disks(options, report);
+  if (const std::string stale = stale_members_warning(report); !stale.empty() && !options.json)
+    fmt::print(stderr, "warning: {}\n", stale);
   if (options.json) {
     json nodes = json::array();
     for (const auto& node : report.nodes)

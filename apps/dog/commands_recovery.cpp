@@ -10,7 +10,9 @@
 #include <thread>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/health.hpp"
 #include "apps/dog/table.hpp"
+#include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 
 namespace sd::dog {
@@ -151,6 +153,27 @@ void print_table(const Options& options, const std::vector<NodeView>& views) {
   fmt::print("{}", table.text());
 }
 
+// The end of recovery does not mean that all copies exist: the findings say whether they do, and why not.
+void print_redundancy(const Options& options, Client& client) {
+  const auto cluster = cluster_report(client);
+  if (!cluster.formatted) return fmt::print("The cluster is not formatted; there is nothing to recover.\n");
+  const bool ended = cluster.epoch == cluster.clean_epoch;
+  auto findings = ask_for_findings(options, client).findings;
+  std::erase_if(findings, [&](const client::Finding& finding) {
+    return !client::questions_redundancy(finding) && (ended || finding.code != "RECOVERY_OFF");
+  });
+  // A node of an older release has no finding for the copies of a node in its grace time.
+  const bool away = std::ranges::any_of(
+      cluster.nodes, [](const auto& node) { return !node.up && node.placed && !node.draining && node.vnodes > 0; });
+  if (ended && findings.empty() && !away)
+    return fmt::print("{}\n", toned(Tone::good, "Every object has all its copies."));
+  if (ended && cluster.leader != 0)
+    fmt::print("{}\n", toned(Tone::warning,
+                             "Recovery has done all it can, but copies may be missing; see `dog cluster check`."));
+  for (const client::Finding& finding : findings)
+    fmt::print("{}: {}\n", toned(Tone::warning, "warning"), client::printable(finding.text));
+}
+
 void show(const Options& options, Client& client, bool watch) {
   const auto began = Clock::now();
   auto views = ask_all(options, client);
@@ -191,20 +214,7 @@ void show(const Options& options, Client& client, bool watch) {
   if (options.json) return;
   if (watch && terminal) fmt::print("\r\x1b[K");
   print_table(options, views);
-  if (now.epoch != now.clean_epoch || now.epoch == 0) return;
-  const auto cluster = cluster_report(client);
-  const auto away = std::ranges::count_if(
-      cluster.nodes, [](const auto& node) { return !node.up && node.placed && !node.draining && node.vnodes > 0; });
-  if (!cluster.formatted)
-    fmt::print("The cluster is not formatted; there is nothing to recover.\n");
-  else if (away > 0)
-    fmt::print(
-        "{}\n",
-        toned(Tone::warning,
-              fmt::format("Recovery has done all it can. {} down, so some copies are missing; see `dog cluster check`.",
-                          counted(static_cast<std::uint64_t>(away), "node is", "nodes are"))));
-  else
-    fmt::print("{}\n", toned(Tone::good, "Every object has all its copies."));
+  if (now.epoch != 0) print_redundancy(options, client);
 }
 
 void print_throttle(const Options& options, std::uint64_t busy, std::uint64_t idle) {
