@@ -7,6 +7,9 @@
 #include <vector>
 
 #include "core/base/redundancy.hpp"
+#include "core/client/cluster_check.hpp"
+#include "core/client/cluster_view.hpp"
+#include "core/client/degraded_report.hpp"
 #include "core/client/printable_text.hpp"
 
 namespace sd::sheepfs {
@@ -52,18 +55,23 @@ std::string as_text(const json& value) {
   return text;
 }
 
+// Recovery also ends when there are too few zones or nodes for all copies.
+bool is_redundant(const std::expected<client::CheckReport, int>& check) {
+  return check && std::ranges::none_of(check->findings, client::questions_redundancy);
+}
+
 std::expected<json, int> cluster_info(Cluster& cluster) {
   const auto r = cluster.report<client::ClusterReport>(client::ClusterStatus{});
   if (!r) return std::unexpected(r.error());
-  const auto up = std::ranges::count_if(r->nodes, [](const auto& node) { return node.up; });
+  const auto check = cluster.report<client::CheckReport>(client::ClusterCheck{});
   return json{{"formatted", r->formatted},
               {"serving", r->serving},
               {"trouble", r->trouble},
               {"redundancy", r->copies == 0 ? "-" : to_string(redundancy_of(r->copies, r->policy))},
               {"nodes", r->nodes.size()},
-              {"nodes_up", up},
+              {"nodes_up", client::nodes_known_up(*r)},
               {"epoch", r->epoch},
-              {"redundant", r->clean_epoch == r->epoch},
+              {"redundant", r->clean_epoch == r->epoch && is_redundant(check)},
               {"disks", r->vdis},
               {"bytes", r->vdi_bytes},
               {"waits_for", r->waits_for}};
@@ -72,8 +80,18 @@ std::expected<json, int> cluster_info(Cluster& cluster) {
 std::expected<json, int> cluster_check(Cluster& cluster) {
   const auto r = cluster.report<client::CheckReport>(client::ClusterCheck{});
   if (!r) return std::unexpected(r.error());
+  const auto status = cluster.report<client::ClusterReport>(client::ClusterStatus{});
+  if (!status) return std::unexpected(status.error());
+  // Only a node itself knows the state of its drives.
+  std::vector<client::NodeFindings> others;
+  for (const client::NodeEntry& node : status->nodes) {
+    if (!node.up || node.witness || node.id == status->node) continue;
+    auto own = Cluster::report_of<client::CheckReport>(node.address, client::ClusterCheck{});
+    others.push_back({node.address, own ? std::optional(std::move(*own)) : std::nullopt});
+  }
+  const client::CheckReport joined = client::join_findings(*r, others);
   json findings = json::array();
-  for (const auto& finding : r->findings) {
+  for (const auto& finding : joined.findings) {
     const char* severity = finding.severity == client::Severity::error     ? "error"
                            : finding.severity == client::Severity::warning ? "warning"
                                                                            : "note";
@@ -126,8 +144,9 @@ std::expected<json, int> node_stat(const std::string& address) {
 std::expected<json, int> node_recovery(const std::string& address) {
   const auto r = Cluster::report_of<client::RecoveryReport>(address, client::NodeRecovery{});
   if (!r) return std::unexpected(r.error());
+  const auto check = Cluster::report_of<client::CheckReport>(address, client::ClusterCheck{});
   return json{{"enabled", r->enabled},
-              {"redundant", r->clean_epoch == r->epoch},
+              {"redundant", r->clean_epoch == r->epoch && is_redundant(check)},
               {"sweeping", r->sweeping},
               {"objects_open", r->open},
               {"copied_objects", r->pulled_objects},

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/base/redundancy.hpp"
+#include "core/client/drive_findings.hpp"
 
 namespace sd::monitor {
 
@@ -110,11 +111,17 @@ void ClusterStory::tell(const Look& at, Severity severity, std::string text) {
 }
 
 void ClusterStory::open_findings(const Look& next, std::vector<Alert>& alerts) {
+  std::set<std::string> seen;
   for (const client::Finding& finding : next.findings.findings) {
     const std::string key = key_of(finding);
+    if (!seen.insert(key).second) continue;  // several drives of one node: the gravest finding counts
     const auto [at, is_new] = past_.open.try_emplace(key, OpenFinding{finding, next.time_ms});
     if (is_new) tell(next, finding.severity, finding.text);
     OpenFinding& open = at->second;
+    if (finding.severity == Severity::note && std::exchange(open.alerted, false)) {  // a drive was dismissed
+      alerts.push_back({open.finding, open.since_ms, true});
+      alerted_ms_.erase(key);
+    }
     open.finding = finding;
     open.since_ms = std::min(open.since_ms, next.time_ms);  // the clock may have been set back
     if (finding.severity == Severity::note || next.time_ms - open.since_ms < failure_timeout_ms_) continue;
@@ -306,6 +313,7 @@ json ClusterStory::disks(const std::string& search, std::size_t first) const {
          {"size", disk.size},
          {"stored", stored == look_.stored.end() ? 0 : stored->second * limits::object_size / redundancy.data},
          {"redundancy", to_string(look_.weak.contains(disk.vid) ? look_.weak.at(disk.vid) : redundancy)},
+         {"degraded", look_.degraded.contains(disk.vid) ? json(look_.degraded.at(disk.vid)) : json()},
          {"snapshot", disk.snapshot},
          {"owner", disk.owner_address},
          {"clients", clients},
@@ -320,7 +328,8 @@ std::string ClusterStory::trouble() const {
   if (look_.time_ms == 0) return "the cluster has not been polled yet\n";
   std::string text;
   for (const client::Finding& finding : look_.findings.findings)
-    if (finding.severity == Severity::error) text += finding.code + ": " + finding.text + "\n";
+    if (finding.severity == Severity::error || client::is_failed_drive(finding))
+      text += finding.code + ": " + finding.text + "\n";
   return text;
 }
 

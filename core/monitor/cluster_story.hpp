@@ -35,6 +35,7 @@ struct Look {
   std::vector<client::VdiEntry> disks;            // by name
   std::map<std::uint32_t, std::uint64_t> stored;  // copies and strips of data objects, by vid
   std::map<std::uint32_t, Redundancy> weak;       // effective redundancy, where it is below the requested one
+  std::map<std::uint32_t, std::string> degraded;  // "2 of 3 copies", by vid
   client::CheckReport findings;
 };
 

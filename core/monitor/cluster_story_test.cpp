@@ -47,6 +47,25 @@ TEST(ClusterStory, RatesAreWhatCameBetweenTwoLooks) {
   EXPECT_EQ(story.overview()["nodes"][0]["read"], 0);
 }
 
+TEST(ClusterStory, ARefusedDriveAlertsUntilItIsDismissed) {
+  const client::Finding warning{Severity::warning, "DISK_REFUSED", "drive a", "10.0.0.1:7000"};
+  const client::Finding note{Severity::note, "DISK_REFUSED", "drive b", "10.0.0.1:7000"};
+  ClusterStory story;
+  Look look = look_at(1000, 0);
+  look.findings.findings = {warning, note};
+  std::size_t alerts = story.add(look).size();
+  look.time_ms += 600'000;
+  alerts += story.add(look).size();
+  EXPECT_EQ(alerts, 1u);
+  EXPECT_EQ(story.trouble(), "DISK_REFUSED: drive a\n");
+  look.time_ms += 1000;
+  look.findings.findings = {note};
+  const std::vector<Alert> last = story.add(look);
+  ASSERT_EQ(last.size(), 1u);
+  EXPECT_TRUE(last[0].resolved);
+  EXPECT_EQ(story.trouble(), "");
+}
+
 TEST(ClusterStory, AFindingIsToldOnceAndAgainWhenItIsOver) {
   ClusterStory story;
   Look wrong = look_at(1000, 0);

@@ -1,6 +1,8 @@
 #include "core/monitor/node_metrics.hpp"
 
 #include <algorithm>
+#include <set>
+#include <tuple>
 
 namespace sd::monitor {
 
@@ -45,8 +47,10 @@ constexpr Metric<NodeMeasured> table[] = {
     // --- The cluster, as the node knows it
     {"sheepdog_finding", gauge, "1 per `dog cluster check` finding",
      [](const M& m, S& s) {
+       std::set<std::tuple<client::Severity, std::string_view, std::string_view>> seen;  // two drives, one series
        for (const client::Finding& f : m.node.findings.findings)
-         s.add(1, {{"severity", severity_text(f.severity)}, {"code", f.code}, {"subject", f.node}});
+         if (seen.emplace(f.severity, f.code, f.node).second)
+           s.add(1, {{"severity", severity_text(f.severity)}, {"code", f.code}, {"subject", f.node}});
      }},
     {"sheepdog_members", gauge, "Cluster members",
      [](const M& m, S& s) {
@@ -54,7 +58,7 @@ constexpr Metric<NodeMeasured> table[] = {
        s.add(m.node.members_down, {{"state", "down"}});
      }},
     {"sheepdog_epoch", gauge, "Current placement epoch", [](const M& m, S& s) { s.add(m.node.epoch); }},
-    {"sheepdog_clean_epoch", gauge, "Latest epoch with full redundancy",
+    {"sheepdog_clean_epoch", gauge, "Latest epoch whose recovery has finished",
      [](const M& m, S& s) { s.add(m.node.clean_epoch); }},
     {"sheepdog_disks", gauge, "VDIs", [](const M& m, S& s) { s.add(m.node.disks); }},
     {"sheepdog_disks_size_bytes", gauge, "Provisioned VDI size, before redundancy",

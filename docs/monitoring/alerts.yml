@@ -30,6 +30,13 @@ groups:
         annotations:
           summary: '{{ $labels.code }} {{ $labels.subject }}'
           description: 'Run `dog cluster check` for details and advice.'
+      - alert: SheepdogDriveFailed
+        expr: max by (code, subject) (sheepdog_finding{code=~"DISK_FAILED|DISK_REFUSED", severity="warning"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Node {{ $labels.subject }} has a failed, missing or refused data drive'
+          description: '`dog cluster check` names the drive. Replace it, or dismiss it with `dog node md dismiss`.'
       - alert: SheepdogFillsUp
         expr: predict_linear(sheepdog_space_free_bytes[6h], 3 * 86400) < 0 and sheepdog_space_free_bytes < 0.3 * sheepdog_space_bytes
         for: 1h

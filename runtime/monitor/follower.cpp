@@ -8,6 +8,7 @@
 
 #include "core/client/cluster_check.hpp"
 #include "core/client/cluster_view.hpp"
+#include "core/client/degraded_report.hpp"
 #include "runtime/address.hpp"
 
 namespace sd::monitor {
@@ -100,6 +101,12 @@ void Follower::ask_for_disks(Look& look, const std::string& asked) {
   look.disks = disks_;
   look.stored = stored_;
   look.weak = weak_;
+  if (std::ranges::none_of(look.findings.findings, client::questions_redundancy) && !look.cluster.recovery_off) return;
+  for (std::uint32_t next = 0; const auto page = ask<client::DegradedVdiPage>(asked, client::DegradedVdis{next});) {
+    for (const auto& vdi : page->vdis) look.degraded[vdi.vid] = to_string(client::shortfall_of(vdi));
+    if (page->next_vid <= next) break;
+    next = page->next_vid;
+  }
 }
 
 // Adds the KEYS findings that no storage node reports: those of witnesses and of the monitor itself.
