@@ -49,6 +49,9 @@ class NodeMachine final : public Host {
     options_.address = address;
     options_.seeds = std::move(seeds);
   }
+  // From its next start on.
+  void set_zone(std::uint32_t zone) { options_.zone = zone; }
+  void unconfigure_last_drive() { options_.disks.pop_back(); }
   // A program that can do so much; from its next start on.
   void install(const Levels& can) { options_.levels = can; }
   // From now on, for new connections.

@@ -7,6 +7,7 @@
 #include "sim/checkers.hpp"
 #include "sim/evil.hpp"
 #include "sim/faults.hpp"
+#include "sim/findings_check.hpp"
 #include "sim/guest.hpp"
 #include "sim/ha_manager.hpp"
 #include "sim/node_machine.hpp"
@@ -460,6 +461,8 @@ void World::step() {
 }
 
 Report World::finish(bool compare) {
+  if (compare && !failed())
+    if (const std::string wrong = check_findings(*this); !wrong.empty()) fail(Violation::Class::safety, wrong);
   if (compare && !failed()) check_copies();
   Report report;
   for (const auto& guest : guests) {

@@ -1,0 +1,64 @@
+#include "sim/findings_check.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "core/client/cluster_check.hpp"
+#include "core/client/drive_findings.hpp"
+#include "sim/node_machine.hpp"
+#include "sim/world.hpp"
+
+namespace sd::sim {
+
+namespace {
+
+std::string check_drive_findings(const World& world, const NodeMachine& machine, const client::CheckReport& report) {
+  const std::size_t installed = machine.options().vnodes > 0 ? world.config.disks : 0;
+  const std::size_t unused = installed - machine.disks_in_use().size();
+  const auto warnings = std::ranges::count_if(report.findings, [](const client::Finding& finding) {
+    return client::is_failed_drive(finding) && finding.severity == client::Severity::warning;
+  });
+  if (std::cmp_equal(warnings, unused)) return {};
+  return machine.name() + " has lost " + std::to_string(unused) + " drives and warns of " + std::to_string(warnings);
+}
+
+std::string check_redundancy_findings(const World& world, const cluster::State& state,
+                                      const client::CheckReport& report) {
+  std::set<std::uint32_t> zones;
+  for (const auto& machine : world.nodes)
+    if (const cluster::Member* member = state.member(machine->standing().id);
+        member && !member->draining && machine->options().vnodes > 0)
+      zones.insert(machine->options().zone);
+  bool has_vdis = false, lacks_zones = false;
+  for (const auto& [vid, vdi] : state.vdis) {
+    has_vdis = has_vdis || vdi.is_disk() || vdi.is_snapshot();
+    // A hidden entry that holds no data, or that is about to be removed, degrades nothing.
+    const bool counts = !vdi.deleting && (!vdi.hidden || (vdi.owner != 0 && !state.children(vid).empty()));
+    lacks_zones = lacks_zones || (counts && vdi.copies > zones.size());
+  }
+  const bool lacks_nodes = has_vdis && !std::ranges::all_of(state.epochs.back().members, &cluster::RingMember::up);
+  const bool all_up = std::ranges::all_of(state.members, [](const auto& entry) { return entry.second.up; });
+  bool reported = false;
+  for (const client::Finding& finding : report.findings) {
+    if (finding.code != "FEW_COPIES" && finding.code != "DEGRADED") continue;
+    reported = true;
+    if (!lacks_zones && !lacks_nodes) return "all copies exist, and the check says: " + finding.text;
+    if (all_up && finding.text.contains(" down ")) return "all nodes are up, and the check says: " + finding.text;
+  }
+  return reported || (!lacks_zones && !lacks_nodes) ? "" : "copies are missing, and the check does not say so";
+}
+
+}  // namespace
+
+std::string check_findings(const World& world) {
+  for (const auto& machine : world.nodes) {
+    const cluster::State& state = machine->node()->state();
+    const client::CheckReport report = client::check_cluster(state, machine->node()->status(machine->local_time()));
+    if (std::string wrong = check_drive_findings(world, *machine, report); !wrong.empty()) return wrong;
+    if (std::string wrong = check_redundancy_findings(world, state, report); !wrong.empty()) return wrong;
+  }
+  return {};
+}
+
+}  // namespace sd::sim
