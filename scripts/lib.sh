@@ -240,6 +240,14 @@ journal_is_empty() { [[ $(dog_on "$1" --json node info) == *'"journal_used": 0,'
 # Healthy: `dog cluster check` says so (exit code 0), that is, all members are up and every object has all its copies.
 wait_healthy() { wait_until "${2:-$SD_HEALTH_TIMEOUT}" "a healthy cluster, by node ${1:-0}" dog_on "${1:-0}" cluster check; }
 
+# wait_recovered NODE: likewise, but a failed or refused drive may still cause a warning.
+wait_recovered() { wait_until "$SD_HEALTH_TIMEOUT" "the end of recovery, by node $1" only_drives_warn "$1"; }
+only_drives_warn() {
+  local said code=0
+  said=$(dog_on "$1" cluster check) || code=$?
+  (( code == 0 || code == 6 )) && ! grep -E '^(warning|error):' <<<"$said" | grep -v 'dog node md dismiss'
+}
+
 # healthy_without NODE ADDRESS...: the same, save that these members may be down.
 healthy_without() {
   local node=$1 said line address code=0; shift

@@ -57,7 +57,7 @@ check "the drive is in use" drive_is 1 used
 check "recovery is enabled" dog_on 0 cluster recover enable
 check "nothing is lost" nothing_is_lost
 check "the encrypted node 2 does not use an empty drive either" restart_with_empty_drive 2
-check "the cluster becomes healthy without it" wait_healthy 0
+check "the objects are recovered without it" wait_recovered 0
 check "the advised command adds it" follow 2 'node md plug'
 check "the drive is encrypted" test -s "$(drive 2)/key"
 
@@ -69,7 +69,7 @@ check "the drive is refused" await_drive 2 refused
 check_exit 1 'stale.*dog cluster check.*empty it' "plugging it is refused, with advice" \
   dog_on 2 node md plug "$(drive 2)"
 check "its data is untouched" test "$before" = "$(checksums "$(drive 2)")"
-check "the cluster becomes healthy" wait_healthy 0
+check "the objects are recovered" wait_recovered 0
 find "$(drive 2)" -mindepth 1 -delete
 check "the emptied drive is accepted" dog_on 2 node md plug "$(drive 2)"
 check "nothing is lost" nothing_is_lost

@@ -98,17 +98,17 @@ if truncate -s 100G "$work/image" && mkfs.ext4 -q "$work/image" 2>/dev/null && m
   check "it hangs" fsfreeze -f "$(disk_of 2 2)"
   check "only its loop stands still, and the node gives it up" wait_until 60 "the disk to be given up" disks 2 "s['hangs']['state'] == 'gone'"
   fsfreeze -u "$(disk_of 2 2)"
-  check "all copies are there" wait_healthy 2
+  check "all copies are there" wait_recovered 2
   check "it gets another disk there" md 2 plug "$fails"
   check "and uses it" wait_until 60 "objects there" holds_some "$fails"
-  check "all copies are there" wait_healthy 0
+  check "all copies are there" wait_recovered 0
   # EXT4_IOC_SHUTDOWN: from now on everything fails with EIO.
   check "its device fails" "$SD_PYTHON" -c "
 import fcntl, os, struct
 fcntl.ioctl(os.open('$(disk_of 2 2)', os.O_RDONLY), 0x8004587d, struct.pack('I', 2))"
   check "the node goes on without it" wait_until 60 "the disk to be given up" disks 2 "s['fails']['state'] == 'gone'"
   check_exit 0 'up, [0-9] drives? failed' "the list of nodes says so" dog_on 0 node list
-  check_exit '[06]' "drive $fails of node .* has failed" "and the check names the disk" dog_on 0 cluster check
+  check_exit 6 "drive $fails of node .* has failed" "and the check names the disk" dog_on 0 cluster check
   mkdir "$SD_STATE/tiny" && mount -t tmpfs -o size=8m tmpfs "$SD_STATE/tiny"
   check_exit 1 'too small' "a disk that is too small is refused" md 2 plug "$SD_STATE/tiny"
   umount -l "$SD_STATE/tiny"
@@ -116,9 +116,10 @@ else
   echo "this machine lets nobody mount a file system: the disk is taken out by force instead"
   check "node 2 gets a disk more" eval "mkdir -p '$(disk_of 2 2)' && md 2 plug '$(disk_of 2 2)'"
   check "and uses it" wait_until 60 "objects there" holds_some "$(disk_of 2 2)"
-  check "all copies are there" wait_healthy 0
+  check "all copies are there" wait_recovered 0
   check "it is taken out at once" md 2 unplug "$(disk_of 2 2)" --now
 fi
+for gone in "${hangs-}" "${fails-}"; do [[ -z $gone ]] || check "a failed drive is dismissed" md 2 dismiss "$gone"; done
 check "the node is still there" node_alive 2
 check "its objects are copied again" wait_healthy 0
 check "what was written is still there" reads_back 2
@@ -128,13 +129,15 @@ phase "At a start"
 check "the load goes on" kill -0 "$load"
 check "node 0 is killed, and starts without its second disk" eval "kill_node 0 && start_node 0"
 check "it says so" grep -q 'a drive of this node is missing' "$(node_log 0)"
-check "the objects are copied to its other disk" wait_healthy 1
+check "the objects are copied to its other disk" wait_recovered 1
 check "the disk comes back, and is refused" eval "stop_node 0 && start_with_disks 0 && disks 0 \"s['disk1']['state'] == 'refused' and 'stale' in s['disk1']['reason']\""
 check "the node works without it" reads_back 0
-check "all copies are there" wait_healthy 0
+check "all copies are there" wait_recovered 0
+check "the drive is dismissed" md 0 dismiss "$(disk_of 0 1)"
 check "until here the load has seen no error and no wrong byte" eval "kill -0 $load && kill $load; wait $load; ! grep -iE 'verify.*(fail|bad)|error=|err= *[1-9]' '$work/fio.log'"
 check "node 1 finds the disk of another node" eval "stop_node 1 && stop_node 2 && mv '$(disk_of 1 1)' '$work/kept' && cp -a '$(disk_of 2 1)' '$(disk_of 1 1)' && start_node 2 --disk '$(disk_of 2 1)' && start_node 1 --disk '$(disk_of 1 1)' --disk '$(disk_of 1 2)'"
 check "and does not use it" disks 1 "s['disk1']['state'] == 'refused' and 'belongs to node' in s['disk1']['reason']"
+check "it is dismissed" md 1 dismiss "$(disk_of 1 1)"
 check "all copies are made again" wait_healthy 0
 check "what was written is still there" reads_back 1
 

@@ -26,8 +26,10 @@ check_exit 3 "$advice" "also with --check" run_sheep --check "$old"
 check_exit 3 "$old/journal was written by $advice" "and its journal alone" run_sheep -j "$old/journal" "$work/new"
 check_exit 2 "$advice" "storedump refuses it" "$SD_BIN/storedump" "$old"
 check "a node starts with it as a data drive" start_node 0 --disk "$old"
-check "the cluster is formatted" format_cluster 1
+check "the cluster is formatted" eval "dog_on 0 cluster format -c 1 && wait_recovered 0"
 check_exit 0 "$advice" "the drive is refused" dog_on 0 node md info
+check_exit 6 "$advice" "which is a warning" dog_on 0 cluster check
+check "until it is dismissed" eval "dog_on 0 node md dismiss '$old' && wait_healthy 0"
 check_exit 1 "$advice" "and cannot be plugged" dog_on 0 node md plug "$old"
 check "nothing in the directory has changed" test "$before" = "$(listing)"
 
