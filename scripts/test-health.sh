@@ -88,7 +88,7 @@ done
 check_exit 0 '^vm .*degraded: 2 of 3 copies' "the VDI list marks it" dog_on 0 vdi list
 check_exit 0 '"degraded": false' "two copies are complete" dog_on 0 --json vdi info small
 check "plain output keeps its values" never_says degraded dog_on 0 -o plain vdi list
-check "the page marks it" wait_until 30 "the mark" monitor_says 'api/disks?search=new' '"degraded":"2 of 3 copies"'
+check "the page marks it" wait_until 30 "the mark" monitor_says 'api/disks?search=vm' '"degraded":"2 of 3 copies"'
 restart 2 3 && settles 2
 check_exit 0 'Every object has all its copies' "with its own zone the node restores the copies" dog_on 0 node recovery
 

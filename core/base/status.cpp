@@ -11,7 +11,8 @@ std::string_view to_string(Status status) {
     case Status::exists: return "already exists";
     case Status::invalid: return "invalid argument";
     case Status::not_formatted: return "the cluster is not formatted; run `dog cluster format`";
-    case Status::not_enough_nodes: return "more copies than nodes; start more nodes or request fewer copies";
+    case Status::not_enough_nodes:
+      return "more copies than zones with storage nodes; add a zone or request fewer copies";
     case Status::stale: return "superseded by a newer configuration";
     case Status::behind: return "the node has not caught up with the cluster yet";
     case Status::unavailable: return "unavailable; a node is down, busy or not ready";

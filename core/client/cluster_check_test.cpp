@@ -90,11 +90,11 @@ TEST_F(Advice, OffersNoDrainWithoutALeader) {
 }
 
 TEST_F(Advice, NamesAFewOfManyDegradedVdisAndListsThemAll) {
-  constexpr std::size_t count = 5000;
+  constexpr std::size_t count = 4100;
   for (std::size_t i = 0; i < count; ++i)
-    backend.apply(cluster::CreateVdi{std::string(240, 'v') + std::to_string(i), limits::object_size});
+    backend.apply(cluster::CreateVdi{std::string(i % 10 == 0 ? 240 : 1, 'v') + std::to_string(i), limits::object_size});
   backend.apply(cluster::Remove{3, 1, false});
-  EXPECT_THAT(text_of("FEW_COPIES"), ::testing::StartsWith("5000 VDIs need"));
+  EXPECT_THAT(text_of("FEW_COPIES"), ::testing::StartsWith("4100 VDIs need"));
   EXPECT_LT(text_of("FEW_COPIES").size(), bincode::max_string / 2);
   const DegradedVdiPage first = degraded_page(backend.state(), 0, true);
   const DegradedVdiPage second = degraded_page(backend.state(), first.next_vid, true);

@@ -241,6 +241,8 @@ void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint
   waiting.answer = Waiting::Answer::vdi;
   waiting.copies = copies;
   waiting.what = "create VDI " + quoted(name);
+  if (const cluster::State& state = call_.backend.state(); copies == 0 && policy == 0)  // the cluster's default
+    waiting.without_nodes = redundancy_problem(state.copies, state.policy, state);
   call_.propose(cluster::CreateVdi{name, size, copies, policy}, std::move(waiting));
 }
 

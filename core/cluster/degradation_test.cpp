@@ -158,6 +158,7 @@ TEST(Degradation, IsExplainedBrieflyInALargeCluster) {
     member.up = id % 3 != 0;
   }
   c.restart(1, 1);
+  c.recover();
   const std::string text = explain(causes_of_degradation(c.state, {4, 2}, Horizon::now));
   EXPECT_THAT(text, HasSubstr("and 3 more; 6 strips need 6 zones; 57 nodes are down"));
   EXPECT_LT(text.size(), 700u);
