@@ -72,7 +72,7 @@ phase "A drive is unplugged"
 mkdir "$work/spare" && dog_on 2 node md plug "$work/spare" >/dev/null
 check "it is drained and removed" dog_on 2 node md unplug "$work/spare" --wait
 check_exit 0 'healthy' "that is no warning" dog_on 0 cluster check
-check "nor does the log speak of a failure" never_says 'spare: the local store has failed|not needed' cat "$(node_log 2)"
+check "nor is it logged as a failure" never_says 'spare: the local store has failed|not needed' cat "$(node_log 2)"
 
 phase "Two nodes share a zone"
 restart 2 2 && settles 2
