@@ -123,6 +123,12 @@
   X(write_frozen, "a write that comes late is carried out on the snapshot instead of the disk")                       \
   X(collect_copies, "a member takes the copy of an ancestor's object for an orphan while it is being made")           \
   X(take_fenced_writes, "an owner carries out what a client wrote that has lost the disk since")                      \
+  X(serve_after_release, "an owner goes on serving a VDI after it has proposed to hand it over")                      \
+  X(hand_over_undrained, "an owner hands a VDI over while requests are in flight")                                    \
+  X(hand_over_late, "a handover commits in a later generation, when its owner serves again")                          \
+  X(drain_for_ever, "a handover that cannot drain holds requests without a timeout")                                  \
+  X(follow_at_once, "a VDI moves to every node at which a client appears")                                            \
+  X(adopt_at_leader, "the leader adopts all VDIs of a node that is down")                                             \
   X(forget_fenced_holder, "a holder whose lock was broken may attach again")                                          \
   X(reconnect_without_barrier, "a write of a holder's lost connection may land after the holder has reconnected")     \
   X(write_after_hang_up, "a node starts the unread writes of a client that has hung up")                              \

@@ -48,6 +48,11 @@ Vdi* entry_of(State& state, const DiskId& disk);  // null: it is gone
 Vid free_vid(const State& state, const std::string& name);
 void begin_deleting(State& state, Vdi& vdi);
 
+// --- ownership.cpp
+
+Result perform(State& state, std::uint64_t index, const HandOver&);
+Result perform(State& state, std::uint64_t index, const PinVdi&);
+
 // --- perform_locks.cpp
 
 Result perform(State& state, std::uint64_t index, const LockDisk&);

@@ -51,6 +51,7 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
     if (!vdi.deleting) begin_deleting(state, vdi);
   state.grants.clear();
   state.holders.clear();
+  state.pins.clear();
   state.attributes.clear();
   return {};
 }

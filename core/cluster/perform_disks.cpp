@@ -75,6 +75,7 @@ Result perform(State& state, std::uint64_t index, const DeleteVdi& del) {
   Vdi* vdi = entry_of(state, del.disk);
   if (!vdi || (!vdi->is_disk() && !vdi->is_snapshot())) return {Status::not_found};
   if (vdi->is_disk()) forget_notes(state, vdi->known_as);
+  state.pins.erase(vdi->known_as);
   if (state.children(vdi->vid).empty()) {
     begin_deleting(state, *vdi);
     return {};
@@ -111,7 +112,7 @@ Result perform(State& state, std::uint64_t index, const TakeOwnership& take) {
   if (!state.is_up(take.node, take.incarnation)) return {Status::stale};
   if (vdi.owner == take.node) return {};
   if (vdi.owner_index != take.expected_owner_index) return {Status::stale};
-  // An owner that is up keeps the disk; others forward to it.
+  // An owner that is up keeps the VDI until it proposes HandOver; others forward to it.
   if (const Member* owner = state.member(vdi.owner); owner && owner->up) return {Status::exists};
   vdi.owner = take.node;
   vdi.owner_index = vdi.owner_since = index;

@@ -55,6 +55,7 @@ void hand_on_notes(State& state, std::uint64_t from, std::uint64_t to) {
     list.key() = to;
     state.grants.insert(std::move(list));
   }
+  if (auto pin = state.pins.extract(from); !pin.empty()) state.pins[to] = pin.mapped();
   if (auto holders = state.holders.extract(from); !holders.empty()) {
     holders.key() = to;
     holders.mapped().connections.clear();  // they were attached to the discarded entry

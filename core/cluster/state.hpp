@@ -46,6 +46,7 @@ class State {
   std::uint64_t access_index = 0;                      // log index of the last change to the two before
   std::map<AttributeName, AttributeValue> attributes;  // of all disks
   std::map<std::uint64_t, Holders> holders;            // by Vdi::known_as; from holders_level on
+  std::map<std::uint64_t, Pin> pins;                   // by Vdi::known_as; from owners_level on
   Level level = first_level;                           // of everything that the cluster's nodes say and store
   std::uint64_t level_since = 0;                       // log index; known from next_level on
   Outcomes outcomes;
@@ -123,6 +124,7 @@ class State {
     f.map(s.attributes, limits::max_attributes);
     if (f.level >= tree_level) f(s.tree);
     if (f.level >= holders_level) f.map(s.holders, limits::max_vdis);
+    if (f.level >= owners_level) f.map(s.pins, limits::max_vdis);
     if (f.level >= next_level) f(s.level_since);
   }
 };

@@ -19,6 +19,10 @@ bool may_ask_for(const cluster::State& state, NodeId from, const cluster::Comman
     const Vdi* vdi = state.find(move->disk.vid);
     return vdi && vdi->owner == from;
   }
+  if (const auto* hand_over = command.body.get_if<HandOver>()) {
+    const Vdi* vdi = state.find(hand_over->vid);
+    return vdi && vdi->owner == from;
+  }
   return !command.body.is<Join, Expel, Forget, MarkClean, PurgeVdi>();
 }
 

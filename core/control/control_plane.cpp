@@ -255,8 +255,7 @@ void ControlPlane::on_join_request(Time now, peer::JoinRequest request) {
   context_.send(raft.leader(), std::move(request));
 }
 
-// One member takes the disks whose owner is gone, so that recovery reaches them: the leader, unless it holds no data
-// and never should.
+// The leader, unless it is a witness.
 bool ControlPlane::adopts() const {
   const auto* leader = context_.state.member(context_.raft->leader());
   if (!leader) return false;

@@ -93,7 +93,7 @@ class ControlPlane {
   void ask_current(Time now);  // finds out
   bool may_serve(Time now) const;
   Time exit_at() const { return exit_at_; }  // a shutdown of the cluster was decided; never: none
-  // This member takes the disks that nobody owns, so that recovery reaches them.
+  // This member takes the VDIs that no other node has adopted, so that recovery reaches them.
   bool adopts() const;
   std::vector<NodeId> unreachable_voters() const;  // while there is no leader
   std::vector<NodeId> gone_members() const;        // up in the state, and nobody listens where they listened

@@ -341,8 +341,16 @@ struct DataAddress {
   static void fields(auto& m, auto& f) { f(m.at); }
 };
 
+// To the owner of these VDIs and snapshots, about once a second: the sender uses them. From owners_level on.
+struct VdisInUse {
+  static constexpr std::size_t max_vdis = 1024;
+  std::vector<std::pair<Vid, std::uint64_t>> vdis;  // each with its cluster::Vdi::known_as
+
+  static void fields(auto& m, auto& f) { f.list(m.vdis, max_vdis); }
+};
+
 using Message = std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest,
-                             ObjectReply, GatewayRequest, GatewayReply, KnownIncarnation, DataAddress>;
+                             ObjectReply, GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 
