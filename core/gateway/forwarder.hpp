@@ -5,7 +5,10 @@
 #include <cstdint>
 #include <map>
 
+#include "core/base/ids.hpp"
+#include "core/base/recent_writes.hpp"
 #include "core/base/status.hpp"
+#include "core/base/time.hpp"
 
 namespace sd {
 
@@ -20,10 +23,12 @@ class Forwarder {
     Stage stage = Stage::to_begin;
     bool interrupted = false;    // a volume gave it back, perhaps carried out
     Status status = Status::ok;  // the answer
+    Oid object = {};             // the first that an answered change has touched
   };
 
   // A message has come; its sender waits for nothing before `oldest`. Null: it is to be ignored.
-  Known* on_request(std::uint64_t number, std::uint64_t oldest) {
+  Known* on_request(Time now, std::uint64_t number, std::uint64_t oldest) {
+    last_request_ = now;
     if (number < oldest_) return nullptr;
     oldest_ = std::max(oldest_, oldest);
     known_.erase(known_.begin(), known_.lower_bound(oldest_));
@@ -31,16 +36,29 @@ class Forwarder {
   }
 
   // What changes nothing may be done again, and what was refused may come again when this node owns the disk.
-  void on_answer(std::uint64_t number, Status status, bool changes, bool interrupted) {
+  void on_answer(std::uint64_t number, Status status, bool changes, bool interrupted, Oid object) {
     const auto at = known_.find(number);
     if (at == known_.end()) return;
     if (changes)
-      at->second = {status == Status::stale ? Known::Stage::to_begin : Known::Stage::answered, interrupted, status};
+      at->second = {status == Status::stale ? Known::Stage::to_begin : Known::Stage::answered, interrupted, status,
+                    object};
     else
       known_.erase(at);
   }
 
+  // Whether the gateway may still retry a write that the replicas no longer remember, because max_recent later ones
+  // to the same object have been answered. A new owner would have to fail it. A silent gateway retries nothing.
+  bool may_outrun_replicas(Time now, Vid vid) const {
+    if (known_.size() < max_recent || now - last_request_ > seconds(5)) return false;
+    std::map<Oid, std::size_t> writes;
+    return std::ranges::any_of(known_, [&](const auto& entry) {
+      const Known& known = entry.second;
+      return known.stage == Known::Stage::answered && known.object.vid() == vid && ++writes[known.object] >= max_recent;
+    });
+  }
+
  private:
+  Time last_request_ = 0;
   std::uint64_t oldest_ = 0;
   std::map<std::uint64_t, Known> known_;
 };

@@ -17,6 +17,8 @@ namespace {
 constexpr Time retry_interval = milliseconds(250);
 constexpr Time forward_again_after = seconds(2);
 constexpr Time ask_again_after = seconds(1);
+// The node that should adopt a VDI may be of an older release, or unable to reach the leader.
+constexpr Time adopt_leftovers_after = seconds(3);
 constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket
 
 bool counts_objects(IoRequest::Kind kind) {
@@ -219,7 +221,7 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   }
   if (serving_) {
     const auto* owner = state_.member(vdi->owner);
-    if (vdi->owner == self_ && held_by_cut(now, p, *vdi, out)) {
+    if (vdi->owner == self_ && (held_by_handover(vdi->vid) || held_by_cut(now, p, *vdi, out))) {
       waiting_.insert(id);
       return;
     }
@@ -285,6 +287,19 @@ void Gateway::ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffect
   out.proposals.push_back(cluster::TakeOwnership{vdi.vid, self_, state_.member(self_)->incarnation, vdi.owner_index});
 }
 
+// The first node on the ring that takes part in writes. This spreads VDIs over the storing nodes.
+bool Gateway::is_adopter(Vid vid) const {
+  return cluster::first_reader(placement_.acting(Oid::inode(vid), limits::max_copies), 0) == self_;
+}
+
+void Gateway::flush_for(Time now, Errand errand, GatewayEffects& out) {
+  IoRequest flush;
+  flush.kind = IoRequest::Kind::flush;
+  flush.vid = errand.disk;
+  Volume& target = volume(now, errand.disk, out);
+  target.submit(now, errands_.insert(std::move(errand)) | errand_bit, std::move(flush), out.volume);
+}
+
 // --- Snapshots
 
 // A snapshot is complete when the writes are over that began before it, and durable: until then the disk that goes on
@@ -316,13 +331,7 @@ bool Gateway::advance_cuts(Time now, GatewayEffects& out) {
     const bool changing = at != volumes_.end() && at->second->changing();
     const auto next = cuts_.advance(now, vid, changing);
     released = released || next.released;
-    if (next.flush) {
-      IoRequest flush;
-      flush.kind = IoRequest::Kind::flush;
-      flush.vid = vid;
-      volume(now, vid, out)
-          .submit(now, errands_.insert({vid, 0, Errand::For::cut}) | errand_bit, std::move(flush), out.volume);
-    }
+    if (next.flush) flush_for(now, {vid, 0, Errand::For::cut}, out);
     if (next.seal) out.proposals.push_back(cluster::SealVdi{vdi.disk()});
   }
   if (released) route_waiting(now, out);
@@ -337,7 +346,7 @@ void Gateway::reclaim(Time now, GatewayEffects& out) {
   std::erase_if(reclaims_, [&](const auto& entry) { return !is_mine(entry.first); });
   if (!serving_) return;
   for (const Vid vid : state_.hidden()) {
-    if (!is_mine(vid)) continue;
+    if (!is_mine(vid) || handovers_.contains(vid)) continue;
     Reclaim::Effects next;
     reclaims_.try_emplace(vid, now, *state_.find(vid), state_).first->second.tick(now, next);
     carry(now, vid, next, out);
@@ -417,7 +426,8 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
 
 void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, GatewayEffects& out) {
   using Stage = Forwarder::Known::Stage;
-  Forwarder::Known* known = state_.member(from) ? forwarders_[from].on_request(message.id, message.oldest) : nullptr;
+  Forwarder::Known* known =
+      state_.member(from) ? forwarders_[from].on_request(now, message.id, message.oldest) : nullptr;
   if (!known) return;
   SD_SOMETIMES(known->stage != Stage::to_begin, forward_repeated);
   if (known->stage == Stage::answered)
@@ -474,7 +484,8 @@ void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, G
   } else if (p.from == 0) {
     out.done.push_back({p.ticket, status, std::move(payload)});
   } else {
-    forwarders_[p.from].on_answer(p.from_id, status, changes(p.request.kind), p.interrupted);
+    const Oid object = Oid::data(p.request.vid, static_cast<std::uint32_t>(p.request.offset / limits::object_size));
+    forwarders_[p.from].on_answer(p.from_id, status, changes(p.request.kind), p.interrupted, object);
     out.messages.emplace_back(p.from, peer::GatewayReply{p.from_id, status, std::move(payload)});
   }
   if (p.number != 0) forwarded_.erase(p.number);
@@ -550,7 +561,7 @@ void Gateway::collect(Time now, GatewayEffects& out) {
       for (AncestorRequest& asked : std::exchange(out.volume.asked, {})) ask_ancestor(now, std::move(asked), out);
       for (AncestorAnswer& each : std::exchange(ancestor_answers_, {})) answer(now, std::move(each), out);
     }
-  } while (advance_cuts(now, out));
+  } while (advance_cuts(now, out) || advance_handovers(now, out));
 }
 
 void Gateway::answer(Time now, AncestorAnswer&& answer, GatewayEffects& out) {
@@ -574,6 +585,11 @@ void Gateway::answer(Time now, IoDone&& done, GatewayEffects& out) {
     if (!errand) return;
     if (errand->purpose == Errand::For::cut) {
       cuts_.on_flushed(now, errand->disk, done.status == Status::ok);
+      return;
+    }
+    if (errand->purpose == Errand::For::handover) {
+      if (const auto moving = handovers_.find(errand->disk); moving != handovers_.end())
+        moving->second.on_flushed(errand->part, done.status == Status::ok);
       return;
     }
     if (errand->purpose == Errand::For::reclaim) {
@@ -632,6 +648,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     if (over) volume_numbers_.erase(at->first);
     at = over ? volumes_.erase(at) : std::next(at);
   }
+  end_handovers(now, out);
   std::erase_if(forwarders_, [&](const auto& entry) { return !state_.member(entry.first); });
   cuts_.keep([&](Vid vid) { return state_.unsealed().contains(vid) && state_.find(vid)->owner == self_; });
   // Forwarded to a node that is not the owner now, or is again and was not in between; or to a process that is over.
@@ -667,7 +684,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
 void Gateway::set_serving(Time now, bool serving, GatewayEffects& out) {
   if (serving == serving_) return;
   serving_ = serving;
-  for (auto& [vid, volume] : volumes_) volume->set_serving(now, serving, out.volume);
+  for (auto& [vid, volume] : volumes_) volume->set_serving(now, serving && !is_released(vid), out.volume);
   if (serving) convert(now, out);
   if (serving) route_waiting(now, out);
   collect(now, out);
@@ -679,6 +696,7 @@ Time Gateway::next_deadline() const {
   for (const auto& [vid, volume] : volumes_) next = std::min(next, volume->next_deadline());
   if (serving_)
     for (const auto& [entry, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
+  for (const auto& [vid, handover] : handovers_) next = std::min(next, handover.next_deadline());
   return std::min(next, cuts_.next_deadline());
 }
 
@@ -695,9 +713,8 @@ void Gateway::tick(Time now, GatewayEffects& out) {
   if (now < next_tick_) return;
   next_tick_ = now + retry_interval;
   reclaim(now, out);
-  for (const Vid vid : unowned_conversions(state_))  // one node asks: the first on the ring that is up
-    if (serving_ && cluster::first_reader(placement_.acting(Oid::inode(vid), limits::max_copies), 0) == self_)
-      ask_for_ownership(now, *state_.find(vid), out);
+  for (const Vid vid : unowned_conversions(state_))
+    if (serving_ && is_adopter(vid)) ask_for_ownership(now, *state_.find(vid), out);
   std::vector<std::uint64_t> late;
   for (const auto& [number, id] : forwarded_)
     if (now >= pending_.find(id)->again_at && !waiting_.contains(id)) late.push_back(id);
@@ -718,6 +735,8 @@ void Gateway::tick(Time now, GatewayEffects& out) {
 
 bool Gateway::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out) {
   if (!serving_) return false;
+  if (std::exchange(recovered_epoch_, state_.epoch()) != state_.epoch()) recovering_since_ = now;
+  const bool adopts_all = adopt && (now - recovering_since_ >= adopt_leftovers_after || SD_BUG(adopt_at_leader));
   bool complete = true;
   for (const auto& [vid, vdi] : state_.vdis) {
     // Never owned: never written. But what it shares has to move if it gets another redundancy.
@@ -727,8 +746,8 @@ bool Gateway::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& 
       Volume& v = volume(now, vid, out);
       v.recover(now, budget, out.volume);
       if (!v.recovered()) complete = false;
-    } else if (adopt && vdi.predecessor == 0 && (!owner || !owner->up)) {
-      ask_for_ownership(now, vdi, out);
+    } else if (vdi.predecessor == 0 && (!owner || !owner->up)) {
+      if (adopts_all || (is_adopter(vid) && !SD_BUG(adopt_at_leader))) ask_for_ownership(now, vdi, out);
     }
   }
   collect(now, out);

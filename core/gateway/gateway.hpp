@@ -2,8 +2,9 @@
 // and keeps every request until it is answered, through changes of owner and epoch.
 //
 // Promises:
-// - Each request is answered once. It waits while the node holds no lease, while the disk has no owner, and while its
-//   owner is away.
+// - Each request is answered once. It waits while the node holds no lease, while the disk has no owner, while its
+//   owner is away, and during a handover.
+// - An owner that has proposed a handover serves nothing of that VDI while the proposal can still commit.
 // - A forwarded write takes effect at most once at one owner, however often its message is repeated or delayed.
 // - Forwarded reads and writes hold only so much memory, or there is one alone; others are sent back, and come again.
 //   Else they could take all that their members' answers need.
@@ -25,6 +26,7 @@
 #include "core/gateway/conversion.hpp"
 #include "core/gateway/cuts.hpp"
 #include "core/gateway/forwarder.hpp"
+#include "core/gateway/handover.hpp"
 #include "core/gateway/reclaim.hpp"
 #include "core/volume/volume.hpp"
 
@@ -58,8 +60,16 @@ class Gateway {
   void tick(Time now, GatewayEffects& out);
   Time next_deadline() const;
 
-  // Sweeps the disks that this node owns, and takes those that nobody owns if `adopt`. True when all owned ones are
-  // redundant in the current generation.
+  // Starts to move an entry that this node owns to another node; see Handover. False if that is not possible now.
+  static constexpr std::size_t max_handovers = 4;
+  bool hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out);
+  // Of an entry whose owner is not up. At most one proposal a second.
+  void ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffects& out);
+  // For checkers: this node would start a request of the entry now, or has one in flight. Takes linear time.
+  bool serves(Vid vid) const;
+
+  // Scans the VDIs that this node owns, and adopts its share of those whose owner is down; with `adopt`, also those
+  // that no other node adopts. True when all owned ones are redundant in the current generation.
   bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out);
   // Instead of that while all is redundant: see Volume.
   void renew_baselines(Time now, std::size_t budget, GatewayEffects& out);
@@ -108,9 +118,10 @@ class Gateway {
     std::uint64_t asking_volume = 0;
     IoDone done;  // `ticket`: the question's number
   };
-  // What a conversion asked a volume for; or the flush of a snapshot that is being taken; or what is to be dropped.
+  // What a conversion asked a volume for; or the flush of a snapshot that is being taken; or what is to be dropped;
+  // or a flush of a handover.
   struct Errand {
-    enum class For : std::uint8_t { conversion, cut, reclaim };
+    enum class For : std::uint8_t { conversion, cut, reclaim, handover };
     Vid disk = 0;
     std::uint64_t part = 0;
     For purpose = For::conversion;
@@ -134,11 +145,19 @@ class Gateway {
   void answer(Time now, AncestorAnswer&& answer, GatewayEffects& out);
   void ask_ancestor(Time now, AncestorRequest&& asked, GatewayEffects& out);
   void serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, GatewayEffects& out);
-  void ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffects& out);
+  bool is_adopter(Vid vid) const;
+  void flush_for(Time now, Errand errand, GatewayEffects& out);
   bool held_by_cut(Time now, const Pending& pending, const cluster::Vdi& vdi, GatewayEffects& out);
   bool advance_cuts(Time now, GatewayEffects& out);
   void reclaim(Time now, GatewayEffects& out);
   void carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out);
+  // gateway_handovers.cpp
+  bool may_hand_over(const cluster::Vdi& vdi) const;
+  bool held_by_handover(Vid vid) const;
+  bool is_released(Vid vid) const;
+  Handover::Progress handover_progress(Time now, const Volume& source, Vid vid) const;
+  bool advance_handovers(Time now, GatewayEffects& out);
+  void end_handovers(Time now, GatewayEffects& out);
 
   NodeId self_;
   BufferPool& pool_;
@@ -152,6 +171,10 @@ class Gateway {
   std::map<Vid, std::uint64_t> volume_numbers_;
   std::uint64_t last_volume_ = 0;
   Cuts cuts_;
+  std::map<Vid, Handover> handovers_;
+  std::uint64_t last_handover_ = 0;
+  Epoch recovered_epoch_ = 0;  // of the last call of `recover` ...
+  Time recovering_since_ = 0;  // ... and when it was first called in that epoch
   std::map<Vid, Reclaim> reclaims_;
   std::vector<AncestorAnswer> ancestor_answers_;
   // By the entry's id and created_index. A conversion stays until its requests end, and by then a later entry may have
