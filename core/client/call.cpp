@@ -90,6 +90,9 @@ void Call::propose(cluster::CommandBody body, Waiting waiting) {
 void Call::io(IoRequest request, Waiting waiting) {
   waiting.stream = stream;
   waiting.slot = slot;
+  const bool transfers_data = request.kind == IoRequest::Kind::read || request.kind == IoRequest::Kind::write;
+  if (const cluster::Vdi* vdi = transfers_data ? backend.state().find(request.vid) : nullptr)
+    service.open_vdis_.on_io(stream, *vdi);
   const std::uint64_t ticket = backend.io(std::move(request));
   if (ticket == 0) return fail(SdError::again, waiting.what + ": " + std::string(to_string(Status::busy)));
   const bool fresh = service.ios_.emplace(ticket, std::move(waiting)).second;

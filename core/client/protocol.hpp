@@ -555,6 +555,18 @@ struct VdiReadmitHolder {
   std::string name, holder;
   static void fields(auto& s, auto&& f) { f(s.name, s.holder); }
 };
+// -> Success. The VDI moves to that node soon, and stays there. Node 0 removes the pin.
+struct VdiPin {
+  static constexpr std::uint32_t number = 1210;
+  std::string name;
+  std::uint64_t node = 0;
+  static void fields(auto& s, auto&& f) { f(s.name, s.node); }
+};
+struct VdiPins {  // -> Data(PinPage)
+  static constexpr std::uint32_t number = 1211;
+  std::uint32_t first_vid = 0;
+  static void fields(auto& s, auto&& f) { f(s.first_vid); }
+};
 // As VdiRollback and VdiShrink, which are refused while the VDI is locked. These are not.
 struct VdiForceRollback {
   static constexpr std::uint32_t number = 1153;
@@ -580,7 +592,7 @@ using SdRequest =
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost>;
+          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, VdiPin, VdiPins>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -816,6 +828,15 @@ struct HolderPage {
   std::vector<HolderEntry> entries;  // by vid
   std::uint32_t next_vid = 0;        // ask again from here; 0: that was all
   static void fields(auto& s, auto&& f) { f(s.entries, s.next_vid); }
+};
+struct PinEntry {
+  std::string vdi, node;  // its name, and the address of the node
+  static void fields(auto& s, auto&& f) { f(s.vdi, s.node); }
+};
+struct PinPage {
+  std::vector<PinEntry> pins;  // by vid
+  std::uint32_t next_vid = 0;  // the next page starts here; 0: this is the last
+  static void fields(auto& s, auto&& f) { f(s.pins, s.next_vid); }
 };
 struct AttributeEntry {
   std::string key, value;

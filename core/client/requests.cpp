@@ -8,6 +8,7 @@
 #include "core/client/lock_requests.hpp"
 #include "core/client/node_requests.hpp"
 #include "core/client/object_requests.hpp"
+#include "core/client/owner_requests.hpp"
 #include "core/client/recovery_requests.hpp"
 #include "core/client/refused_requests.hpp"
 #include "core/client/security_requests.hpp"
@@ -24,6 +25,7 @@ struct Families : ClusterRequests,
                   LockRequests,
                   NodeRequests,
                   ObjectRequests,
+                  OwnerRequests,
                   RecoveryRequests,
                   RefusedRequests,
                   SecurityRequests,
@@ -35,6 +37,7 @@ struct Families : ClusterRequests,
         LockRequests(call),
         NodeRequests(call),
         ObjectRequests(call),
+        OwnerRequests(call),
         RecoveryRequests(call),
         RefusedRequests(call),
         SecurityRequests(call),
@@ -45,6 +48,7 @@ struct Families : ClusterRequests,
   using LockRequests::on;
   using NodeRequests::on;
   using ObjectRequests::on;
+  using OwnerRequests::on;
   using RecoveryRequests::on;
   using RefusedRequests::on;
   using SecurityRequests::on;

@@ -206,6 +206,7 @@ void Service::on_closed(StreamId stream, Backend& backend, ServiceEffects& effec
   });
   if (found->second.doubtful) --doubtful_;
   budget_.close(stream, left_behind);
+  open_vdis_.on_closed(stream);
   sessions_.erase(found);
   serve(effects);
 }

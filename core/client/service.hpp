@@ -30,6 +30,7 @@
 #include "core/client/backend.hpp"
 #include "core/client/cluster_check.hpp"
 #include "core/client/memory_budget.hpp"
+#include "core/client/open_vdis.hpp"
 #include "core/client/patience.hpp"
 #include "core/client/session.hpp"
 #include "core/client/vdi_locks.hpp"
@@ -67,6 +68,7 @@ class Service {
   void on_proposed(std::uint64_t ticket, const cluster::Result& result, Backend& backend, ServiceEffects& effects);
   void on_io(std::uint64_t ticket, Status status, Payload data, Backend& backend, ServiceEffects& effects);
 
+  OpenVdis& open_vdis() { return open_vdis_; }
   std::size_t sessions() const { return sessions_.size(); }
   bool has(StreamId stream) const { return sessions_.contains(stream); }
   // Its first request has come.
@@ -118,6 +120,7 @@ class Service {
   std::map<std::uint64_t, Waiting> proposals_, ios_;
   std::map<std::uint64_t, std::size_t> abandoned_ios_;  // of sessions that are gone: what they hold until they end
   VdiLocks locks_;
+  OpenVdis open_vdis_;
   MemoryBudget budget_;
   bool full_ = false;      // the budget was used up when somebody wanted to begin a frame
   bool watching_ = false;  // somebody waits for memory

@@ -32,6 +32,7 @@ class ClientFront final : public Front {
   static IoRequest io_of(client::IoRequest&& request);
   bool waits() const { return service_.waits(); }  // somebody does, for what the node knows
   std::size_t connections() const { return service_.sessions(); }
+  client::OpenVdis& open_vdis() { return service_.open_vdis(); }
   void check_invariants() const { service_.check_invariants(); }
 
  private:
