@@ -95,6 +95,7 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
                                   : std::make_unique<BlockCache>(options.cache_bytes);
   gateway =
       std::make_unique<Gateway>(identity.id(), identity.incarnation(), pool, state, placement, limits, cache.get());
+  owner_policy = std::make_unique<OwnerPolicy>(identity.id(), state, options.follow_delay);
   chores.emplace(Chores::Parts{identity.id(), state, placement, *store, *replica, replica_fx, purge, pool},
                  Scrub(options.scrub_rate, options.scrub_every));
   control.open(now, pool, log_seed);
@@ -171,6 +172,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   replica->keep_free(storage.keep_free());
   replica->rebalance(now, replica_fx);
   work_in_background(now);
+  move_vdis(now, fx);
 }
 
 void Node::Impl::close_strangers(Time now, Effects& fx) {

@@ -3,6 +3,7 @@
 //   node_route.cpp  carries effects from machine to machine, and messages to whom they concern
 //   node_status.cpp what operators and checkers ask
 //   node_fronts.cpp the fronts, and what they ask
+//   node_owners.cpp moves VDIs to other nodes
 #pragma once
 #include <memory>
 #include <set>
@@ -14,6 +15,7 @@
 #include "core/front/client_front.hpp"
 #include "core/front/nbd_front.hpp"
 #include "core/gateway/gateway.hpp"
+#include "core/gateway/owner_policy.hpp"
 #include "core/member/replica.hpp"
 #include "core/node/chores.hpp"
 #include "core/node/io_counters.hpp"
@@ -156,6 +158,10 @@ struct Node::Impl final : Peers::Sink {
   std::string origin_of(StreamId stream) const override { return places.name_of_origin(stream); }
   void on_message(Time now, const peer::Hello& from, peer::Message&& message, StreamEffects& fx) override;
 
+  // --- node_owners.cpp
+  void move_vdis(Time now, Effects& fx);
+  void on_vdis_in_use(Time now, NodeId from, const peer::VdisInUse& report);
+
   // --- node_status.cpp
   NodeStatus status_at(Time now) const;
   std::string trouble_at(Time now) const;
@@ -189,6 +195,7 @@ struct Node::Impl final : Peers::Sink {
   std::unique_ptr<Replica> replica;
   std::unique_ptr<BlockCache> cache;
   std::unique_ptr<Gateway> gateway;
+  std::unique_ptr<OwnerPolicy> owner_policy;
   std::optional<Chores> chores;
   Fronts fronts{*this};
 

@@ -47,6 +47,8 @@ std::uint64_t NodeInvariants::durable_ticket(const Node& node) {
   return node.impl_->control.opened() ? raft::durable_ticket(node.impl_->control.raft()) : 0;
 }
 
+bool NodeInvariants::serves(const Node& node, Vid vid) { return node.impl_->gateway->serves(vid); }
+
 void NodeInvariants::check(const Node& node) {
   const Node::Impl& n = *node.impl_;
   if (!n.gateway) return;  // its machines do not exist yet

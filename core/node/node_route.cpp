@@ -229,6 +229,8 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     if (phase == Phase::running) gateway->on_request(now, node, std::move(*forwarded), gateway_fx);
   } else if (auto* answered = std::get_if<peer::GatewayReply>(&message)) {
     gateway->on_reply(now, node, std::move(*answered), gateway_fx);
+  } else if (auto* in_use = std::get_if<peer::VdisInUse>(&message)) {
+    on_vdis_in_use(now, node, *in_use);
   } else if (auto* known = std::get_if<peer::KnownIncarnation>(&message)) {
     if (known->to == identity.id()) peers.on_known_incarnation(now, known->incarnation, from.address, fx);
   }
