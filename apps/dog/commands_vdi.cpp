@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_move.hpp"
 #include "apps/dog/internal_guard.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/table.hpp"
@@ -263,11 +264,13 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       text += (text.empty() ? "" : ", ") + user_text(user);
     }
   if (options.json) {
+    const auto pins = pinned_vdis(client);
     json out = json::array();
     for (const auto& vdi : vdis) {
       out.push_back(as_json(vdi, effective));
       out.back()["used"] = used.of(vdi).data;
       out.back()["in_use"] = users.contains(vdi.name);
+      out.back()["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
     }
     fmt::print("{}\n", out.dump(2));
     return;
@@ -309,11 +312,13 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   const UsedSpace used = space.of(vdi);
   const auto shared = shared_space(options, space, {vdi}).front();
   const auto users = users_of_disks(options, client, arguments.name);
+  const auto pins = pinned_vdis(client);
   if (options.json) {
     json out = as_json(vdi, effective);
     out["used"] = used.data;
     out["used_on_nodes"] = used.raw;
     out["shared"] = shared ? json(*shared) : json();
+    out["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
     out["clients"] = json::array();
     for (const auto& user : users.users)
       out["clients"].push_back({{"address", user.user.address.empty() ? json() : json(user.user.address)},
@@ -328,6 +333,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
              client::format_size(used.data), client::format_size(used.raw), known_size_cell(shared).text,
              redundancy_text(vdi, effective),
              vdi.owner_address.empty() ? "no node yet" : client::printable(vdi.owner_address));
+  if (pins.contains(vdi.name)) fmt::print("Pinned to:  {}\n", client::printable(pins.at(vdi.name)));
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
 }
@@ -344,6 +350,9 @@ void expect_unused(const Options& options, Client& client, const std::string& vd
                                          : fmt::format("VDI '{}' is in use", vdi);
   for (const auto& user : found.users) text += "\n  " + user_text(user);
   for (const auto& node : found.silent) text += "\n  node " + node + " does not reply";
+  if (found.users.empty())
+    throw CommandError(exit_code::not_now,
+                       text + "\nRetry later. To proceed anyway, pass --force; any clients will get I/O errors");
   throw CommandError(exit_code::in_use, text + "\nTo proceed anyway, pass --force; its clients will get I/O errors");
 }
 
@@ -504,6 +513,8 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
       ->description("Wait until the conversion is complete (default)")
       ->excludes("--no-wait");
   alter_command->callback([&options, &client, arguments] { alter_copy(options, client, *arguments); });
+
+  add_move_command(*vdi, options, client);
 
   auto* delete_command = vdi->add_subcommand("delete", "Delete VDIs and all their data")->alias("rm");
   delete_command->add_option("names", arguments->names, "Names of VDIs")->required()->type_name("NAME");
