@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/sim_probe.hpp"
+#include "core/node/node_invariants.hpp"
 #include "sim/evil.hpp"
 #include "sim/guest.hpp"
 #include "sim/node_machine.hpp"
@@ -62,7 +63,9 @@ void Checkers::check_one_server(const NodeMachine& machine, const Node::Standing
       const cluster::Vdi* theirs = other->node()->state().find(vid);
       if (!theirs || theirs->owner == vdi.owner || theirs->created_index != vdi.created_index) continue;
       const Node::Standing there = other->standing();
-      if (there.serving && theirs->owner == there.id)
+      // An owner that has handed the VDI over may not have heard yet that the log has applied that.
+      if (there.serving && theirs->owner == there.id && NodeInvariants::serves(*machine.node(), vid) &&
+          NodeInvariants::serves(*other->node(), vid))
         world_.fail(Violation::Class::safety, "two nodes serve volume " + std::to_string(vid) +
                                                   " at one time: " + machine.name() + ", owner since log index " +
                                                   std::to_string(vdi.owner_index) + ", and " + other->name() +

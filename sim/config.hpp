@@ -147,6 +147,7 @@ struct Config {
   bool checks = false;      // an operator checks the disks again and again; then nobody scrubs
   bool snapshots = false;   // somebody takes snapshots and clones of the guests' disks
   bool holders = false;     // the guests of a VDI take turns as its VM, with named holders (ha_manager.hpp)
+  bool moves = false;       // VDIs follow their guests within a second, and an operator pins them (vdi_mover.hpp)
   bool keys = false;        // nodes prove to each other who they are
   std::uint32_t disks = 1;  // of each node that stores anything
   std::uint32_t loops = 1;  // of each node
@@ -163,7 +164,8 @@ struct Config {
   NetworkConfig network;
   Time lease = seconds(3), lease_margin = milliseconds(500);
   Time heartbeat = milliseconds(100);
-  std::uint32_t grace_ms = 0;  // how long a node that is down keeps its share of the data
+  Time follow_delay = seconds(3600);  // without `moves`; this long, forwarded guests stay forwarded
+  std::uint32_t grace_ms = 0;         // how long a node that is down keeps its share of the data
   std::uint64_t journal_bytes = 4u << 20, apply_bytes = 256u << 10, max_dirty_bytes = 1u << 20;
   std::uint64_t replay_window_bytes = 1u << 20;
   std::uint32_t meta_cache = 64;

@@ -13,6 +13,7 @@
 #include "sim/operator.hpp"
 #include "sim/snapshots.hpp"
 #include "sim/upgrade.hpp"
+#include "sim/vdi_mover.hpp"
 
 namespace sd::sim {
 
@@ -96,6 +97,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
     options.disks.push_back({"/disk" + std::to_string(number), {}});
   options.forget_disks = loses_only_copies(config);
   if (config.upgrade != Config::Upgrade::none) options.levels = {first_level, first_level};
+  options.follow_delay = config.moves ? seconds(1) : config.follow_delay;
   options.scrub_rate = 64u << 20;
   options.scrub_every = scrubs_often(config) ? seconds(5) : seconds(3600);
   return options;
@@ -155,6 +157,7 @@ World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remem
     op = std::make_unique<Operator>(*this, operators, network.add_machine());
   }
   if (config.snapshots) snapshots = std::make_unique<Snapshots>(*this, network.add_machine());
+  if (config.moves) mover = std::make_unique<VdiMover>(*this);
   if (config.holders) ha = std::make_unique<HaManager>(*this);
   if (config.upgrade != Config::Upgrade::none) upgrade = std::make_unique<Upgrade>(*this);
   if (config.faults & bit(FaultClass::evil)) evil = std::make_unique<Evil>(*this);
@@ -290,6 +293,7 @@ void World::on_phase() {
   if (op) op->poll();
   if (snapshots) snapshots->poll();
   if (ha) ha->poll();
+  if (mover && phase_ == Phase::chaos) mover->poll();
   if (upgrade && phase_ != Phase::setup) upgrade->poll();
   if (evil && phase_ == Phase::chaos) evil->poll();
   // The operator's work needs a majority and all data. After more losses than the plan allows it may never end.

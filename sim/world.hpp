@@ -27,6 +27,7 @@ class Admin;
 class Operator;
 class Snapshots;
 class HaManager;
+class VdiMover;
 class Upgrade;
 class Evil;
 class Faults;
@@ -122,6 +123,7 @@ class World {
   std::unique_ptr<Operator> op;          // in some runs
   std::unique_ptr<Snapshots> snapshots;  // likewise
   std::unique_ptr<HaManager> ha;         // likewise
+  std::unique_ptr<VdiMover> mover;       // likewise
   std::unique_ptr<Upgrade> upgrade;      // likewise
   std::unique_ptr<Evil> evil;            // if one node lies
   std::unique_ptr<Faults> faults;

@@ -252,6 +252,8 @@ bool try_data_plane(const SimBugInfo& bug) {
 // of the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {
+    SimBug::serve_after_release, SimBug::hand_over_undrained, SimBug::hand_over_late, SimBug::drain_for_ever,
+    SimBug::follow_at_once, SimBug::adopt_at_leader,
     SimBug::write_after_hang_up, SimBug::keep_clients_when_removed, SimBug::reconnect_without_barrier,
     SimBug::grant_while_removing, SimBug::believe_old_reads, SimBug::lost_copy_untold, SimBug::promote_unheard,
     SimBug::call_nobody, SimBug::collect_unread, SimBug::tell_unwritten, SimBug::skip_establish,
