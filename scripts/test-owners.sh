@@ -9,7 +9,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 read_options '' "$@"
 need_binaries
 SD_NODES=4
-SD_SHEEP_ARGS+=' --poll-us 0 --journal-size 32'
+SD_SHEEP_ARGS+=' --poll-us 0 --journal-size 32 --heartbeat-timeout 10000'
 private_cluster owners
 export NO_COLOR=1
 
@@ -72,7 +72,7 @@ check "the VDIs without a client are spread" eventually vdis_are 'max(loads.valu
 kill "${guests[@]}"
 
 phase "dog vdi move"
-dog_on 0 vdi create busy 32M --copy-policy 2:1 >/dev/null
+dog_on 0 vdi create busy 128M --copy-policy 2:1 >/dev/null
 oracle run "$work/busy" --uri "$(nbd_uri 0 busy)" >"$work/busy.out" 2>&1 &
 writer=$!
 check "a guest writes at node 0" eventually served_by busy 0
@@ -100,8 +100,8 @@ silent=$(dog_on 0 --json node list | "$SD_PYTHON" -c 'import json, sys
 print(max(i for i, node in enumerate(json.load(sys.stdin)) if not node["leader"]))')
 kill -STOP "$(node_pid "$silent")"
 check_exit 8 'cannot tell whether' "deleting a VDI that may be in use is postponed" dog_on 0 vdi delete unused1
+kill_node "$silent"
 check "the node is removed" wait_until 30 "node $silent to be down" sees_nodes 0 3
 check_exit 8 'because it is down' "no VDI moves to a node that is down" dog_on 0 vdi move busy "$(address "$silent")"
-kill -CONT "$(node_pid "$silent")"
 
 summary

@@ -16,9 +16,9 @@ constexpr Time delay = seconds(1);
 
 struct Cluster {
   explicit Cluster(Shape shape_, Time follow_delay = delay) : shape(shape_), s(with_delay(shape_, follow_delay)) {}
-  static Shape with_delay(Shape shape, Time follow_delay) {
-    shape.follow_delay = follow_delay;
-    return shape;
+  static Shape with_delay(Shape given, Time follow_delay) {
+    given.follow_delay = follow_delay;
+    return given;
   }
 
   const cluster::Vdi& vdi(const std::string& name = "vol0") { return *s.state(s.leader()).find(name); }
@@ -69,7 +69,7 @@ TEST(Owners, AVdiFollowsItsOnlyClientWithAShortPauseAndWithoutRecovery) {
     Cluster c(shape);
     const std::uint32_t target = shape.nodes - 1;
     ASSERT_TRUE(c.s.write_all(0, 4));
-    c.detach(0);
+    c.guest(0).pin(target);
     const Epoch epoch = c.s.state(0).epoch();
     const Time began = c.s.now();
     Time worst = 0;
@@ -84,7 +84,6 @@ TEST(Owners, AVdiFollowsItsOnlyClientWithAShortPauseAndWithoutRecovery) {
     EXPECT_EQ(c.s.owner(), target);
     EXPECT_GE(c.s.now(), began + delay);
     EXPECT_LT(worst, milliseconds(100));
-    c.attach(0);
     EXPECT_EQ(c.s.settle(), "");
   }
 }
