@@ -65,7 +65,8 @@ enum class FaultClass : std::uint8_t {
   // a member is away while the others go on; what they have and it also has rots at each of them, just before it
   // returns
   lone_rot,
-  relay,  // a member is away, another takes its place; when the first is just back, and behind, a third one dies
+  relay,      // a member is away, another takes its place; when the first is just back, and behind, a third one dies
+  slow_node,  // the drives or the links of a node are slow for long enough that it is sidelined
   count
 };
 inline constexpr std::string_view fault_names[] = {
@@ -74,7 +75,7 @@ inline constexpr std::string_view fault_names[] = {
     "read_error",    "rot",          "full",       "reconnect",   "drift",       "drain",         "replace",
     "lose_majority", "zone_loss",    "clock_jump", "wipe",        "sync_error",  "lying_sync",    "lost_write",
     "slow_reader",   "old_image",    "narrow",     "hang",        "leader_pair", "dark_takeover", "disk_loss",
-    "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay"};
+    "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay",         "slow_node"};
 static_assert(std::size(fault_names) == static_cast<std::size_t>(FaultClass::count));
 using FaultSet = std::uint64_t;
 constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<unsigned>(fault); }

@@ -199,6 +199,11 @@ std::vector<Feature> make_rows() { return {
      d.config.guests_per_vdi = 2 + d.below(Site::holders, 2);
      d.config.workload.readers = 0;
    }},
+  // A slow link may cost a node its place, and a slow drive cannot be told from one that hangs.
+  {.name = "slow_node", .odds = one_in(Site::slow_node, 4), .needs = survives_more,
+   .excludes = "rot lost_write hang", .avoids = "OWN_PLAN",
+   .setup = [](FeatureDraw& d) { d.config.chaos = std::max(d.config.chaos, 6 * d.config.lease);
+                                 d.config.workload.think_max = d.config.chaos * 2 / d.config.workload.ops; }},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

@@ -144,6 +144,14 @@
   X(read_overtaken, "a read shows a write that began later and is not acknowledged")                                  \
   X(query_passes_first, "a member answers a query while it looks into a first write that came before")                \
   X(source_gone_for_good, "a rebuild gives a block up without asking again who failed once")                          \
+  X(sideline_last_copy, "a member is sidelined although the others are not redundant without it")                     \
+  X(sideline_over_history, "a member is sidelined although it alone holds writes of an earlier epoch")                \
+  X(never_ask_sidelined, "peering does without a sidelined member that has the only usable copy")                     \
+  X(slow_without_comparing, "a replica counts as slow although the others are as slow")                               \
+  X(ignore_unanswered, "only requests that get a reply count towards a replica's latency")                            \
+  X(read_from_slow, "reads go to a replica that is known to be slow")                                                 \
+  X(no_readmission_backoff, "the delay before a readmission does not grow")                                           \
+  X(readmit_without_trial, "a sidelined member returns without having carried data")                                  \
   X(keep_old_address, "a member is called at its address in the log, although its next incarnation names another")    \
   X(raise_without_absent, "the level is raised although a member that is down cannot do it")                          \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")

@@ -9,7 +9,7 @@ inline constexpr bool only_observes =
     among<T, GetVdiInfo, ReadVdis, GetNodeList, StatSheep, StatCluster, GetStoreList, GetClusterInfo, GetRecovery,
           GetCacheInfo, MdInfo, GetLogLevel, Stat, ClusterStatus, VdiList, NodeDetail, ClusterCheck, NodeRecovery,
           SecurityStatus, VdiGrants, DiskUsers, StoredObjects, VdiTrack, EntryTrack, DiskTraffic, DiskCacheHits,
-          VdiTree, VdiAttributes, NodeDisks, UpgradeStatus, VdiHolders, DiskUserKeys, WeakVdis, NbdHost>;
+          VdiTree, VdiAttributes, NodeDisks, UpgradeStatus, VdiHolders, DiskUserKeys, WeakVdis, NbdHost, SlowNodes>;
 
 }  // namespace
 

@@ -568,6 +568,18 @@ struct VdiForceShrink {
   static void fields(auto& s, auto&& f) { f(s.name, s.size); }
 };
 
+using SlowNodes = Plain<1200>;  // -> Data(SlowNodeReport)
+struct ClusterSideline {        // -> Success
+  static constexpr std::uint32_t number = 1201;
+  bool enabled = true;
+  static void fields(auto& s, auto&& f) { f(s.enabled); }
+};
+struct NodeReadmit {  // -> Success
+  static constexpr std::uint32_t number = 1202;
+  std::uint64_t id = 0;
+  static void fields(auto& s, auto&& f) { f(s.id); }
+};
+
 using SdRequest =
     OneOf<Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi,
           GetVdiInfo, ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster,
@@ -580,7 +592,7 @@ using SdRequest =
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost>;
+          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SlowNodes, ClusterSideline, NodeReadmit>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -942,6 +954,16 @@ struct NodeReport {
 struct NbdHostReport {
   std::string host;  // the IP address of NodeReport::nbd_port; empty: the node address
   static void fields(auto& s, auto&& f) { f(s.host); }
+};
+struct SlowNode {
+  std::uint64_t id = 0;
+  bool slow = false, flapping = false, sidelined = false;
+  static void fields(auto& s, auto&& f) { f(s.id, s.slow, s.flapping, s.sidelined); }
+};
+struct SlowNodeReport {
+  bool sidelining = false;      // it is enabled, and the format level allows it
+  std::vector<SlowNode> nodes;  // by the cluster state, and by the measurements of the node that replies
+  static void fields(auto& s, auto&& f) { f(s.sidelining, s.nodes); }
 };
 struct RecoveryReport {  // see RecoveryStatus
   std::uint64_t id = 0;

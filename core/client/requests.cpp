@@ -11,6 +11,7 @@
 #include "core/client/recovery_requests.hpp"
 #include "core/client/refused_requests.hpp"
 #include "core/client/security_requests.hpp"
+#include "core/client/sideline_requests.hpp"
 #include "core/client/snapshot_requests.hpp"
 
 namespace sd::client {
@@ -27,6 +28,7 @@ struct Families : ClusterRequests,
                   RecoveryRequests,
                   RefusedRequests,
                   SecurityRequests,
+                  SidelineRequests,
                   SnapshotRequests {
   explicit Families(Call& call)
       : ClusterRequests(call),
@@ -38,6 +40,7 @@ struct Families : ClusterRequests,
         RecoveryRequests(call),
         RefusedRequests(call),
         SecurityRequests(call),
+        SidelineRequests(call),
         SnapshotRequests(call) {}
   using ClusterRequests::on;
   using DataRequests::on;
@@ -48,6 +51,7 @@ struct Families : ClusterRequests,
   using RecoveryRequests::on;
   using RefusedRequests::on;
   using SecurityRequests::on;
+  using SidelineRequests::on;
   using SnapshotRequests::on;
 };
 

@@ -9,6 +9,7 @@
 #include "core/base/status.hpp"
 #include "core/cluster/holders.hpp"
 #include "core/cluster/records.hpp"
+#include "core/cluster/sidelining.hpp"
 
 namespace sd::cluster {
 
@@ -258,12 +259,13 @@ struct FormatTree {
 };
 
 // The index is the value in the log, so alternatives are only ever appended.
-using CommandBody = OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean,
-                          Shutdown, SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi,
-                          MoveOn, AlterDefault, SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi,
-                          ShrinkVdi, LockDisk, UnlockDisk, Secure, SetGrant, SetAttribute, SetWeights, LoseDisk,
-                          RaiseLevel, FormatTree, AttachHolder, DetachHolder, TransferLock, ReadmitHolder, ReserveLock,
-                          UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>, UnlessLocked<ShrinkVdi>>;
+using CommandBody =
+    OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
+          SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
+          SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk, Secure,
+          SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree, AttachHolder, DetachHolder,
+          TransferLock, ReadmitHolder, ReserveLock, UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>,
+          UnlessLocked<ShrinkVdi>, Sideline, EndSideline, ReassignShare, EndProbation, SwitchSidelining>;
 
 struct Command {
   NodeId proposer = 0;

@@ -341,8 +341,30 @@ struct DataAddress {
   static void fields(auto& m, auto& f) { f(m.at); }
 };
 
-using Message = std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest,
-                             ObjectReply, GatewayRequest, GatewayReply, KnownIncarnation, DataAddress>;
+// One round of a sidelined member's trial (core/node/probation.hpp), from sideline_level on. Both carry trial_bytes.
+inline constexpr std::size_t trial_bytes = 64u << 10, max_trial_path = 256;
+struct TrialRequest {
+  std::uint64_t id = 0;
+  Payload payload;
+
+  static void fields(auto& m, auto& f) { f(m.id); }
+};
+struct TrialReply {
+  std::uint64_t id = 0;
+  bool ok = false;      // every drive has written and synced the payload
+  Time drive_time = 0;  // from the request's arrival to this reply
+  std::string drive;    // the path of the drive that failed, or else of the slowest
+  Payload payload;
+
+  static void fields(auto& m, auto& f) {
+    f(m.id, m.ok, m.drive_time);
+    f.text(m.drive, max_trial_path);
+  }
+};
+
+using Message =
+    std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest, ObjectReply,
+                 GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, TrialRequest, TrialReply>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 
