@@ -8,6 +8,7 @@
 #include "core/client/cluster_view.hpp"
 #include "core/client/fullness.hpp"
 #include "core/client/internal_vdis.hpp"
+#include "core/client/slow_findings.hpp"
 #include "core/cluster/drain.hpp"
 #include "core/cluster/redundancy.hpp"
 
@@ -135,6 +136,7 @@ void Check::down(const cluster::Member& member) {
 }
 
 void Check::members() {
+  add_slow_findings(state_, status_, report_.findings);
   std::size_t count = 0;
   for (const auto& [id, member] : state_.members)
     if (!member.up && ++count <= max_named) down(member);
@@ -356,7 +358,7 @@ CheckReport join_findings(CheckReport first, std::span<const NodeFindings> other
         return finding.code == no_keys ||
                (known.node == finding.node && (!finding.code.starts_with("DISK_") || known.text == finding.text));
       };
-      if (finding.node != other.address) continue;
+      if (finding.node != other.address && !is_about_a_peer(finding)) continue;
       if (std::ranges::none_of(joined.findings, same))
         joined.findings.push_back(finding);
       else if (finding.code == no_keys)

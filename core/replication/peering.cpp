@@ -6,6 +6,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/replication/object.hpp"
+#include "core/replication/standby.hpp"
 
 namespace sd::replication {
 
@@ -128,7 +129,13 @@ Question Peering::question() const {
 }
 
 Next Peering::decide() {
-  const Verdict verdict = judge(question());
+  const Question asked = question();
+  if (const ActingSet more = sidelined_to_ask(context_, asked); !more.empty()) {
+    begin(Op::Kind::query, more);
+    for (const NodeId member : more) context_.send(member, query());
+    return {};
+  }
+  const Verdict verdict = judge(asked);
   switch (verdict.outcome) {
     case Verdict::Outcome::no_whole_copy: return wait_for_members(": waiting for a node with a complete copy");
     case Verdict::Outcome::waits_for_members:
