@@ -42,6 +42,7 @@ std::string FileCache::directory(FileKind kind) const {
     case FileKind::cache:
     case FileKind::identity: return directory_;
     case FileKind::raft: return directory_ + "/raft";
+    case FileKind::trial:
     case FileKind::journal: return journal_directory_;
     case FileKind::object: return directory_ + "/obj";
     case FileKind::object_meta: break;
@@ -55,6 +56,7 @@ std::string FileCache::path(const FileId& file) const {
     case FileKind::cache: return CacheDirectory::file_in(directory_);
     case FileKind::raft: return fmt::format("{}/raft/log.{}", directory_, file.id);
     case FileKind::journal: return journal_directory_ + "/journal";
+    case FileKind::trial: return journal_directory_ + "/trial";
     default: break;
   }
   return directory(file.kind) + "/" + object_path(layout_, file);

@@ -95,7 +95,7 @@ class FileCache {
   std::size_t max_open_;
   std::list<FileId> order_;  // most recently used first
   std::unordered_map<FileId, Entry, Hash> files_;
-  int directory_fds_[6] = {-1, -1, -1, -1, -1, -1};
+  int directory_fds_[7] = {-1, -1, -1, -1, -1, -1, -1};
 };
 
 }  // namespace sd::runtime

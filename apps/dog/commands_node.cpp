@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_sideline.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/node_status.hpp"
 #include "core/client/printable_text.hpp"
@@ -54,7 +55,9 @@ std::map<std::uint64_t, std::size_t> failed_disks(Options options, const client:
 
 void list_nodes(const Options& options, Client& client) {
   const auto report = cluster_report(client);
+  auto asked = std::async(std::launch::async, slow_nodes, options, std::cref(report));
   const auto failed = failed_disks(options, report);
+  auto slow = asked.get();
   if (options.json) {
     json nodes = json::array();
     for (const auto& node : report.nodes)
@@ -72,6 +75,9 @@ void list_nodes(const Options& options, Client& client) {
                        {"drained", node.drained && !node.voter},
                        {"placed", node.placed},
                        {"awaited", node.awaited},
+                       {"slow", slow[node.id].slow},
+                       {"flapping", slow[node.id].flapping},
+                       {"sidelined", slow[node.id].sidelined},
                        {"failed_disks", failed.contains(node.id) ? json(failed.at(node.id)) : json()}});
     fmt::print("{}\n", nodes.dump(2));
     return;
@@ -94,14 +100,15 @@ void list_nodes(const Options& options, Client& client) {
     const std::size_t disks = failed.contains(node.id) ? failed.at(node.id) : 0;
     const std::string drives =
         options.output == "plain" ? counted(disks, "disk", "disks") : counted(disks, "drive", "drives");
-    const std::string state = state_text(node) + (disks > 0 ? ", " + drives + " failed" : "");
+    const std::string trouble = options.output == "plain" ? "" : slow_text(slow[node.id]);
+    const std::string state = state_text(node) + trouble + (disks > 0 ? ", " + drives + " failed" : "");
     std::vector<Table::Cell> row{{id_text(node.id)},
                                  {node.address},
                                  {zone_text(node), Tone::plain, std::to_string(node.zone)},
                                  {std::to_string(node.vnodes)},
-                                 {state, !node.up                     ? Tone::bad
-                                         : node.draining || disks > 0 ? Tone::warning
-                                                                      : Tone::good},
+                                 {state, !node.up                                         ? Tone::bad
+                                         : node.draining || disks > 0 || !trouble.empty() ? Tone::warning
+                                                                                          : Tone::good},
                                  {role}};
     if (const auto at = details.find(node.id); at != details.end()) {
       row.push_back(size_cell(at->second.space_total));

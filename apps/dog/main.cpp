@@ -12,6 +12,7 @@
 
 #include "apps/dog/absent.hpp"
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_sideline.hpp"
 #include "apps/dog/complete.hpp"
 #include "apps/dog/terminal.hpp"
 #include "apps/node_client/local_node.hpp"
@@ -257,6 +258,7 @@ int run(int argc, char** argv) {
   add_node_commands(app, options, client);
   add_disk_commands(app, options, client);
   add_membership_commands(app, options, client);
+  add_sideline_commands(app, options, client);
   add_upgrade_commands(app, options, client);
   add_migrate_commands(app, options, client);
   add_recovery_commands(app, options, client);

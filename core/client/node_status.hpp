@@ -37,6 +37,17 @@ struct DiskStatus {
   std::uint64_t objects = 0, free = 0, total = 0;
 };
 
+// A replica's reply latency as one owner has measured it: see core/node/latency_watch.hpp.
+struct ReplicaLatency {
+  NodeId id = 0;
+  Time read = 0, write = 0, flush = 0;  // moving averages; 0: not measured
+  bool slow = false;
+  // If it is slow:
+  bool delays_writes = false;    // and not only reads
+  bool drive = false;            // the cause is known to be a drive
+  Time late = 0, reference = 0;  // a recent late reply, and that of the other replicas
+};
+
 // A view for operators, checkers and tests.
 struct NodeStatus {
   NodeId id = 0;
@@ -55,6 +66,8 @@ struct NodeStatus {
   bool misses_disk = false;  // it has lost one, and not every object has been copied to it again
   RecoveryStatus recovery;
   std::uint64_t space_free = 0, space_total = 0;
+  std::vector<ReplicaLatency> replicas;
+  Time all_remote_slow = 0;    // see LatencyWatch
   Time disk_silent_for = 0;    // 0: the disk answers
   bool full = false;           // writes that need new space are refused
   std::uint16_t nbd_port = 0;  // 0: none

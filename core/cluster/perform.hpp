@@ -32,6 +32,13 @@ Result perform(State& state, std::uint64_t index, const GiveUp&);
 Result perform(State& state, std::uint64_t index, const SetWeights&);
 Result perform(State& state, std::uint64_t index, const LoseDisk&);
 Result perform(State& state, std::uint64_t index, const MarkClean&);
+Result perform(State& state, std::uint64_t index, const Sideline&);
+Result perform(State& state, std::uint64_t index, const EndSideline&);
+Result perform(State& state, std::uint64_t index, const ReassignShare&);
+Result perform(State& state, std::uint64_t index, const EndProbation&);
+Result perform(State& state, std::uint64_t index, const SwitchSidelining&);
+// After any command: returns the sidelined members that can no longer be spared to the write path.
+void recall_needed_members(State& state, std::uint64_t index);
 
 // --- perform_disks.cpp
 

@@ -1,5 +1,6 @@
 // Commands by which members come and go, and the epochs that they begin.
 #include <algorithm>
+#include <utility>
 
 #include "core/base/assert.hpp"
 #include "core/cluster/drain.hpp"
@@ -22,13 +23,40 @@ bool has_room_for_epoch(const State& state, EpochReason reason) {
   return !state.formatted || state.epochs.size() + back * most / limits::max_epochs < most;
 }
 
+// The member keeps its strikes. The caller begins an epoch.
+void return_to_write_path(Member& member) {
+  if (std::exchange(member.sidelined, false)) member.placed = true;
+  member.probation.cause = Probation::Cause::none;
+  member.probation.drive.clear();
+}
+
+bool is_needed_back(const State& state, const Member& member) { return member.sidelined && !can_spare(state, member); }
+
+// Null unless a command about this member that was decided in `epoch` still applies.
+Member* member_as_of(State& state, NodeId id, Epoch epoch) {
+  const auto found = state.members.find(id);
+  return state.level >= sideline_level && epoch == state.epoch() && found != state.members.end() ? &found->second
+                                                                                                 : nullptr;
+}
+
+// A member that was slow or has flapped joins out of the write path, unless begin_epoch finds that it is needed.
+void carry_probation(const State& state, Member before, Member& joined) {
+  if (!state.may_sideline() || !state.formatted || joined.vnodes == 0) return;
+  if (!before.up && !before.left) count_flap(before, joined.incarnation);
+  joined.probation = before.probation;
+  joined.sidelined = joined.probation.cause != Probation::Cause::none;
+  if (joined.sidelined) joined.placed = before.placed;
+}
+
 void begin_epoch(State& state, std::uint64_t index) {
+  for (auto& [id, member] : state.members)
+    if (is_needed_back(state, member)) return_to_write_path(member);
   EpochRecord record;
   record.epoch = state.epoch() + 1;
   record.log_index = index;
   for (const auto& [id, member] : state.members)
-    if (member.placed && !member.draining && member.vnodes > 0)
-      record.members.push_back({id, member.incarnation, member.zone, member.vnodes, member.up, false});
+    if (member.has_share())
+      record.members.push_back({id, member.incarnation, member.zone, member.vnodes, member.takes_writes(), false});
   if (!state.formatted) state.epochs.clear();  // no data yet, so no history either
   state.epochs.push_back(std::move(record));
   end_locks_of_absent(state, index);
@@ -57,6 +85,7 @@ Result perform(State& state, std::uint64_t index, const Join& join) {
     joined.vnodes = found->second.vnodes;
     joined.weighed = true;
   }
+  if (found != state.members.end()) carry_probation(state, found->second, joined);
   if (found != state.members.end() && found->second == joined) return {};
   state.members[wanted.id] = joined;
   // A new node at the address of one that is down: that one's disk is gone, so nobody waits for it. A known one may
@@ -75,7 +104,8 @@ Result perform(State& state, std::uint64_t index, const Remove& remove) {
     const auto found = state.members.find(id);
     if (found == state.members.end()) return Status::not_found;
     if (!found->second.up || found->second.incarnation != incarnation) return Status::stale;
-    found->second.up = false;
+    found->second.up = found->second.sidelined = false;
+    if (leave) return_to_write_path(found->second);  // an orderly restart is not delayed
     found->second.left = leave;
     if (!state.formatted || state.grace_ms == 0) found->second.placed = false;
     return Status::ok;
@@ -163,12 +193,89 @@ Result perform(State& state, std::uint64_t, const MarkClean& clean) {
   return {};
 }
 
+// --- Sidelining
+
+Result perform(State& state, std::uint64_t index, const Sideline& command) {
+  using Cause = Probation::Cause;
+  Member* member = member_as_of(state, command.id, command.epoch);
+  if (!member || !member->up || state.sidelining_off) return {Status::stale};
+  if (command.cause == Cause::none || command.cause == Cause::flapping) return {Status::invalid};
+  Probation& probation = member->probation;
+  if (member->sidelined) {
+    if (probation.cause != Cause::slow) return {Status::stale};
+  } else {
+    if (!member->has_share() || !can_spare(state, *member)) return {Status::not_enough_nodes};
+    if (!has_room_for_epoch(state, EpochReason::choice)) return {Status::busy};
+    if (probation.slowdowns < UINT8_MAX) ++probation.slowdowns;
+    probation.reporter = command.reporter;
+  }
+  probation.cause = command.cause;
+  probation.drive = command.drive;
+  if (!std::exchange(member->sidelined, true)) begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const EndSideline& command) {
+  Member* member = member_as_of(state, command.id, command.epoch);
+  if (!member || !member->sidelined) return {Status::stale};
+  if (!has_room_for_epoch(state, EpochReason::join)) return {Status::busy};
+  return_to_write_path(*member);
+  begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const ReassignShare& command) {
+  Member* member = member_as_of(state, command.id, command.epoch);
+  if (!member || !member->sidelined || !member->has_share()) return {Status::stale};
+  if (!has_room_for_epoch(state, EpochReason::choice)) return {Status::busy};
+  Member without_share = *member;
+  without_share.placed = false;
+  if (!can_spare(state, without_share)) return {Status::not_enough_nodes};
+  member->placed = false;
+  begin_epoch(state, index);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const EndProbation& command) {
+  Member* member = member_as_of(state, command.id, command.epoch == 0 ? state.epoch() : command.epoch);
+  if (!member) return {Status::stale};
+  if (member->sidelined)
+    if (const Result result = perform(state, index, EndSideline{command.id, state.epoch()});
+        result.status != Status::ok)
+      return result;
+  member->probation = {};
+  return {};
+}
+
+Result perform(State& state, std::uint64_t index, const SwitchSidelining& command) {
+  if (state.level < sideline_level) return {Status::not_supported};
+  if (!has_room_for_epoch(state, EpochReason::join)) return {Status::busy};
+  state.sidelining_off = !command.enabled;
+  if (command.enabled) return {};
+  bool returned = false;
+  for (auto& [id, member] : state.members) {
+    returned = returned || member.sidelined;
+    return_to_write_path(member);
+    member.probation = {};
+  }
+  if (returned) begin_epoch(state, index);
+  return {};
+}
+
+// A command that began an epoch has seen to them already.
+void recall_needed_members(State& state, std::uint64_t index) {
+  if (state.epochs.empty() || state.epochs.back().log_index == index) return;
+  const auto needed = [&](const auto& each) { return is_needed_back(state, each.second); };
+  if (std::ranges::any_of(state.members, needed) && has_room_for_epoch(state, EpochReason::loss))
+    begin_epoch(state, index);
+}
+
 void State::found_anew(std::uint64_t index, NodeId survivor, std::uint64_t old_group) {
   SD_ASSERT(index > applied, "a log that replaces another goes on behind it");
   applied = index;
   replaced_group = old_group;
   for (auto& [id, member] : members)
-    if (id != survivor) member.up = member.placed = false;
+    if (id != survivor) member.up = member.placed = member.sidelined = false;
   if (!has_room_for_epoch(*this, EpochReason::loss)) epochs.erase(epochs.begin());
   begin_epoch(*this, index);
 }

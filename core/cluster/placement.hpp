@@ -43,8 +43,14 @@ class Placement {
   // up then or not. Each once.
   ActingSet holders(const State& state, Oid oid, std::size_t copies) const;
 
+  // The members that this node has measured as slow. Its reads avoid them; nothing else depends on this.
+  const std::vector<NodeId>& slow() const { return slow_; }
+  bool is_slow(NodeId id) const { return std::ranges::find(slow_, id) != slow_.end(); }
+  void set_slow(std::vector<NodeId> members) { slow_ = std::move(members); }
+
  private:
   std::vector<Period> periods_;
+  std::vector<NodeId> slow_;
 };
 
 // Whose copy an owner reads while nothing fails: its own, or else that of the first member. 0 if there is none.

@@ -11,6 +11,24 @@
 
 namespace sd::cluster {
 
+// A member's record of being slow or flapping: see sidelining.hpp.
+struct Probation {
+  static constexpr std::size_t max_drive_path = 256;
+  enum class Cause : std::uint8_t { none, slow, slow_drive, slow_link, flapping };
+  Cause cause = Cause::none;   // why it is sidelined, or will be when it rejoins
+  NodeId reporter = 0;         // the owner that found it slow
+  std::string drive = {};      // of slow_drive
+  std::uint8_t slowdowns = 0;  // how often it was sidelined as slow
+  std::uint8_t flaps = 0;      // how often it rejoined after a removal that it had not announced
+  unsigned strikes() const { return unsigned{slowdowns} + flaps; }
+  friend bool operator==(const Probation&, const Probation&) = default;
+  static void fields(auto& p, auto& f) {
+    f.choice(p.cause, Cause::flapping);
+    f(p.reporter, p.slowdowns, p.flaps);
+    f.text(p.drive, max_drive_path);
+  }
+};
+
 struct Member {
   NodeId id = 0;
   Incarnation incarnation = 0;  // of its current or last incarnation
@@ -25,10 +43,15 @@ struct Member {
   bool has_keys = false;        // it can speak with a key
   bool weighed = false;         // an operator has set its vnodes: what it says itself when it joins does not count
   Level newest = first_level;   // that the program can do which it ran last; encoded apart
+  bool sidelined = false;       // up, but out of the write path: RingMember::up is false for it
+  Probation probation = {};
+  bool takes_writes() const { return up && !sidelined; }
+  bool has_share() const { return placed && !draining && vnodes > 0; }
   friend bool operator==(const Member&, const Member&) = default;
   static void fields(auto& m, auto& f) {
     f(m.id, m.incarnation, m.address, m.zone, m.vnodes, m.witness, m.up, m.placed, m.draining, m.left, m.has_keys,
       m.weighed);
+    if (f.level >= sideline_level) f(m.sidelined, m.probation);
   }
 };
 

@@ -13,6 +13,7 @@ Result State::apply(std::uint64_t index, const Command& command) {
   applied = index;
   if (const auto answer = outcomes.admit(command)) return *answer;
   const Result result = command.body.visit([&](const auto& body) { return perform(*this, index, body); });
+  recall_needed_members(*this, index);
   outcomes.note(command, result);
   return result;
 }

@@ -29,6 +29,7 @@ class State {
   bool formatted = false;
   bool shut_down = false;
   bool recovery_off = false;
+  bool sidelining_off = false;
   bool tree = false;                 // the layout of stores, unless a node is told another; known from tree_level on
   std::uint64_t uuid = 0;            // drawn at format
   std::uint64_t replaced_group = 0;  // the log's group before an operator replaced it; 0: never
@@ -100,6 +101,7 @@ class State {
   // Those that are down and may hold what no other member has: so many of those who took part in some epoch that is not
   // yet clean are down, or have restarted since, that they may have been all the members of an object. Ordered by id.
   std::vector<NodeId> missing() const;
+  bool may_sideline() const { return level >= sideline_level && !sidelining_off; }
   // The highest level that all members can do, those that are down too.
   Level possible_level() const;
   // The level after a format. The first one raises it: there is nothing yet with which one could go back.
@@ -123,6 +125,7 @@ class State {
     f.map(s.attributes, limits::max_attributes);
     if (f.level >= tree_level) f(s.tree);
     if (f.level >= holders_level) f.map(s.holders, limits::max_vdis);
+    if (f.level >= sideline_level) f(s.sidelining_off);
     if (f.level >= next_level) f(s.level_since);
   }
 };

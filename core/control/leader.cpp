@@ -55,7 +55,7 @@ void Leader::lead(Time now) {
   const raft::Config& config = context_.raft->config();
   leadership_->watch_absent(now, context_.state, config.voters, config.learners);
   const auto* self = context_.state.member(context_.self());
-  if ((context_.stage == Stage::leaving || (self && self->draining)) && hand_over(now)) return;
+  if ((context_.stage == Stage::leaving || (self && (self->draining || self->sidelined))) && hand_over(now)) return;
   manage_voters(now);
   remove_silent(now);
   expel_absent(now);
@@ -71,7 +71,7 @@ void Leader::lead(Time now) {
 bool Leader::hand_over(Time now) {
   for (const NodeId node : context_.raft->config().voters) {
     const auto* member = context_.state.member(node);
-    if (node == context_.self() || !member || !member->up || member->draining) continue;
+    if (node == context_.self() || !member || !member->takes_writes() || member->draining) continue;
     if (context_.raft->hand_over(now, node, context_.fx.raft)) return true;
   }
   return false;

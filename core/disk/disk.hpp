@@ -34,6 +34,7 @@ enum class FileKind : std::uint8_t {
   object,       // data of object `id` (an Oid); `strip` is the erasure-coding strip, 0 for a whole copy
   object_meta,  // checksums and version of that object
   cache,        // blocks that other nodes store; see cache_file
+  trial,        // scratch file beside the journal, to time a write and a sync; id 0
 };
 
 struct FileId {

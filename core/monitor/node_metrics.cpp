@@ -53,6 +53,21 @@ constexpr Metric<NodeMeasured> table[] = {
        s.add(m.node.members_up, {{"state", "up"}});
        s.add(m.node.members_down, {{"state", "down"}});
      }},
+    {"sheepdog_members_sidelined", gauge, "Members that are up but out of the write path",
+     [](const M& m, S& s) { s.add(m.node.members_sidelined); }},
+    {"sheepdog_replica_latency_seconds", gauge, "Recent latency of this node's requests to a replica",
+     [](const M& m, S& s) {
+       for (const auto& [peer, replica] : m.node.replicas) {
+         const std::pair<const char*, Time> by_op[] = {
+             {"read", replica.read}, {"write", replica.write}, {"flush", replica.flush}};
+         for (const auto& [op, latency] : by_op)
+           if (latency != 0) s.add_us(latency / microseconds(1), {{"peer", peer}, {"op", op}});
+       }
+     }},
+    {"sheepdog_replica_slow", gauge, "1 if a replica replies far more slowly than the others",
+     [](const M& m, S& s) {
+       for (const auto& [peer, replica] : m.node.replicas) s.add(replica.slow, {{"peer", peer}});
+     }},
     {"sheepdog_epoch", gauge, "Current placement epoch", [](const M& m, S& s) { s.add(m.node.epoch); }},
     {"sheepdog_clean_epoch", gauge, "Latest epoch with full redundancy",
      [](const M& m, S& s) { s.add(m.node.clean_epoch); }},

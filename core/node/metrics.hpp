@@ -22,6 +22,8 @@ struct NodeMetrics {
   bool formatted = false;
   std::uint32_t epoch = 0, clean_epoch = 0;
   std::uint64_t members_up = 0, members_down = 0, disks = 0, disk_bytes = 0;
+  std::uint64_t members_sidelined = 0;                           // of those that are up
+  std::vector<std::pair<std::string, ReplicaLatency>> replicas;  // status.replicas, with their addresses
   client::CheckReport findings;
 
   // Requests of clients, from when they were read to their answer.

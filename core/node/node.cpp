@@ -125,6 +125,8 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
   } else if (owner == FurtherDisks::disk_tag) {
     storage.on_label(std::move(done), fx);
     on_noted(now, fx);
+  } else if (owner == DriveTrial::disk_tag) {
+    drive_trial.on_disk(now, done, replica_fx.store.disk);
   } else if (owner == CacheFile::disk_tag) {
     cache->file()->on_disk(std::move(done));
   } else if (store) {
@@ -170,6 +172,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
   replica->keep_free(storage.keep_free());
   replica->rebalance(now, replica_fx);
+  watch_replicas(now, fx);
   work_in_background(now);
 }
 
@@ -195,7 +198,8 @@ void Node::Impl::work_in_background(Time now) {
     control.report_clean();
   if (serving && !state.recovery_off && state.epochs.size() == 1)
     gateway->renew_baselines(now, recovery_budget, gateway_fx);
-  chores->tick(now, control.is_member(), serving);
+  // A sidelined node is in no acting set, but its copies are kept for its return.
+  chores->tick(now, control.is_member(), serving && !sidelined());
 }
 
 // --- Stop

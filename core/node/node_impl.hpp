@@ -3,6 +3,7 @@
 //   node_route.cpp  carries effects from machine to machine, and messages to whom they concern
 //   node_status.cpp what operators and checkers ask
 //   node_fronts.cpp the fronts, and what they ask
+//   node_slow.cpp   slow replicas
 #pragma once
 #include <memory>
 #include <set>
@@ -16,10 +17,13 @@
 #include "core/gateway/gateway.hpp"
 #include "core/member/replica.hpp"
 #include "core/node/chores.hpp"
+#include "core/node/drive_trial.hpp"
 #include "core/node/io_counters.hpp"
+#include "core/node/latency_watch.hpp"
 #include "core/node/node.hpp"
 #include "core/node/peers.hpp"
 #include "core/node/places.hpp"
+#include "core/node/probation.hpp"
 #include "core/node/storage.hpp"
 
 namespace sd {
@@ -156,6 +160,10 @@ struct Node::Impl final : Peers::Sink {
   std::string origin_of(StreamId stream) const override { return places.name_of_origin(stream); }
   void on_message(Time now, const peer::Hello& from, peer::Message&& message, StreamEffects& fx) override;
 
+  // --- node_slow.cpp
+  bool sidelined() const;
+  void watch_replicas(Time now, Effects& fx);
+
   // --- node_status.cpp
   NodeStatus status_at(Time now) const;
   std::string trouble_at(Time now) const;
@@ -190,6 +198,9 @@ struct Node::Impl final : Peers::Sink {
   std::unique_ptr<BlockCache> cache;
   std::unique_ptr<Gateway> gateway;
   std::optional<Chores> chores;
+  LatencyWatch latency{std::min(options.lease / 3, seconds(1))};
+  Probations probations{control.state(), outbox, pool, options.lease};
+  DriveTrial drive_trial{outbox};
   Fronts fronts{*this};
 
   // --- What it remembers itself

@@ -71,7 +71,10 @@ void Node::Impl::state_changed(Time now, Effects& fx) {
       seen.epoch = state.epoch();
       std::string text = "epoch " + std::to_string(seen.epoch) + ":";
       for (const auto& m : placement.current().record.members)
-        text += " " + to_string(state.member(m.id)->address) + (m.up ? "" : " (down)");
+        text += " " + to_string(state.member(m.id)->address) +
+                (m.up                            ? ""
+                 : state.member(m.id)->sidelined ? " (sidelined)"
+                                                 : " (down)");
       log(fx, LogLine::Level::info, std::move(text));
     }
     peers.turn_away_old_disks(now);
@@ -106,6 +109,7 @@ void Node::Impl::close_plain(Effects& fx) {
 // To members, this one among them.
 void Node::Impl::send_object_requests(Time now) {
   const bool member = control.is_member();
+  latency.on_send(now, carried.requests);
   for (auto& [to, request] : carried.requests) {
     if (to == identity.id())
       replica->on_request(now, to, std::move(request), member, replica_fx);
@@ -229,6 +233,11 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     if (phase == Phase::running) gateway->on_request(now, node, std::move(*forwarded), gateway_fx);
   } else if (auto* answered = std::get_if<peer::GatewayReply>(&message)) {
     gateway->on_reply(now, node, std::move(*answered), gateway_fx);
+  } else if (auto* trial = std::get_if<peer::TrialRequest>(&message)) {
+    if (phase == Phase::running && control.state().level >= sideline_level)
+      drive_trial.on_request(now, node, std::move(*trial), storage.list(), replica_fx.store.disk);
+  } else if (auto* timed = std::get_if<peer::TrialReply>(&message)) {
+    probations.on_reply(now, node, *timed);
   } else if (auto* known = std::get_if<peer::KnownIncarnation>(&message)) {
     if (known->to == identity.id()) peers.on_known_incarnation(now, known->incarnation, from.address, fx);
   }
@@ -237,7 +246,9 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
 void Node::Impl::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
   using peer::Asker;
   switch (reply.asker) {
-    case Asker::owner: return gateway->on_object_reply(now, from, std::move(reply), gateway_fx);
+    case Asker::owner:
+      latency.on_reply(now, from, reply);
+      return gateway->on_object_reply(now, from, std::move(reply), gateway_fx);
     case Asker::member: return replica->on_reply(now, from, std::move(reply), replica_fx);
     case Asker::collector:
     case Asker::purge:

@@ -84,6 +84,8 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.objects = stats.objects;
   s.misses_disk = store->missing_since().has_value();
   s.recovery = recovery_at(now);
+  s.replicas = latency.replicas();
+  s.all_remote_slow = latency.all_remote_slow();
   s.journal_used = stats.journal_used;
   s.dirty_bytes = stats.dirty_bytes;
   s.full = options.vnodes > 0 && s.space_total > 0 && store->space_left() < options.reserve_bytes;
@@ -108,6 +110,8 @@ NodeMetrics Node::Impl::metrics_at(Time now) const {
     ++m.disks;
     m.disk_bytes += vdi.size;
   }
+  for (const auto& [id, member] : cluster.members) m.members_sidelined += member.sidelined;
+  for (const ReplicaLatency& each : m.status.replicas) m.replicas.emplace_back(control.name_of(each.id), each);
   m.findings = client::check_cluster(cluster, m.status, control.gone_members());
   m.requests = fronts.counters.latencies();
   m.traffic = fronts.traffic();

@@ -196,7 +196,9 @@ bool Storage::has_only_copies() const {
 // gives itself up, and finds the disk as it was when it starts anew.
 bool Storage::can_do_without_a_disk(bool log_applied) const {
   if (!log_applied) return options_.forget_disks || !identity_.has_only_copies();
-  if (has_only_copies() || state_.epochs.size() != 1) return false;
+  if (has_only_copies()) return false;
+  if (const cluster::Member* self = state_.member(identity_.id()); self && self->sidelined) return true;
+  if (state_.epochs.size() != 1) return false;
   std::set<std::uint32_t> zones;
   for (const cluster::RingMember& member : state_.epochs.front().members) {
     if (!member.up) return false;

@@ -39,6 +39,7 @@ class Storage {
   void on_attached(std::uint8_t disk, std::string trouble, Effects& fx);
   // Fills in what is about disks and space.
   void describe(NodeStatus& status) const;
+  std::vector<DiskStatus> list() const;
 
   // --- Once it is open
 
@@ -67,7 +68,6 @@ class Storage {
   bool can_do_without_a_disk(bool log_applied) const;
   bool note_lost_disks(bool log_applied, Effects& fx);
   void watch_space(std::span<const Disks::Info> disks, Effects& fx);
-  std::vector<DiskStatus> list() const;
   [[gnu::cold]] void fail(std::string reason, Effects& fx);
 
   const NodeOptions& options_;

@@ -149,12 +149,12 @@ struct Context {
     }
     return payload;
   }
-  // Who may hold the object by any epoch that still counts, and is up.
+  // Who may hold the object by any epoch that still counts, and is in the write path.
   ActingSet members_to_ask(Oid oid) const {
     ActingSet members;
     for (const auto& period : placement.periods())
       for (const NodeId member : period.acting(oid, redundancy(oid).size()))
-        if (is_up(member) && !member_set::contains(members, member)) members.push_back(member);
+        if (takes_writes(member) && !member_set::contains(members, member)) members.push_back(member);
     return members;
   }
   Redundancy redundancy(Oid oid) const { return oid.is_data() ? data_redundancy : other_redundancy; }
@@ -162,6 +162,11 @@ struct Context {
   bool is_up(NodeId member) const {
     const auto* m = state.member(member);
     return m && m->up;
+  }
+  // Up and not sidelined: requests may wait for it.
+  bool takes_writes(NodeId member) const {
+    const auto* m = state.member(member);
+    return m && m->takes_writes();
   }
 
   NodeId self;

@@ -211,7 +211,7 @@ bool ObjectLog::conflicts(Object& object, Op& op) {
   if (!object.redundancy.coded()) return false;
   op.coded.reset();
   if (is_whole_zero(op)) return has_row_work(object);
-  op.coded = coded::plan(object, op, writes_.acknowledged_version(object) == Version{});
+  op.coded = reads_.plan(object, op, writes_.acknowledged_version(object) == Version{});
   if (!op.coded) return false;  // it fails
   const auto in_the_way = [&](std::uint64_t id) {
     const Op& other = *context_.ops.find(id);

@@ -14,16 +14,30 @@ using member_set::take;
 NodeId Reads::reader_for(const Object& object, const Op& op) const {
   const ActingSet& members = object.readers();
   const auto untried = [&](NodeId member) { return !contains(op.failures.tried, member); };
-  if (const NodeId first = cluster::first_reader(members, context_.self); untried(first)) return first;
-  const auto at = std::ranges::find_if(members, untried);
+  const auto fast = [&](NodeId member) { return untried(member) && !context_.placement.is_slow(member); };
+  if (const NodeId first = cluster::first_reader(members, context_.self); fast(first)) return first;
+  auto at = std::ranges::find_if(members, fast);
+  if (at == members.end()) at = std::ranges::find_if(members, untried);
   return at == members.end() ? 0 : *at;
+}
+
+std::unique_ptr<CodedIo> Reads::plan(const Object& object, Op& op, bool empty) const {
+  if (const std::vector<NodeId>& slow = context_.placement.slow(); op.kind == Op::Kind::read && !slow.empty()) {
+    ActingSet& left_out = op.failures.tried;
+    const std::size_t failed = left_out.size();
+    left_out.insert(left_out.end(), slow.begin(), slow.end());
+    auto io = coded::plan(object, op, empty);
+    left_out.resize(failed);
+    if (io) return io;
+  }
+  return coded::plan(object, op, empty);
 }
 
 void Reads::start(Object& object, std::uint64_t id) {
   Op& op = *context_.ops.find(id);
   op.round = object.round;
   if (object.redundancy.coded()) {
-    if (!object.ready) op.coded = coded::plan(object, op, false);
+    if (!object.ready) op.coded = plan(object, op, false);
     if (!op.coded) {
       read_failed(object, id, op);
       return;

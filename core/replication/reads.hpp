@@ -2,6 +2,7 @@
 //
 // - An answer counts only if it is at least of the version that was acknowledged when the read began, and
 //   shows no write that is still under way.
+// - Members that are known to be slow are asked last.
 // - After an error the next member is asked. When all have failed, damage is repaired once; then the read fails.
 // - A read that is asked for again goes back in line under a new number, so that no late answer is taken for it.
 #pragma once
@@ -16,6 +17,8 @@ class Reads {
 
   Reads(Context& context, Queues& queues, Writes& writes) : context_(context), queues_(queues), writes_(writes) {}
 
+  // As coded::plan. A read decodes rather than wait for a slow member, if enough other strips are left.
+  std::unique_ptr<CodedIo> plan(const Object& object, Op& op, bool empty) const;
   // Of a read whose turn has come.
   void start(Object& object, std::uint64_t id);
   // Of a write to strips, or a verification: reads what it must know of them, and hands it to Writes.

@@ -1,6 +1,7 @@
 #include "core/volume/flushes.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/base/sim_bug.hpp"
 
@@ -9,6 +10,12 @@ namespace sd::volume_detail {
 using member_set::add_sorted;
 using member_set::take;
 using replication::Op;
+
+bool Flushes::must_wait_for(NodeId member) {
+  if (context_.takes_writes(member)) return true;
+  if (context_.is_up(member)) add_sorted(passed_over_, member);
+  return false;
+}
 
 bool Flushes::start(std::uint64_t io) {
   Op op;
@@ -19,7 +26,7 @@ bool Flushes::start(std::uint64_t io) {
     for (const NodeId member : context_.ops.find(other)->waiting_for) add_sorted(context_.dirty, member);
   for (const NodeId member : context_.dirty) {
     if (SD_BUG(flush_one_member) && member != context_.self) continue;
-    if (context_.is_up(member)) op.waiting_for.push_back(member);
+    if (must_wait_for(member)) op.waiting_for.push_back(member);
   }
   // What is acknowledged from now on makes its members dirty anew.
   context_.dirty.clear();
@@ -56,10 +63,15 @@ std::optional<std::uint64_t> Flushes::on_reply(std::uint64_t id, Op& op, NodeId 
 }
 
 std::vector<std::uint64_t> Flushes::on_generation() {
+  std::vector<NodeId> returned = std::exchange(passed_over_, {});
+  std::erase_if(returned, [&](NodeId member) { return !must_wait_for(member); });
+  for (const NodeId member : returned) add_sorted(context_.dirty, member);
   std::vector<std::uint64_t> ended;
   for (const std::uint64_t id : std::vector(ops_)) {
     Op& op = *context_.ops.find(id);
-    const auto gone = [&](NodeId member) { return !context_.is_up(member); };
+    for (const NodeId member : returned)
+      if (!member_set::contains(op.waiting_for, member)) op.waiting_for.push_back(member);
+    const auto gone = [&](NodeId member) { return !must_wait_for(member); };
     op.waiting_for.erase(std::remove_if(op.waiting_for.begin(), op.waiting_for.end(), gone), op.waiting_for.end());
     if (op.waiting_for.empty())
       ended.push_back(end(id, op));

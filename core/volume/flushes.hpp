@@ -2,7 +2,8 @@
 //
 // A flush waits for the members that are up when it begins, and for those of flushes still under way: what another
 // flush has yet to make durable counts too. A member that goes down meanwhile is not waited for: what it held alone
-// counts as lost until it is back, and the verdict knows that (core/replication/verdict.hpp).
+// counts as lost until it is back, and the verdict knows that (core/replication/verdict.hpp). A sidelined member is
+// passed over too, since others hold what it holds. If it returns because those have failed, it is flushed after all.
 #pragma once
 #include <optional>
 #include <vector>
@@ -27,10 +28,12 @@ class Flushes {
   void clear() { ops_.clear(); }
 
  private:
+  bool must_wait_for(NodeId member);
   std::uint64_t end(std::uint64_t id, const replication::Op& op);
 
   replication::Context& context_;
   std::vector<std::uint64_t> ops_;
+  std::vector<NodeId> passed_over_;  // sidelined members with writes that no flush covers, ordered
 };
 
 }  // namespace sd::volume_detail

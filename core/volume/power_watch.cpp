@@ -11,7 +11,7 @@ namespace {
 std::vector<std::pair<NodeId, Incarnation>> storing_members(const cluster::State& state) {
   std::vector<std::pair<NodeId, Incarnation>> storing;
   for (const auto& [id, member] : state.members)
-    if (member.up && member.vnodes > 0) storing.emplace_back(id, member.incarnation);
+    if (member.takes_writes() && member.vnodes > 0) storing.emplace_back(id, member.incarnation);
   return storing;
 }
 
@@ -40,7 +40,7 @@ bool PowerWatch::on_generation() {
   }
   std::erase_if(away_, [&](const std::pair<NodeId, Incarnation>& was) {
     const cluster::Member* now = context_.state.member(was.first);
-    if (now && !now->up) return false;
+    if (now && !now->takes_writes()) return false;
     if (!now || !of_one_boot(now->incarnation, was.second)) member_set::add_sorted(ended_, was.first);
     return true;
   });

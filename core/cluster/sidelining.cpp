@@ -1,0 +1,95 @@
+#include "core/cluster/sidelining.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "core/base/sim_bug.hpp"
+#include "core/cluster/state.hpp"
+
+namespace sd::cluster {
+
+namespace {
+
+constexpr std::uint8_t tolerated_flaps = 2;
+constexpr unsigned max_delay_doublings = 6;
+
+// The zones of a ring, and those of them in which some member cannot be counted on.
+class ZoneCount {
+ public:
+  void add(std::uint32_t zone, bool usable) {
+    all_.insert(zone);
+    if (!usable) impaired_.insert(zone);
+  }
+  std::size_t all() const { return all_.size(); }
+  std::size_t intact() const { return all_.size() - impaired_.size(); }
+  // Usable copies or strips of the object that is placed worst.
+  std::size_t copies_left(Redundancy redundancy) const {
+    const std::size_t placed = std::min<std::size_t>(redundancy.size(), all());
+    return placed - std::min(placed, impaired_.size());
+  }
+
+ private:
+  std::set<std::uint32_t> all_, impaired_;
+};
+
+// Copies or strips of the VDI that must remain in the write path.
+std::size_t copies_to_keep(const State&, const Vdi& vdi) {
+  const Redundancy redundancy = redundancy_of(vdi.copies, vdi.policy);
+  return std::min<std::size_t>(redundancy.size(), redundancy.data + std::size_t{1});
+}
+
+bool history_is_covered(const State& state, NodeId spared, const std::vector<Redundancy>& in_use) {
+  for (const EpochRecord& epoch : state.epochs) {
+    const auto own = std::ranges::find(epoch.members, spared, &RingMember::id);
+    if (own == epoch.members.end() || !own->up) continue;
+    ZoneCount zones;
+    for (const RingMember& then : epoch.members)
+      zones.add(then.zone, then.id != spared && then.up && state.is_up(then.id, then.incarnation) &&
+                               !state.member(then.id)->sidelined);
+    if (std::ranges::any_of(in_use, [&](Redundancy each) { return zones.copies_left(each) < each.data; })) return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+bool can_spare(const State& state, const Member& member) {
+  if (!state.formatted || member.vnodes == 0) return false;
+  if (SD_BUG(sideline_last_copy)) return true;
+  ZoneCount zones;
+  for (const auto& [id, stored] : state.members) {
+    const Member& each = id == member.id ? member : stored;
+    if (each.has_share()) zones.add(each.zone, id != member.id && each.takes_writes());
+  }
+  if (zones.intact() < 2) return false;
+  std::vector<Redundancy> in_use;
+  for (const auto& [vid, vdi] : state.vdis) {
+    if (vdi.deleting) continue;
+    const Redundancy redundancy = redundancy_of(vdi.copies, vdi.policy);
+    if (zones.copies_left(redundancy) < copies_to_keep(state, vdi)) return false;
+    if (!member.placed && zones.all() < redundancy.size()) return false;
+    if (std::ranges::find(in_use, redundancy) == in_use.end()) in_use.push_back(redundancy);
+  }
+  return SD_BUG(sideline_over_history) || history_is_covered(state, member.id, in_use);
+}
+
+// The cluster notices at once that a process has exited, so a crash costs clients far less than a silent node does.
+// Crashes therefore double the delay only once.
+void count_flap(Member& member, Incarnation incarnation) {
+  const bool crashed = incarnation != member.incarnation && of_one_boot(incarnation, member.incarnation);
+  Probation& probation = member.probation;
+  if (probation.flaps < (crashed ? tolerated_flaps + 2 : UINT8_MAX)) ++probation.flaps;
+  if (!is_flapping(member)) return;
+  probation.cause = Probation::Cause::flapping;
+  probation.drive.clear();
+}
+
+bool is_flapping(const Member& member) { return member.probation.flaps > tolerated_flaps; }
+
+Time readmission_delay(const Probation& probation, Time lease) {
+  const unsigned flaps = probation.flaps - std::min(probation.flaps, tolerated_flaps);
+  const unsigned recurrences = std::max(probation.slowdowns + flaps, 1u) - 1;
+  return 2 * lease << (SD_BUG(no_readmission_backoff) ? 0 : std::min(recurrences, max_delay_doublings));
+}
+
+}  // namespace sd::cluster
