@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/sim_probe.hpp"
+#include "core/cluster/placement.hpp"
 #include "sim/evil.hpp"
 #include "sim/guest.hpp"
 #include "sim/node_machine.hpp"
@@ -43,7 +44,23 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
     world_.fail(Violation::Class::safety, machine.name() + " and node" + std::to_string(at->second.node) +
                                               " hold different cluster states at log index " +
                                               std::to_string(state.applied));
+  if (first) check_sidelined(state);
   if (world_.evil) world_.evil->check(machine);
+}
+
+// Looks at the acting sets of real objects, where the rule that it checks counts zones.
+void Checkers::check_sidelined(const cluster::State& state) {
+  if (std::ranges::none_of(state.members, [](const auto& each) { return each.second.sidelined; })) return;
+  const cluster::Placement placement(state);
+  for (const auto& [vid, vdi] : state.vdis)
+    for (std::uint32_t index = 0; !vdi.deleting && index < std::min<std::uint64_t>(vdi.objects(), 64); ++index) {
+      const Oid oid = Oid::data(vid, index);
+      const Redundancy wanted = vdi.redundancy(oid);
+      const std::size_t left = placement.acting(oid, wanted.size()).size();
+      if (left <= wanted.data && left < wanted.size())
+        return world_.fail(Violation::Class::safety,
+                           "a node is sidelined although object " + to_string(oid) + " is not redundant without it");
+    }
 }
 
 std::uint64_t Checkers::owner_index(const std::string& disk) const {

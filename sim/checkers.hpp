@@ -5,6 +5,7 @@
 //   epoch follows.
 // - At any instant of true time at most one running node both owns a disk, as far as it knows, and would serve it.
 // - A node's terms, commits and applied entries never go back within an incarnation.
+// - While a member is sidelined, every VDI has a copy or strip to spare on the others.
 // - At the end: no buffer, stream or disk operation is left over, and every acting member of every object holds an
 //   equal, complete copy, as a store finds it that is opened on what the disk holds.
 //
@@ -45,6 +46,7 @@ class Checkers {
     std::uint32_t node = 0;
   };
   void check_state(const NodeMachine& machine, Seen& seen);
+  void check_sidelined(const cluster::State& state);
   void check_one_server(const NodeMachine& machine, const Node::Standing& status);
 
   World& world_;

@@ -228,6 +228,28 @@ bool Faults::relay() {
   return true;
 }
 
+bool Faults::slow_node() {
+  if (any_active(bit(FaultClass::slow_node))) return false;
+  const std::uint32_t node = any_node();
+  const bool of_drives = choose(2) == 0;
+  world_.trace("faults",
+               (of_drives ? "the drives of node " : "the links of node ") + std::to_string(node) + " are slow");
+  set_slowness(node, of_drives, 300);
+  keep(FaultClass::slow_node, node, of_drives, 4 * world_.config.lease + any_length());
+  return true;
+}
+
+void Faults::set_slowness(std::uint32_t node, bool of_drives, std::uint32_t factor) {
+  if (of_drives) {
+    world_.nodes[node]->disk.config.slow_factor = factor;
+    return;
+  }
+  for (std::uint32_t other = 0; other < world_.config.nodes; ++other) {
+    world_.network.set_slow(node, other, factor);
+    world_.network.set_slow(other, node, factor);
+  }
+}
+
 // It must give up after its patience, and the others go on. Its incarnation is kept, so that the end can tell.
 bool Faults::hang_disk() {
   const std::uint32_t node = any_node();
@@ -698,6 +720,7 @@ bool Faults::apply(FaultClass kind) {
     case FaultClass::late_writes: return isolate_owner(kind);
     case FaultClass::lone_rot: return leave_behind();
     case FaultClass::relay: return relay();
+    case FaultClass::slow_node: return slow_node();
     case FaultClass::drift:
     case FaultClass::evil:  // see evil.hpp
     case FaultClass::count: break;
@@ -787,6 +810,7 @@ void Faults::undo(Active& fault) {
         world_.network.set_slow(i, fault.targets, 1);
       }
       break;
+    case FaultClass::slow_node: set_slowness(fault.targets, fault.other != 0, 1); break;
     case FaultClass::narrow: narrow(fault.targets, 0); break;
     case FaultClass::slow_disk: world_.nodes[fault.targets]->disk.config.slow_factor = 1; break;
     case FaultClass::stall: world_.nodes[fault.targets]->disk.config.stall_per_thousand = 0; break;

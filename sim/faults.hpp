@@ -60,6 +60,8 @@ class Faults {
   bool isolate_owner(FaultClass kind);
   bool leave_behind();
   bool relay();
+  bool slow_node();
+  void set_slowness(std::uint32_t node, bool of_drives, std::uint32_t factor);
   bool hang_disk();
   void end_hang(Active& fault);
   bool cut_off_with_leader();

@@ -753,11 +753,13 @@ TEST(HungDisk, CostsTheNodeAndNotTheCluster) {
     const auto asked = s.ask(OpClass::fua, other, 0, 8);
     EXPECT_TRUE(s.until([&] { return s.machine(hung).running() && s.status(hung).disk_silent_for > 0; }, seconds(10)));
     EXPECT_EQ(s.wait(asked, seconds(40)), Answer::ok) << s.trouble();
-    EXPECT_TRUE(!s.machine(hung).running() || s.machine(hung).incarnations() > starts) << "it has given up";
+    EXPECT_TRUE(s.machine(hung).running()) << "the write does not wait for the node to give up";
+    const auto gave_up = [&] { return !s.machine(hung).running() || s.machine(hung).incarnations() > starts; };
+    EXPECT_TRUE(s.until(gave_up, s.machine(hung).options().disk_patience));
     s.hang_disk(hung, false);
     s.kill({hung});
     s.start({hung});
-    ASSERT_TRUE(s.until([&] { return s.serves(hung); })) << s.trouble();
+    ASSERT_TRUE(s.until([&] { return s.serves(hung) && s.redundant(); })) << s.trouble();
   }
   EXPECT_EQ(s.settle(), "");
 }

@@ -323,6 +323,7 @@ TEST(GrayFailure, OfBandwidthCostsNobodyTheLease) {
     ASSERT_TRUE(s.write_all(owner, 8));
     ASSERT_EQ(s.owner(), owner);
     const std::uint32_t narrow = (leader + role) % 3;
+    ASSERT_EQ(s.order(client::ClusterSideline{false}), "");  // so that only a removal can begin an epoch
     s.narrow_links(narrow, 1000);
     std::vector<Scenario::Asked> asked;
     for (std::uint32_t i = 0; i < 96; ++i)

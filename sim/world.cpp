@@ -212,7 +212,7 @@ bool World::all_up() const {
   for (const auto& machine : nodes)
     if (!machine->running() || machine->node()->state().applied != nodes.front()->node()->state().applied) return false;
   std::size_t up = 0;
-  for (const auto& [id, member] : nodes.front()->node()->state().members) up += member.up;
+  for (const auto& [id, member] : nodes.front()->node()->state().members) up += member.takes_writes();
   if (up != config.nodes) return false;
   for (const auto& machine : nodes)
     if (!machine->standing().serving) return false;
