@@ -49,6 +49,12 @@ groups:
         annotations:
           summary: 'A drive of node {{ $labels.instance }} returns damaged blocks'
           description: 'The blocks are repaired from other nodes. Replace the drive before more blocks fail.'
+      - alert: SheepdogSlowNode
+        expr: max by (code, subject) (sheepdog_finding{severity="warning", code=~"NODE_SLOW|NODE_FLAPPING|LINK_SLOW"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'Node {{ $labels.subject }} is slow or flapping'
+          description: '`dog cluster check` names the drive or link, and says whether writes still wait for the node.'
       - alert: SheepdogSlowSyncs
         expr: histogram_quantile(0.99, rate(sheepdog_disk_sync_seconds_bucket[10m])) > 0.5
         for: 10m
