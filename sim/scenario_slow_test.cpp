@@ -182,6 +182,14 @@ constexpr Shape one_parity{.nodes = 3, .copies = 2, .data_strips = 2, .objects =
 TEST(SlowNode, IsOnlyAvoidedWithTwoCopies) { EXPECT_EQ(slow_but_needed(two_copies), ""); }
 TEST(SlowNode, IsOnlyAvoidedWithOneParity) { EXPECT_EQ(slow_but_needed(one_parity), ""); }
 
+std::string propose_to_sideline_one_of_two_copies() {
+  Cluster c(two_copies);
+  c.s.machine(c.owner).order(cluster::Sideline{c.victim_id, c.s.state(c.owner).epoch()});
+  c.s.run(seconds(1));
+  return c.s.trouble();
+}
+TEST(SlowNode, TheLogRefusesToSidelineItIfItIsNeeded) { EXPECT_EQ(propose_to_sideline_one_of_two_copies(), ""); }
+
 TEST(SlowNode, ReturnsAtOnceWhenAnotherFails) {
   Cluster c(three_nodes);
   c.slow_drive();
@@ -261,6 +269,7 @@ TEST(FlappingNode, IsForgivenAfterALongGoodPeriod) {
 
 #ifdef SD_SIM_BUGS
 TEST(SlowNode, PlantedBugsAreCaught) {
+  EXPECT_TRUE(with_bug(SimBug::sideline_last_copy, propose_to_sideline_one_of_two_copies).contains("not redundant"));
   EXPECT_EQ(with_bug(SimBug::ignore_unanswered, write_across_a_cut_link), "the write hangs");
   EXPECT_EQ(with_bug(SimBug::readmit_without_trial, write_across_a_cut_link), "it is back across a cut link");
   EXPECT_NE(with_bug(SimBug::slow_without_comparing, all_equally_slow), "");

@@ -252,7 +252,8 @@ bool try_data_plane(const SimBugInfo& bug) {
 // of the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {
-    SimBug::sideline_over_history, SimBug::never_ask_sidelined, SimBug::slow_without_comparing,
+    SimBug::sideline_last_copy, SimBug::sideline_over_history, SimBug::never_ask_sidelined,
+    SimBug::slow_without_comparing,
     SimBug::ignore_unanswered, SimBug::read_from_slow, SimBug::no_readmission_backoff, SimBug::readmit_without_trial,
     SimBug::write_after_hang_up, SimBug::keep_clients_when_removed, SimBug::reconnect_without_barrier,
     SimBug::grant_while_removing, SimBug::believe_old_reads, SimBug::lost_copy_untold, SimBug::promote_unheard,
