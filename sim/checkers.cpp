@@ -91,8 +91,7 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
     world_.fail(Violation::Class::safety, machine.name() + " took blocks for damaged that nobody has damaged");
 #ifdef SD_SIM_BUGS
   // Nor does any fault change a strip together with its checksums.
-  if (!world_.config.scripted && !world_.evil &&
-      (probes_reached >> static_cast<unsigned>(Probe::strips_do_not_fit) & 1) != 0)
+  if (!world_.config.scripted && !world_.evil && probes_reached[static_cast<std::size_t>(Probe::strips_do_not_fit)])
     world_.fail(Violation::Class::safety, "strips of an object do not fit each other");
 #endif
   seen.term = status.term;

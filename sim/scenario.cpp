@@ -385,7 +385,7 @@ bool Scenario::holds_index(std::uint32_t node, std::uint32_t vdi) const {
 
 bool Scenario::came_by([[maybe_unused]] Probe probe) const {
 #ifdef SD_SIM_BUGS
-  return (probes_reached >> static_cast<unsigned>(probe) & 1) != 0;
+  return probes_reached[static_cast<std::size_t>(probe)];
 #else
   return true;
 #endif

@@ -12,6 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "core/base/sim_probe.hpp"
+#include "sim/allocated_blocks.hpp"
 #include "sim/config.hpp"
 #include "sim/datagrams.hpp"
 #include "sim/device_model.hpp"
@@ -58,7 +60,7 @@ struct Report {
   std::uint64_t hash = 0, steps = 0;
   Time simulated = 0;
   std::uint64_t operations = 0, errors = 0, checked_sectors = 0, faults = 0, restarts = 0, inconclusive = 0;
-  std::uint64_t probes = 0;       // rare paths that it came by (core/base/sim_probe.hpp)
+  Probes probes;                  // rare paths that it came by (core/base/sim_probe.hpp)
   std::vector<TraceStep> hashes;  // after each step, if asked for
 };
 
@@ -116,8 +118,9 @@ class World {
   Datagrams datagrams;
   Time now = 0;
   std::vector<std::unique_ptr<NodeMachine>> nodes;
-  std::vector<std::unique_ptr<DeviceModel>> models;  // one for each VDI
-  std::vector<std::unique_ptr<Guest>> guests;        // of VDI i / guests_per_vdi
+  std::vector<std::unique_ptr<DeviceModel>> models;         // one for each VDI
+  std::vector<std::unique_ptr<Guest>> guests;               // of VDI i / guests_per_vdi
+  std::map<const DeviceModel*, AllocatedBlocks> allocated;  // in runs with the fault `tight`
   std::unique_ptr<Admin> admin;
   std::unique_ptr<Operator> op;          // in some runs
   std::unique_ptr<Snapshots> snapshots;  // likewise

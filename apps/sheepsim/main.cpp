@@ -113,7 +113,7 @@ class ProbeTable {
  public:
   void add(const SeedResult& result) {
     for (std::size_t i = 0; i < std::size(probes); ++i) {
-      if ((result.report.probes >> i & 1) == 0) continue;
+      if (!result.report.probes[i]) continue;
       if (seeds_[i]++ == 0 || result.seed < first_[i]) first_[i] = result.seed;
     }
   }
@@ -272,6 +272,8 @@ constexpr SimBug of_scenarios[] = {
     SimBug::repeat_writes, SimBug::forget_origins, SimBug::purge_once, SimBug::move_under_writes,
     SimBug::old_disk_joins, SimBug::adopt_unwritten, SimBug::place_under_replay, SimBug::deny_before_log,
     SimBug::lease_from_grant, SimBug::remove_one_by_one, SimBug::lost_disk_covers, SimBug::read_deleted_snapshot,
+    SimBug::incomplete_covers, SimBug::pull_ignores_reserve, SimBug::pulls_share_space, SimBug::clean_while_short,
+    SimBug::marker_unflushed, SimBug::marker_is_leftover, SimBug::late_pull_completes,
     SimBug::pull_all_at_once, SimBug::differences_as_chunk, SimBug::keep_pending_room, SimBug::left_pending_untold,
     SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address};
 // clang-format on

@@ -51,6 +51,13 @@
   X(repeat_incarnation, "a node's incarnations are only counted, so that an old disk gives a number again")           \
   X(old_disk_joins, "a node whose disk is older than its last incarnation is let in like one that has restarted")     \
   X(full_counts_as_copy, "a member that has no room for its copy counts as one that has it")                          \
+  X(incomplete_covers, "a replica that was excluded from an epoch's writes is trusted to have them")                  \
+  X(pull_ignores_reserve, "a copy that a client waits for takes the space that is kept for writes")                   \
+  X(pulls_share_space, "pulls in flight all count on the same free space")                                            \
+  X(clean_while_short, "a VDI counts as recovered although a replica had no space for an object")                     \
+  X(marker_unflushed, "a replica is excluded from writes before its marker is durable")                               \
+  X(marker_is_leftover, "the marker of an excluded replica is removed like the leftover of a deleted VDI")            \
+  X(late_pull_completes, "a delayed pull gives an excluded replica a complete but outdated copy")                     \
   X(forget_early, "a member leaves the list although not every object is redundant without it")                       \
   X(check_skips_copies, "a check of a disk reads one copy of each object")                                            \
   X(scrub_ignores_parity, "nobody compares the strips of an object whose checksums are right")                        \

@@ -4,6 +4,7 @@
 //
 // One list, so that nobody forgets one. It ends at the empty line.
 #pragma once
+#include <bitset>
 #include <cstdint>
 #include <string_view>
 
@@ -24,6 +25,11 @@
   X(peering_only_damaged, "every copy of the newest version is damaged or was unreadable")                        \
   X(pull_without_space, "a pull fails for want of space")                                                         \
   X(reads_without_full_member, "an object is read although a member has no room for its copy")                    \
+  X(replica_excluded, "an object is served without a replica that has no space for it")                           \
+  X(missing_copy_made, "a replica has space again and gets its copy")                                             \
+  X(pull_uses_reserve, "a pull may use the reserve, because too few replicas have the object")                    \
+  X(pull_overwrites_only, "a stale copy catches up on a node that has no space for new blocks")                   \
+  X(surplus_released, "a misplaced copy is removed before the epoch is clean")                                    \
   X(establishes, "the outcome of a peering is written down")                                                      \
   X(establishes_nothing, "likewise that there is nothing, as an empty object")                                    \
   X(establishes_twice, "that is begun again before it was done")                                                  \
@@ -81,7 +87,7 @@ enum class Probe : std::uint8_t {
 #undef SD_PROBE_ENUM
       count
 };
-static_assert(static_cast<unsigned>(Probe::count) <= 64, "a run's probes are one number");
+using Probes = std::bitset<static_cast<std::size_t>(Probe::count)>;
 
 struct ProbeInfo {
   std::string_view name;
@@ -107,10 +113,9 @@ inline constexpr ProbeInfo probes[] = {
 
 #ifdef SD_SIM_BUGS
 // The probes that this run came by, a bit each. Set to 0 by the simulator before a run.
-inline std::uint64_t probes_reached = 0;
+inline Probes probes_reached;
 #define SD_SOMETIMES(condition, name) \
-  static_cast<void>((condition) &&    \
-                    (::sd::probes_reached |= std::uint64_t{1} << static_cast<unsigned>(::sd::Probe::name)))
+  static_cast<void>((condition) && (::sd::probes_reached.set(static_cast<std::size_t>(::sd::Probe::name)), true))
 #else
 #define SD_SOMETIMES(condition, name) static_cast<void>(0)
 #endif

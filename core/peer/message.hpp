@@ -187,6 +187,11 @@ struct ObjectRequest {
     // of a strip: pending writes up to `version` take effect, and, with `drop`, later ones of rounds before this one
     // go; answer: behind if the member was never at that version
     settle,
+    // From reserve_level on:
+    // durably mark the copy incomplete, because writes after `version` will not reach it; `previous` is what the
+    // replica reported; answer: behind if it has a complete copy by now
+    exclude,
+    space,  // answer: ok if a pull of a whole object would be accepted now (oid unused)
   };
   std::uint64_t id = 0;
   Asker asker = Asker::owner;
@@ -210,6 +215,7 @@ struct ObjectRequest {
   bool background = false;      // pull, repair: nobody waits for it; throttled
   std::vector<NodeId> helpers;  // pull, repair: others that may hold good blocks, at most max_helpers
   Origin origin;                // write, zero: whose it is
+  bool keep_reserve = false;    // pull: fails with no_space rather than use the space kept for guests' writes
   bool fua = false;
   bool incomplete = false;  // fetch_info
   // pull: the member's copy is damaged somewhere; write, of nothing: what the object held is lost, all of it
@@ -220,13 +226,14 @@ struct ObjectRequest {
   static void fields(auto& m, auto& f) {
     f(m.id);
     f.choice(m.asker, Asker::stop);
-    f.choice(m.op, Op::settle);
+    f.choice(m.op, f.level >= reserve_level ? Op::space : Op::settle);
     f(m.vid, m.generation, m.oid, m.version, m.previous, m.offset, m.length, m.source, m.origin);
     f(m.fua, m.incomplete, m.damaged, m.blocks, m.background);
     f(m.strip, m.delta, m.drop, m.settled, m.redundancy.data, m.redundancy.parity);
     f.list(m.strips, max_helpers);
     f.list(m.helpers, max_helpers);
     f.list(m.have, max_have);
+    if (f.level >= reserve_level) f(m.keep_reserve);
     // Ranges are within one object; whoever handles the request may rely on it.
     f.demand(m.offset <= limits::object_size && m.length <= limits::object_size - m.offset);
     f.demand(m.strip <= max_strips && m.redundancy.data >= 1 && m.redundancy.data <= 15 && m.redundancy.parity <= 30);
@@ -268,6 +275,8 @@ struct ObjectReply {
   // query: the object may have been on a disk that this member has lost. It cannot say what was written in the epochs
   // that began up to this log index. 0: it is not so.
   std::uint64_t blind_through = 0;
+  bool needs_room = false;    // this replica lacks objects that it has no space for
+  bool journal_full = false;  // see StoreDone
   Payload payload;
 
   // Pending or not.
@@ -287,6 +296,7 @@ struct ObjectReply {
     f(m.read.blocks, m.read.damaged, m.read.repaired, m.read.lost);
     if (f.level >= digest_level) f(m.digest);
     if (f.level >= lost_disk_level) f(m.blind_through);
+    if (f.level >= reserve_level) f(m.needs_room, m.journal_full);
   }
 };
 
