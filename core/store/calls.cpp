@@ -81,8 +81,8 @@ void StoreCalls::chunks_since(Time now, std::uint64_t ticket, ObjectKey key, Ver
   call(now, {Kind::chunks_since, ticket, key, since}, effects);
 }
 
-void StoreCalls::begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects) {
-  call(now, {Kind::begin_sync, ticket, key}, effects);
+void StoreCalls::begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects, Version initial) {
+  call(now, {Kind::begin_sync, ticket, key, initial}, effects);
 }
 
 void StoreCalls::put_chunk(Time now, std::uint64_t ticket, ObjectKey key, std::uint32_t chunk, Version version,

@@ -128,7 +128,10 @@ void Changes::absorb(Object& o, const journal::Record& record, std::uint64_t seq
     case Kind::write: absorb_write(o, record, crcs, slices); break;
     case Kind::place: absorb_placed(o, record, slices[0]); break;
     case Kind::zero: absorb_zero(o, record); break;
-    case Kind::begin_sync: o.meta.incomplete = true; break;
+    case Kind::begin_sync:
+      o.meta.incomplete = true;
+      if (o.meta.version == Version{}) o.meta.version = record.version;
+      break;
     case Kind::chunk: absorb_chunk(o, record, crcs, slices); break;
     case Kind::repair: put_blocks(o, record.first, crcs, slices[0]); break;
     case Kind::lose: absorb_lost(o, record, slices[0]); break;

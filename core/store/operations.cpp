@@ -273,7 +273,9 @@ Executed Operations::execute(Object& o, Op& op) {
   if (result == Executed::parked && write_back_.disk_full() && op.kind != OpKind::settle) {
     o.edges.blocks.clear();
     o.placing.step = Placing::Step::no;
-    return refuse(o, op, Status::no_space);
+    refuse(o, op, Status::no_space);
+    context_.fx->done.back().journal_full = true;
+    return Executed::done;
   }
   if (result == Executed::done) {
     o.edges.blocks.clear();
@@ -586,7 +588,8 @@ Executed Operations::execute_remove(Object& o, const Op& op) {
 }
 
 Executed Operations::execute_begin_sync(Object& o, const Op& op) {
-  if (!o.exists || !o.meta.incomplete || o.meta.torn) {
+  const bool gets_version = o.meta.version == Version{} && op.version != Version{};
+  if (!o.exists || !o.meta.incomplete || o.meta.torn || gets_version) {
     if (!admit(o, 1, 0)) return Executed::parked;
     journal::Record record = record_of(journal::Kind::begin_sync, op);
     record.prev = o.meta.version;
@@ -603,7 +606,10 @@ Executed Operations::execute_put_chunk(Object& o, Op& op) {
   if (o.placing.step == Placing::Step::written) return placer_.place(o, op);
   const std::uint32_t blocks = static_cast<std::uint32_t>(op.data.size() / block_size);
   const std::uint32_t first = op.offset * blocks_per_chunk;
-  if (blocks > 0 && refuse_for_space(o, first, blocks_per_chunk)) return refuse(o, op, Status::no_space);
+  std::uint64_t new_blocks = 0;
+  for (std::uint32_t i = 0; i < blocks_per_chunk; ++i)
+    if ((op.mask >> i & 1) != 0 && !o.meta.is_allocated(first + i)) ++new_blocks;
+  if (new_blocks > 0 && is_short_of_space()) return refuse(o, op, Status::no_space);
   if (placer_.may_place(o, op)) return placer_.place(o, op);
   if (!admit(o, 2, blocks + (op.lost != 0))) return Executed::parked;
   o.placing.chunks &= ~(1ull << op.offset);
@@ -612,7 +618,7 @@ Executed Operations::execute_put_chunk(Object& o, Op& op) {
   record.count = blocks_per_chunk;
   record.mask = op.mask;
   const Slice data = aligned_for_disk(op.data, context_.pool);
-  context_.space.spent += data.size();
+  context_.space.spent += new_blocks * block_size;
   emit(o, record, {&data, data.empty() ? 0u : 1u});
   if (op.lost != 0) {
     record.kind = journal::Kind::lose;

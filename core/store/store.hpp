@@ -138,6 +138,7 @@ using SliceList = boost::container::small_vector<Slice, 4>;
 struct StoreDone {
   std::uint64_t ticket = 0;
   Status status = Status::ok;
+  bool journal_full = false;  // no_space, although the update needs no new block: the drive stops checkpoints
   // query, map, chunks_since, read_chunk and every update: the object's state after it
   ObjectInfo info;
   // read: the range, in order; read_chunk: its allocated blocks that are good, in order
@@ -317,7 +318,8 @@ class StoreCalls {
   // leaves the object incomplete with its old version, so that the copying can begin again; of the chunks that were put
   // any may be there. Chunks of which nothing was here are written once, straight to the object's file and past the
   // page cache, if begin_sync has been flushed (see placer.hpp); all else goes through the journal like writes.
-  void begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects);
+  // `initial`: the version of an object that has none yet; other than {0, 0} from reserve_level on only.
+  void begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects, Version initial = {});
   // `allocated`: bit i = block i of the chunk is in `data`, which holds just those blocks, in order. `version` is the
   // chunk's last change at the source. unavailable unless begin_sync was called since the store was last ready; invalid
   // unless the object is incomplete and the sizes agree. This is what read_chunk at the source returned. `lost`: blocks
