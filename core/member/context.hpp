@@ -15,6 +15,7 @@
 #include "core/cluster/state.hpp"
 #include "core/cluster/throttle.hpp"
 #include "core/disks/disks.hpp"
+#include "core/member/reserve.hpp"
 #include "core/peer/message.hpp"
 
 namespace sd {
@@ -122,6 +123,7 @@ struct Context {
   Reply reply_to(const Request& request, Status status, const std::optional<ObjectInfo>& info) const {
     Reply reply = reply_to(request, status);
     reply.full = full;
+    reply.needs_room = reserve.needs_room();
     reply.offset = request.offset;
     if (!info) return reply;
     reply.exists = info->exists;
@@ -145,6 +147,7 @@ struct Context {
   const cluster::State& state;
   const cluster::Placement& placement;
   bool full = false;  // this member is short of space
+  Reserve reserve{store};
   Throttle throttle;
   ReplicaStats stats;
   std::set<Oid> unreadable;  // with blocks that no member had, as they were last read from end to end

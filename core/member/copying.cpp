@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <bit>
 
+#include "core/base/sim_bug.hpp"
+#include "core/base/sim_probe.hpp"
+
 namespace sd::member_detail {
 
 namespace {
@@ -53,6 +56,46 @@ void Copying::note_lost(const Damage& damage) {
                                         " blocks are damaged in every copy; reads of these blocks fail");
   read_.lost = static_cast<std::uint16_t>(read_.lost + lost);
   context_.stats.lost_blocks += static_cast<unsigned>(lost);
+}
+
+bool Copying::ask_for_allocation() {
+  if (!request_.keep_reserve || !context_.store.holds(request_.oid)) return false;
+  context_.store.map(context_.now, id_, key(), context_.out->store);
+  return true;
+}
+
+std::uint64_t Copying::new_bytes(std::uint32_t chunk, std::uint16_t blocks) const {
+  const std::size_t first = std::size_t{chunk} * limits::blocks_per_chunk;
+  const std::uint64_t here = first / 64 < allocated_.size() ? allocated_[first / 64] >> first % 64 : 0;
+  return static_cast<std::uint64_t>(std::popcount(blocks & ~here)) * limits::block_size;
+}
+
+bool Copying::claim(std::uint64_t bytes) {
+  if (!context_.reserve.fits(bytes)) return false;
+  if (SD_BUG(pulls_share_space)) return true;
+  context_.reserve.claim(bytes);
+  claimed_ += bytes;
+  return true;
+}
+
+// Which blocks the source has is not known yet, so all of each chunk is claimed. If that is too much, a stale copy may
+// still catch up, because most changes are overwrites. It gets one such attempt in an epoch.
+void Copying::claim_space(std::uint64_t chunks) {
+  if (!request_.keep_reserve || (!request_.background && SD_BUG(pull_ignores_reserve))) return;
+  std::uint64_t bytes = 0;
+  for (std::uint32_t chunk = 0; chunk < limits::chunks_per_object; ++chunk)
+    if ((chunks >> chunk & 1) != 0) bytes += new_bytes(chunk, UINT16_MAX);
+  if (claim(bytes)) return;
+  claims_by_chunk_ = std::ranges::any_of(allocated_, [](std::uint64_t word) { return word != 0; }) &&
+                     !context_.reserve.is_excluded(request_.oid);
+  SD_SOMETIMES(claims_by_chunk_, pull_overwrites_only);
+  if (!claims_by_chunk_) fail(Status::no_space);
+}
+
+bool Copying::may_store(std::uint32_t chunk, std::uint16_t blocks) {
+  if (!claims_by_chunk_ || claim(new_bytes(chunk, blocks))) return true;
+  fail(Status::no_space);
+  return false;
 }
 
 Copying::Next Copying::give_up_search() {

@@ -58,6 +58,7 @@ class Copying {
   // from then on.
   Next failed();
 
+  std::uint64_t claimed() const { return claimed_; }  // of the reserve's space, until the job ends
   bool throttled() const { return throttled_; }
   NodeId from() const { return from_; }
   const Request& request() const { return request_; }
@@ -79,6 +80,13 @@ class Copying {
   // A fetch or a fetch_info, of this object at the version that is copied.
   Request ask(Request::Op op);
   Next give_up_search();
+  // Of a pull that keeps the reserve. False: the object has no blocks here, or the pull may use all space; else
+  // the store's reply goes into `allocated_`.
+  bool ask_for_allocation();
+  // Before the object is marked, for the chunks that will be copied. Fails the pull if it cannot succeed.
+  void claim_space(std::uint64_t chunks);
+  // Before these blocks of a chunk are stored. False: the pull has failed.
+  bool may_store(std::uint32_t chunk, std::uint16_t blocks);
   // Some of it nobody has.
   void note_lost(const Damage& damage);
 
@@ -95,7 +103,15 @@ class Copying {
   bool throttled_ = false;     // waits for the throttle
   Status failure_ = Status::ok;
   peer::BlocksRead read_;
-  std::uint64_t chunks_read_ = 0;  // that hold blocks
+  std::uint64_t chunks_read_ = 0;         // that hold blocks
+  std::vector<std::uint64_t> allocated_;  // a bit for each block that was here when the pull began; empty: none
+
+ private:
+  std::uint64_t new_bytes(std::uint32_t chunk, std::uint16_t blocks) const;
+  bool claim(std::uint64_t bytes);
+
+  std::uint64_t claimed_ = 0;
+  bool claims_by_chunk_ = false;
 };
 
 }  // namespace sd::member_detail

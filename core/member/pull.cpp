@@ -8,15 +8,22 @@ namespace sd::member_detail {
 
 using Next = Copying::Next;
 
-Next Pull::start() {
+Next Pull::start() { return ask_for_allocation() ? Next{} : look(); }
+
+Next Pull::look() {
+  step_ = Step::looking;
   context_.store.query(context_.now, id_, key(), context_.out->store);
   return {};
 }
 
 Next Pull::on_store(StoreDone&& done) {
   switch (step_) {
+    case Step::mapping: allocated_ = std::move(done.bitmap); return look();
     case Step::looking: return on_looked(done);
     case Step::marking:
+      if (done.status != Status::ok || has_same_base(request_, done)) return on_marked(done.status);
+      step_ = Step::announcing;
+      return on_marked(Status::busy);
     case Step::announcing: return on_marked(done.status);
     case Step::copying:
       --storing_;
@@ -37,6 +44,7 @@ Next Pull::on_looked(const StoreDone& done) {
   if (context_.leftover(done, r.vid)) {
     context_.forget(r.oid);
     info = {};
+    allocated_.clear();
   }
   const bool whole = info.exists && !info.incomplete;
   if (whole && !r.damaged && info.version == r.version) return {Next::Kind::finished, Status::ok, done.info};
@@ -124,6 +132,8 @@ Next Pull::on_differences(NodeId from, Reply&& reply) {
   recent_ = std::move(reply.recent);
   chunks_left_ = reply.chunks;
   with_delta_ = request_.previous != Version{};  // whatever became of it: its blocks are compared, not its history
+  claim_space(chunks_left_);
+  if (failure_ != Status::ok) return failed();
   step_ = Step::marking;
   context_.store.begin_sync(context_.now, id_, key(), context_.out->store);
   return {};
@@ -139,7 +149,7 @@ Next Pull::on_chunk(std::uint32_t chunk, Reply&& reply) {
   }
   context_.stats.pulled_bytes += received;
   put(chunk, std::move(reply));
-  return {};
+  return failure_ != Status::ok ? more() : Next{};
 }
 
 // The source has damaged blocks in this chunk.
@@ -174,6 +184,7 @@ Next Pull::advance_search() {
 // --- Copying
 
 void Pull::put(std::uint32_t chunk, Reply&& reply) {
+  if (!may_store(chunk, static_cast<std::uint16_t>(reply.chunks))) return;
   ++storing_;
   Slice data = joined(reply.payload, context_.pool);
   context_.store.put_chunk(context_.now, id_, key(), chunk, reply.base, static_cast<std::uint16_t>(reply.chunks),
@@ -181,6 +192,7 @@ void Pull::put(std::uint32_t chunk, Reply&& reply) {
 }
 
 void Pull::put_found(Damage&& damage) {
+  if (!may_store(damage.chunk, static_cast<std::uint16_t>(damage.allocated))) return;
   note_lost(damage);
   Slice data = join_blocks(damage.found, context_.pool);
   ++storing_;

@@ -26,12 +26,13 @@ class Pull final : public Copying {
   std::string_view check_state() const override;
 
  private:
-  enum class Step : std::uint8_t { looking, asking, marking, announcing, copying, ending };
+  enum class Step : std::uint8_t { mapping, looking, asking, marking, announcing, copying, ending };
   static constexpr std::size_t chunks_at_once = 8;
 
   bool waits_for_members() const override { return step_ == Step::asking || step_ == Step::copying; }
   void ask_again() override;
   bool marked() const override { return step_ >= Step::announcing; }
+  Next look();
   Next on_looked(const StoreDone& done);
   Next on_marked(Status status);
   Next on_ended(const StoreDone& done);
@@ -45,7 +46,7 @@ class Pull final : public Copying {
   void put_found(Damage&& damage);
   std::uint32_t fetching() const;
 
-  Step step_ = Step::looking;
+  Step step_ = Step::mapping;
   std::uint64_t chunks_left_ = 0;             // yet to ask for
   std::uint64_t asked_[chunks_at_once] = {};  // chunk + 1 of each fetch under way, by place
   Version base_;

@@ -7,6 +7,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/ec/geometry.hpp"
+#include "core/member/delta.hpp"
 
 namespace sd::member_detail {
 
@@ -29,15 +30,22 @@ Rebuild::Rebuild(Context& context, std::uint64_t id, NodeId from, Request&& requ
     sources_.push_back(*same);
 }
 
-Next Rebuild::start() {
+Next Rebuild::start() { return ask_for_allocation() ? Next{} : look(); }
+
+Next Rebuild::look() {
+  step_ = Step::looking;
   context_.store.query(context_.now, id_, key(), context_.out->store);
   return {};
 }
 
 Next Rebuild::on_store(StoreDone&& done) {
   switch (step_) {
+    case Step::mapping: allocated_ = std::move(done.bitmap); return look();
     case Step::looking: return on_looked(done);
     case Step::marking:
+      if (done.status != Status::ok || has_same_base(request_, done)) return on_marked(done.status);
+      step_ = Step::announcing;
+      return on_marked(Status::busy);
     case Step::announcing: return on_marked(done.status);
     case Step::copying:
       --storing_;
@@ -59,6 +67,7 @@ Next Rebuild::on_looked(const StoreDone& done) {
   if (context_.leftover(done, r.vid)) {
     context_.store.remove(context_.now, context_.jobs.insert(Ignored{}), key(), context_.out->store);
     info = {};
+    allocated_.clear();
   }
   const bool whole = info.exists && !info.incomplete;
   if (whole && info.version == r.version) {
@@ -147,6 +156,8 @@ Next Rebuild::on_differences(NodeId from, Reply&& reply) {
   recent_ = std::move(reply.recent);
   chunks_left_ |= reply.chunks & all_chunks();
   if (!waiting_for_.empty()) return {};
+  claim_space(chunks_left_);
+  if (failure_ != Status::ok) return failed();
   step_ = Step::marking;
   context_.store.begin_sync(context_.now, id_, key(), context_.out->store);
   return {};
@@ -166,7 +177,7 @@ Next Rebuild::on_chunk(Chunk& chunk, const StripAt& source, const Reply& reply) 
     context_.stats.pulled_bytes += total_size(reply.payload);
   }
   put_complete();
-  return {};
+  return failure_ != Status::ok ? more() : Next{};
 }
 
 Next Rebuild::on_look(const Look& look, StoreDone&& done) {
@@ -231,6 +242,7 @@ bool Rebuild::try_again(Chunk& chunk) {
 void Rebuild::put(Chunk& chunk) {
   const std::uint16_t lost = static_cast<std::uint16_t>(chunk.gather.missing() & chunk.gather.allocated());
   const std::uint16_t present = static_cast<std::uint16_t>(chunk.gather.allocated() & ~lost);
+  if (!may_store(chunk.number, present)) return;
   LostBlocks gone;
   gone.mask = lost;
   // Nobody knows what they held. There will be a hole, and this is not the checksum of zeros: reads find it wrong.

@@ -29,7 +29,7 @@ class Rebuild final : public Copying {
   std::string_view check_state() const override;
 
  private:
-  enum class Step : std::uint8_t { looking, asking, marking, announcing, copying, ending };
+  enum class Step : std::uint8_t { mapping, looking, asking, marking, announcing, copying, ending };
   static constexpr std::size_t chunks_at_once = 4;
   struct Chunk {
     std::uint32_t number = 0;
@@ -42,6 +42,7 @@ class Rebuild final : public Copying {
   bool waits_for_members() const override { return step_ == Step::asking || step_ == Step::copying; }
   void ask_again() override;
   bool marked() const override { return step_ >= Step::announcing; }
+  Next look();
   Next on_looked(const StoreDone& done);
   Next on_marked(Status status);
   Next on_ended(const StoreDone& done);
@@ -57,7 +58,7 @@ class Rebuild final : public Copying {
   std::uint64_t all_chunks() const;
 
   ec::Codec code_;
-  Step step_ = Step::looking;
+  Step step_ = Step::mapping;
   std::vector<peer::StripAt> sources_;      // those that are asked, then those that may take their place
   std::vector<peer::StripAt> set_aside_;    // sources that have failed
   std::vector<peer::StripAt> waiting_for_;  // of asking

@@ -74,6 +74,7 @@ class Members {
 
   std::size_t unreadable(NodeId id) const { return members_.at(id)->replica->unreadable(); }
   void set_rate(std::uint64_t rate) { state_.recovery_rates = {rate, rate}; }
+  void set_level(Level level) { state_.level = level; }
   void set_size(std::uint64_t size) { state_.vdis.at(1).size = size; }
   void begin_generation() { ++state_.vdis.at(1).owner_index; }
   // Puts all members on the ring, each with a copy of the object. Their order there.
@@ -279,6 +280,55 @@ TEST(Repairing, APullTakesABlockThatIsDamagedAtItsSourceFromAnotherMember) {
   EXPECT_EQ(m.ask(3, pull_from(1, {2})).status, Status::ok);
   for (std::uint32_t i = 0; i < 4; ++i)
     EXPECT_EQ(StoreBench::text(m.at(3).read(oid, i * block, block)), expected(m, i));
+}
+
+TEST(LostDisk, APullOfChangesDoesNotCompleteACopyThatHasVanished) {
+  Members m(2);
+  prepare(m, 2, 1);
+  m.on_request = [&](NodeId, const ObjectRequest& request) {
+    if (request.op != ObjectRequest::Op::fetch_info) return;
+    StoreBench& puller = m.at(2);
+    puller.store->remove(puller.now, ++puller.ticket, oid, puller.fx);
+    puller.wait(puller.ticket);
+  };
+  EXPECT_EQ(m.ask(2, pull_from(1, {})).status, Status::busy);
+  EXPECT_TRUE(m.at(2).query(oid).info.incomplete);
+}
+
+ObjectRequest exclusion_at(Version version) {
+  ObjectRequest request;
+  request.op = ObjectRequest::Op::exclude;
+  request.version = version;
+  return request;
+}
+
+// The source may be a former replica, which stays at its version while the object is written.
+bool stays_excluded_after_a_late_pull() {
+  Members m(2);
+  m.set_level(reserve_level);
+  prepare(m, 2, 1);
+  EXPECT_EQ(m.ask(2, exclusion_at(v2)).status, Status::ok);
+  m.ask(2, pull_from(1, {}));
+  return m.at(2).query(oid).info.incomplete;
+}
+
+TEST(Exclusion, IsNotUndoneByAnEarlierPull) {
+  EXPECT_TRUE(stays_excluded_after_a_late_pull());
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::late_pull_completes;
+  EXPECT_FALSE(stays_excluded_after_a_late_pull());
+  planted_bug = SimBug::count;
+#endif
+}
+
+TEST(Exclusion, SparesACopyThatWasCompletedMeanwhile) {
+  Members m(2);
+  m.set_level(reserve_level);
+  prepare(m, 2, 1);
+  EXPECT_EQ(m.ask(2, pull_from(1, {})).status, Status::ok);
+  EXPECT_EQ(m.ask(2, exclusion_at(v2)).status, Status::behind);
+  EXPECT_EQ(m.ask(2, exclusion_at(v1)).status, Status::behind);
+  EXPECT_FALSE(m.at(2).query(oid).info.incomplete);
 }
 
 // A strip is rebuilt at `v1`, and one of its sources takes a later write in between.

@@ -5,12 +5,14 @@
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/member/exclusion.hpp"
 #include "core/member/pull.hpp"
 #include "core/member/rebuild.hpp"
 #include "core/member/repair.hpp"
 
 namespace sd {
 
+using member_detail::Exclusion;
 using member_detail::Look;
 using member_detail::Pull;
 using member_detail::Rebuild;
@@ -22,6 +24,7 @@ namespace {
 constexpr std::size_t max_parked = 4096;
 constexpr std::size_t max_parked_bytes = 64u << 20;
 constexpr Time tick_interval = milliseconds(100);
+constexpr std::size_t max_pulls_for_retries = 16;  // while so many are in flight, owners do not begin retrying
 
 }  // namespace
 
@@ -62,12 +65,40 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
     park(from, std::move(request), current);
     return;
   }
+  if (context_.reserve.missing() > 0 && is_fenced(from, request)) return;
   switch (request.op) {
+    case Request::Op::space: answer_space(from, request); return;
+    case Request::Op::exclude:
     case Request::Op::pull:
     case Request::Op::repair: start_copying(from, std::move(request)); return;
     case Request::Op::lost: return;  // for an owner, not for a member
     default: server_.start(from, std::move(request), context_.copying.contains(request.oid)); return;
   }
+}
+
+// Answers a request that would undo an exclusion. Also notices when a missing object is removed or begins again.
+bool Replica::is_fenced(NodeId from, const Request& request) {
+  const Request::Op op = request.op;
+  const bool first_write = (op == Request::Op::write || op == Request::Op::zero) && request.previous == Version{};
+  if ((first_write || op == Request::Op::pull) && context_.reserve.fences(request)) {
+    context_.answer(from, context_.reply_to(request, first_write ? Status::behind : Status::no_space, std::nullopt));
+    return true;
+  }
+  if (first_write || op == Request::Op::collect || op == Request::Op::remove) context_.reserve.forget(request.oid);
+  return false;
+}
+
+void Replica::answer_space(NodeId from, const Request& request) {
+  const Status status = !context_.reserve.fits(limits::object_size)        ? Status::no_space
+                        : context_.copying.size() >= max_pulls_for_retries ? Status::busy
+                                                                           : Status::ok;
+  context_.answer(from, context_.reply_to(request, status, std::nullopt));
+}
+
+bool Replica::wants_new_epoch(Time now) {
+  if (context_.reserve.missing() == 0 || context_.state.epochs.size() != 1 || now < next_epoch_request_) return false;
+  next_epoch_request_ = now + seconds(1);
+  return true;
 }
 
 // The sender knows more of the cluster log than this node. It repeats its request, so what does not fit may go.
@@ -92,6 +123,7 @@ bool Replica::works_on(Vid vid) const {
 void Replica::on_state(Time now, bool member, ReplicaEffects& out) {
   enter(now, out);
   member_ = member;
+  context_.reserve.follow(context_.state);
   if (context_.store.missing_since() && has_everything()) context_.store.miss_nothing();
   admit_parked();
   settle();
@@ -118,6 +150,7 @@ void Replica::admit_parked() {
 void Replica::rebalance(Time now, ReplicaEffects& out) {
   enter(now, out);
   move_next();
+  surplus_.tick(context_);
   settle();
 }
 
@@ -159,9 +192,9 @@ void Replica::start_copying(NodeId from, Request&& request) {
   if (joins_other(from, request)) return;
   const bool pull = request.op == Request::Op::pull;
   const Oid oid = request.oid;
-  // The last space is the guests'. The owner asks again, and says so if one of them needs the object.
-  if (pull && request.background && !context_.store.holds(oid) &&
-      context_.store.space_left() < kept_free_ + context_.copying.size() * limits::object_size) {
+  // An owner below reserve_level cannot do without this replica. It retries, and says so if a guest needs the object.
+  if (pull && !request.keep_reserve && request.background && !context_.store.holds(oid) &&
+      context_.store.space_left() < context_.reserve.kept_free() + context_.copying.size() * limits::object_size) {
     context_.answer(from, context_.reply_to(request, Status::busy, std::nullopt));
     return;
   }
@@ -171,6 +204,8 @@ void Replica::start_copying(NodeId from, Request&& request) {
     made = std::make_unique<Rebuild>(context_, id, from, std::move(request));
   else if (pull)
     made = std::make_unique<Pull>(context_, id, from, std::move(request));
+  else if (request.op == Request::Op::exclude)
+    made = std::make_unique<Exclusion>(context_, id, from, std::move(request));
   else
     made = std::make_unique<Repair>(context_, id, from, std::move(request));
   Copying& started = *made;
@@ -190,10 +225,15 @@ bool Replica::joins_other(NodeId from, const Request& request) {
     context_.answer(from, context_.reply_to(request, Status::busy));
     return true;
   }
+  const bool excluding = other.request().op == Request::Op::exclude;
   if (other.request().version == request.version && other.request().generation == request.generation &&
-      other.request().strip == request.strip) {
+      other.request().strip == request.strip && excluding == (request.op == Request::Op::exclude)) {
     SD_SOMETIMES(true, pull_repeated);
     act(id, other.take_over(from, request));
+    return true;
+  }
+  if (excluding) {
+    context_.answer(from, context_.reply_to(request, Status::busy, std::nullopt));
     return true;
   }
   other.fail(Status::busy);
@@ -216,6 +256,16 @@ const Replica::Copying* Replica::copying(std::uint64_t id) const {
   return found ? found->get() : nullptr;
 }
 
+void Replica::update_reserve(const Copying& ended, Status status) {
+  member_detail::Reserve& reserve = context_.reserve;
+  const Request& request = ended.request();
+  reserve.release(ended.claimed());
+  if (request.op == Request::Op::pull && status == Status::ok) reserve.forget(request.oid);
+  if (context_.state.level < reserve_level || request.generation != context_.state.generation(request.vid)) return;
+  if (request.op == Request::Op::pull && status == Status::no_space) reserve.on_no_space(request.oid);
+  if (request.op == Request::Op::exclude && status == Status::ok) reserve.on_excluded(request);
+}
+
 void Replica::act(std::uint64_t id, Copying::Next next) {
   switch (next.kind) {
     case Copying::Next::Kind::go_on: return;
@@ -225,6 +275,7 @@ void Replica::act(std::uint64_t id, Copying::Next next) {
   const Copying& ended = *copying(id);
   const auto at = context_.copying.find(ended.request().oid);
   if (at != context_.copying.end() && at->second == id) context_.copying.erase(at);
+  update_reserve(ended, next.status);
   Reply reply = context_.reply_to(ended.request(), next.status, next.info);
   reply.read = ended.blocks_read();
   if (ended.request().op == Request::Op::repair) reply.chunks = ended.chunks_read();

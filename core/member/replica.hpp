@@ -14,7 +14,7 @@
 // - An object older than its VDI's creation is the leftover of a deleted VDI: it is removed when met and never shown.
 //
 // The replica itself lets requests in, and hands each answer to the job that it belongs to: a request that is served
-// (server.hpp), a pull (pull.hpp) or a repair (repair.hpp).
+// (server.hpp), a pull (pull.hpp), a repair (repair.hpp) or an exclusion (exclusion.hpp).
 #pragma once
 #include <string_view>
 #include <vector>
@@ -22,6 +22,7 @@
 #include "core/member/context.hpp"
 #include "core/member/copying.hpp"
 #include "core/member/server.hpp"
+#include "core/member/surplus.hpp"
 
 namespace sd {
 
@@ -37,16 +38,19 @@ class Replica {
   void on_store(Time now, ReplicaEffects& out);
   // Something that was asked of that disk is under way, and may store an object yet.
   bool works_on(Vid vid) const;
-  // Begins to move the next object that is on the wrong disk of this member, unless one is on its way. Say it now and
-  // then.
+  // Begins to move the next object that is on the wrong disk of this member, unless one is on its way, and reports
+  // misplaced copies if their space is needed. Call it every 100 ms.
   void rebalance(Time now, ReplicaEffects& out);
   // The cluster state moved on.
   void on_state(Time now, bool member, ReplicaEffects& out);
   void tick(Time now, ReplicaEffects& out);
   Time next_deadline() const;
   void set_full(bool full) { context_.full = full; }
-  // Copies that nobody waits for leave so many bytes free.
-  void keep_free(std::uint64_t bytes) { kept_free_ = bytes; }
+  // Pulls leave so many bytes free.
+  void keep_free(std::uint64_t bytes) { context_.reserve.keep_free(bytes); }
+  const member_detail::Reserve& reserve() const { return context_.reserve; }
+  // True, at most once a second: objects are missing here for lack of space, so the clean epoch has to end.
+  bool wants_new_epoch(Time now);
   std::size_t under_way() const { return context_.jobs.size(); }
   std::size_t pulling() const { return context_.copying.size(); }
   const ReplicaStats& stats() const { return context_.stats; }
@@ -76,12 +80,15 @@ class Replica {
   void move_next();
   void on_moving(std::uint64_t id, StoreDone&& done);
   void park(NodeId from, Request&& request, std::uint64_t current);
+  bool is_fenced(NodeId from, const Request& request);
+  void answer_space(NodeId from, const Request& request);
   void start_copying(NodeId from, Request&& request);
   bool joins_other(NodeId from, const Request& request);
   void settle();
   void on_store_done(StoreDone&& done);
   Copying* copying(std::uint64_t id);
   const Copying* copying(std::uint64_t id) const;
+  void update_reserve(const Copying& ended, Status status);
   // Carries out what a pull or repair has come to.
   void act(std::uint64_t id, Copying::Next next);
   void go_on_as_repair(std::uint64_t id);
@@ -89,7 +96,8 @@ class Replica {
   member_detail::Context context_;
   member_detail::Server server_;
   Parked parked_;
-  std::uint64_t kept_free_ = 0;
+  member_detail::SurplusScan surplus_;
+  Time next_epoch_request_ = 0;
   bool member_ = false;  // as it was said last
   std::uint64_t moved_objects_ = 0;
   bool moved_ = false;  // an object has just moved, and requests may wait for it

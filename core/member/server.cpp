@@ -177,6 +177,8 @@ void Server::begin(std::uint64_t id, Served& served) {
       return;
     case Op::pull:
     case Op::repair:
+    case Op::exclude:
+    case Op::space:
     case Op::lost: break;
   }
   SD_ASSERT(false, "pulls and repairs are jobs of their own, and `lost` is for an owner");
@@ -357,6 +359,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
   const Request& r = served.request;
   Reply reply = context_.reply_to(r, status, done.info);
   reply.chunks = done.chunks;
+  reply.journal_full = done.journal_full;
   if (status == Status::ok && r.op == Op::query) {
     reply.exists = Context::is_here(done);
     if (served.perhaps_lost) reply.blind_through = blind_through(context_);

@@ -17,6 +17,7 @@
 #include "core/replication/baseline.hpp"
 #include "core/replication/coded_io.hpp"
 #include "core/replication/member_set.hpp"
+#include "core/replication/shortfall.hpp"
 
 namespace sd::replication {
 
@@ -39,6 +40,7 @@ struct Op {
     check,
     clear,
     room,       // see room.hpp
+    space,      // see shortfall.hpp
     inventory,  // see volume/inventory.hpp
   };
   // Why it was begun; means something to whoever did, and is told when it ends.
@@ -75,8 +77,9 @@ struct Op {
   Cause cause;
   Object* object = nullptr;
   std::uint32_t offset = 0, length = 0;
-  bool blocks = false;          // read: which blocks are allocated; `length` is that of the answer
-  bool asked_for_room = false;  // write: full members were asked since it came
+  bool blocks = false;            // read: which blocks are allocated; `length` is that of the answer
+  bool asked_for_room = false;    // write: full members were asked since it came
+  bool met_full_journal = false;  // write: a replica has refused it for that reason once
   Payload payload;
   Origin origin;
   Attempt attempt = Attempt::any;
@@ -178,6 +181,7 @@ struct Context {
   bool serving = true;
   SlotTable<Op> ops;
   Baseline baseline;
+  Shortfall shortfall;
   std::vector<NodeId> dirty;              // members that hold acknowledged writes which no flush covers yet, ordered
   std::vector<NodeId> full;               // members short of space, ordered
   std::vector<NodeId> told_without_room;  // in this generation, ordered

@@ -16,9 +16,10 @@ struct Doubts {
   Time retry_at = never;  // of peering that could not go on
   // not ready in this generation, but these members hold what counts, and no other can
   ActingSet readable;
-  ActingSet bad_sources;   // a pull from them failed: they cannot read their copy
-  bool waits = false;      // said so in the log
-  bool told_lost = false;  // likewise
+  ActingSet bad_sources;         // a pull from them failed: they cannot read their copy
+  bool waits = false;            // said so in the log
+  bool told_lost = false;        // likewise
+  bool waits_for_space = false;  // only a client or the shortfall begins the next attempt
   // Versions that were given to winners and not by all members taken yet, each with its `adopted`: being above the
   // writes under way does not mean including them.
   std::vector<std::pair<Version, Version>> established;
@@ -28,12 +29,14 @@ struct Object {
   Oid oid;
   bool ready = false;  // in the current generation
   Redundancy redundancy;
+  // The replicas that its writes go to: the acting set of the epoch, less those that peering excluded for lack of space.
   ActingSet acting;
   std::vector<std::uint8_t> strips;  // of an erasure-coded one: which each acting member holds, or is to hold
   std::unique_ptr<Peering> peering;
   Doubts doubts;
   Room room;
-  ActingSet damaged;  // members whose damaged blocks are to be replaced by the next peering
+  bool has_surplus = false;  // peering left a misplaced copy that it could have removed
+  ActingSet damaged;         // members whose damaged blocks are to be replaced by the next peering
 
   // The versions that were given out.
   Version version;          // the newest
@@ -68,9 +71,10 @@ struct Object {
     const bool all_settled = !ready || !redundancy.coded() || settled == version;
     return !has_work() && doubts.retry_at == never && damaged.empty() && all_settled && settling == 0;
   }
-  // Of an acting member of an erasure-coded one.
+  // Of an acting member of an erasure-coded one; else 0.
   std::uint8_t strip_of(NodeId member) const {
-    return strips[static_cast<std::size_t>(std::ranges::find(acting, member) - acting.begin())];
+    const auto at = static_cast<std::size_t>(std::ranges::find(acting, member) - acting.begin());
+    return at < strips.size() ? strips[at] : 0;
   }
   // Who may be asked for data.
   const ActingSet& readers() const { return ready ? acting : doubts.readable; }

@@ -76,9 +76,13 @@ void ObjectLog::begin(Oid oid) {
 // The next one's versions are above all that were given out.
 bool ObjectLog::forget(Oid oid) {
   const auto at = objects_.find(oid);
-  if (at == objects_.end()) return true;
+  if (at == objects_.end()) {
+    context_.shortfall.set(context_.now, oid, {});
+    return true;
+  }
   Object& object = *at->second;
   if (!object.writes.empty() || !object.waiting.empty() || !object.preparing.empty() || object.reads > 0) return false;
+  context_.shortfall.set(context_.now, oid, {});
   end_peering(object);
   reads_.unprepare(object);
   forgotten_round_ = std::max(forgotten_round_, std::min(object.round + 1, (1u << Version::round_bits) - 1));
@@ -187,6 +191,11 @@ bool ObjectLog::answered_without_members(Object& object, std::uint64_t id, const
 }
 
 void ObjectLog::on_reply(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
+  if (op.kind == Op::Kind::space) {
+    context_.shortfall.on_reply(context_, from, reply);
+    retry_shortfall();
+    return;
+  }
   Object& object = *op.object;
   switch (op.kind) {
     case Op::Kind::read: reads_.on_reply(id, op, from, std::move(reply)); return;
@@ -202,7 +211,7 @@ void ObjectLog::on_reply(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
     case Op::Kind::room:
       if (object.room.on_reply(context_, op, from, reply)) pump(object);
       return;
-    default: act(object, object.peering->on_reply(op, from, std::move(reply)));
+    default: act(object, object.peering->on_reply(op, from, std::move(reply))); retry_shortfall();
   }
 }
 
@@ -223,6 +232,7 @@ bool ObjectLog::conflicts(Object& object, Op& op) {
 
 void ObjectLog::clear() {
   objects_.clear();
+  context_.shortfall.on_generation(context_);
   writes_.settling() = {};
 }
 
@@ -251,6 +261,28 @@ void ObjectLog::on_lost_copy(Oid oid) {
     touch(object);
 }
 
+void ObjectLog::on_in_the_way(Object& object) {
+  if (object.ready && object.has_surplus)
+    demote(object);
+  else
+    touch(object);
+}
+
+void ObjectLog::retry_shortfall() {
+  if (context_.shortfall.empty()) return;
+  const auto peering = [&](Oid oid) {
+    const Object* object = find(oid);
+    return object && object->peering;
+  };
+  for (const Oid oid : context_.shortfall.advance(context_, peering)) {
+    Object& object = get(oid);
+    if (object.peering) continue;
+    // As if it had been forgotten: no write is in flight, and every new round costs the replicas a fence.
+    if (object.ready && object.forgettable()) object.round_used = false;
+    demote(object);
+  }
+}
+
 void ObjectLog::postpone(Object& object) {
   end_peering(object);
   reads_.unprepare(object);
@@ -268,6 +300,7 @@ void ObjectLog::fail_waiting(Object& object, Status status) {
 void ObjectLog::peer(Object& object) {
   end_peering(object);
   object.doubts.retry_at = never;
+  object.doubts.waits_for_space = false;
   object.acting = context_.acting(object.oid);
   if (object.acting.size() < object.redundancy.data) {
     // Too many of its members are down, and others have yet to take their place.
@@ -314,6 +347,7 @@ void ObjectLog::ready(Object& object) {
     if (object.settled < winner) writes_.settling().add(object.oid);
   }
   object.held = object.peering->held_writes();
+  object.has_surplus = object.peering->leaves_surplus();
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
   end_peering(object);
   object.doubts = {};
@@ -357,6 +391,7 @@ void ObjectLog::on_generation() {
   });
   for (const std::uint64_t id : reads) reads_.put_back(id, *context_.ops.find(id));
   forgotten_round_ = 0;
+  context_.shortfall.on_generation(context_);
   writes_.settling() = {};
   std::vector<Object*> busy;
   for (auto at = objects_.begin(); at != objects_.end();) {
@@ -399,8 +434,14 @@ void ObjectLog::tick() {
     }
   }
   writes_.tick(under_way);
-  for (const Oid oid : oids)
-    if (Object* object = find(oid)) peer(*object);
+  for (const Oid oid : oids) {
+    Object* object = find(oid);
+    if (object && object->doubts.waits_for_space && !object->has_work())
+      object->doubts.retry_at = never;
+    else if (object)
+      peer(*object);
+  }
+  retry_shortfall();
 }
 
 std::string_view ObjectLog::check_state() const {

@@ -47,6 +47,8 @@ class ObjectLog final : private Queues {
   void on_reply(std::uint64_t id, Op& op, NodeId from, peer::ObjectReply&& reply);
   // A member says that its copy is not whole any more, or never was.
   void on_lost_copy(Oid oid);
+  // A member says that a pending write or a misplaced copy of the object takes space that it needs.
+  void on_in_the_way(Object& object);
   // Makes the object redundant in this generation, if it is not and nothing stands against it.
   void touch(Object& object);
   void demote(Object& object) override;
@@ -82,6 +84,7 @@ class ObjectLog final : private Queues {
   void postpone(Object& object);
   void fail_waiting(Object& object, Status status);
   void ready(Object& object);
+  void retry_shortfall();
 
   Context& context_;
   std::map<Oid, std::unique_ptr<Object>> objects_;

@@ -62,7 +62,9 @@ Next Peering::on_reply(Op& op, NodeId from, Reply&& reply) {
     case Stage::dropping:
     case Stage::settling: return on_settle_reply(op, from, reply);
     case Stage::pulling: return on_pull_reply(op, from, std::move(reply));
+    case Stage::excluding: return on_exclusion_reply(op, from, reply);
     case Stage::establishing: return on_establish_reply(op, from, reply);
+    case Stage::flushing: return on_flush_reply(op, from, reply);
   }
   return {};
 }
@@ -70,10 +72,26 @@ Next Peering::on_reply(Op& op, NodeId from, Reply&& reply) {
 void Peering::repeat(Op& op) {
   if (stage_ == Stage::pulling) return;
   op.sent = context_.now;
-  for (const NodeId member : op.waiting_for)
-    context_.send(member, stage_ == Stage::querying       ? query()
-                          : stage_ == Stage::establishing ? establishing_write(member)
-                                                          : settling_request(member));
+  for (const NodeId member : op.waiting_for) context_.send(member, request_for(member));
+}
+
+Request Peering::request_for(NodeId member) const {
+  switch (stage_) {
+    case Stage::querying: return query();
+    case Stage::dropping:
+    case Stage::settling: return settling_request(member);
+    case Stage::pulling: return pull_request(member);
+    case Stage::excluding: return exclusion_request(member);
+    case Stage::establishing: return establishing_write(member);
+    case Stage::flushing: break;
+  }
+  return flush_request();
+}
+
+// Which strip an acting member is to hold; 0: a copy.
+std::uint8_t Peering::strip_for(NodeId member) const {
+  if (!object_.redundancy.coded()) return 0;
+  return strips_[static_cast<std::size_t>(std::ranges::find(object_.acting, member) - object_.acting.begin())];
 }
 
 bool Peering::stalled() const {
@@ -229,7 +247,8 @@ Next Peering::on_pulled() {
     pull({last});
     return {};
   }
-  return without_room_.empty() ? establish() : serve_reads_only();
+  if (without_room_.empty()) return establish();
+  return may_exclude_ ? on_no_space() : serve_reads_only();
 }
 
 // Until one of them is back, but not for ever: somebody should know.
@@ -297,7 +316,7 @@ void Peering::pull(const ActingSet& laggards) {
   SD_SOMETIMES(true, peering_pulls);
   stage_ = Stage::pulling;
   begin(Op::Kind::pull, laggards);
-  background_ = object_.oid.is_data() && object_.waiting.empty() && object_.writes.empty();
+  background_ = object_.oid.is_data() && !client_waits();
   for (const NodeId member : laggards) context_.send(member, pull_request(member));
 }
 
@@ -308,8 +327,7 @@ Request Peering::pull_request(NodeId member) const {
   if (answer != answers_.end()) request.previous = answer->reply.version;
   if (object_.redundancy.coded()) {
     request.redundancy = object_.redundancy;
-    request.strip =
-        strips_[static_cast<std::size_t>(std::ranges::find(object_.acting, member) - object_.acting.begin())];
+    request.strip = strip_for(member);
     for (const Answer& other : answers_)
       if (contains(holders_, other.from) && other.from != member && request.strips.size() < peer::max_helpers)
         request.strips.push_back({other.from, other.reply.strip});
@@ -319,11 +337,14 @@ Request Peering::pull_request(NodeId member) const {
   }
   request.damaged = contains(object_.damaged, member);
   request.background = background_;
+  // An index is small, and no data can be found without it.
+  request.keep_reserve = may_exclude_ && object_.oid.is_data() && !contains(urged_, member);
   return request;
 }
 
 void Peering::hurry() {
-  if (stage_ != Stage::pulling || !std::exchange(background_, false)) return;
+  if (stage_ != Stage::pulling || !background_ || !client_waits()) return;
+  background_ = false;
   for (const NodeId member : context_.ops.find(op_)->waiting_for) context_.send(member, pull_request(member));
 }
 
@@ -338,10 +359,13 @@ std::vector<NodeId> Peering::helpers_for(NodeId member) const {
 
 Next Peering::on_pull_reply(Op& op, NodeId from, Reply&& reply) {
   op.sent = context_.now;
+  // A copy that is only damaged stays in use, also if it cannot be repaired now.
+  if (reply.status == Status::no_space && may_exclude_ && holds_winner(from)) reply.status = Status::damaged;
+  lossy_ = lossy_ || reply.lossy || reply.status == Status::damaged;
   // Some of its blocks nobody has. Reads there fail; the rest of the object is served.
   if (reply.status == Status::damaged && contains(object_.damaged, from)) reply.status = Status::ok;
   if (reply.status == Status::no_space && SD_BUG(full_counts_as_copy)) reply.status = Status::ok;
-  if (reply.status == Status::no_space && reply.incomplete) {
+  if (reply.status == Status::no_space && (reply.incomplete || may_exclude_)) {
     SD_SOMETIMES(true, pull_without_space);
     without_room_.push_back(from);
     take(op.waiting_for, from);
@@ -387,8 +411,9 @@ void Peering::tell_without_room(NodeId member) {
   add_sorted(context_.told_without_room, member);
   const auto* m = context_.state.member(member);
   context_.notice((m ? to_string(m->address) : std::to_string(member)) + " has no free space for its copy of object " +
-                  to_string(object_.oid) +
-                  " and possibly others: reads use the other copies, and writes to these objects are rejected");
+                  to_string(object_.oid) + " and possibly others: " +
+                  (may_exclude_ ? "they stay degraded until space is freed or a node is added"
+                                : "reads use the other copies, and writes to these objects are rejected"));
 }
 
 // --- Writing the decision down
@@ -396,7 +421,8 @@ void Peering::tell_without_room(NodeId member) {
 Next Peering::establish() {
   const bool nothing = winner_ == Version{};
   const bool skipped = nothing && !object_.redundancy.coded() && SD_BUG(show_unwritten_zeros);
-  if (final_ || skipped || SD_BUG(skip_peering) || SD_BUG(skip_establish)) return {Next::Kind::ready};
+  if (may_exclude_ && object_.oid.is_data()) find_surplus();
+  if (final_ || skipped || SD_BUG(skip_peering) || SD_BUG(skip_establish)) return conclude();
   SD_SOMETIMES(true, establishes);
   SD_SOMETIMES(nothing, establishes_nothing);
   SD_SOMETIMES(!object_.doubts.established.empty(), establishes_twice);
@@ -420,9 +446,7 @@ Request Peering::establishing_write(NodeId member) const {
   request.damaged = lost_;
   request.payload = contents_;
   request.length = static_cast<std::uint32_t>(total_size(contents_));
-  if (object_.redundancy.coded())
-    request.strip =
-        strips_[static_cast<std::size_t>(std::ranges::find(object_.acting, member) - object_.acting.begin())];
+  request.strip = strip_for(member);
   return request;
 }
 
@@ -444,7 +468,7 @@ Next Peering::on_establish_reply(Op& op, NodeId from, const Reply& reply) {
       answer.reply.version = written;
   }
   winner_ = written;
-  return {Next::Kind::ready};
+  return conclude();
 }
 
 }  // namespace sd::replication

@@ -1,6 +1,6 @@
 // One attempt to find out which copy of an object counts, and to make the others equal to it.
 //
-//   querying -> (dropping -> settling ->) pulling -> establishing -> ready
+//   querying -> (dropping -> settling ->) pulling -> (excluding ->) establishing -> (flushing ->) ready
 //
 // Dropping and settling are for the strips of erasure-coded objects: those that hold the winner, or can go back to it,
 // forget what is newer, and when all have the winner for good they make it their own.
@@ -12,9 +12,11 @@
 // that was away may hold a history of its own with a version above the winner's, which must not win later over what was
 // seen.
 //
-// A member that has no room to be made equal keeps nobody from reading: once it has marked what it has as no copy, the
-// others are as good as all, until the next attempt succeeds. Only reads: what is acknowledged is held by all acting
-// members.
+// A replica that has no space for its copy is *excluded*: it durably marks what it holds as incomplete and leaves
+// Object::acting, and the others serve reads and writes. The object stays in the shortfall (shortfall.hpp) until a later
+// attempt has made the copy and flushed it. That attempt, or any other that finds the object redundant, also removes
+// misplaced copies from nodes that need their space. These stages are in peering_space.cpp. Below reserve_level no
+// replica is excluded from writes: the others serve reads only.
 #pragma once
 #include <vector>
 
@@ -64,9 +66,10 @@ class Peering {
   const std::vector<std::uint8_t>& strips() const { return strips_; }
   Version settled() const;
   HeldWrites held_writes() const;
+  bool leaves_surplus() const { return leaves_surplus_; }  // see Object::has_surplus
 
  private:
-  enum class Stage : std::uint8_t { querying, dropping, settling, pulling, establishing };
+  enum class Stage : std::uint8_t { querying, dropping, settling, pulling, excluding, establishing, flushing };
   struct Answer {
     NodeId from = 0;
     peer::ObjectReply reply;
@@ -77,6 +80,8 @@ class Peering {
   Next on_pull_reply(Op& op, NodeId from, peer::ObjectReply&& reply);
   Next on_settle_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
   Next on_establish_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
+  peer::ObjectRequest request_for(NodeId member) const;
+  std::uint8_t strip_for(NodeId member) const;
   peer::ObjectRequest query() const;
   Question question() const;
   Next decide();
@@ -99,9 +104,20 @@ class Peering {
   Next establish();
   peer::ObjectRequest establishing_write(NodeId member) const;
   Version established_version() const;
+  bool client_waits() const;
+  bool holds_winner(NodeId member) const;
+  Next on_no_space();
+  Next wait_for_space();
+  peer::ObjectRequest exclusion_request(NodeId member) const;
+  Next on_exclusion_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
+  void find_surplus();
+  Next conclude();
+  peer::ObjectRequest flush_request() const;
+  Next on_flush_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
 
   Context& context_;
   Object& object_;
+  const bool may_exclude_ = context_.state.level >= reserve_level;
   Stage stage_ = Stage::querying;
   std::uint64_t op_ = 0;         // the question under way
   std::vector<Answer> answers_;  // to the query
@@ -119,8 +135,13 @@ class Peering {
   // Of pulling:
   NodeId source_ = 0;
   NodeId kept_back_ = 0;     // copies the winner after the other laggards
-  ActingSet without_room_;   // they cannot pull, and have marked what they hold as no copy
+  ActingSet without_room_;   // their pulls have failed for lack of space
+  ActingSet urged_;          // may use their reserve
   bool background_ = false;  // nobody waits for the object
+  bool lossy_ = false;       // a new or repaired copy lacks blocks
+  // Of misplaced copies:
+  std::vector<std::pair<NodeId, Version>> surplus_;  // to be removed
+  bool leaves_surplus_ = false;
 };
 
 }  // namespace sd::replication

@@ -21,6 +21,9 @@ bool kept_since(const Period& period, const Answer& answer) {
   return !answer.incomplete && contains(period.acting, answer.from) && !contains(period.restarted, answer.from);
 }
 
+// The replica stores an incomplete copy, so even flushed writes may have gone to the others only.
+bool may_be_excluded(const Answer& answer) { return answer.incomplete && answer.blind_through == 0; }
+
 bool over_before_the_disk(const Question& q, std::size_t period) {
   return period + 1 < q.periods.size() && q.periods[period + 1].log_index <= q.created_index;
 }
@@ -32,16 +35,22 @@ bool covered(const Period& period, const Question& q, bool superseded) {
       std::ranges::count_if(period.acting, [&](NodeId m) { return !contains(period.given_up, m); }));
   if (expected == 0) return true;
   bool kept = false;
-  std::size_t answered = 0, blind = 0;
+  std::size_t answered = 0, blind = 0, excluded = 0;
   for (const Answer& answer : q.answers) {
     if (!contains(period.acting, answer.from)) continue;
-    ++(period.log_index <= answer.blind_through && !SD_BUG(lost_disk_covers) ? blind : answered);
+    if (period.log_index <= answer.blind_through && !SD_BUG(lost_disk_covers))
+      ++blind;
+    else if (!may_be_excluded(answer) || SD_BUG(incomplete_covers))
+      ++answered;
+    else if (!contains(period.given_up, answer.from))
+      ++excluded;
     kept = kept || kept_since(period, answer);
   }
   if (SD_BUG(forget_incarnation) && answered > 0) kept = true;
-  if (answered == 0) return blind > 0 && superseded;
-  SD_SOMETIMES(!kept && answered + blind < expected && q.patience_over, peering_patience_over);
-  return kept || answered + blind >= expected || q.patience_over;
+  if (answered == 0) return (blind + excluded > 0 && superseded) || (blind == 0 && excluded >= expected);
+  const bool all = answered + blind + excluded >= expected;
+  SD_SOMETIMES(!kept && !all && !superseded && q.patience_over, peering_patience_over);
+  return kept || all || superseded || q.patience_over;
 }
 
 // The current epoch is left out: nothing was written in it yet.
@@ -69,8 +78,13 @@ bool never_acknowledged(const Question& q, Version version) {
 }
 
 // Too few are left for the object to be made of what they held.
-bool too_many_given_up(const Period& period, Redundancy redundancy) {
-  return !period.given_up.empty() && period.acting.size() - period.given_up.size() < redundancy.data;
+bool too_many_given_up(const Period& period, const Question& q) {
+  if (period.given_up.empty()) return false;
+  std::size_t left = period.acting.size() - period.given_up.size();
+  for (const Answer& answer : q.answers)
+    if (may_be_excluded(answer) && contains(period.acting, answer.from) && !contains(period.given_up, answer.from))
+      --left;
+  return left < q.redundancy.data;
 }
 
 bool is_whole(const Answer& answer) { return !answer.incomplete; }
@@ -166,13 +180,14 @@ bool all_heard(const Question& q) {
 Verdict too_few_left(const Question& q) {
   bool given_up = false;
   for (const Period& period : q.periods) {
-    given_up = given_up || too_many_given_up(period, q.redundancy);
+    given_up = given_up || too_many_given_up(period, q);
     for (const NodeId member : period.acting)
       if (!contains(period.given_up, member) && std::ranges::find(q.answers, member, &Answer::from) == q.answers.end())
         return {};
   }
   Verdict verdict;
-  if (given_up && q.redundancy.coded()) verdict.outcome = Verdict::Outcome::given_up;
+  if (given_up && (q.redundancy.coded() || std::ranges::all_of(q.answers, may_be_excluded)))
+    verdict.outcome = Verdict::Outcome::given_up;
   return verdict;
 }
 
@@ -268,7 +283,7 @@ Verdict judge(const Question& q) {
     verdict.outcome = Verdict::Outcome::waits_for_members;
     return verdict;
   }
-  const auto given_up = [&](const Period& period) { return too_many_given_up(period, q.redundancy); };
+  const auto given_up = [&](const Period& period) { return too_many_given_up(period, q); };
   if (verdict.winner == Version{} && std::ranges::any_of(q.periods, given_up)) {
     verdict.outcome = Verdict::Outcome::given_up;
     return verdict;

@@ -1,0 +1,135 @@
+// The stages of peering that deal with replicas without space. They run from reserve_level on.
+#include <algorithm>
+
+#include "core/base/sim_probe.hpp"
+#include "core/replication/object.hpp"
+
+namespace sd::replication {
+
+using member_set::contains;
+using member_set::take;
+using Request = peer::ObjectRequest;
+using Reply = peer::ObjectReply;
+using Next = Peering::Next;
+
+// A replica's report is queued as a recall without an origin: see Volume::peer_if_named.
+bool Peering::client_waits() const {
+  return !object_.writes.empty() || std::ranges::any_of(object_.waiting, [&](std::uint64_t id) {
+    const Op& op = *context_.ops.find(id);
+    return op.kind != Op::Kind::recall || op.origin != Origin{};
+  });
+}
+
+// Such a replica pulls only to replace damaged blocks.
+bool Peering::holds_winner(NodeId member) const {
+  const auto answer = std::ranges::find(answers_, member, &Answer::from);
+  return answer != answers_.end() && !answer->reply.incomplete && answer->reply.newest() == winner_ &&
+         answer->reply.strip == strip_for(member);
+}
+
+// --- Going on without them
+
+// All pulls have ended, and some failed for lack of space.
+Next Peering::on_no_space() {
+  const bool for_client = client_waits() || !object_.oid.is_data();
+  const bool too_few = object_.acting.size() - without_room_.size() < object_.redundancy.data;
+  if (too_few && for_client && object_.oid.is_data()) {
+    // Without one more copy the object cannot be served at all. That is what the reserve is for.
+    const auto next = std::ranges::find_if(without_room_, [&](NodeId member) { return !contains(urged_, member); });
+    if (next != without_room_.end()) {
+      SD_SOMETIMES(true, pull_uses_reserve);
+      urged_.push_back(*next);
+      without_room_.erase(next);
+      pull({urged_.back()});
+      return {};
+    }
+  }
+  context_.shortfall.set(context_.now, object_.oid, without_room_);
+  for (const NodeId member : without_room_) tell_without_room(member);
+  // A marker takes a little space. On a full drive it is written only when a client needs it.
+  const auto full = [&](NodeId member) { return contains(context_.full, member); };
+  if (too_few || (!for_client && std::ranges::any_of(without_room_, full))) return wait_for_space();
+  stage_ = Stage::excluding;
+  begin(Op::Kind::establish, without_room_);
+  for (const NodeId member : without_room_) context_.send(member, exclusion_request(member));
+  return {};
+}
+
+Next Peering::wait_for_space() {
+  object_.doubts.waits_for_space = true;
+  return {Next::Kind::fail, Status::no_space};
+}
+
+Request Peering::exclusion_request(NodeId member) const {
+  Request request = context_.make(Request::Op::exclude, op_, object_.oid);
+  request.version = winner_;
+  request.strip = strip_for(member);
+  if (const auto answer = std::ranges::find(answers_, member, &Answer::from); answer != answers_.end())
+    request.previous = answer->reply.newest();
+  return request;
+}
+
+Next Peering::on_exclusion_reply(Op& op, NodeId from, const Reply& reply) {
+  if (reply.status == Status::stale) return {};
+  if (reply.status == Status::no_space) return wait_for_space();
+  if (reply.status != Status::ok) return {Next::Kind::again};
+  take(op.waiting_for, from);
+  if (!op.waiting_for.empty()) return {};
+  SD_SOMETIMES(true, replica_excluded);
+  for (const NodeId member : without_room_) {
+    const auto at = std::ranges::find(object_.acting, member);
+    if (object_.redundancy.coded()) strips_.erase(strips_.begin() + (at - object_.acting.begin()));
+    object_.acting.erase(at);
+    take(object_.damaged, member);
+  }
+  // The excluded replicas now refuse to pull this version, so a retry needs a newer one.
+  final_ = false;
+  return establish();
+}
+
+// --- Becoming redundant
+
+// A misplaced copy may go once all `copies` acting replicas durably hold a version of this generation. Every later
+// peering has to cover this epoch, so it finds that version or a newer one, whatever the former replica replies.
+void Peering::find_surplus() {
+  if (winner_ == Version{} || object_.acting.size() < object_.redundancy.size() || lossy_) return;
+  for (const Answer& answer : answers_)
+    if (contains(object_.acting, answer.from) && answer.reply.lossy && answer.reply.newest() == winner_) return;
+  for (const Answer& answer : answers_) {
+    if (contains(object_.acting, answer.from) || !answer.reply.exists || answer.reply.blind_through != 0) continue;
+    if (answer.reply.needs_room)
+      surplus_.emplace_back(answer.from, answer.reply.newest());
+    else
+      leaves_surplus_ = true;
+  }
+  if (!surplus_.empty()) final_ = false;
+}
+
+// The acting replicas hold the winner. The flush that ends the recovery scan may be over, so a late copy needs its own.
+Next Peering::conclude() {
+  const bool was_short = without_room_.empty() && context_.shortfall.contains(object_.oid);
+  if (!was_short && surplus_.empty()) return {Next::Kind::ready};
+  stage_ = Stage::flushing;
+  begin(Op::Kind::establish, object_.acting);
+  for (const NodeId member : object_.acting) context_.send(member, flush_request());
+  return {};
+}
+
+Request Peering::flush_request() const { return context_.make(Request::Op::flush, op_, Oid::inode(context_.vid)); }
+
+Next Peering::on_flush_reply(Op& op, NodeId from, const Reply& reply) {
+  if (reply.status != Status::ok) return {};  // retried
+  take(op.waiting_for, from);
+  if (!op.waiting_for.empty()) return {};
+  context_.shortfall.set(context_.now, object_.oid, {});
+  // No reply is awaited: a replica that still needs the space reports its copy again.
+  for (const auto& [member, version] : surplus_) {
+    SD_SOMETIMES(true, surplus_released);
+    Request request = context_.make(Request::Op::collect, 0, object_.oid);
+    request.version = version;
+    context_.send(member, std::move(request));
+  }
+  return {Next::Kind::ready};
+}
+
+}  // namespace sd::replication
