@@ -166,7 +166,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   control.tell_refusals(now);
   storage.tick(now, fx);
   if (cache && cache->file()) cache->file()->tick(now);
-  if (control.is_member() && storage.tells_of_loss(now))
+  if (control.is_member() && (storage.tells_of_loss(now) || replica->wants_new_epoch(now)))
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
   replica->keep_free(storage.keep_free());
   replica->rebalance(now, replica_fx);

@@ -44,7 +44,8 @@ bool PowerWatch::on_generation() {
     if (!now || !of_one_boot(now->incarnation, was.second)) member_set::add_sorted(ended_, was.first);
     return true;
   });
-  return ended_.size() >= fewest_copies_ && !ended_.empty() && !SD_BUG(remember_lost_entries);
+  return ended_.size() + context_.shortfall.most_lacking() >= fewest_copies_ && !ended_.empty() &&
+         !SD_BUG(remember_lost_entries);
 }
 
 void PowerWatch::on_flushed(std::uint64_t began) {

@@ -45,6 +45,7 @@ void DiskRecovery::on_request_ended(std::uint64_t io, bool ok) {
 
 // The baseline is told: the flush that ends the sweep covers what is acknowledged now, and no more.
 bool DiskRecovery::is_ready(Oid oid) {
+  if (context_.shortfall.contains(oid)) return true;  // retried from there
   const replication::Object* object = objects_.find(oid);
   if (!object) return true;
   if (object->ready && oid.is_data()) {

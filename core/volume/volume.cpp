@@ -424,10 +424,11 @@ void Volume::on_lost_copy(Time now, Oid oid, bool only_pending, VolumeEffects& o
   const Vid vid = context_.vid;
   if (!owner_ || oid.vid() != vid || (!oid.is_data() && oid != Oid::index_object(vid, oid.index()))) return;
   enter(now, out, [&] {
+    if (only_pending && context_.shortfall.contains(oid)) return;
     if (oid.is_data() && !objects_.find(oid))
       peer_if_named(oid.index());
     else if (only_pending)
-      objects_.touch(objects_.get(oid));
+      objects_.on_in_the_way(objects_.get(oid));
     else
       objects_.on_lost_copy(oid);
   });
@@ -507,7 +508,8 @@ void Volume::set_serving(Time now, bool serving, VolumeEffects& out) {
 Time Volume::next_deadline() const {
   const bool busy = context_.ops.size() > 0 || recovery_.open_objects() > 0 || !check_.idle() ||
                     objects_.settling().wanted() || index_.wants_entries();
-  return !busy ? never : next_tick_ == never ? 0 : next_tick_;
+  const Time next = next_tick_ == never ? 0 : next_tick_;
+  return busy ? next : std::max(next, context_.shortfall.next_deadline());
 }
 
 void Volume::tick(Time now, VolumeEffects& out) {
@@ -583,8 +585,10 @@ void Volume::settle() { start_flush(requests_.insert_flush()); }
 
 // --- Recovery
 
+bool Volume::recovered() const { return recovery_.done() && (context_.shortfall.empty() || SD_BUG(clean_while_short)); }
+
 void Volume::recover(Time now, std::size_t budget, VolumeEffects& out) {
-  if (!owner_ || recovered() || recovery_.flushing()) return;
+  if (!owner_ || recovery_.done() || recovery_.flushing()) return;
   enter(now, out, [&] { recovery_.start(budget, now + tick_interval); });
 }
 

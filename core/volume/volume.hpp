@@ -71,7 +71,7 @@ class Volume final : private replication::OpOwner,
   void renew_baseline(Time now, std::size_t budget, VolumeEffects& out) {
     if (owner_ && recovery_.renews(now)) recover(now, budget, out);
   }
-  bool recovered() const { return recovery_.done(); }
+  bool recovered() const;
   SweepProgress sweep() const { return recovery_.progress(); }
   using CacheHits = volume_detail::CachedReads::Hits;
   CacheHits cache_hits() const { return cached_.hits(); }
