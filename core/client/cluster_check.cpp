@@ -64,6 +64,7 @@ class Check {
   void recovery();
   void each_disk();
   void own_disk();
+  void missing_copies();
   void access();
   void orphans();
   void advice();
@@ -281,6 +282,18 @@ void Check::own_disk() {
         "more than 85% of the drive of node " + self_ + " is used; add a drive or a node before it is full", self_);
 }
 
+void Check::missing_copies() {
+  if (status_.recovery.objects_without_space == 0) return;
+  NameList vdis;
+  for (const Vid vid : status_.recovery.vdis_without_space)
+    if (const cluster::Vdi* vdi = state_.find(vid)) vdis.add("'" + vdi->full_name() + "'");
+  add(Severity::warning, "DEGRADED_NO_SPACE",
+      "data is degraded for lack of space: node " + self_ + " cannot store its copy of " +
+          counted(status_.recovery.objects_without_space, "object", "objects") + ", including data of " + vdis.text() +
+          "; delete VDIs or snapshots, or add a drive or a node, and recovery resumes by itself",
+      self_);
+}
+
 void Check::access() {
   for (const std::string& finding : status_.key_findings) add(Severity::warning, "KEYS", finding, self_);
   if (status_.exposed) add(Severity::note, no_keys.data(), open_ports(self_, 0), self_);
@@ -331,6 +344,7 @@ CheckReport check_cluster(const cluster::State& state, const NodeStatus& status,
   check.recovery();
   check.each_disk();
   check.own_disk();
+  check.missing_copies();
   check.access();
   check.orphans();
   check.advice();

@@ -23,6 +23,8 @@ struct RecoveryStatus {
   bool collected = false;
   std::uint64_t removed = 0, leftovers = 0, orphans = 0, kept = 0;  // see CollectorStats
   std::uint64_t scrub_passes = 0, scrubbed_objects = 0, scrubbed_bytes = 0, scrub_left = 0, unreadable_objects = 0;
+  std::uint64_t objects_without_space = 0;  // copies or strips that this node lacks for want of space ...
+  std::vector<Vid> vdis_without_space;      // ... and the first few of their VDIs
   cluster::RecoveryRates rates;
   bool busy = false;  // clients work, so the rate for that counts
 };

@@ -132,6 +132,8 @@ constexpr Metric<NodeMeasured> table[] = {
      [](const M& m, S& s) { s.add(m.node.store.damaged_blocks); }},
     {"sheepdog_unreadable_objects", gauge, "Objects with unrecoverable blocks",
      [](const M& m, S& s) { s.add(m.node.status.recovery.unreadable_objects); }},
+    {"sheepdog_objects_without_space", gauge, "Copies that the node has no space for",
+     [](const M& m, S& s) { s.add(m.node.status.recovery.objects_without_space); }},
 
     // --- The cache of what other nodes store, if there is one
     {"sheepdog_cache_size_bytes", gauge, "Read cache size", [](const M& m, S& s) { s.add(m.node.status.cache_size); }},

@@ -24,6 +24,8 @@ RecoveryStatus Node::Impl::recovery_at(Time now) const {
   r.collected = r.collected && gateway->reclaimed();
   r.scrubbed_bytes = stats.scanned_bytes;
   r.unreadable_objects = replica->unreadable();
+  r.objects_without_space = replica->reserve().missing();
+  r.vdis_without_space = replica->reserve().vdis(6);
   r.rates = state.recovery_rates;
   r.busy = replica->throttle().busy(now);
   return r;
