@@ -66,6 +66,7 @@ enum class FaultClass : std::uint8_t {
   // returns
   lone_rot,
   relay,  // a member is away, another takes its place; when the first is just back, and behind, a third one dies
+  tight,  // a drive has only the space left that copies must leave to guests' writes
   count
 };
 inline constexpr std::string_view fault_names[] = {
@@ -74,7 +75,7 @@ inline constexpr std::string_view fault_names[] = {
     "read_error",    "rot",          "full",       "reconnect",   "drift",       "drain",         "replace",
     "lose_majority", "zone_loss",    "clock_jump", "wipe",        "sync_error",  "lying_sync",    "lost_write",
     "slow_reader",   "old_image",    "narrow",     "hang",        "leader_pair", "dark_takeover", "disk_loss",
-    "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay"};
+    "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay",         "tight"};
 static_assert(std::size(fault_names) == static_cast<std::size_t>(FaultClass::count));
 using FaultSet = std::uint64_t;
 constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<unsigned>(fault); }

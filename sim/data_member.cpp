@@ -34,6 +34,7 @@ void StoredMember::start(Time now) {
   for (const std::uint8_t number : numbers_) disks_->set_space(number, plenty, plenty);
   if (missing_) disks_->miss(0);
   replica_ = std::make_unique<Replica>(id_, pool_, *disks_, state_, placement_);
+  set_tight(tight_);
 }
 
 void StoredMember::stop(bool power) {
@@ -99,8 +100,8 @@ void StoredMember::tick(Time now) {
   if (numbers_.size() > 1) {
     // Now and then one is emptied, or filled again.
     if (random_.below(16) == 0) disks_->empty(numbers_[random_.below(numbers_.size())], random_.below(2) == 0);
-    replica_->rebalance(now, fx_);
   }
+  replica_->rebalance(now, fx_);
 }
 
 bool StoredMember::settle(Time now) {
@@ -120,6 +121,15 @@ void StoredMember::step(Time now) { disks_->on_disk(now, disk_.complete_any(), f
 void StoredMember::set_room(bool room) {
   if (!disks_) return;
   for (const std::uint8_t number : numbers_) disks_->set_space(number, room ? plenty : 0, plenty);
+}
+
+void StoredMember::set_tight(bool tight) {
+  tight_ = tight;
+  if (replica_) replica_->keep_free(tight ? plenty : 0);
+}
+
+bool StoredMember::may_lack_copies() const {
+  return tight_ || (replica_ && (disks_->space_left() == 0 || replica_->reserve().missing() > 0));
 }
 
 void StoredMember::damage(Random& random, const std::vector<std::pair<Oid, std::uint32_t>>& blocks) {

@@ -43,6 +43,11 @@ class DataMember {
   virtual std::string_view check_state() = 0;
 
   virtual void set_room(bool room) = 0;
+  // All its free space is reserved for writes, also after a restart.
+  virtual void set_tight(bool tight) = 0;
+  // It is tight, or has lacked space for a copy in this epoch and still misses it.
+  virtual bool may_lack_copies() const = 0;
+  virtual bool wants_new_epoch(Time now) = 0;  // see Replica
   // One of its disks is gone for good, after so much of the log. False: it has but one left.
   virtual bool lose_disk(Time now, std::uint64_t applied) = 0;
   // Damages some stored block, if it finds one.
@@ -76,6 +81,9 @@ class StoredMember final : public DataMember {
   bool lose_disk(Time now, std::uint64_t applied) override;
   std::string_view check_state() override;
   void set_room(bool room) override;
+  void set_tight(bool tight) override;
+  bool may_lack_copies() const override;
+  bool wants_new_epoch(Time now) override { return replica_->wants_new_epoch(now); }
   void damage(Random& random, const std::vector<std::pair<Oid, std::uint32_t>>& blocks) override;
   const Disks& store() const { return *disks_; }  // while it runs
 
@@ -91,6 +99,7 @@ class StoredMember final : public DataMember {
   testing::MemoryDisk disk_;
   std::vector<std::uint8_t> numbers_;  // of the disks that are left
   bool missing_ = false;               // ... of those that it has had
+  bool tight_ = false;
   std::unique_ptr<Disks> disks_;
   std::unique_ptr<Replica> replica_;
   ReplicaEffects fx_;

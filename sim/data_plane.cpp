@@ -57,6 +57,7 @@ struct Plan {
   }
   // Drawn apart, so that the other runs are as they were.
   void draw_locks(Random random) { locks = random.below(3) == 0; }
+  void draw_tight(Random random) { tight = random.below(4) == 0; }
   void draw_disks(Random random) {
     if (random.below(3) == 0) disks = static_cast<std::uint8_t>(2 + random.below(2));
     lose_disks = disks > 1 && !quiet && random.below(2) == 0;
@@ -78,6 +79,7 @@ struct Plan {
     add(moves, "moves");
     add(strict, "strict");
     add(no_room, "no_room");
+    add(tight, "tight");
     add(damage, "damage");
     add(locks, "locks");
     add(disks > 1, "several_disks");
@@ -99,6 +101,7 @@ struct Plan {
   bool strict = false;  // never more members in trouble at a time than an object has spare copies
   std::uint64_t fault_weight = 0;
   bool no_room = false, damage = false;
+  bool tight = false;      // members may have space for writes, and none for copies; that excuses no error
   bool locks = false;      // clients attach the disk exclusively
   std::uint8_t disks = 1;  // of each member
   bool lose_disks = false;
@@ -152,8 +155,9 @@ std::string describe(const Version& version) {
 }
 
 std::string describe(const Packet& packet) {
-  constexpr std::string_view names[] = {"write", "zero",   "read",   "query",   "flush", "pull",  "fetch_info",
-                                        "fetch", "remove", "repair", "collect", "lost",  "settle"};
+  constexpr std::string_view names[] = {"write",   "zero",       "read",   "query",   "flush",
+                                        "pull",    "fetch_info", "fetch",  "remove",  "repair",
+                                        "collect", "lost",       "settle", "exclude", "space"};
   std::string text = std::to_string(packet.from) + "->" + std::to_string(packet.to) + " ";
   if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message))
     return text + std::string(names[static_cast<std::size_t>(request->op)]) + " " + std::to_string(request->id) + " " +
@@ -235,6 +239,7 @@ class DataPlane {
   void start(DataNode& node);
   void lose_all_power();
   void cut(DataNode& node);
+  void change_space(DataNode& at, void (DataMember::*set)(bool), bool scarce);
   void damage();
 
   // The end.
@@ -287,6 +292,7 @@ DataPlane::DataPlane(const DataPlaneOptions& options)
       plan_(random_, options.coded) {
   plan_.draw_locks(Random(~options.seed));
   plan_.draw_disks(disk_random_);
+  plan_.draw_tight(Random(options.seed * 31 + 7));
   StoredMember::Options member;
   member.store = store_options(random_, plan_.redundancy.coded());
   member.store.remembered_writes = plan_.remembered;
@@ -469,6 +475,8 @@ void DataPlane::pass(Time time) {
     if (one->serving && one->state.epochs.size() > 1 &&
         one->gateway->recover(now_, plan_.budget, one == *adopts, one->fx))
       one->clean = one->state.applied;
+    if (one->member->wants_new_epoch(now_) && !one->cut)
+      proposals_.emplace_back(one->id, cluster::LoseDisk{one->id, one->incarnation});
     settle(*one);
   }
 }
@@ -659,7 +667,9 @@ void DataPlane::mark_clean() {
   tell([&] { return "history ends before epoch " + std::to_string(state_.epoch()); });
   append(cluster::MarkClean{state_.epoch()});
   // Who is part of it holds everything, for good.
-  std::erase_if(hurt_, [&](NodeId id) { return state_.is_up(id, node(id).incarnation) && node(id).alive; });
+  std::erase_if(hurt_, [&](NodeId id) {
+    return state_.is_up(id, node(id).incarnation) && node(id).alive && !node(id).member->may_lack_copies();
+  });
 }
 
 // --- Faults
@@ -690,6 +700,7 @@ void DataPlane::fault() {
   const NodeId owner = state_.vdis.begin()->second.owner;
   DataNode& at = owner != 0 && random_.below(3) == 0 ? node(owner) : *nodes_[random_.below(nodes_.size())];
   if (lose_disk(at)) return;
+  if (plan_.tight && random_.below(3) == 0) return change_space(at, &DataMember::set_tight, true);
   const auto what = random_.below(12);
   if (!at.alive) {
     if (what < 8) start(at);
@@ -714,10 +725,18 @@ void DataPlane::fault() {
       at.gateway->abandon(ticket, at.fx);
     settle(at);
   } else if (what < 11) {
-    if (plan_.no_room) at.member->set_room(random_.below(2) == 0);
+    if (plan_.no_room) change_space(at, &DataMember::set_room, false);
   } else if (plan_.damage) {
     damage();
   }
+}
+
+// A member without space may be excluded from writes, like one that is down. `scarce`: the argument that takes it away.
+void DataPlane::change_space(DataNode& at, void (DataMember::*set)(bool), bool scarce) {
+  const bool takes = random_.below(2) == 0 && at.stores && may_hurt(at);
+  tell([&] { return "node " + std::to_string(at.id) + (takes ? " lacks space" : " has space"); });
+  if (takes) hurt_.insert(at.id);
+  (*at.member.*set)(takes == scarce);
 }
 
 // Of one bad disk. If nobody is ever away, then only of what has other copies.
@@ -790,6 +809,7 @@ void DataPlane::heal() {
     one->lock = 0;
     if (!one->alive) start(*one);
     one->member->set_room(true);
+    one->member->set_tight(false);
   }
   if (state_.vdis.begin()->second.lock.held()) change_lock();
 }

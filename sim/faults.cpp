@@ -686,6 +686,23 @@ bool Faults::apply(FaultClass kind) {
       }
       return true;
     }
+    case FaultClass::tight: {
+      SimDisk& disk = world_.nodes[bad_disk_]->disk;
+      if (any_active(bit(kind)) || disk.used() < world_.config.journal_bytes) return false;
+      // Guests' new blocks stop at the reserve, and copies at twice that.
+      const std::uint64_t reserve = world_.nodes[bad_disk_]->options().reserve_bytes;
+      disk.config.capacity = disk.used() + reserve + choose(reserve + reserve / 8);
+      world_.trace("faults", "the drive of node " + std::to_string(bad_disk_) + " is tight");
+      keep(kind, bad_disk_, 0, seconds(4) + 2 * any_length());
+      // Mostly a node is expelled too, so that this one is asked to take copies.
+      if (const std::uint32_t lost = any_node(); choose(4) != 0 && may_lose()) {
+        world_.trace("faults", "kill of node " + std::to_string(lost));
+        world_.nodes[lost]->die(false);
+        keep(FaultClass::kill, 1u << lost, 0,
+             world_.config.lease + world_.config.lease_margin + seconds(1) + any_length());
+      }
+      return true;
+    }
     case FaultClass::reconnect: world_.guests[choose(world_.guests.size())]->change_gateway(); return true;
     case FaultClass::drain:
     case FaultClass::replace: return drain(kind);
@@ -795,6 +812,7 @@ void Faults::undo(Active& fault) {
     case FaultClass::lying_sync: world_.nodes[fault.targets]->disk.config.lying_sync = false; break;
     case FaultClass::lost_write: world_.nodes[fault.targets]->disk.config.lost_write_per_million = 0; break;
     case FaultClass::slow_reader: world_.guests[fault.targets]->take_nothing(false); break;
+    case FaultClass::tight:
     case FaultClass::full: world_.nodes[fault.targets]->disk.config.capacity = world_.config.disk.capacity; break;
     default: break;
   }

@@ -199,6 +199,10 @@ std::vector<Feature> make_rows() { return {
      d.config.guests_per_vdi = 2 + d.below(Site::holders, 2);
      d.config.workload.readers = 0;
    }},
+  // Overwrites must succeed, so nothing else may take their blocks away or keep the cluster below level 4.
+  {.name = "tight", .odds = one_in(Site::holders, 3), .needs = survives_more,
+   .excludes = "BAD_DRIVE BAD_WRITES NEW_IDENTITY snapshots operates upgrade disk_loss", .avoids = "OWN_PLAN",
+   .setup = [](FeatureDraw& d) { d.config.grace_ms = 0; }},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

@@ -255,6 +255,8 @@ void Guest::issue(Task task, bool scripted) {
         world_.now, task.asked};
   op.after_fence = vm_.standing == Vm::Standing::fenced;
   if (op.after_fence) model_->fence(op.id);
+  if (AllocatedBlocks* blocks = allocated(); blocks && model_kind(task.kind) == DeviceModel::Kind::zeros)
+    blocks->on_trim_sent(task.first, task.count);
   const std::uint64_t offset = task.first * sector_size;
   const std::uint32_t length = task.count * sector_size;
   switch (task.kind) {
@@ -349,6 +351,10 @@ void Guest::begin_flush() {
   wake(world_.now + 1);
 }
 
+AllocatedBlocks* Guest::allocated() {
+  return (world_.config.faults & bit(FaultClass::tight)) != 0 ? &world_.allocated[model_] : nullptr;
+}
+
 void Guest::complete(nbd::Completion& completion) {
   const auto at =
       std::find_if(open_.begin(), open_.end(), [&](const Op& op) { return op.handle == completion.handle; });
@@ -369,6 +375,10 @@ void Guest::complete(nbd::Completion& completion) {
       model_->unknown(op.id);  // says nothing of what is there
     else
       model_->end(op.id, completion.data.bytes());
+    if (AllocatedBlocks* blocks = allocated()) {
+      if (op.kind == OpClass::write || op.kind == OpClass::fua) blocks->on_written(world_.now, op.first, op.count);
+      if (op.kind == OpClass::flush) blocks->on_flushed(world_.now, op.began);
+    }
     succeeded_as_holder(op);
     if (op.asked != no_ask) extents_ = completion.extents;
     if (op.asked != no_ask) answers_[op.asked] = Answer::ok;
@@ -381,7 +391,8 @@ void Guest::complete(nbd::Completion& completion) {
   if (op.asked != no_ask) answers_[op.asked] = Answer::error;
   const bool refused = vm_.standing >= Vm::Standing::doomed && completion.status == Status::read_only;
   if ((op.asked == no_ask || judges_asks_) && !lied_to && !refused)  // scenarios judge for themselves
-    if (const auto why = judge_guest_error(world_.config, op.kind, completion.status, world_.now - op.began);
+    if (const auto why = judge_guest_error(world_.config, op.kind, completion.status, world_.now - op.began,
+                                           allocated() && allocated()->covers(op.began, op.first, op.count));
         !why.empty())
       world_.fail(Violation::Class::safety, name_ + ": " + why);
   if (vm_.standing == Vm::Standing::holds || vm_.standing == Vm::Standing::doomed)

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/nbd/client.hpp"
+#include "sim/allocated_blocks.hpp"
 #include "sim/config.hpp"
 #include "sim/device_model.hpp"
 #include "sim/network.hpp"
@@ -143,6 +144,7 @@ class Guest final : public Host {
   void take(nbd::ClientEffects& effects);
   void complete(nbd::Completion& completion);
   void wake(Time at);
+  AllocatedBlocks* allocated();  // null if the run does not track them
   void leave(const Op& op);
   void lose_as_holder(const Op& op);
   void succeeded_as_holder(const Op& op);

@@ -30,5 +30,14 @@ TEST(GuestErrors, AnErrorNeedsAReasonAmongTheFaultsOfTheRun) {
   EXPECT_FALSE(allowed(Status::invalid));
 }
 
+TEST(GuestErrors, ATightDriveExcusesOnlyWritesOfNewBlocks) {
+  Config config;
+  config.faults = bit(FaultClass::tight);
+  EXPECT_EQ(judge_guest_error(config, OpClass::write, Status::no_space, 0, false), "");
+  EXPECT_NE(judge_guest_error(config, OpClass::write, Status::no_space, 0, true), "");
+  for (const OpClass kind : {OpClass::read, OpClass::trim, OpClass::flush})
+    EXPECT_NE(judge_guest_error(config, kind, Status::no_space, 0, false), "");
+}
+
 }  // namespace guest_errors_test
 }  // namespace sd::sim

@@ -185,9 +185,12 @@ void NodeMachine::tell_space() {
   if (!node_) return;
   const std::uint64_t used = disk.used();
   const std::uint64_t free = used < disk.config.capacity ? disk.config.capacity - used : 0;
+  std::uint32_t roomy = world_.config.disks;
   for (std::uint32_t number = 0; number < world_.config.disks; ++number) {
     // One that is nearly full gives objects to the others. In the end all stay where they are.
-    const bool crowded = world_.config.disks > 1 && !world_.healed() && world_.decisions.choose(Site::disks, 4) == 0;
+    const bool crowded = world_.config.disks > 1 && !world_.healed() && world_.decisions.choose(Site::disks, 4) == 0 &&
+                         roomy > 1;  // if all were, the node would go without copies
+    roomy -= crowded;
     node_->set_space(crowded ? std::min(free, disk.config.capacity / 100) : free, disk.config.capacity,
                      static_cast<std::uint8_t>(number));
   }

@@ -500,7 +500,7 @@ TEST(FullMember, StripsThatItHasNoRoomForAreReadFromTheOthers) {
   s.start({2});
   ASSERT_TRUE(s.until([&] { return s.serves(2); }));
   for (std::uint64_t i = 1; i < 4; ++i) EXPECT_EQ(s.read(0, i * Scenario::object, 128), Answer::ok);
-  EXPECT_TRUE(s.came_by(Probe::reads_without_full_member));
+  EXPECT_TRUE(s.came_by(Probe::replica_excluded));
   s.empty_disk(2);
   EXPECT_EQ(s.settle(), "");
 }
