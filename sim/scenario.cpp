@@ -32,6 +32,7 @@ Config config_of(const Shape& shape) {
   config.lease_margin = shape.lease_margin;
   config.network.late_resume = shape.late_resume;
   config.keys = shape.keys;
+  if (shape.old_level) config.upgrade = Config::Upgrade::back;
   config.limits = shape.limits;
   config.workload.vdi_sectors = shape.objects * Scenario::object;
   config.workload.ops = 0;

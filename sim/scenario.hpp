@@ -42,6 +42,7 @@ struct Shape {
   bool late_resume = false;       // what a cut stalled goes on a while after its end, and new connections are quicker
   Time op_timeout = seconds(40);  // longer than any wait of a node that ends with an answer
   bool keys = false;              // nodes prove to each other who they are
+  bool old_level = false;         // the cluster stays at the first format level
   NodeLimits limits = {};
   std::uint64_t seed = 1;
   TraceSink* sink = nullptr;  // told what happens, if somebody wants to read it

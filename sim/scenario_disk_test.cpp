@@ -301,7 +301,8 @@ TEST(FullDisk, IsNotWhatRecoveryLeavesBehind) {
   EXPECT_FALSE(s.redundant());
   EXPECT_FALSE(s.status(2).full);
   EXPECT_EQ(s.write(0, 1024, 64), Answer::ok);
-  EXPECT_EQ(s.write(0, 31 * Scenario::object, 8), Answer::ok) << "what a guest needs is copied";
+  EXPECT_EQ(s.write(0, 31 * Scenario::object, 8), Answer::ok) << "it is served without that replica";
+  EXPECT_FALSE(s.status(2).full);
   s.empty_disk(2);
   EXPECT_EQ(s.settle(), "");
 }

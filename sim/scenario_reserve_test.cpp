@@ -192,6 +192,22 @@ TEST(Reserve, OverwritesOutlastTheJournalOfAFullDrive) {
   }
 }
 
+// A node of an earlier release may become the owner, and would trust an excluded replica.
+TEST(Reserve, NoReplicaIsExcludedBelowItsLevel) {
+  Scenario s({.nodes = 3, .copies = 2, .data_strips = 2, .old_level = true});
+  fill(s, 1, 128);
+  s.stop({2});
+  ASSERT_EQ(s.write(0, Scenario::object, 128), Answer::ok);
+  leave_free(s, {2}, 128u << 10);
+  s.start({2});
+  ASSERT_TRUE(s.until([&] { return s.serves(2); }));
+  EXPECT_EQ(s.read(0, Scenario::object, 128), Answer::ok);
+  EXPECT_TRUE(s.came_by(Probe::reads_without_full_member));
+  EXPECT_EQ(s.write(0, Scenario::object, 8), Answer::error);
+  s.empty_disk(2);
+  EXPECT_EQ(s.settle(), "");
+}
+
 // The only replica that has the last flushed write goes away, and an outdated one comes back. The excluded replica must
 // not vouch for the epoch in between, however long that takes.
 std::string outdated_replica_returns(bool power_loss, std::uint64_t seed) {

@@ -102,7 +102,8 @@ inline constexpr Probe probes_of_scenarios[] = {
     Probe::raft_log_lost,          Probe::old_incarnation_shown, Probe::peering_fails_waiting,
     Probe::request_fenced,         Probe::peering_patience_over, Probe::read_from_older_copy,
     Probe::lease_refused_removing, Probe::forward_behind_end,    Probe::strips_do_not_fit,
-    Probe::write_recalled,         Probe::placed_lost,
+    Probe::write_recalled,         Probe::placed_lost,           Probe::reads_without_full_member,
+    Probe::missing_copy_made,      Probe::pull_uses_reserve,     Probe::surplus_released,
 };
 
 inline constexpr ProbeInfo probes[] = {
