@@ -90,7 +90,7 @@ check "the erasure-coded VDI is overwritten" overwrite 1 strips 3
 check "it is read through another node" verify 2 strips 3
 check "no copy has taken the reserve" all_have_free 122
 check "guests can use it for new blocks" qemu_io 0 copies "write -q -P 9 40M 1M" "read -q -P 9 40M 1M"
-check_exit 6 "degraded for lack of space.*'copies'" "dog cluster check names the cause and the VDIs" dog_on 0 cluster check
+check_exit 6 "degraded for lack of space.*'copies'" "the check names the cause and the VDIs" dog_on 0 cluster check
 
 phase "The owners restart"
 check "node 0 stops and starts" restart stop_node 0

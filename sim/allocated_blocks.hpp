@@ -1,6 +1,6 @@
 // The blocks of a VDI that are certain to be allocated on every replica, so that overwriting them needs no space: they
-// were written, a later flush has succeeded, and no guest has ever trimmed or zeroed them. A trim counts from when it is
-// sent and for good, because an unanswered one may take effect at any time.
+// were written, a later flush has succeeded, and no guest has ever trimmed or zeroed them. A trim counts from when it
+// is sent and for good, because an unanswered one may take effect at any time.
 //
 // It knows nothing of snapshots, after which every block needs space again.
 #pragma once

@@ -17,8 +17,8 @@ namespace sd::member_detail {
 // At the source: leaves out of the answer what the puller has.
 void leave_out(const peer::ObjectRequest& request, const StoreDone& done, peer::ObjectReply& reply);
 
-// At the puller, of the store's reply to begin_sync: false if the copy is no longer the one for which the changed chunks
-// were listed, because its drive was lost meanwhile. Those chunks alone would not make it complete.
+// At the puller, of the store's reply to begin_sync: false if the copy is no longer the one for which the changed
+// chunks were listed, because its drive was lost meanwhile. Those chunks alone would not make it complete.
 inline bool has_same_base(const peer::ObjectRequest& pull, const StoreDone& marked) {
   return pull.incomplete || marked.info.version == pull.previous;
 }

@@ -29,7 +29,7 @@ struct Object {
   Oid oid;
   bool ready = false;  // in the current generation
   Redundancy redundancy;
-  // The replicas that its writes go to: the acting set of the epoch, less those that peering excluded for lack of space.
+  // The replicas that its writes go to: the acting set of the epoch, less those excluded for lack of space.
   ActingSet acting;
   std::vector<std::uint8_t> strips;  // of an erasure-coded one: which each acting member holds, or is to hold
   std::unique_ptr<Peering> peering;

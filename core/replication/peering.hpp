@@ -13,10 +13,10 @@
 // seen.
 //
 // A replica that has no space for its copy is *excluded*: it durably marks what it holds as incomplete and leaves
-// Object::acting, and the others serve reads and writes. The object stays in the shortfall (shortfall.hpp) until a later
-// attempt has made the copy and flushed it. That attempt, or any other that finds the object redundant, also removes
-// misplaced copies from nodes that need their space. These stages are in peering_space.cpp. Below reserve_level no
-// replica is excluded from writes: the others serve reads only.
+// Object::acting, and the others serve reads and writes. The object stays in the shortfall (shortfall.hpp) until a
+// later attempt has made the copy and flushed it. That attempt, or any other that finds the object redundant, also
+// removes misplaced copies from nodes that need their space. These stages are in peering_space.cpp. Below reserve_level
+// no replica is excluded from writes: the others serve reads only.
 #pragma once
 #include <vector>
 

@@ -11,8 +11,8 @@
 //   No wait is needed if the winner is from a later epoch: the peering that led to it had this epoch covered.
 // - A member that has lost a disk may have lost what was flushed, too. Its answer covers no epoch from before that.
 //   If nobody else can, the object waits, for the disk or for an operator.
-// - A replica with an incomplete copy may have been excluded from writes for lack of space. However long the others stay
-//   away, its answer covers no epoch, and it does not count as a survivor when they are declared lost.
+// - A replica with an incomplete copy may have been excluded from writes for lack of space. However long the others
+//   stay away, its answer covers no epoch, and it does not count as a survivor when they are declared lost.
 // - A version is dropped if every member that holds it has restarted since, and some member that has not restarted and
 //   would have had to acknowledge it lacks it. Nobody was told of it and nobody has read it. Nobody knows any more
 //   whose writes it contains either: its gateway asks for them again, and they would be carried out a second time, over
