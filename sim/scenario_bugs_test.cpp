@@ -481,8 +481,11 @@ TEST(PlantedBugs, AFullMemberThatLacksItsCopies) {
       s.run(seconds(1));
       s.start({who});
       s.until([&] { return s.serves(who); });
+      const auto clean_too_early = [&] {
+        return s.state(who).epochs.size() == 1 && s.status(who).recovery.objects_without_space > 0;
+      };
+      if (s.until(clean_too_early, seconds(20))) return std::string("the epoch is clean, and a copy is missing");
       s.read_all((who + 1) % 3);
-      s.run(seconds(20));
       s.empty_disk(who);
       said += s.settle();
     }
