@@ -647,6 +647,7 @@ void DataPlane::join(DataNode& at) {
   join.member.address = Endpoint::v4(10, 0, 0, static_cast<std::uint8_t>(at.id), 7000);
   join.member.zone = static_cast<std::uint32_t>(at.id);
   join.member.vnodes = at.stores ? 8 : 0;
+  if (plan_.tight) join.member.newest = newest_level;
   join.follows = known ? known->incarnation : 0;
   hurt_.insert(at.id);
   tell([&] { return "node " + std::to_string(at.id) + " is let in"; });
