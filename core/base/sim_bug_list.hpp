@@ -108,6 +108,12 @@
   X(forget_own_blocks, "what was written to an object that lacks pieces is read from the ancestor all the same")      \
   X(forget_before_cut, "a write that comes again after a snapshot is not looked up in the snapshot")                  \
   X(release_shared, "a deleted snapshot gives back what its children still share")                                    \
+  X(punch_seen, "a deleted snapshot trims blocks that one of its children still reads")                               \
+  X(punch_unflushed, "a deleted snapshot trims blocks before the writes that replace them are durable")               \
+  X(fill_every_child, "the blocks of a deleted snapshot are copied although several children share them")             \
+  X(read_moved_blocks, "a read goes to a deleted snapshot whose blocks have moved to a nearer one")                   \
+  X(shortcut_skips_blocks, "a read of a long chain skips a snapshot that holds the block")                            \
+  X(detach_early, "a VDI is detached from its parent before partly written objects are copied")                       \
   X(read_deleted_snapshot, "a client goes on reading a snapshot whose objects are being dropped")                     \
   X(keep_hidden, "a deleted snapshot keeps what nobody shares any more")                                              \
   X(pull_all_at_once, "all members that are behind copy at one time, though only one has what counts")                \

@@ -442,6 +442,15 @@ struct VdiShrink {
   std::uint64_t size = 0;
   static void fields(auto& s, auto&& f) { f(s.name, s.size); }
 };
+// One step of `dog vdi flatten`: the VDI copies what it shares in the last `objects` objects of its shared range, which
+// then ends before them. -> Success; with `objects` 0 nothing is copied -> Data(FlattenReport)
+inline constexpr std::uint32_t max_flattened_objects = 4096;
+struct VdiFlatten {
+  static constexpr std::uint32_t number = 1230;
+  std::string name;
+  std::uint32_t objects = 0;
+  static void fields(auto& s, auto&& f) { f(s.name, s.objects); }
+};
 // VDIs and snapshots that share data with less redundancy than VdiEntry shows as requested.
 struct WeakVdis {  // -> Data(WeakVdiPage)
   static constexpr std::uint32_t number = 1180;
@@ -580,7 +589,7 @@ using SdRequest =
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost>;
+          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, VdiFlatten>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -907,6 +916,11 @@ struct WeakVdiPage {
   std::vector<EntryRedundancy> vdis;  // the effective redundancy of each, by vid
   std::uint32_t next_vid = 0;         // the next page starts here; 0: this is the last
   static void fields(auto& s, auto&& f) { f(s.vdis, s.next_vid); }
+};
+struct FlattenReport {
+  std::uint32_t parent = 0;   // 0: the VDI shares nothing
+  std::uint64_t objects = 0;  // from the front, that it may still share
+  static void fields(auto& s, auto&& f) { f(s.parent, s.objects); }
 };
 struct NodeReport {
   std::uint64_t id = 0, incarnation = 0;

@@ -207,6 +207,14 @@ struct ReleaseVdi {
   static void fields(auto& c, auto& f) { f(c.snapshot); }
 };
 
+// The VDI has a durable copy of all that it shared in bytes [to, from), and stops sharing from `to` on. With `to` 0 it has
+// no parent afterwards. Refused with busy if the entry is no longer the VDI. From layers_level on.
+struct UnshareVdi {
+  DiskId disk;
+  std::uint64_t from = 0, to = 0;
+  static void fields(auto& c, auto& f) { f(c.disk, c.from, c.to); }
+};
+
 // Nothing is taken without a key from now on, on any port of any node; or it is again.
 struct Secure {
   bool on = false;
@@ -263,7 +271,7 @@ using CommandBody = OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, 
                           MoveOn, AlterDefault, SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi,
                           ShrinkVdi, LockDisk, UnlockDisk, Secure, SetGrant, SetAttribute, SetWeights, LoseDisk,
                           RaiseLevel, FormatTree, AttachHolder, DetachHolder, TransferLock, ReadmitHolder, ReserveLock,
-                          UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>, UnlessLocked<ShrinkVdi>>;
+                          UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>, UnlessLocked<ShrinkVdi>, UnshareVdi>;
 
 struct Command {
   NodeId proposer = 0;

@@ -73,5 +73,6 @@ Result perform(State& state, std::uint64_t index, const RollbackVdi&);
 Result perform(State& state, std::uint64_t index, const RenameVdi&);
 Result perform(State& state, std::uint64_t index, const ShrinkVdi&);
 Result perform(State& state, std::uint64_t index, const ReleaseVdi&);
+Result perform(State& state, std::uint64_t index, const UnshareVdi&);
 
 }  // namespace sd::cluster

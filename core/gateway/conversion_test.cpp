@@ -104,6 +104,9 @@ struct FakeVolume {
       case IoRequest::Kind::owners:
       case IoRequest::Kind::fill:
       case IoRequest::Kind::blocks:
+      case IoRequest::Kind::layers:
+      case IoRequest::Kind::adopt:
+      case IoRequest::Kind::punch:
       case IoRequest::Kind::drop:
       case IoRequest::Kind::check: break;
     }

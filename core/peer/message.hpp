@@ -295,7 +295,7 @@ struct ObjectReply {
 // too what was sent while it owned the disk an earlier time: others have written since, and the client may be gone.
 struct GatewayRequest {
   // As IoRequest::Kind.
-  enum class Op : std::uint8_t { read, write, zero, flush, map, check, recall, owners, fill, blocks };
+  enum class Op : std::uint8_t { read, write, zero, flush, map, check, recall, owners, fill, blocks, layers, adopt };
   std::uint64_t id = 0;
   std::uint64_t oldest = 0;
   std::uint64_t origin = 0;
@@ -312,14 +312,16 @@ struct GatewayRequest {
   bool fua = false;
   bool keep_allocated = false;
   bool of_client = false;  // and not of a disk that shares something with this one
+  bool of_heir = false;    // see IoRequest
   Payload payload;
 
   static void fields(auto& m, auto& f) {
     f(m.id, m.oldest, m.origin, m.gateway);
-    f.choice(m.op, Op::blocks);
+    f.choice(m.op, f.level >= layers_level ? Op::adopt : Op::blocks);
     f(m.vid, m.created_index, m.owner_index, m.first_index, m.lock_index, m.offset, m.length, m.exclusive, m.fua,
       m.keep_allocated);
     if (f.level >= heirs_level) f(m.of_client);
+    if (f.level >= layers_level) f(m.of_heir);
     f.demand((m.op != Op::read && m.op != Op::write) || m.length <= limits::max_nbd_payload);
   }
 };

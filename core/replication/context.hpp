@@ -30,6 +30,9 @@ struct Op {
     zero,
     recall,  // was a write carried out?
     fill,    // IoRequest::Kind::fill; no member ever sees it
+    layer,   // likewise: see volume/layer_requests.hpp
+    adopt,   // likewise
+    punch,   // likewise; becomes a zero
     verify,  // compares all strips of some rows, and becomes a write of those that do not fit
     query,
     pull,

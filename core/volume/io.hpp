@@ -11,6 +11,7 @@
 namespace sd {
 
 inline constexpr std::uint32_t block_map_bytes = limits::blocks_per_object / 8;
+inline constexpr std::uint32_t max_layer_objects = 4096;  // of one request of kind layers or adopt
 
 struct IoRequest {
   enum class Kind : std::uint8_t {
@@ -33,9 +34,15 @@ struct IoRequest {
     fill,
     // which blocks of the object at `offset` may hold data: a bit for each, in block_map_bytes
     blocks,
+    // the Layer (layer.hpp) of each of the objects that `map` would ask for; with `fua`, what it reports is durable
+    layers,
+    // the same objects get their own copy of all that they share, or of the pieces and blocks of the Layer in `payload`
+    adopt,
     // the object at `offset` is gone, and its entry in the index: of a snapshot, when nobody sees it any more; only its
     // owner asks for it
     drop,
+    // likewise for a range within one object: its blocks are freed, and the index stays as it is
+    punch,
   };
   Kind kind{};
   Vid vid = 0;
@@ -43,7 +50,7 @@ struct IoRequest {
   // may have another.
   std::uint64_t created_index = 0;
   std::uint64_t offset = 0;
-  std::uint64_t length = 0;     // bytes; of a map, check, owners or blocks: objects
+  std::uint64_t length = 0;     // bytes; of a map, check, owners, blocks, layers or adopt: objects
   bool keep_allocated = false;  // of a zero: write zeros instead of giving space back
   // Of a client that has attached the disk exclusively: cluster::DiskLock::since of its lock; 0: of any other.
   std::uint64_t lock = 0;
@@ -52,7 +59,9 @@ struct IoRequest {
   std::uint64_t first_index = 0;
   replication::Attempt attempt = replication::Attempt::any;
   bool fua = false;  // durable before the answer, like a flush of just this request
-  Payload payload;   // of a write: `length` bytes
+  // The sender knows that the entry is a deleted snapshot, and is its child or is reclaiming space. Others get not_found.
+  bool of_heir = false;
+  Payload payload;  // of a write: `length` bytes
 };
 
 struct IoDone {
