@@ -66,6 +66,13 @@ void Writes::fill_fragment(const Object& object, const Op& op, NodeId member, Re
     request.length = ec::Geometry(object.redundancy).strip_size();
     return;
   }
+  if (const ec::Geometry geometry(object.redundancy);
+      op.kind == Op::Kind::zero && context_.state.level >= layers_level && op.offset % geometry.stripe() == 0 &&
+      op.length % geometry.stripe() == 0) {  // whole stripes are freed
+    request.offset = op.offset / object.redundancy.data;
+    request.length = op.length / object.redundancy.data;
+    return;
+  }
   const CodedIo::Fragment& fragment = op.coded->fragments[request.strip - 1u];
   request.op = Request::Op::write;
   request.offset = fragment.offset;
