@@ -21,6 +21,7 @@ Pieces pieces_torn(std::uint32_t offset, std::uint32_t length) {
 }  // namespace
 
 bool Index::load(std::uint32_t page) {
+  if (ancestors_.is_outdated(page)) map_.forget(page);
   if (map_.begin_load(page)) {
     const auto place = ObjectMap::place_of_page(page);
     Op op;
@@ -58,6 +59,13 @@ void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& 
   }
   std::vector<ObjectMap::Object>& entries = own.mapped();
   const std::vector<ObjectMap::Object> theirs = ObjectMap::decode_answer(owners, entries.size());
+  if (!ancestors_.accept_owners(page, theirs)) {
+    if (ancestors_.ask_owners(page))
+      half_loaded_.insert(std::move(own));
+    else
+      page_loaded(page, std::move(entries));
+    return;
+  }
   for (std::size_t i = 0; i < entries.size(); ++i) {
     if (entries[i].owner == 0) {
       entries[i].owner = theirs[i].owner;

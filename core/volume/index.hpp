@@ -68,6 +68,7 @@ class Index final : private CopyUps::Host {
   // Likewise, but only marks it: load_wanted() reads it.
   bool want(std::uint32_t page) { return map_.want(page); }
   void load_wanted();
+  void forget(std::uint32_t page) { map_.forget(page); }  // it will be read again
   void wait(std::uint32_t page, std::uint64_t op) { map_.wait(page, op); }
   void wait_for_map(std::uint32_t page, std::uint64_t io) { map_.wait_for_map(page, io); }
   // The operation is admitted again when the entry is set.

@@ -10,7 +10,7 @@ bool Requests::part_done(Io& io, std::uint32_t part, Status status, Payload&& pa
   if (status != Status::ok && io.status == Status::ok) io.status = status;
   if (io.parts.empty())
     io.payload = std::move(payload);
-  else
+  else if (!io.flushed_since)  // the flush that follows `fua` is no part of the reply
     io.parts[part] = std::move(payload);
   SD_ASSERT(io.parts_left > 0, "each part of a request ends once");
   return --io.parts_left == 0;
@@ -19,7 +19,7 @@ bool Requests::part_done(Io& io, std::uint32_t part, Status status, Payload&& pa
 IoDone Requests::take_answer(std::uint64_t id) {
   Io& io = *ios_.find(id);
   IoDone done{io.ticket, io.status, {}};
-  if (io.status == Status::ok && io.kind == IoRequest::Kind::read) {
+  if (io.status == Status::ok && (io.kind == IoRequest::Kind::read || io.kind == IoRequest::Kind::layers)) {
     done.payload = std::move(io.payload);
     for (auto& part : io.parts)
       done.payload.insert(done.payload.end(), std::make_move_iterator(part.begin()),

@@ -36,6 +36,7 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
       check_(context_, objects_, index_),
       power_(context_, flushes_),
       shared_reads_(context_, objects_, ancestors_, index_, requests_, *this),
+      layers_(context_, objects_, ancestors_, index_, requests_, shared_reads_),
       recovery_(context_, objects_, index_, requests_, *this),
       cached_(cache, vid) {
   const auto* vdi = state.find(vid);
@@ -114,6 +115,14 @@ void Volume::begin(std::uint64_t io, IoRequest&& request) {
     case IoRequest::Kind::map:
     case IoRequest::Kind::owners: answer_map(io); return;
     case IoRequest::Kind::blocks: ask_for_blocks(io); return;
+    case IoRequest::Kind::layers:
+    case IoRequest::Kind::adopt:
+    case IoRequest::Kind::punch:
+      if (const Status status = layers_.begin(io, request); status != Status::ok) {
+        requests_.find(io)->status = status;
+        finish_io(io);
+      }
+      return;
     case IoRequest::Kind::drop:
       requests_.find(io)->parts_left = 1;
       index_.drop(static_cast<std::uint32_t>(request.offset / limits::object_size), io);
@@ -197,6 +206,7 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
 
 // Finds the object of a client's operation; or answers it, if there is none and none is needed.
 void Volume::admit(std::uint64_t id) {
+  if (layers_.admit(id)) return;
   const Op& op = *context_.ops.find(id);
   const std::uint32_t index = op.cause.entry;
   const Oid oid = Oid::data(context_.vid, index);
@@ -205,12 +215,12 @@ void Volume::admit(std::uint64_t id) {
     return;
   }
   // What is known of an object that is still shared with an ancestor is a copy in the making.
-  if (replication::Object* known = ancestors_.any() ? nullptr : objects_.find(oid)) {
+  if (replication::Object* known = ancestors_.any() || index_.copies().has(index) ? nullptr : objects_.find(oid)) {
     objects_.enqueue(*known, id);
     return;
   }
   const std::uint32_t page = ObjectMap::page_of(index);
-  if (!index_.load(page)) {
+  if (!index_.load(page) || (index_.drops(index) && index_.has_own(index))) {
     index_.wait(page, id);
     return;
   }
@@ -265,6 +275,7 @@ void Volume::on_ancestor(Time now, std::uint64_t id, Status status, Payload&& pa
         else
           finish(question->about, status, {});
         return;
+      case Why::layer: shared_reads_.on_layer(index, status, payload); return;
       case Why::page: index_.on_ancestors_page(index, status, payload); return;
       case Why::copy: index_.copies().on_read(index, question->offset, status, payload); return;
     }
@@ -359,7 +370,8 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
   const Op& op = *context_.ops.find(id);
   const Op::Cause cause = op.cause;
   if (cause.purpose == Op::Cause::Purpose::verify) check_.on_verified(op, status);
-  if (cause.purpose == Op::Cause::Purpose::client) shared_reads_.on_ended(op, status);
+  if (cause.purpose == Op::Cause::Purpose::client || cause.purpose == Op::Cause::Purpose::copy_up)
+    shared_reads_.on_ended(op, status);
   context_.ops.erase(id);
   switch (cause.purpose) {
     case Op::Cause::Purpose::own_blocks: shared_reads_.on_own_blocks(cause.entry, status, payload); return;

@@ -26,6 +26,7 @@
 #include "core/volume/flushes.hpp"
 #include "core/volume/index.hpp"
 #include "core/volume/io.hpp"
+#include "core/volume/layer_requests.hpp"
 #include "core/volume/power_watch.hpp"
 #include "core/volume/recovery.hpp"
 #include "core/volume/requests.hpp"
@@ -81,6 +82,7 @@ class Volume final : private replication::OpOwner,
   bool idle() const { return requests_.size() == 0; }
   std::size_t under_way() const { return requests_.size(); }
   bool changing() const { return requests_.changing(); }  // writes and trims are under way
+  bool copying() { return index_.copies().any(); }        // from ancestors
   std::uint64_t generation() const { return context_.generation; }
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const { return objects_.check_state(); }
@@ -127,6 +129,7 @@ class Volume final : private replication::OpOwner,
   volume_detail::Requests requests_;
   volume_detail::PowerWatch power_;
   volume_detail::SharedReads shared_reads_;
+  volume_detail::LayerRequests layers_;
   volume_detail::DiskRecovery recovery_;
   volume_detail::CachedReads cached_;
   std::vector<std::uint32_t> copies_to_flush_;
