@@ -6,6 +6,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/gateway/sharing_rules.hpp"
 #include "core/volume/check.hpp"
 #include "core/volume/object_map.hpp"
 
@@ -21,7 +22,7 @@ constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket
 
 bool counts_objects(IoRequest::Kind kind) {
   return kind == IoRequest::Kind::map || kind == IoRequest::Kind::check || kind == IoRequest::Kind::owners ||
-         kind == IoRequest::Kind::blocks;
+         kind == IoRequest::Kind::blocks || kind == IoRequest::Kind::layers || kind == IoRequest::Kind::adopt;
 }
 bool changes(IoRequest::Kind kind) { return kind == IoRequest::Kind::write || kind == IoRequest::Kind::zero; }
 
@@ -181,7 +182,7 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   const bool by_number = SD_BUG(number_is_disk) || (SD_BUG(write_frozen) && state_.find(r.vid));
   const auto* vdi = by_number ? state_.find(r.vid) : state_.disk(r.vid, r.created_index);
   // Each entry of a disk has another answer to this. Who asks has to know from his own log which one gives it.
-  if (vdi && vdi->vid != r.vid && p.from != 0 && r.kind == IoRequest::Kind::owners) vdi = nullptr;
+  if (vdi && vdi->vid != r.vid && p.from != 0 && describes_entry(r.kind)) vdi = nullptr;
   if (vdi && !vdi->deleting) r.vid = vdi->vid;
   if (!vdi || vdi->deleting) {
     // A gateway that sends a request on knows the disk. This node may have started a moment ago, and have yet to learn
@@ -253,7 +254,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
     waiting_.insert(id);
     return;
   }
-  if (vdi.successor != 0 && r.kind == IoRequest::Kind::fill) {
+  if (refuses_copy(state_, vdi, r.kind)) {
     finish(now, id, Status::busy, {}, out);
     return;
   }
@@ -264,7 +265,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
   IoRequest copy = r;
   copy.first_index = p.first_index;
   copy.attempt = attempt;
-  if (vdi.successor == 0 || r.kind == IoRequest::Kind::owners) {
+  if (vdi.successor == 0 || describes_entry(r.kind)) {
     volume(now, r.vid, out).submit(now, id, std::move(copy), out.volume);
     return;
   }
@@ -293,7 +294,7 @@ bool Gateway::held_by_cut(Time now, const Pending& p, const cluster::Vdi& vdi, G
   if (vdi.frozen != 0 && !vdi.sealed) {
     // The disk that goes on may read it, but not ask whose its objects are, which writes under way may change.
     const cluster::Vdi* asker = state_.find(p.asker);
-    const bool asks_owners = p.request.kind == IoRequest::Kind::owners;
+    const bool asks_owners = describes_entry(p.request.kind);
     return !asker || !goes_on_from(*asker, vdi) || (asks_owners && cuts_.holds(vdi.vid, IoRequest::Kind::write));
   }
   const cluster::Vdi* parent = state_.find(vdi.parent);
@@ -338,8 +339,10 @@ void Gateway::reclaim(Time now, GatewayEffects& out) {
   if (!serving_) return;
   for (const Vid vid : state_.hidden()) {
     if (!is_mine(vid)) continue;
+    // A copy that began before the snapshot was deleted adds blocks, which a pass must not overlook.
+    if (const auto at = volumes_.find(vid); at != volumes_.end() && at->second->copying()) continue;
     Reclaim::Effects next;
-    reclaims_.try_emplace(vid, now, *state_.find(vid), state_).first->second.tick(now, next);
+    reclaims_.try_emplace(vid, now, *state_.find(vid), state_, &pool_).first->second.tick(now, next);
     carry(now, vid, next, out);
   }
 }
@@ -348,7 +351,7 @@ void Gateway::carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects
   const cluster::Vdi* vdi = state_.find(hidden);
   if (!vdi || vdi->deleting || vdi->owner != self_) return;  // it is over at the next look
   for (auto& [number, request] : from.requests) {
-    if (request.kind == IoRequest::Kind::drop) {
+    if (request.kind == IoRequest::Kind::drop || request.kind == IoRequest::Kind::punch) {
       const std::uint64_t ticket = errands_.insert({hidden, number, Errand::For::reclaim}) | errand_bit;
       volume(now, hidden, out).submit(now, ticket, std::move(request), out.volume);
       continue;
@@ -408,6 +411,7 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
   message.offset = p.request.offset;
   message.length = static_cast<std::uint32_t>(p.request.length);
   message.of_client = p.asker == 0;
+  message.of_heir = p.request.of_heir;
   message.fua = p.request.fua;
   message.keep_allocated = p.request.keep_allocated;
   message.op = static_cast<peer::GatewayRequest::Op>(p.request.kind);
@@ -446,6 +450,7 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
   pending.request.offset = message.offset;
   pending.request.length = message.length;
   pending.request.fua = message.fua;
+  pending.request.of_heir = message.of_heir;
   const bool recall = pending.request.kind == IoRequest::Kind::recall;
   pending.request.origin = {recall ? message.gateway : from, message.origin};
   pending.request.keep_allocated = message.keep_allocated && pending.request.kind == IoRequest::Kind::zero;
@@ -465,10 +470,9 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
 void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, GatewayEffects& out) {
   Pending& p = *pending_.find(id);
   const bool of_client = p.from == 0 ? p.asker == 0 : p.of_client;
-  if (of_client && status == Status::ok && is_of_deleted_snapshot(state_, p.request)) {
-    status = Status::not_found;
-    payload.clear();
-  }
+  if (of_client && status == Status::ok && is_of_deleted_snapshot(state_, p.request)) status = Status::not_found;
+  if (status == Status::ok) status = verify_sharing(state_, p.request, of_client, p.first_index);
+  if (status != Status::ok) payload.clear();
   if (p.asker != 0) {
     ancestor_answers_.push_back({p.asker, p.asking_volume, {p.ticket, status, std::move(payload)}});
   } else if (p.from == 0) {
@@ -640,7 +644,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     const Pending& p = *pending_.find(id);
     const auto* vdi = state_.find(p.request.vid);
     const bool other_entry =  // see route()
-        p.request.kind == IoRequest::Kind::owners && state_.disk(p.request.vid, p.request.created_index) != vdi;
+        describes_entry(p.request.kind) && state_.disk(p.request.vid, p.request.created_index) != vdi;
     if (!vdi || other_entry || vdi->owner_since != p.owner_index || !state_.is_up(p.sent_to, p.process))
       lost.push_back(id);
   }
