@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/limits.hpp"
+#include "core/base/random.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/volume/object_map.hpp"
 
@@ -12,16 +13,20 @@ namespace {
 constexpr std::uint64_t objects_at_once = 1024;
 constexpr std::size_t fills_at_once = 1;
 constexpr Time first_pause = seconds(1), longest_pause = seconds(300);
+constexpr Time rest_per_work = 10;  // a pause is at least this many times as long as the pass before it
 constexpr Time repeat_reclaim_after = seconds(1);
 
 }  // namespace
 
-Reclaim::Reclaim(Time now, const cluster::Vdi& hidden, const cluster::State& state)
+Reclaim::Reclaim(Time now, const cluster::Vdi& hidden, const cluster::State& state, BufferPool* pool)
     : state_(state),
       vid_(hidden.vid),
       created_index_(hidden.created_index),
       next_(now + first_pause),
-      pause_(first_pause) {}
+      pause_(first_pause) {
+  memory_.pool = pool;
+  memory_.last_number = static_cast<std::uint64_t>(now);  // replies to an earlier Reclaim of the entry may still arrive
+}
 
 const cluster::Vdi* Reclaim::entry() const {
   const cluster::Vdi* vdi = state_.find(vid_);
@@ -37,18 +42,18 @@ void Reclaim::ask(const cluster::Vdi& whom, IoRequest::Kind kind, std::uint64_t 
   request.offset = first * limits::object_size;
   request.length = count;
   const bool sees = !whom.hidden || state_.unsealed().contains(whom.vid);
-  waiting_.push_back({++last_number_, whom.vid, sees, whom.known_as});
-  out.requests.emplace_back(last_number_, std::move(request));
+  waiting_.push_back({++memory_.last_number, whom.vid, sees, whom.known_as});
+  out.requests.emplace_back(memory_.last_number, std::move(request));
 }
 
-// What is filled is dropped in the next pass, if nobody else sees it.
+// What is filled is dropped in the next pass. Filling several heirs, or with an ancestor's data, would need more space than
+// the drop frees.
 void Reclaim::fill_some(Effects& out) {
   while (!to_fill_.empty() && waiting_.size() < fills_at_once) {
     const auto [heir, index] = to_fill_.back();
     to_fill_.pop_back();
     const cluster::Vdi* vdi = state_.find(heir);
-    if (!vdi) continue;
-    dropped_ = true;
+    if (!vdi || viewers_[index] > 1) continue;
     const std::uint64_t offset = std::uint64_t{index} * limits::object_size;
     ask(*vdi, IoRequest::Kind::fill, index, std::min<std::uint64_t>(limits::object_size, vdi->size - offset), out);
   }
@@ -58,6 +63,7 @@ void Reclaim::list(Time now, Effects& out) {
   const cluster::Vdi& vdi = *entry();
   own_.clear();
   to_fill_.clear();
+  viewers_.clear();
   failed_ = false;
   if (at_ < vdi.objects()) {
     stage_ = Stage::listing;
@@ -65,6 +71,18 @@ void Reclaim::list(Time now, Effects& out) {
     ask(vdi, IoRequest::Kind::owners, at_, count_, out);
     return;
   }
+  end_pass(now);
+}
+
+void Reclaim::end_block_pass(Time now) {
+  if (!pass_ || !pass_->done()) return;
+  shared_ = !pass_->left_nothing();
+  dropped_ = pass_->freed();
+  pass_.reset();
+  end_pass(now);
+}
+
+void Reclaim::end_pass(Time now) {
   ++passes_;
   if (!shared_) {
     stage_ = Stage::releasing;
@@ -78,21 +96,40 @@ void Reclaim::list(Time now, Effects& out) {
 void Reclaim::rest(Time now) {
   stage_ = Stage::resting;
   pause_ = dropped_ ? first_pause : std::min(pause_ * 2, longest_pause);
-  next_ = now + pause_;
-  disks_ = state_.vdis.size();
+  next_ = now + std::max(pause_, (now - began_) * rest_per_work);
+}
+
+// Since the last call. An heir that is gone or deleted may have been the last to see something.
+bool Reclaim::family_changed() {
+  if (std::exchange(family_at_, state_.applied) == state_.applied) return false;
+  std::uint64_t hash = entry()->parent;
+  for (const Vid heir : state_.heirs(vid_)) {
+    const cluster::Vdi& vdi = *state_.find(heir);
+    hash = Random(hash ^ vdi.created_index).next() + vdi.inherited + (vdi.hidden ? 1 : 0) + (vdi.sealed ? 2 : 0);
+  }
+  return std::exchange(family_, hash) != hash;
 }
 
 void Reclaim::tick(Time now, Effects& out) {
-  // One that is gone may have been the last to share something.
-  if (stage_ == Stage::resting && state_.vdis.size() < disks_) {
-    disks_ = state_.vdis.size();
+  if (!entry() || SD_BUG(keep_hidden)) return;
+  if (pass_) return pass_->tick(out.requests);
+  if (stage_ == Stage::resting && family_changed()) {
     next_ = std::min(next_, now + first_pause);
+    pause_ = first_pause;
+    passes_ = 0;
   }
-  if (now < next_ || !entry() || SD_BUG(keep_hidden)) return;
+  if (now < next_) return;
   if (stage_ == Stage::resting) {
+    began_ = now;
     at_ = 0;
     shared_ = dropped_ = false;
-    list(now, out);
+    if (state_.level >= layers_level) {
+      stage_ = Stage::by_blocks;
+      pass_.emplace(state_, *entry(), memory_).begin(out.requests);
+      end_block_pass(now);
+    } else {
+      list(now, out);
+    }
   }
   if (stage_ == Stage::releasing) {
     out.release = true;
@@ -101,30 +138,48 @@ void Reclaim::tick(Time now, Effects& out) {
 }
 
 void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Payload& payload, Effects& out) {
+  if (pass_) {
+    if (!entry()) return;
+    pass_->on_reply(number, status, payload, out.requests);
+    end_block_pass(now);
+    return;
+  }
   const auto asked = std::ranges::find(waiting_, number, &Question::number);
   if (asked == waiting_.end()) return;
   const auto [_, whom, sees, known_as] = *asked;
   waiting_.erase(asked);
   if (!entry()) return;
+  if (state_.level >= layers_level) {  // raised during this pass
+    waiting_.clear();
+    dropped_ = true;
+    rest(now);
+    return;
+  }
   const cluster::Vdi* heir = state_.find(whom);
   const bool changed = !heir || heir->deleting || heir->known_as != known_as;
   dropped_ = dropped_ || changed;  // the next pass comes soon
-  failed_ = failed_ || changed || status != Status::ok;
+  failed_ = failed_ || changed || (status != Status::ok && stage_ != Stage::filling);
+  dropped_ = dropped_ || (stage_ == Stage::filling && status == Status::ok);
   if (stage_ == Stage::filling && !failed_) fill_some(out);
   if (status == Status::ok && (stage_ == Stage::listing || stage_ == Stage::asking)) {
     const std::vector<ObjectMap::Object> objects = ObjectMap::decode_answer(payload, count_);
     if (stage_ == Stage::listing) {
-      for (std::uint64_t i = 0; i < count_; ++i)
-        if (objects[i].owner == vid_) own_.push_back(static_cast<std::uint32_t>(at_ + i));
+      for (std::uint64_t i = 0; i < count_; ++i) {
+        if (objects[i].owner != vid_) continue;
+        own_.push_back(static_cast<std::uint32_t>(at_ + i));
+        viewers_[own_.back()] = objects[i].base != 0 ? 1 : 0;
+      }
     } else if (!SD_BUG(release_shared)) {
       // Whom nobody knows sees nothing himself, if the writes that he was frozen with are over. But others may see an
       // object of his that lacks something.
-      const auto seen = [&](std::uint32_t index) {
+      for (auto& [index, viewers] : viewers_) {
         const ObjectMap::Object& object = objects[index - at_];
         if (object.base == vid_ && object.owner == whom) to_fill_.emplace_back(whom, index);
-        return (object.owner == vid_ && sees) || object.base == vid_;
-      };
-      shared_ = std::erase_if(own_, seen) > 0 || shared_;
+        if ((object.owner != vid_ || !sees) && object.base != vid_) continue;
+        ++viewers;
+        shared_ = true;
+        if (const auto own = std::ranges::lower_bound(own_, index); own != own_.end() && *own == index) own_.erase(own);
+      }
     }
   }
   if (!waiting_.empty()) return;

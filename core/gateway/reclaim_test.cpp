@@ -136,6 +136,36 @@ TEST_F(ReclaimSteps, EachHeirInTurnStillSharesTheObject) {
     }
 }
 
+TEST_F(ReclaimSteps, OnlyASingleHeirIsFilled) {
+  for (const std::size_t sharing : {1u, 2u, 3u}) {
+    Reclaim reclaim(0, *std::as_const(state).find(hidden.vid), state);
+    Reclaim::Effects out;
+    reclaim.tick(seconds(1), out);
+    std::size_t fills = 0;
+    for (std::size_t i = 0; i < out.requests.size(); ++i) {
+      const auto [number, request] = out.requests[i];
+      fills += request.kind == Kind::fill ? 1 : 0;
+      ObjectMap::Object object{request.vid};
+      if (i >= 1 && i <= sharing) object.base = hidden.vid;
+      reclaim.on_answer(seconds(1), number, Status::ok, {pool.copy_of(ObjectMap::encode_answer({object}))}, out);
+    }
+    EXPECT_EQ(fills, sharing == 1 ? 1u : 0u) << sharing;
+  }
+}
+
+TEST_F(ReclaimTest, AVdiIsDetachedOnlyAtItsLevelAndByItsCurrentEntry) {
+  const auto unshare = [&](const cluster::DiskId& entry, std::uint64_t from) {
+    return state.apply(state.applied + 1, {0, 0, 0, cluster::UnshareVdi{entry, from, 0}}).status;
+  };
+  EXPECT_EQ(unshare(state.find("a")->disk(), limits::object_size), Status::not_supported);
+  state.level = layers_level;
+  EXPECT_EQ(unshare(hidden, limits::object_size), Status::busy);
+  EXPECT_EQ(unshare(state.find("a")->disk(), 0), Status::busy) << "the object was not copied";
+  EXPECT_EQ(unshare(state.find("a")->disk(), limits::object_size), Status::ok);
+  EXPECT_EQ(state.find("a")->parent, 0u);
+  EXPECT_TRUE(state.hidden().empty());
+}
+
 TEST_F(ReclaimSteps, AMemberRestartsAtEachStepAndRecoveryEndsInTime) {
   for (std::size_t step = 1; step < drop; ++step) {
     const Outcome outcome = pass([&](std::size_t i, Status&, ObjectMap::Object&) {

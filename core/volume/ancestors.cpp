@@ -2,22 +2,53 @@
 
 #include <algorithm>
 
-#include "core/volume/object_map.hpp"
+#include "core/base/sim_bug.hpp"
 
 namespace sd::volume_detail {
+
+namespace {
+constexpr std::size_t max_named_pages = 8192;  // twice what the index keeps in memory
+}  // namespace
 
 void Ancestors::on_state() {
   const cluster::Vdi* vdi = context_.state.find(context_.vid);
   if (!vdi || (vdi->parent == parent_ && vdi->inherited == inherited_)) return;
+  if (vdi->parent != 0) created_index_ = vdi->created_index;
   parent_ = vdi->parent;
   inherited_ = vdi->inherited;
-  // What ancestors share with each other does not change.
+  // Releasing an ancestor does not change the minimum.
   least_inherited_ = vdi->inherited;
   for (const cluster::Vdi* each = vdi; each && each->parent != 0; each = context_.state.find(each->parent))
     least_inherited_ = std::min(least_inherited_, each->inherited);
 }
 
-std::uint32_t Ancestors::shared(std::uint32_t index, Vid owner) const {
+// An entry that has taken over the number is younger than this VDI.
+const cluster::Vdi* Ancestors::find(Vid ancestor) const {
+  const cluster::Vdi* vdi = context_.state.find(ancestor);
+  return vdi && !vdi->deleting && vdi->created_index < created_index_ ? vdi : nullptr;
+}
+
+bool Ancestors::is_snapshot(Vid vid) const {
+  const cluster::Vdi* vdi = find(vid);
+  return vdi && vdi->is_snapshot();
+}
+
+Vid Ancestors::target(Vid source) const {
+  if (source == 0 || parent_ == 0) return 0;
+  const cluster::Vdi* vdi = find(source);
+  if (!vdi) return parent_;
+  if (!vdi->hidden || context_.state.level < layers_level || SD_BUG(read_moved_blocks)) return source;
+  if (std::exchange(targets_at_, context_.state.applied) != context_.state.applied) targets_.clear();
+  const auto [at, unknown] = targets_.try_emplace(source, parent_);
+  if (unknown)
+    for (const cluster::Vdi* each = find(parent_); each && each != vdi; each = find(each->parent))
+      if (!each->hidden) at->second = each->vid;
+  return at->second;
+}
+
+std::uint32_t Ancestors::shared(std::uint32_t index, Vid source) const {
+  const Vid owner = target(source);
+  if (owner == 0) return 0;
   const std::uint64_t begin = std::uint64_t{index} * limits::object_size, end = begin + limits::object_size;
   if (end <= least_inherited_) return limits::object_size;
   std::uint64_t until = end;
@@ -30,29 +61,32 @@ std::uint32_t Ancestors::shared(std::uint32_t index, Vid owner) const {
 void Ancestors::ask(Question question, const cluster::Vdi& whom, IoRequest&& request) {
   request.vid = whom.vid;
   request.created_index = whom.known_as;
+  request.of_heir = whom.hidden;
   out_->push_back({context_.vid, questions_.insert(question), std::move(request)});
 }
 
-bool Ancestors::read(Question question, Vid owner, std::uint32_t index, std::uint32_t offset, std::uint32_t length) {
+void Ancestors::read(Question question, Vid source, std::uint32_t index, std::uint32_t offset, std::uint32_t length) {
   IoRequest request;
   request.kind = IoRequest::Kind::read;
   request.offset = std::uint64_t{index} * limits::object_size + offset;
   request.length = length;
-  const cluster::Vdi* whom = context_.state.find(owner);
-  if (!whom) return false;
-  ask(question, *whom, std::move(request));
-  return true;
+  ask(question, *context_.state.find(target(source)), std::move(request));
 }
 
-bool Ancestors::ask_blocks(Question question, Vid owner, std::uint32_t index) {
+void Ancestors::ask_blocks(Question question, Vid source, std::uint32_t index) {
   IoRequest request;
   request.kind = IoRequest::Kind::blocks;
   request.offset = std::uint64_t{index} * limits::object_size;
   request.length = 1;
-  const cluster::Vdi* whom = context_.state.find(owner);
-  if (!whom) return false;
-  ask(question, *whom, std::move(request));
-  return true;
+  ask(question, *context_.state.find(target(source)), std::move(request));
+}
+
+void Ancestors::ask_layer(Vid snapshot, std::uint32_t index) {
+  IoRequest request;
+  request.kind = IoRequest::Kind::layers;
+  request.offset = std::uint64_t{index} * limits::object_size;
+  request.length = 1;
+  ask({Question::Why::layer, index}, *context_.state.find(snapshot), std::move(request));
 }
 
 void Ancestors::recall(std::uint64_t id, const replication::Op& op, std::uint64_t first_index) {
@@ -76,6 +110,33 @@ bool Ancestors::ask_owners(std::uint32_t page) {
   request.offset = first * limits::object_size;
   request.length = std::min<std::uint64_t>(end - first, ObjectMap::page_entries);
   ask({Question::Why::page, page}, *context_.state.find(parent_), std::move(request));
+  return true;
+}
+
+bool Ancestors::all_exist(const std::vector<Vid>& ancestors) const {
+  return std::ranges::all_of(ancestors, [&](Vid vid) { return find(vid) != nullptr; });
+}
+
+// Below layers_level an entry is released only if no reader's index names it.
+bool Ancestors::accept_owners(std::uint32_t page, const std::vector<ObjectMap::Object>& objects) {
+  if (context_.state.level < layers_level) return true;
+  std::vector<Vid> named;
+  for (const ObjectMap::Object& object : objects)
+    if (object.owner != 0 && !std::ranges::binary_search(named, object.owner))
+      named.insert(std::ranges::upper_bound(named, object.owner), object.owner);
+  if (!all_exist(named)) return false;
+  named_[page] = {std::move(named), context_.state.applied};
+  return true;
+}
+
+bool Ancestors::is_outdated(std::uint32_t page) {
+  if (created_index_ == 0 || context_.state.level < layers_level) return false;
+  if (named_.size() > max_named_pages) named_.clear();
+  const auto [at, unknown] = named_.try_emplace(page);
+  Named& named = at->second;
+  if (std::exchange(named.checked, context_.state.applied) == context_.state.applied) return false;
+  if (!unknown && all_exist(named.ancestors)) return false;
+  named.ancestors.clear();
   return true;
 }
 

@@ -17,20 +17,24 @@ namespace {
 constexpr std::ptrdiff_t copies_at_once = 16, coded_copies_at_once = 4;
 // Of one object: leaves slow paths to others in between, and fits into the smallest journals.
 constexpr std::uint32_t parts_at_once = 3;
-// A read that has to go through more objects than this would be slow: then all that is missing is copied, at once if
-// anything is, else in the background.
+// Below layers_level there are no shortcuts (shortcuts.hpp), and a read that has to go through more objects than this
+// would be slow: then all that is missing is copied, at once if anything is, else in the background.
 constexpr std::uint32_t max_depth = 8;
 constexpr std::size_t max_deep = 4096;  // remembered; others are met again after the next snapshot
 constexpr Time entry_pause = seconds(2);
 constexpr Time careful_for = seconds(30);
 
+bool is_deep(const replication::Context& context, const ObjectMap::Object& object) {
+  return object.depth > max_depth && context.state.level < layers_level;
+}
+
 bool is_large(Pieces pieces) { return static_cast<std::uint32_t>(std::popcount(pieces)) > parts_at_once; }
 
-// Of a piece, which begins with this block: without blocks that the disk has written itself, and without chunks of
+// Of a piece, which begins with this block: without blocks that the disk has written itself, and without blocks of
 // zeros.
 std::vector<Run> runs_to_copy(std::span<const std::byte> piece, std::size_t first_block, const OwnBlocks::Blocks& own) {
   std::vector<Run> runs;
-  for (const Run& run : runs_of_data(piece, limits::chunk_size, piece_size)) {
+  for (const Run& run : runs_of_data(piece, limits::block_size, piece_size)) {
     bool open = false;
     for (std::size_t at = run.offset; at < run.offset + run.length; at += limits::block_size) {
       const std::size_t length = std::min<std::size_t>(limits::block_size, run.offset + run.length - at);
@@ -73,6 +77,18 @@ void CopyUps::want(std::uint32_t index, const Known& known, Pieces pieces, Piece
   copy.zeros |= zeros & copy.made.missing;
 }
 
+bool CopyUps::add(std::uint32_t index, Pieces pieces, const Blocks& blocks) {
+  const auto at = copies_.find(index);
+  if (at == copies_.end()) return false;
+  Copy& copy = at->second;
+  if (!copy.wanted_by_some ||
+      (copy.stage != Stage::waiting && copy.stage != Stage::spoilt && copy.stage != Stage::cleaning))
+    return false;
+  copy.wanted |= pieces & copy.made.missing;
+  copy.singles |= blocks & blocks_of(copy.made.missing);
+  return true;
+}
+
 void CopyUps::start_some() {
   while (look_) {
     const auto idle = [](const auto& entry) {
@@ -93,10 +109,13 @@ void CopyUps::start(std::uint32_t index, Copy& copy) {
     host_.clear(index);
     return;
   }
-  if (copy.made.depth > max_depth && copy.wanted != 0) copy.wanted = copy.made.missing & ~copy.zeros;
+  if (is_deep(context_, copy.made) && copy.wanted != 0) copy.wanted = copy.made.missing & ~copy.zeros;
   if (copy.from == 0) copy.zeros |= std::exchange(copy.wanted, 0);  // nobody has any of it
   copy.zeros &= ~copy.wanted;
   if (context_.now < careful_until_ && is_large(copy.wanted)) copy.wanted &= -copy.wanted;  // waiters ask for the rest
+  copy.singles &= ~blocks_of(copy.wanted | copy.zeros);
+  if (const Pieces pieces = pieces_of(copy.singles); context_.now < careful_until_ && is_large(pieces))
+    copy.singles &= blocks_of(pieces & -pieces);
   copy.generation = context_.generation;
   copy.status = Status::ok;
   if (!copy.fresh) {
@@ -113,7 +132,7 @@ void CopyUps::start(std::uint32_t index, Copy& copy) {
 // A new generation has spoilt the copy. On a slow path the copy itself may be why a member fell silent, and it would
 // do so at each attempt. So for a while less is under way, and each piece counts as soon as it is copied.
 void CopyUps::begin_anew(Copy& copy) {
-  if (is_large(copy.wanted)) careful_until_ = context_.now + careful_for;
+  if (is_large(copy.wanted | pieces_of(copy.singles))) careful_until_ = context_.now + careful_for;
   copy.stage = Stage::waiting;
   look_ = true;
 }
@@ -151,7 +170,7 @@ void CopyUps::on_looked(std::uint32_t index, Status status, const OwnBlocks::Blo
 
 void CopyUps::copy_pieces(std::uint32_t index, Copy& copy) {
   copy.stage = Stage::copying;
-  copy.left = copy.wanted;
+  copy.left = blocks_of(copy.wanted) | (copy.singles & ~copy.own);
   copy.parts = 1;
   // What the disk has written itself must be durable as well when the rest of the piece is zeros.
   copy.stored = !copy.fresh && copy.wanted != 0;
@@ -160,22 +179,23 @@ void CopyUps::copy_pieces(std::uint32_t index, Copy& copy) {
 
 // A part has ended: begins others, or what comes when all have.
 void CopyUps::go_on(std::uint32_t index, Copy& copy) {
-  const std::uint32_t shared = copy.left == 0 ? 0 : ancestors_.shared(index, copy.from);
-  while (copy.left != 0 && copy.parts <= parts_at_once && copy.status == Status::ok && !outdated(copy)) {
-    const Pieces piece = copy.left & -copy.left;
-    const std::uint32_t offset = static_cast<std::uint32_t>(std::countr_zero(piece)) * piece_size;
-    copy.left &= ~piece;
-    if (!ancestors_.read({Ancestors::Question::Why::copy, index, copy.from, offset}, copy.from, index, offset,
-                         std::min(piece_size, shared - offset))) {
-      copy.status = Status::io_error;
-      break;
-    }
+  const std::uint32_t shared = copy.left.none() ? 0 : ancestors_.shared(index, copy.from);
+  copy.left &= blocks_between(0, (shared + limits::block_size - 1) / limits::block_size);
+  std::uint32_t first = 0;
+  while (copy.left.any() && copy.parts <= parts_at_once && copy.status == Status::ok && !outdated(copy)) {
+    while (!copy.left.test(first)) ++first;
+    std::uint32_t end = first + 1;
+    while (end % blocks_per_piece != 0 && copy.left.test(end)) ++end;
+    copy.left &= ~blocks_between(first, end);
+    const std::uint32_t offset = first * limits::block_size;
+    ancestors_.read({Ancestors::Question::Why::copy, index, copy.from, offset}, copy.from, index, offset,
+                    std::min(end * limits::block_size, shared) - offset);
     ++copy.parts;
   }
   if (--copy.parts > 0) return;
-  if (copy.status != Status::ok) {
+  if (copy.status != Status::ok && copy.status != Status::not_found) {  // not_found: see Ancestors::read
     failed(index, copy, copy.status);
-  } else if (outdated(copy)) {
+  } else if (copy.status == Status::not_found || outdated(copy)) {
     begin_anew(copy);
   } else if (!copy.stored || SD_BUG(copy_unflushed)) {
     enter(index, copy);
@@ -185,15 +205,18 @@ void CopyUps::go_on(std::uint32_t index, Copy& copy) {
   }
 }
 
-// What is all zeros stays a hole.
+// In a piece that becomes present, zeros stay a hole. A single block of zeros has to hide the ancestors' data.
 void CopyUps::on_read(std::uint32_t index, std::uint32_t offset, Status status, const Payload& payload) {
   Copy* copy = find(index, Stage::copying);
   if (!copy) return;
   if (copy->status == Status::ok) copy->status = status;
   if (copy->status == Status::ok && !outdated(*copy)) {
     const Slice data = joined(payload, context_.pool);
-    for (const Run& run : runs_to_copy(data.bytes(), offset / limits::block_size, copy->own))
-      store(index, *copy, static_cast<std::uint32_t>(offset + run.offset), data.part(run.offset, run.length));
+    if (copy->singles.test(offset / limits::block_size))
+      store(index, *copy, offset, data);
+    else
+      for (const Run& run : runs_to_copy(data.bytes(), offset / limits::block_size, copy->own))
+        store(index, *copy, static_cast<std::uint32_t>(offset + run.offset), data.part(run.offset, run.length));
   }
   go_on(index, *copy);
 }
@@ -244,7 +267,7 @@ void CopyUps::on_entered(std::uint32_t index, bool ok) {
   if (!copy) return;
   look_ = true;
   if (ok) {
-    if (copy->made.depth > max_depth && copy->made.missing != 0 && deep_.size() < max_deep) deep_.push_back(index);
+    if (is_deep(context_, copy->made) && copy->made.missing != 0 && deep_.size() < max_deep) deep_.push_back(index);
     copies_.erase(index);
     return;
   }
@@ -267,6 +290,7 @@ std::optional<std::uint32_t> CopyUps::due_entry() const {
 // What is left of a new object goes; of one that the index names, it is written over by the next attempt.
 void CopyUps::failed(std::uint32_t index, Copy& copy, Status status) {
   copy.wanted = copy.zeros = 0;
+  copy.singles.reset();
   copy.wanted_by_some = false;
   copy.stage = Stage::spoilt;
   look_ = true;

@@ -25,8 +25,7 @@
 
 #include "core/replication/object_log.hpp"
 #include "core/volume/ancestors.hpp"
-#include "core/volume/object_map.hpp"
-#include "core/volume/own_blocks.hpp"
+#include "core/volume/layer.hpp"
 
 namespace sd::volume_detail {
 
@@ -54,6 +53,9 @@ class CopyUps {
   // will set to zero whole (`zeros`) need not be copied. Begun by start_some(), so that many who come together are
   // served together; and so that no object is forgotten while somebody handles it.
   void want(std::uint32_t index, const Known& known, Pieces pieces, Pieces zeros);
+  // Directly after want(): the copy also makes these pieces present, and takes these single blocks. False if it has
+  // already begun.
+  bool add(std::uint32_t index, Pieces pieces, const Blocks& blocks);
   void start_some();
   // False: no copy is being made of this object.
   bool on_cleared(std::uint32_t index);
@@ -76,12 +78,13 @@ class CopyUps {
   bool any_old_unnamed() const;
   // Something is being done about the object.
   bool has(std::uint32_t index) const { return copies_.contains(index); }
+  bool any() const { return !copies_.empty(); }
   bool has_any(std::uint32_t first, std::uint64_t end) const {
     const auto at = copies_.lower_bound(first);
     return at != copies_.end() && at->first < end;
   }
   void clear() { copies_.clear(); }
-  // An object that lacks something, behind so many others that reads of it are slow: it should be filled.
+  // An object that lacks something, behind so many others that reads of it are slow below layers_level: it should be filled.
   bool any_deep() const { return !deep_.empty(); }
   std::optional<std::uint32_t> take_deep();
 
@@ -105,7 +108,8 @@ class CopyUps {
     Known made;                    // what the object will be
     Pieces wanted = 0;             // to be copied
     Pieces zeros = 0;              // to be all zeros, unless they are wanted
-    Pieces left = 0;               // to be copied, not begun yet
+    Blocks singles;                // to be copied, although their pieces stay missing
+    Blocks left;                   // to be copied, not begun yet
     OwnBlocks::Blocks own;         // of the object: these are not copied over
     std::uint64_t generation = 0;  // in which it is made
     Time enter_at = 0;             // uncertain: when the entry is to be written again

@@ -8,30 +8,36 @@ namespace sd::volume_detail {
 
 using replication::Op;
 
-// Some of it may be in the disk's own object: then each run of blocks is read by itself.
+namespace {
+constexpr std::uint32_t shortcut_depth = 2;  // a search is worth its requests from this ObjectMap::Object::depth on
+}  // namespace
+
+// Each run of blocks with the same holder is read by itself.
 void SharedReads::start(std::uint64_t id, const Op& op, Pieces shared) {
   const std::uint32_t index = op.cause.entry;
-  if (!index_.has_own(index)) {
-    read_ancestor(id, op);
+  const Vid source = index_.source(index);
+  const bool has_own = index_.has_own(index);
+  const bool deep =
+      context_.state.level >= layers_level && index_.map().object(index).depth >= shortcut_depth + (has_own ? 1 : 0);
+  if (op.blocks || (!has_own && !deep)) {
+    read_ancestor(id, op, source);
     return;
   }
-  if (op.blocks) {
-    ask(index, Op::Cause::Purpose::block_map, id);
-    return;
+  Blocks own = blocks_of(pieces_touched(op.offset, op.length) & ~shared);
+  if (has_own && index_.takes_blocks()) {
+    const Blocks* known = own_blocks_or_wait(index, id);
+    if (!known) return;
+    own |= *known;
   }
-  const bool by_blocks = index_.takes_blocks();
-  const OwnBlocks::Blocks* known = own_blocks_.find(index);
-  if (by_blocks && !known) {
-    if (own_blocks_.wait(index, id)) ask(index, Op::Cause::Purpose::own_blocks);
-    return;
-  }
-  const auto is_own = [&](std::uint32_t at) {
-    return (shared & pieces_touched(at, 1)) == 0 || (by_blocks && known->test(at / limits::block_size));
+  if (deep && !shortcuts_.resolve(id, op, source, own)) return;
+  const auto holder = [&](std::uint32_t at) {
+    const std::uint32_t block = at / limits::block_size;
+    return own.test(block) ? std::nullopt : std::optional(deep ? shortcuts_.holder(index, source, block) : source);
   };
   std::vector<Op> runs;
   for (std::uint32_t at = op.offset, end = op.offset + op.length; at < end;) {
     const std::uint32_t until = std::min(end, (at / limits::block_size + 1) * limits::block_size);
-    if (runs.empty() || is_own(at) != is_own(runs.back().offset)) {
+    if (runs.empty() || holder(at) != holder(runs.back().offset)) {
       Op run;
       run.kind = Op::Kind::read;
       run.cause.entry = op.cause.entry;
@@ -43,13 +49,23 @@ void SharedReads::start(std::uint64_t id, const Op& op, Pieces shared) {
     at = until;
   }
   if (runs.size() == 1) {
-    if (is_own(op.offset))
-      objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), id);
+    if (const std::optional<Vid> ancestor = holder(op.offset))
+      read_ancestor(id, op, *ancestor);
     else
-      read_ancestor(id, op);
+      objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), id);
     return;
   }
   read_runs(id, std::move(runs));
+}
+
+const Blocks* SharedReads::own_blocks_or_wait(std::uint32_t index, std::uint64_t id) {
+  const Blocks* known = own_blocks_.find(index);
+  if (!known && own_blocks_.wait(index, id)) ask(index, Op::Cause::Purpose::own_blocks);
+  return known;
+}
+
+void SharedReads::on_layer(std::uint32_t index, Status status, const Payload& layer) {
+  for (const std::uint64_t id : shortcuts_.on_layer(index, status, layer)) waiters_.admit(id);
 }
 
 void SharedReads::read_runs(std::uint64_t id, std::vector<Op>&& runs) {
@@ -90,42 +106,24 @@ void SharedReads::on_own_blocks(std::uint32_t index, Status status, const Payloa
   }
 }
 
-// For a client, who wants to know of the ancestor's as well.
-void SharedReads::on_block_map(std::uint64_t id, Status status, Payload&& map) {
-  Op* op = context_.ops.find(id);
-  if (!op) return;
-  const std::uint32_t index = op->cause.entry;
-  if (status == Status::ok && !index_.load(ObjectMap::page_of(index))) {  // forgotten meanwhile
-    waiters_.admit(id);
-    return;
-  }
-  const Vid from = index_.source(index);
-  const bool all = index_.shared(index, 0, limits::object_size) == 0 || from == 0;
-  if (status != Status::ok || all) {
-    context_.finish(id, status, std::move(map));
-    return;
-  }
-  op->payload = std::move(map);
-  if (!ancestors_.ask_blocks({Ancestors::Question::Why::read, id, from}, from, index))
-    context_.finish(id, Status::io_error);
+// Blocks move from the ancestor to the VDI, never back. Asking the ancestor first therefore misses none.
+void SharedReads::add_own_map(std::uint64_t id, Op& op, const Payload& theirs) {
+  const std::uint32_t index = op.cause.entry, shared = ancestors_.shared(index, index_.source(index));
+  const Blocks blocks = OwnBlocks::decode(theirs) & blocks_of(index_.shared(index, 0, limits::object_size)) &
+                        blocks_between(0, (shared + limits::block_size - 1) / limits::block_size);
+  op.payload = OwnBlocks::encode(blocks, context_.pool);
+  ask(index, Op::Cause::Purpose::block_map, id);
 }
 
-void SharedReads::join_maps(std::uint64_t id, Op& op, Vid from, Status status, const Payload& theirs) {
-  const std::uint32_t index = op.cause.entry, shared = ancestors_.shared(index, from);
-  if (index_.source(index) != from) {
-    op.payload.clear();
-    waiters_.admit(id);
-    return;
-  }
-  OwnBlocks::Blocks blocks = OwnBlocks::decode(op.payload);
-  const OwnBlocks::Blocks others = OwnBlocks::decode(theirs);
-  for (std::uint32_t i = 0; i < limits::blocks_per_object && i * limits::block_size < shared; ++i)
-    if (others.test(i) && index_.shared(index, i * limits::block_size, 1) != 0) blocks.set(i);
-  context_.finish(id, status, OwnBlocks::encode(blocks, context_.pool));
+void SharedReads::on_block_map(std::uint64_t id, Status status, Payload&& map) {
+  if (const Op* op = context_.ops.find(id))
+    context_.finish(id, status,
+                    OwnBlocks::encode(OwnBlocks::decode(op->payload) | OwnBlocks::decode(map), context_.pool));
 }
 
 // A write that an ancestor has carried out never came to an object of this disk.
 void SharedReads::on_ended(const Op& op, Status status) {
+  if (op.kind == Op::Kind::zero && context_.state.hidden().contains(context_.vid)) own_blocks_.forget(op.cause.entry);
   if (op.kind != Op::Kind::write || !op.object) return;
   if (status == Status::ok)
     own_blocks_.wrote(op.cause.entry, op.offset, op.length);
@@ -133,32 +131,41 @@ void SharedReads::on_ended(const Op& op, Status status) {
     own_blocks_.forget(op.cause.entry);
 }
 
-void SharedReads::read_ancestor(std::uint64_t id, const Op& op) {
-  const Vid from = index_.source(op.cause.entry);
-  const std::uint32_t shared = ancestors_.shared(op.cause.entry, from);
-  const Ancestors::Question question{Ancestors::Question::Why::read, id, from};
-  if (op.offset >= shared || from == 0)
+void SharedReads::read_ancestor(std::uint64_t id, const Op& op, Vid holder) {
+  const std::uint32_t index = op.cause.entry, shared = ancestors_.shared(index, holder);
+  const Ancestors::Question question{Ancestors::Question::Why::read, id, index_.source(index)};
+  if (op.offset < shared && op.blocks)
+    ancestors_.ask_blocks(question, holder, index);
+  else if (op.offset < shared)
+    ancestors_.read(question, holder, index, op.offset, std::min(op.length, shared - op.offset));
+  else if (op.blocks && index_.has_own(index))
+    ask(index, Op::Cause::Purpose::block_map, id);
+  else
     context_.finish(id, Status::ok, context_.zeros(op.length));
-  else if (op.blocks
-               ? !ancestors_.ask_blocks(question, from, op.cause.entry)
-               : !ancestors_.read(question, from, op.cause.entry, op.offset, std::min(op.length, shared - op.offset)))
-    context_.finish(id, Status::io_error);
 }
 
-// Others may serve the disk by now, and may have written to it, unless this node still does. And what is not shared any
-// more may have been given back before the ancestor read it.
+// If it is not, a deleted ancestor may have freed the range before it read it.
+bool SharedReads::is_still_shared(const Op& op) const {
+  const std::uint32_t index = op.cause.entry;
+  if (index_.shared(index, op.offset, op.length) != pieces_touched(op.offset, op.length)) return false;
+  if (!index_.has_own(index) || !index_.takes_blocks()) return true;
+  const Blocks* own = own_blocks_.find(index);
+  const std::uint32_t end = (op.offset + op.length + limits::block_size - 1) / limits::block_size;
+  return own && (*own & blocks_between(op.offset / limits::block_size, end)).none();
+}
+
+// Others may serve the disk by now, and may have written to it, unless this node still does.
 void SharedReads::on_ancestors_data(std::uint64_t id, Vid from, Status status, Payload&& payload) {
   Op* op = context_.ops.find(id);
   if (!op) return;
-  if (!op->payload.empty()) {
-    join_maps(id, *op, from, status, payload);
+  const std::uint32_t index = op->cause.entry;
+  const bool joins = op->blocks && index_.has_own(index) && !index_.drops(index);
+  if (status == Status::not_found || index_.source(index) != from || (!joins && !is_still_shared(*op))) {
+    waiters_.admit(id);
     return;
   }
-  const std::uint32_t index = op->cause.entry;
-  const bool still = index_.source(index) == from &&
-                     index_.shared(index, op->offset, op->length) == pieces_touched(op->offset, op->length);
-  if (!still) {
-    waiters_.admit(id);
+  if (joins && status == Status::ok) {
+    add_own_map(id, *op, payload);
     return;
   }
   if (!context_.serving && !SD_BUG(serve_without_lease)) {
@@ -170,6 +177,16 @@ void SharedReads::on_ancestors_data(std::uint64_t id, Vid from, Status status, P
     for (Slice& slice : context_.zeros(static_cast<std::uint32_t>(op->length - size)))
       payload.push_back(std::move(slice));
   context_.finish(id, status, std::move(payload));
+}
+
+void SharedReads::trim() {
+  own_blocks_.trim();
+  shortcuts_.trim();
+}
+
+void SharedReads::clear() {
+  own_blocks_.clear();
+  shortcuts_.clear();
 }
 
 }  // namespace sd::volume_detail

@@ -6,6 +6,7 @@
 #include "core/volume/index.hpp"
 #include "core/volume/own_blocks.hpp"
 #include "core/volume/requests.hpp"
+#include "core/volume/shortcuts.hpp"
 
 namespace sd::volume_detail {
 
@@ -19,7 +20,8 @@ class SharedReads {
         ancestors_(ancestors),
         index_(index),
         requests_(requests),
-        waiters_(waiters) {}
+        waiters_(waiters),
+        shortcuts_(ancestors) {}
 
   // `shared`: the pieces that it touches and that the disk's object lacks.
   void start(std::uint64_t id, const replication::Op& op, Pieces shared);
@@ -28,14 +30,19 @@ class SharedReads {
   void ask(std::uint32_t index, replication::Op::Cause::Purpose purpose, std::uint64_t io = 0);
   void on_own_blocks(std::uint32_t index, Status status, const Payload& map);
   void on_block_map(std::uint64_t id, Status status, Payload&& map);
-  // A client's operation has ended.
+  void on_layer(std::uint32_t index, Status status, const Payload& layer);
+  // The allocated blocks of the VDI's own object. Null if they are unknown: the operation is admitted again later.
+  const Blocks* own_blocks_or_wait(std::uint32_t index, std::uint64_t id);
+  void forget(std::uint32_t index) { own_blocks_.forget(index); }
+  // A client's operation, or a write of a copy, has ended.
   void on_ended(const replication::Op& op, Status status);
-  void trim() { own_blocks_.trim(); }
-  void clear() { own_blocks_.clear(); }
+  void trim();
+  void clear();
 
  private:
-  void read_ancestor(std::uint64_t id, const replication::Op& op);
-  void join_maps(std::uint64_t id, replication::Op& op, Vid from, Status status, const Payload& theirs);
+  void read_ancestor(std::uint64_t id, const replication::Op& op, Vid holder);
+  bool is_still_shared(const replication::Op& op) const;
+  void add_own_map(std::uint64_t id, replication::Op& op, const Payload& theirs);
   void read_runs(std::uint64_t id, std::vector<replication::Op>&& runs);
 
   replication::Context& context_;
@@ -45,6 +52,7 @@ class SharedReads {
   Requests& requests_;
   Index::Waiters& waiters_;
   OwnBlocks own_blocks_;
+  Shortcuts shortcuts_;
 };
 
 }  // namespace sd::volume_detail

@@ -1,0 +1,19 @@
+#include "core/gateway/sharing_rules.hpp"
+
+namespace sd {
+
+bool refuses_copy(const cluster::State& state, const cluster::Vdi& vdi, IoRequest::Kind kind) {
+  if (kind == IoRequest::Kind::fill) return vdi.successor != 0 || state.level >= layers_level;
+  return kind == IoRequest::Kind::adopt && vdi.successor != 0;
+}
+
+Status verify_sharing(const cluster::State& state, const IoRequest& request, bool of_client, std::uint64_t sent_at) {
+  using Kind = IoRequest::Kind;
+  if (request.fua && (request.kind == Kind::layers || request.kind == Kind::adopt))
+    return state.generation(request.vid) <= sent_at && sent_at <= state.applied ? Status::ok : Status::busy;
+  if (of_client || request.of_heir || state.level < layers_level) return Status::ok;
+  const bool reads = request.kind == Kind::read || request.kind == Kind::blocks || request.kind == Kind::layers;
+  return reads && state.hidden().contains(request.vid) ? Status::not_found : Status::ok;
+}
+
+}  // namespace sd

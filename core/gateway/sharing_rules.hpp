@@ -1,0 +1,21 @@
+// The gateway's rules for requests between the entries of a snapshot chain (docs/design/snapshots.md).
+#pragma once
+#include "core/cluster/state.hpp"
+#include "core/volume/io.hpp"
+
+namespace sd {
+
+// The reply is about one entry. The next entry of the same VDI, after a snapshot, would give another.
+inline bool describes_entry(IoRequest::Kind kind) {
+  return kind == IoRequest::Kind::owners || kind == IoRequest::Kind::layers;
+}
+
+// The request would copy shared data into an entry that cannot take it now.
+bool refuses_copy(const cluster::State& state, const cluster::Vdi& vdi, IoRequest::Kind kind);
+
+// The final status of a request that has succeeded. `sent_at`: the log index that its sender had applied.
+// not_found: it has read a deleted snapshot without knowing, and the blocks may have been freed.
+// busy: it promises durability, but the replicas have changed meanwhile or this node knows less than the sender.
+Status verify_sharing(const cluster::State& state, const IoRequest& request, bool of_client, std::uint64_t sent_at);
+
+}  // namespace sd

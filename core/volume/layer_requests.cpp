@@ -1,0 +1,136 @@
+#include "core/volume/layer_requests.hpp"
+
+#include "core/base/sim_bug.hpp"
+
+namespace sd::volume_detail {
+
+using replication::Op;
+
+Status LayerRequests::begin(std::uint64_t io, const IoRequest& request) {
+  const bool punches = request.kind == IoRequest::Kind::punch;
+  const std::uint64_t objects = punches ? 1 : request.length;
+  const std::size_t selection = total_size(request.payload);
+  if (objects == 0 || objects > max_layer_objects || (selection != 0 && selection != Layer::encoded_size))
+    return Status::invalid;
+  const auto first = static_cast<std::uint32_t>(request.offset / limits::object_size);
+  const auto count = static_cast<std::uint32_t>(objects);
+  if (request.fua && !prepare_durable(first, count)) return Status::busy;
+  Io& made = *requests_.find(io);
+  made.parts_left = count;
+  if (request.kind == IoRequest::Kind::layers) made.parts.resize(count);
+  for (std::uint32_t i = 0; i < count; ++i) {
+    Op op;
+    op.cause.io = io;
+    op.cause.part = i;
+    op.cause.entry = first + i;
+    if (punches) {
+      op.kind = Op::Kind::punch;
+      op.offset = static_cast<std::uint32_t>(request.offset % limits::object_size);
+      op.length = static_cast<std::uint32_t>(request.length);
+    } else if (request.kind == IoRequest::Kind::adopt) {
+      op.kind = Op::Kind::adopt;
+      op.length = selection == 0 ? limits::object_size : 0;
+      op.payload = request.payload;
+    } else {
+      op.kind = Op::Kind::layer;
+    }
+    admit(context_.ops.insert(std::move(op)));
+  }
+  return Status::ok;
+}
+
+// A flush skips replicas that are down, so during recovery the owner may remember writes that no running replica has.
+// It then reads the index and the block maps again. False: a page is being read, perhaps since an earlier generation.
+bool LayerRequests::prepare_durable(std::uint32_t first, std::uint32_t count) {
+  if (context_.state.epochs.size() == 1) return true;
+  const std::uint32_t last_page = ObjectMap::page_of(first + count - 1);
+  bool loaded = true;
+  for (std::uint32_t page = ObjectMap::page_of(first); page <= last_page; ++page) loaded = index_.load(page) && loaded;
+  if (!loaded) return false;
+  for (std::uint32_t page = ObjectMap::page_of(first); page <= last_page; ++page) index_.forget(page);
+  for (std::uint32_t i = 0; i < count; ++i) reads_.forget(first + i);
+  return true;
+}
+
+bool LayerRequests::admit(std::uint64_t id) {
+  const Op& op = *context_.ops.find(id);
+  if (op.kind != Op::Kind::layer && op.kind != Op::Kind::adopt && op.kind != Op::Kind::punch) return false;
+  const std::uint32_t index = op.cause.entry, page = ObjectMap::page_of(index);
+  if (!index_.load(page) || (index_.drops(index) && index_.has_own(index))) {
+    index_.wait(page, id);
+    return true;
+  }
+  // Peering may have kept a write that was never acknowledged. The flush that follows must cover it too.
+  if (requests_.find(op.cause.io)->fua && index_.has_own(index)) {
+    const Oid entry = Oid::index_object(context_.vid, ObjectMap::place_of_entry(index).index_object);
+    for (const Oid oid : {Oid::data(context_.vid, index), entry})
+      for (const NodeId member : context_.acting(oid)) member_set::add_sorted(context_.dirty, member);
+  }
+  if (op.kind == Op::Kind::layer)
+    describe(id, index);
+  else if (op.kind == Op::Kind::adopt)
+    adopt(id, index);
+  else
+    punch(id, index);
+  return true;
+}
+
+void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
+  Layer layer;
+  layer.own = index_.has_own(index);
+  layer.next = ancestors_.target(index_.source(index));
+  if (layer.own) layer.present = ~index_.map().object(index).missing;
+  if (const ObjectMap::Object known = index_.map().object(index); known.owner == 0 && known.base == context_.vid) {
+    layer.own = true;  // a tombstone: no object, but it hides the ancestors' data
+    layer.present = ~Pieces{0};
+  } else if (layer.own && index_.takes_blocks()) {
+    const Blocks* held = reads_.own_blocks_or_wait(index, id);
+    if (!held) return;
+    layer.held = *held;
+  } else {
+    layer.held = blocks_of(layer.present);
+  }
+  context_.finish(id, Status::ok, layer.encode(context_.pool));
+}
+
+// The operation is admitted again after each copy. A whole object is copied until nothing is missing. A selection is
+// copied once: its sender checks the result.
+void LayerRequests::adopt(std::uint64_t id, std::uint32_t index) {
+  const Op& op = *context_.ops.find(id);
+  const bool whole = op.length != 0;
+  const ObjectMap::Object known = index_.map().object(index);
+  // An ancestor's tombstone is adopted as an object that was never written.
+  const bool tombstone = !whole && known.owner == 0 && known.base != 0 && known.base != context_.vid;
+  if ((index_.shared(index, 0, limits::object_size) == 0 && !tombstone) || (!whole && op.payload.empty()) ||
+      (whole && index_.has_own(index) && SD_BUG(detach_early))) {
+    context_.finish(id, Status::ok);
+    return;
+  }
+  if (context_.state.hidden().contains(context_.vid)) {  // its own reclaim would not notice the new blocks
+    context_.finish(id, Status::busy);
+    return;
+  }
+  index_.write_entry(index, id);
+  Op* waiting = context_.ops.find(id);
+  if (!waiting || waiting->payload.empty()) return;
+  const Layer wanted = Layer::decode(waiting->payload).front();
+  if (index_.copies().add(index, wanted.present, index_.takes_blocks() ? wanted.held : Blocks{}))
+    waiting->payload.clear();
+}
+
+// Strips free only whole stripes.
+void LayerRequests::punch(std::uint64_t id, std::uint32_t index) {
+  Op& op = *context_.ops.find(id);
+  const std::uint32_t unit = context_.code ? ec::Geometry(context_.data_redundancy).stripe() : limits::block_size;
+  const std::uint32_t begin = (op.offset + unit - 1) / unit * unit, end = (op.offset + op.length) / unit * unit;
+  if (!index_.has_own(index) || end <= begin) {
+    context_.finish(id, Status::ok);
+    return;
+  }
+  op.kind = Op::Kind::zero;
+  op.offset = begin;
+  op.length = end - begin;
+  objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), id);
+}
+
+}  // namespace sd::volume_detail

@@ -1,0 +1,38 @@
+// Requests that report or change which entry of a snapshot chain stores a block: IoRequest::Kind::layers, adopt and
+// punch. None of them changes what a client reads.
+#pragma once
+#include "core/volume/shared_reads.hpp"
+
+namespace sd::volume_detail {
+
+class LayerRequests {
+ public:
+  LayerRequests(replication::Context& context, replication::ObjectLog& objects, Ancestors& ancestors, Index& index,
+                Requests& requests, SharedReads& reads)
+      : context_(context),
+        objects_(objects),
+        ancestors_(ancestors),
+        index_(index),
+        requests_(requests),
+        reads_(reads) {}
+
+  // Starts one operation per object. Any other result than ok: nothing was started, and the request fails.
+  Status begin(std::uint64_t io, const IoRequest& request);
+  // False if the operation is not one of these.
+  bool admit(std::uint64_t id);
+
+ private:
+  bool prepare_durable(std::uint32_t first, std::uint32_t count);
+  void describe(std::uint64_t id, std::uint32_t index);
+  void adopt(std::uint64_t id, std::uint32_t index);
+  void punch(std::uint64_t id, std::uint32_t index);
+
+  replication::Context& context_;
+  replication::ObjectLog& objects_;
+  Ancestors& ancestors_;
+  Index& index_;
+  Requests& requests_;
+  SharedReads& reads_;
+};
+
+}  // namespace sd::volume_detail
