@@ -28,6 +28,7 @@ void add_migrate_commands(CLI::App& app, const Options& options, Client& client)
 void add_recovery_commands(CLI::App& app, const Options& options, Client& client);
 void add_vdi_commands(CLI::App& app, const Options& options, Client& client);
 void add_snapshot_commands(CLI::App& app, const Options& options, Client& client);
+void add_flatten_command(CLI::App& vdi, const Options& options, Client& client);
 void add_data_commands(CLI::App& app, const Options& options, Client& client);
 void add_backup_commands(CLI::App& app, const Options& options, Client& client);
 void add_archive_commands(CLI::App& app, const Options& options, Client& client);

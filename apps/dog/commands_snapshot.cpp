@@ -265,6 +265,8 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
   clone_command->add_option("-s,--snapshot", arguments->tag, "Snapshot tag; same as NAME@TAG")->type_name("TAG");
   clone_command->callback([&options, &client, arguments] { clone(options, client, *arguments); });
 
+  add_flatten_command(*vdi, options, client);
+
   auto* rollback_command = command("rollback", "Roll a VDI back to one of its snapshots");
   rollback_command->footer(
       examples({{"dog vdi rollback vm1 -s monday", "later writes are lost; all snapshots are kept"}}));

@@ -15,10 +15,10 @@
 namespace sd::client {
 
 struct IoRequest {
-  enum class Kind : std::uint8_t { read, write, zero, flush, check, map, owners } kind = Kind::read;
+  enum class Kind : std::uint8_t { read, write, zero, flush, check, map, owners, adopt } kind = Kind::read;
   Vid vid = 0;
   std::uint64_t offset = 0;  // the range lies inside the VDI; may cross objects
-  // Not 0, except for flush; at most max_io for reads and writes. Of a check, map or owners: objects.
+  // Not 0, except for flush; at most max_io for reads and writes. Of a check, map, owners or adopt: objects.
   std::uint32_t length = 0;
   bool fua = false;
   Payload data;  // of a write: `length` bytes

@@ -10,7 +10,7 @@ bool names_disks(const SdRequest& request) {
   return request.is<NewVdi, DelVdi, LockVdi, ReleaseVdi, GetVdiInfo, ReadVdis, VdiList, VdiCreate, VdiDelete, VdiResize,
                     Snapshot, VdiSnapshot, VdiShrink, VdiClone, VdiRollback, VdiRename, VdiTree, VdiLock, VdiUnlock,
                     VdiGrant, VdiSetAttribute, VdiAttributes, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-                    VdiForceRollback, VdiForceShrink>();
+                    VdiForceRollback, VdiForceShrink, VdiFlatten>();
 }
 
 }  // namespace sd::client

@@ -273,6 +273,13 @@ void Service::on_io(std::uint64_t ticket, Status status, Payload data, Backend& 
     }
     status = Status::busy;
   }
+  if (status == Status::ok && waiting.unshare) {
+    if (const std::uint64_t proposal = backend.propose(*waiting.unshare)) {
+      proposals_.emplace(proposal, std::move(waiting));
+      return;
+    }
+    status = Status::busy;
+  }
   if (status == Status::ok) {
     answer_io(waiting, std::move(data), backend, effects);
   } else {

@@ -1,5 +1,6 @@
 #include "core/client/snapshot_requests.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/client/lock_requests.hpp"
@@ -80,6 +81,30 @@ void SnapshotRequests::shrink(const VdiShrink& request, bool force) {
   Waiting waiting;
   waiting.what = "shrink VDI " + quoted(request.name);
   propose_destructive(call_, *vdi, force, cluster::ShrinkVdi{call_.target(*vdi), request.size}, std::move(waiting));
+}
+
+// The shared range shrinks from its end, so the cluster log holds the progress and any client can continue.
+void SnapshotRequests::on(VdiFlatten& request) {
+  const cluster::Vdi* vdi = call_.changeable(request.name);
+  if (!vdi) return;
+  const std::uint64_t end = (vdi->inherited + limits::object_size - 1) / limits::object_size;
+  if (vdi->parent != 0 && call_.backend.state().level < layers_level)
+    return call_.fail(SdError::no_support, "flattening a VDI needs format level " + std::to_string(layers_level) +
+                                               ": run `dog upgrade finalize` first");
+  if (vdi->parent != 0 && is_changing(*vdi)) return;
+  if (request.objects > max_flattened_objects)
+    return call_.fail(SdError::invalid_parms,
+                      "one request flattens at most " + std::to_string(max_flattened_objects) + " objects");
+  if (request.objects == 0) return call_.done(Data{bincode::to_bytes(FlattenReport{vdi->parent, end})});
+  if (vdi->parent == 0) return call_.done(Success{});
+  const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(request.objects, end));
+  const cluster::UnshareVdi unshare{vdi->disk(), vdi->inherited, (end - count) * limits::object_size};
+  Waiting waiting;
+  waiting.what = "flatten VDI " + quoted(request.name);
+  if (count == 0) return call_.propose(unshare, std::move(waiting));
+  call_.audit(waiting.what);
+  waiting.unshare = unshare;
+  call_.io({IoRequest::Kind::adopt, vdi->vid, unshare.to, count, true, {}}, std::move(waiting));
 }
 
 void SnapshotRequests::on(VdiTree& request) {

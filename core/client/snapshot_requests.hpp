@@ -16,6 +16,7 @@ class SnapshotRequests {
   void on(VdiRename& request);
   void on(VdiShrink& request) { shrink(request, false); }
   void on(VdiForceShrink& request) { shrink({request.name, request.size}, true); }
+  void on(VdiFlatten& request);
   void on(VdiTree& request);
   void on(WeakVdis& request);
 

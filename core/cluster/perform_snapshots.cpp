@@ -1,5 +1,6 @@
 // Commands for snapshots, clones and what is made of them. How their data are shared: docs/design/snapshots.md.
 #include <algorithm>
+#include <utility>
 
 #include "core/cluster/perform.hpp"
 #include "core/cluster/vdi_name.hpp"
@@ -179,6 +180,22 @@ Result perform(State& state, std::uint64_t, const ReleaseVdi& release) {
     state.lookup.add(child);
   }
   begin_deleting(state, *vdi);
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const UnshareVdi& unshare) {
+  if (state.level < layers_level) return {Status::not_supported};
+  if (unshare.to % limits::object_size != 0 || (unshare.disk.vid & DiskId::follows) != 0) return {Status::invalid};
+  Vdi* vdi = entry_of(state, unshare.disk);
+  if (!vdi || !vdi->is_disk() || vdi->inherited > unshare.from) return {Status::busy};
+  vdi->inherited = std::min(vdi->inherited, unshare.to);
+  if (vdi->inherited != 0 || vdi->parent == 0) return {};
+  state.lookup.remove(*vdi);
+  const Vid parent = std::exchange(vdi->parent, 0);
+  // A retry of a write from before the entry existed can no longer be looked up in the ancestors.
+  vdi->moved_all = std::max(vdi->moved_all, vdi->created_index);
+  state.lookup.add(*vdi);
+  if (Vdi& left = state.vdis.at(parent); left.hidden && state.children(parent).empty()) begin_deleting(state, left);
   return {};
 }
 

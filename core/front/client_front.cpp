@@ -55,6 +55,7 @@ IoRequest ClientFront::io_of(client::IoRequest&& request) {
     case client::IoRequest::Kind::check: io.kind = IoRequest::Kind::check; break;
     case client::IoRequest::Kind::map: io.kind = IoRequest::Kind::map; break;
     case client::IoRequest::Kind::owners: io.kind = IoRequest::Kind::owners; break;
+    case client::IoRequest::Kind::adopt: io.kind = IoRequest::Kind::adopt; break;
   }
   io.vid = request.vid;
   io.offset = request.offset;
