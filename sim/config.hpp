@@ -146,6 +146,7 @@ struct Config {
   bool break_plan = false;
   bool checks = false;      // an operator checks the disks again and again; then nobody scrubs
   bool snapshots = false;   // somebody takes snapshots and clones of the guests' disks
+  bool chains = false;      // ... keeps several, deletes them in any order, and flattens VDIs
   bool holders = false;     // the guests of a VDI take turns as its VM, with named holders (ha_manager.hpp)
   bool keys = false;        // nodes prove to each other who they are
   std::uint32_t disks = 1;  // of each node that stores anything

@@ -806,6 +806,13 @@ bool SimDisk::readable(FileId id, std::uint64_t offset, std::uint64_t length) co
   return all;
 }
 
+std::uint64_t SimDisk::used(FileKind kind) const {
+  std::uint64_t pages = 0;
+  for (const auto& [id, file] : files_)
+    if (id.kind == kind) file.pages.each([&](std::uint64_t, const Page& page) { pages += page.current ? 1 : 0; });
+  return pages * page_size;
+}
+
 std::vector<FileId> SimDisk::files() const {
   std::vector<FileId> result;
   for (const auto& [id, file] : files_) result.push_back(id);

@@ -104,6 +104,7 @@ class SimDisk {
   void restore(const Image& image);
 
   std::uint64_t used() const { return pages_ * page_size; }
+  std::uint64_t used(FileKind kind) const;
   std::size_t in_flight() const { return in_flight_; }
   Time oldest(Time now) const;  // how long the oldest operation in flight has been; 0: there is none
   bool readable(FileId file, std::uint64_t offset, std::uint64_t length) const;

@@ -199,6 +199,8 @@ std::vector<Feature> make_rows() { return {
      d.config.guests_per_vdi = 2 + d.below(Site::holders, 2);
      d.config.workload.readers = 0;
    }},
+  {.name = "chains", .odds = one_in(Site::chains, 2), .needs = [](const Config& c) { return c.snapshots; },
+   .flag = &Config::chains},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 
