@@ -83,7 +83,7 @@ class BackgroundRun final : DataCluster::Observer {
   std::set<NodeId> hurt_;  // since the last clean epoch
 
   bool working_ = false;
-  Time work_began_ = 0, second_began_ = 0, next_round_ = 0;
+  Time work_began_ = 0, second_began_ = 0;
   std::uint64_t pace_ = 0, asked_this_second_ = 0;
   std::uint64_t stages_to_skip_ = 0;
   unsigned aimed_ = 0;  // faults
@@ -135,12 +135,20 @@ void BackgroundRun::prepare() {
   rest("the first flush does not end");
   const bool needs_parent = options_.work == BackgroundWork::copy_up || options_.work == BackgroundWork::reclaim;
   if (!needs_parent && random_.below(2) == 0) return;
+  // A new erasure-coded object counts as full, and is too large to move to a child.
+  if (options_.work == BackgroundWork::reclaim && (vdi().policy != 0 || random_.below(2) == 0)) {
+    take_snapshot("base");
+    rest("the base snapshot is not sealed");
+    for (unsigned round = 0; round < 2; ++round) write_to_each_object();
+    rest("writes after the base snapshot do not end");
+  }
   take_snapshot("old");
   rest("the first snapshot is not sealed");
-  if (options_.work != BackgroundWork::reclaim || random_.below(2) == 0) return;
-  // The child that has to get the deleted snapshot's data is a snapshot too.
-  write_to_each_object();
+  if (options_.work != BackgroundWork::reclaim) return;
+  // The child grows large enough to get the deleted snapshot's data. It may be a snapshot too.
+  for (unsigned round = 0; round < 8; ++round) write_to_each_object();
   rest("writes after a snapshot do not end");
+  if (random_.below(2) == 0) return;
   take_snapshot("child");
   rest("the second snapshot is not sealed");
 }
@@ -155,9 +163,9 @@ void BackgroundRun::begin_work() {
       return;
     case BackgroundWork::copy_up: return;
     case BackgroundWork::reclaim: {
-      const cluster::Vdi& old = *cluster_.state().find(snapshots_.front().name);
+      const cluster::Vdi& old = *cluster_.state().find(std::string_view("v@old"));
       replaced_ = old.vid;
-      snapshots_.erase(snapshots_.begin());
+      std::erase_if(snapshots_, [](const Snapshot& snapshot) { return snapshot.name == "v@old"; });
       return cluster_.append(cluster::DeleteVdi{old.disk()});
     }
     case BackgroundWork::conversion: {
@@ -222,9 +230,6 @@ void BackgroundRun::step() {
       snapshot.sealed = true;
     }
   if (working_ && random_.below(busy ? pace_ : 20) == 0) ask_something();
-  // A deleted snapshot stays until its child has written to every object, and those writes may have failed.
-  if (working_ && options_.work == BackgroundWork::reclaim && cluster_.now() >= next_round_ + seconds(6))
-    write_to_each_object();
   fail(cluster_.error());
 }
 
@@ -288,7 +293,6 @@ void BackgroundRun::ask_something() {
 
 // Half of them cover whole blocks, which need no copy.
 void BackgroundRun::write_to_each_object() {
-  next_round_ = cluster_.now();
   for (std::uint32_t object = 0; object < objects; ++object) {
     const NodeId gateway = some_gateway();
     const bool aligned = random_.below(2) == 0;

@@ -18,6 +18,8 @@ void DurabilityChecker::on_sent(const cluster::State& state, NodeId member, cons
   if (!request.oid.is_data() && request.length == limits::index_entry_size &&
       entries_seen_.emplace(request.oid, request.version).second)
     on_entry(state, request);
+  const auto [covers, first] = covers_.try_emplace({request.oid, request.version});
+  if (first) covers->second = note_coverage(state, request);
   const cluster::Member* known = state.member(member);
   const bool of_guest = request.origin != Origin{};
   if (known && known->up)
@@ -28,7 +30,35 @@ void DurabilityChecker::on_sent(const cluster::State& state, NodeId member, cons
                          request.offset,
                          request.length,
                          request.generation,
-                         of_guest});
+                         of_guest,
+                         0,
+                         false,
+                         covers->second});
+}
+
+// Returns Write::covers. A strip's range stands for whole rows of the object.
+Blocks DurabilityChecker::note_coverage(const cluster::State& state, const peer::ObjectRequest& request) {
+  const cluster::Vdi& vdi = *state.find(request.vid);
+  if (!request.oid.is_data()) {
+    if (request.length != limits::index_entry_size) return {};
+    const ObjectMap::Object entry = ObjectMap::entries_of(request.payload).front();
+    if (entry.owner == 0) return {};
+    const auto [covered, first] = covered_.try_emplace(Oid::data(vdi.vid, request.offset / limits::index_entry_size));
+    const Blocks before = std::exchange(covered->second, covered->second | blocks_of(~entry.missing));
+    const Blocks single = vdi.policy == 0 ? written_[covered->first] : Blocks{};
+    return first ? ~Blocks{} : covered->second & ~before & ~single;
+  }
+  const std::uint32_t strips = vdi.redundancy(request.oid).data;
+  const std::uint32_t end = std::min(limits::object_size, (request.offset + request.length) * strips);
+  const Blocks blocks =
+      blocks_between(request.offset * strips / limits::block_size, (end + limits::block_size - 1) / limits::block_size);
+  if (request.op == ObjectOp::zero) {
+    if (vdi.hidden) check_children(state, vdi.vid, request.oid.index(), blocks, "a trim");
+    return {};
+  }
+  const Blocks before = std::exchange(written_[request.oid], written_[request.oid] | blocks);
+  const auto present = covered_.find(request.oid);
+  return vdi.policy != 0 ? Blocks{} : blocks & ~before & ~(present == covered_.end() ? Blocks{} : present->second);
 }
 
 void DurabilityChecker::on_arrived(NodeId member, const peer::ObjectRequest& request) {
@@ -88,7 +118,7 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   const ObjectMap::Object entry = ObjectMap::entries_of(request.payload).front();
   if (entry.owner == 0) {
     dropped_.insert(oid);
-    return check_children(state, vdi.vid, object, "a drop");
+    return check_children(state, vdi.vid, object, ~Blocks{}, "a drop");
   }
   Pieces& missing = missing_.try_emplace(oid, ~Pieces{0}).first->second;
   const Pieces completed = std::exchange(missing, entry.missing) & ~entry.missing & ~trimmed_[object];
@@ -101,12 +131,19 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
 }
 
 void DurabilityChecker::check_children(const cluster::State& state, Vid hidden, std::uint32_t object,
-                                       const char* step) {
+                                       const Blocks& freed, const char* step) {
+  const Blocks lost = freed & written_[Oid::data(hidden, object)];
   for (const Vid child : state.children(hidden)) {
-    const auto entry = missing_.find(Oid::data(child, object));
-    if (!state.find(child)->hidden && (entry == missing_.end() || entry->second != 0))
-      fail(std::string(step) + " takes object " + std::to_string(object) + " from a child that still shares it");
-    expect_durable(state, step, [&](const Write& write) { return is_entry(write, child, object, object + 1); });
+    const Oid oid = Oid::data(child, object);
+    const auto entry = covered_.find(oid);
+    const Blocks single = state.find(child)->policy == 0 ? written_[oid] : Blocks{};
+    const Blocks covered = entry == covered_.end() ? Blocks{} : entry->second | single;
+    if (!state.find(child)->hidden && (lost & ~covered).any())
+      fail(std::string(step) + " takes blocks of object " + std::to_string(object) +
+           " from a child that still shares them");
+    expect_durable(state, step, [&](const Write& write) {
+      return (write.oid == oid || is_entry(write, child, object, object + 1)) && (write.covers & lost).any();
+    });
   }
 }
 
@@ -125,7 +162,7 @@ void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::
                    [&](const Write& write) { return write.oid.vid() == seal->snapshot.vid && !write.member_stopped; });
   } else if (const auto* release = command.get_if<cluster::ReleaseVdi>()) {
     for (const Oid oid : dropped_)
-      if (oid.vid() == release->snapshot.vid) check_children(state, oid.vid(), oid.index(), "ReleaseVdi");
+      if (oid.vid() == release->snapshot.vid) check_children(state, oid.vid(), oid.index(), ~Blocks{}, "ReleaseVdi");
   } else if (command.is<cluster::MarkClean>()) {
     std::erase_if(volatile_, [](const Write& write) { return write.member_stopped; });
     const auto is_old = [&](const Write& write) { return write.generation < state.epochs.back().log_index; };

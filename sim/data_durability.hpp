@@ -8,7 +8,8 @@
 //   an index entry: a piece is complete    the writes to that piece
 //   MoveOn                                 the successor's objects in that range, and their index entries
 //   SealVdi                                all writes of the snapshot, and a sealed parent
-//   dropping an object, ReleaseVdi         the children's index entries for the deleted snapshot's objects
+//   trimming or dropping an object of a    the writes and index entries with which its children first covered the
+//   deleted snapshot, ReleaseVdi           blocks that it holds there
 //   MarkClean                              all writes of earlier epochs
 //
 // A flush skips members that have stopped. Their volatile writes count against a step until the object has been peered
@@ -25,7 +26,7 @@
 
 #include "core/cluster/state.hpp"
 #include "core/peer/message.hpp"
-#include "core/volume/object_map.hpp"
+#include "core/volume/layer.hpp"
 
 namespace sd::sim {
 
@@ -54,6 +55,8 @@ class DurabilityChecker {
     bool of_guest = false;
     std::uint64_t acknowledged = 0;  // by clock_; 0: in flight
     bool member_stopped = false;
+    Blocks covers =
+        {};  // of the data object, or of the one that the entry is for: blocks that it is the first to cover
   };
   struct Arrival {
     peer::ObjectRequest::Op op{};
@@ -65,7 +68,9 @@ class DurabilityChecker {
   static bool is_entry(const Write& write, Vid vid, std::uint64_t first, std::uint64_t end);
   void acknowledge(NodeId member, Oid oid, Version up_to);
   void on_entry(const cluster::State& state, const peer::ObjectRequest& request);
-  void check_children(const cluster::State& state, Vid hidden, std::uint32_t object, const char* step);
+  void check_children(const cluster::State& state, Vid hidden, std::uint32_t object, const Blocks& freed,
+                      const char* step);
+  Blocks note_coverage(const cluster::State& state, const peer::ObjectRequest& request);
   void expect_durable(const cluster::State& state, const char* step, const Filter& relied_on);
   void fail(std::string what);
 
@@ -73,7 +78,9 @@ class DurabilityChecker {
   std::map<Exchange, Arrival> arrivals_;  // of flushes and queries
   std::set<std::tuple<NodeId, Oid, Version>> sent_;
   std::set<std::pair<Oid, Version>> entries_seen_;
-  std::map<Oid, Pieces> missing_;  // by data object: what the last index entry said
+  std::map<Oid, Pieces> missing_;                     // by data object: what the last index entry said
+  std::map<Oid, Blocks> written_, covered_;           // by data object
+  std::map<std::pair<Oid, Version>, Blocks> covers_;  // Write::covers
   std::set<Oid> dropped_;
   std::set<std::tuple<Vid, std::uint64_t, std::uint64_t>> moves_;
   std::map<std::uint32_t, Pieces> trimmed_;

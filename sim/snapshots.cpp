@@ -7,12 +7,20 @@
 
 namespace sd::sim {
 
-Snapshots::Snapshots(World& world, MachineId viewer) : world_(world), viewer_id_(viewer) {}
+Snapshots::Snapshots(World& world, MachineId viewer) : world_(world), viewer_id_(viewer) {
+  if (!world.config.chains) return;
+  flattener_id_ = world.network.add_machine();
+  flattener_ = std::make_unique<Admin>(world, flattener_id_);
+}
 Snapshots::~Snapshots() = default;
 
 std::uint64_t Snapshots::choose(std::uint64_t bound) { return world_.decisions.choose(Site::snapshots, bound); }
 
 bool Snapshots::on_timer(MachineId machine) {
+  if (flattener_ && machine == flattener_id_) {
+    flattener_->on_timer();
+    return true;
+  }
   if (machine != viewer_id_) return false;
   viewer_->on_timer();
   return true;
@@ -23,7 +31,10 @@ void Snapshots::enter(Step step, Time length) {
   until_ = world_.now + length;
 }
 
-void Snapshots::begin() { enter(Step::resting, choose(seconds(2))); }
+void Snapshots::begin() {
+  if (flattener_) flattener_->join();
+  enter(Step::resting, choose(seconds(2)));
+}
 
 void Snapshots::finish() { finishing_ = true; }
 
@@ -44,6 +55,43 @@ const cluster::State* Snapshots::state() const {
 void Snapshots::order(cluster::CommandBody body) {
   again_ = world_.now + seconds(2);
   world_.nodes[choose(world_.nodes.size())]->order(std::move(body));
+}
+
+// In the end everything that was kept is read once more.
+void Snapshots::go_on() {
+  constexpr std::size_t most_kept = 6;
+  if (finishing_) return kept_.empty() ? enter(Step::off, 0) : revisit();
+  if (flattener_ && flattener_->done() && choose(6) == 0) flatten();
+  if (!kept_.empty() && choose(most_kept) < kept_.size()) return revisit();
+  take();
+}
+
+void Snapshots::revisit() {
+  const auto at = kept_.begin() + static_cast<std::ptrdiff_t>(choose(kept_.size()));
+  name_ = at->name;
+  clone_ = at->clone;
+  model_ = at->model;
+  kept_.erase(at);
+  begin_looking();
+}
+
+// One step, which covers part of the VDI or all of it. It may be refused.
+void Snapshots::flatten() {
+  std::string name = "vol" + std::to_string(choose(world_.config.vdis));
+  for (const Kept& kept : kept_)
+    if (kept.clone && choose(2) == 0) name = kept.name;
+  const auto objects = static_cast<std::uint32_t>(choose(2) == 0 ? 1 + choose(4) : client::max_flattened_objects);
+  flattener_->order(client::VdiFlatten{name, objects}, {});
+}
+
+void Snapshots::begin_looking() {
+  if (viewer_) {
+    viewer_->attach(name_, *model_);
+    viewer_->pin(static_cast<MachineId>(choose(world_.gateways())));
+  }
+  looks_ = 0;
+  look();
+  enter(Step::looking, 0);
 }
 
 void Snapshots::take() {
@@ -101,8 +149,7 @@ void Snapshots::poll() {
     case Step::off: return;
     case Step::resting:
       if (world_.now < until_) return;
-      if (finishing_) return enter(Step::off, 0);
-      return take();
+      return go_on();
     case Step::taking: {
       const cluster::Vdi* made = now ? now->find(std::string_view(name_)) : nullptr;
       const Vid frozen = !made ? 0 : clone_ ? made->parent : made->vid;
@@ -111,13 +158,7 @@ void Snapshots::poll() {
         return;
       }
       model_->end_cut(*world_.models[disk_], 1000 + taken_);
-      if (viewer_) {
-        viewer_->attach(name_, *model_);
-        viewer_->pin(static_cast<MachineId>(choose(world_.gateways())));
-      }
-      looks_ = 0;
-      look();
-      return enter(Step::looking, 0);
+      return begin_looking();
     }
     case Step::looking: {
       if (world_.now < until_) return;
@@ -127,17 +168,22 @@ void Snapshots::poll() {
       if (std::ranges::any_of(asked_, is(Guest::Answer::pending))) return;
       const bool all = std::ranges::all_of(asked_, is(Guest::Answer::ok));
       looks_ += all || !finishing_;
-      if (looks_ < 4 || (finishing_ && !all)) {
+      if (looks_ < (world_.config.chains ? 1 : 4) || (finishing_ && !all)) {
         look();
         until_ = world_.now + (finishing_ ? 0 : choose(seconds(1)));
         return;
       }
-      if (finishing_ && choose(2) == 0) return enter(Step::off, 0);  // it stays
+      if (finishing_ && choose(2) == 0) return enter(kept_.empty() ? Step::off : Step::resting, 0);  // it stays
+      if (world_.config.chains && !finishing_ && choose(3) != 0) {
+        kept_.push_back({name_, clone_, model_});
+        return enter(Step::resting, choose(milliseconds(400)));
+      }
       remove();
       return enter(Step::deleting, 0);
     }
     case Step::deleting:
-      if (now && !now->find(std::string_view(name_))) return enter(Step::resting, choose(seconds(2)));
+      if (now && !now->find(std::string_view(name_)))
+        return enter(Step::resting, choose(world_.config.chains ? milliseconds(400) : seconds(2)));
       if (world_.now >= again_) remove();
       return;
   }

@@ -1,11 +1,13 @@
 // Snapshots and clones of the guests' disks, taken while those are used and things go wrong. Somebody reads each of
 // them more than once, writes to the clones, and deletes them in the end. What is read is judged by what the disk was
-// when the snapshot was taken (DeviceModel::begin_cut).
+// when the snapshot was taken (DeviceModel::begin_cut). With Config::chains several exist at a time, and VDIs are
+// flattened in between.
 #pragma once
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "sim/admin.hpp"
 #include "sim/guest.hpp"
 
 namespace sd::sim {
@@ -18,18 +20,27 @@ class Snapshots {
   void begin();   // the cluster is ready
   void poll();    // every 20 ms or so
   void finish();  // nothing goes wrong any more: looks once more, and comes to an end
-  bool idle() const { return step_ == Step::off; }
+  bool idle() const { return step_ == Step::off && (!flattener_ || flattener_->done()); }
   std::string waiting_for() const;
   bool on_timer(MachineId machine);  // false: it is not its viewer
 
  private:
   enum class Step : std::uint8_t { off, resting, taking, looking, deleting };
+  struct Kept {
+    std::string name;
+    bool clone = false;
+    DeviceModel* model = nullptr;
+  };
 
   std::uint64_t choose(std::uint64_t bound);
   void enter(Step step, Time length);
   const cluster::State* state() const;  // of a node that runs
   void order(cluster::CommandBody body);
+  void go_on();
   void take();
+  void revisit();
+  void flatten();
+  void begin_looking();
   void ask_for_it();
   void look();
   void remove();
@@ -46,6 +57,9 @@ class Snapshots {
   std::string name_, tag_;
   DeviceModel* model_ = nullptr;
   std::vector<std::size_t> asked_;
+  std::vector<Kept> kept_;
+  MachineId flattener_id_ = 0;
+  std::unique_ptr<Admin> flattener_;
 };
 
 }  // namespace sd::sim
