@@ -207,8 +207,8 @@ struct ReleaseVdi {
   static void fields(auto& c, auto& f) { f(c.snapshot); }
 };
 
-// The VDI has a durable copy of all that it shared in bytes [to, from), and stops sharing from `to` on. With `to` 0 it has
-// no parent afterwards. Refused with busy if the entry is no longer the VDI. From layers_level on.
+// The VDI has a durable copy of all that it shared in bytes [to, from), and stops sharing from `to` on. With `to` 0 it
+// has no parent afterwards. Refused with busy if the entry is no longer the VDI. From layers_level on.
 struct UnshareVdi {
   DiskId disk;
   std::uint64_t from = 0, to = 0;

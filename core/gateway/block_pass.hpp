@@ -6,10 +6,10 @@
 // A block that an heir covers durably stays covered, and a hidden entry gets no new children. So a block that no heir
 // sees is never seen again, and freeing it late or twice is harmless.
 //
-// If exactly one VDI or snapshot reads from the entry, the pass then measures the entries below it. If those are at least
-// half as large as the entry, a second round moves the rest to that heir, 4 MB at a time, and frees it. So in a run of
-// hidden entries each is over twice as large as all later ones together, which bounds their number, and a block moves
-// only into a much larger entry, which bounds how often it is copied.
+// If exactly one VDI or snapshot reads from the entry, the pass then measures the entries below it. If those are at
+// least half as large as the entry, a second round moves the rest to that heir, 4 MB at a time, and frees it. So in a
+// run of hidden entries each is over twice as large as all later ones together, which bounds their number, and a block
+// moves only into a much larger entry, which bounds how often it is copied.
 #pragma once
 #include <deque>
 #include <map>

@@ -46,8 +46,8 @@ void Reclaim::ask(const cluster::Vdi& whom, IoRequest::Kind kind, std::uint64_t 
   out.requests.emplace_back(memory_.last_number, std::move(request));
 }
 
-// What is filled is dropped in the next pass. Filling several heirs, or with an ancestor's data, would need more space than
-// the drop frees.
+// What is filled is dropped in the next pass. Filling several heirs, or with an ancestor's data, would need more space
+// than the drop frees.
 void Reclaim::fill_some(Effects& out) {
   while (!to_fill_.empty() && waiting_.size() < fills_at_once) {
     const auto [heir, index] = to_fill_.back();

@@ -2,8 +2,8 @@
 // what nobody sees any more, and in the end the entry. This class decides when a pass runs. From layers_level on the
 // pass is a BlockPass. Below that level other nodes can report only whole objects, and a pass goes like this:
 //
-//   resting -> listing (objects that it has itself) -> asking (whose objects its heirs see) -> filling (the only heir that
-//           sees an object gets the rest of it) -> flushing (the heirs) -> dropping -> listing the next ...
+//   resting -> listing (objects that it has itself) -> asking (whose objects its heirs see) -> filling (the only heir
+//           that sees an object gets the rest of it) -> flushing (the heirs) -> dropping -> listing the next ...
 //   ... -> releasing, when a pass has found nothing that is shared
 //
 // Why nothing that is shared can go: an heir that has an object of its own, or of a nearer ancestor, keeps it for good,
@@ -28,7 +28,8 @@ namespace sd {
 class Reclaim {
  public:
   struct Effects {
-    // To disks, wherever their owners are; and, of kind drop or punch, to the volume of this one. Answered with the number.
+    // To disks, wherever their owners are; and, of kind drop or punch, to the volume of this one. Answered with the
+    // number.
     BlockPass::Requests requests;
     bool release = false;  // the log is to be told
   };

@@ -43,8 +43,8 @@ class Ancestors {
   bool any() const { return parent_ != 0; }
   // The entry is an ancestor and a snapshot that is not deleted. `vid` was an ancestor at some time.
   bool is_snapshot(Vid vid) const;
-  // The ancestor to ask for data that `source` had when the index was read; 0: there is none. A deleted snapshot may have
-  // moved its blocks to a nearer one since, so only its children read from it.
+  // The ancestor to ask for data that `source` had when the index was read; 0: there is none. A deleted snapshot may
+  // have moved its blocks to a nearer one since, so only its children read from it.
   Vid target(Vid source) const;
   // Bytes of the data object, from its front, that the VDI shares with target(source).
   std::uint32_t shared(std::uint32_t index, Vid source) const;

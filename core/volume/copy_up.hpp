@@ -84,7 +84,8 @@ class CopyUps {
     return at != copies_.end() && at->first < end;
   }
   void clear() { copies_.clear(); }
-  // An object that lacks something, behind so many others that reads of it are slow below layers_level: it should be filled.
+  // An object that lacks something, behind so many others that reads of it are slow below layers_level: it should be
+  // filled.
   bool any_deep() const { return !deep_.empty(); }
   std::optional<std::uint32_t> take_deep();
 

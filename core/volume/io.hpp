@@ -59,7 +59,8 @@ struct IoRequest {
   std::uint64_t first_index = 0;
   replication::Attempt attempt = replication::Attempt::any;
   bool fua = false;  // durable before the answer, like a flush of just this request
-  // The sender knows that the entry is a deleted snapshot, and is its child or is reclaiming space. Others get not_found.
+  // The sender knows that the entry is a deleted snapshot, and is its child or is reclaiming space. Others get
+  // not_found.
   bool of_heir = false;
   Payload payload;  // of a write: `length` bytes
 };

@@ -6,9 +6,9 @@
 // reads asks the members which these are, once for each object.
 //
 // Nothing takes a block away while its piece is missing: a trim copies what it leaves of the piece, and the index says
-// then that the disk has all of it. Only a deleted snapshot loses such blocks, when no child reads them any more. When all members may have lost with their power what was not flushed, the owner
-// begins anew (Volume::may_know_too_much). What a write that failed has left behind nobody knows: then it is asked for
-// again.
+// then that the disk has all of it. Only a deleted snapshot loses such blocks, when no child reads them any more. When
+// all members may have lost with their power what was not flushed, the owner begins anew (Volume::may_know_too_much).
+// What a write that failed has left behind nobody knows: then it is asked for again.
 #pragma once
 #include <bitset>
 #include <cstdint>
