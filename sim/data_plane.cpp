@@ -152,8 +152,8 @@ std::string describe(const Version& version) {
 }
 
 std::string describe(const Packet& packet) {
-  constexpr std::string_view names[] = {"write", "zero",   "read",   "query",   "flush", "pull",  "fetch_info",
-                                        "fetch", "remove", "repair", "collect", "lost",  "settle"};
+  constexpr std::string_view names[] = {"write", "zero",   "read",   "query",   "flush", "pull",   "fetch_info",
+                                        "fetch", "remove", "repair", "collect", "lost",  "settle", "in_flight"};
   std::string text = std::to_string(packet.from) + "->" + std::to_string(packet.to) + " ";
   if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message))
     return text + std::string(names[static_cast<std::size_t>(request->op)]) + " " + std::to_string(request->id) + " " +

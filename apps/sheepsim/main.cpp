@@ -273,6 +273,8 @@ constexpr SimBug of_scenarios[] = {
     SimBug::old_disk_joins, SimBug::adopt_unwritten, SimBug::place_under_replay, SimBug::deny_before_log,
     SimBug::lease_from_grant, SimBug::remove_one_by_one, SimBug::lost_disk_covers, SimBug::read_deleted_snapshot,
     SimBug::pull_all_at_once, SimBug::differences_as_chunk, SimBug::keep_pending_room, SimBug::left_pending_untold,
+    SimBug::remove_with_data, SimBug::remove_under_write, SimBug::remove_before_retry, SimBug::trimmed_is_shared,
+    SimBug::release_trimmed, SimBug::entry_before_object, SimBug::keep_trimmed,
     SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address};
 // clang-format on
 

@@ -42,6 +42,9 @@ inline constexpr Level follow_level = 4;
 inline constexpr Level shared_redundancy_level = 4;
 // Locks have named holders, and outlast a clean restart of their node: core/cluster/holders.hpp.
 inline constexpr Level holders_level = 4;
+// Trims free blocks of zeros and may use a drive's reserve (ObjectRequest::trims), and emptied objects are removed:
+// docs/design/trim.md.
+inline constexpr Level trim_level = 4;
 inline constexpr Level newest_level = 4;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It
 // brings LeaseRequest::applied and State::level_since.

@@ -145,6 +145,13 @@
   X(query_passes_first, "a member answers a query while it looks into a first write that came before")                \
   X(source_gone_for_good, "a rebuild gives a block up without asking again who failed once")                          \
   X(keep_old_address, "a member is called at its address in the log, although its next incarnation names another")    \
+  X(keep_trimmed, "an object that trims have emptied is never removed")                                               \
+  X(remove_with_data, "a trimmed object is removed although it still holds data")                                     \
+  X(remove_under_write, "an empty object is removed although it was written since its replicas were queried")         \
+  X(remove_before_retry, "an empty object is removed while a gateway may still retry a write to it")                  \
+  X(trimmed_is_shared, "the parent's data show again where an object was removed")                                    \
+  X(release_trimmed, "a deleted snapshot is released although its index hides an older snapshot's data")              \
+  X(entry_before_object, "a removed object gets its entry back before a newer version exists")                        \
   X(raise_without_absent, "the level is raised although a member that is down cannot do it")                          \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 

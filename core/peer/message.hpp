@@ -187,6 +187,9 @@ struct ObjectRequest {
     // of a strip: pending writes up to `version` take effect, and, with `drop`, later ones of rounds before this one
     // go; answer: behind if the member was never at that version
     settle,
+    // from an owner to a gateway: is a write or trim with a number up to that of `origin` still unanswered? Reply: busy
+    // if so, else ok
+    in_flight,
   };
   std::uint64_t id = 0;
   Asker asker = Asker::owner;
@@ -215,18 +218,20 @@ struct ObjectRequest {
   // pull: the member's copy is damaged somewhere; write, of nothing: what the object held is lost, all of it
   bool damaged = false;
   bool blocks = false;  // read: which blocks of the object are allocated, a bit for each, in place of what they hold
+  bool trims = false;   // write, zero: on behalf of a trim; see StoreCall::trims
   Payload payload;
 
   static void fields(auto& m, auto& f) {
     f(m.id);
     f.choice(m.asker, Asker::stop);
-    f.choice(m.op, Op::settle);
+    f.choice(m.op, f.level >= trim_level ? Op::in_flight : Op::settle);
     f(m.vid, m.generation, m.oid, m.version, m.previous, m.offset, m.length, m.source, m.origin);
     f(m.fua, m.incomplete, m.damaged, m.blocks, m.background);
     f(m.strip, m.delta, m.drop, m.settled, m.redundancy.data, m.redundancy.parity);
     f.list(m.strips, max_helpers);
     f.list(m.helpers, max_helpers);
     f.list(m.have, max_have);
+    if (f.level >= trim_level) f(m.trims);
     // Ranges are within one object; whoever handles the request may rely on it.
     f.demand(m.offset <= limits::object_size && m.length <= limits::object_size - m.offset);
     f.demand(m.strip <= max_strips && m.redundancy.data >= 1 && m.redundancy.data <= 15 && m.redundancy.parity <= 30);

@@ -40,6 +40,7 @@ struct Op {
     clear,
     room,       // see room.hpp
     inventory,  // see volume/inventory.hpp
+    removal,    // see volume/removals.hpp
   };
   // Why it was begun; means something to whoever did, and is told when it ends.
   struct Cause {
@@ -53,6 +54,7 @@ struct Op {
       block_map,    // likewise, for the client's operation `io`
       copy_up,
       verify,
+      removal,
     };
     Purpose purpose = Purpose::client;
     std::uint64_t io = 0;
@@ -77,6 +79,7 @@ struct Op {
   std::uint32_t offset = 0, length = 0;
   bool blocks = false;          // read: which blocks are allocated; `length` is that of the answer
   bool asked_for_room = false;  // write: full members were asked since it came
+  bool trims = false;           // write, zero: ObjectRequest::trims
   Payload payload;
   Origin origin;
   Attempt attempt = Attempt::any;
@@ -99,6 +102,8 @@ class OpOwner {
   virtual void finish(std::uint64_t op, Status status, Payload&& payload) = 0;
   // A member's copy was made whole.
   virtual void restored(Oid oid) = 0;
+  // Peering has found that the object may hold no data.
+  virtual void found_empty(Oid) {}
 
  protected:
   ~OpOwner() = default;
@@ -110,6 +115,7 @@ struct Limits {
   std::uint64_t baseline_objects = 4096;       // see NodeOptions
   Time baseline_every = seconds(600);
   std::uint64_t forwarded_bytes = 256u << 20;  // of all disks: what requests of other gateways' clients may hold
+  Time trim_delay = seconds(2);                // see NodeOptions
 };
 
 struct Context {
