@@ -177,7 +177,8 @@ void Server::begin(std::uint64_t id, Served& served) {
       return;
     case Op::pull:
     case Op::repair:
-    case Op::lost: break;
+    case Op::lost:
+    case Op::in_flight: break;
   }
   SD_ASSERT(false, "pulls and repairs are jobs of their own, and `lost` is for an owner");
 }
@@ -198,7 +199,7 @@ void Server::write(std::uint64_t id, Served& served) {
   }
   if (r.op == Request::Op::zero) {
     const std::uint32_t length = SD_BUG(trim_keeps_data) ? 0 : r.length;
-    context_.store.zero(context_.now, id, r.oid, r.version, r.previous, r.offset, length, out, r.origin);
+    context_.store.zero(context_.now, id, r.oid, r.version, r.previous, r.offset, length, out, r.origin, r.trims);
     return;
   }
   SD_ASSERT(r.payload.size() <= 1, "a write carries one slice");
@@ -206,7 +207,7 @@ void Server::write(std::uint64_t id, Served& served) {
   r.payload.clear();
   const bool uncached = data.size() >= min_uncached_bytes && is_read_elsewhere(context_, served.from, r.oid);
   context_.store.write(context_.now, id, r.oid, r.version, r.previous, r.offset, std::move(data), out, r.origin,
-                       uncached);
+                       uncached, r.trims);
 }
 
 // What is settled already is mentioned once more with each write: the word that it is may have been lost.
@@ -220,7 +221,7 @@ void Server::prepare(std::uint64_t id, Request& r) {
   r.payload.clear();
   const std::uint32_t length = mode == Prepare::zero ? r.length : static_cast<std::uint32_t>(data.size());
   context_.store.prepare(context_.now, id, key, r.version, r.previous, mode, r.offset, length, std::move(data), out,
-                         r.origin);
+                         r.origin, r.trims);
 }
 
 void Server::remove_strip(std::uint64_t id, Served& served) {

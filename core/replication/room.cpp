@@ -20,7 +20,7 @@ bool all_set(const std::string& blocks, std::uint32_t offset, std::uint32_t leng
 Room::Verdict Room::judge(Context& context, Object& object, const Op& op) {
   if (question_ != 0) return Verdict::wait;
   if (op.kind == Op::Kind::zero) blocks_.clear();
-  if (op.kind != Op::Kind::write || context.full.empty()) return Verdict::go;
+  if (op.kind != Op::Kind::write || op.trims || context.full.empty()) return Verdict::go;
   for (const NodeId member : object.acting) {
     if (!contains(context.full, member) || holds(object, member, op)) continue;
     // Only an answer that is newer than the write refuses it: space may have come back.

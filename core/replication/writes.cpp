@@ -51,6 +51,7 @@ void Writes::send(const Object& object, std::uint64_t id, const Op& op, NodeId m
   request.offset = op.offset;
   request.length = op.length;
   request.origin = op.origin;
+  request.trims = op.trims;
   if (object.redundancy.coded())
     fill_fragment(object, op, member, request);
   else

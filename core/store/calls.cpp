@@ -9,9 +9,11 @@ namespace sd {
 using Kind = StoreCall::Kind;
 
 void StoreCalls::write(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev,
-                       std::uint32_t offset, Slice data, StoreEffects& effects, Origin origin, bool uncached) {
+                       std::uint32_t offset, Slice data, StoreEffects& effects, Origin origin, bool uncached,
+                       bool trims) {
   StoreCall made{Kind::write, ticket, key, version, prev, offset};
   made.uncached = uncached;
+  made.trims = trims;
   made.length = static_cast<std::uint32_t>(std::min<std::size_t>(data.size(), UINT32_MAX));
   made.data = std::move(data);
   made.origin = origin;
@@ -26,15 +28,18 @@ void StoreCalls::lose(Time now, std::uint64_t ticket, ObjectKey key, Version ver
 }
 
 void StoreCalls::zero(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev,
-                      std::uint32_t offset, std::uint32_t length, StoreEffects& effects, Origin origin) {
+                      std::uint32_t offset, std::uint32_t length, StoreEffects& effects, Origin origin, bool trims) {
   StoreCall made{Kind::zero, ticket, key, version, prev, offset, length};
+  made.trims = trims;
   made.origin = origin;
   call(now, std::move(made), effects);
 }
 
 void StoreCalls::prepare(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, Prepare mode,
-                         std::uint32_t offset, std::uint32_t length, Slice data, StoreEffects& effects, Origin origin) {
+                         std::uint32_t offset, std::uint32_t length, Slice data, StoreEffects& effects, Origin origin,
+                         bool trims) {
   StoreCall made{Kind::prepare, ticket, key, version, prev, offset, length};
+  made.trims = trims;
   made.data = std::move(data);
   made.origin = origin;
   made.mode = mode;

@@ -8,6 +8,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
+#include "core/base/runs.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 
@@ -225,6 +226,12 @@ bool Operations::is_short_of_space() const {
   return write_back_.disk_full() || context_.space.left() < context_.options.reserve_bytes;
 }
 
+// A trim frees space in the end, but may need an index block or a copy of the data beside it first.
+bool Operations::has_space_for_trim(const Op& op) const {
+  const std::uint64_t kept = context_.options.reserve_bytes / (op.key.oid.is_data() ? 2 : 16);
+  return op.trims && !write_back_.disk_full() && context_.space.left() >= kept;
+}
+
 bool Operations::refuse_for_space(const Object& o, std::uint32_t first, std::uint32_t count) const {
   return is_short_of_space() && count > 0 && !o.meta.all_allocated(first, count);
 }
@@ -375,7 +382,7 @@ Executed Operations::execute_write(Object& o, Op& op) {
   const Range range = range_of(op);
   const std::uint32_t count = range.end - range.first;
   if (o.placing.step == Placing::Step::written) return finish_fresh_write(o, op);
-  if (refuse_for_space(o, range.first, count)) return refuse(o, op, Status::no_space);
+  if (refuse_for_space(o, range.first, count) && !has_space_for_trim(op)) return refuse(o, op, Status::no_space);
   if (fresh_writes_.may_write(o, op)) {
     fresh_writes_.write(o, op, queued_ > (o.queue.empty() ? 0u : 1u));  // `op` may be in the queue itself
     return Executed::waiting;
@@ -440,8 +447,10 @@ Executed Operations::execute_zero(Object& o, Op& op) {
   record.count = 1;
   for (const auto block : range.edges) {
     const Slice whole = merged(o, op, block);
+    const bool frees = op.trims && is_zero(whole.bytes());
+    record.kind = frees ? journal::Kind::zero : journal::Kind::write;
     record.first = static_cast<std::uint16_t>(block);
-    emit(o, record, {&whole, 1});
+    emit(o, record, {&whole, frees ? 0u : 1u});
   }
   return acknowledge(o, op);
 }
@@ -490,6 +499,7 @@ Executed Operations::execute_prepare(Object& o, Op& op) {
   if (known && !(SD_BUG(add_again) && op.mode == Prepare::add && op.version == newest)) return acknowledge(o, op);
   if (!known && (op.prev != newest || op.version <= newest)) return refuse(o, op, Status::behind);
   if (op.mode == Prepare::zero) return execute_prepare_zero(o, op);
+  if (op.trims && op.length > 0) return execute_prepare_sparse(o, op);
 
   const Range range = range_of(op);
   const std::uint32_t count = range.end - range.first;
@@ -541,6 +551,56 @@ Executed Operations::execute_prepare_zero(Object& o, Op& op) {
     const Slice whole = merged(o, op, block);
     record.first = static_cast<std::uint16_t>(block);
     emit_pending(o, record, {&whole, 1});
+  }
+  return acknowledge(o, op);
+}
+
+// One record for each run of blocks that hold data afterwards, and one for each run that does not.
+Executed Operations::execute_prepare_sparse(Object& o, Op& op) {
+  const Range range = range_of(op);
+  boost::container::small_vector<std::uint32_t, 2> needed = range.edges;
+  if (op.mode == Prepare::add) {
+    needed.clear();
+    for (std::uint32_t b = range.first; b < range.end; ++b) needed.push_back(b);
+  }
+  if (!fetch_newest(o, needed)) return Executed::waiting;
+  if (o.edges.status != Status::ok) return refuse_for_edges(o, op);
+
+  struct Part {
+    std::uint32_t first = 0, count = 0;
+    bool hole = false;
+  };
+  std::vector<Part> parts;
+  std::size_t blocks = 0, new_blocks = 0;
+  Slice all = context_.pool.allocate(std::size_t{range.end - range.first} * block_size);
+  for (std::uint32_t b = range.first; b < range.end; ++b) {
+    std::byte* whole = all.mutable_data() + std::size_t{b - range.first} * block_size;
+    if (op.mode == Prepare::add || std::ranges::find(range.edges, b) != range.edges.end())
+      change_block(o, op, b, whole);
+    else
+      std::memcpy(whole, op.data.data() + (std::size_t{b} * block_size - op.offset), block_size);
+    const bool hole = is_zero(std::span<const std::byte>(whole, block_size));
+    if (parts.empty() || parts.back().hole != hole) parts.push_back({b, 0, hole});
+    ++parts.back().count;
+    blocks += hole ? 0 : 1;
+    new_blocks += hole || newest_is_allocated(o, b) ? 0 : 1;
+  }
+  constexpr std::size_t max_parts = 64;  // a trim has data only in its first and last stripe
+  if (parts.size() > max_parts || blocks * block_size > journal_.max_payload()) return refuse(o, op, Status::invalid);
+  Status status = refuse_pending(o, parts.size(), blocks);
+  if (status == Status::ok && new_blocks > 0 && is_short_of_space() && !has_space_for_trim(op))
+    status = Status::no_space;
+  if (status != Status::ok) return refuse_prepare(o, op, status);
+  if (!admit_pending(parts.size(), blocks)) return Executed::parked;
+
+  context_.space.spent += std::uint64_t{new_blocks} * block_size;
+  for (const Part& part : parts) {
+    journal::Record record = record_of(part.hole ? journal::Kind::zero : journal::Kind::write, op);
+    record.first = static_cast<std::uint16_t>(part.first);
+    record.count = static_cast<std::uint16_t>(part.count);
+    const Slice data =
+        all.part(std::size_t{part.first - range.first} * block_size, std::size_t{part.count} * block_size);
+    emit_pending(o, record, {&data, part.hole ? 0u : 1u});
   }
   return acknowledge(o, op);
 }

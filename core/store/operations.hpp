@@ -54,6 +54,7 @@ class Operations {
   Executed execute_zero(Object& o, Op& op);
   Executed execute_prepare(Object& o, Op& op);
   Executed execute_prepare_zero(Object& o, Op& op);
+  Executed execute_prepare_sparse(Object& o, Op& op);
   Executed execute_settle(Object& o, const Op& op);
   Executed execute_drop(Object& o, const Op& op);
   Executed execute_remove(Object& o, const Op& op);
@@ -73,6 +74,7 @@ class Operations {
   Status refuse_pending(const Object& o, std::size_t records, std::size_t blocks) const;
   bool fetch_newest(Object& o, std::span<const std::uint32_t> blocks);
   bool is_short_of_space() const;
+  bool has_space_for_trim(const Op& op) const;
   bool refuse_for_space(const Object& o, std::uint32_t first, std::uint32_t count) const;
   void park(Object& o);
   void change_block(const Object& o, const Op& op, std::uint32_t block, std::byte* whole) const;

@@ -107,7 +107,7 @@ bool Store::Impl::is_valid(const Op& op) const {
     case OpKind::write:
     case OpKind::prepare:
       return in_object(op.offset, op.length) && op.data.size() == (op.mode == Prepare::zero ? 0 : op.length) &&
-             may_be_written(blocks_in(op.offset, op.data.size()));
+             ((op.kind == OpKind::prepare && op.trims) || may_be_written(blocks_in(op.offset, op.data.size())));
     case OpKind::zero:
     case OpKind::read: return in_object(op.offset, op.length);
     case OpKind::put_chunk: {

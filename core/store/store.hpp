@@ -234,6 +234,9 @@ struct StoreCall {
   RecentWrites recent{};                   // end_sync
   Prepare mode{};                          // prepare
   bool uncached = false;                   // write
+  // write, zero, prepare: on behalf of a trim, so it may use half of the reserve. A zero or prepare also frees each
+  // block that it leaves all zeros.
+  bool trims = false;
 
   bool changes() const { return kind <= Kind::repair; }
 };
@@ -259,13 +262,13 @@ class StoreCalls {
   // `uncached`: nobody is expected to read it here. A round in which all writes of the object are such, and of whole
   // blocks on page boundaries, takes it to its file as DiskOp::uncached. See also fresh_writes.hpp.
   void write(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
-             Slice data, StoreEffects& effects, Origin origin = {}, bool uncached = false);
+             Slice data, StoreEffects& effects, Origin origin = {}, bool uncached = false, bool trims = false);
   // As a write that creates the object, but nobody knows what is in it: its `blocks` are lost (see LostBlocks).
   void lose(Time now, std::uint64_t ticket, ObjectKey key, Version version, std::uint32_t blocks,
             StoreEffects& effects);
   // Makes a range read as zeros; whole blocks give their space back.
   void zero(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
-            std::uint32_t length, StoreEffects& effects, Origin origin = {});
+            std::uint32_t length, StoreEffects& effects, Origin origin = {}, bool trims = false);
   // Pending updates: in two steps, for strips of an erasure-coded object. The member keeps what is prepared until it is
   // told that it is committed, or that it never happened.
   //
@@ -281,7 +284,8 @@ class StoreCalls {
   //  invalid     as for write, or larger than the room for all that is pending
   //  io_error, unavailable
   void prepare(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, Prepare mode,
-               std::uint32_t offset, std::uint32_t length, Slice data, StoreEffects& effects, Origin origin = {});
+               std::uint32_t offset, std::uint32_t length, Slice data, StoreEffects& effects, Origin origin = {},
+               bool trims = false);
   // The pending updates up to and including `to` take effect, in their order and at once. `drop_newer`: those above it
   // never happened. If `to` is not newer than what is settled then nothing takes effect; still the others are dropped.
   //  ok          info tells what is settled now
