@@ -41,6 +41,7 @@ struct Object {
   std::uint32_t round = 0;  // of peering in this generation ...
   // ... in which writes were sent: the next peering needs a new one, or a late write could slip in
   bool round_used = false;
+  bool fences = false;                // such a round has ended: replicas must reject its writes
   std::deque<std::uint64_t> writes;   // sent, not yet acknowledged by all; in version order
   std::deque<std::uint64_t> waiting;  // not yet sent, in order of arrival
   // Of an erasure-coded object: writes that wait for what they must know of the strips, in order of arrival; and reads

@@ -181,7 +181,8 @@ bool ObjectLog::answered_without_members(Object& object, std::uint64_t id, const
     context_.finish(id, Status::io_error);
     return true;
   }
-  if (op.kind != Op::Kind::zero || object.version != Version{}) return false;
+  if (op.kind != Op::Kind::zero || object.version != Version{} || op.cause.purpose == Op::Cause::Purpose::copy_up)
+    return false;
   context_.finish(id, Status::ok);
   return true;
 }
@@ -283,7 +284,10 @@ void ObjectLog::peer(Object& object) {
     return;
   }
   SD_SOMETIMES(object.round_used, peering_asks_again);
-  if (std::exchange(object.round_used, false)) ++object.round;
+  if (std::exchange(object.round_used, false)) {
+    ++object.round;
+    object.fences = true;
+  }
   object.ready = false;
   object.peering = std::make_unique<Peering>(context_, object);
 }
@@ -314,6 +318,7 @@ void ObjectLog::ready(Object& object) {
     if (object.settled < winner) writes_.settling().add(object.oid);
   }
   object.held = object.peering->held_writes();
+  if (object.peering->may_be_empty()) context_.owner.found_empty(object.oid);
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
   end_peering(object);
   object.doubts = {};
@@ -367,7 +372,7 @@ void ObjectLog::on_generation() {
     object.doubts.retry_at = never;
     object.doubts.readable.clear();
     object.round = 0;
-    object.round_used = false;
+    object.round_used = object.fences = false;
     if (object.has_work()) {
       busy.push_back(&object);
       ++at;

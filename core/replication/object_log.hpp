@@ -39,6 +39,8 @@ class ObjectLog final : private Queues {
   void begin(Oid oid);
   // What is known of an object that is to be removed at its members, and may begin anew. False: something is under way.
   bool forget(Oid oid);
+  // The round in which an object begins that is not known here.
+  std::uint32_t first_round() const { return forgotten_round_; }
   // An operation of kind read, write, zero, recall or verify; it is finished through the context's owner.
   // A verification, of an erasure-coded object that is ready, says what it has found in op.misfits; unavailable: too
   // few strips can be read; any other error: not compared, or not put right.

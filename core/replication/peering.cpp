@@ -99,7 +99,7 @@ HeldWrites Peering::held_writes() const {
 // The version of a query carries the round that it opens: the member then refuses writes of earlier ones.
 Request Peering::query() const {
   Request request = context_.make(Request::Op::query, op_, object_.oid);
-  request.version.generation = Version::generation_of(context_.generation, object_.round);
+  request.version.generation = Version::generation_of(context_.generation, object_.fences ? object_.round : 0);
   return request;
 }
 
@@ -148,6 +148,11 @@ Next Peering::decide() {
   source_ = verdict.source;
   const auto source = std::ranges::find(answers_, source_, &Answer::from);  // strips have none
   blank_ = winner_ == Version{} || (source != answers_.end() && source->reply.digest == Reply::digest_of_zeros);
+  const auto holds_data = [&](const Answer& answer) {
+    return contains(verdict.holders, answer.from) && answer.reply.strip <= object_.redundancy.data &&
+           answer.reply.pending.empty() && answer.reply.digest != Reply::digest_of_zeros;
+  };
+  may_be_empty_ = blank_ || (object_.redundancy.coded() && std::ranges::none_of(answers_, holds_data));
   laggards_ = verdict.laggards;
   holders_ = verdict.holders;
   strips_ = verdict.strips;

@@ -57,7 +57,8 @@ class Peering {
   std::uint64_t op() const { return op_; }
   // What the members were made equal to, or the version that this was given.
   Version winner() const { return winner_; }
-  bool blank() const { return blank_; }  // the winner is known to hold nothing but zeros
+  bool blank() const { return blank_; }                // the winner is known to hold nothing but zeros
+  bool may_be_empty() const { return may_be_empty_; }  // likewise, or pending writes of strips may make it so
   // The version that it had: tells which writes it includes.
   Version adopted() const { return adopted_; }
   // Of an erasure-coded object: which strip each acting member holds now, and the version behind which none can go.
@@ -110,7 +111,7 @@ class Peering {
   Version decided_;  // the winner, before the decision was written down as a version of its own
   Version adopted_;
   bool final_ = false;  // the decision need not be written down
-  bool blank_ = false;
+  bool blank_ = false, may_be_empty_ = false;
   bool lost_ = false;  // the object was written, and nobody has it any more
   Payload contents_;   // of an index that is made anew
   ActingSet laggards_;
