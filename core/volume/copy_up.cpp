@@ -65,7 +65,10 @@ void CopyUps::want(std::uint32_t index, const Known& known, Pieces pieces, Piece
   copy.fresh = known.owner != context_.vid;
   copy.from = copy.fresh ? known.owner : known.base;
   copy.made = known;
-  if (copy.fresh) {
+  copy.renews = known.owner == 0;
+  if (copy.renews) {
+    copy.made = {context_.vid};
+  } else if (copy.fresh) {
     const std::uint32_t shared = ancestors_.shared(index, copy.from);
     copy.made = {context_.vid, pieces_touched(0, shared), known.owner, known.depth + 1};
   }
@@ -93,7 +96,7 @@ void CopyUps::start(std::uint32_t index, Copy& copy) {
     host_.clear(index);
     return;
   }
-  if (copy.made.depth > max_depth && copy.wanted != 0) copy.wanted = copy.made.missing & ~copy.zeros;
+  if (copy.made.depth > max_depth && copy.wanted != 0 && !copy.for_trim) copy.wanted = copy.made.missing & ~copy.zeros;
   if (copy.from == 0) copy.zeros |= std::exchange(copy.wanted, 0);  // nobody has any of it
   copy.zeros &= ~copy.wanted;
   if (context_.now < careful_until_ && is_large(copy.wanted)) copy.wanted &= -copy.wanted;  // waiters ask for the rest
@@ -155,7 +158,21 @@ void CopyUps::copy_pieces(std::uint32_t index, Copy& copy) {
   copy.parts = 1;
   // What the disk has written itself must be durable as well when the rest of the piece is zeros.
   copy.stored = !copy.fresh && copy.wanted != 0;
+  if (copy.renews && !SD_BUG(entry_before_object)) renew(index, copy);
   go_on(index, copy);
+}
+
+// A node that was absent when the object was removed may still hold it. A newer version must be durable before the
+// entry is set, or peering could choose that copy.
+void CopyUps::renew(std::uint32_t index, Copy& copy) {
+  Op op;
+  op.kind = Op::Kind::zero;
+  op.cause.purpose = Op::Cause::Purpose::copy_up;
+  op.cause.entry = index;
+  op.length = limits::object_size;
+  copy.stored = true;
+  ++copy.parts;
+  objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), context_.ops.insert(std::move(op)));
 }
 
 // A part has ended: begins others, or what comes when all have.
@@ -206,6 +223,7 @@ void CopyUps::store(std::uint32_t index, Copy& copy, std::uint32_t offset, Slice
   op.offset = offset;
   op.length = static_cast<std::uint32_t>(data.size());
   op.payload.push_back(std::move(data));
+  op.trims = copy.for_trim;
   copy.stored = true;
   ++copy.parts;
   objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), context_.ops.insert(std::move(op)));

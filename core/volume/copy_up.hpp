@@ -54,6 +54,9 @@ class CopyUps {
   // will set to zero whole (`zeros`) need not be copied. Begun by start_some(), so that many who come together are
   // served together; and so that no object is forgotten while somebody handles it.
   void want(std::uint32_t index, const Known& known, Pieces pieces, Pieces zeros);
+  // A trim waits for the copy: it takes no more than it must, and may use the drives' reserve.
+  void set_for_trim(std::uint32_t index) { copies_.at(index).for_trim = true; }
+  bool is_for_trim(std::uint32_t index) const { return has(index) && copies_.at(index).for_trim; }
   void start_some();
   // False: no copy is being made of this object.
   bool on_cleared(std::uint32_t index);
@@ -99,8 +102,10 @@ class CopyUps {
   };
   struct Copy {
     Stage stage = Stage::waiting;
-    bool wanted_by_some = false;   // somebody waits for it
-    bool fresh = false;            // the index does not name the object yet
+    bool wanted_by_some = false;  // somebody waits for it
+    bool fresh = false;           // the index does not name the object yet
+    bool renews = false;          // fresh, and the entry is a tombstone: there is nothing to copy
+    bool for_trim = false;
     Vid from = 0;                  // who has what is missing
     Known made;                    // what the object will be
     Pieces wanted = 0;             // to be copied
@@ -118,6 +123,7 @@ class CopyUps {
   void copy_pieces(std::uint32_t index, Copy& copy);
   void go_on(std::uint32_t index, Copy& copy);
   void store(std::uint32_t index, Copy& copy, std::uint32_t offset, Slice data);
+  void renew(std::uint32_t index, Copy& copy);
   void enter(std::uint32_t index, Copy& copy);
   void failed(std::uint32_t index, Copy& copy, Status status);
   void begin_anew(Copy& copy);
