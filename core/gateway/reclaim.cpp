@@ -115,7 +115,8 @@ void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Pay
     const std::vector<ObjectMap::Object> objects = ObjectMap::decode_answer(payload, count_);
     if (stage_ == Stage::listing) {
       for (std::uint64_t i = 0; i < count_; ++i)
-        if (objects[i].owner == vid_) own_.push_back(static_cast<std::uint32_t>(at_ + i));
+        if (objects[i].owner == vid_ || (objects[i] == ObjectMap::tombstone_of(vid_) && !SD_BUG(release_trimmed)))
+          own_.push_back(static_cast<std::uint32_t>(at_ + i));
     } else if (!SD_BUG(release_shared)) {
       // Whom nobody knows sees nothing himself, if the writes that he was frozen with are over. But others may see an
       // object of his that lacks something.
