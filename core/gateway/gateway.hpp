@@ -63,6 +63,11 @@ class Gateway {
   bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out);
   // Instead of that while all is redundant: see Volume.
   void renew_baselines(Time now, std::size_t budget, GatewayEffects& out);
+  // Likewise (gateway_trim.cpp).
+  void remove_trimmed(Time now, GatewayEffects& out);
+  bool has_trimmed() const;
+  // The reply to an ObjectRequest::Op::in_flight.
+  peer::ObjectReply tell_in_flight(const peer::ObjectRequest& request) const;
 
   // Of all disks that this node owns, together.
   SweepProgress sweep() const;

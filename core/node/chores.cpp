@@ -56,7 +56,10 @@ std::optional<IoRequest> Chores::on_scrubbed(const peer::ObjectReply& reply) {
   // Not while a disk moves to this code: what is there of it may be half of an attempt.
   const bool settled = vdi && (vdi->is_disk() || (vdi->sealed && !vdi->deleting));
   const bool first_strip = settled && vdi->redundancy(*oid).coded() && reply.strip == 1;
-  if (!first_strip || reply.status != Status::ok || comparing_ || SD_BUG(scrub_ignores_parity)) {
+  // The check peers the object, so an owner that has missed the trim removes it.
+  const bool emptied = settled && node_.state.level >= trim_level && oid->is_data() && reply.strip == 0 &&
+                       reply.exists && reply.read.blocks == 0;
+  if (!(first_strip || emptied) || reply.status != Status::ok || comparing_ || SD_BUG(scrub_ignores_parity)) {
     scrub_.on_read(reply.status, node_.replica.stats().scanned_bytes);
     return {};
   }

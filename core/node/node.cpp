@@ -88,8 +88,9 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   const std::uint64_t log_seed = rng.next();
   store = &storage.open(now, fx);
   replica = std::make_unique<Replica>(identity.id(), pool, *store, state, placement);
-  const replication::Limits limits{options.limits.known_objects, options.limits.writes_per_object,
-                                   options.baseline_objects, options.baseline_every, options.limits.forwarded_kb << 10};
+  const replication::Limits limits{options.limits.known_objects,      options.limits.writes_per_object,
+                                   options.baseline_objects,          options.baseline_every,
+                                   options.limits.forwarded_kb << 10, options.trim_delay};
   if (options.cache_bytes > 0)
     cache = options.cache_in_file ? std::make_unique<BlockCache>(options.cache_bytes, pool)
                                   : std::make_unique<BlockCache>(options.cache_bytes);
@@ -195,6 +196,7 @@ void Node::Impl::work_in_background(Time now) {
     control.report_clean();
   if (serving && !state.recovery_off && state.epochs.size() == 1)
     gateway->renew_baselines(now, recovery_budget, gateway_fx);
+  if (serving && !state.recovery_off && state.epochs.size() == 1) gateway->remove_trimmed(now, gateway_fx);
   chores->tick(now, control.is_member(), serving);
 }
 

@@ -151,6 +151,7 @@ struct NodeOptions {
   // Smaller ones are swept within seconds anyway, and that finds lost metadata sooner than the scrub does.
   std::uint64_t baseline_objects = 4096;
   Time baseline_every = seconds(600);  // from a change to the sweep that makes it part of the baseline
+  Time trim_delay = seconds(2);  // an emptied object is removed between one and two such periods after its last trim
   // Drawn anew each time that the machine starts, and the same for all processes until it does.
   std::uint64_t boot = 0;
   Security security;

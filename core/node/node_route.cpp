@@ -107,7 +107,9 @@ void Node::Impl::close_plain(Effects& fx) {
 void Node::Impl::send_object_requests(Time now) {
   const bool member = control.is_member();
   for (auto& [to, request] : carried.requests) {
-    if (to == identity.id())
+    if (to == identity.id() && request.op == peer::ObjectRequest::Op::in_flight)
+      replica_fx.replies.emplace_back(to, gateway->tell_in_flight(request));
+    else if (to == identity.id())
       replica->on_request(now, to, std::move(request), member, replica_fx);
     else
       outbox.messages.emplace_back(to, std::move(request));
@@ -221,6 +223,8 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     if (phase < Phase::running) return;
     if (request->op == peer::ObjectRequest::Op::lost)
       gateway->on_lost_copy(now, *request, gateway_fx);
+    else if (request->op == peer::ObjectRequest::Op::in_flight)
+      replica_fx.replies.emplace_back(node, gateway->tell_in_flight(*request));
     else
       replica->on_request(now, node, std::move(*request), control.is_member(), replica_fx);
   } else if (auto* reply = std::get_if<peer::ObjectReply>(&message)) {

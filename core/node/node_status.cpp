@@ -21,7 +21,7 @@ RecoveryStatus Node::Impl::recovery_at(Time now) const {
   r.repaired_blocks = stats.repaired_blocks;
   r.lost_blocks = stats.lost_blocks;
   chores->describe(r);
-  r.collected = r.collected && gateway->reclaimed();
+  r.collected = r.collected && gateway->reclaimed() && !gateway->has_trimmed();
   r.scrubbed_bytes = stats.scanned_bytes;
   r.unreadable_objects = replica->unreadable();
   r.rates = state.recovery_rates;
