@@ -88,6 +88,7 @@ bool Collector::look_at(Time now, Oid oid, Requests& out) {
         page_.vid = vdi->vid;
         page_.number = number;
         page_.id = ++last_number_;
+        page_.generation = state_.generation(vdi->vid);
         page_.set.resize(page_entries);
         page_.left = index_members(Oid::index_object(vdi->vid, oid.index() / limits::index_entries_per_object));
         if (page_.left.empty()) return false;
@@ -95,6 +96,7 @@ bool Collector::look_at(Time now, Oid oid, Requests& out) {
       }
       if (!page_.loaded) return false;
       if (page_.set[oid.index() % page_entries] == 0) candidate.why = Why::orphan;
+      candidate.generation = page_.generation;
     }
     if (candidate.why != Why::orphan) {
       if (std::ranges::find(acting, self_) != acting.end()) return true;
@@ -154,6 +156,9 @@ void Collector::ask(Time now, std::uint64_t id, Candidate& candidate, Requests& 
   if (candidate.step == Candidate::Step::collect) {
     request.op = peer::ObjectRequest::Op::collect;
     request.version = candidate.info.version;
+  } else if (candidate.step == Candidate::Step::flush) {
+    request.op = peer::ObjectRequest::Op::flush;
+    request.oid = Oid::inode(request.vid);
   } else if (candidate.step == Candidate::Step::repair) {
     request.op = peer::ObjectRequest::Op::repair;
     request.length = limits::object_size;
@@ -163,8 +168,8 @@ void Collector::ask(Time now, std::uint64_t id, Candidate& candidate, Requests& 
 }
 
 NodeId Collector::asked(const Candidate& candidate) const {
-  return candidate.step == Candidate::Step::verify || candidate.step == Candidate::Step::repair ? candidate.left.back()
-                                                                                                : self_;
+  return candidate.step == Candidate::Step::look || candidate.step == Candidate::Step::collect ? self_
+                                                                                               : candidate.left.back();
 }
 
 void Collector::on_page(Time now, NodeId from, const peer::ObjectReply& reply, Requests& out) {
@@ -227,13 +232,18 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
   switch (candidate.step) {
     case Candidate::Step::look:
       if (!reply.exists) break;
-      if (candidate.why == Why::orphan && reply.newest().log_index() >= state_.generation(oid.vid()) &&
+      if (candidate.why == Why::orphan && reply.newest().log_index() >= candidate.generation &&
           !SD_BUG(collect_copies)) {
         again_ = true;
         break;
       }
       candidate.info.version = reply.newest();
       candidate.info.incomplete = reply.incomplete;
+      if (candidate.why == Why::orphan && state_.level >= trim_level && state_.find(oid.vid())) {
+        candidate.left = index_members(Oid::index_object(oid.vid(), oid.index() / limits::index_entries_per_object));
+        proceed(Candidate::Step::flush);
+        break;
+      }
       proceed(candidate.why == Why::elsewhere && !SD_BUG(collect_early) ? Candidate::Step::verify
                                                                         : Candidate::Step::collect);
       break;
@@ -261,6 +271,10 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
       }
       candidate.left.pop_back();
       proceed(candidate.left.empty() ? Candidate::Step::collect : Candidate::Step::verify);
+      break;
+    case Candidate::Step::flush:
+      candidate.left.pop_back();
+      proceed(candidate.left.empty() ? Candidate::Step::collect : Candidate::Step::flush);
       break;
     case Candidate::Step::collect:
       if (reply.status != Status::ok) {  // changed meanwhile

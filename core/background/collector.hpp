@@ -12,7 +12,8 @@
 // one. And an index entry is set on all members before the first write of its object is sent, so an object that was
 // there before its entry was looked up, and is not named then, is one whose entry was lost together with the power,
 // unflushed like the object. Or it is a copy of what an ancestor holds, which gets its entry when it is complete: such
-// a one was written in the present generation of its disk, and is left alone.
+// a one was written in the present generation of its disk, and is left alone. An entry may also have been
+// cleared a moment ago, so the index is flushed before an orphan goes.
 //
 // One pass looks at every object once; there is one for each epoch that becomes clean, another soon if a copy had to be
 // kept because its members did not have it just then, and now and then one more.
@@ -58,16 +59,18 @@ class Collector {
 
   enum class Why : std::uint8_t { elsewhere, leftover, orphan };
   struct Candidate {
-    enum class Step : std::uint8_t { look, verify, repair, collect } step = Step::look;
+    enum class Step : std::uint8_t { look, verify, repair, flush, collect } step = Step::look;
     Why why{};
     Oid oid;
     ObjectInfo info;
-    ActingSet left;  // to be asked yet; the last one is being asked
+    std::uint64_t generation = 0;  // orphan: see Page
+    ActingSet left;                // to be asked yet; the last one is being asked
     Time asked_at = 0;
   };
   struct Page {
     Vid vid = 0;
     std::uint32_t number = 0;
+    std::uint64_t generation = 0;  // of the VDI before the page was read: later writes may have set entries since
     bool loaded = false;
     std::vector<std::uint8_t> set;
     ActingSet left;  // as above

@@ -35,7 +35,7 @@ void Clearings::send(std::uint64_t id, Op& op) {
       request.op = Request::Op::collect;
       // By the version: a late repetition must not remove what is written afterwards.
       request.version = std::ranges::find(clearing.holders, member, &std::pair<NodeId, Version>::first)->second;
-    } else if (clearing.stage == Stage::flushing) {
+    } else if (clearing.stage != Stage::asking) {
       request = context_.make(Request::Op::flush, id, Oid::inode(context_.vid));
     }
     context_.send(member, std::move(request));
@@ -60,8 +60,14 @@ bool Clearings::on_reply(std::uint64_t id, Op& op, NodeId from, const peer::Obje
     return true;
   }
   SD_SOMETIMES(true, orphan_cleared);
-  clearing.stage = clearing.stage == Stage::asking ? Stage::removing : Stage::flushing;
-  for (const auto& [member, version] : clearing.holders) op.waiting_for.push_back(member);
+  if (clearing.stage == Stage::asking) {
+    clearing.stage = Stage::securing;
+    op.waiting_for = context_.members_to_ask(Oid::index_object(context_.vid, index / limits::index_entries_per_object));
+  }
+  if (op.waiting_for.empty()) {
+    clearing.stage = clearing.stage == Stage::securing ? Stage::removing : Stage::flushing;
+    for (const auto& [member, version] : clearing.holders) op.waiting_for.push_back(member);
+  }
   // Under a new number: a late answer to the question before is no answer to this one.
   send(context_.ops.renumber(id), op);
   return false;

@@ -3,8 +3,11 @@
 // a later loss of power could keep the entry and lose the first write, and what guests have seen as zeros would come
 // back.
 //
-//   asking -> (somebody holds one) -> removing -> flushing -> done
-//          -> (nobody does) --------------------------------> done
+//   asking -> (somebody holds one) -> securing -> removing -> flushing -> done
+//          -> (nobody does) --------------------------------------------> done
+//
+// Securing flushes the index. An entry that was cleared must not come back in a power loss once the object is gone from
+// some nodes: too few strips could be left to decode it.
 #pragma once
 #include <map>
 #include <utility>
@@ -29,7 +32,7 @@ class Clearings {
   void clear() { clearings_.clear(); }
 
  private:
-  enum class Stage : std::uint8_t { asking, removing, flushing };
+  enum class Stage : std::uint8_t { asking, securing, removing, flushing };
   struct Clearing {
     Stage stage = Stage::asking;
     std::vector<std::pair<NodeId, Version>> holders;

@@ -136,7 +136,8 @@ bool DiskCheck::go_on(Checked& checked) {
     return true;
   }
   if (checked.op != 0) return false;
-  if (checked.oid.is_data() && index_.drops(checked.oid.index())) return true;
+  if (checked.oid.is_data() && (index_.drops(checked.oid.index()) || index_.is_trimmed(checked.oid.index())))
+    return true;
   replication::Object& object = objects_.get(checked.oid);
   if (!object.ready) {
     objects_.touch(object);

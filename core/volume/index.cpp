@@ -1,5 +1,7 @@
 #include "core/volume/index.hpp"
 
+#include <algorithm>
+
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
@@ -41,12 +43,13 @@ void Index::load_wanted() {
 
 void Index::on_page(std::uint32_t page, Status status, const Payload& block) {
   SD_SOMETIMES(status != Status::ok, index_page_fails);
-  if (status != Status::ok)
-    page_failed(page, status);
-  else if (ancestors_.ask_owners(page))
-    half_loaded_[page] = ObjectMap::entries_of(block);
+  if (status != Status::ok) return page_failed(page, status);
+  std::vector<ObjectMap::Object> entries = ObjectMap::entries_of(block, context_.vid);
+  has_tombstones_ |= std::ranges::find(entries, ObjectMap::tombstone_of(context_.vid)) != entries.end();
+  if (ancestors_.ask_owners(page))
+    half_loaded_[page] = std::move(entries);
   else
-    page_loaded(page, ObjectMap::entries_of(block));
+    page_loaded(page, std::move(entries));
 }
 
 void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& owners) {
@@ -59,11 +62,13 @@ void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& 
   std::vector<ObjectMap::Object>& entries = own.mapped();
   const std::vector<ObjectMap::Object> theirs = ObjectMap::decode_answer(owners, entries.size());
   for (std::size_t i = 0; i < entries.size(); ++i) {
-    if (entries[i].owner == 0) {
-      entries[i].owner = theirs[i].owner;
-      entries[i].depth = theirs[i].depth;
+    // A tombstone keeps its entry from being released, which is needed only if there is something behind it to hide.
+    const cluster::Vdi* trimmed = theirs[i].owner == 0 ? context_.state.find(theirs[i].base) : nullptr;
+    const Vid tombstone = trimmed && trimmed->parent != 0 ? trimmed->vid : 0;
+    if (entries[i].owner == 0 && (entries[i].base == 0 || SD_BUG(trimmed_is_shared))) {
+      entries[i] = {theirs[i].owner, 0, tombstone, theirs[i].depth};
     } else if (entries[i].missing != 0) {
-      entries[i].base = theirs[i].owner;
+      entries[i].base = theirs[i].owner != 0 ? theirs[i].owner : tombstone;
       entries[i].depth = theirs[i].depth + 1;
     }
   }
@@ -99,15 +104,24 @@ bool Index::may_write(const Op& op) const {
          (map_.object(index).missing & pieces_torn(op.offset, op.length)) == 0;
 }
 
+// A trim that reaches the end of what is shared leaves nothing to be copied behind it.
+std::uint32_t Index::trimmed_length(const Op& op) const {
+  const bool to_end = op.offset + op.length >= ancestors_.shared(op.cause.entry, source(op.cause.entry));
+  return to_end ? limits::object_size - op.offset : op.length;
+}
+
 void Index::write_entry(std::uint32_t index, std::uint64_t id) {
+  const Op& op = *context_.ops.find(id);
+  if (op.trims && !has_own(index) && !copies_.has(index) && trimmed_length(op) == limits::object_size)
+    return begin_drop(index, {Drop::Of::shared, id});
   const bool first = map_.begin_write(index, id);
   SD_SOMETIMES(!first, index_page_shared);
-  if (const ObjectMap::Object known = map_.object(index); known.owner != 0) {
-    const Op& op = *context_.ops.find(id);
+  if (const ObjectMap::Object known = map_.object(index); known.owner != 0 || is_trimmed(index)) {
     const Pieces touched = op.kind == Op::Kind::write && takes_blocks() ? pieces_torn(op.offset, op.length)
                                                                         : pieces_touched(op.offset, op.length);
-    const Pieces zeros = op.kind == Op::Kind::zero ? pieces_covered(op.offset, op.length) : 0;
+    const Pieces zeros = op.kind == Op::Kind::zero ? pieces_covered(op.offset, trimmed_length(op)) : 0;
     copies_.want(index, known, touched & ~zeros, zeros);
+    if (op.trims) copies_.set_for_trim(index);
     return;
   }
   if (!first) return;
@@ -131,10 +145,7 @@ void Index::clear(std::uint32_t index) {
 
 // Nobody holds an object of that name any more.
 void Index::cleared(std::uint32_t index) {
-  if (const auto drop = dropping_.extract(index); !drop.empty()) {
-    waiters_.dropped(drop.mapped(), Status::ok);
-    return;
-  }
+  if (const auto drop = dropping_.extract(index); !drop.empty()) return end_drop(index, drop.mapped(), Status::ok);
   if (!copies_.on_cleared(index)) set_entry(index);
 }
 
@@ -163,26 +174,52 @@ void Index::write_to_index(std::uint32_t index, const ObjectMap::Object& object,
   op.cause.entry = index;
   op.offset = place.offset;
   op.length = limits::index_entry_size;
+  op.trims = object == ObjectMap::tombstone_of(context_.vid) || copies_.is_for_trim(index);
   op.payload.push_back(context_.pool.copy_of(bytes));
   replication::Object& index_object = objects_.get(Oid::index_object(context_.vid, place.index_object));
   objects_.enqueue(index_object, context_.ops.insert(std::move(op)));
 }
 
+void Index::drop(std::uint32_t index, std::uint64_t io) { begin_drop(index, {Drop::Of::unused, io}); }
+
+void Index::remove(std::uint32_t index) { begin_drop(index, {Drop::Of::empty}); }
+
 // The entry first: an object that no index names is removed in any case.
-void Index::drop(std::uint32_t index, std::uint64_t io) {
-  if (copies_.has(index) || !objects_.forget(Oid::data(context_.vid, index)) || !dropping_.emplace(index, io).second) {
-    waiters_.dropped(io, Status::busy);
-    return;
-  }
-  write_to_index(index, {}, Op::Cause::Purpose::drop_entry);
+void Index::begin_drop(std::uint32_t index, const Drop& drop) {
+  if (copies_.has(index) || drops(index)) return end_drop(index, drop, Status::busy);
+  if (drop.of != Drop::Of::shared && !objects_.forget(Oid::data(context_.vid, index)))
+    return end_drop(index, drop, Status::busy);
+  dropping_.emplace(index, drop);
+  const bool tombstone = drop.of != Drop::Of::unused;
+  has_tombstones_ |= tombstone;
+  write_to_index(index, ObjectMap::tombstone_of(tombstone ? context_.vid : 0), Op::Cause::Purpose::drop_entry);
+}
+
+bool Index::holds_back(std::uint32_t index, std::uint64_t op) {
+  const auto drop = dropping_.find(index);
+  if (drop != dropping_.end()) drop->second.held.push_back(op);
+  return drop != dropping_.end();
 }
 
 void Index::on_entry_dropped(std::uint32_t index, Status status) {
-  map_.forget(ObjectMap::page_of(index));
-  if (status == Status::ok)
+  const Drop::Of of = dropping_.at(index).of;
+  if (status == Status::ok && of != Drop::Of::unused)
+    map_.put(index, ObjectMap::tombstone_of(context_.vid));
+  else
+    map_.forget(ObjectMap::page_of(index));
+  if (status == Status::ok && of != Drop::Of::shared)
     clear(index);
-  else if (const auto drop = dropping_.extract(index); !drop.empty())
-    waiters_.dropped(drop.mapped(), status);
+  else
+    end_drop(index, dropping_.extract(index).mapped(), status);
+}
+
+void Index::end_drop(std::uint32_t index, const Drop& drop, Status status) {
+  switch (drop.of) {
+    case Drop::Of::unused: waiters_.dropped(drop.asker, status); break;
+    case Drop::Of::empty: waiters_.removed(index, status); break;
+    case Drop::Of::shared: context_.finish(drop.asker, status); break;
+  }
+  for (const std::uint64_t id : drop.held) waiters_.admit(id);
 }
 
 void Index::on_entry_written(std::uint32_t index, Status status) {

@@ -26,6 +26,7 @@ class Index final : private CopyUps::Host {
     // Which blocks the disk's own object holds is to be found out; then on_looked of the copies.
     virtual void look(std::uint32_t index) = 0;
     virtual void dropped(std::uint64_t io, Status status) = 0;
+    virtual void removed(std::uint32_t index, Status status) = 0;
 
    protected:
     ~Waiters() = default;
@@ -42,6 +43,10 @@ class Index final : private CopyUps::Host {
   const ObjectMap& map() const { return map_; }
   // Of the disk itself, not of an ancestor.
   bool has_own(std::uint32_t index) const { return map_.owner(index) == context_.vid; }
+  // The VDI's own index has a tombstone there.
+  bool is_trimmed(std::uint32_t index) const { return map_.object(index) == ObjectMap::tombstone_of(context_.vid); }
+  // True if every object that the ObjectLog knows is the VDI's own, whole and named by the index.
+  bool names_all_known() const { return !ancestors_.any() && !has_tombstones_; }
   // Of the range within this object: the pieces that are an ancestor's, who is source().
   Pieces shared(std::uint32_t index, std::uint32_t offset, std::uint32_t length) const;
   Vid source(std::uint32_t index) const;
@@ -59,6 +64,8 @@ class Index final : private CopyUps::Host {
   }
   // Its members are losing the object, one by one: a peering would bring it back.
   bool drops(std::uint32_t index) const { return dropping_.contains(index); }
+  // True if the object is being dropped: the operation is admitted again afterwards.
+  bool holds_back(std::uint32_t index, std::uint64_t op);
   CopyUps& copies() { return copies_; }
   // Entries of which nobody knows whether they were written, since that failed; or objects that should be filled.
   bool wants_entries() const { return copies_.any_uncertain() || copies_.any_deep(); }
@@ -74,6 +81,8 @@ class Index final : private CopyUps::Host {
   void write_entry(std::uint32_t index, std::uint64_t op);
   // The object of this number is removed, after its entry; then Waiters::dropped.
   void drop(std::uint32_t index, std::uint64_t io);
+  // Likewise for an empty object, whose entry becomes a tombstone; then Waiters::removed.
+  void remove(std::uint32_t index);
   // Operations of the index have ended.
   void on_page(std::uint32_t page, Status status, const Payload& block);
   void on_ancestors_page(std::uint32_t page, Status status, const Payload& owners);
@@ -88,6 +97,18 @@ class Index final : private CopyUps::Host {
   void clear();
 
  private:
+  struct Drop {
+    enum class Of : std::uint8_t {
+      unused,  // an object of a deleted snapshot, for request `asker`
+      empty,   // see remove()
+      shared,  // an ancestor's object, which operation `asker` trims whole: there is only the entry to write
+    } of{};
+    std::uint64_t asker = 0;
+    std::vector<std::uint64_t> held{};  // operations
+  };
+  void begin_drop(std::uint32_t index, const Drop& drop);
+  void end_drop(std::uint32_t index, const Drop& drop, Status status);
+  std::uint32_t trimmed_length(const replication::Op& op) const;
   void set_entry(std::uint32_t index);
   void write_to_index(std::uint32_t index, const ObjectMap::Object& object, replication::Op::Cause::Purpose purpose);
   void cleared(std::uint32_t index);
@@ -106,7 +127,8 @@ class Index final : private CopyUps::Host {
   Waiters& waiters_;
   ObjectMap map_;
   std::map<std::uint32_t, std::vector<ObjectMap::Object>> half_loaded_;  // pages that wait for what ancestors have
-  std::map<std::uint32_t, std::uint64_t> dropping_;  // objects that go, and the requests that want it
+  std::map<std::uint32_t, Drop> dropping_;
+  bool has_tombstones_ = false;  // of its own, among the entries that were loaded or written
   Clearings clearings_;
   CopyUps copies_;
 };

@@ -32,7 +32,7 @@ bool ObjectMap::loaded(std::uint32_t page) const {
 
 bool ObjectMap::want(std::uint32_t page) { return pages_[page].loaded; }
 
-std::vector<ObjectMap::Object> ObjectMap::entries_of(const Payload& block) {
+std::vector<ObjectMap::Object> ObjectMap::entries_of(const Payload& block, Vid vid) {
   std::string bytes;
   for (const Slice& slice : block) bytes.append(slice.text());
   Reader reader(bytes);
@@ -40,6 +40,7 @@ std::vector<ObjectMap::Object> ObjectMap::entries_of(const Payload& block) {
   for (Object& entry : entries) {
     entry.owner = reader.u32();
     entry.missing = reader.u32();
+    if (entry.owner == 0 && entry.missing != 0) entry = tombstone_of(vid);
   }
   return entries;
 }
@@ -48,7 +49,7 @@ std::string ObjectMap::encode_entry(const Object& object) {
   std::string bytes;
   Writer writer(bytes);
   writer.u32(object.owner);
-  writer.u32(object.missing);
+  writer.u32(object.owner == 0 && object.base != 0 ? ~Pieces{0} : object.missing);
   return bytes;
 }
 
@@ -87,7 +88,7 @@ ObjectMap::Waiters ObjectMap::on_loaded(std::uint32_t number, std::vector<Object
   page.loading = false;
   const auto written = std::exchange(page.written, {});
   for (std::uint32_t i = 0; i < objects.size(); ++i)
-    if (objects[i].owner != 0) set(page, i, objects[i]);
+    if (objects[i] != Object{}) set(page, i, objects[i]);
   for (const auto& [index, object] : written) set(page, index, object);
   return std::exchange(page.waiters, {});
 }
@@ -146,10 +147,10 @@ bool ObjectMap::empty(std::uint32_t page) const {
 
 ObjectMap::Object ObjectMap::object(std::uint32_t index) const {
   const auto at = pages_.find(page_of(index));
-  if (at == pages_.end() || !at->second.loaded || at->second.owners.empty()) return {};
+  if (at == pages_.end() || !at->second.loaded) return {};
   const Page& page = at->second;
   Object object;
-  object.owner = page.owners[index % page_entries];
+  if (!page.owners.empty()) object.owner = page.owners[index % page_entries];
   if (!page.lacks.empty()) {
     const Lack& lack = page.lacks[index % page_entries];
     object.missing = lack.missing;
@@ -162,9 +163,9 @@ ObjectMap::Object ObjectMap::object(std::uint32_t index) const {
 void ObjectMap::set(Page& page, std::uint32_t index, const Object& object) {
   if (page.loading) page.written.emplace_back(index, object);
   if (!page.loaded) return;
-  if (page.owners.empty()) page.owners.resize(page_entries);
-  page.owners[index % page_entries] = object.owner;
-  const bool lacks = object.missing != 0 || object.depth != 0;
+  if (object.owner != 0 && page.owners.empty()) page.owners.resize(page_entries);
+  if (!page.owners.empty()) page.owners[index % page_entries] = object.owner;
+  const bool lacks = object.missing != 0 || object.base != 0 || object.depth != 0;
   if (lacks && page.lacks.empty()) page.lacks.resize(page_entries);
   if (!page.lacks.empty()) page.lacks[index % page_entries] = {object.missing, object.base, object.depth};
 }

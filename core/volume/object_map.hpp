@@ -5,6 +5,9 @@
 // with an ancestor when it was made and nobody has written there since. It is loaded by pages of one block. In memory
 // an entry of 0 is replaced by the vid of the ancestor whose object the disk shares, if it shares one.
 //
+// From trim_level on, vid 0 with all pieces missing is a tombstone: the object was trimmed, and reads as zeros whatever
+// the ancestors have. In memory it has no owner, and `base` is the entry whose index holds the tombstone.
+//
 // This class only keeps what is known and who waits for what; the volume reads and writes the blocks. Waiters are the
 // volume's numbers: operations that want to know whether an object exists, and requests for a map of many.
 //
@@ -61,6 +64,8 @@ class ObjectMap {
     friend bool operator==(const Object&, const Object&) = default;
   };
 
+  static constexpr Object tombstone_of(Vid vid) { return {0, 0, vid, 0}; }
+
   // What waited for a page, in the order of arrival.
   struct Waiters {
     std::vector<std::uint64_t> operations;
@@ -75,8 +80,8 @@ class ObjectMap {
   bool want(std::uint32_t page);
   // `objects`: all of the page.
   Waiters on_loaded(std::uint32_t page, std::vector<Object> objects);
-  // Of a page as it is stored. What ancestors have is not known yet.
-  static std::vector<Object> entries_of(const Payload& block);
+  // Of a page of the index of `vid` as it is stored. What ancestors have is not known yet.
+  static std::vector<Object> entries_of(const Payload& block, Vid vid);
   static std::string encode_entry(const Object& object);
   // An answer to IoRequest::Kind::owners: owner, base and depth of each object. What it does not tell is zero.
   static constexpr std::uint32_t answer_size = 12;
@@ -109,6 +114,8 @@ class ObjectMap {
   void begin_write(std::uint32_t index) { writing_[index]; }  // nobody waits
   // It was written, and this is the object now; or it failed: none. The operations that waited, in order of arrival.
   std::vector<std::uint64_t> on_written(std::uint32_t index, const Object& object);
+  // An entry was written for which no operation waited here.
+  void put(std::uint32_t index, const Object& object) { set(pages_[page_of(index)], index, object); }
 
  private:
   struct Lack {

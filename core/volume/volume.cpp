@@ -37,6 +37,7 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
       power_(context_, flushes_),
       shared_reads_(context_, objects_, ancestors_, index_, requests_, *this),
       recovery_(context_, objects_, index_, requests_, *this),
+      removals_(context_, objects_, index_, *this),
       cached_(cache, vid) {
   const auto* vdi = state.find(vid);
   SD_ASSERT(vdi && vdi->owner == self, "a volume is made for a disk that this node owns");
@@ -60,6 +61,7 @@ void Volume::enter(Time now, VolumeEffects& out, F&& work) {
   done_ = &out.done;
   ancestors_.begin_input(out.asked);
   work();
+  removals_.advance();
   index_.copies().start_some();
   if (objects_.settling().urgent()) settle();
   objects_.trim();
@@ -183,6 +185,7 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
     op.length = static_cast<std::uint32_t>(to - from);
     op.origin = request.origin;
     op.attempt = request.attempt;
+    op.trims = op.kind == Op::Kind::zero && context_.state.level >= trim_level;
     if (request.keep_allocated)
       op.payload.push_back(zeros_to_write.part(0, to - from));
     else if (op.kind == Op::Kind::write)
@@ -204,8 +207,9 @@ void Volume::admit(std::uint64_t id) {
     finish(id, Status::ok, {});
     return;
   }
-  // What is known of an object that is still shared with an ancestor is a copy in the making.
-  if (replication::Object* known = ancestors_.any() ? nullptr : objects_.find(oid)) {
+  if (index_.holds_back(index, id)) return;
+  // What is known of an object that is still shared with an ancestor, or was removed, is a copy in the making.
+  if (replication::Object* known = index_.names_all_known() ? objects_.find(oid) : nullptr) {
     objects_.enqueue(*known, id);
     return;
   }
@@ -325,8 +329,8 @@ void Volume::start_flush(std::uint64_t io) {
 // --- Answers
 
 void Volume::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, VolumeEffects& out) {
-  note_full(from, reply.full);
   Op* op = context_.ops.find(reply.id);
+  if (!op || op->kind != Op::Kind::removal) note_full(from, reply.full);  // a gateway does not tell
   if (!op || !contains(op->waiting_for, from)) return;
   enter(now, out, [&] {
     dispatch(*op, from, std::move(reply));
@@ -351,6 +355,7 @@ void Volume::dispatch(Op& op, NodeId from, peer::ObjectReply&& reply) {
     case Op::Kind::check: check_.on_reply(id, op, from, reply); return;
     case Op::Kind::inventory: recovery_.inventory().on_reply(from, reply); return;
     case Op::Kind::clear: index_.on_clear_reply(id, op, from, reply); return;
+    case Op::Kind::removal: removals_.on_reply(op, from, reply); return;
     default: objects_.on_reply(id, op, from, std::move(reply)); return;
   }
 }
@@ -360,6 +365,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
   const Op::Cause cause = op.cause;
   if (cause.purpose == Op::Cause::Purpose::verify) check_.on_verified(op, status);
   if (cause.purpose == Op::Cause::Purpose::client) shared_reads_.on_ended(op, status);
+  if (op.kind == Op::Kind::zero && op.object) removals_.note(cause.entry);
   context_.ops.erase(id);
   switch (cause.purpose) {
     case Op::Cause::Purpose::own_blocks: shared_reads_.on_own_blocks(cause.entry, status, payload); return;
@@ -372,6 +378,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
     case Op::Cause::Purpose::set_entry: index_.on_entry_written(cause.entry, status); return;
     case Op::Cause::Purpose::drop_entry: index_.on_entry_dropped(cause.entry, status); return;
     case Op::Cause::Purpose::copy_up: index_.copies().on_stored(cause.entry, status); return;
+    case Op::Cause::Purpose::removal: removals_.on_mapped(cause.entry, status, payload); return;
     case Op::Cause::Purpose::verify: return;
   }
 }
@@ -452,6 +459,7 @@ void Volume::give_up() {
   objects_.clear();
   index_.clear();
   shared_reads_.clear();
+  removals_.clear();
   ancestors_.clear();
   copies_to_flush_.clear();
   flushing_copies_ = false;
@@ -485,6 +493,7 @@ void Volume::begin_generation(std::uint64_t generation) {
   context_.told_without_room.clear();
   recovery_.on_generation();
   check_.on_generation();
+  removals_.on_generation();
   objects_.on_generation();
   index_.on_generation();
   run_checks();
@@ -572,6 +581,7 @@ void Volume::repeat_operations() {
       case Op::Kind::inventory: recovery_.inventory().ask(); return;
       case Op::Kind::clear: index_.repeat_clear(id, op); return;
       case Op::Kind::check: check_.repeat(id, op); return;
+      case Op::Kind::removal: removals_.repeat(op); return;
       default: return;
     }
   });
@@ -586,6 +596,10 @@ void Volume::settle() { start_flush(requests_.insert_flush()); }
 void Volume::recover(Time now, std::size_t budget, VolumeEffects& out) {
   if (!owner_ || recovered() || recovery_.flushing()) return;
   enter(now, out, [&] { recovery_.start(budget, now + tick_interval); });
+}
+
+void Volume::remove_trimmed(Time now, VolumeEffects& out) {
+  if (removals_.pending()) enter(now, out, [&] { removals_.allow(); });
 }
 
 }  // namespace sd

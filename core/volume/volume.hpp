@@ -28,6 +28,7 @@
 #include "core/volume/io.hpp"
 #include "core/volume/power_watch.hpp"
 #include "core/volume/recovery.hpp"
+#include "core/volume/removals.hpp"
 #include "core/volume/requests.hpp"
 #include "core/volume/shared_reads.hpp"
 
@@ -71,6 +72,9 @@ class Volume final : private replication::OpOwner,
   void renew_baseline(Time now, std::size_t budget, VolumeEffects& out) {
     if (owner_ && recovery_.renews(now)) recover(now, budget, out);
   }
+  // Call periodically while the epoch is clean: removes objects that trims have emptied.
+  void remove_trimmed(Time now, VolumeEffects& out);
+  bool has_trimmed() const { return removals_.pending(); }  // objects that may have to be removed
   bool recovered() const { return recovery_.done(); }
   SweepProgress sweep() const { return recovery_.progress(); }
   using CacheHits = volume_detail::CachedReads::Hits;
@@ -91,6 +95,10 @@ class Volume final : private replication::OpOwner,
   // What others tell the volume.
   void finish(std::uint64_t op, Status status, Payload&& payload) override;
   void restored(Oid oid) override { check_.on_restored(oid); }
+  void found_empty(Oid oid) override {
+    if (oid.is_data()) removals_.note(oid.index());
+  }
+  void removed(std::uint32_t index, Status status) override { removals_.on_removed(index, status); }
   void admit(std::uint64_t op) override;
   void answer_map(std::uint64_t io) override;
   void fail_map(std::uint64_t io, Status status) override { finish_part(io, 0, status, {}); }
@@ -128,6 +136,7 @@ class Volume final : private replication::OpOwner,
   volume_detail::PowerWatch power_;
   volume_detail::SharedReads shared_reads_;
   volume_detail::DiskRecovery recovery_;
+  volume_detail::Removals removals_;
   volume_detail::CachedReads cached_;
   std::vector<std::uint32_t> copies_to_flush_;
   bool flushing_copies_ = false;
