@@ -53,7 +53,13 @@ void DurabilityChecker::on_reply(NodeId member, const peer::ObjectReply& reply) 
     acknowledge(member, answered->oid, answered->version);
   } else if (answered != volatile_.end()) {
     sent_.erase({member, answered->oid, answered->version});
+    const Write refused = *answered;
     volatile_.erase(answered);
+    // The copy has failed, so nothing relies on this part of it at the other replicas either.
+    if (reply.status == Status::no_space && !refused.of_guest && refused.oid.is_data())
+      std::erase_if(volatile_, [&](const Write& write) {
+        return write.oid == refused.oid && write.version == refused.version && write.acknowledged == 0;
+      });
   }
   const auto arrived = arrivals_.extract(exchange);
   if (arrived.empty() || reply.status != Status::ok) return;
@@ -85,7 +91,11 @@ void DurabilityChecker::on_entry(const cluster::State& state, const peer::Object
   const cluster::Vdi& vdi = *state.find(request.vid);
   const std::uint32_t object = request.offset / limits::index_entry_size;
   const Oid oid = Oid::data(vdi.vid, object);
-  const ObjectMap::Object entry = ObjectMap::entries_of(request.payload).front();
+  const ObjectMap::Object entry = ObjectMap::entries_of(request.payload, vdi.vid).front();
+  if (entry == ObjectMap::tombstone_of(vdi.vid)) {
+    missing_[oid] = 0;
+    return;
+  }
   if (entry.owner == 0) {
     dropped_.insert(oid);
     return check_children(state, vdi.vid, object, "a drop");
