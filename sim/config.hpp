@@ -147,6 +147,7 @@ struct Config {
   bool checks = false;      // an operator checks the disks again and again; then nobody scrubs
   bool snapshots = false;   // somebody takes snapshots and clones of the guests' disks
   bool holders = false;     // the guests of a VDI take turns as its VM, with named holders (ha_manager.hpp)
+  bool trims = false;       // guests often empty whole objects, and owners remove those almost at once
   bool keys = false;        // nodes prove to each other who they are
   std::uint32_t disks = 1;  // of each node that stores anything
   std::uint32_t loops = 1;  // of each node

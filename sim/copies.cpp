@@ -101,26 +101,35 @@ std::uint64_t digest(const StoreDone& chunk) {
   return crc ^ chunk.chunks << 32;
 }
 
-// Whether the index, as this store has it, names a data object.
-bool named(CopyReader& reader, Oid oid) {
+// A data object's entry in the index, as this store has it: the vid, and above it the pieces that are missing.
+std::uint64_t entry_of(CopyReader& reader, Oid oid) {
   const std::uint64_t at = std::uint64_t{oid.index() % limits::index_entries_per_object} * limits::index_entry_size;
   const StoreDone chunk =
       reader.read_chunk(Oid::index_object(oid.vid(), oid.index() / limits::index_entries_per_object),
                         static_cast<std::uint32_t>(at / limits::chunk_size));
   const auto block = static_cast<unsigned>(at % limits::chunk_size / limits::block_size);
-  if (chunk.status != Status::ok || (chunk.chunks >> block & 1) == 0) return false;
+  if (chunk.status != Status::ok || (chunk.chunks >> block & 1) == 0) return 0;
   std::size_t skip =
       static_cast<std::size_t>(std::popcount(chunk.chunks & ((1ull << block) - 1))) * limits::block_size +
       at % limits::block_size;
   for (const Slice& slice : chunk.data) {
     if (skip < slice.size()) {
-      std::uint32_t entry = 0;
-      std::memcpy(&entry, slice.data() + skip, 4);
-      return entry != 0;
+      std::uint64_t entry = 0;
+      std::memcpy(&entry, slice.data() + skip, sizeof entry);
+      return entry;
     }
     skip -= slice.size();
   }
-  return false;
+  return 0;
+}
+
+// Whether this store has the object, and no block of it.
+bool is_empty_at(CopyReader& reader, Oid oid) {
+  const auto strips = reader.strips(oid);
+  return !strips.empty() && std::ranges::all_of(strips, [&](std::uint8_t strip) {
+    const StoreDone found = reader.query({oid, strip});
+    return found.info.exists && !found.info.incomplete && found.info.allocated_blocks == 0 && found.pending.empty();
+  });
 }
 
 // A chunk of a strip as bytes; zeros where nothing is allocated.
@@ -243,13 +252,16 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
     };
     if (vdi->owner == 0 && std::ranges::all_of(readers, is_void)) continue;
     // Named by no index: the first write of an object whose entry was lost with all power, unflushed like itself.
+    bool shares_nothing = false;
     if (oid.is_data()) {
       bool known = false;
       for (const NodeId member :
            placement.acting(Oid::index_object(oid.vid(), oid.index() / limits::index_entries_per_object),
                             vdi->redundancy(Oid::inode(oid.vid())).size())) {
         const auto i = static_cast<std::uint32_t>(std::ranges::find(ids, member) - ids.begin());
-        known = known || i == left_out || named(*readers[i], oid);
+        const std::uint64_t entry = i == left_out ? 0 : entry_of(*readers[i], oid);
+        known = known || i == left_out || static_cast<Vid>(entry) != 0;
+        shares_nothing = shares_nothing || entry == oid.vid();
       }
       if (!known) return "object " + to_string(oid) + " is stored and no index names it";
     }
@@ -265,6 +277,10 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
     std::vector<std::uint32_t> members;
     for (const NodeId member : acting)
       members.push_back(static_cast<std::uint32_t>(std::ranges::find(ids, member) - ids.begin()));
+    const auto is_empty = [&](std::uint32_t i) { return i != left_out && is_empty_at(*readers[i], oid); };
+    if (shares_nothing && state.level >= trim_level && vdi->successor == 0 && vdi->predecessor == 0 &&
+        std::ranges::all_of(members, is_empty))
+      return name + " is wholly trimmed and still stored";
     // The second copy of an index whose data have one is kept where there is a node for it.
     const std::size_t wanted = vdi->copies == 1 && !oid.is_data() ? members.size() : code.size();
     if (const std::string where = misplaced(world.config, members, wanted, waits, drained); !where.empty())

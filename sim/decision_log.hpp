@@ -55,6 +55,7 @@ enum class Site : std::uint8_t {
   loops,
   replay,
   holders,
+  trims,
   count
 };
 

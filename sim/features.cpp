@@ -199,6 +199,7 @@ std::vector<Feature> make_rows() { return {
      d.config.guests_per_vdi = 2 + d.below(Site::holders, 2);
      d.config.workload.readers = 0;
    }},
+  {.name = "trims", .odds = one_in(Site::trims, 3), .flag = &Config::trims},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

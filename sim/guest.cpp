@@ -232,6 +232,7 @@ Guest::Task Guest::draw_task() {
   if (number_ % world_.config.guests_per_vdi + load.readers >= world_.config.guests_per_vdi) task.kind = OpClass::read;
   if (task.kind == OpClass::flush) return task;
   const Region& region = load.regions[choose(load.regions.size())];
+  if (world_.config.trims && task.kind != OpClass::read && choose(4) == 0) return draw_large_trim(region);
   if (load.all_commands && choose(64) == 0) {  // the end of the disk
     task.count = static_cast<std::uint32_t>(1 + choose(std::min<std::uint64_t>(16, load.vdi_sectors)));
     task.first = model_->sectors() - task.count;
@@ -244,6 +245,21 @@ Guest::Task Guest::draw_task() {
   task.first = region.first + start;
   task.count = static_cast<std::uint32_t>(1 + choose(longest));
   if (align == 8 && task.count >= 8) task.count &= ~7u;
+  return task;
+}
+
+// Of a region, or of the object in which it begins. Then the guest pauses, so that the object stays empty for a while.
+Guest::Task Guest::draw_large_trim(const Region& region) {
+  constexpr std::uint64_t object = limits::object_size / sector_size;
+  Task task{OpClass::trim, region.first, region.sectors};
+  if (world_.config.snapshots && world_.config.guests_per_vdi > 1) {
+    // A retried trim of a whole shared piece may undo another guest's concurrent write (docs/design/trim.md, Limits).
+    task.count = std::min(task.count, limits::piece_size / sector_size - 1);
+  } else if (choose(2) == 0) {
+    task.first = region.first / object * object;
+    task.count = static_cast<std::uint32_t>(std::min(object, world_.config.workload.vdi_sectors - task.first));
+  }
+  next_issue_ = world_.now + choose(milliseconds(500));
   return task;
 }
 
@@ -316,7 +332,7 @@ void Guest::work() {
     } else if (working_ && issued_ < quota_ && world_.now >= next_issue_) {
       ++issued_;
       issue(draw_task(), false);
-      next_issue_ = world_.now + choose(load.think_max + 1);
+      next_issue_ = std::max(next_issue_, world_.now + choose(load.think_max + 1));
     } else {
       break;
     }

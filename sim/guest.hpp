@@ -140,6 +140,7 @@ class Guest final : public Host {
   void issue(Task task, bool scripted);
   void ask_for_less();
   Task draw_task();
+  Task draw_large_trim(const Region& region);
   void take(nbd::ClientEffects& effects);
   void complete(nbd::Completion& completion);
   void wake(Time at);

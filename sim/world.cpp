@@ -81,6 +81,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
     options.baseline_objects = 0;
     options.baseline_every = seconds(1);
   }
+  if (config.trims) options.trim_delay = milliseconds(50);
   // Guests write little at once.
   options.min_placed_bytes = std::max<std::uint32_t>(static_cast<std::uint32_t>(config.apply_bytes / 64), 4096);
   options.reserve_bytes = 1u << 20;
