@@ -365,7 +365,8 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
   const Op::Cause cause = op.cause;
   if (cause.purpose == Op::Cause::Purpose::verify) check_.on_verified(op, status);
   if (cause.purpose == Op::Cause::Purpose::client) shared_reads_.on_ended(op, status);
-  if (op.kind == Op::Kind::zero && op.object) removals_.note(cause.entry);
+  // An empty object that was kept for what it shares may have been filled with nothing.
+  if ((op.kind == Op::Kind::zero && op.object) || op.kind == Op::Kind::fill) removals_.note(cause.entry);
   context_.ops.erase(id);
   switch (cause.purpose) {
     case Op::Cause::Purpose::own_blocks: shared_reads_.on_own_blocks(cause.entry, status, payload); return;
