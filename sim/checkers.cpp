@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "core/base/sim_probe.hpp"
+#include "core/cluster/placement.hpp"
+#include "core/node/node_invariants.hpp"
 #include "sim/evil.hpp"
 #include "sim/guest.hpp"
 #include "sim/node_machine.hpp"
@@ -44,7 +46,23 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
     world_.fail(Violation::Class::safety, machine.name() + " and node" + std::to_string(at->second.node) +
                                               " hold different cluster states at log index " +
                                               std::to_string(state.applied));
+  if (first) check_sidelined(state);
   if (world_.evil) world_.evil->check(machine);
+}
+
+// Looks at the acting sets of real objects, where the rule that it checks counts zones.
+void Checkers::check_sidelined(const cluster::State& state) {
+  if (std::ranges::none_of(state.members, [](const auto& each) { return each.second.sidelined; })) return;
+  const cluster::Placement placement(state);
+  for (const auto& [vid, vdi] : state.vdis)
+    for (std::uint32_t index = 0; !vdi.deleting && index < std::min<std::uint64_t>(vdi.objects(), 64); ++index) {
+      const Oid oid = Oid::data(vid, index);
+      const Redundancy wanted = vdi.redundancy(oid);
+      const std::size_t left = placement.acting(oid, wanted.size()).size();
+      if (left <= wanted.data && left < wanted.size())
+        return world_.fail(Violation::Class::safety,
+                           "a node is sidelined although object " + to_string(oid) + " is not redundant without it");
+    }
 }
 
 std::uint64_t Checkers::owner_index(const std::string& disk) const {
@@ -70,7 +88,9 @@ void Checkers::check_one_server(const NodeMachine& machine, const Node::Standing
       const cluster::Vdi* theirs = other->node()->state().find(vid);
       if (!theirs || theirs->owner == vdi.owner || theirs->created_index != vdi.created_index) continue;
       const Node::Standing there = other->standing();
-      if (there.serving && theirs->owner == there.id)
+      // An owner that has handed the VDI over may not have heard yet that the log has applied that.
+      if (there.serving && theirs->owner == there.id && NodeInvariants::serves(*machine.node(), vid) &&
+          NodeInvariants::serves(*other->node(), vid))
         world_.fail(Violation::Class::safety, "two nodes serve volume " + std::to_string(vid) +
                                                   " at one time: " + machine.name() + ", owner since log index " +
                                                   std::to_string(vdi.owner_index) + ", and " + other->name() +
@@ -99,8 +119,7 @@ void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
     world_.fail(Violation::Class::safety, machine.name() + " took blocks for damaged that nobody has damaged");
 #ifdef SD_SIM_BUGS
   // Nor does any fault change a strip together with its checksums.
-  if (!world_.config.scripted && !world_.evil &&
-      (probes_reached >> static_cast<unsigned>(Probe::strips_do_not_fit) & 1) != 0)
+  if (!world_.config.scripted && !world_.evil && probes_reached[static_cast<std::size_t>(Probe::strips_do_not_fit)])
     world_.fail(Violation::Class::safety, "strips of an object do not fit each other");
 #endif
   seen.term = status.term;

@@ -5,8 +5,10 @@
 //   epoch follows.
 // - At any instant of true time at most one running node both owns a disk, as far as it knows, and would serve it.
 // - A node's terms, commits and applied entries never go back within an incarnation.
+// - While a member is sidelined, every VDI has a copy or strip to spare on the others.
 // - At the end: no buffer, stream or disk operation is left over, and every acting member of every object holds an
 //   equal, complete copy, as a store finds it that is opened on what the disk holds.
+// - At the end: the reported space is what those stores hold (usage_checker.hpp).
 //
 // Not checked here: what guests read (device_model.hpp). With bad disks the copies of the node that has one are not
 // compared.
@@ -23,9 +25,11 @@ namespace sd::sim {
 
 class World;
 class NodeMachine;
+class UsageChecker;
 
 // The copies, of a world at rest whose processes are gone; `state` is what they agreed on. Empty if all is well.
-std::string compare_copies(World& world, const cluster::State& state, const std::vector<NodeId>& ids);
+std::string compare_copies(World& world, const cluster::State& state, const std::vector<NodeId>& ids,
+                           UsageChecker& usage);
 
 class Checkers {
  public:
@@ -50,6 +54,7 @@ class Checkers {
     std::uint32_t node = 0;
   };
   void check_state(const NodeMachine& machine, Seen& seen);
+  void check_sidelined(const cluster::State& state);
   void check_one_server(const NodeMachine& machine, const Node::Standing& status);
 
   World& world_;

@@ -65,7 +65,9 @@ enum class FaultClass : std::uint8_t {
   // a member is away while the others go on; what they have and it also has rots at each of them, just before it
   // returns
   lone_rot,
-  relay,  // a member is away, another takes its place; when the first is just back, and behind, a third one dies
+  relay,      // a member is away, another takes its place; when the first is just back, and behind, a third one dies
+  slow_node,  // the drives or the links of a node are slow for long enough that it is sidelined
+  tight,      // a drive has only the space left that copies must leave to guests' writes
   count
 };
 inline constexpr std::string_view fault_names[] = {
@@ -74,7 +76,8 @@ inline constexpr std::string_view fault_names[] = {
     "read_error",    "rot",          "full",       "reconnect",   "drift",       "drain",         "replace",
     "lose_majority", "zone_loss",    "clock_jump", "wipe",        "sync_error",  "lying_sync",    "lost_write",
     "slow_reader",   "old_image",    "narrow",     "hang",        "leader_pair", "dark_takeover", "disk_loss",
-    "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay"};
+    "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay",         "slow_node",
+    "tight"};
 static_assert(std::size(fault_names) == static_cast<std::size_t>(FaultClass::count));
 using FaultSet = std::uint64_t;
 constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<unsigned>(fault); }
@@ -146,14 +149,17 @@ struct Config {
   bool break_plan = false;
   bool checks = false;           // an operator checks the disks again and again; then nobody scrubs
   bool snapshots = false;        // somebody takes snapshots and clones of the guests' disks
+  bool chains = false;           // ... keeps several, deletes them in any order, and flattens VDIs
   bool holders = false;          // the guests of a VDI take turns as its VM, with named holders (ha_manager.hpp)
   bool persists = false;         // a fault lasts, and guests must be served meanwhile (endurance.hpp)
   std::uint32_t min_copies = 0;  // the cluster's floor on redundancy
+  bool moves = false;            // VDIs follow their guests within a second, and an operator pins them (vdi_mover.hpp)
+  bool trims = false;            // guests often empty whole objects, and owners remove those almost at once
   bool keys = false;             // nodes prove to each other who they are
   std::uint32_t disks = 1;       // of each node that stores anything
   std::uint32_t loops = 1;       // of each node
   bool cache_file = false;       // every node has a cache, in a file; else some have one in memory
-  bool baselines = false;        // sweeps pass over what is known to be whole, as those of large disks do
+  bool baselines = false;        // small stores keep version tables, and small VDIs baselines, as large ones do
   // Nodes that start anew may be the next release, and somebody raises the cluster's level as soon as that is possible,
   // or before; or (back) they may be the release before again, and nobody does.
   enum class Upgrade : std::uint8_t { none, ahead, back } upgrade = Upgrade::none;
@@ -165,7 +171,8 @@ struct Config {
   NetworkConfig network;
   Time lease = seconds(3), lease_margin = milliseconds(500);
   Time heartbeat = milliseconds(100);
-  std::uint32_t grace_ms = 0;  // how long a node that is down keeps its share of the data
+  Time follow_delay = seconds(3600);  // without `moves`; this long, forwarded guests stay forwarded
+  std::uint32_t grace_ms = 0;         // how long a node that is down keeps its share of the data
   std::uint64_t journal_bytes = 4u << 20, apply_bytes = 256u << 10, max_dirty_bytes = 1u << 20;
   std::uint64_t replay_window_bytes = 1u << 20;
   std::uint32_t meta_cache = 64;

@@ -57,6 +57,10 @@ enum class Site : std::uint8_t {
   holders,
   persist,
   min_copies,
+  moves,
+  slow_node,
+  chains,
+  trims,
   count
 };
 

@@ -13,6 +13,8 @@ namespace sd::sim {
 namespace endurance {
 
 constexpr Time baseline_time = seconds(4), detection_time = seconds(30), measurement_time = seconds(12);
+constexpr Time guest_timeout = seconds(60);  // above any latency that is allowed
+constexpr std::uint32_t tolerated_returns = 2;
 constexpr Time probe_pause = milliseconds(40);
 // After these the nodes that are left may be too few, or lack data, for reasons that the cluster state does not show.
 constexpr FaultSet hidden_losses = damaging_faults | bit(FaultClass::wipe) | bit(FaultClass::old_image) |
@@ -43,9 +45,10 @@ void Endurance::begin() {
   draw_victims();
   std::vector<MachineId> gateways;
   for (MachineId node = 0; node < world_.gateways(); ++node)
-    if (!is_victim(node)) gateways.push_back(node);
+    if (!is_victim(node) && (node != far_end() || world_.gateways() <= victims_.size() + 1)) gateways.push_back(node);
   for (const auto& guest : world_.guests) {
     guest->stop_new_work();
+    guest->set_timeout(endurance::guest_timeout);
     guest->pin(gateways[world_.decisions.choose(Site::persist, gateways.size())]);
   }
   if (unrecovered_) return impair();
@@ -76,6 +79,7 @@ void Endurance::impair() {
   for (const MachineId node : victims_) {
     const Kind bound = absences_only ? Kind::full : spare >= 2 ? Kind::count : Kind::hung_drive;
     auto kind = static_cast<Kind>(world_.decisions.choose(Site::persist, static_cast<std::uint64_t>(bound)));
+    if (kind == Kind::broken_link && world_.gateways() <= 2) kind = Kind::hung_drive;
     if (spare == 0) kind = Kind::full;  // an operator has converted a VDI to one copy
     impairments_.emplace_back(world_, kind, node, delay_);
     expects_speed_ = usual_ != 0 && (spare >= 2 || kind <= Kind::full);
@@ -87,6 +91,8 @@ bool Endurance::poll() {
   for (Impairment& impairment : impairments_) impairment.poll();
   bool idle = true;
   for (std::size_t i = 0; i < probes_.size(); ++i) idle = poll_probe(i) && idle;
+  if (unrecovered_ && history_needs_victims()) return end(false);
+  if (stage_ != Stage::baseline) note_rejoin();
   if (world_.now < stage_ends_) return true;
   switch (stage_) {
     case Stage::baseline:
@@ -96,7 +102,7 @@ bool Endurance::poll() {
       impair();
       return true;
     case Stage::detection:
-      if (unrecovered_ && (other_voters() < 2 || history_needs_victims())) return end(false);
+      if (unrecovered_ && other_voters() < 2) return end(false);
       enter(Stage::measurement, endurance::measurement_time);
       return true;
     case Stage::measurement:
@@ -108,6 +114,18 @@ bool Endurance::poll() {
       return end(true);
   }
   return true;
+}
+
+// A node counts as flapping from its third return on. Until then each return has to be detected as a new fault.
+void Endurance::note_rejoin() {
+  const bool writes = std::ranges::any_of(newest_state().members, [&](const auto& each) {
+    return each.second.address == NodeMachine::address_of(victims_.front()) && each.second.takes_writes();
+  });
+  const bool returned = writes && !victim_writes_;
+  victim_writes_ = writes;
+  if (!returned || ++returns_ > endurance::tolerated_returns) return;
+  slow_time_ = 0;
+  enter(Stage::detection, endurance::detection_time);
 }
 
 bool Endurance::end(bool measured) {
@@ -153,10 +171,7 @@ void Endurance::on_answer(std::size_t index, bool ok) {
   if (ok) probe.served = world_.now;
   if (stage_ == Stage::baseline && ok) baseline_.push_back(latency);
   if (stage_ != Stage::measurement || began + endurance::measurement_time < stage_ends_) return;
-  // A guest gives up a connection after its own timeout, which may be shorter than a failover.
-  const bool gave_up = guest.answer(probe.ask) == Guest::Answer::unknown;
-  if (!ok && !excused && !(gave_up && world_.config.workload.op_timeout <= latency_limit()))
-    fail("a request of " + guest.name() + " fails after " + endurance::in_ms(latency));
+  if (!ok && !excused) fail("a request of " + guest.name() + " fails after " + endurance::in_ms(latency));
   if (!ok || latency > 3 * usual_) slow_time_ += latency;
 }
 
@@ -165,6 +180,9 @@ Time Endurance::latency_limit() const {
   const Config& config = world_.config;
   return config.lease + config.lease_margin + 16 * config.heartbeat + seconds(3) + (expects_speed_ ? 0 : 10 * delay_);
 }
+
+// Of a broken link. A node that cannot reach the owner of a VDI cannot serve it, so no guest attaches there.
+MachineId Endurance::far_end() const { return (victims_.front() + 1) % world_.config.nodes; }
 
 bool Endurance::is_victim(MachineId node) const { return std::ranges::find(victims_, node) != victims_.end(); }
 
@@ -192,7 +210,7 @@ std::uint32_t Endurance::other_voters() const {
   }));
 }
 
-// In some epoch that still counts, the nodes that are available now held too few replicas.
+// In some epoch that still counts, too few replicas were on nodes that are available now and have not restarted since.
 bool Endurance::history_needs_victims() const {
   const cluster::State& state = newest_state();
   return std::ranges::any_of(state.epochs, [&](const cluster::EpochRecord& epoch) {
@@ -200,7 +218,9 @@ bool Endurance::history_needs_victims() const {
     for (const cluster::RingMember& member : epoch.members) {
       zones.insert(member.zone);
       const cluster::Member* now = state.member(member.id);
-      if (!member.up || !now || now->address == NodeMachine::address_of(victims_.front())) lacking.insert(member.zone);
+      if (!member.up || !now || now->incarnation != member.incarnation ||
+          now->address == NodeMachine::address_of(victims_.front()))
+        lacking.insert(member.zone);
     }
     return std::min<std::size_t>(zones.size(), world_.config.strips()) < lacking.size() + world_.config.data_strips;
   });

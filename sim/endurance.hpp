@@ -41,9 +41,11 @@ class Endurance {
   void enter(Stage stage, Time length);
   void draw_victims();
   void impair();
+  void note_rejoin();
   bool end(bool measured);
   bool poll_probe(std::size_t index);
   void on_answer(std::size_t index, bool ok);
+  MachineId far_end() const;
   bool is_victim(MachineId node) const;
   const cluster::State& newest_state() const;
   std::uint32_t parity() const;
@@ -64,7 +66,9 @@ class Endurance {
   Time usual_ = 0;  // the 90th percentile of the baseline; 0: there is none
   Time delay_ = 0;  // of the impaired node
   bool expects_speed_ = false;
-  Time slow_time_ = 0;  // of all guests together
+  bool victim_writes_ = true;
+  std::uint32_t returns_ = 0;  // of the first victim to the write path
+  Time slow_time_ = 0;         // of all guests together
 };
 
 }  // namespace sd::sim

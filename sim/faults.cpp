@@ -228,6 +228,28 @@ bool Faults::relay() {
   return true;
 }
 
+bool Faults::slow_node() {
+  if (any_active(bit(FaultClass::slow_node))) return false;
+  const std::uint32_t node = any_node();
+  const bool of_drives = choose(2) == 0;
+  world_.trace("faults",
+               (of_drives ? "the drives of node " : "the links of node ") + std::to_string(node) + " are slow");
+  set_slowness(node, of_drives, 300);
+  keep(FaultClass::slow_node, node, of_drives, 4 * world_.config.lease + any_length());
+  return true;
+}
+
+void Faults::set_slowness(std::uint32_t node, bool of_drives, std::uint32_t factor) {
+  if (of_drives) {
+    world_.nodes[node]->disk.config.slow_factor = factor;
+    return;
+  }
+  for (std::uint32_t other = 0; other < world_.config.nodes; ++other) {
+    world_.network.set_slow(node, other, factor);
+    world_.network.set_slow(other, node, factor);
+  }
+}
+
 // It must give up after its patience, and the others go on. Its incarnation is kept, so that the end can tell.
 bool Faults::hang_disk() {
   const std::uint32_t node = any_node();
@@ -686,6 +708,23 @@ bool Faults::apply(FaultClass kind) {
       }
       return true;
     }
+    case FaultClass::tight: {
+      SimDisk& disk = world_.nodes[bad_disk_]->disk;
+      if (any_active(bit(kind)) || disk.used() < world_.config.journal_bytes) return false;
+      // Guests' new blocks stop at the reserve, and copies at twice that.
+      const std::uint64_t reserve = world_.nodes[bad_disk_]->options().reserve_bytes;
+      disk.config.capacity = disk.used() + reserve + choose(reserve + reserve / 8);
+      world_.trace("faults", "the drive of node " + std::to_string(bad_disk_) + " is tight");
+      keep(kind, bad_disk_, 0, seconds(4) + 2 * any_length());
+      // Mostly a node is expelled too, so that this one is asked to take copies.
+      if (const std::uint32_t lost = any_node(); choose(4) != 0 && may_lose()) {
+        world_.trace("faults", "kill of node " + std::to_string(lost));
+        world_.nodes[lost]->die(false);
+        keep(FaultClass::kill, 1u << lost, 0,
+             world_.config.lease + world_.config.lease_margin + seconds(1) + any_length());
+      }
+      return true;
+    }
     case FaultClass::reconnect: world_.guests[choose(world_.guests.size())]->change_gateway(); return true;
     case FaultClass::drain:
     case FaultClass::replace: return drain(kind);
@@ -698,6 +737,7 @@ bool Faults::apply(FaultClass kind) {
     case FaultClass::late_writes: return isolate_owner(kind);
     case FaultClass::lone_rot: return leave_behind();
     case FaultClass::relay: return relay();
+    case FaultClass::slow_node: return slow_node();
     case FaultClass::drift:
     case FaultClass::evil:  // see evil.hpp
     case FaultClass::count: break;
@@ -787,6 +827,7 @@ void Faults::undo(Active& fault) {
         world_.network.set_slow(i, fault.targets, 1);
       }
       break;
+    case FaultClass::slow_node: set_slowness(fault.targets, fault.other != 0, 1); break;
     case FaultClass::narrow: narrow(fault.targets, 0); break;
     case FaultClass::slow_disk: world_.nodes[fault.targets]->disk.config.slow_factor = 1; break;
     case FaultClass::stall: world_.nodes[fault.targets]->disk.config.stall_per_thousand = 0; break;
@@ -795,6 +836,7 @@ void Faults::undo(Active& fault) {
     case FaultClass::lying_sync: world_.nodes[fault.targets]->disk.config.lying_sync = false; break;
     case FaultClass::lost_write: world_.nodes[fault.targets]->disk.config.lost_write_per_million = 0; break;
     case FaultClass::slow_reader: world_.guests[fault.targets]->take_nothing(false); break;
+    case FaultClass::tight:
     case FaultClass::full: world_.nodes[fault.targets]->disk.config.capacity = world_.config.disk.capacity; break;
     default: break;
   }

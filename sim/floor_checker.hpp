@@ -1,5 +1,5 @@
-// Checks --min-copies from outside: a write must not be acknowledged if, from its beginning to its end, nodes in too few
-// zones took part in writes.
+// Checks --min-copies from outside: a write must not be acknowledged if, from its beginning to its end, nodes in too
+// few zones took part in writes.
 #pragma once
 #include <cstdint>
 #include <map>

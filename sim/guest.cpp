@@ -60,7 +60,9 @@ Guest::Guest(World& world, MachineId id, std::uint32_t number, std::uint32_t vdi
                               : Site::guest_c),
       quota_(site ? 0 : world.config.workload.ops),  // an operator's does what it is told
       fences_(!site && !world.config.break_plan),
-      script_depth_(world.config.workload.depth) {}
+      script_depth_(world.config.workload.depth) {
+  timeout_ = world.config.workload.op_timeout;
+}
 
 std::uint64_t Guest::choose(std::uint64_t bound) { return world_.decisions.choose(site_, bound); }
 
@@ -117,7 +119,7 @@ void Guest::connect() {
   connecting_since_ = world_.now;
   if (world_.tracing()) world_.trace(name_, "connects to node" + std::to_string(gateway_));
   world_.network.dial(id_, stream_, gateway_, Service::nbd);
-  wake(world_.now + world_.config.workload.op_timeout);
+  wake(world_.now + timeout_);
 }
 
 void Guest::drop(const char* why) {
@@ -198,7 +200,7 @@ void Guest::on_timer() {
       wake(retry_at_);
     return;
   }
-  const Time timeout = world_.config.workload.op_timeout;
+  const Time timeout = timeout_;
   if (!client_->ready()) {
     if (world_.now >= connecting_since_ + timeout)
       drop("no answer");
@@ -233,6 +235,7 @@ Guest::Task Guest::draw_task() {
   if (number_ % world_.config.guests_per_vdi + load.readers >= world_.config.guests_per_vdi) task.kind = OpClass::read;
   if (task.kind == OpClass::flush) return task;
   const Region& region = load.regions[choose(load.regions.size())];
+  if (world_.config.trims && task.kind != OpClass::read && choose(4) == 0) return draw_large_trim(region);
   if (load.all_commands && choose(64) == 0) {  // the end of the disk
     task.count = static_cast<std::uint32_t>(1 + choose(std::min<std::uint64_t>(16, load.vdi_sectors)));
     task.first = model_->sectors() - task.count;
@@ -248,6 +251,21 @@ Guest::Task Guest::draw_task() {
   return task;
 }
 
+// Of a region, or of the object in which it begins. Then the guest pauses, so that the object stays empty for a while.
+Guest::Task Guest::draw_large_trim(const Region& region) {
+  constexpr std::uint64_t object = limits::object_size / sector_size;
+  Task task{OpClass::trim, region.first, region.sectors};
+  if (world_.config.snapshots && world_.config.guests_per_vdi > 1) {
+    // A retried trim of a whole shared piece may undo another guest's concurrent write (docs/design/trim.md, Limits).
+    task.count = std::min(task.count, limits::piece_size / sector_size - 1);
+  } else if (choose(2) == 0) {
+    task.first = region.first / object * object;
+    task.count = static_cast<std::uint32_t>(std::min(object, world_.config.workload.vdi_sectors - task.first));
+  }
+  next_issue_ = world_.now + choose(milliseconds(500));
+  return task;
+}
+
 void Guest::issue(Task task, bool scripted) {
   if (task.kind == OpClass::status && !client_->served().block_status) task.kind = OpClass::read;
   Op op{0,          model_->begin(model_kind(task.kind), task.first, task.count, is_durable(task.kind)),
@@ -257,6 +275,8 @@ void Guest::issue(Task task, bool scripted) {
   op.after_fence = vm_.standing == Vm::Standing::fenced;
   if (op.after_fence) model_->fence(op.id);
   if (world_.config.min_copies > 0) op.oldest_index = world_.checkers->oldest_index();
+  if (AllocatedBlocks* blocks = allocated(); blocks && model_kind(task.kind) == DeviceModel::Kind::zeros)
+    blocks->on_trim_sent(task.first, task.count);
   const std::uint64_t offset = task.first * sector_size;
   const std::uint32_t length = task.count * sector_size;
   switch (task.kind) {
@@ -318,7 +338,7 @@ void Guest::work() {
     } else if (working_ && issued_ < quota_ && world_.now >= next_issue_) {
       ++issued_;
       issue(draw_task(), false);
-      next_issue_ = world_.now + choose(load.think_max + 1);
+      next_issue_ = std::max(next_issue_, world_.now + choose(load.think_max + 1));
     } else {
       break;
     }
@@ -327,7 +347,7 @@ void Guest::work() {
   const bool room = open_.size() < load.depth && client_->can_submit();  // otherwise the next answer wakes it
   if (room && !script_.empty() && world_.now < retry_at_) wake(retry_at_);
   if (room && script_.empty() && working_ && issued_ < quota_) wake(std::max(next_issue_, world_.now + 1));
-  if (!open_.empty()) wake(open_.front().began + load.op_timeout);
+  if (!open_.empty()) wake(open_.front().began + timeout_);
 }
 
 void Guest::begin_read_back() {
@@ -349,6 +369,10 @@ void Guest::begin_flush() {
   if (vm_.standing == Vm::Standing::off) return;
   script_.push_back({OpClass::flush, 0, 0});
   wake(world_.now + 1);
+}
+
+AllocatedBlocks* Guest::allocated() {
+  return (world_.config.faults & bit(FaultClass::tight)) != 0 ? &world_.allocated[model_] : nullptr;
 }
 
 void Guest::complete(nbd::Completion& completion) {
@@ -375,6 +399,10 @@ void Guest::complete(nbd::Completion& completion) {
       model_->unknown(op.id);  // says nothing of what is there
     else
       model_->end(op.id, completion.data.bytes());
+    if (AllocatedBlocks* blocks = allocated()) {
+      if (op.kind == OpClass::write || op.kind == OpClass::fua) blocks->on_written(world_.now, op.first, op.count);
+      if (op.kind == OpClass::flush) blocks->on_flushed(world_.now, op.began);
+    }
     succeeded_as_holder(op);
     if (op.asked != no_ask) extents_ = completion.extents;
     if (op.asked != no_ask) answers_[op.asked] = Answer::ok;
@@ -387,7 +415,8 @@ void Guest::complete(nbd::Completion& completion) {
   if (op.asked != no_ask) answers_[op.asked] = Answer::error;
   const bool refused = vm_.standing >= Vm::Standing::doomed && completion.status == Status::read_only;
   if ((op.asked == no_ask || judges_asks_) && !lied_to && !refused)  // scenarios judge for themselves
-    if (const auto why = judge_guest_error(world_.config, op.kind, completion.status, world_.now - op.began);
+    if (const auto why = judge_guest_error(world_.config, op.kind, completion.status, world_.now - op.began,
+                                           allocated() && allocated()->covers(op.began, op.first, op.count));
         !why.empty())
       world_.fail(Violation::Class::safety, name_ + ": " + why);
   if (vm_.standing == Vm::Standing::holds || vm_.standing == Vm::Standing::doomed)

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/nbd/client.hpp"
+#include "sim/allocated_blocks.hpp"
 #include "sim/config.hpp"
 #include "sim/device_model.hpp"
 #include "sim/network.hpp"
@@ -53,7 +54,8 @@ class Guest final : public Host {
   // --- For scripts: this guest does nothing by itself
   // Speaks with this node only, of the disk of that name, whatever happens.
   void start_at(MachineId node);
-  void pin(MachineId node);                        // likewise from now on, with another node
+  void pin(MachineId node);                               // likewise from now on, with another node
+  void set_timeout(Time timeout) { timeout_ = timeout; }  // of requests
   void judge_asks(bool on) { judges_asks_ = on; }  // errors of what it is asked for count as those of its own work
   void attach(std::string export_name, DeviceModel& model);
   bool connected() const { return stream_ != 0 && client_ && client_->ready(); }
@@ -142,9 +144,11 @@ class Guest final : public Host {
   void issue(Task task, bool scripted);
   void ask_for_less();
   Task draw_task();
+  Task draw_large_trim(const Region& region);
   void take(nbd::ClientEffects& effects);
   void complete(nbd::Completion& completion);
   void wake(Time at);
+  AllocatedBlocks* allocated();  // null if the run does not track them
   void leave(const Op& op);
   void lose_as_holder(const Op& op);
   void succeeded_as_holder(const Op& op);
@@ -166,6 +170,7 @@ class Guest final : public Host {
   Time next_issue_ = 0;
   Time wake_at_ = never;
   Time answered_at_ = 0;
+  Time timeout_ = 0;
   MachineId gateway_ = 0;
   bool working_ = true;
   bool takes_nothing_ = false;

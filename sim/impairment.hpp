@@ -22,7 +22,7 @@ class Impairment {
     slow_link,
     narrow_link,  // heartbeats pass, and data takes long
     hung_drive,
-    broken_link,  // to one other node
+    broken_link,  // to the next node
     count
   };
   static std::string_view name_of(Kind kind);

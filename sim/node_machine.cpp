@@ -19,7 +19,8 @@ constexpr std::uint32_t most_steps_at_once = 100'000;
 std::string describe(const DiskOp& op) {
   static constexpr std::string_view kinds[] = {"read",   "write", "sync",     "sync_directory",
                                                "remove", "punch", "truncate", "list"};
-  static constexpr std::string_view files[] = {"identity", "raft", "journal", "object", "object_meta", "cache"};
+  static constexpr std::string_view files[] = {"identity",    "raft",  "journal", "object",
+                                               "object_meta", "cache", "versions"};
   std::uint64_t length = op.length;
   for (const Slice& slice : op.slices) length += slice.size();
   char text[120];
@@ -185,9 +186,12 @@ void NodeMachine::tell_space() {
   if (!node_) return;
   const std::uint64_t used = disk.used();
   const std::uint64_t free = used < disk.config.capacity ? disk.config.capacity - used : 0;
+  std::uint32_t roomy = world_.config.disks;
   for (std::uint32_t number = 0; number < world_.config.disks; ++number) {
     // One that is nearly full gives objects to the others. In the end all stay where they are.
-    const bool crowded = world_.config.disks > 1 && !world_.healed() && world_.decisions.choose(Site::disks, 4) == 0;
+    const bool crowded = world_.config.disks > 1 && !world_.healed() && world_.decisions.choose(Site::disks, 4) == 0 &&
+                         roomy > 1;  // if all were, the node would go without copies
+    roomy -= crowded;
     node_->set_space(crowded ? std::min(free, disk.config.capacity / 100) : free, disk.config.capacity,
                      static_cast<std::uint8_t>(number));
   }

@@ -49,6 +49,9 @@ class NodeMachine final : public Host {
     options_.address = address;
     options_.seeds = std::move(seeds);
   }
+  // From its next start on.
+  void set_zone(std::uint32_t zone) { options_.zone = zone; }
+  void unconfigure_last_drive() { options_.disks.pop_back(); }
   // A program that can do so much; from its next start on.
   void install(const Levels& can) { options_.levels = can; }
   // From now on, for new connections.
@@ -73,7 +76,8 @@ class NodeMachine final : public Host {
   const std::string& name() const { return name_; }
   std::uint32_t incarnations() const { return incarnation_; }
   Time local_time() const { return local(now()); }
-  Node::Standing standing() const { return node_->standing(local_time()); }  // it must run
+  Node::Standing standing() const { return node_->standing(local_time()); }                     // it must run
+  client::UsagePage usage(const client::SpaceUsage& request) { return node_->usage(request); }  // it must run
   const NodeOptions& options() const { return options_; }
 
   SimDisk disk;

@@ -100,7 +100,7 @@ TEST(PlantedBugs, ADeletedSnapshotIsRead) {
     EXPECT_TRUE(s.read_all(1, 1));
     EXPECT_EQ(s.write(0, 0, 16), Answer::ok);
     EXPECT_EQ(s.delete_disk(s.state(0).snapshots().begin()->first), "");
-    s.run(seconds(10));
+    s.run(milliseconds(500));  // before it is merged into its child
     return s.read(1, 0, 8, 1) == Answer::ok ? "it was read" : std::string();
   });
 }
@@ -481,8 +481,11 @@ TEST(PlantedBugs, AFullMemberThatLacksItsCopies) {
       s.run(seconds(1));
       s.start({who});
       s.until([&] { return s.serves(who); });
+      const auto clean_too_early = [&] {
+        return s.state(who).epochs.size() == 1 && s.status(who).recovery.objects_without_space > 0;
+      };
+      if (s.until(clean_too_early, seconds(20))) return std::string("the epoch is clean, and a copy is missing");
       s.read_all((who + 1) % 3);
-      s.run(seconds(20));
       s.empty_disk(who);
       said += s.settle();
     }
@@ -500,7 +503,7 @@ TEST(FullMember, StripsThatItHasNoRoomForAreReadFromTheOthers) {
   s.start({2});
   ASSERT_TRUE(s.until([&] { return s.serves(2); }));
   for (std::uint64_t i = 1; i < 4; ++i) EXPECT_EQ(s.read(0, i * Scenario::object, 128), Answer::ok);
-  EXPECT_TRUE(s.came_by(Probe::reads_without_full_member));
+  EXPECT_TRUE(s.came_by(Probe::replica_excluded));
   s.empty_disk(2);
   EXPECT_EQ(s.settle(), "");
 }
@@ -642,6 +645,8 @@ TEST(PlantedBugs, AMemberThatIsForgottenWhileItIsNeeded) {
     s.read_all(reader);
     s.cut_power({drained});
     s.start({other});
+    s.until([&] { return s.serves(other); });
+    s.run(seconds(1));
     return s.settle_without({drained});
   });
 }
@@ -705,7 +710,8 @@ TEST(PlantedBugs, AFirstWriteThatIsShownAfterItsAbsence) {
     std::string said;
     for (const bool trims : {false, true})
       for (std::uint32_t effects = 0; effects < 24; ++effects) {
-        Scenario s({.nodes = 3, .copies = 2});
+        // From listing_level on, a clean epoch supersedes the write too.
+        Scenario s({.nodes = 3, .copies = 2, .old_level = true});
         EXPECT_EQ(s.read(0, 0, 8), Answer::ok);
         s.kill_after(0, effects);
         s.ask(OpClass::write, 0, 3 * Scenario::object, 8);

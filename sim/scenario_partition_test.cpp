@@ -174,7 +174,8 @@ TEST(Clocks, TheDeclaredDriftIsWhereSafetyEnds) {
 TEST(LateWrites, OfBeforeTheMembersWereAskedAnewAreRefused) {
   bool refused = false;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
-    Scenario s({.nodes = 4, .copies = 4, .late_resume = true, .seed = seed});
+    // From sideline_level on, the node that is cut off would leave the write path first.
+    Scenario s({.nodes = 4, .copies = 4, .late_resume = true, .old_level = true, .seed = seed});
     const std::uint32_t leader = s.leader();
     const std::uint32_t owner = (leader + 1) % 4;
     const std::uint32_t cut_off = (leader + 2) % 4;

@@ -8,12 +8,15 @@
 #include "sim/endurance.hpp"
 #include "sim/evil.hpp"
 #include "sim/faults.hpp"
+#include "sim/findings_check.hpp"
 #include "sim/guest.hpp"
 #include "sim/ha_manager.hpp"
 #include "sim/node_machine.hpp"
 #include "sim/operator.hpp"
 #include "sim/snapshots.hpp"
 #include "sim/upgrade.hpp"
+#include "sim/usage_checker.hpp"
+#include "sim/vdi_mover.hpp"
 
 namespace sd::sim {
 
@@ -34,7 +37,10 @@ Time drain_limit(const Config& config) {
 }
 
 // The heirs of deleted snapshots copy what they shared.
-Time redundancy_limit(const Config& config) { return seconds(180) + (config.snapshots ? copying_time(config) : 0); }
+// A node that has flapped for long stays out of the write path for up to 128 leases.
+Time redundancy_limit(const Config& config) {
+  return seconds(180) + (config.snapshots ? copying_time(config) : 0) + (config.persists ? 128 * config.lease : 0);
+}
 
 // An object that is used is made whole, whatever the sweep does. So in some runs nobody touches the disks once the
 // faults are over, and the copies are compared as recovery alone has left them.
@@ -48,8 +54,8 @@ bool loses_only_copies(const Config& config) {
   return config.break_plan && (config.faults & bit(FaultClass::disk_loss)) != 0;
 }
 
-// A node that returns with an empty drive may join before its old identity is removed, which then keeps its share for the
-// grace time. A run that needs all copies cannot wait for long.
+// A node that returns with an empty drive may join before its old identity is removed, which then keeps its share for
+// the grace time. A run that needs all copies cannot wait for long.
 std::uint32_t grace_of(const Config& config) {
   constexpr FaultSet new_identities = bit(FaultClass::wipe) | bit(FaultClass::old_image) | bit(FaultClass::replace);
   const bool needs_all_copies = config.persists || config.min_copies > 0;
@@ -91,10 +97,13 @@ NodeOptions options_of(const Config& config, MachineId id) {
     options.baseline_objects = 0;
     options.baseline_every = seconds(1);
   }
+  if (config.trims) options.trim_delay = milliseconds(50);
   // Guests write little at once.
   options.min_placed_bytes = std::max<std::uint32_t>(static_cast<std::uint32_t>(config.apply_bytes / 64), 4096);
   options.reserve_bytes = 1u << 20;
   options.meta_cache = config.meta_cache;
+  // With a small cache the census runs among the faults. Otherwise it waits until somebody asks.
+  options.census_delay = config.meta_cache < 64 ? milliseconds(300) : seconds(100'000);
   options.remembered_writes = std::min<std::size_t>(config.remembered_writes, max_recent);
   options.send_ahead = config.send_ahead;
   options.limits = config.limits;
@@ -106,6 +115,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
     options.disks.push_back({"/disk" + std::to_string(number), {}});
   options.forget_disks = loses_only_copies(config);
   if (config.upgrade != Config::Upgrade::none) options.levels = {first_level, first_level};
+  options.follow_delay = config.moves ? seconds(1) : config.persists ? seconds(5) : config.follow_delay;
   options.scrub_rate = 64u << 20;
   options.scrub_every = scrubs_often(config) ? seconds(5) : seconds(3600);
   return options;
@@ -165,6 +175,7 @@ World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remem
     op = std::make_unique<Operator>(*this, operators, network.add_machine());
   }
   if (config.snapshots) snapshots = std::make_unique<Snapshots>(*this, network.add_machine());
+  if (config.moves) mover = std::make_unique<VdiMover>(*this);
   if (config.holders) ha = std::make_unique<HaManager>(*this);
   if (config.upgrade != Config::Upgrade::none) upgrade = std::make_unique<Upgrade>(*this);
   if (config.faults & bit(FaultClass::evil)) evil = std::make_unique<Evil>(*this);
@@ -183,6 +194,7 @@ void World::fail(Violation::Class kind, const std::string& what) {
 
 void World::all_lost_power() {
   for (auto& model : models) model->power_lost();
+  for (auto& [model, blocks] : allocated) blocks.on_power_lost();
 }
 
 void World::member_died() {
@@ -223,7 +235,7 @@ bool World::all_up() const {
   for (const auto& machine : nodes)
     if (!machine->running() || machine->node()->state().applied != nodes.front()->node()->state().applied) return false;
   std::size_t up = 0;
-  for (const auto& [id, member] : nodes.front()->node()->state().members) up += member.up;
+  for (const auto& [id, member] : nodes.front()->node()->state().members) up += member.takes_writes();
   if (up != config.nodes) return false;
   for (const auto& machine : nodes)
     if (!machine->standing().serving) return false;
@@ -245,7 +257,7 @@ bool World::collected() {
     if (first) scrubs_wanted_.push_back(recovery.scrub_passes + 2);
     all = all && recovery.collected && (!scrubs_often(config) || recovery.scrub_passes >= scrubs_wanted_[i]);
   }
-  return all;
+  return all && census_is_over(*this);
 }
 
 std::string World::troubles() const {
@@ -307,6 +319,7 @@ void World::on_phase() {
   if (op) op->poll();
   if (snapshots) snapshots->poll();
   if (ha) ha->poll();
+  if (mover && phase_ == Phase::chaos) mover->poll();
   if (upgrade && phase_ != Phase::setup) upgrade->poll();
   if (evil && phase_ == Phase::chaos) evil->poll();
   // The operator's work needs a majority and all data. After more losses than the plan allows it may never end.
@@ -460,8 +473,9 @@ void World::check_copies() {
   const cluster::State state = nodes[0]->node()->state();
   std::vector<NodeId> ids;
   for (const auto& machine : nodes) ids.push_back(machine->standing().id);
+  UsageChecker usage(*this, phase_ == Phase::over);
   for (const auto& machine : nodes) machine->die(false);
-  const std::string trouble = compare_copies(*this, state, ids);
+  const std::string trouble = compare_copies(*this, state, ids, usage);
   if (!trouble.empty()) fail(Violation::Class::safety, trouble);
 }
 
@@ -489,6 +503,8 @@ void World::step() {
 }
 
 Report World::finish(bool compare) {
+  if (compare && !failed())
+    if (const std::string wrong = check_findings(*this); !wrong.empty()) fail(Violation::Class::safety, wrong);
   if (compare && !failed()) check_copies();
   Report report;
   for (const auto& guest : guests) {

@@ -10,8 +10,11 @@
 #include <thread>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_sideline.hpp"
+#include "apps/dog/health.hpp"
+#include "apps/dog/space.hpp"
 #include "apps/dog/table.hpp"
-#include "core/client/node_status.hpp"
+#include "core/client/drive_findings.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/client/writable_space.hpp"
@@ -47,14 +50,18 @@ std::string zone_text(const client::NodeEntry& node) {
 std::map<std::uint64_t, std::size_t> failed_disks(Options options, const client::ClusterReport& report) {
   options.timeout_s = 1;
   std::map<std::uint64_t, std::size_t> failed;
-  for (const auto& [node, list] : ask_all_nodes<client::NodeDiskList>(options, report, client::NodeDisks{}))
-    if (list) failed[node.id] = std::ranges::count(list->disks, DiskStatus::has_failed, &client::NodeDisk::why);
+  for (const auto& [node, check] : ask_all_nodes<client::CheckReport>(options, report, client::ClusterCheck{}))
+    if (check) failed[node.id] = std::ranges::count_if(check->findings, client::is_failed_drive);
   return failed;
 }
 
 void list_nodes(const Options& options, Client& client) {
   const auto report = cluster_report(client);
+  auto asked = std::async(std::launch::async, slow_nodes, options, std::cref(report));
   const auto failed = failed_disks(options, report);
+  if (const std::string stale = stale_members_warning(report); !stale.empty() && !options.json)
+    fmt::print(stderr, "warning: {}\n", stale);
+  auto slow = asked.get();
   if (options.json) {
     json nodes = json::array();
     for (const auto& node : report.nodes)
@@ -72,6 +79,9 @@ void list_nodes(const Options& options, Client& client) {
                        {"drained", node.drained && !node.voter},
                        {"placed", node.placed},
                        {"awaited", node.awaited},
+                       {"slow", slow[node.id].slow},
+                       {"flapping", slow[node.id].flapping},
+                       {"sidelined", slow[node.id].sidelined},
                        {"failed_disks", failed.contains(node.id) ? json(failed.at(node.id)) : json()}});
     fmt::print("{}\n", nodes.dump(2));
     return;
@@ -94,14 +104,15 @@ void list_nodes(const Options& options, Client& client) {
     const std::size_t disks = failed.contains(node.id) ? failed.at(node.id) : 0;
     const std::string drives =
         options.output == "plain" ? counted(disks, "disk", "disks") : counted(disks, "drive", "drives");
-    const std::string state = state_text(node) + (disks > 0 ? ", " + drives + " failed" : "");
+    const std::string trouble = options.output == "plain" ? "" : slow_text(slow[node.id]);
+    const std::string state = state_text(node) + trouble + (disks > 0 ? ", " + drives + " failed" : "");
     std::vector<Table::Cell> row{{id_text(node.id)},
                                  {node.address},
                                  {zone_text(node), Tone::plain, std::to_string(node.zone)},
                                  {std::to_string(node.vnodes)},
-                                 {state, !node.up                     ? Tone::bad
-                                         : node.draining || disks > 0 ? Tone::warning
-                                                                      : Tone::good},
+                                 {state, !node.up                                         ? Tone::bad
+                                         : node.draining || disks > 0 || !trouble.empty() ? Tone::warning
+                                                                                          : Tone::good},
                                  {role}};
     if (const auto at = details.find(node.id); at != details.end()) {
       row.push_back(size_cell(at->second.space_total));
@@ -281,24 +292,35 @@ void df(const Options& options, Client& client) {
   std::vector<client::NodeRoom> rooms;
   json nodes = json::array();
   using Align = Table::Align;
-  Table table(
-      {{"NODE"}, {"SIZE", Align::right}, {"USED", Align::right}, {"FREE", Align::right}, {"USE", Align::right}});
-  const auto add = [&](const std::string& name, std::uint64_t total, std::uint64_t left, bool full) {
+  const ClusterSpace space(options, client, report);
+  std::vector<Table::Column> columns{
+      {"NODE"}, {"SIZE", Align::right}, {"USED", Align::right}, {"FREE", Align::right}, {"USE", Align::right}};
+  const bool with_objects = options.output != "plain";
+  if (with_objects) columns.push_back({"OBJECT DATA", Align::right});
+  Table table(columns);
+  const auto add_row = [&](std::vector<Table::Cell> row, std::optional<std::uint64_t> stored) {
+    if (with_objects) row.push_back(known_size_cell(stored));
+    table.add(std::move(row));
+  };
+  const auto add = [&](const std::string& name, std::uint64_t total, std::uint64_t left, bool full,
+                       std::optional<std::uint64_t> stored) {
     const std::uint64_t percent = total == 0 ? 0 : (total - left) / (total / 100 + 1);
     const Tone tone = full || percent >= 95 ? Tone::bad : percent >= 80 ? Tone::warning : Tone::plain;
-    table.add(
-        {{name}, size_cell(total), size_cell(total - left), size_cell(left), {fmt::format("{} %", percent), tone}});
+    add_row({{name}, size_cell(total), size_cell(total - left), size_cell(left), {fmt::format("{} %", percent), tone}},
+            stored);
   };
   for (const auto& node : report.nodes) {
     if (node.vnodes == 0) continue;
     const auto at = details.find(node.id);
     if (at == details.end()) {
       nodes.push_back({{"address", node.address}, {"size", nullptr}, {"free", nullptr}, {"full", nullptr}});
-      table.add({{node.address},
-                 {"-"},
-                 {"-"},
-                 {"-"},
-                 {node.up ? unless_plain(options, "no reply", "does not answer") : "down", Tone::bad}});
+      space.describe(nodes.back(), node.id);
+      add_row({{node.address},
+               {"-"},
+               {"-"},
+               {"-"},
+               {node.up ? unless_plain(options, "no reply", "does not answer") : "down", Tone::bad}},
+              std::nullopt);
       continue;
     }
     const auto& n = at->second;
@@ -307,26 +329,27 @@ void df(const Options& options, Client& client) {
     free += left;
     nodes.push_back({{"address", node.address}, {"size", n.space_total}, {"free", left}, {"full", n.full}});
     if (!node.draining) rooms.push_back({node.zone, node.vnodes, n.full ? 0 : left});
-    add(node.address, n.space_total, left, n.full);
+    space.describe(nodes.back(), node.id);
+    add(node.address, n.space_total, left, n.full, space.stored_on(node.id));
   }
   const Redundancy redundancy = redundancy_of(report.copies, report.policy);
   const std::uint64_t writable = client::writable_space(rooms, redundancy);
   if (options.json) {
-    fmt::print("{}\n", json({{"size", size},
-                             {"free", free},
-                             {"writable", report.formatted ? json(writable) : json()},
-                             {"provisioned", report.vdi_bytes},
-                             {"nodes", nodes}})
-                           .dump(2));
+    json out = {{"size", size},
+                {"free", free},
+                {"writable", report.formatted ? json(writable) : json()},
+                {"provisioned", report.vdi_bytes}};
+    space.describe(out);
+    out["nodes"] = nodes;
+    fmt::print("{}\n", out.dump(2));
     return;
   }
-  if (report.nodes.size() > 1) add("all", size, free, false);
+  if (report.nodes.size() > 1) add("all", size, free, false, space.stored());
   print(options, table);
   if (options.output == "plain" || !report.formatted) return;
   fmt::print("Clients can write about {} more with {} before the first node is full.\n", format_size(writable),
              to_string(redundancy));
-  fmt::print("VDIs have {} provisioned, before redundancy; `dog vdi du` shows their actual usage.\n",
-             format_size(report.vdi_bytes));
+  space.print_summary(report.vdi_bytes);
 }
 
 }  // namespace

@@ -13,9 +13,12 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_move.hpp"
+#include "apps/dog/health.hpp"
 #include "apps/dog/internal_guard.hpp"
 #include "apps/dog/min_copies.hpp"
 #include "apps/dog/progress.hpp"
+#include "apps/dog/space.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/internal_vdis.hpp"
@@ -100,15 +103,6 @@ std::string redundancy_text(const client::VdiEntry& vdi, const Effective& effect
                      percent_moved(vdi));
 }
 
-// Of an erasure code, for which a node that is away is a strip that is missing from the start.
-void warn_of_absent_zones(Client& client, Redundancy redundancy) {
-  if (!redundancy.coded()) return;
-  const std::size_t zones = zones_up(cluster_report(client));
-  if (zones < redundancy.size() && zones >= redundancy.data)
-    fmt::print(stderr, "warning: nodes are up in only {} zones; until the others return, {} tolerates {}\n", zones,
-               to_string(redundancy), counted(zones - redundancy.data, "more failure", "more failures"));
-}
-
 // A fraction such as 2.2T is rounded up to whole sectors. A number of bytes is taken as it is.
 std::uint64_t vdi_size_argument(const std::string& text) {
   const std::uint64_t size = size_argument(text, "size");
@@ -126,7 +120,7 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   if (!vdi) throw client.invalid_reply();
   if (arguments.min_copies) set_min_copies(client, arguments.name, *arguments.min_copies);
   const auto made = find_changed(client, arguments.name, "the VDI was created");
-  warn_of_absent_zones(client, redundancy_of(made.copies, made.policy));
+  warn_if_degraded(options, client, made);
   if (client::is_hidden_name(arguments.name) && !options.json)
     fmt::print(stderr, "note: names that begin with a dot are listed only by `dog vdi list --all`\n");
   if (options.json)
@@ -215,11 +209,11 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
   });
   client.call(client::VdiAlterCopy{arguments.name, wish.copies, wish.policy});
   if (arguments.min_copies) set_min_copies(client, arguments.name, *arguments.min_copies);
-  warn_of_absent_zones(client, redundancy_of(wish.copies, wish.policy));
   const auto look = [&] {
     return find_changed(client, arguments.name, "the conversion has started and continues in the background");
   };
   auto vdi = look();
+  warn_if_degraded(options, client, vdi);
   if (!arguments.no_wait && is_changing(vdi)) {
     Progress progress("Moving", vdi.objects * limits::object_size);
     for (std::uint64_t moved = 0; is_changing(vdi);) {
@@ -255,10 +249,11 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       };
       return !fits(vdi.name) && !fits(vdi.name.substr(0, vdi.name.find('@')));
     });
-  const auto used = arguments.names_only && arguments.sort != "used" ? SpaceUse{} : used_space(options, client);
+  const bool needs_space = !vdis.empty() && (!arguments.names_only || arguments.sort == "used");
+  const auto used = needs_space ? used_space(options, client, vdis) : client::SpaceAccount{};
   if (arguments.sort == "size") std::ranges::stable_sort(vdis, std::greater(), &client::VdiEntry::size);
   if (arguments.sort == "used")
-    std::ranges::stable_sort(vdis, std::greater(), [&](const auto& vdi) { return used.of(vdi).data; });
+    std::ranges::stable_sort(vdis, std::greater(), [&](const auto& vdi) { return used.of(vdi).used; });
   if (arguments.names_only && options.json) {
     json out = json::array();
     for (const auto& vdi : vdis) out.push_back(vdi.name);
@@ -270,6 +265,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     return;
   }
   const Effective effective(client);
+  const VdiHealth health(options, client);
   const bool wide = options.output == "wide";
   std::map<std::string, std::string> users;
   if (wide || options.json)
@@ -278,11 +274,14 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       text += (text.empty() ? "" : ", ") + user_text(user);
     }
   if (options.json) {
+    const auto pins = pinned_vdis(client);
     json out = json::array();
     for (const auto& vdi : vdis) {
       out.push_back(as_json(vdi, effective));
-      out.back()["used"] = used.of(vdi).data;
+      add_used(out.back(), used.of(vdi));
       out.back()["in_use"] = users.contains(vdi.name);
+      health.add_to(out.back(), vdi);
+      out.back()["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
     }
     fmt::print("{}\n", out.dump(2));
     return;
@@ -306,8 +305,8 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     const auto& vdi = vdis[i];
     std::vector<Table::Cell> row{{vdi.name},
                                  size_cell(vdi.size),
-                                 size_cell(used.of(vdi).data),
-                                 {redundancy_text(vdi, effective)},
+                                 used_cell(used.of(vdi)),
+                                 health.marked(redundancy_text(vdi, effective), vdi),
                                  {fmt::format("{:06x}", vdi.vid)},
                                  {vdi.owner_address.empty() ? "-" : vdi.owner_address}};
     if (wide) row.push_back(known_size_cell(shared[i]));
@@ -315,22 +314,27 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     table.add(std::move(row));
   }
   print(options, table);
+  explain_space(used, vdis, false);
 }
 
 void info(const Options& options, Client& client, const VdiArguments& arguments) {
   const auto vdi = find_vdi(client, arguments.name);
   const Effective effective(client);
-  const SpaceUse space = used_space(options, client);
-  const UsedSpace used = space.of(vdi);
-  const auto shared = shared_space(options, space, {vdi}).front();
+  const client::SpaceAccount space = used_space(options, client, {&vdi, 1});
+  const client::VdiSpace used = space.of(vdi);
+  const auto shared = shared_space(options, space, {&vdi, 1}).front();
   const auto users = users_of_disks(options, client, arguments.name);
   const MinCopies floor(client, arguments.name);
+  const VdiHealth health(options, client);
+  const auto pins = pinned_vdis(client);
   if (options.json) {
     json out = as_json(vdi, effective);
-    out["used"] = used.data;
-    out["used_on_nodes"] = used.raw;
+    add_used(out, used);
+    add_stored(out, used);
     out["shared"] = shared ? json(*shared) : json();
     out["min_copies"] = floor.as_json();
+    health.add_to(out, vdi);
+    out["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
     out["clients"] = json::array();
     for (const auto& user : users.users)
       out["clients"].push_back({{"address", user.user.address.empty() ? json() : json(user.user.address)},
@@ -341,13 +345,15 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   }
   fmt::print("Name:       {}\nNumber:     {:06x}\nSize:       {} ({} bytes)\n", client::printable(vdi.name), vdi.vid,
              client::format_size(vdi.size), vdi.size);
-  fmt::print("Used:       {}, {} on the nodes\nShared:     {}\nRedundancy: {}\nServed by:  {}\n",
-             client::format_size(used.data), client::format_size(used.raw), known_size_cell(shared).text,
-             redundancy_text(vdi, effective),
+  fmt::print("Used:       {}\nShared:     {}\nRedundancy: {}\nServed by:  {}\n", used_text(used),
+             known_size_cell(shared).text, redundancy_text(vdi, effective),
              vdi.owner_address.empty() ? "no node yet" : client::printable(vdi.owner_address));
   fmt::print("Min copies: {}\n", floor.text());
+  if (const std::string text = health.text(vdi); !text.empty()) fmt::print("Health:     {}\n", text);
+  if (pins.contains(vdi.name)) fmt::print("Pinned to:  {}\n", client::printable(pins.at(vdi.name)));
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
+  explain_space(space, {&vdi, 1}, true);
 }
 
 }  // namespace
@@ -362,6 +368,9 @@ void expect_unused(const Options& options, Client& client, const std::string& vd
                                          : fmt::format("VDI '{}' is in use", vdi);
   for (const auto& user : found.users) text += "\n  " + user_text(user);
   for (const auto& node : found.silent) text += "\n  node " + node + " does not reply";
+  if (found.users.empty())
+    throw CommandError(exit_code::not_now,
+                       text + "\nRetry later. To proceed anyway, pass --force; any clients will get I/O errors");
   throw CommandError(exit_code::in_use, text + "\nTo proceed anyway, pass --force; its clients will get I/O errors");
 }
 
@@ -525,6 +534,8 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
       ->description("Wait until the conversion is complete (default)")
       ->excludes("--no-wait");
   alter_command->callback([&options, &client, arguments] { alter_copy(options, client, *arguments); });
+
+  add_move_command(*vdi, options, client);
 
   auto* delete_command = vdi->add_subcommand("delete", "Delete VDIs and all their data")->alias("rm");
   delete_command->add_option("names", arguments->names, "Names of VDIs")->required()->type_name("NAME");

@@ -113,7 +113,7 @@ class ProbeTable {
  public:
   void add(const SeedResult& result) {
     for (std::size_t i = 0; i < std::size(probes); ++i) {
-      if ((result.report.probes >> i & 1) == 0) continue;
+      if (!result.report.probes[i]) continue;
       if (seeds_[i]++ == 0 || result.seed < first_[i]) first_[i] = result.seed;
     }
   }
@@ -252,6 +252,15 @@ bool try_data_plane(const SimBugInfo& bug) {
 // of the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {
+    SimBug::sweep_skips_changed, SimBug::scan_ignores_versions, SimBug::scan_rewrites, SimBug::scan_skips_index,
+    SimBug::scan_without_coverage, SimBug::keep_superseded, SimBug::keep_outranking, SimBug::stale_version_table,
+    SimBug::ack_in_flight_below_floor, SimBug::admit_deaf_node, SimBug::ask_for_useless_leases,
+    SimBug::count_nodes_as_zones, SimBug::forget_failed_drive,
+    SimBug::serve_after_release, SimBug::hand_over_undrained, SimBug::hand_over_late, SimBug::drain_for_ever,
+    SimBug::follow_at_once, SimBug::adopt_at_leader,
+    SimBug::sideline_last_copy, SimBug::sideline_over_history, SimBug::never_ask_sidelined,
+    SimBug::slow_without_comparing, SimBug::ignore_unanswered,
+    SimBug::read_from_slow, SimBug::no_readmission_backoff, SimBug::readmit_without_trial,
     SimBug::write_after_hang_up, SimBug::keep_clients_when_removed, SimBug::reconnect_without_barrier,
     SimBug::grant_while_removing, SimBug::believe_old_reads, SimBug::lost_copy_untold, SimBug::promote_unheard,
     SimBug::call_nobody, SimBug::collect_unread, SimBug::tell_unwritten, SimBug::skip_establish,
@@ -263,6 +272,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::show_unwritten_zeros, SimBug::scrub_ignores_parity, SimBug::check_compares_nothing, SimBug::pending_shown,
     SimBug::cut_early, SimBug::copy_unflushed, SimBug::copy_partly, SimBug::forget_before_cut, SimBug::release_shared,
     SimBug::keep_hidden, SimBug::write_frozen, SimBug::collect_copies, SimBug::keep_older_double,
+    SimBug::count_at_stale_replica, SimBug::count_trimmed_blocks,
     SimBug::deny_lost_disk, SimBug::lost_is_unwritten, SimBug::speak_early, SimBug::raise_without_absent,
     SimBug::believe_any_sender, SimBug::ack_unkept, SimBug::ignore_window, SimBug::old_session_begins,
     SimBug::mix_sessions, SimBug::deliver_again, SimBug::placed_unsynced, SimBug::place_unannounced,
@@ -272,8 +282,14 @@ constexpr SimBug of_scenarios[] = {
     SimBug::repeat_writes, SimBug::forget_origins, SimBug::purge_once, SimBug::move_under_writes,
     SimBug::old_disk_joins, SimBug::adopt_unwritten, SimBug::place_under_replay, SimBug::deny_before_log,
     SimBug::lease_from_grant, SimBug::remove_one_by_one, SimBug::lost_disk_covers, SimBug::read_deleted_snapshot,
+    SimBug::incomplete_covers, SimBug::pull_ignores_reserve, SimBug::pulls_share_space, SimBug::clean_while_short,
+    SimBug::marker_unflushed, SimBug::marker_is_leftover, SimBug::late_pull_completes,
     SimBug::pull_all_at_once, SimBug::differences_as_chunk, SimBug::keep_pending_room, SimBug::left_pending_untold,
-    SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address};
+    SimBug::remove_with_data, SimBug::remove_under_write, SimBug::remove_before_retry, SimBug::trimmed_is_shared,
+    SimBug::release_trimmed, SimBug::entry_before_object, SimBug::keep_trimmed,
+    SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address,
+    SimBug::punch_seen, SimBug::punch_unflushed, SimBug::fill_every_child, SimBug::read_moved_blocks,
+    SimBug::shortcut_skips_blocks, SimBug::detach_early};
 // clang-format on
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
@@ -287,7 +303,6 @@ const RareBug rare_bugs[] = {
     {SimBug::ignore_generation},
     {SimBug::move_unflushed},
     {SimBug::stale_exports, {"operates=1"}},
-    {SimBug::sweep_skips_changed, {"baselines=1", "final_power=0"}},
     {SimBug::one_incarnation_for_all,
      {"nodes=5", "gateways=0", "witnesses=0", "ops=10", "faults=kill,power_all", "fault_gap=100000000",
       "fault_length=200000000", "chaos=12000000000"}},

@@ -44,6 +44,21 @@ inline constexpr Level shared_redundancy_level = 4;
 inline constexpr Level holders_level = 4;
 // Writes wait rather than being acknowledged by too few replicas: core/cluster/min_copies.hpp.
 inline constexpr Level min_copies_level = 4;
+// The recovery scan compares lists of versions (core/volume/replica_lists.hpp), and stores keep a file of versions.
+inline constexpr Level listing_level = 4;
+// The identity file names the node's data drives, and remembers failed ones: core/control/former_drives.hpp.
+inline constexpr Level former_drives_level = 4;
+// VDIs move between running nodes: core/cluster/ownership.hpp, peer::VdisInUse.
+inline constexpr Level owners_level = 4;
+// Slow and flapping members are taken out of the write path: core/cluster/sidelining.hpp.
+inline constexpr Level sideline_level = 4;
+// An object is served without the replicas that have no space for it: core/replication/peering.hpp.
+inline constexpr Level reserve_level = 4;
+// Deleted snapshots are reclaimed block by block, and a VDI can be flattened: docs/design/snapshots.md.
+inline constexpr Level layers_level = 4;
+// Trims free blocks of zeros and may use a drive's reserve (ObjectRequest::trims), and emptied objects are removed:
+// docs/design/trim.md.
+inline constexpr Level trim_level = 4;
 inline constexpr Level newest_level = 4;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It
 // brings LeaseRequest::applied and State::level_since.

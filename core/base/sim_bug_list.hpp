@@ -51,6 +51,13 @@
   X(repeat_incarnation, "a node's incarnations are only counted, so that an old disk gives a number again")           \
   X(old_disk_joins, "a node whose disk is older than its last incarnation is let in like one that has restarted")     \
   X(full_counts_as_copy, "a member that has no room for its copy counts as one that has it")                          \
+  X(incomplete_covers, "a replica that was excluded from an epoch's writes is trusted to have them")                  \
+  X(pull_ignores_reserve, "a copy that a client waits for takes the space that is kept for writes")                   \
+  X(pulls_share_space, "pulls in flight all count on the same free space")                                            \
+  X(clean_while_short, "a VDI counts as recovered although a replica had no space for an object")                     \
+  X(marker_unflushed, "a replica is excluded from writes before its marker is durable")                               \
+  X(marker_is_leftover, "the marker of an excluded replica is removed like the leftover of a deleted VDI")            \
+  X(late_pull_completes, "a delayed pull gives an excluded replica a complete but outdated copy")                     \
   X(forget_early, "a member leaves the list although not every object is redundant without it")                       \
   X(check_skips_copies, "a check of a disk reads one copy of each object")                                            \
   X(scrub_ignores_parity, "nobody compares the strips of an object whose checksums are right")                        \
@@ -108,6 +115,12 @@
   X(forget_own_blocks, "what was written to an object that lacks pieces is read from the ancestor all the same")      \
   X(forget_before_cut, "a write that comes again after a snapshot is not looked up in the snapshot")                  \
   X(release_shared, "a deleted snapshot gives back what its children still share")                                    \
+  X(punch_seen, "a deleted snapshot trims blocks that one of its children still reads")                               \
+  X(punch_unflushed, "a deleted snapshot trims blocks before the writes that replace them are durable")               \
+  X(fill_every_child, "the blocks of a deleted snapshot are copied although several children share them")             \
+  X(read_moved_blocks, "a read goes to a deleted snapshot whose blocks have moved to a nearer one")                   \
+  X(shortcut_skips_blocks, "a read of a long chain skips a snapshot that holds the block")                            \
+  X(detach_early, "a VDI is detached from its parent before partly written objects are copied")                       \
   X(read_deleted_snapshot, "a client goes on reading a snapshot whose objects are being dropped")                     \
   X(keep_hidden, "a deleted snapshot keeps what nobody shares any more")                                              \
   X(pull_all_at_once, "all members that are behind copy at one time, though only one has what counts")                \
@@ -123,6 +136,12 @@
   X(write_frozen, "a write that comes late is carried out on the snapshot instead of the disk")                       \
   X(collect_copies, "a member takes the copy of an ancestor's object for an orphan while it is being made")           \
   X(take_fenced_writes, "an owner carries out what a client wrote that has lost the disk since")                      \
+  X(serve_after_release, "an owner goes on serving a VDI after it has proposed to hand it over")                      \
+  X(hand_over_undrained, "an owner hands a VDI over while requests are in flight")                                    \
+  X(hand_over_late, "a handover commits in a later generation, when its owner serves again")                          \
+  X(drain_for_ever, "a handover that cannot drain holds requests without a timeout")                                  \
+  X(follow_at_once, "a VDI moves to every node at which a client appears")                                            \
+  X(adopt_at_leader, "the leader adopts all VDIs of a node that is down")                                             \
   X(forget_fenced_holder, "a holder whose lock was broken may attach again")                                          \
   X(reconnect_without_barrier, "a write of a holder's lost connection may land after the holder has reconnected")     \
   X(write_after_hang_up, "a node starts the unread writes of a client that has hung up")                              \
@@ -131,6 +150,7 @@
   X(ignore_min_copies, "writes are acknowledged by fewer replicas than --min-copies asks for")                        \
   X(ack_in_flight_below_floor, "a write in flight is acknowledged although its replicas fell below --min-copies")     \
   X(admit_deaf_node, "a node is let in although it does not reply to the leader")                                     \
+  X(ask_for_useless_leases, "a node whose leases expire on their way stays a member, and keeps its VDIs")             \
   X(pending_shown, "what is copied to others shows what is pending")                                                  \
   X(tail_over_pending, "the journal's tail moves over a pending update")                                              \
   X(one_incarnation_for_all,                                                                                          \
@@ -144,10 +164,37 @@
   X(differences_as_chunk, "a rebuild takes a repeated answer about what has changed for its first chunk")             \
   X(keep_pending_room, "a write that some members have no room for keeps its room at the others for ever")            \
   X(left_pending_untold, "a member keeps to itself that writes of an earlier generation take its room")               \
+  X(scan_ignores_versions, "the recovery scan skips an object whose replicas differ in version")                      \
+  X(scan_rewrites, "the recovery scan peers, and so rewrites, objects whose replicas are equal")                      \
+  X(scan_skips_index, "the recovery scan does not compare index objects")                                             \
+  X(scan_without_coverage, "the recovery scan relies on the lists although all replicas of an object may be down")    \
+  X(keep_superseded, "a version wins that a node kept to itself while an epoch became clean without it")              \
+  X(keep_outranking, "a misplaced copy stays newer than the acting replicas, so it is never collected")               \
+  X(stale_version_table, "a checkpoint does not record the new version of an object that the table already has")      \
   X(read_overtaken, "a read shows a write that began later and is not acknowledged")                                  \
   X(query_passes_first, "a member answers a query while it looks into a first write that came before")                \
   X(source_gone_for_good, "a rebuild gives a block up without asking again who failed once")                          \
+  X(count_trimmed_blocks, "blocks that were trimmed still count as allocated")                                        \
+  X(count_at_stale_replica, "a replica that has missed writes counts the object's used bytes")                        \
+  X(count_at_every_replica, "each replica counts the object's used bytes")                                            \
+  X(count_nodes_as_zones, "the health check takes nodes that share a zone for separate zones")                        \
+  X(forget_failed_drive, "a failed drive is no longer reported once its objects are recovered")                       \
+  X(sideline_last_copy, "a member is sidelined although the others are not redundant without it")                     \
+  X(sideline_over_history, "a member is sidelined although it alone holds writes of an earlier epoch")                \
+  X(never_ask_sidelined, "peering does without a sidelined member that has the only usable copy")                     \
+  X(slow_without_comparing, "a replica counts as slow although the others are as slow")                               \
+  X(ignore_unanswered, "only requests that get a reply count towards a replica's latency")                            \
+  X(read_from_slow, "reads go to a replica that is known to be slow")                                                 \
+  X(no_readmission_backoff, "the delay before a readmission does not grow")                                           \
+  X(readmit_without_trial, "a sidelined member returns without having carried data")                                  \
   X(keep_old_address, "a member is called at its address in the log, although its next incarnation names another")    \
+  X(keep_trimmed, "an object that trims have emptied is never removed")                                               \
+  X(remove_with_data, "a trimmed object is removed although it still holds data")                                     \
+  X(remove_under_write, "an empty object is removed although it was written since its replicas were queried")         \
+  X(remove_before_retry, "an empty object is removed while a gateway may still retry a write to it")                  \
+  X(trimmed_is_shared, "the parent's data show again where an object was removed")                                    \
+  X(release_trimmed, "a deleted snapshot is released although its index hides an older snapshot's data")              \
+  X(entry_before_object, "a removed object gets its entry back before a newer version exists")                        \
   X(raise_without_absent, "the level is raised although a member that is down cannot do it")                          \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 

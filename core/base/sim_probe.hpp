@@ -4,6 +4,7 @@
 //
 // One list, so that nobody forgets one. It ends at the empty line.
 #pragma once
+#include <bitset>
 #include <cstdint>
 #include <string_view>
 
@@ -24,6 +25,11 @@
   X(peering_only_damaged, "every copy of the newest version is damaged or was unreadable")                        \
   X(pull_without_space, "a pull fails for want of space")                                                         \
   X(reads_without_full_member, "an object is read although a member has no room for its copy")                    \
+  X(replica_excluded, "an object is served without a replica that has no space for it")                           \
+  X(missing_copy_made, "a replica has space again and gets its copy")                                             \
+  X(pull_uses_reserve, "a pull may use the reserve, because too few replicas have the object")                    \
+  X(pull_overwrites_only, "a stale copy catches up on a node that has no space for new blocks")                   \
+  X(surplus_released, "a misplaced copy is removed before the epoch is clean")                                    \
   X(establishes, "the outcome of a peering is written down")                                                      \
   X(establishes_nothing, "likewise that there is nothing, as an empty object")                                    \
   X(establishes_twice, "that is begun again before it was done")                                                  \
@@ -71,6 +77,10 @@
   X(repaired_by_leftover, "blocks that were lost are found in a copy that was about to be removed")               \
   X(check_finds_old_copy, "a check of a disk meets a member without a whole copy")                                \
   X(check_gives_up, "a check of a disk leaves an object as it is")                                                \
+  X(scan_skips_degraded, "the recovery scan skips an object while one of its replicas is down")                   \
+  X(scan_walks_index, "so many nodes are down that the recovery scan cannot rely on their lists")                 \
+  X(version_superseded, "a node returns with a version that lost against a clean epoch")                          \
+  X(version_table_loaded, "a store that opens takes its versions from the version table")                         \
   X(block_damaged, "a read finds a damaged block")
 
 namespace sd {
@@ -81,7 +91,7 @@ enum class Probe : std::uint8_t {
 #undef SD_PROBE_ENUM
       count
 };
-static_assert(static_cast<unsigned>(Probe::count) <= 64, "a run's probes are one number");
+using Probes = std::bitset<static_cast<std::size_t>(Probe::count)>;
 
 struct ProbeInfo {
   std::string_view name;
@@ -91,12 +101,28 @@ struct ProbeInfo {
 // What seeds drawn at random reach hardly or not at all. A scenario of its own (sim/scenario_*_test.cpp) takes each of
 // these paths and says so (Scenario::came_by); all others must be reached by the seeds of `sheepsim --probes`.
 inline constexpr Probe probes_of_scenarios[] = {
-    Probe::establishes_twice,      Probe::first_write_voids,     Probe::index_page_fails,
-    Probe::journal_damaged,        Probe::repaired_by_leftover,  Probe::metadata_lost,
-    Probe::raft_log_lost,          Probe::old_incarnation_shown, Probe::peering_fails_waiting,
-    Probe::request_fenced,         Probe::peering_patience_over, Probe::read_from_older_copy,
-    Probe::lease_refused_removing, Probe::forward_behind_end,    Probe::strips_do_not_fit,
-    Probe::write_recalled,         Probe::placed_lost,
+    Probe::establishes_twice,
+    Probe::first_write_voids,
+    Probe::index_page_fails,
+    Probe::journal_damaged,
+    Probe::repaired_by_leftover,
+    Probe::metadata_lost,
+    Probe::raft_log_lost,
+    Probe::old_incarnation_shown,
+    Probe::peering_fails_waiting,
+    Probe::request_fenced,
+    Probe::peering_patience_over,
+    Probe::read_from_older_copy,
+    Probe::lease_refused_removing,
+    Probe::forward_behind_end,
+    Probe::strips_do_not_fit,
+    Probe::write_recalled,
+    Probe::placed_lost,
+    Probe::version_superseded,
+    Probe::reads_without_full_member,
+    Probe::missing_copy_made,
+    Probe::pull_uses_reserve,
+    Probe::surplus_released,
 };
 
 inline constexpr ProbeInfo probes[] = {
@@ -107,10 +133,9 @@ inline constexpr ProbeInfo probes[] = {
 
 #ifdef SD_SIM_BUGS
 // The probes that this run came by, a bit each. Set to 0 by the simulator before a run.
-inline std::uint64_t probes_reached = 0;
+inline Probes probes_reached;
 #define SD_SOMETIMES(condition, name) \
-  static_cast<void>((condition) &&    \
-                    (::sd::probes_reached |= std::uint64_t{1} << static_cast<unsigned>(::sd::Probe::name)))
+  static_cast<void>((condition) && (::sd::probes_reached.set(static_cast<std::size_t>(::sd::Probe::name)), true))
 #else
 #define SD_SOMETIMES(condition, name) static_cast<void>(0)
 #endif

@@ -15,10 +15,10 @@
 namespace sd::client {
 
 struct IoRequest {
-  enum class Kind : std::uint8_t { read, write, zero, flush, check, map, owners } kind = Kind::read;
+  enum class Kind : std::uint8_t { read, write, zero, flush, check, map, owners, adopt } kind = Kind::read;
   Vid vid = 0;
   std::uint64_t offset = 0;  // the range lies inside the VDI; may cross objects
-  // Not 0, except for flush; at most max_io for reads and writes. Of a check, map or owners: objects.
+  // Not 0, except for flush; at most max_io for reads and writes. Of a check, map, owners or adopt: objects.
   std::uint32_t length = 0;
   bool fua = false;
   Payload data;  // of a write: `length` bytes
@@ -45,6 +45,7 @@ class Backend {
   virtual std::vector<DiskUser> disk_users() const { return {}; }  // NBD connections of this node
   virtual access::Principal principal_of(const DiskUser&) const { return {}; }
   virtual UsageReport stored_objects() const { return {}; }
+  virtual UsagePage usage(const SpaceUsage&) { return {}; }
   virtual TrafficReport traffic() const { return {}; }
   virtual CacheHitList cache_hits() const { return {}; }
   virtual void empty_cache() {}
@@ -55,7 +56,8 @@ class Backend {
   virtual std::string change_disk(const std::string& path, DiskChange change) {
     return static_cast<void>(path), static_cast<void>(change), "not possible here";
   }
-  virtual LogLine::Level log_level() const { return LogLine::Level::info; }  // of this node
+  virtual std::string dismiss_drive(const std::string&) { return "not possible here"; }  // likewise
+  virtual LogLine::Level log_level() const { return LogLine::Level::info; }              // of this node
   virtual void set_log_level(LogLine::Level) {}
   virtual Random& random() = 0;
   // For an operator who has lost the majority of the voters for good: this node goes on alone. Empty, or why not.

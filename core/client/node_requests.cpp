@@ -83,6 +83,8 @@ void NodeRequests::on(DiskUsers&) {
 
 void NodeRequests::on(StoredObjects&) { call_.done(Data{bincode::to_bytes(call_.backend.stored_objects())}); }
 
+void NodeRequests::on(SpaceUsage& request) { call_.done(Data{bincode::to_bytes(call_.backend.usage(request))}); }
+
 void NodeRequests::on(DiskTraffic&) { call_.done(Data{bincode::to_bytes(call_.backend.traffic())}); }
 
 void NodeRequests::on(DiskCacheHits&) { call_.done(Data{bincode::to_bytes(call_.backend.cache_hits())}); }
@@ -204,6 +206,13 @@ void NodeRequests::on(NodeDiskChange& request) {
   call_.audit(std::string(names[static_cast<std::size_t>(request.change)]) + " drive " + quoted(request.path));
   const std::string why = call_.backend.change_disk(request.path, request.change);
   if (!why.empty()) return call_.fail(SdError::invalid_parms, quoted(request.path) + ": " + why);
+  call_.done(Success{});
+}
+
+void NodeRequests::on(DismissDrive& request) {
+  call_.audit("dismiss drive " + quoted(request.name));
+  const std::string why = call_.backend.dismiss_drive(request.name);
+  if (!why.empty()) return call_.fail(SdError::invalid_parms, quoted(request.name) + ": " + why);
   call_.done(Success{});
 }
 

@@ -15,6 +15,7 @@ class NodeRequests {
   void on(NbdHost&);
   void on(DiskUsers&);
   void on(StoredObjects&);
+  void on(SpaceUsage& request);
   void on(DiskTraffic&);
   void on(DiskCacheHits&);
   void on(NodeStop&);
@@ -28,6 +29,7 @@ class NodeRequests {
   void on(MdUnplug&);
   void on(NodeDisks&);
   void on(NodeDiskChange&);
+  void on(DismissDrive& request);
   void on(Reweight&);
   void on(SetNodeWeights& request);
   void on(GetLogLevel&);

@@ -23,6 +23,8 @@ struct RecoveryStatus {
   bool collected = false;
   std::uint64_t removed = 0, leftovers = 0, orphans = 0, kept = 0;  // see CollectorStats
   std::uint64_t scrub_passes = 0, scrubbed_objects = 0, scrubbed_bytes = 0, scrub_left = 0, unreadable_objects = 0;
+  std::uint64_t objects_without_space = 0;  // copies or strips that this node lacks for want of space ...
+  std::vector<Vid> vdis_without_space;      // ... and the first few of their VDIs
   cluster::RecoveryRates rates;
   bool busy = false;  // clients work, so the rate for that counts
 };
@@ -35,6 +37,18 @@ struct DiskStatus {
   std::string why;  // it is refused or gone, or cannot be emptied
   static constexpr const char* has_failed = "it has failed";
   std::uint64_t objects = 0, free = 0, total = 0;
+  bool needs_operator = false;  // failed, missing or refused, and neither replaced nor dismissed
+};
+
+// A replica's reply latency as one owner has measured it: see core/node/latency_watch.hpp.
+struct ReplicaLatency {
+  NodeId id = 0;
+  Time read = 0, write = 0, flush = 0;  // moving averages; 0: not measured
+  bool slow = false;
+  // If it is slow:
+  bool delays_writes = false;    // and not only reads
+  bool drive = false;            // the cause is known to be a drive
+  Time late = 0, reference = 0;  // a recent late reply, and that of the other replicas
 };
 
 // A view for operators, checkers and tests.
@@ -52,9 +66,12 @@ struct NodeStatus {
   std::uint64_t term = 0, commit_index = 0, applied_index = 0, last_index = 0;
   std::uint64_t objects = 0, journal_used = 0, dirty_bytes = 0;
   std::vector<DiskStatus> disks;
-  bool misses_disk = false;  // it has lost one, and not every object has been copied to it again
+  bool misses_disk = false;      // it has lost one, and not every object has been copied to it again
+  bool recovery_paused = false;  // its free space is reserved for client writes
   RecoveryStatus recovery;
   std::uint64_t space_free = 0, space_total = 0;
+  std::vector<ReplicaLatency> replicas;
+  Time all_remote_slow = 0;    // see LatencyWatch
   Time disk_silent_for = 0;    // 0: the disk answers
   bool full = false;           // writes that need new space are refused
   std::uint16_t nbd_port = 0;  // 0: none

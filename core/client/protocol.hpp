@@ -22,6 +22,7 @@
 #include "core/base/payload.hpp"
 #include "core/base/status.hpp"
 #include "core/client/bincode.hpp"
+#include "core/client/usage_protocol.hpp"
 #include "core/volume/check.hpp"
 
 namespace sd::client {
@@ -442,6 +443,15 @@ struct VdiShrink {
   std::uint64_t size = 0;
   static void fields(auto& s, auto&& f) { f(s.name, s.size); }
 };
+// One step of `dog vdi flatten`: the VDI copies what it shares in the last `objects` objects of its shared range, which
+// then ends before them. -> Success; with `objects` 0 nothing is copied -> Data(FlattenReport)
+inline constexpr std::uint32_t max_flattened_objects = 4096;
+struct VdiFlatten {
+  static constexpr std::uint32_t number = 1230;
+  std::string name;
+  std::uint32_t objects = 0;
+  static void fields(auto& s, auto&& f) { f(s.name, s.objects); }
+};
 // VDIs and snapshots that share data with less redundancy than VdiEntry shows as requested.
 struct WeakVdis {  // -> Data(WeakVdiPage)
   static constexpr std::uint32_t number = 1180;
@@ -530,6 +540,19 @@ struct NodeDiskChange {         // -> Success, when it has begun; NodeDisks tell
   static void fields(auto& s, auto&& f) { f(s.path, s.change); }
 };
 
+// Ends the warning about a failed, missing or refused drive of the asked node.
+struct DismissDrive {  // -> Success
+  static constexpr std::uint32_t number = 1270;
+  std::string name;  // NodeDisk::path
+  static void fields(auto& s, auto&& f) { f(s.name); }
+};
+// VDIs and snapshots that have fewer copies or strips than they should.
+struct DegradedVdis {  // -> Data(DegradedVdiPage)
+  static constexpr std::uint32_t number = 1271;
+  std::uint32_t first_vid = 0;
+  static void fields(auto& s, auto&& f) { f(s.first_vid); }
+};
+
 using UpgradeStatus = Plain<1110>;    // -> Data(UpgradeReport)
 using UpgradeFinalize = Plain<1111>;  // -> Success; the cluster is at the highest level that all its nodes can do
 using DiskCacheHits = Plain<1120>;    // -> Data(CacheHitList): of the disks that the asked node owns
@@ -554,6 +577,18 @@ struct VdiReadmitHolder {
   static constexpr std::uint32_t number = 1152;
   std::string name, holder;
   static void fields(auto& s, auto&& f) { f(s.name, s.holder); }
+};
+// -> Success. The VDI moves to that node soon, and stays there. Node 0 removes the pin.
+struct VdiPin {
+  static constexpr std::uint32_t number = 1210;
+  std::string name;
+  std::uint64_t node = 0;
+  static void fields(auto& s, auto&& f) { f(s.name, s.node); }
+};
+struct VdiPins {  // -> Data(PinPage)
+  static constexpr std::uint32_t number = 1211;
+  std::uint32_t first_vid = 0;
+  static void fields(auto& s, auto&& f) { f(s.first_vid); }
 };
 // As VdiRollback and VdiShrink, which are refused while the VDI is locked. These are not.
 struct VdiForceRollback {
@@ -582,6 +617,18 @@ struct GetMinCopies {  // -> Data(MinCopiesReport)
   static void fields(auto& s, auto&& f) { f(s.name); }
 };
 
+using SlowNodes = Plain<1200>;  // -> Data(SlowNodeReport)
+struct ClusterSideline {        // -> Success
+  static constexpr std::uint32_t number = 1201;
+  bool enabled = true;
+  static void fields(auto& s, auto&& f) { f(s.enabled); }
+};
+struct NodeReadmit {  // -> Success
+  static constexpr std::uint32_t number = 1202;
+  std::uint64_t id = 0;
+  static void fields(auto& s, auto&& f) { f(s.id); }
+};
+
 using SdRequest =
     OneOf<Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi,
           GetVdiInfo, ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster,
@@ -594,7 +641,8 @@ using SdRequest =
           VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies>;
+          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies, SpaceUsage,
+          DismissDrive, DegradedVdis, VdiPin, VdiPins, SlowNodes, ClusterSideline, NodeReadmit, VdiFlatten>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -831,6 +879,15 @@ struct HolderPage {
   std::uint32_t next_vid = 0;        // ask again from here; 0: that was all
   static void fields(auto& s, auto&& f) { f(s.entries, s.next_vid); }
 };
+struct PinEntry {
+  std::string vdi, node;  // its name, and the address of the node
+  static void fields(auto& s, auto&& f) { f(s.vdi, s.node); }
+};
+struct PinPage {
+  std::vector<PinEntry> pins;  // by vid
+  std::uint32_t next_vid = 0;  // the next page starts here; 0: this is the last
+  static void fields(auto& s, auto&& f) { f(s.pins, s.next_vid); }
+};
 struct AttributeEntry {
   std::string key, value;
   static void fields(auto& s, auto&& f) { f(s.key, s.value); }
@@ -841,7 +898,7 @@ struct AttributeList {
 };
 struct StoredDisk {
   std::uint32_t vid = 0;
-  std::uint64_t objects = 0;  // data objects of it that this node holds a copy or a strip of
+  std::uint64_t objects = 0;  // its allocated data on this node, in full copies or strips of objects, rounded up
   static void fields(auto& s, auto&& f) { f(s.vid, s.objects); }
 };
 struct UsageReport {
@@ -922,6 +979,25 @@ struct WeakVdiPage {
   std::uint32_t next_vid = 0;         // the next page starts here; 0: this is the last
   static void fields(auto& s, auto&& f) { f(s.vdis, s.next_vid); }
 };
+struct DegradedVdi {
+  std::uint32_t vid = 0;
+  std::uint8_t copies = 0, policy = 0, available = 0;  // see cluster::Shortfall
+  std::uint32_t cause = 0;                             // index into DegradedVdiPage::causes
+  static void fields(auto& s, auto&& f) { f(s.vid, s.copies, s.policy, s.available, s.cause); }
+};
+struct DegradedVdiPage {
+  std::vector<DegradedVdi> vdis;
+  std::vector<std::string> causes;
+  std::uint32_t next_vid = 0;  // the next page starts here; 0: this is the last
+  bool current = false;        // false: the node has no leader, so more VDIs may be degraded
+  bool recovering = false;
+  static void fields(auto& s, auto&& f) { f(s.vdis, s.causes, s.next_vid, s.current, s.recovering); }
+};
+struct FlattenReport {
+  std::uint32_t parent = 0;   // 0: the VDI shares nothing
+  std::uint64_t objects = 0;  // from the front, that it may still share
+  static void fields(auto& s, auto&& f) { f(s.parent, s.objects); }
+};
 struct NodeReport {
   std::uint64_t id = 0, incarnation = 0;
   std::string address;
@@ -962,6 +1038,16 @@ struct MinCopiesReport {
   bool strips = false;
   bool own = false;  // set for this VDI, or for the cluster; otherwise inherited or the default
   static void fields(auto& s, auto&& f) { f(s.replicas, s.strips, s.own); }
+};
+struct SlowNode {
+  std::uint64_t id = 0;
+  bool slow = false, flapping = false, sidelined = false;
+  static void fields(auto& s, auto&& f) { f(s.id, s.slow, s.flapping, s.sidelined); }
+};
+struct SlowNodeReport {
+  bool sidelining = false;      // it is enabled, and the format level allows it
+  std::vector<SlowNode> nodes;  // by the cluster state, and by the measurements of the node that replies
+  static void fields(auto& s, auto&& f) { f(s.sidelining, s.nodes); }
 };
 struct RecoveryReport {  // see RecoveryStatus
   std::uint64_t id = 0;

@@ -9,9 +9,11 @@
 #include "core/client/min_copies_requests.hpp"
 #include "core/client/node_requests.hpp"
 #include "core/client/object_requests.hpp"
+#include "core/client/owner_requests.hpp"
 #include "core/client/recovery_requests.hpp"
 #include "core/client/refused_requests.hpp"
 #include "core/client/security_requests.hpp"
+#include "core/client/sideline_requests.hpp"
 #include "core/client/snapshot_requests.hpp"
 
 namespace sd::client {
@@ -26,9 +28,11 @@ struct Families : ClusterRequests,
                   MinCopiesRequests,
                   NodeRequests,
                   ObjectRequests,
+                  OwnerRequests,
                   RecoveryRequests,
                   RefusedRequests,
                   SecurityRequests,
+                  SidelineRequests,
                   SnapshotRequests {
   explicit Families(Call& call)
       : ClusterRequests(call),
@@ -38,9 +42,11 @@ struct Families : ClusterRequests,
         MinCopiesRequests(call),
         NodeRequests(call),
         ObjectRequests(call),
+        OwnerRequests(call),
         RecoveryRequests(call),
         RefusedRequests(call),
         SecurityRequests(call),
+        SidelineRequests(call),
         SnapshotRequests(call) {}
   using ClusterRequests::on;
   using DataRequests::on;
@@ -49,9 +55,11 @@ struct Families : ClusterRequests,
   using MinCopiesRequests::on;
   using NodeRequests::on;
   using ObjectRequests::on;
+  using OwnerRequests::on;
   using RecoveryRequests::on;
   using RefusedRequests::on;
   using SecurityRequests::on;
+  using SidelineRequests::on;
   using SnapshotRequests::on;
 };
 

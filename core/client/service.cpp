@@ -206,6 +206,7 @@ void Service::on_closed(StreamId stream, Backend& backend, ServiceEffects& effec
   });
   if (found->second.doubtful) --doubtful_;
   budget_.close(stream, left_behind);
+  open_vdis_.on_closed(stream);
   sessions_.erase(found);
   serve(effects);
 }
@@ -269,6 +270,13 @@ void Service::on_io(std::uint64_t ticket, Status status, Payload data, Backend& 
       SD_ASSERT(!ios_.contains(again), "a ticket names one request");
       node.key() = again;
       ios_.insert(std::move(node));
+      return;
+    }
+    status = Status::busy;
+  }
+  if (status == Status::ok && waiting.unshare) {
+    if (const std::uint64_t proposal = backend.propose(*waiting.unshare)) {
+      proposals_.emplace(proposal, std::move(waiting));
       return;
     }
     status = Status::busy;

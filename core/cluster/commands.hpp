@@ -8,7 +8,9 @@
 #include "core/base/one_of.hpp"
 #include "core/base/status.hpp"
 #include "core/cluster/holders.hpp"
+#include "core/cluster/ownership.hpp"
 #include "core/cluster/records.hpp"
+#include "core/cluster/sidelining.hpp"
 
 namespace sd::cluster {
 
@@ -207,6 +209,14 @@ struct ReleaseVdi {
   static void fields(auto& c, auto& f) { f(c.snapshot); }
 };
 
+// The VDI has a durable copy of all that it shared in bytes [to, from), and stops sharing from `to` on. With `to` 0 it
+// has no parent afterwards. Refused with busy if the entry is no longer the VDI. From layers_level on.
+struct UnshareVdi {
+  DiskId disk;
+  std::uint64_t from = 0, to = 0;
+  static void fields(auto& c, auto& f) { f(c.disk, c.from, c.to); }
+};
+
 // Nothing is taken without a key from now on, on any port of any node; or it is again.
 struct Secure {
   bool on = false;
@@ -265,12 +275,14 @@ struct SetMinCopies {
 };
 
 // The index is the value in the log, so alternatives are only ever appended.
-using CommandBody = OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean,
-                          Shutdown, SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi,
-                          MoveOn, AlterDefault, SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi,
-                          ShrinkVdi, LockDisk, UnlockDisk, Secure, SetGrant, SetAttribute, SetWeights, LoseDisk,
-                          RaiseLevel, FormatTree, AttachHolder, DetachHolder, TransferLock, ReadmitHolder, ReserveLock,
-                          UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>, UnlessLocked<ShrinkVdi>, SetMinCopies>;
+using CommandBody =
+    OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
+          SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
+          SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk, Secure,
+          SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree, AttachHolder, DetachHolder,
+          TransferLock, ReadmitHolder, ReserveLock, UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>,
+          UnlessLocked<ShrinkVdi>, SetMinCopies, HandOver, PinVdi, Sideline, EndSideline, ReassignShare, EndProbation,
+          SwitchSidelining, UnshareVdi>;
 
 struct Command {
   NodeId proposer = 0;

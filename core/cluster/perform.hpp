@@ -36,6 +36,13 @@ Result perform(State& state, std::uint64_t index, const GiveUp&);
 Result perform(State& state, std::uint64_t index, const SetWeights&);
 Result perform(State& state, std::uint64_t index, const LoseDisk&);
 Result perform(State& state, std::uint64_t index, const MarkClean&);
+Result perform(State& state, std::uint64_t index, const Sideline&);
+Result perform(State& state, std::uint64_t index, const EndSideline&);
+Result perform(State& state, std::uint64_t index, const ReassignShare&);
+Result perform(State& state, std::uint64_t index, const EndProbation&);
+Result perform(State& state, std::uint64_t index, const SwitchSidelining&);
+// After any command: returns the sidelined members that can no longer be spared to the write path.
+void recall_needed_members(State& state, std::uint64_t index);
 
 // --- perform_disks.cpp
 
@@ -51,6 +58,11 @@ Result perform(State& state, std::uint64_t index, const SetAttribute&);
 Vdi* entry_of(State& state, const DiskId& disk);  // null: it is gone
 Vid free_vid(const State& state, const std::string& name);
 void begin_deleting(State& state, Vdi& vdi);
+
+// --- ownership.cpp
+
+Result perform(State& state, std::uint64_t index, const HandOver&);
+Result perform(State& state, std::uint64_t index, const PinVdi&);
 
 // --- perform_locks.cpp
 
@@ -77,5 +89,6 @@ Result perform(State& state, std::uint64_t index, const RollbackVdi&);
 Result perform(State& state, std::uint64_t index, const RenameVdi&);
 Result perform(State& state, std::uint64_t index, const ShrinkVdi&);
 Result perform(State& state, std::uint64_t index, const ReleaseVdi&);
+Result perform(State& state, std::uint64_t index, const UnshareVdi&);
 
 }  // namespace sd::cluster

@@ -11,6 +11,24 @@
 
 namespace sd::cluster {
 
+// A member's record of being slow or flapping: see sidelining.hpp.
+struct Probation {
+  static constexpr std::size_t max_drive_path = 256;
+  enum class Cause : std::uint8_t { none, slow, slow_drive, slow_link, flapping };
+  Cause cause = Cause::none;   // why it is sidelined, or will be when it rejoins
+  NodeId reporter = 0;         // the owner that found it slow
+  std::string drive = {};      // of slow_drive
+  std::uint8_t slowdowns = 0;  // how often it was sidelined as slow
+  std::uint8_t flaps = 0;      // how often it rejoined after a removal that it had not announced
+  unsigned strikes() const { return unsigned{slowdowns} + flaps; }
+  friend bool operator==(const Probation&, const Probation&) = default;
+  static void fields(auto& p, auto& f) {
+    f.choice(p.cause, Cause::flapping);
+    f(p.reporter, p.slowdowns, p.flaps);
+    f.text(p.drive, max_drive_path);
+  }
+};
+
 struct Member {
   NodeId id = 0;
   Incarnation incarnation = 0;  // of its current or last incarnation
@@ -25,10 +43,15 @@ struct Member {
   bool has_keys = false;        // it can speak with a key
   bool weighed = false;         // an operator has set its vnodes: what it says itself when it joins does not count
   Level newest = first_level;   // that the program can do which it ran last; encoded apart
+  bool sidelined = false;       // up, but out of the write path: RingMember::up is false for it
+  Probation probation = {};
+  bool takes_writes() const { return up && !sidelined; }
+  bool has_share() const { return placed && !draining && vnodes > 0; }
   friend bool operator==(const Member&, const Member&) = default;
   static void fields(auto& m, auto& f) {
     f(m.id, m.incarnation, m.address, m.zone, m.vnodes, m.witness, m.up, m.placed, m.draining, m.left, m.has_keys,
       m.weighed);
+    if (f.level >= sideline_level) f(m.sidelined, m.probation);
   }
 };
 
@@ -116,13 +139,14 @@ struct Vdi {
   std::uint64_t owner_since = 0;
   // A snapshot freezes the entry that is the disk; the disk goes on as a new one, the frozen one's child. What a child
   // has not written itself it shares with its parent (docs/design/snapshots.md).
-  Vid parent = 0;               // 0: it shares nothing
-  std::uint64_t inherited = 0;  // bytes, from the front, that it may share
-  std::string tag;              // of a snapshot that people know
-  std::uint64_t frozen = 0;     // log index since which no write of a client begins; 0: it is no snapshot
-  bool sealed = false;          // of a frozen one: what had begun has ended, and is durable
-  bool hidden = false;          // of a frozen one: it is there for its children alone
-  std::uint8_t min_copies = 0;  // see min_copies.hpp; 0: the cluster's
+  Vid parent = 0;                 // 0: it shares nothing
+  std::uint64_t inherited = 0;    // bytes, from the front, that it may share
+  std::string tag;                // of a snapshot that people know
+  std::uint64_t frozen = 0;       // log index since which no write of a client begins; 0: it is no snapshot
+  bool sealed = false;            // of a frozen one: what had begun has ended, and is durable
+  bool hidden = false;            // of a frozen one: it is there for its children alone
+  std::uint8_t min_copies = 0;    // see min_copies.hpp; 0: the cluster's
+  std::uint64_t handed_over = 0;  // log index of the last HandOver
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
   // "disk", or "disk@tag".
@@ -147,6 +171,7 @@ struct Vdi {
     f.text(v.tag, limits::max_vdi_name);
     f(v.frozen, v.sealed, v.hidden);
     if (f.level >= min_copies_level) f(v.min_copies);
+    if (f.level >= owners_level) f(v.handed_over);
   }
 };
 

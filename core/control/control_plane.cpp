@@ -197,7 +197,7 @@ bool ControlPlane::may_serve(Time now) const {
 }
 
 void ControlPlane::ask_for_lease(Time now) {
-  if (!context_.is_member()) return;
+  if (!context_.is_member()) return lease_.forget_round_trips();
   const raft::Raft& raft = *context_.raft;
   const Incarnation incarnation = context_.identity.incarnation();
   if (raft.is_leader()) {
@@ -212,6 +212,7 @@ void ControlPlane::ask_for_lease(Time now) {
 }
 
 void ControlPlane::send_lease_request(Time now) {
+  if (!lease_.may_ask(now) && !SD_BUG(ask_for_useless_leases)) return;
   lease_.on_asked(now);
   context_.send(context_.raft->leader(),
                 peer::LeaseRequest{context_.identity.incarnation(), now, clean_,
@@ -240,6 +241,7 @@ void ControlPlane::on_lease_grant(Time now, NodeId from, const peer::LeaseGrant&
   if (!opened() || from != context_.raft->leader()) return;  // nobody else gives any
   if (grant.incarnation != context_.identity.incarnation() || grant.sent > now) return;
   lease_.on_grant(now, grant.committed);
+  lease_.on_round_trip(now, grant.sent);
   lease_.extend_from(SD_BUG(lease_from_grant) ? now : grant.sent);
   lease_.on_answer(grant.sent, grant.committed, context_.state.applied);
 }
@@ -255,8 +257,7 @@ void ControlPlane::on_join_request(Time now, peer::JoinRequest request) {
   context_.send(raft.leader(), std::move(request));
 }
 
-// One member takes the disks whose owner is gone, so that recovery reaches them: the leader, unless it holds no data
-// and never should.
+// The leader, unless it is a witness.
 bool ControlPlane::adopts() const {
   const auto* leader = context_.state.member(context_.raft->leader());
   if (!leader) return false;

@@ -5,6 +5,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/control/lease.hpp"
 #include "core/peer/introduction.hpp"
 
 namespace sd::control {
@@ -55,7 +56,7 @@ void Leader::lead(Time now) {
   const raft::Config& config = context_.raft->config();
   leadership_->watch_absent(now, context_.state, config.voters, config.learners);
   const auto* self = context_.state.member(context_.self());
-  if ((context_.stage == Stage::leaving || (self && self->draining)) && hand_over(now)) return;
+  if ((context_.stage == Stage::leaving || (self && (self->draining || self->sidelined))) && hand_over(now)) return;
   manage_voters(now);
   remove_silent(now);
   expel_absent(now);
@@ -71,7 +72,7 @@ void Leader::lead(Time now) {
 bool Leader::hand_over(Time now) {
   for (const NodeId node : context_.raft->config().voters) {
     const auto* member = context_.state.member(node);
-    if (node == context_.self() || !member || !member->up || member->draining) continue;
+    if (node == context_.self() || !member || !member->takes_writes() || member->draining) continue;
     if (context_.raft->hand_over(now, node, context_.fx.raft)) return true;
   }
   return false;
@@ -133,8 +134,10 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   // again that it holds some.
   const raft::Raft& raft = *context_.raft;
   if (known ? raft.match(request.id) + close_to_commit < raft.commit_index() : !holds_log(request.id)) return;
-  // A node that sends but receives nothing could never get a lease, and would hold up writes until its next removal.
-  if (!hears(now, request.id) && !SD_BUG(admit_deaf_node)) return;
+  // A node that replies too late, or not at all, could not keep a lease, and would hold up writes until its next removal.
+  if (raft.contact(request.id, now) + Lease::longest_round_trip(context_.options.lease) <= now &&
+      !SD_BUG(admit_deaf_node) && !SD_BUG(promote_unheard))
+    return;
   // What it has acknowledged to this leader, in whatever incarnation, is gone from its disk: the log tells it so.
   if (request.durable < raft.match(request.id) && !SD_BUG(accept_lost_log)) return;
   if (!leadership_->may_let_in(now, request.id)) return;

@@ -27,6 +27,20 @@ class Lease {
   }
   bool caught_up(std::uint64_t applied) const { return applied >= resumes_at_; }
 
+  // Grants that take longer than this leave gaps in which the node cannot serve.
+  static Time longest_round_trip(Time length) { return length - length / 6; }
+  // If that goes on, the node stops asking for a while. The leader then removes it, and others serve its VDIs.
+  void on_round_trip(Time now, Time sent) {
+    if (now - sent < longest_round_trip(length_)) return forget_round_trips();
+    late_since_ = std::min(late_since_, now);
+    if (now - late_since_ >= 2 * length_) silent_until_ = now + 3 * length_;
+  }
+  void forget_round_trips() {
+    late_since_ = never;
+    silent_until_ = 0;
+  }
+  bool may_ask(Time now) const { return now >= silent_until_; }
+
   bool renewal_due(Time now) const { return now - asked_ >= length_ / 6; }
   // A question was sent a moment ago: its answer will wake those who wait for a fresh state.
   bool answer_due(Time now) const { return current_as_of_ < asked_ && now - asked_ < milliseconds(10); }
@@ -47,6 +61,7 @@ class Lease {
  private:
   Time length_;
   Time until_ = 0, asked_ = 0, current_as_of_ = 0;
+  Time late_since_ = never, silent_until_ = 0;
   std::uint64_t resumes_at_ = 0;
   struct {
     Time sent = 0;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <tuple>
 
 #include "core/base/assert.hpp"
 #include "core/base/sim_probe.hpp"
@@ -39,7 +40,8 @@ Disks::~Disks() = default;
 
 // --- Which there are
 
-void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh) {
+void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh,
+                const std::string& path) {
   SD_ASSERT(id != 0 && (!disks_.all.empty() || number == 0) && !disks_.find(number),
             "each disk has a number of its own");
   const auto after = std::ranges::find_if(disks_.all, [&](const Disk& other) { return other.number > number; });
@@ -49,6 +51,7 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
   disk.fresh = fresh;
   StoreOptions options = options_;
   options.disk = number;
+  if (!path.empty()) options.notice_prefix = "drive " + path + ": ";
   if (store_loops_ == 0) {
     auto store = std::make_unique<Store>(options, pool_, random_.next());
     disk.local = store.get();
@@ -202,7 +205,21 @@ std::uint64_t Disks::space_left() const {
   return most;
 }
 
+std::size_t Disks::list(Time now, std::uint64_t ticket, Oid from, std::uint32_t count, StoreEffects& out) {
+  std::size_t asked = 0;
+  for (Disk& disk : disks_.all) {
+    if (!disk.used) continue;
+    StoreCall call{StoreCall::Kind::list, ticket, from};
+    call.length = count;
+    call.keep_versions = keep_versions_;
+    disk.store->call(now, std::move(call), out);
+    ++asked;
+  }
+  return asked;
+}
+
 void Disks::call(Time now, StoreCall&& call, StoreEffects& out) {
+  call.keep_versions = keep_versions_;
   if (call.kind != StoreCall::Kind::flush) return disks_.of(call.key.oid).call(now, std::move(call), out);
   const std::uint64_t ticket = call.ticket;
   if (unnoted_) {
@@ -236,6 +253,35 @@ bool Disks::ended(StoreDone& done) {
 StoreStats Disks::stats() const {
   StoreStats all;
   for (const Disk& disk : disks_.all) all += disk.store->stats();
+  return all;
+}
+
+// --- Allocated space
+
+void Disks::start_census(Time now, StoreEffects& out) {
+  for (Disk& disk : disks_.all) disk.store->start_census(now, out);
+}
+
+std::uint64_t Disks::uncounted() const {
+  std::uint64_t objects = 0;
+  for (const Disk& disk : disks_.all) objects += disk.store->ready() ? disk.store->stats().uncounted : !disk.fresh;
+  return objects;
+}
+
+AllocationPage Disks::allocations(Oid from, Oid until, std::size_t most) const {
+  if (disks_.all.size() == 1) return disks_.all.front().store->allocations(from, until, most);
+  AllocationPage all;
+  for (const Disk& disk : disks_.all) {
+    const AllocationPage page = disk.store->allocations(from, all.next.value_or(until), most / disks_.all.size());
+    all.objects.insert(all.objects.end(), page.objects.begin(), page.objects.end());
+    if (page.next) all.next = page.next;
+  }
+  std::erase_if(all.objects, [&](const AllocatedObject& each) { return each.key.oid >= all.next.value_or(until); });
+  std::ranges::sort(all.objects, {}, [](const AllocatedObject& each) {
+    return std::tuple(each.key, -each.allocation.blocks, each.allocation.meta_slots);
+  });
+  const auto duplicates = std::ranges::unique(all.objects, {}, &AllocatedObject::key);
+  all.objects.erase(duplicates.begin(), duplicates.end());
   return all;
 }
 

@@ -43,8 +43,9 @@ class Disks final : public StoreCalls {
   ~Disks() override;
 
   // Opens the store of a disk; it is used once it is ready. `id` is the disk's for life: its places on the ring hang on
-  // it. `fresh`: it has never held an object.
-  void add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh = false);
+  // it. `fresh`: it has never held an object. `path`: its name in the log.
+  void add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh = false,
+           const std::string& path = {});
   // Its objects go to the other disks, and new ones too; or no longer.
   void empty(std::uint8_t number, bool on);
   // It is not used any more. Whatever is still there is lost to this node; then it is named by `take_failed`.
@@ -92,11 +93,19 @@ class Disks final : public StoreCalls {
   // False: other disks have yet to answer, and the ticket stays in use.
   bool ended(StoreDone& done);
   void call(Time now, StoreCall&& call, StoreEffects& out) override;
+  // Calls VersionTable::list on every drive. Returns the number of replies that the ticket will get.
+  std::size_t list(Time now, std::uint64_t ticket, Oid from, std::uint32_t count, StoreEffects& out);
+  void keep_versions(bool allowed) { keep_versions_ = allowed; }  // see StoreCall
   void give_up_sync(ObjectKey key) override { disks_.of(key.oid).give_up_sync(key); }
   std::vector<std::uint8_t> strips(Oid oid) const override { return disks_.of(oid).strips(oid); }
   bool holds(Oid oid) const override { return disks_.of(oid).holds(oid); }
   std::vector<Oid> objects() const override;  // of all disks
   StoreStats stats() const;                   // likewise, added up
+
+  // As DiskStore has them. An object that is being moved between two drives is listed once.
+  void start_census(Time now, StoreEffects& out);
+  AllocationPage allocations(Oid from, Oid until, std::size_t most) const;
+  std::uint64_t uncounted() const;  // 0: every store is open and knows all its allocations
 
   std::vector<Info> infos() const;
   // Each that runs in this loop, for those who check or count what is inside.
@@ -128,6 +137,7 @@ class Disks final : public StoreCalls {
   std::optional<std::uint64_t> missing_since_;
   Incarnation missing_alone_ = 0;
   bool unnoted_ = false;
+  bool keep_versions_ = false;
   std::vector<std::uint8_t> failed_, unusable_;
   std::map<std::uint64_t, Flush> flushes_;  // on several disks, by ticket
 

@@ -6,6 +6,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/gateway/sharing_rules.hpp"
 #include "core/volume/check.hpp"
 #include "core/volume/object_map.hpp"
 
@@ -17,11 +18,13 @@ namespace {
 constexpr Time retry_interval = milliseconds(250);
 constexpr Time forward_again_after = seconds(2);
 constexpr Time ask_again_after = seconds(1);
+// The node that should adopt a VDI may be of an older release, or unable to reach the leader.
+constexpr Time adopt_leftovers_after = seconds(3);
 constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket
 
 bool counts_objects(IoRequest::Kind kind) {
   return kind == IoRequest::Kind::map || kind == IoRequest::Kind::check || kind == IoRequest::Kind::owners ||
-         kind == IoRequest::Kind::blocks;
+         kind == IoRequest::Kind::blocks || kind == IoRequest::Kind::layers || kind == IoRequest::Kind::adopt;
 }
 bool changes(IoRequest::Kind kind) { return kind == IoRequest::Kind::write || kind == IoRequest::Kind::zero; }
 
@@ -181,7 +184,7 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   const bool by_number = SD_BUG(number_is_disk) || (SD_BUG(write_frozen) && state_.find(r.vid));
   const auto* vdi = by_number ? state_.find(r.vid) : state_.disk(r.vid, r.created_index);
   // Each entry of a disk has another answer to this. Who asks has to know from his own log which one gives it.
-  if (vdi && vdi->vid != r.vid && p.from != 0 && r.kind == IoRequest::Kind::owners) vdi = nullptr;
+  if (vdi && vdi->vid != r.vid && p.from != 0 && describes_entry(r.kind)) vdi = nullptr;
   if (vdi && !vdi->deleting) r.vid = vdi->vid;
   if (!vdi || vdi->deleting) {
     // A gateway that sends a request on knows the disk. This node may have started a moment ago, and have yet to learn
@@ -219,7 +222,7 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   }
   if (serving_) {
     const auto* owner = state_.member(vdi->owner);
-    if (vdi->owner == self_ && held_by_cut(now, p, *vdi, out)) {
+    if (vdi->owner == self_ && (held_by_handover(vdi->vid) || held_by_cut(now, p, *vdi, out))) {
       waiting_.insert(id);
       return;
     }
@@ -253,7 +256,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
     waiting_.insert(id);
     return;
   }
-  if (vdi.successor != 0 && r.kind == IoRequest::Kind::fill) {
+  if (refuses_copy(state_, vdi, r.kind)) {
     finish(now, id, Status::busy, {}, out);
     return;
   }
@@ -264,7 +267,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
   IoRequest copy = r;
   copy.first_index = p.first_index;
   copy.attempt = attempt;
-  if (vdi.successor == 0 || r.kind == IoRequest::Kind::owners) {
+  if (vdi.successor == 0 || describes_entry(r.kind)) {
     volume(now, r.vid, out).submit(now, id, std::move(copy), out.volume);
     return;
   }
@@ -285,6 +288,19 @@ void Gateway::ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffect
   out.proposals.push_back(cluster::TakeOwnership{vdi.vid, self_, state_.member(self_)->incarnation, vdi.owner_index});
 }
 
+// The first node on the ring that takes part in writes. This spreads VDIs over the storing nodes.
+bool Gateway::is_adopter(Vid vid) const {
+  return cluster::first_reader(placement_.acting(Oid::inode(vid), limits::max_copies), 0) == self_;
+}
+
+void Gateway::flush_for(Time now, Errand errand, GatewayEffects& out) {
+  IoRequest flush;
+  flush.kind = IoRequest::Kind::flush;
+  flush.vid = errand.disk;
+  Volume& target = volume(now, errand.disk, out);
+  target.submit(now, errands_.insert(std::move(errand)) | errand_bit, std::move(flush), out.volume);
+}
+
 // --- Snapshots
 
 // A snapshot is complete when the writes are over that began before it, and durable: until then the disk that goes on
@@ -293,7 +309,7 @@ bool Gateway::held_by_cut(Time now, const Pending& p, const cluster::Vdi& vdi, G
   if (vdi.frozen != 0 && !vdi.sealed) {
     // The disk that goes on may read it, but not ask whose its objects are, which writes under way may change.
     const cluster::Vdi* asker = state_.find(p.asker);
-    const bool asks_owners = p.request.kind == IoRequest::Kind::owners;
+    const bool asks_owners = describes_entry(p.request.kind);
     return !asker || !goes_on_from(*asker, vdi) || (asks_owners && cuts_.holds(vdi.vid, IoRequest::Kind::write));
   }
   const cluster::Vdi* parent = state_.find(vdi.parent);
@@ -316,13 +332,7 @@ bool Gateway::advance_cuts(Time now, GatewayEffects& out) {
     const bool changing = at != volumes_.end() && at->second->changing();
     const auto next = cuts_.advance(now, vid, changing);
     released = released || next.released;
-    if (next.flush) {
-      IoRequest flush;
-      flush.kind = IoRequest::Kind::flush;
-      flush.vid = vid;
-      volume(now, vid, out)
-          .submit(now, errands_.insert({vid, 0, Errand::For::cut}) | errand_bit, std::move(flush), out.volume);
-    }
+    if (next.flush) flush_for(now, {vid, 0, Errand::For::cut}, out);
     if (next.seal) out.proposals.push_back(cluster::SealVdi{vdi.disk()});
   }
   if (released) route_waiting(now, out);
@@ -337,9 +347,11 @@ void Gateway::reclaim(Time now, GatewayEffects& out) {
   std::erase_if(reclaims_, [&](const auto& entry) { return !is_mine(entry.first); });
   if (!serving_) return;
   for (const Vid vid : state_.hidden()) {
-    if (!is_mine(vid)) continue;
+    if (!is_mine(vid) || handovers_.contains(vid)) continue;
+    // A copy that began before the snapshot was deleted adds blocks, which a pass must not overlook.
+    if (const auto at = volumes_.find(vid); at != volumes_.end() && at->second->copying()) continue;
     Reclaim::Effects next;
-    reclaims_.try_emplace(vid, now, *state_.find(vid), state_).first->second.tick(now, next);
+    reclaims_.try_emplace(vid, now, *state_.find(vid), state_, &pool_).first->second.tick(now, next);
     carry(now, vid, next, out);
   }
 }
@@ -348,7 +360,7 @@ void Gateway::carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects
   const cluster::Vdi* vdi = state_.find(hidden);
   if (!vdi || vdi->deleting || vdi->owner != self_) return;  // it is over at the next look
   for (auto& [number, request] : from.requests) {
-    if (request.kind == IoRequest::Kind::drop) {
+    if (request.kind == IoRequest::Kind::drop || request.kind == IoRequest::Kind::punch) {
       const std::uint64_t ticket = errands_.insert({hidden, number, Errand::For::reclaim}) | errand_bit;
       volume(now, hidden, out).submit(now, ticket, std::move(request), out.volume);
       continue;
@@ -408,6 +420,7 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
   message.offset = p.request.offset;
   message.length = static_cast<std::uint32_t>(p.request.length);
   message.of_client = p.asker == 0;
+  message.of_heir = p.request.of_heir;
   message.fua = p.request.fua;
   message.keep_allocated = p.request.keep_allocated;
   message.op = static_cast<peer::GatewayRequest::Op>(p.request.kind);
@@ -417,7 +430,8 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
 
 void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, GatewayEffects& out) {
   using Stage = Forwarder::Known::Stage;
-  Forwarder::Known* known = state_.member(from) ? forwarders_[from].on_request(message.id, message.oldest) : nullptr;
+  Forwarder::Known* known =
+      state_.member(from) ? forwarders_[from].on_request(now, message.id, message.oldest) : nullptr;
   if (!known) return;
   SD_SOMETIMES(known->stage != Stage::to_begin, forward_repeated);
   if (known->stage == Stage::answered)
@@ -446,6 +460,7 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
   pending.request.offset = message.offset;
   pending.request.length = message.length;
   pending.request.fua = message.fua;
+  pending.request.of_heir = message.of_heir;
   const bool recall = pending.request.kind == IoRequest::Kind::recall;
   pending.request.origin = {recall ? message.gateway : from, message.origin};
   pending.request.keep_allocated = message.keep_allocated && pending.request.kind == IoRequest::Kind::zero;
@@ -465,16 +480,16 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
 void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, GatewayEffects& out) {
   Pending& p = *pending_.find(id);
   const bool of_client = p.from == 0 ? p.asker == 0 : p.of_client;
-  if (of_client && status == Status::ok && is_of_deleted_snapshot(state_, p.request)) {
-    status = Status::not_found;
-    payload.clear();
-  }
+  if (of_client && status == Status::ok && is_of_deleted_snapshot(state_, p.request)) status = Status::not_found;
+  if (status == Status::ok) status = verify_sharing(state_, p.request, of_client, p.first_index);
+  if (status != Status::ok) payload.clear();
   if (p.asker != 0) {
     ancestor_answers_.push_back({p.asker, p.asking_volume, {p.ticket, status, std::move(payload)}});
   } else if (p.from == 0) {
     out.done.push_back({p.ticket, status, std::move(payload)});
   } else {
-    forwarders_[p.from].on_answer(p.from_id, status, changes(p.request.kind), p.interrupted);
+    const Oid object = Oid::data(p.request.vid, static_cast<std::uint32_t>(p.request.offset / limits::object_size));
+    forwarders_[p.from].on_answer(p.from_id, status, changes(p.request.kind), p.interrupted, object);
     out.messages.emplace_back(p.from, peer::GatewayReply{p.from_id, status, std::move(payload)});
   }
   if (p.number != 0) forwarded_.erase(p.number);
@@ -550,7 +565,7 @@ void Gateway::collect(Time now, GatewayEffects& out) {
       for (AncestorRequest& asked : std::exchange(out.volume.asked, {})) ask_ancestor(now, std::move(asked), out);
       for (AncestorAnswer& each : std::exchange(ancestor_answers_, {})) answer(now, std::move(each), out);
     }
-  } while (advance_cuts(now, out));
+  } while (advance_cuts(now, out) || advance_handovers(now, out));
 }
 
 void Gateway::answer(Time now, AncestorAnswer&& answer, GatewayEffects& out) {
@@ -574,6 +589,11 @@ void Gateway::answer(Time now, IoDone&& done, GatewayEffects& out) {
     if (!errand) return;
     if (errand->purpose == Errand::For::cut) {
       cuts_.on_flushed(now, errand->disk, done.status == Status::ok);
+      return;
+    }
+    if (errand->purpose == Errand::For::handover) {
+      if (const auto moving = handovers_.find(errand->disk); moving != handovers_.end())
+        moving->second.on_flushed(errand->part, done.status == Status::ok);
       return;
     }
     if (errand->purpose == Errand::For::reclaim) {
@@ -632,6 +652,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     if (over) volume_numbers_.erase(at->first);
     at = over ? volumes_.erase(at) : std::next(at);
   }
+  end_handovers(now, out);
   std::erase_if(forwarders_, [&](const auto& entry) { return !state_.member(entry.first); });
   cuts_.keep([&](Vid vid) { return state_.unsealed().contains(vid) && state_.find(vid)->owner == self_; });
   // Forwarded to a node that is not the owner now, or is again and was not in between; or to a process that is over.
@@ -640,7 +661,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     const Pending& p = *pending_.find(id);
     const auto* vdi = state_.find(p.request.vid);
     const bool other_entry =  // see route()
-        p.request.kind == IoRequest::Kind::owners && state_.disk(p.request.vid, p.request.created_index) != vdi;
+        describes_entry(p.request.kind) && state_.disk(p.request.vid, p.request.created_index) != vdi;
     if (!vdi || other_entry || vdi->owner_since != p.owner_index || !state_.is_up(p.sent_to, p.process))
       lost.push_back(id);
   }
@@ -667,7 +688,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
 void Gateway::set_serving(Time now, bool serving, GatewayEffects& out) {
   if (serving == serving_) return;
   serving_ = serving;
-  for (auto& [vid, volume] : volumes_) volume->set_serving(now, serving, out.volume);
+  for (auto& [vid, volume] : volumes_) volume->set_serving(now, serving && !is_released(vid), out.volume);
   if (serving) convert(now, out);
   if (serving) route_waiting(now, out);
   collect(now, out);
@@ -679,6 +700,7 @@ Time Gateway::next_deadline() const {
   for (const auto& [vid, volume] : volumes_) next = std::min(next, volume->next_deadline());
   if (serving_)
     for (const auto& [entry, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
+  for (const auto& [vid, handover] : handovers_) next = std::min(next, handover.next_deadline());
   return std::min(next, cuts_.next_deadline());
 }
 
@@ -695,9 +717,8 @@ void Gateway::tick(Time now, GatewayEffects& out) {
   if (now < next_tick_) return;
   next_tick_ = now + retry_interval;
   reclaim(now, out);
-  for (const Vid vid : unowned_conversions(state_))  // one node asks: the first on the ring that is up
-    if (serving_ && cluster::first_reader(placement_.acting(Oid::inode(vid), limits::max_copies), 0) == self_)
-      ask_for_ownership(now, *state_.find(vid), out);
+  for (const Vid vid : unowned_conversions(state_))
+    if (serving_ && is_adopter(vid)) ask_for_ownership(now, *state_.find(vid), out);
   std::vector<std::uint64_t> late;
   for (const auto& [number, id] : forwarded_)
     if (now >= pending_.find(id)->again_at && !waiting_.contains(id)) late.push_back(id);
@@ -718,6 +739,8 @@ void Gateway::tick(Time now, GatewayEffects& out) {
 
 bool Gateway::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out) {
   if (!serving_) return false;
+  if (std::exchange(recovered_epoch_, state_.epoch()) != state_.epoch()) recovering_since_ = now;
+  const bool adopts_all = adopt && (now - recovering_since_ >= adopt_leftovers_after || SD_BUG(adopt_at_leader));
   bool complete = true;
   for (const auto& [vid, vdi] : state_.vdis) {
     // Never owned: never written. But what it shares has to move if it gets another redundancy.
@@ -727,8 +750,8 @@ bool Gateway::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& 
       Volume& v = volume(now, vid, out);
       v.recover(now, budget, out.volume);
       if (!v.recovered()) complete = false;
-    } else if (adopt && vdi.predecessor == 0 && (!owner || !owner->up)) {
-      ask_for_ownership(now, vdi, out);
+    } else if (vdi.predecessor == 0 && (!owner || !owner->up)) {
+      if (adopts_all || (is_adopter(vid) && !SD_BUG(adopt_at_leader))) ask_for_ownership(now, vdi, out);
     }
   }
   collect(now, out);

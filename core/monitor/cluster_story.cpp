@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/base/redundancy.hpp"
+#include "core/client/drive_findings.hpp"
 
 namespace sd::monitor {
 
@@ -110,11 +111,17 @@ void ClusterStory::tell(const Look& at, Severity severity, std::string text) {
 }
 
 void ClusterStory::open_findings(const Look& next, std::vector<Alert>& alerts) {
+  std::set<std::string> seen;
   for (const client::Finding& finding : next.findings.findings) {
     const std::string key = key_of(finding);
+    if (!seen.insert(key).second) continue;  // several drives of one node: the gravest finding counts
     const auto [at, is_new] = past_.open.try_emplace(key, OpenFinding{finding, next.time_ms});
     if (is_new) tell(next, finding.severity, finding.text);
     OpenFinding& open = at->second;
+    if (finding.severity == Severity::note && std::exchange(open.alerted, false)) {  // a drive was dismissed
+      alerts.push_back({open.finding, open.since_ms, true});
+      alerted_ms_.erase(key);
+    }
     open.finding = finding;
     open.since_ms = std::min(open.since_ms, next.time_ms);  // the clock may have been set back
     if (finding.severity == Severity::note || next.time_ms - open.since_ms < failure_timeout_ms_) continue;
@@ -295,23 +302,24 @@ json ClusterStory::disks(const std::string& search, std::size_t first) const {
   for (const client::VdiEntry& disk : look_.disks) {
     if (!disk.name.contains(search) || matching++ < first || found.size() == disks_at_once) continue;
     const Redundancy redundancy = redundancy_of(disk.copies, disk.policy);
-    const auto stored = look_.stored.find(disk.vid);
+    const client::VdiSpace space = look_.space.of(disk);
     const auto rates = disk_rates_.find(disk.name);
     const Rates of = rates == disk_rates_.end() ? Rates{} : rates->second;
     std::size_t clients = 0;
     for (const Look::Node& node : look_.nodes)
       if (const auto at = node.clients.find(disk.name); at != node.clients.end()) clients += at->second;
-    found.push_back(
-        {{"name", disk.name},
-         {"size", disk.size},
-         {"stored", stored == look_.stored.end() ? 0 : stored->second * limits::object_size / redundancy.data},
-         {"redundancy", to_string(look_.weak.contains(disk.vid) ? look_.weak.at(disk.vid) : redundancy)},
-         {"snapshot", disk.snapshot},
-         {"owner", disk.owner_address},
-         {"clients", clients},
-         {"read", of.read},
-         {"written", of.write},
-         {"requests", of.requests}});
+    found.push_back({{"name", disk.name},
+                     {"size", disk.size},
+                     {"used", space.complete ? json(space.used) : json()},
+                     {"stored", space.complete ? json(space.stored) : json()},
+                     {"redundancy", to_string(look_.weak.contains(disk.vid) ? look_.weak.at(disk.vid) : redundancy)},
+                     {"degraded", look_.degraded.contains(disk.vid) ? json(look_.degraded.at(disk.vid)) : json()},
+                     {"snapshot", disk.snapshot},
+                     {"owner", disk.owner_address},
+                     {"clients", clients},
+                     {"read", of.read},
+                     {"written", of.write},
+                     {"requests", of.requests}});
   }
   return {{"matching", matching}, {"first", first}, {"disks", std::move(found)}};
 }
@@ -320,7 +328,8 @@ std::string ClusterStory::trouble() const {
   if (look_.time_ms == 0) return "the cluster has not been polled yet\n";
   std::string text;
   for (const client::Finding& finding : look_.findings.findings)
-    if (finding.severity == Severity::error) text += finding.code + ": " + finding.text + "\n";
+    if (finding.severity == Severity::error || client::is_failed_drive(finding))
+      text += finding.code + ": " + finding.text + "\n";
   return text;
 }
 
@@ -343,6 +352,24 @@ std::span<const Metric<Look>> cluster_metrics() {
       {"sheepdog_cluster_space_free_bytes", gauge, "Total free space",
        [](const Look& l, Samples& s) { s.add(space_of(l).free); }},
       {"sheepdog_cluster_disks", gauge, "VDIs and snapshots", [](const Look& l, Samples& s) { s.add(l.disks.size()); }},
+      {"sheepdog_cluster_disk_used_bytes", gauge, "Allocated data per VDI or snapshot; absent while unknown",
+       [](const Look& l, Samples& s) {
+         for (const client::VdiEntry& disk : l.disks)
+           if (const auto space = l.space.of(disk); space.complete) s.add(space.used, {{"disk", disk.name}});
+       }},
+      {"sheepdog_cluster_disk_stored_bytes", gauge, "Allocated data per VDI or snapshot, with redundancy",
+       [](const Look& l, Samples& s) {
+         for (const client::VdiEntry& disk : l.disks)
+           if (const auto space = l.space.of(disk); space.complete) s.add(space.stored, {{"disk", disk.name}});
+       }},
+      {"sheepdog_cluster_node_stored_bytes", gauge, "Object data and metadata per node",
+       [](const Look& l, Samples& s) {
+         for (const client::UsageSurvey::Node& node : l.space.survey.nodes) {
+           if (!node.gives_figures() || l.space.survey.whole_objects) continue;
+           s.add(node.stored, {{"node", node.entry.address}, {"kind", "data"}});
+           s.add(node.metadata, {{"node", node.entry.address}, {"kind", "metadata"}});
+         }
+       }},
       {"sheepdog_cluster_sweep_objects", gauge, "Objects in the recovery scan",
        [](const Look& l, Samples& s) { s.add(swept(l).all); }},
       {"sheepdog_cluster_sweep_done_objects", gauge, "Scanned objects with full redundancy",

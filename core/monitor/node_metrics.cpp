@@ -1,6 +1,8 @@
 #include "core/monitor/node_metrics.hpp"
 
 #include <algorithm>
+#include <set>
+#include <tuple>
 
 namespace sd::monitor {
 
@@ -45,16 +47,33 @@ constexpr Metric<NodeMeasured> table[] = {
     // --- The cluster, as the node knows it
     {"sheepdog_finding", gauge, "1 per `dog cluster check` finding",
      [](const M& m, S& s) {
+       std::set<std::tuple<client::Severity, std::string_view, std::string_view>> seen;  // two drives, one series
        for (const client::Finding& f : m.node.findings.findings)
-         s.add(1, {{"severity", severity_text(f.severity)}, {"code", f.code}, {"subject", f.node}});
+         if (seen.emplace(f.severity, f.code, f.node).second)
+           s.add(1, {{"severity", severity_text(f.severity)}, {"code", f.code}, {"subject", f.node}});
      }},
     {"sheepdog_members", gauge, "Cluster members",
      [](const M& m, S& s) {
        s.add(m.node.members_up, {{"state", "up"}});
        s.add(m.node.members_down, {{"state", "down"}});
      }},
+    {"sheepdog_members_sidelined", gauge, "Members that are up but out of the write path",
+     [](const M& m, S& s) { s.add(m.node.members_sidelined); }},
+    {"sheepdog_replica_latency_seconds", gauge, "Recent latency of this node's requests to a replica",
+     [](const M& m, S& s) {
+       for (const auto& [peer, replica] : m.node.replicas) {
+         const std::pair<const char*, Time> by_op[] = {
+             {"read", replica.read}, {"write", replica.write}, {"flush", replica.flush}};
+         for (const auto& [op, latency] : by_op)
+           if (latency != 0) s.add_us(latency / microseconds(1), {{"peer", peer}, {"op", op}});
+       }
+     }},
+    {"sheepdog_replica_slow", gauge, "1 if a replica replies far more slowly than the others",
+     [](const M& m, S& s) {
+       for (const auto& [peer, replica] : m.node.replicas) s.add(replica.slow, {{"peer", peer}});
+     }},
     {"sheepdog_epoch", gauge, "Current placement epoch", [](const M& m, S& s) { s.add(m.node.epoch); }},
-    {"sheepdog_clean_epoch", gauge, "Latest epoch with full redundancy",
+    {"sheepdog_clean_epoch", gauge, "Latest epoch whose recovery has finished",
      [](const M& m, S& s) { s.add(m.node.clean_epoch); }},
     {"sheepdog_disks", gauge, "VDIs", [](const M& m, S& s) { s.add(m.node.disks); }},
     {"sheepdog_disks_size_bytes", gauge, "Provisioned VDI size, before redundancy",
@@ -132,6 +151,8 @@ constexpr Metric<NodeMeasured> table[] = {
      [](const M& m, S& s) { s.add(m.node.store.damaged_blocks); }},
     {"sheepdog_unreadable_objects", gauge, "Objects with unrecoverable blocks",
      [](const M& m, S& s) { s.add(m.node.status.recovery.unreadable_objects); }},
+    {"sheepdog_objects_without_space", gauge, "Copies that the node has no space for",
+     [](const M& m, S& s) { s.add(m.node.status.recovery.objects_without_space); }},
 
     // --- The cache of what other nodes store, if there is one
     {"sheepdog_cache_size_bytes", gauge, "Read cache size", [](const M& m, S& s) { s.add(m.node.status.cache_size); }},

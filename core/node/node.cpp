@@ -88,13 +88,15 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   const std::uint64_t log_seed = rng.next();
   store = &storage.open(now, fx);
   replica = std::make_unique<Replica>(identity.id(), pool, *store, state, placement);
-  const replication::Limits limits{options.limits.known_objects, options.limits.writes_per_object,
-                                   options.baseline_objects, options.baseline_every, options.limits.forwarded_kb << 10};
+  const replication::Limits limits{options.limits.known_objects,      options.limits.writes_per_object,
+                                   options.baseline_objects,          options.baseline_every,
+                                   options.limits.forwarded_kb << 10, options.trim_delay};
   if (options.cache_bytes > 0)
     cache = options.cache_in_file ? std::make_unique<BlockCache>(options.cache_bytes, pool)
                                   : std::make_unique<BlockCache>(options.cache_bytes);
   gateway =
       std::make_unique<Gateway>(identity.id(), identity.incarnation(), pool, state, placement, limits, cache.get());
+  owner_policy = std::make_unique<OwnerPolicy>(identity.id(), state, options.follow_delay);
   chores.emplace(Chores::Parts{identity.id(), state, placement, *store, *replica, replica_fx, purge, pool},
                  Scrub(options.scrub_rate, options.scrub_every));
   control.open(now, pool, log_seed);
@@ -106,6 +108,7 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
 void Node::Impl::maybe_run(Time now) {
   if (phase != Phase::opening || !control.ready() || !store->ready()) return;
   phase = Phase::running;
+  due.census = std::min(due.census, now + options.census_delay);
   control.run(now, rng);
   peers.turn_away_old_disks(now);
 }
@@ -125,6 +128,8 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
   } else if (owner == FurtherDisks::disk_tag) {
     storage.on_label(std::move(done), fx);
     on_noted(now, fx);
+  } else if (owner == DriveTrial::disk_tag) {
+    drive_trial.on_disk(now, done, replica_fx.store.disk);
   } else if (owner == CacheFile::disk_tag) {
     cache->file()->on_disk(std::move(done));
   } else if (store) {
@@ -166,11 +171,14 @@ void Node::Impl::tick(Time now, Effects& fx) {
   control.tell_refusals(now);
   storage.tick(now, fx);
   if (cache && cache->file()) cache->file()->tick(now);
-  if (control.is_member() && storage.tells_of_loss(now))
+  if (control.is_member() && (storage.tells_of_loss(now) || replica->wants_new_epoch(now)))
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
   replica->keep_free(storage.keep_free());
   replica->rebalance(now, replica_fx);
+  if (now >= due.census) store->start_census(now, replica_fx.store);
+  watch_replicas(now, fx);
   work_in_background(now);
+  move_vdis(now, fx);
 }
 
 void Node::Impl::close_strangers(Time now, Effects& fx) {
@@ -193,9 +201,12 @@ void Node::Impl::work_in_background(Time now) {
   if (serving && !state.recovery_off && state.epochs.size() >= 2 &&
       gateway->recover(now, recovery_budget, control.adopts(), gateway_fx))
     control.report_clean();
-  if (serving && !state.recovery_off && state.epochs.size() == 1)
+  if (serving && !state.recovery_off && state.epochs.size() == 1) {
     gateway->renew_baselines(now, recovery_budget, gateway_fx);
-  chores->tick(now, control.is_member(), serving);
+    gateway->remove_trimmed(now, recovery_budget, gateway_fx);
+  }
+  // A sidelined node is in no acting set, but its copies are kept for its return.
+  chores->tick(now, control.is_member(), serving && !sidelined());
 }
 
 // --- Stop

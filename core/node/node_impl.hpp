@@ -3,6 +3,8 @@
 //   node_route.cpp  carries effects from machine to machine, and messages to whom they concern
 //   node_status.cpp what operators and checkers ask
 //   node_fronts.cpp the fronts, and what they ask
+//   node_owners.cpp moves VDIs to other nodes
+//   node_slow.cpp   slow replicas
 #pragma once
 #include <memory>
 #include <set>
@@ -14,12 +16,16 @@
 #include "core/front/client_front.hpp"
 #include "core/front/nbd_front.hpp"
 #include "core/gateway/gateway.hpp"
+#include "core/gateway/owner_policy.hpp"
 #include "core/member/replica.hpp"
 #include "core/node/chores.hpp"
+#include "core/node/drive_trial.hpp"
 #include "core/node/io_counters.hpp"
+#include "core/node/latency_watch.hpp"
 #include "core/node/node.hpp"
 #include "core/node/peers.hpp"
 #include "core/node/places.hpp"
+#include "core/node/probation.hpp"
 #include "core/node/storage.hpp"
 
 namespace sd {
@@ -71,12 +77,14 @@ struct Node::Impl final : Peers::Sink {
     std::vector<client::DiskUser> disk_users() const override;
     access::Principal principal_of(const client::DiskUser& user) const override { return nbd.principal_of(user.id); }
     client::UsageReport stored_objects() const override;
+    client::UsagePage usage(const client::SpaceUsage& request) override;
     client::CacheHitList cache_hits() const override;
     client::TrafficReport traffic() const override { return counters.by_disk(node_.now_, state()); }
     void empty_cache() override;
     std::uint16_t vnodes_by_size() const override;
     void stop_node() override { node_.told_to_stop = true; }
     std::string change_disk(const std::string& path, client::DiskChange change) override;
+    std::string dismiss_drive(const std::string& name) override;
     LogLine::Level log_level() const override { return node_.options.log_level; }
     void set_log_level(LogLine::Level level) override { node_.options.log_level = level; }
     Random& random() override { return node_.rng; }
@@ -115,6 +123,7 @@ struct Node::Impl final : Peers::Sink {
     Time housekeeping = 0;
     Time places = 0;          // connections that hold a place in vain are looked for
     Time leave = never;       // a node that stops asks to leave, even if the log has not confirmed its locks
+    Time census = never;      // the stores read the allocations that they do not know
     Time next_phase = never;  // a node that stops goes on, whatever is left of this phase
   };
 
@@ -156,6 +165,14 @@ struct Node::Impl final : Peers::Sink {
   std::string origin_of(StreamId stream) const override { return places.name_of_origin(stream); }
   void on_message(Time now, const peer::Hello& from, peer::Message&& message, StreamEffects& fx) override;
 
+  // --- node_owners.cpp
+  void move_vdis(Time now, Effects& fx);
+  void on_vdis_in_use(Time now, NodeId from, const peer::VdisInUse& report);
+
+  // --- node_slow.cpp
+  bool sidelined() const;
+  void watch_replicas(Time now, Effects& fx);
+
   // --- node_status.cpp
   NodeStatus status_at(Time now) const;
   std::string trouble_at(Time now) const;
@@ -190,7 +207,11 @@ struct Node::Impl final : Peers::Sink {
   std::unique_ptr<Replica> replica;
   std::unique_ptr<BlockCache> cache;
   std::unique_ptr<Gateway> gateway;
+  std::unique_ptr<OwnerPolicy> owner_policy;
   std::optional<Chores> chores;
+  LatencyWatch latency{std::min(options.lease / 3, seconds(1))};
+  Probations probations{control.state(), outbox, pool, options.lease};
+  DriveTrial drive_trial{outbox};
   Fronts fronts{*this};
 
   // --- What it remembers itself

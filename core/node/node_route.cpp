@@ -71,7 +71,10 @@ void Node::Impl::state_changed(Time now, Effects& fx) {
       seen.epoch = state.epoch();
       std::string text = "epoch " + std::to_string(seen.epoch) + ":";
       for (const auto& m : placement.current().record.members)
-        text += " " + to_string(state.member(m.id)->address) + (m.up ? "" : " (down)");
+        text += " " + to_string(state.member(m.id)->address) +
+                (m.up                            ? ""
+                 : state.member(m.id)->sidelined ? " (sidelined)"
+                                                 : " (down)");
       log(fx, LogLine::Level::info, std::move(text));
     }
     peers.turn_away_old_disks(now);
@@ -107,8 +110,11 @@ void Node::Impl::close_plain(Effects& fx) {
 void Node::Impl::send_object_requests(Time now) {
   const bool member = control.is_member();
   replica_requests += carried.requests.size();
+  latency.on_send(now, carried.requests);
   for (auto& [to, request] : carried.requests) {
-    if (to == identity.id())
+    if (to == identity.id() && request.op == peer::ObjectRequest::Op::in_flight)
+      replica_fx.replies.emplace_back(to, gateway->tell_in_flight(request));
+    else if (to == identity.id())
       replica->on_request(now, to, std::move(request), member, replica_fx);
     else
       outbox.messages.emplace_back(to, std::move(request));
@@ -222,6 +228,8 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     if (phase < Phase::running) return;
     if (request->op == peer::ObjectRequest::Op::lost)
       gateway->on_lost_copy(now, *request, gateway_fx);
+    else if (request->op == peer::ObjectRequest::Op::in_flight)
+      replica_fx.replies.emplace_back(node, gateway->tell_in_flight(*request));
     else
       replica->on_request(now, node, std::move(*request), control.is_member(), replica_fx);
   } else if (auto* reply = std::get_if<peer::ObjectReply>(&message)) {
@@ -230,6 +238,13 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     if (phase == Phase::running) gateway->on_request(now, node, std::move(*forwarded), gateway_fx);
   } else if (auto* answered = std::get_if<peer::GatewayReply>(&message)) {
     gateway->on_reply(now, node, std::move(*answered), gateway_fx);
+  } else if (auto* in_use = std::get_if<peer::VdisInUse>(&message)) {
+    on_vdis_in_use(now, node, *in_use);
+  } else if (auto* trial = std::get_if<peer::TrialRequest>(&message)) {
+    if (phase == Phase::running && control.state().level >= sideline_level)
+      drive_trial.on_request(now, node, std::move(*trial), storage.list(), replica_fx.store.disk);
+  } else if (auto* timed = std::get_if<peer::TrialReply>(&message)) {
+    probations.on_reply(now, node, *timed);
   } else if (auto* known = std::get_if<peer::KnownIncarnation>(&message)) {
     if (known->to == identity.id()) peers.on_known_incarnation(now, known->incarnation, from.address, fx);
   }
@@ -238,7 +253,9 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
 void Node::Impl::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
   using peer::Asker;
   switch (reply.asker) {
-    case Asker::owner: return gateway->on_object_reply(now, from, std::move(reply), gateway_fx);
+    case Asker::owner:
+      latency.on_reply(now, from, reply);
+      return gateway->on_object_reply(now, from, std::move(reply), gateway_fx);
     case Asker::member: return replica->on_reply(now, from, std::move(reply), replica_fx);
     case Asker::collector:
     case Asker::purge:

@@ -21,9 +21,11 @@ RecoveryStatus Node::Impl::recovery_at(Time now) const {
   r.repaired_blocks = stats.repaired_blocks;
   r.lost_blocks = stats.lost_blocks;
   chores->describe(r);
-  r.collected = r.collected && gateway->reclaimed();
+  r.collected = r.collected && gateway->reclaimed() && !gateway->has_trimmed();
   r.scrubbed_bytes = stats.scanned_bytes;
   r.unreadable_objects = replica->unreadable();
+  r.objects_without_space = replica->reserve().missing();
+  r.vdis_without_space = replica->reserve().vdis(6);
   r.rates = state.recovery_rates;
   r.busy = replica->throttle().busy(now);
   return r;
@@ -84,6 +86,8 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.objects = stats.objects;
   s.misses_disk = store->missing_since().has_value();
   s.recovery = recovery_at(now);
+  s.replicas = latency.replicas();
+  s.all_remote_slow = latency.all_remote_slow();
   s.journal_used = stats.journal_used;
   s.dirty_bytes = stats.dirty_bytes;
   s.full = options.vnodes > 0 && s.space_total > 0 && store->space_left() < options.reserve_bytes;
@@ -108,6 +112,8 @@ NodeMetrics Node::Impl::metrics_at(Time now) const {
     ++m.disks;
     m.disk_bytes += vdi.size;
   }
+  for (const auto& [id, member] : cluster.members) m.members_sidelined += member.sidelined;
+  for (const ReplicaLatency& each : m.status.replicas) m.replicas.emplace_back(control.name_of(each.id), each);
   m.findings = client::check_cluster(cluster, m.status, control.gone_members());
   m.requests = fronts.counters.latencies();
   m.traffic = fronts.traffic();
@@ -135,6 +141,7 @@ Node::Standing Node::standing(Time now) const {
 
 LogLine::Level Node::log_level() const { return impl_->options.log_level; }
 NodeMetrics Node::metrics(Time now) const { return impl_->metrics_at(now); }
+client::UsagePage Node::usage(const client::SpaceUsage& request) { return impl_->fronts.usage(request); }
 const cluster::State& Node::state() const { return impl_->control.state(); }
 
 }  // namespace sd

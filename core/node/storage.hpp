@@ -39,11 +39,14 @@ class Storage {
   void on_attached(std::uint8_t disk, std::string trouble, Effects& fx);
   // Fills in what is about disks and space.
   void describe(NodeStatus& status) const;
+  std::vector<DiskStatus> list() const;
 
   // --- Once it is open
 
   // Empty, or why not.
   std::string change(Time now, const std::string& path, client::DiskChange change);
+  // Ends the warning about a failed or refused drive. Empty, or why not.
+  std::string dismiss(const std::string& name);
   // After each step of the node. `log_applied`: the cluster state can be believed. True: a disk was lost.
   bool end_step(bool log_applied, Effects& fx);
   void tick(Time now, Effects& fx);
@@ -67,7 +70,6 @@ class Storage {
   bool can_do_without_a_disk(bool log_applied) const;
   bool note_lost_disks(bool log_applied, Effects& fx);
   void watch_space(std::span<const Disks::Info> disks, Effects& fx);
-  std::vector<DiskStatus> list() const;
   [[gnu::cold]] void fail(std::string reason, Effects& fx);
 
   const NodeOptions& options_;

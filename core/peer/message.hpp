@@ -187,6 +187,15 @@ struct ObjectRequest {
     // of a strip: pending writes up to `version` take effect, and, with `drop`, later ones of rounds before this one
     // go; answer: behind if the member was never at that version
     settle,
+    list,  // the objects of the VDI from `oid` on, at most `length`; the reply's payload is a Listing (listing.hpp)
+    // From reserve_level on:
+    // durably mark the copy incomplete, because writes after `version` will not reach it; `previous` is what the
+    // replica reported; answer: behind if it has a complete copy by now
+    exclude,
+    space,  // answer: ok if a pull of a whole object would be accepted now (oid unused)
+    // from an owner to a gateway: is a write or trim with a number up to that of `origin` still unanswered? Reply: busy
+    // if so, else ok
+    in_flight,
   };
   std::uint64_t id = 0;
   Asker asker = Asker::owner;
@@ -210,23 +219,28 @@ struct ObjectRequest {
   bool background = false;      // pull, repair: nobody waits for it; throttled
   std::vector<NodeId> helpers;  // pull, repair: others that may hold good blocks, at most max_helpers
   Origin origin;                // write, zero: whose it is
+  bool keep_reserve = false;    // pull: fails with no_space rather than use the space kept for guests' writes
   bool fua = false;
   bool incomplete = false;  // fetch_info
   // pull: the member's copy is damaged somewhere; write, of nothing: what the object held is lost, all of it
   bool damaged = false;
   bool blocks = false;  // read: which blocks of the object are allocated, a bit for each, in place of what they hold
+  bool trims = false;   // write, zero: on behalf of a trim; see StoreCall::trims
   Payload payload;
 
   static void fields(auto& m, auto& f) {
     f(m.id);
     f.choice(m.asker, Asker::stop);
-    f.choice(m.op, Op::settle);
+    static_assert(listing_level == trim_level && reserve_level == trim_level);
+    f.choice(m.op, f.level >= trim_level ? Op::in_flight : Op::settle);
     f(m.vid, m.generation, m.oid, m.version, m.previous, m.offset, m.length, m.source, m.origin);
     f(m.fua, m.incomplete, m.damaged, m.blocks, m.background);
     f(m.strip, m.delta, m.drop, m.settled, m.redundancy.data, m.redundancy.parity);
     f.list(m.strips, max_helpers);
     f.list(m.helpers, max_helpers);
     f.list(m.have, max_have);
+    if (f.level >= reserve_level) f(m.keep_reserve);
+    if (f.level >= trim_level) f(m.trims);
     // Ranges are within one object; whoever handles the request may rely on it.
     f.demand(m.offset <= limits::object_size && m.length <= limits::object_size - m.offset);
     f.demand(m.strip <= max_strips && m.redundancy.data >= 1 && m.redundancy.data <= 15 && m.redundancy.parity <= 30);
@@ -268,6 +282,8 @@ struct ObjectReply {
   // query: the object may have been on a disk that this member has lost. It cannot say what was written in the epochs
   // that began up to this log index. 0: it is not so.
   std::uint64_t blind_through = 0;
+  bool needs_room = false;    // this replica lacks objects that it has no space for
+  bool journal_full = false;  // see StoreDone
   Payload payload;
 
   // Pending or not.
@@ -287,6 +303,7 @@ struct ObjectReply {
     f(m.read.blocks, m.read.damaged, m.read.repaired, m.read.lost);
     if (f.level >= digest_level) f(m.digest);
     if (f.level >= lost_disk_level) f(m.blind_through);
+    if (f.level >= reserve_level) f(m.needs_room, m.journal_full);
   }
 };
 
@@ -295,7 +312,7 @@ struct ObjectReply {
 // too what was sent while it owned the disk an earlier time: others have written since, and the client may be gone.
 struct GatewayRequest {
   // As IoRequest::Kind.
-  enum class Op : std::uint8_t { read, write, zero, flush, map, check, recall, owners, fill, blocks };
+  enum class Op : std::uint8_t { read, write, zero, flush, map, check, recall, owners, fill, blocks, layers, adopt };
   std::uint64_t id = 0;
   std::uint64_t oldest = 0;
   std::uint64_t origin = 0;
@@ -312,14 +329,16 @@ struct GatewayRequest {
   bool fua = false;
   bool keep_allocated = false;
   bool of_client = false;  // and not of a disk that shares something with this one
+  bool of_heir = false;    // see IoRequest
   Payload payload;
 
   static void fields(auto& m, auto& f) {
     f(m.id, m.oldest, m.origin, m.gateway);
-    f.choice(m.op, Op::blocks);
+    f.choice(m.op, f.level >= layers_level ? Op::adopt : Op::blocks);
     f(m.vid, m.created_index, m.owner_index, m.first_index, m.lock_index, m.offset, m.length, m.exclusive, m.fua,
       m.keep_allocated);
     if (f.level >= heirs_level) f(m.of_client);
+    if (f.level >= layers_level) f(m.of_heir);
     f.demand((m.op != Op::read && m.op != Op::write) || m.length <= limits::max_nbd_payload);
   }
 };
@@ -341,8 +360,38 @@ struct DataAddress {
   static void fields(auto& m, auto& f) { f(m.at); }
 };
 
-using Message = std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest,
-                             ObjectReply, GatewayRequest, GatewayReply, KnownIncarnation, DataAddress>;
+// To the owner of these VDIs and snapshots, about once a second: the sender uses them. From owners_level on.
+struct VdisInUse {
+  static constexpr std::size_t max_vdis = 1024;
+  std::vector<std::pair<Vid, std::uint64_t>> vdis;  // each with its cluster::Vdi::known_as
+
+  static void fields(auto& m, auto& f) { f.list(m.vdis, max_vdis); }
+};
+
+// One round of a sidelined member's trial (core/node/probation.hpp), from sideline_level on. Both carry trial_bytes.
+inline constexpr std::size_t trial_bytes = 64u << 10, max_trial_path = 256;
+struct TrialRequest {
+  std::uint64_t id = 0;
+  Payload payload;
+
+  static void fields(auto& m, auto& f) { f(m.id); }
+};
+struct TrialReply {
+  std::uint64_t id = 0;
+  bool ok = false;      // every drive has written and synced the payload
+  Time drive_time = 0;  // from the request's arrival to this reply
+  std::string drive;    // the path of the drive that failed, or else of the slowest
+  Payload payload;
+
+  static void fields(auto& m, auto& f) {
+    f(m.id, m.ok, m.drive_time);
+    f.text(m.drive, max_trial_path);
+  }
+};
+
+using Message =
+    std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest, ObjectReply,
+                 GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse, TrialRequest, TrialReply>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 

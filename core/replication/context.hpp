@@ -17,6 +17,7 @@
 #include "core/replication/baseline.hpp"
 #include "core/replication/coded_io.hpp"
 #include "core/replication/member_set.hpp"
+#include "core/replication/shortfall.hpp"
 
 namespace sd::replication {
 
@@ -30,6 +31,9 @@ struct Op {
     zero,
     recall,  // was a write carried out?
     fill,    // IoRequest::Kind::fill; no member ever sees it
+    layer,   // likewise: see volume/layer_requests.hpp
+    adopt,   // likewise
+    punch,   // likewise; becomes a zero
     verify,  // compares all strips of some rows, and becomes a write of those that do not fit
     query,
     pull,
@@ -39,7 +43,9 @@ struct Op {
     check,
     clear,
     room,       // see room.hpp
-    inventory,  // see volume/inventory.hpp
+    space,      // see shortfall.hpp
+    inventory,  // see volume/inventory.hpp and volume/replica_lists.hpp
+    removal,    // see volume/removals.hpp
   };
   // Why it was begun; means something to whoever did, and is told when it ends.
   struct Cause {
@@ -53,6 +59,7 @@ struct Op {
       block_map,    // likewise, for the client's operation `io`
       copy_up,
       verify,
+      removal,
     };
     Purpose purpose = Purpose::client;
     std::uint64_t io = 0;
@@ -75,8 +82,10 @@ struct Op {
   Cause cause;
   Object* object = nullptr;
   std::uint32_t offset = 0, length = 0;
-  bool blocks = false;          // read: which blocks are allocated; `length` is that of the answer
-  bool asked_for_room = false;  // write: full members were asked since it came
+  bool blocks = false;            // read: which blocks are allocated; `length` is that of the answer
+  bool asked_for_room = false;    // write: full members were asked since it came
+  bool met_full_journal = false;  // write: a replica has refused it for that reason once
+  bool trims = false;             // write, zero: ObjectRequest::trims
   Payload payload;
   Origin origin;
   Attempt attempt = Attempt::any;
@@ -99,10 +108,15 @@ class OpOwner {
   virtual void finish(std::uint64_t op, Status status, Payload&& payload) = 0;
   // A member's copy was made whole.
   virtual void restored(Oid oid) = 0;
+  // Peering has found that the object may hold no data.
+  virtual void found_empty(Oid) {}
 
  protected:
   ~OpOwner() = default;
 };
+
+// How long a generation waits for members that are away and may hold what those that restarted have lost.
+inline constexpr Time absence_patience = seconds(30);
 
 struct Limits {
   std::size_t objects = 16384;                 // remembered; beyond it idle ones are forgotten
@@ -110,6 +124,7 @@ struct Limits {
   std::uint64_t baseline_objects = 4096;       // see NodeOptions
   Time baseline_every = seconds(600);
   std::uint64_t forwarded_bytes = 256u << 20;  // of all disks: what requests of other gateways' clients may hold
+  Time trim_delay = seconds(2);                // see NodeOptions
 };
 
 struct Context {
@@ -149,12 +164,12 @@ struct Context {
     }
     return payload;
   }
-  // Who may hold the object by any epoch that still counts, and is up.
+  // Who may hold the object by any epoch that still counts, and is in the write path.
   ActingSet members_to_ask(Oid oid) const {
     ActingSet members;
     for (const auto& period : placement.periods())
       for (const NodeId member : period.acting(oid, redundancy(oid).size()))
-        if (is_up(member) && !member_set::contains(members, member)) members.push_back(member);
+        if (takes_writes(member) && !member_set::contains(members, member)) members.push_back(member);
     return members;
   }
   Redundancy redundancy(Oid oid) const { return oid.is_data() ? data_redundancy : other_redundancy; }
@@ -162,6 +177,11 @@ struct Context {
   bool is_up(NodeId member) const {
     const auto* m = state.member(member);
     return m && m->up;
+  }
+  // Up and not sidelined: requests may wait for it.
+  bool takes_writes(NodeId member) const {
+    const auto* m = state.member(member);
+    return m && m->takes_writes();
   }
 
   NodeId self;
@@ -180,6 +200,7 @@ struct Context {
   bool serving = true;
   SlotTable<Op> ops;
   Baseline baseline;
+  Shortfall shortfall;
   std::vector<NodeId> dirty;              // members that hold acknowledged writes which no flush covers yet, ordered
   std::vector<NodeId> full;               // members short of space, ordered
   std::vector<NodeId> told_without_room;  // in this generation, ordered

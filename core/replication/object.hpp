@@ -19,6 +19,9 @@ struct Doubts {
   ActingSet bad_sources;   // a pull from them failed: they cannot read their copy
   bool waits = false;      // said so in the log
   bool told_lost = false;  // likewise
+  // A node that peering does not ask has a newer version. The decision is recorded, so that its copy can be collected.
+  bool outranked = false;
+  bool waits_for_space = false;  // only a client or the shortfall begins the next attempt
   // Versions that were given to winners and not by all members taken yet, each with its `adopted`: being above the
   // writes under way does not mean including them.
   std::vector<std::pair<Version, Version>> established;
@@ -28,12 +31,14 @@ struct Object {
   Oid oid;
   bool ready = false;  // in the current generation
   Redundancy redundancy;
+  // The replicas that its writes go to: the acting set of the epoch, less those excluded for lack of space.
   ActingSet acting;
   std::vector<std::uint8_t> strips;  // of an erasure-coded one: which each acting member holds, or is to hold
   std::unique_ptr<Peering> peering;
   Doubts doubts;
   Room room;
-  ActingSet damaged;  // members whose damaged blocks are to be replaced by the next peering
+  bool has_surplus = false;  // peering left a misplaced copy that it could have removed
+  ActingSet damaged;         // members whose damaged blocks are to be replaced by the next peering
 
   // The versions that were given out.
   Version version;          // the newest
@@ -41,6 +46,7 @@ struct Object {
   std::uint32_t round = 0;  // of peering in this generation ...
   // ... in which writes were sent: the next peering needs a new one, or a late write could slip in
   bool round_used = false;
+  bool fences = false;                // such a round has ended: replicas must reject its writes
   std::deque<std::uint64_t> writes;   // sent, not yet acknowledged by all; in version order
   std::deque<std::uint64_t> waiting;  // not yet sent, in order of arrival
   std::deque<std::uint64_t> parked;   // left `waiting` while too few replicas take writes: write_floor.hpp
@@ -72,9 +78,10 @@ struct Object {
     const bool all_settled = !ready || !redundancy.coded() || settled == version;
     return !has_work() && doubts.retry_at == never && damaged.empty() && all_settled && settling == 0;
   }
-  // Of an acting member of an erasure-coded one.
+  // Of an acting member of an erasure-coded one; else 0.
   std::uint8_t strip_of(NodeId member) const {
-    return strips[static_cast<std::size_t>(std::ranges::find(acting, member) - acting.begin())];
+    const auto at = static_cast<std::size_t>(std::ranges::find(acting, member) - acting.begin());
+    return at < strips.size() ? strips[at] : 0;
   }
   // Who may be asked for data.
   const ActingSet& readers() const { return ready ? acting : doubts.readable; }

@@ -39,6 +39,8 @@ class ObjectLog final : private Queues {
   void begin(Oid oid);
   // What is known of an object that is to be removed at its members, and may begin anew. False: something is under way.
   bool forget(Oid oid);
+  // The round in which an object begins that is not known here.
+  std::uint32_t first_round() const { return forgotten_round_; }
   // An operation of kind read, write, zero, recall or verify; it is finished through the context's owner.
   // A verification, of an erasure-coded object that is ready, says what it has found in op.misfits; unavailable: too
   // few strips can be read; any other error: not compared, or not put right.
@@ -47,6 +49,8 @@ class ObjectLog final : private Queues {
   void on_reply(std::uint64_t id, Op& op, NodeId from, peer::ObjectReply&& reply);
   // A member says that its copy is not whole any more, or never was.
   void on_lost_copy(Oid oid);
+  // A member says that a pending write or a misplaced copy of the object takes space that it needs.
+  void on_in_the_way(Object& object);
   // Makes the object redundant in this generation, if it is not and nothing stands against it.
   void touch(Object& object);
   void demote(Object& object) override;
@@ -82,6 +86,7 @@ class ObjectLog final : private Queues {
   void postpone(Object& object);
   void fail_waiting(Object& object, Status status);
   void ready(Object& object);
+  void retry_shortfall();
 
   Context& context_;
   std::map<Oid, std::unique_ptr<Object>> objects_;

@@ -51,6 +51,7 @@ void Writes::send(const Object& object, std::uint64_t id, const Op& op, NodeId m
   request.offset = op.offset;
   request.length = op.length;
   request.origin = op.origin;
+  request.trims = op.trims;
   if (object.redundancy.coded())
     fill_fragment(object, op, member, request);
   else
@@ -64,6 +65,13 @@ void Writes::fill_fragment(const Object& object, const Op& op, NodeId member, Re
   if (!op.coded) {  // all of it becomes zeros
     request.offset = 0;
     request.length = ec::Geometry(object.redundancy).strip_size();
+    return;
+  }
+  if (const ec::Geometry geometry(object.redundancy);
+      op.kind == Op::Kind::zero && context_.state.level >= layers_level && op.offset % geometry.stripe() == 0 &&
+      op.length % geometry.stripe() == 0) {  // whole stripes are freed
+    request.offset = op.offset / object.redundancy.data;
+    request.length = op.length / object.redundancy.data;
     return;
   }
   const CodedIo::Fragment& fragment = op.coded->fragments[request.strip - 1u];
@@ -84,7 +92,7 @@ void Writes::on_reply(std::uint64_t id, Op& op, NodeId from, const Reply& reply)
     case Status::behind: on_gap(object, id, from); return;
     case Status::damaged:
     case Status::invalid:
-    case Status::no_space: on_refused_write(object, id, op, from, reply.status); return;
+    case Status::no_space: on_refused_write(object, id, op, from, reply); return;
     case Status::busy:
       if (object.redundancy.coded()) on_no_room(object);
       return;
@@ -145,7 +153,14 @@ void Writes::on_gap(Object& object, std::uint64_t id, NodeId from) {
     if (const Op& again = *context_.ops.find(*at); contains(again.waiting_for, from)) send(object, *at, again, from);
 }
 
-void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, NodeId from, Status status) {
+void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, NodeId from, const Reply& reply) {
+  const Status status = reply.status;
+  // It needs no new block, so it must not fail. Peering excludes that replica if the others have taken the write.
+  if (reply.journal_full && context_.state.level >= reserve_level && object.acting.size() > object.redundancy.data &&
+      !std::exchange(op.met_full_journal, true)) {
+    queues_.demote(object);
+    return;
+  }
   if (status == Status::damaged && !op.failures.repaired) {
     op.failures.repaired = true;
     // repaired by peering, which then sends the write again

@@ -9,6 +9,7 @@
 
 #include "core/store/context.hpp"
 #include "core/store/object.hpp"
+#include "core/store/version_table.hpp"
 
 namespace sd::store_detail {
 
@@ -20,6 +21,7 @@ class ObjectCache {
   const std::map<ObjectKey, Entry>& entries() const { return entries_; }
   Entry* find(ObjectKey key);
   Entry& entry(ObjectKey key) { return entries_[key]; }  // makes one
+  VersionTable& versions() { return versions_; }
 
   // The object in memory; not `loaded` while its metadata are read. Whoever calls this ends with settle().
   Object& activate(ObjectKey key, Entry& entry, bool replaying = false);
@@ -31,6 +33,10 @@ class ObjectCache {
   bool on_load(Object& o, DiskDone&& done, bool replaying);
   // May forget the object: the last thing that is done with one.
   void settle(Object& o);
+  // After settle: frees its place in the cache now instead of last.
+  void forget_if_idle(Object& o) {
+    if (o.lru.in) release(o);
+  }
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
 
@@ -44,6 +50,7 @@ class ObjectCache {
   Context& context_;
   std::map<ObjectKey, Entry> entries_;
   std::vector<std::unique_ptr<Object>> objects_;  // by id
+  VersionTable versions_{context_, entries_, objects_};
   std::vector<Object*> spare_;
   Object* oldest_ = nullptr;
   Object* newest_ = nullptr;

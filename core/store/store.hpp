@@ -21,6 +21,8 @@
 //   pending.hpp         updates that are kept and have no effect yet
 //   placer.hpp          copies from other members, written once
 //   fresh_writes.hpp    large writes to what was never written, written once
+//   version_table.hpp   the version of every object, without reading its metadata
+//   census.hpp          learns the space that each object takes
 //   reads.hpp, object_cache.hpp
 //   journal.hpp, object_meta.hpp, overlay.hpp: formats and containers, no decisions
 //
@@ -58,6 +60,7 @@
 #include "core/base/status.hpp"
 #include "core/base/time.hpp"
 #include "core/disk/disk.hpp"
+#include "core/store/allocation.hpp"
 
 namespace sd {
 
@@ -65,7 +68,8 @@ namespace sd {
 inline constexpr std::uint64_t store_disk_tag = 0x02ull << 56;
 
 struct StoreOptions {
-  std::uint8_t disk = 0;  // FileId::disk of all its files
+  std::uint8_t disk = 0;      // FileId::disk of all its files
+  std::string notice_prefix;  // names the drive in the log
   // used when the journal is created; a multiple of 4096, at least min_journal_bytes
   std::uint64_t journal_bytes = 256u << 20;
   std::uint64_t apply_bytes = 32u << 20;      // start applying when this much waits ...
@@ -80,6 +84,7 @@ struct StoreOptions {
   Time checkpoint_delay = seconds(5);           // after the first change since the last checkpoint
   std::uint32_t max_dirty_objects = 4096;       // changed since the last checkpoint; half of it starts one
   std::uint32_t meta_cache = 2048;              // unchanged objects whose metadata stays in memory (5.5 KB each)
+  std::uint64_t version_table_objects = 4096;   // a store with fewer objects keeps no version table
   std::size_t remembered_writes = max_recent;   // to each object, by whose they were; at most max_recent
   std::uint32_t max_pending = 160;              // updates of one object that are not settled; beyond it Status::busy
   std::uint32_t max_all_pending = 8192;         // updates of all objects; beyond it those with blocks are refused
@@ -135,9 +140,16 @@ struct ObjectInfo {
 
 using SliceList = boost::container::small_vector<Slice, 4>;
 
+struct ListedVersion {
+  ObjectKey key;
+  Version version;
+  bool empty = false;  // at that version it has no blocks
+};
+
 struct StoreDone {
   std::uint64_t ticket = 0;
   Status status = Status::ok;
+  bool journal_full = false;  // no_space, although the update needs no new block: the drive stops checkpoints
   // query, map, chunks_since, read_chunk and every update: the object's state after it
   ObjectInfo info;
   // read: the range, in order; read_chunk: its allocated blocks that are good, in order
@@ -155,6 +167,7 @@ struct StoreDone {
   std::vector<PendingVersion> pending;
   // prepare, busy: some objects that take the room, others each time, with the oldest version that is pending
   std::vector<std::pair<Oid, Version>> in_the_way;
+  std::vector<ListedVersion> listed;  // list: see VersionTable::list
 };
 
 // Blocks of a chunk whose contents nobody has any more. Reads of them answer damaged, until they are overwritten whole
@@ -172,6 +185,7 @@ struct StoreEffects {
 
 struct StoreStats {
   std::uint64_t objects = 0;
+  std::uint64_t uncounted = 0;      // about so many objects remain for the census
   std::uint64_t dirty_bytes = 0;    // payload in memory that is not in object files yet, pending or not
   std::uint64_t pending_bytes = 0;  // ... of updates that are pending
   std::uint64_t pending_updates = 0;
@@ -216,6 +230,7 @@ struct StoreCall {
     map,
     chunks_since,
     read_chunk,
+    list,
     flush,
   };
   Kind kind{};
@@ -234,6 +249,10 @@ struct StoreCall {
   RecentWrites recent{};                   // end_sync
   Prepare mode{};                          // prepare
   bool uncached = false;                   // write
+  bool keep_versions = false;              // the cluster's format level allows the store to write a version table
+  // write, zero, prepare: on behalf of a trim, so it may use half of the reserve. A zero or prepare also frees each
+  // block that it leaves all zeros.
+  bool trims = false;
 
   bool changes() const { return kind <= Kind::repair; }
 };
@@ -259,13 +278,13 @@ class StoreCalls {
   // `uncached`: nobody is expected to read it here. A round in which all writes of the object are such, and of whole
   // blocks on page boundaries, takes it to its file as DiskOp::uncached. See also fresh_writes.hpp.
   void write(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
-             Slice data, StoreEffects& effects, Origin origin = {}, bool uncached = false);
+             Slice data, StoreEffects& effects, Origin origin = {}, bool uncached = false, bool trims = false);
   // As a write that creates the object, but nobody knows what is in it: its `blocks` are lost (see LostBlocks).
   void lose(Time now, std::uint64_t ticket, ObjectKey key, Version version, std::uint32_t blocks,
             StoreEffects& effects);
   // Makes a range read as zeros; whole blocks give their space back.
   void zero(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, std::uint32_t offset,
-            std::uint32_t length, StoreEffects& effects, Origin origin = {});
+            std::uint32_t length, StoreEffects& effects, Origin origin = {}, bool trims = false);
   // Pending updates: in two steps, for strips of an erasure-coded object. The member keeps what is prepared until it is
   // told that it is committed, or that it never happened.
   //
@@ -281,7 +300,8 @@ class StoreCalls {
   //  invalid     as for write, or larger than the room for all that is pending
   //  io_error, unavailable
   void prepare(Time now, std::uint64_t ticket, ObjectKey key, Version version, Version prev, Prepare mode,
-               std::uint32_t offset, std::uint32_t length, Slice data, StoreEffects& effects, Origin origin = {});
+               std::uint32_t offset, std::uint32_t length, Slice data, StoreEffects& effects, Origin origin = {},
+               bool trims = false);
   // The pending updates up to and including `to` take effect, in their order and at once. `drop_newer`: those above it
   // never happened. If `to` is not newer than what is settled then nothing takes effect; still the others are dropped.
   //  ok          info tells what is settled now
@@ -317,7 +337,8 @@ class StoreCalls {
   // leaves the object incomplete with its old version, so that the copying can begin again; of the chunks that were put
   // any may be there. Chunks of which nothing was here are written once, straight to the object's file and past the
   // page cache, if begin_sync has been flushed (see placer.hpp); all else goes through the journal like writes.
-  void begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects);
+  // `initial`: the version of an object that has none yet; other than {0, 0} from reserve_level on only.
+  void begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects, Version initial = {});
   // `allocated`: bit i = block i of the chunk is in `data`, which holds just those blocks, in order. `version` is the
   // chunk's last change at the source. unavailable unless begin_sync was called since the store was last ready; invalid
   // unless the object is incomplete and the sizes agree. This is what read_chunk at the source returned. `lost`: blocks
@@ -357,6 +378,10 @@ class DiskStore : public StoreCalls {
   // What was last said to be free, less what the updates taken since then will need; at most space_for_inodes.
   virtual std::uint64_t space_left() const = 0;
   virtual StoreStats stats() const = 0;
+  // Starts to read the allocations that are not known, if the store is ready. Repeat it: the store may open again.
+  virtual void start_census(Time now, StoreEffects& effects) = 0;
+  // See allocation_page. Does no I/O.
+  virtual AllocationPage allocations(Oid from, Oid until, std::size_t most) const = 0;
 };
 
 struct StoreObservation;
@@ -380,6 +405,7 @@ class Store final : public DiskStore {
   void checkpoint(Time now, StoreEffects& effects);
   std::vector<ObjectKey> keys() const;    // of objects(), in ascending order
   bool holds_strip(ObjectKey key) const;  // it is among strips()
+  Allocation allocation(ObjectKey key) const;
 
   void open(Time now, StoreEffects& effects) override;
   bool ready() const override;
@@ -394,6 +420,8 @@ class Store final : public DiskStore {
   std::vector<std::uint8_t> strips(Oid oid) const override;
   bool holds(Oid oid) const override;
   StoreStats stats() const override;
+  void start_census(Time now, StoreEffects& effects) override;
+  AllocationPage allocations(Oid from, Oid until, std::size_t most) const override;
 
  private:
   friend StoreObservation observe(const Store& store);

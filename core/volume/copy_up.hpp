@@ -25,8 +25,7 @@
 
 #include "core/replication/object_log.hpp"
 #include "core/volume/ancestors.hpp"
-#include "core/volume/object_map.hpp"
-#include "core/volume/own_blocks.hpp"
+#include "core/volume/layer.hpp"
 
 namespace sd::volume_detail {
 
@@ -54,6 +53,12 @@ class CopyUps {
   // will set to zero whole (`zeros`) need not be copied. Begun by start_some(), so that many who come together are
   // served together; and so that no object is forgotten while somebody handles it.
   void want(std::uint32_t index, const Known& known, Pieces pieces, Pieces zeros);
+  // Directly after want(): the copy also makes these pieces present, and takes these single blocks. False if it has
+  // already begun.
+  bool add(std::uint32_t index, Pieces pieces, const Blocks& blocks);
+  // A trim waits for the copy: it takes no more than it must, and may use the drives' reserve.
+  void set_for_trim(std::uint32_t index) { copies_.at(index).for_trim = true; }
+  bool is_for_trim(std::uint32_t index) const { return has(index) && copies_.at(index).for_trim; }
   void start_some();
   // False: no copy is being made of this object.
   bool on_cleared(std::uint32_t index);
@@ -76,12 +81,14 @@ class CopyUps {
   bool any_old_unnamed() const;
   // Something is being done about the object.
   bool has(std::uint32_t index) const { return copies_.contains(index); }
+  bool any() const { return !copies_.empty(); }
   bool has_any(std::uint32_t first, std::uint64_t end) const {
     const auto at = copies_.lower_bound(first);
     return at != copies_.end() && at->first < end;
   }
   void clear() { copies_.clear(); }
-  // An object that lacks something, behind so many others that reads of it are slow: it should be filled.
+  // An object that lacks something, behind so many others that reads of it are slow below layers_level: it should be
+  // filled.
   bool any_deep() const { return !deep_.empty(); }
   std::optional<std::uint32_t> take_deep();
 
@@ -99,13 +106,16 @@ class CopyUps {
   };
   struct Copy {
     Stage stage = Stage::waiting;
-    bool wanted_by_some = false;   // somebody waits for it
-    bool fresh = false;            // the index does not name the object yet
+    bool wanted_by_some = false;  // somebody waits for it
+    bool fresh = false;           // the index does not name the object yet
+    bool renews = false;          // fresh, and the entry is a tombstone: there is nothing to copy
+    bool for_trim = false;
     Vid from = 0;                  // who has what is missing
     Known made;                    // what the object will be
     Pieces wanted = 0;             // to be copied
     Pieces zeros = 0;              // to be all zeros, unless they are wanted
-    Pieces left = 0;               // to be copied, not begun yet
+    Blocks singles;                // to be copied, although their pieces stay missing
+    Blocks left;                   // to be copied, not begun yet
     OwnBlocks::Blocks own;         // of the object: these are not copied over
     std::uint64_t generation = 0;  // in which it is made
     Time enter_at = 0;             // uncertain: when the entry is to be written again
@@ -118,6 +128,7 @@ class CopyUps {
   void copy_pieces(std::uint32_t index, Copy& copy);
   void go_on(std::uint32_t index, Copy& copy);
   void store(std::uint32_t index, Copy& copy, std::uint32_t offset, Slice data);
+  void renew(std::uint32_t index, Copy& copy);
   void enter(std::uint32_t index, Copy& copy);
   void failed(std::uint32_t index, Copy& copy, Status status);
   void begin_anew(Copy& copy);

@@ -37,7 +37,9 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
       check_(context_, objects_, index_),
       power_(context_, flushes_),
       shared_reads_(context_, objects_, ancestors_, index_, requests_, *this),
+      layers_(context_, objects_, ancestors_, index_, requests_, shared_reads_),
       recovery_(context_, objects_, index_, requests_, *this),
+      removals_(context_, objects_, index_, *this),
       cached_(cache, vid) {
   const auto* vdi = state.find(vid);
   SD_ASSERT(vdi && vdi->owner == self, "a volume is made for a disk that this node owns");
@@ -62,6 +64,7 @@ void Volume::enter(Time now, VolumeEffects& out, F&& work) {
   done_ = &out.done;
   ancestors_.begin_input(out.asked);
   work();
+  removals_.advance();
   index_.copies().start_some();
   if (objects_.settling().urgent()) settle();
   objects_.trim();
@@ -116,6 +119,14 @@ void Volume::begin(std::uint64_t io, IoRequest&& request) {
     case IoRequest::Kind::map:
     case IoRequest::Kind::owners: answer_map(io); return;
     case IoRequest::Kind::blocks: ask_for_blocks(io); return;
+    case IoRequest::Kind::layers:
+    case IoRequest::Kind::adopt:
+    case IoRequest::Kind::punch:
+      if (const Status status = layers_.begin(io, request); status != Status::ok) {
+        requests_.find(io)->status = status;
+        finish_io(io);
+      }
+      return;
     case IoRequest::Kind::drop:
       requests_.find(io)->parts_left = 1;
       index_.drop(static_cast<std::uint32_t>(request.offset / limits::object_size), io);
@@ -185,6 +196,7 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
     op.length = static_cast<std::uint32_t>(to - from);
     op.origin = request.origin;
     op.attempt = request.attempt;
+    op.trims = op.kind == Op::Kind::zero && context_.state.level >= trim_level;
     if (request.keep_allocated)
       op.payload.push_back(zeros_to_write.part(0, to - from));
     else if (op.kind == Op::Kind::write)
@@ -201,13 +213,15 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
 void Volume::admit(std::uint64_t id) {
   const Op& op = *context_.ops.find(id);
   const std::uint32_t index = op.cause.entry;
+  if (index_.holds_back(index, id) || layers_.admit(id)) return;
   const Oid oid = Oid::data(context_.vid, index);
   if (op.kind == Op::Kind::fill && !ancestors_.any()) {
     finish(id, Status::ok, {});
     return;
   }
-  // What is known of an object that is still shared with an ancestor is a copy in the making.
-  if (replication::Object* known = ancestors_.any() ? nullptr : objects_.find(oid)) {
+  // What is known of an object that is still shared with an ancestor, or was removed, is a copy in the making.
+  if (replication::Object* known =
+          index_.names_all_known() && !index_.copies().has(index) ? objects_.find(oid) : nullptr) {
     objects_.enqueue(*known, id);
     return;
   }
@@ -267,6 +281,7 @@ void Volume::on_ancestor(Time now, std::uint64_t id, Status status, Payload&& pa
         else
           finish(question->about, status, {});
         return;
+      case Why::layer: shared_reads_.on_layer(index, status, payload); return;
       case Why::page: index_.on_ancestors_page(index, status, payload); return;
       case Why::copy: index_.copies().on_read(index, question->offset, status, payload); return;
     }
@@ -327,8 +342,8 @@ void Volume::start_flush(std::uint64_t io) {
 // --- Answers
 
 void Volume::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, VolumeEffects& out) {
-  note_full(from, reply.full);
   Op* op = context_.ops.find(reply.id);
+  if (!op || op->kind != Op::Kind::removal) note_full(from, reply.full);  // a gateway does not tell
   if (!op || !contains(op->waiting_for, from)) return;
   enter(now, out, [&] {
     dispatch(*op, from, std::move(reply));
@@ -351,8 +366,9 @@ void Volume::dispatch(Op& op, NodeId from, peer::ObjectReply&& reply) {
       if (const auto io = flushes_.on_reply(id, op, from, reply)) finish_part(*io, 0, Status::ok, {});
       return;
     case Op::Kind::check: check_.on_reply(id, op, from, reply); return;
-    case Op::Kind::inventory: recovery_.inventory().on_reply(from, reply); return;
+    case Op::Kind::inventory: recovery_.on_inventory(from, reply); return;
     case Op::Kind::clear: index_.on_clear_reply(id, op, from, reply); return;
+    case Op::Kind::removal: removals_.on_reply(op, from, reply); return;
     default: objects_.on_reply(id, op, from, std::move(reply)); return;
   }
 }
@@ -361,7 +377,11 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
   const Op& op = *context_.ops.find(id);
   const Op::Cause cause = op.cause;
   if (cause.purpose == Op::Cause::Purpose::verify) check_.on_verified(op, status);
-  if (cause.purpose == Op::Cause::Purpose::client) shared_reads_.on_ended(op, status);
+  if (cause.purpose == Op::Cause::Purpose::client || cause.purpose == Op::Cause::Purpose::copy_up)
+    shared_reads_.on_ended(op, status);
+  // An empty object that was kept for what it shares may have been filled with nothing.
+  if ((op.kind == Op::Kind::zero && op.object) || op.kind == Op::Kind::fill || op.kind == Op::Kind::adopt)
+    removals_.note(cause.entry);
   context_.ops.erase(id);
   switch (cause.purpose) {
     case Op::Cause::Purpose::own_blocks: shared_reads_.on_own_blocks(cause.entry, status, payload); return;
@@ -374,6 +394,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
     case Op::Cause::Purpose::set_entry: index_.on_entry_written(cause.entry, status); return;
     case Op::Cause::Purpose::drop_entry: index_.on_entry_dropped(cause.entry, status); return;
     case Op::Cause::Purpose::copy_up: index_.copies().on_stored(cause.entry, status); return;
+    case Op::Cause::Purpose::removal: removals_.on_mapped(cause.entry, status, payload); return;
     case Op::Cause::Purpose::verify: return;
   }
 }
@@ -426,10 +447,11 @@ void Volume::on_lost_copy(Time now, Oid oid, bool only_pending, VolumeEffects& o
   const Vid vid = context_.vid;
   if (!owner_ || oid.vid() != vid || (!oid.is_data() && oid != Oid::index_object(vid, oid.index()))) return;
   enter(now, out, [&] {
+    if (only_pending && context_.shortfall.contains(oid)) return;
     if (oid.is_data() && !objects_.find(oid))
       peer_if_named(oid.index());
     else if (only_pending)
-      objects_.touch(objects_.get(oid));
+      objects_.on_in_the_way(objects_.get(oid));
     else
       objects_.on_lost_copy(oid);
   });
@@ -454,6 +476,7 @@ void Volume::give_up() {
   objects_.clear();
   index_.clear();
   shared_reads_.clear();
+  removals_.clear();
   ancestors_.clear();
   copies_to_flush_.clear();
   flushing_copies_ = false;
@@ -493,6 +516,7 @@ void Volume::begin_generation(std::uint64_t generation) {
   context_.told_below_floor = false;
   recovery_.on_generation();
   check_.on_generation();
+  removals_.on_generation();
   objects_.on_generation();
   index_.on_generation();
   run_checks();
@@ -515,7 +539,8 @@ void Volume::set_serving(Time now, bool serving, VolumeEffects& out) {
 Time Volume::next_deadline() const {
   const bool busy = context_.ops.size() > 0 || recovery_.open_objects() > 0 || !check_.idle() ||
                     objects_.settling().wanted() || index_.wants_entries();
-  return !busy ? never : next_tick_ == never ? 0 : next_tick_;
+  const Time next = next_tick_ == never ? 0 : next_tick_;
+  return busy ? next : std::max(next, context_.shortfall.next_deadline());
 }
 
 void Volume::tick(Time now, VolumeEffects& out) {
@@ -577,9 +602,10 @@ void Volume::repeat_operations() {
       case Op::Kind::settle: objects_.writes().repeat_settling(op); return;
       case Op::Kind::room: op.object->room.repeat(context_, op); return;
       case Op::Kind::flush: flushes_.send(id, op); return;
-      case Op::Kind::inventory: recovery_.inventory().ask(); return;
+      case Op::Kind::inventory: recovery_.repeat_inventory(); return;
       case Op::Kind::clear: index_.repeat_clear(id, op); return;
       case Op::Kind::check: check_.repeat(id, op); return;
+      case Op::Kind::removal: removals_.repeat(op); return;
       default: return;
     }
   });
@@ -591,9 +617,15 @@ void Volume::settle() { start_flush(requests_.insert_flush()); }
 
 // --- Recovery
 
+bool Volume::recovered() const { return recovery_.done() && (context_.shortfall.empty() || SD_BUG(clean_while_short)); }
+
 void Volume::recover(Time now, std::size_t budget, VolumeEffects& out) {
-  if (!owner_ || recovered() || recovery_.flushing()) return;
+  if (!owner_ || recovery_.done() || recovery_.flushing()) return;
   enter(now, out, [&] { recovery_.start(budget, now + tick_interval); });
+}
+
+void Volume::remove_trimmed(Time now, VolumeEffects& out) {
+  if (removals_.pending()) enter(now, out, [&] { removals_.allow(); });
 }
 
 }  // namespace sd

@@ -8,6 +8,7 @@
 
 #include "core/client/cluster_check.hpp"
 #include "core/client/cluster_view.hpp"
+#include "core/client/degraded_report.hpp"
 #include "runtime/address.hpp"
 
 namespace sd::monitor {
@@ -91,15 +92,30 @@ void Follower::ask_for_disks(Look& look, const std::string& asked) {
       if (page->next_vid <= next) break;
       next = page->next_vid;
     }
-    stored_.clear();
-    for (const Look::Node& node : look.nodes)
-      if (node.report && node.entry.vnodes > 0)
-        if (const auto usage = ask<client::UsageReport>(node.entry.address, client::StoredObjects{}))
-          for (const auto& disk : usage->disks) stored_[disk.vid] += disk.objects;
+    if (survey_pace_.is_due()) ask_for_space(look, asked);
   }
   look.disks = disks_;
-  look.stored = stored_;
+  look.space = space_;
   look.weak = weak_;
+  if (std::ranges::none_of(look.findings.findings, client::questions_redundancy) && !look.cluster.recovery_off) return;
+  for (std::uint32_t next = 0; const auto page = ask<client::DegradedVdiPage>(asked, client::DegradedVdis{next});) {
+    for (const auto& vdi : page->vdis) look.degraded[vdi.vid] = to_string(client::shortfall_of(vdi));
+    if (page->next_vid <= next) break;
+    next = page->next_vid;
+  }
+}
+
+void Follower::ask_for_space(const Look& look, const std::string& asked) {
+  auto lineage =
+      client::read_lineage([&](Vid first) { return ask<client::VdiTreePage>(asked, client::VdiTree{first}); });
+  if (!lineage) return;
+  std::vector<client::NodeEntry> nodes;
+  for (const Look::Node& node : look.nodes) nodes.emplace_back(node.entry).up = node.report.has_value();
+  survey_pace_.begin();
+  // A long census is not waited for: a later survey has the result.
+  space_ = {std::move(*lineage),
+            runtime::survey_nodes(nodes, {.census_wait_ms = 200}, {patience_ms, keys_.keys(), &ended_})};
+  survey_pace_.end();
 }
 
 // Adds the KEYS findings that no storage node reports: those of witnesses and of the monitor itself.
