@@ -205,7 +205,7 @@ phase "Bytes in and out"
 truncate -s 24M "$work/image"
 dd if=/dev/urandom of="$work/image" bs=1M seek=9 count=2 conv=notrunc status=none
 check "an image with holes is imported" dog_on 0 vdi import "$work/image" image
-check "and takes what it holds" json 0 'vdi info image' "d['size'] == 24 << 20 and d['used'] == 2 << 20"
+check "and takes what it holds, up to the end of that object" json 0 'vdi info image' "d['size'] == 24 << 20 and d['used'] == 3 << 20"
 check "exported it is the same" eval "dog_on 1 vdi export image '$work/back' && cmp '$work/image' '$work/back'"
 check "and has holes" eval "(( \$(stat -c %b '$work/back') * 512 <= 3 << 20 ))"
 check_exit 3 'force replaces' "an existing file is kept" dog_on 1 vdi export image "$work/back"

@@ -19,7 +19,9 @@ start() { start_node "$1" --zone "$2" --journal-size 32 --poll-us 0 "${@:3}"; }
 restart() { kill_node "$1" && start "$@"; }
 address() { echo "$(node_address "$1"):$(node_port "$1")"; }
 findings() { dog_on 0 --json cluster check; true; }
-has_recovered() { [[ $(findings) == *'"findings"'* && ! $(findings) =~ NODE_|RECOVERING|DISK_LOST|STARTING ]]; }
+# Node 2 is killed so often that a note says it is flapping.
+unsettled='NODE_(DOWN|GONE|SILENT)|out of the write path|RECOVERING|DISK_LOST|STARTING'
+has_recovered() { [[ $(findings) == *'"findings"'* && ! $(findings) =~ $unsettled ]]; }
 settles() { wait_until 60 "the node to serve" serves "$1" && wait_until 60 "the end of recovery" has_recovered; }
 serves() { [[ $(dog_on "$1" --json node info) == *'"serving": true'* ]]; }
 finds() { [[ $(findings) =~ $1 ]]; }

@@ -111,7 +111,7 @@ check "who did what is in the log" is_logged 'audit +the cluster key: deny VDI .
 
 phase "Attacks by somebody without a key"
 own=$(( $(node_port 9) + 1 ))
-state() { dog_on 0 --json cluster info | grep -v '"term"' && dog_on 0 -o plain node list && dog_on 0 -o plain vdi list | cut -f 1-5; }
+state() { dog_on 0 --json cluster info | grep -v '"term"' && dog_on 0 -o plain node list && dog_on 0 -o plain vdi list | cut -f 1,2,4,5; }  # USED grows with the honest client's writes
 state >before.txt
 "$SD_PYTHON" "$SD_ROOT/scripts/security-client.py" record "$address" "$own" introduction >record.out 2>&1 &
 recorder=$!

@@ -204,7 +204,6 @@ std::vector<Feature> make_rows() { return {
    .setup = [](FeatureDraw& d) { d.config.min_copies = 2 + d.below(Site::min_copies, d.config.copies - 1); }},
   // No seed draws it, because the cluster does not pass it on all seeds: see docs/design/simulation.md.
   {.name = "persists",
-   .needs = [](const Config& c) { return c.nodes >= 3 && c.copies >= 2; },
    .excludes = "upgrade break_plan evil holders min_copies", .flag = &Config::persists},
   {.name = "moves", .odds = one_in(Site::moves, 3), .flag = &Config::moves},
   // A slow link may cost a node its place, and a slow drive cannot be told from one that hangs.

@@ -135,6 +135,7 @@ class FakeBackend final : public Backend {
       case IoRequest::Kind::zero:
         disk.erase(disk.lower_bound(request.offset), disk.lower_bound(request.offset + request.length));
         break;
+      case IoRequest::Kind::adopt:  // nothing is shared here
       case IoRequest::Kind::flush: break;
     }
   }
