@@ -12,6 +12,11 @@ fill_vdi() {
 }
 vdi_equals() { dog "${@:3}" vdi read "$1" | cmp - "$2"; }  # VDI FILE [DOG OPTIONS]
 json_holds() { dog --json "${@:2}" | jq --exit-status "$1"; }  # FILTER DOG ARGUMENTS...
+# The check exits with 6 when it warns.
+warns_only_of() {
+  jq --exit-status --arg code "$1" '[.findings[] | select(.severity != "note").code] | unique == [$code]' \
+    <<<"$(dog --json cluster check)"
+}
 
 # The README starts its own cluster.
 README_setup() { :; }
@@ -64,7 +69,7 @@ operations_before_replace_a_drive_1() {
   systemctl stop sheep
   rm -r /mnt/drive2/sheep
   systemctl start sheep
-  dog cluster wait healthy
+  wait_until 60 "recovery, after which only the drive is a warning" warns_only_of DISK_REFUSED
 }
 operations_before_cold_start_2() {
   for node in sheep 10.0.0.{1..3}; do wait "${pids[$node]:?}"; done

@@ -34,9 +34,10 @@ def missing_pages(root):
 
 
 def wrong_check_codes(root):
-    page, source = Page(root, "docs/troubleshooting.md"), "core/client/cluster_check.cpp"
+    page, source = Page(root, "docs/troubleshooting.md"), "core/client"
+    files = [path for path in (root / source).glob("*.cpp") if not path.stem.endswith("_test")]
     code = r"[A-Z]{4,}|[A-Z]+(?:_[A-Z]+)+"
-    reported = set(re.findall(f'"({code})"', (root / source).read_text()))
+    reported = {name for path in files for name in re.findall(f'"({code})"', path.read_text())}
     listed = {text for _, text in page.spans() if re.fullmatch(code, text)}
     yield from (f"{page.name}: the check code {name} is missing" for name in sorted(reported - listed))
     yield from (f"{page.name}: {source} has no code {name}" for name in sorted(listed - reported))
