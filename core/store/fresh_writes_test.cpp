@@ -123,6 +123,38 @@ TEST_F(FreshWrites, AnAcknowledgedWriteOutlivesTheProcess) {
   EXPECT_TRUE(holds(1, 3));
 }
 
+TEST_F(FreshWrites, ASlowReplayEnds) {
+  for (Time latency = milliseconds(20); latency <= milliseconds(400); latency += milliseconds(20)) {
+    StoreBench s(options());
+    const Slice data = s.pattern(large, 1);
+    for (std::uint32_t i = 0; i < 4; ++i) s.write(object(i), {1, 1}, {}, 0, data);
+    s.checkpoint();
+    s.write(object(0), {1, 2}, {1, 1}, 0, data);
+    for (std::uint32_t i = 1; i < 4; ++i) s.write(object(i), {1, 2}, {1, 1}, large, data);
+    s.opening_latency = latency;
+    s.restart(false);
+    EXPECT_EQ(StoreBench::text(s.read(object(3), large, large)), data.text());
+  }
+}
+
+TEST_F(FreshWrites, ReplayEndsAtABatchThatLostOnlyOneOfItsWrites) {
+  for (const std::uint32_t lost : {1u, 2u}) {
+    StoreBench s(options());
+    const Slice data = s.pattern(large, 1);
+    s.write(object(0), {1, 1}, {}, 0, data);
+    s.flush();
+    for (const std::uint32_t i : {1u, 2u}) s.store->write(s.now, ++s.ticket, object(i), {1, 1}, {}, 0, data, s.fx);
+    for (s.collect(); s.disk.in_flight() > 0; s.collect()) s.store->on_disk(s.now, s.disk.complete_any(), s.fx);
+    s.wait(s.ticket);
+    ASSERT_EQ(s.store->stats().placed_writes, 2u);
+    s.crash(false);
+    s.disk.contents({FileKind::object, 0, object(lost).value})->front() ^= std::byte{1};
+    s.start();
+    EXPECT_EQ(StoreBench::text(s.read(object(0), 0, large)), data.text());
+    for (const std::uint32_t i : {1u, 2u}) EXPECT_FALSE(s.query(object(i)).info.exists);
+  }
+}
+
 TEST_F(FreshWrites, WhatWasWrittenBeforeGoesThroughTheJournal) {
   fill(0, 1);
   t.flush();

@@ -352,7 +352,7 @@ void Opening::on_check(DiskDone&& done) {
   for (std::size_t at = 0; there && at < done.data.size(); at += block_size)
     there = crc32c(done.data.bytes().subspan(at, block_size)) == wanted.u32();
   if (there) {
-    checked_ = found_.header.sequence;
+    check_.any = true;
     check_.payload_at += block_size;
     check_.synced = false;
     ++check_.record;
@@ -420,6 +420,7 @@ bool Opening::replay_batch() {
   scan_.bytes += header.total_bytes();
   found_.payload = {};
   journal_.replayed(header.sequence, found_.link, found_.end);
+  if (check_.any) checked_ = header.sequence;  // not earlier: a superblock can confirm only replayed batches
   scan_.sequence = header.sequence + 1;
   scan_.link = found_.link;
   scan_.position = found_.end;

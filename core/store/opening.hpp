@@ -81,6 +81,7 @@ class Opening {
     std::size_t payload_at = 0;
     bool in_flight = false;
     bool synced = false;
+    bool any = false;  // the data of some record were checked
   };
   // A batch that was read and is being replayed.
   struct Found {
@@ -158,7 +159,7 @@ class Opening {
   bool looked_ahead_ = false;
   std::uint64_t placed_ = 0;  // what batches up to this one name is known to be durable
   Check check_;
-  std::uint64_t checked_ = 0;  // the last batch whose data were looked at
+  std::uint64_t checked_ = 0;  // the last replayed batch whose data were looked at
   bool noting_ = false;
   std::vector<journal::Followers> announced_;  // may have files without any record
   std::uint32_t syncs_left_ = 0;

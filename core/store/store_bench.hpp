@@ -33,7 +33,11 @@ class StoreBench {
     store = std::make_unique<Store>(options_, pool, ++incarnations_ * 1000003 + random.next());
     store->open(now, fx);
     collect();
-    while (!store->ready() && !store->failed() && disk.in_flight() > 0) step();
+    for (unsigned steps = 0; !store->ready() && !store->failed() && disk.in_flight() > 0; ++steps) {
+      SD_ASSERT(steps < 1'000'000, "a store opens in a bounded number of steps");
+      if (opening_latency > 0) store->tick(now += opening_latency, fx);
+      step();
+    }
   }
   // The process or the power goes; then the store opens again.
   void crash(bool power) {
@@ -165,6 +169,7 @@ class StoreBench {
   std::vector<std::string> notices;
   std::uint64_t uncached_bytes = 0;  // written as DiskOp::uncached
   Time now = seconds(1);
+  Time opening_latency = 0;  // of each drive operation while the store opens, so that its timers fire
   std::uint64_t ticket = 0;
   std::unique_ptr<Store> store;
 };

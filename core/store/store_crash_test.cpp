@@ -561,6 +561,7 @@ class CrashRun {
     waiting_.clear();
     const bool may_lose = std::exchange(sync_failed_, false) || power;
     if (bench_.store->failed()) bench_.notices.clear();
+    bench_.opening_latency = bench_.ticket % 3 * milliseconds(100);
     bench_.restart(power);
     bench_.done.clear();
     check_durability();
