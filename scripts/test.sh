@@ -204,14 +204,14 @@ timed='^(runtime|secure)'
 # What no clock matters to. It takes the processor time that the others leave.
 builds_and_seeds() {
   (( BASHPID == $$ )) || chrt --idle --pid 0 "$BASHPID"
-  local some=$(( long ? 2000 : 100 )) bugs=(--bugs --seeds 1..4000)
+  local some=$(( long ? 2000 : 100 )) lasting=$(( long ? 3000 : 400 )) bugs=(--bugs --seeds 1..4000)
   (( long )) || bugs+=(--common)
   step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test core_store_test sim_test
   step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
   step "sim $some seeds, datagrams" $sim --seeds 1..$some --jobs "$jobs" datagrams=1
   step "sim $some seeds, loops" $sim --seeds 1..$some --jobs "$jobs" disks=3 loops=3 disk_loss=1
   step "sim $some seeds, only copies lost" $sim --seeds 1..$some --jobs "$jobs" break_plan=1 disks=2 disk_loss=1
-  step "sim $some seeds, persisting faults" $sim --seeds 1..$some --jobs "$jobs" persists=1
+  step "sim $lasting seeds, persisting faults" $sim --seeds 1..$lasting --jobs "$jobs" persists=1
   step "sim $some seeds, upgrades" $sim --seeds 1..$some --jobs "$jobs" upgrade=1
   step "sim $some seeds, a node that lies" $sim --seeds 1..$some --jobs "$jobs" faults=evil
   local first new_seeds

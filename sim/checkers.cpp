@@ -53,13 +53,17 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
 // Looks at the acting sets of real objects, where the rule that it checks counts zones.
 void Checkers::check_sidelined(const cluster::State& state) {
   if (std::ranges::none_of(state.members, [](const auto& each) { return each.second.sidelined; })) return;
+  // A flapping member was never taken out: it went down, and has not been readmitted.
+  const bool taken_out = std::ranges::any_of(state.members, [](const auto& each) {
+    return each.second.sidelined && each.second.probation.cause != cluster::Probation::Cause::flapping;
+  });
   const cluster::Placement placement(state);
   for (const auto& [vid, vdi] : state.vdis)
     for (std::uint32_t index = 0; !vdi.deleting && index < std::min<std::uint64_t>(vdi.objects(), 64); ++index) {
       const Oid oid = Oid::data(vid, index);
       const Redundancy wanted = vdi.redundancy(oid);
       const std::size_t left = placement.acting(oid, wanted.size()).size();
-      if (left <= wanted.data && left < wanted.size())
+      if (left < wanted.data || (taken_out && left == wanted.data && left < wanted.size()))
         return world_.fail(Violation::Class::safety,
                            "a node is sidelined although object " + to_string(oid) + " is not redundant without it");
     }

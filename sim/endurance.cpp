@@ -4,6 +4,7 @@
 #include <set>
 
 #include "core/cluster/redundancy.hpp"
+#include "core/cluster/target.hpp"
 #include "sim/guest.hpp"
 #include "sim/node_machine.hpp"
 #include "sim/world.hpp"
@@ -81,10 +82,21 @@ void Endurance::impair() {
     auto kind = static_cast<Kind>(world_.decisions.choose(Site::persist, static_cast<std::uint64_t>(bound)));
     if (kind == Kind::broken_link && world_.gateways() <= 2) kind = Kind::hung_drive;
     if (spare == 0) kind = Kind::full;  // an operator has converted a VDI to one copy
+    if (kind == Kind::slow_link || kind == Kind::narrow_link) unpin_from(node);
     impairments_.emplace_back(world_, kind, node, delay_);
     expects_speed_ = usual_ != 0 && (spare >= 2 || kind <= Kind::full);
   }
   enter(Stage::detection, endurance::detection_time);
+}
+
+// A pin orders that all requests cross that node's link, as if the guests were attached there.
+void Endurance::unpin_from(MachineId node) {
+  const cluster::State& state = newest_state();
+  std::vector<cluster::PinVdi> commands;
+  for (const auto& [vid, vdi] : state.vdis)
+    if (const cluster::Pin* pin = cluster::pin_of(state, vdi); pin && pin->node == world_.nodes[node]->standing().id)
+      commands.push_back({cluster::target_of(state, vdi), 0});
+  for (const cluster::PinVdi& command : commands) world_.nodes[far_end()]->order(command);
 }
 
 bool Endurance::poll() {
@@ -211,14 +223,22 @@ std::uint32_t Endurance::other_voters() const {
 }
 
 // In some epoch that still counts, too few replicas were on nodes that are available now and have not restarted since.
+// A node that was catching up in a past epoch may have only interrupted copies, which cover no epoch.
 bool Endurance::history_needs_victims() const {
   const cluster::State& state = newest_state();
+  std::set<NodeId> always_up;
+  for (const auto& [id, member] : state.members) always_up.insert(id);
   return std::ranges::any_of(state.epochs, [&](const cluster::EpochRecord& epoch) {
+    std::erase_if(always_up, [&](NodeId id) {
+      const auto at = std::ranges::find(epoch.members, id, &cluster::RingMember::id);
+      return at == epoch.members.end() || !at->up;
+    });
     std::set<std::uint32_t> zones, lacking;
     for (const cluster::RingMember& member : epoch.members) {
       zones.insert(member.zone);
       const cluster::Member* now = state.member(member.id);
-      if (!member.up || !now || now->incarnation != member.incarnation ||
+      const bool caught_up = always_up.contains(member.id) || epoch.epoch == state.epoch();
+      if (!member.up || !caught_up || !now || now->incarnation != member.incarnation ||
           now->address == NodeMachine::address_of(victims_.front()))
         lacking.insert(member.zone);
     }

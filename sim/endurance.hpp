@@ -41,6 +41,7 @@ class Endurance {
   void enter(Stage stage, Time length);
   void draw_victims();
   void impair();
+  void unpin_from(MachineId node);
   void note_rejoin();
   bool end(bool measured);
   bool poll_probe(std::size_t index);

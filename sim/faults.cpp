@@ -230,12 +230,28 @@ bool Faults::relay() {
 
 bool Faults::slow_node() {
   if (any_active(bit(FaultClass::slow_node))) return false;
+  if (choose(3) == 0) return slow_link_of_owner();
   const std::uint32_t node = any_node();
   const bool of_drives = choose(2) == 0;
   world_.trace("faults",
                (of_drives ? "the drives of node " : "the links of node ") + std::to_string(node) + " are slow");
   set_slowness(node, of_drives, 300);
   keep(FaultClass::slow_node, node, of_drives, 4 * world_.config.lease + any_length());
+  return true;
+}
+
+// One link is slow, and its far end reports the owner first. The owner must give up its VDIs with writes in flight.
+bool Faults::slow_link_of_owner() {
+  const std::uint32_t node = owner(), other = any_node();
+  if (node == world_.config.nodes || node == other || !world_.nodes[other]->running()) return false;
+  world_.trace("faults",
+               "the link between nodes " + std::to_string(node) + " and " + std::to_string(other) + " is slow");
+  world_.network.set_slow(node, other, 300);
+  world_.network.set_slow(other, node, 300);
+  NodeMachine& reporter = *world_.nodes[other];
+  if (const cluster::State& state = reporter.node()->state(); state.may_sideline())
+    reporter.order(cluster::Sideline{world_.nodes[node]->standing().id, state.epoch(), reporter.standing().id});
+  keep(FaultClass::slow_node, node, false, 4 * world_.config.lease + any_length());
   return true;
 }
 
@@ -405,14 +421,17 @@ bool Faults::lose_majority() {
   return true;
 }
 
-// The operator asks again until the node is sure that nobody leads; only then new nodes are started.
+// The operator retries until the node leads alone, since a power loss can undo the command. Only then new nodes start.
 void Faults::go_on_alone(Active& fault) {
   NodeMachine& survivor = *world_.nodes[fault.other];
-  if (survivor.running()) {
-    if (const std::string why = survivor.found_anew(); !why.empty()) {
-      world_.trace("faults", "the operator has to wait: " + why);
-      return keep(FaultClass::lose_majority, fault.targets, fault.other, milliseconds(200));
-    }
+  const auto is_up = [](const auto& each) { return each.second.up; };
+  const bool alone = survivor.running() && survivor.node()->state().replaced_group != 0 &&
+                     std::ranges::count_if(survivor.node()->state().members, is_up) == 1;
+  if (!alone || !survivor.node()->status(survivor.local_time()).leader) {
+    if (survivor.running() && !alone)
+      if (const std::string why = survivor.found_anew(); !why.empty())
+        world_.trace("faults", "the operator has to wait: " + why);
+    return keep(FaultClass::lose_majority, fault.targets, fault.other, milliseconds(200));
   }
   for (auto& machine : world_.nodes)
     if (fault.targets >> machine->id() & 1) machine->start();

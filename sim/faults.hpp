@@ -61,6 +61,7 @@ class Faults {
   bool leave_behind();
   bool relay();
   bool slow_node();
+  bool slow_link_of_owner();
   void set_slowness(std::uint32_t node, bool of_drives, std::uint32_t factor);
   bool hang_disk();
   void end_hang(Active& fault);

@@ -155,6 +155,7 @@ void NodeMachine::wipe() {
 
 void NodeMachine::lose_disk(std::uint8_t number) {
   disk.fail_disk(number);
+  disk.durability.drive_lost(number);
   if (!node_) return;
   node_->set_disk_delay(local(now()), options_.disk_patience, effects_, number);
   after_step(13);

@@ -148,6 +148,58 @@ std::string write_across_a_cut_link() {
 }
 TEST(SlowNode, ACutBetweenTwoNodesIsBypassed) { EXPECT_EQ(write_across_a_cut_link(), ""); }
 
+std::string cut_the_link_between_two_owners() {
+  Cluster c({.nodes = 3, .copies = 3, .vdis = 2, .objects = 4, .follow_delay = seconds(1)});
+  EXPECT_TRUE(c.s.write_all(c.victim, 4, 1));
+  c.s.partition({c.owner}, {c.victim});
+  const auto writes = {c.s.ask(OpClass::write, c.owner, 0, 8, 0), c.s.ask(OpClass::write, c.victim, 0, 8, 1)};
+  for (const Scenario::Asked& write : writes)
+    if (c.s.wait(write, seconds(20)) != Answer::ok) return "a write hangs" + c.s.trouble();
+  const Epoch epoch = c.s.state(c.s.leader()).epoch();
+  c.s.run(seconds(20));
+  EXPECT_TRUE(c.s.write_all(c.owner, 4, 0) && c.s.write_all(c.victim, 4, 1));
+  if (c.s.state(c.s.leader()).epoch() != epoch) return "the epoch keeps changing";
+  return c.s.settle();
+}
+TEST(SlowNode, ACutBetweenTwoOwnersIsBypassed) { EXPECT_EQ(cut_the_link_between_two_owners(), ""); }
+
+TEST(SlowNode, APinIsSuspendedWhileItsNodeIsSidelined) {
+  Cluster c({.nodes = 3, .copies = 3, .objects = 4, .follow_delay = seconds(1)});
+  ASSERT_EQ(c.s.order(client::VdiPin{"vol0", c.victim_id}), "");
+  ASSERT_TRUE(c.s.until([&] { return c.s.owner() == c.victim; }));
+  c.slow_drive();
+  EXPECT_TRUE(c.work_until([&] { return c.s.owner() == c.owner; }, seconds(20)));
+  c.slow_drive(1);
+  EXPECT_TRUE(c.work_until([&] { return c.s.owner() == c.victim; }, seconds(20)));
+}
+
+TEST(SlowNode, TheTrialLeavesANarrowLinkItsHeartbeats) {
+  Cluster c(three_nodes);
+  c.s.narrow_links(c.victim, 40);
+  ASSERT_TRUE(c.sidelined_in_time());
+  EXPECT_FALSE(c.s.until([&] { return !c.member().sidelined; }, seconds(30)));
+}
+
+// One 64 KB chunk takes longer than the timeout of a comparison.
+std::string check_parity_across_a_narrow_link(std::uint32_t data_strips) {
+  Scenario s({.nodes = data_strips + 1, .copies = 2, .data_strips = data_strips, .lease = seconds(3)});
+  const std::uint32_t owner = s.leader(), remote = (owner + 1) % (data_strips + 1);
+  EXPECT_EQ(s.write(owner, 0, 256 * data_strips), Answer::ok);
+  EXPECT_EQ(s.write(owner, Scenario::object - 8, 8), Answer::ok);
+  EXPECT_EQ(s.flush(owner), Answer::ok);
+  s.run(seconds(12));  // until a checkpoint
+  s.kill({remote});
+  for (const std::uint32_t block : {0u, 15u, 21u}) EXPECT_TRUE(s.falsify(remote, 0, block));
+  s.start({remote});
+  EXPECT_TRUE(s.until([&] { return s.redundant(); }));
+  s.narrow_links(remote, 50);
+  const Scenario::DiskCheck found = s.check_disk(0, owner);
+  return found.done && found.unchecked == 0 && found.misfits == 3 ? "" : "the mismatches are not found";
+}
+TEST(SlowNode, ParityIsCheckedAcrossANarrowLink) {
+  for (const std::uint32_t data_strips : {2u, 3u}) EXPECT_EQ(check_parity_across_a_narrow_link(data_strips), "");
+}
+
 std::string all_equally_slow() {
   Cluster c(three_nodes);
   for (std::uint32_t node = 0; node < c.shape.nodes; ++node) c.s.disk(node).config.slow_factor = 100;
@@ -157,11 +209,14 @@ std::string all_equally_slow() {
 TEST(SlowNode, NobodyIsNamedWhenAllAreEquallySlow) { EXPECT_EQ(all_equally_slow(), ""); }
 
 TEST(SlowNode, AnOwnerWithASlowLinkBlamesOnlyItself) {
-  Cluster c(three_nodes);
-  for (std::uint32_t node = 0; node < c.shape.nodes; ++node) c.s.world().network.set_narrow(c.owner, node, 12);
-  c.work_until([&] { return !c.findings("NODE_SLOW").empty(); }, seconds(15));
-  EXPECT_EQ(c.findings("NODE_SLOW"), "");
-  EXPECT_NE(c.findings("LINK_SLOW"), "");
+  for (const std::uint32_t kb_per_second : {12u, 50u}) {
+    Cluster c(three_nodes);
+    for (std::uint32_t node = 0; node < c.shape.nodes; ++node)
+      c.s.world().network.set_narrow(c.owner, node, kb_per_second);
+    c.work_until([&] { return !c.findings("NODE_SLOW").empty(); }, seconds(15));
+    EXPECT_EQ(c.findings("NODE_SLOW"), "");
+    EXPECT_NE(c.findings("LINK_SLOW"), "") << kb_per_second;
+  }
 }
 
 // With these policies the data would not survive another loss, so the node stays in the write path.
@@ -258,6 +313,26 @@ std::string flap_five_times() {
 }
 TEST(FlappingNode, WaitsLongerEachTime) { EXPECT_EQ(flap_five_times(), ""); }
 
+TEST(FlappingNode, ThatIsNeededReturnsSlowButOnlyIfItCarriesData) {
+  Cluster c(two_copies);
+  for (int i = 0; i < 6; ++i) EXPECT_LT(c.flap(), 10 * c.shape.lease);
+  c.s.partition({c.victim}, c.others());
+  ASSERT_TRUE(c.s.until([&] { return !c.member().up; }));
+  c.s.heal_network();
+  c.s.narrow_links(c.victim, 40);
+  c.slow_drive();
+  EXPECT_FALSE(c.s.until([&] { return c.member().takes_writes(); }, seconds(40)));
+  c.s.narrow_links(c.victim, 0);
+  EXPECT_TRUE(c.s.until([&] { return c.member().takes_writes(); }, seconds(15)));
+  EXPECT_EQ(c.s.settle(), "");
+}
+
+TEST(FlappingNode, ReturnsWithoutAThirdStorageNodeToCompareWith) {
+  Cluster c({.nodes = 3, .copies = 2, .gateways = 1, .objects = 4}, true);
+  ASSERT_NE(c.member().vnodes, 0u);
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(c.flap() > 0, i == 2);
+}
+
 TEST(FlappingNode, IsForgivenAfterALongGoodPeriod) {
   Cluster c(three_nodes);
   for (int i = 0; i < 3; ++i) c.flap();
@@ -272,6 +347,9 @@ TEST(SlowNode, PlantedBugsAreCaught) {
   EXPECT_TRUE(with_bug(SimBug::sideline_last_copy, propose_to_sideline_one_of_two_copies).contains("not redundant"));
   EXPECT_EQ(with_bug(SimBug::ignore_unanswered, write_across_a_cut_link), "the write hangs");
   EXPECT_EQ(with_bug(SimBug::readmit_without_trial, write_across_a_cut_link), "it is back across a cut link");
+  EXPECT_EQ(with_bug(SimBug::never_evacuate, cut_the_link_between_two_owners), "a write hangs");
+  EXPECT_TRUE(with_bug(SimBug::serve_while_evacuating, cut_the_link_between_two_owners).contains("two nodes"));
+  EXPECT_NE(with_bug(SimBug::verify_slow_chunks, [] { return check_parity_across_a_narrow_link(2); }), "");
   EXPECT_NE(with_bug(SimBug::slow_without_comparing, all_equally_slow), "");
   EXPECT_EQ(with_bug(SimBug::read_from_slow, [] { return slow_but_needed(one_parity); }), "a read waits for it");
   EXPECT_EQ(with_bug(SimBug::never_ask_sidelined, read_what_only_the_sidelined_node_has), "the read fails");

@@ -40,8 +40,25 @@ void receive_late(Scenario& s, std::uint32_t node) {
 TEST(UnusableNode, ThatReceivesNothingStaysOut) { EXPECT_EQ(service_without(receive_nothing), ""); }
 TEST(UnusableNode, WhoseLeasesArriveExpiredLosesItsVdis) { EXPECT_EQ(service_without(receive_late), ""); }
 
+// Its round trips lie between the shortest and the longest election timeout.
+std::string slow_down_the_leader() {
+  Scenario s({.nodes = 3, .copies = 2});
+  const std::uint32_t slow = s.leader();
+  const NodeId slow_id = s.status(slow).id;
+  auto& path = s.world().network.config.path;
+  path.latency_min = path.latency_max;
+  const Time one_way = s.machine(slow).options().election_timeout_min * 9 / 16;
+  s.slow_links(slow, static_cast<std::uint32_t>(one_way / path.latency_max));
+  const auto is_healthy_but_down = [&](const auto& each) { return each.first != slow_id && !each.second.up; };
+  if (s.until([&] { return std::ranges::any_of(s.state(slow).members, is_healthy_but_down); }, seconds(20)))
+    return "a healthy node is removed";
+  return s.leader() == slow ? "it still leads" : s.settle();
+}
+TEST(UnusableNode, ThatLeadsButCannotGrantLeasesStepsDown) { EXPECT_EQ(slow_down_the_leader(), ""); }
+
 #ifdef SD_SIM_BUGS
 TEST(UnusableNode, PlantedBugsAreCaught) {
+  EXPECT_EQ(with_bug(SimBug::keep_slow_leader, slow_down_the_leader), "a healthy node is removed");
   EXPECT_NE(with_bug(SimBug::admit_deaf_node, [] { return service_without(receive_nothing); }), "");
   EXPECT_EQ(with_bug(SimBug::ask_for_useless_leases, [] { return service_without(receive_late); }), "no service");
 }

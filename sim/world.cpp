@@ -86,6 +86,9 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.election_timeout_min = config.heartbeat * 4;
   options.election_timeout_max = config.heartbeat * 8;
   options.journal_bytes = config.journal_bytes;
+  // Below level 4 a large trim writes a whole strip, which needs the smallest journal that `sheep` accepts.
+  if (config.trims && config.data_strips > 1 && config.upgrade != Config::Upgrade::none)
+    options.journal_bytes = std::max<std::uint64_t>(options.journal_bytes, 32u << 20);
   options.apply_bytes = config.apply_bytes;
   options.max_dirty_bytes = config.max_dirty_bytes;
   options.replay_window_bytes = config.replay_window_bytes;

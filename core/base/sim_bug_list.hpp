@@ -150,6 +150,7 @@
   X(ignore_min_copies, "writes are acknowledged by fewer replicas than --min-copies asks for")                        \
   X(ack_in_flight_below_floor, "a write in flight is acknowledged although its replicas fell below --min-copies")     \
   X(admit_deaf_node, "a node is let in although it does not reply to the leader")                                     \
+  X(keep_slow_leader, "a leader that cannot renew leases stays, and removes their holders")                           \
   X(ask_for_useless_leases, "a node whose leases expire on their way stays a member, and keeps its VDIs")             \
   X(pending_shown, "what is copied to others shows what is pending")                                                  \
   X(tail_over_pending, "the journal's tail moves over a pending update")                                              \
@@ -181,6 +182,9 @@
   X(forget_failed_drive, "a failed drive is no longer reported once its objects are recovered")                       \
   X(sideline_last_copy, "a member is sidelined although the others are not redundant without it")                     \
   X(sideline_over_history, "a member is sidelined although it alone holds writes of an earlier epoch")                \
+  X(never_evacuate, "a sidelined owner keeps its VDIs although it cannot reach a replica")                            \
+  X(serve_while_evacuating, "an owner goes on serving after it has proposed to give up its VDIs")                     \
+  X(verify_slow_chunks, "a check reads whole chunks from a slow replica, and guests wait behind them")                \
   X(never_ask_sidelined, "peering does without a sidelined member that has the only usable copy")                     \
   X(slow_without_comparing, "a replica counts as slow although the others are as slow")                               \
   X(ignore_unanswered, "only requests that get a reply count towards a replica's latency")                            \

@@ -49,6 +49,7 @@
   X(first_write_voids, "a first write finds what an earlier generation left")                                     \
   X(pull_repeated, "an owner repeats a pull that is under way")                                                   \
   X(lease_lost, "a node that serves stops, since its lease has ended")                                            \
+  X(owner_evacuates, "a sidelined owner gives up its VDIs because its writes still wait")                         \
   X(lease_refused_removing, "no lease: the member's removal is on its way")                                       \
   X(lease_refused_early, "no lease: the leader has not applied what it inherited")                                \
   X(lease_refused_alone, "no lease: the leader has not heard a majority lately")                                  \

@@ -282,7 +282,7 @@ using CommandBody =
           SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree, AttachHolder, DetachHolder,
           TransferLock, ReadmitHolder, ReserveLock, UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>,
           UnlessLocked<ShrinkVdi>, SetMinCopies, HandOver, PinVdi, Sideline, EndSideline, ReassignShare, EndProbation,
-          SwitchSidelining, UnshareVdi>;
+          SwitchSidelining, UnshareVdi, Evacuate>;
 
 struct Command {
   NodeId proposer = 0;

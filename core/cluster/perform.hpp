@@ -39,6 +39,7 @@ Result perform(State& state, std::uint64_t index, const MarkClean&);
 Result perform(State& state, std::uint64_t index, const Sideline&);
 Result perform(State& state, std::uint64_t index, const EndSideline&);
 Result perform(State& state, std::uint64_t index, const ReassignShare&);
+Result perform(State& state, std::uint64_t index, const Evacuate&);
 Result perform(State& state, std::uint64_t index, const EndProbation&);
 Result perform(State& state, std::uint64_t index, const SwitchSidelining&);
 // After any command: returns the sidelined members that can no longer be spared to the write path.

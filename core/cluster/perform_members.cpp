@@ -30,7 +30,9 @@ void return_to_write_path(Member& member) {
   member.probation.drive.clear();
 }
 
-bool is_needed_back(const State& state, const Member& member) { return member.sidelined && !can_spare(state, member); }
+bool is_needed_back(const State& state, const Member& member) {
+  return member.sidelined && !may_stay_out(state, member);
+}
 
 // Null unless a command about this member that was decided in `epoch` still applies.
 Member* member_as_of(State& state, NodeId id, Epoch epoch) {
@@ -49,8 +51,14 @@ void carry_probation(const State& state, Member before, Member& joined) {
 }
 
 void begin_epoch(State& state, std::uint64_t index) {
-  for (auto& [id, member] : state.members)
-    if (is_needed_back(state, member)) return_to_write_path(member);
+  // A member whose zone is needed gets its share back, and may still stay out of the write path. Each return to the
+  // ring changes what the others are needed for.
+  for (auto at = state.members.begin(); at != state.members.end();) {
+    Member& member = at++->second;
+    if (!is_needed_back(state, member)) continue;
+    if (std::exchange(member.placed, true)) return_to_write_path(member);
+    at = state.members.begin();
+  }
   EpochRecord record;
   record.epoch = state.epoch() + 1;
   record.log_index = index;
@@ -229,8 +237,26 @@ Result perform(State& state, std::uint64_t index, const ReassignShare& command) 
   if (!has_room_for_epoch(state, EpochReason::choice)) return {Status::busy};
   Member without_share = *member;
   without_share.placed = false;
-  if (!can_spare(state, without_share)) return {Status::not_enough_nodes};
+  if (!may_stay_out(state, without_share)) return {Status::not_enough_nodes};
   member->placed = false;
+  begin_epoch(state, index);
+  return {};
+}
+
+// Within an epoch the history only shrinks, and no member joins, goes down or is readmitted.
+bool may_commit(const State& state, const Evacuate& command) {
+  const Member *from = state.member(command.id), *to = state.member(command.to);
+  return command.epoch == state.epoch() && from && from->sidelined && to && to->takes_writes() && !to->witness &&
+         has_room_for_epoch(state, EpochReason::choice);
+}
+
+Result perform(State& state, std::uint64_t index, const Evacuate& command) {
+  if (!may_commit(state, command)) return {Status::stale};
+  for (auto& [vid, vdi] : state.vdis) {
+    if (vdi.owner != command.id) continue;
+    vdi.owner = command.to;
+    vdi.owner_index = vdi.owner_since = index;
+  }
   begin_epoch(state, index);
   return {};
 }

@@ -11,7 +11,7 @@ namespace sd::cluster {
 namespace {
 
 constexpr std::uint8_t tolerated_flaps = 2;
-constexpr unsigned max_delay_doublings = 6;
+constexpr unsigned max_doublings = 6, max_doublings_if_needed = 2;
 
 // The zones of a ring, and those of them in which some member cannot be counted on.
 class ZoneCount {
@@ -32,12 +32,6 @@ class ZoneCount {
   std::set<std::uint32_t> all_, impaired_;
 };
 
-// Copies or strips of the VDI that must remain in the write path.
-std::size_t copies_to_keep(const State& state, const Vdi& vdi) {
-  const Redundancy redundancy = redundancy_of(vdi.copies, vdi.policy);
-  return min_replicas(redundancy, std::max<std::uint8_t>(spare_replicas(state, vdi), 1));
-}
-
 bool history_is_covered(const State& state, NodeId spared, const std::vector<Redundancy>& in_use) {
   for (const EpochRecord& epoch : state.epochs) {
     const auto own = std::ranges::find(epoch.members, spared, &RingMember::id);
@@ -51,9 +45,8 @@ bool history_is_covered(const State& state, NodeId spared, const std::vector<Red
   return true;
 }
 
-}  // namespace
-
-bool can_spare(const State& state, const Member& member) {
+// `losses`: how many more failures new writes must survive.
+bool can_do_without(const State& state, const Member& member, std::uint8_t losses) {
   if (!state.formatted || member.vnodes == 0) return false;
   if (SD_BUG(sideline_last_copy)) return true;
   ZoneCount zones;
@@ -61,16 +54,25 @@ bool can_spare(const State& state, const Member& member) {
     const Member& each = id == member.id ? member : stored;
     if (each.has_share()) zones.add(each.zone, id != member.id && each.takes_writes());
   }
-  if (zones.intact() < 2) return false;
+  if (zones.intact() <= losses) return false;
   std::vector<Redundancy> in_use;
   for (const auto& [vid, vdi] : state.vdis) {
     if (vdi.deleting) continue;
     const Redundancy redundancy = redundancy_of(vdi.copies, vdi.policy);
-    if (zones.copies_left(redundancy) < copies_to_keep(state, vdi)) return false;
+    const std::size_t needed = min_replicas(redundancy, std::max(spare_replicas(state, vdi), losses));
+    if (zones.copies_left(redundancy) < needed) return false;
     if (!member.placed && zones.all() < redundancy.size()) return false;
     if (std::ranges::find(in_use, redundancy) == in_use.end()) in_use.push_back(redundancy);
   }
   return SD_BUG(sideline_over_history) || history_is_covered(state, member.id, in_use);
+}
+
+}  // namespace
+
+bool can_spare(const State& state, const Member& member) { return can_do_without(state, member, 1); }
+
+bool may_stay_out(const State& state, const Member& member) {
+  return can_do_without(state, member, member.probation.cause == Probation::Cause::flapping ? 0 : 1);
 }
 
 // The cluster notices at once that a process has exited, so a crash costs clients far less than a silent node does.
@@ -86,10 +88,11 @@ void count_flap(Member& member, Incarnation incarnation) {
 
 bool is_flapping(const Member& member) { return member.probation.flaps > tolerated_flaps; }
 
-Time readmission_delay(const Probation& probation, Time lease) {
+Time readmission_delay(const Probation& probation, Time lease, bool needed) {
   const unsigned flaps = probation.flaps - std::min(probation.flaps, tolerated_flaps);
   const unsigned recurrences = std::max(probation.slowdowns + flaps, 1u) - 1;
-  return 2 * lease << (SD_BUG(no_readmission_backoff) ? 0 : std::min(recurrences, max_delay_doublings));
+  const unsigned doublings = std::min(recurrences, needed ? max_doublings_if_needed : max_doublings);
+  return 2 * lease << (SD_BUG(no_readmission_backoff) ? 0 : doublings);
 }
 
 }  // namespace sd::cluster

@@ -2,7 +2,7 @@
 //
 // A sidelined member is up. It keeps its lease and its vote and serves its clients, but RingMember::up is false for
 // it, so replication treats it like a member that is down. The state keeps one invariant after every command: a member
-// is sidelined only while can_spare() holds for it. Time and measurements are in core/node/probation.hpp.
+// is sidelined only while may_stay_out() holds for it. Time and measurements are in core/node/probation.hpp.
 #pragma once
 #include "core/base/time.hpp"
 #include "core/cluster/records.hpp"
@@ -11,7 +11,7 @@ namespace sd::cluster {
 
 class State;
 
-// Nodes propose the next four commands without waiting for the result. Each names the epoch in which it was decided,
+// Nodes propose the next five commands without waiting for the result. Each names the epoch in which it was decided,
 // and is refused in any other.
 
 // For a member that is sidelined as `slow`, this only records the more exact cause.
@@ -39,6 +39,14 @@ struct ReassignShare {
   Epoch epoch = 0;
   static void fields(auto& c, auto& f) { f(c.id, c.epoch); }
 };
+// All VDIs of a sidelined member go to another in a new epoch, as after a crash. The member proposes this itself, and
+// serves nothing from then until `epoch` is over.
+struct Evacuate {
+  NodeId id = 0;
+  Epoch epoch = 0;
+  NodeId to = 0;
+  static void fields(auto& c, auto& f) { f(c.id, c.epoch, c.to); }
+};
 // Ends the member's probation, and returns it to the write path. `epoch` is 0 if an operator asks.
 struct EndProbation {
   NodeId id = 0;
@@ -57,12 +65,19 @@ struct SwitchSidelining {
 //   are in the write path. So neither peering nor a flush depends on it.
 // If `member.placed` is false, the others must also have enough zones for all copies.
 bool can_spare(const State& state, const Member& member);
+// As can_spare, but a flapping member stays out even if new writes survive no further loss. They did not while it was
+// down, and a member that drops out again before it has caught up adds no copy.
+bool may_stay_out(const State& state, const Member& member);
+
+// Whether the command succeeds. If so, it does for the rest of the epoch.
+bool may_commit(const State& state, const Evacuate& command);
 
 // Counts that `member`, which was removed without announcing it, joins again as `incarnation`.
 void count_flap(Member& member, Incarnation incarnation);
 bool is_flapping(const Member& member);
 
 // How long a sidelined member waits for its trial: two leases, doubled with each recurrence, at most 128 leases.
-Time readmission_delay(const Probation& probation, Time lease);
+// `needed`: can_spare() is false for it; then at most 8 leases.
+Time readmission_delay(const Probation& probation, Time lease, bool needed);
 
 }  // namespace sd::cluster

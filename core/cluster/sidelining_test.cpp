@@ -100,7 +100,8 @@ TEST(Sidelining, ReassignsTheShareOnlyIfZonesAreLeftForIt) {
   four.remove(1);
   EXPECT_TRUE(four.is_out(2)) << "two copies are left";
   four.run(Expel{1, 1});
-  EXPECT_FALSE(four.is_out(2)) << "its zone is needed for the third copy";
+  EXPECT_TRUE(four.state.member(2)->placed) << "its zone is needed for the third copy";
+  EXPECT_TRUE(four.is_out(2)) << "two copies are still left";
 }
 
 TEST(Sidelining, IgnoresDecisionsOfAnEarlierEpoch) {
@@ -120,16 +121,33 @@ TEST(Sidelining, DelaysNeitherOrderlyRestartsNorOneCrash) {
   }
 }
 
-TEST(Sidelining, HoldsAFlappingMemberOutUnlessItIsNeeded) {
-  Cluster three(3, 3), two(3, 2);
-  for (Cluster* c : {&three, &two})
+TEST(Sidelining, HoldsAFlappingMemberOutUnlessWritesNeedIt) {
+  Cluster three(3, 3), no_grace(3, 3), two(3, 2), one(3, 1), two_at_least(3, 2);
+  no_grace.run(SetGrace{0});
+  two_at_least.run(SetMinCopies{{}, 2});
+  for (Cluster* c : {&three, &no_grace, &two, &one, &two_at_least})
     for (int i = 0; i < 300; ++i) {
       c->remove(2);
       c->join(2);
       c->clean();
-      ASSERT_EQ(c->is_out(2), c == &three && i >= 2);
+      ASSERT_EQ(c->is_out(2), c != &one && c != &two_at_least && i >= 2);
     }
-  EXPECT_EQ(readmission_delay(three.state.member(2)->probation, seconds(3)), seconds(384));
+  EXPECT_EQ(readmission_delay(three.state.member(2)->probation, seconds(3), false), seconds(384));
+  EXPECT_EQ(readmission_delay(two.state.member(2)->probation, seconds(3), true), seconds(24));
+}
+
+TEST(Sidelining, EvacuatesOnlyASidelinedOwnerAndOnlyOnce) {
+  Cluster c(3);
+  const Vdi& vdi = *c.state.find("v");
+  ASSERT_EQ(c.run(TakeOwnership{vdi.vid, 2, 1, vdi.owner_index}), Status::ok);
+  EXPECT_EQ(c.run(Evacuate{2, c.state.epoch(), 3}), Status::stale);
+  c.sideline(2);
+  for (const NodeId unusable : {2u, 9u}) EXPECT_EQ(c.run(Evacuate{2, c.state.epoch(), unusable}), Status::stale);
+  const Evacuate command{2, c.state.epoch(), 3};
+  EXPECT_EQ(c.run(command), Status::ok);
+  EXPECT_EQ(vdi.owner, 3u);
+  EXPECT_EQ(c.state.epoch(), command.epoch + 1);
+  EXPECT_EQ(c.run(command), Status::stale);
 }
 
 TEST(Sidelining, SurvivesASnapshotOfTheLog) {

@@ -100,9 +100,18 @@ bool Leader::may_grant(Time now, NodeId to, Incarnation incarnation) const {
 }
 
 void Leader::on_lease_request(Time now, NodeId from, peer::LeaseRequest&& request) {
-  if (!may_grant(now, from, request.incarnation)) return;
+  if (!may_grant(now, from, request.incarnation)) return step_down_if_too_slow(now, from, request.incarnation);
   leadership_->on_granted(now, from, request.recovered, std::move(request.purged));
   context_.send(from, peer::LeaseGrant{request.incarnation, request.sent, context_.raft->commit_index()});
+}
+
+// Raft keeps a leader whose round trips are below the longest election timeout, but leases need them below the
+// shortest. In between, the leader would refuse healthy members their leases and then remove them as silent.
+void Leader::step_down_if_too_slow(Time now, NodeId refused, Incarnation incarnation) {
+  if (!leads() || !context_.state.is_up(refused, incarnation) || SD_BUG(keep_slow_leader)) return;
+  if (!leadership_->starves(now, refused, context_.raft->quorum_contact(now))) return;
+  context_.log(LogLine::Level::warning, "stepping down as leader: the voters reply too late to renew leases");
+  context_.raft->step_down(now);
 }
 
 void Leader::on_own_clean(std::uint64_t clean) {
@@ -134,7 +143,7 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   // again that it holds some.
   const raft::Raft& raft = *context_.raft;
   if (known ? raft.match(request.id) + close_to_commit < raft.commit_index() : !holds_log(request.id)) return;
-  // A node that replies too late, or not at all, could not keep a lease, and would hold up writes until its next removal.
+  // A node that replies late or not at all could not keep a lease, and would hold up writes until its next removal.
   if (raft.contact(request.id, now) + Lease::longest_round_trip(context_.options.lease) <= now &&
       !SD_BUG(admit_deaf_node) && !SD_BUG(promote_unheard))
     return;

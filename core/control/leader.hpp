@@ -47,6 +47,7 @@ class Leader {
   void add_learner(Time now, NodeId node);
   void erase_learner(Time now, NodeId node);
   bool hand_over(Time now);
+  void step_down_if_too_slow(Time now, NodeId refused, Incarnation incarnation);
   cluster::VoterCandidate candidate(Time now, NodeId node, bool voter) const;
   void manage_voters(Time now);
   void remove_silent(Time now);

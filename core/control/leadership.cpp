@@ -49,6 +49,11 @@ void Leadership::on_granted(Time now, NodeId to, std::uint64_t clean, std::vecto
   watch.purged = std::move(purged);
 }
 
+bool Leadership::starves(Time now, NodeId member, Time quorum_contact) const {
+  return std::max(quorum_contact, elected_.since) + timing_.election_timeout <= now &&
+         now >= last_lease(member) + timing_.lease / 2;
+}
+
 Time Leadership::last_lease(NodeId member) const {
   const bool led = member == elected_.earlier_leader && member != 0;
   const Time by_others = led ? std::min(elected_.since, elected_.earlier_bound) : elected_.since;

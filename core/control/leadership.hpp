@@ -59,6 +59,9 @@ class Leadership {
   // A lease was given, and the member said: the disks that it owned as of log index `clean` are redundant, and it holds
   // no object any more of the deleted disks `purged`.
   void on_granted(Time now, NodeId to, std::uint64_t clean, std::vector<Vid>&& purged);
+  // Whether a member that asks for a lease has used up half of its last one, while this leader's contact with a
+  // majority is too old to grant another.
+  bool starves(Time now, NodeId member, Time quorum_contact) const;
   void on_clean(NodeId member, std::uint64_t clean) { watches_[member].clean = clean; }
 
   // --- Removal

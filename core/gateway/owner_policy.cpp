@@ -47,10 +47,11 @@ void OwnerPolicy::on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as)
     users.push_back({node, now, now});
 }
 
-// 0 if there is no pin, or its node cannot take the VDI now.
+// 0 if there is no pin, or its node is sidelined or cannot take the VDI now.
 NodeId OwnerPolicy::pinned_node(const cluster::Vdi& vdi) const {
   const cluster::Pin* pin = cluster::pin_of(state_, vdi);
-  return pin && (pin->node == vdi.owner || cluster::accepts_vdis(state_, pin->node)) ? pin->node : 0;
+  if (!pin || state_.member(pin->node)->sidelined) return 0;
+  return pin->node == vdi.owner || cluster::accepts_vdis(state_, pin->node) ? pin->node : 0;
 }
 
 // Makes owned_ agree with the cluster state.

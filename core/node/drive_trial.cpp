@@ -26,7 +26,9 @@ bool takes_part_in_trial(const DiskStatus& drive) {
 
 void DriveTrial::on_request(Time now, NodeId from, peer::TrialRequest&& request, std::span<const DiskStatus> drives,
                             std::vector<DiskOp>& out) {
-  if (total_size(request.payload) != peer::trial_bytes || requesters_.size() >= max_trial_requesters) return;
+  const std::size_t bytes = total_size(request.payload);
+  if (bytes == 0 || bytes % limits::block_size != 0 || bytes > peer::max_trial_bytes) return;
+  if (requesters_.size() >= max_trial_requesters) return;
   if (!running()) {
     failed_ = false;
     for (const DiskStatus& drive : drives) {

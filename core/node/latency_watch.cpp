@@ -15,6 +15,10 @@ constexpr Time floors[] = {milliseconds(30), milliseconds(15), milliseconds(30),
 constexpr Time retried_within[] = {milliseconds(1500), milliseconds(1500), seconds(4), milliseconds(1500)};
 // A remote replica is always slower than the local one, and much slower when the owner saturates its own link.
 constexpr Time floor_against_local = milliseconds(250);
+// Less traffic in two windows saturates no working link, so a lower floor applies to the owner's own link.
+constexpr std::uint64_t light_load_bytes = 4u << 20;
+constexpr Time floor_under_light_load = milliseconds(50);
+constexpr std::size_t least_bytes = 1024;  // that a request counts with; a strip's write may have no payload
 constexpr Time floor_factor_while_copying = 16;
 constexpr std::uint8_t slow_score = 8;
 constexpr std::uint32_t enough_samples = 8;
@@ -77,6 +81,8 @@ LatencyWatch::Kind LatencyWatch::kind_of(const peer::ObjectRequest& request) {
 }
 
 void LatencyWatch::on_send(Time now, Requests requests) {
+  for (const auto& [to, request] : requests)
+    if (to != self_) remote_bytes_[0] += request.length;
   while (!requests.empty()) {
     const auto& [to, first] = requests.front();
     std::size_t count = 1;
@@ -115,7 +121,7 @@ void LatencyWatch::sample(Time now, Kind kind, Requests request) {
     const auto taken = std::span(unused->targets).first(count);
     if (count == unused->targets.size() || std::ranges::find(taken, to, &Target::id) != taken.end()) continue;
     const std::size_t bytes = kind == reads ? part.length : total_size(part.payload);
-    unused->targets[count++] = {to, static_cast<std::uint32_t>(std::max<std::size_t>(bytes, limits::block_size))};
+    unused->targets[count++] = {to, static_cast<std::uint32_t>(std::max(bytes, latency_rules::least_bytes))};
   }
   unused->count = unused->waiting = count;
 }
@@ -150,8 +156,9 @@ void LatencyWatch::judge(Time now, Kind kind, const Sample& sample) {
     Time& fastest = target.id == self_ ? local : fastest_remote;
     fastest = std::min(fastest, latency_of(target));
   }
+  const bool light_load = remote_bytes_[0] + remote_bytes_[1] < light_load_bytes;
   if (kind == writes && local != never && targets.size() > 2)
-    all_remote_.add(fastest_remote, local, floor_against_local);
+    all_remote_.add(fastest_remote, local, light_load ? floor_under_light_load : floor_against_local);
 
   for (const Target& target : targets) {
     const auto record = records_.find(target.id);
@@ -213,6 +220,7 @@ bool LatencyWatch::tick(Time now, NodeId self, const cluster::State& state, bool
   for (auto& [id, record] : records_)
     for (Tally& tally : record.tallies) tally.end_window(now, memory);
   all_remote_.end_window(now, memory);
+  remote_bytes_ = {0, remote_bytes_[0]};
   return true;
 }
 

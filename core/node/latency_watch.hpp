@@ -32,6 +32,8 @@ class LatencyWatch {
   void on_reply(Time now, NodeId from, const peer::ObjectReply& reply);
   // True if a window has ended: then replicas() may have changed. A node that is not serving forgets everything.
   bool tick(Time now, NodeId self, const cluster::State& state, bool serving);
+  // Drops the verdicts on all replicas.
+  void forget() { records_.clear(); }
 
   // The members in the write path that have had requests, ordered by id.
   std::vector<ReplicaLatency> replicas() const;
@@ -85,6 +87,7 @@ class LatencyWatch {
   std::array<std::array<NodeId, 2>, kinds> recent_ = {};  // the last two remote replicas sampled, newest first
   boost::container::flat_map<NodeId, Record> records_;
   Tally all_remote_;
+  std::array<std::uint64_t, 2> remote_bytes_ = {};  // read or written in this window, and in the one before
 };
 
 }  // namespace sd

@@ -171,6 +171,8 @@ struct Node::Impl final : Peers::Sink {
 
   // --- node_slow.cpp
   bool sidelined() const;
+  bool evacuating() const;
+  void evacuate_if_stalled(Time now, Effects& fx);
   void watch_replicas(Time now, Effects& fx);
 
   // --- node_status.cpp
@@ -216,6 +218,7 @@ struct Node::Impl final : Peers::Sink {
 
   // --- What it remembers itself
   bool serving = false;
+  cluster::Evacuate evacuation;  // the last one that this node proposed
   Due due;
   Seen seen;
   std::set<StreamId> proved;  // whose other end has proved who it is

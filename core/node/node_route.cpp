@@ -14,7 +14,7 @@ void Node::Impl::begin(Time now, Effects& fx) {
 
 void Node::Impl::refresh(Time now, Effects& fx) {
   if (!gateway) return;
-  const bool may = control.may_serve(now);
+  const bool may = control.may_serve(now) && (!evacuating() || SD_BUG(serve_while_evacuating));
   if (may == serving) return;
   SD_SOMETIMES(!may && !control.lease().holds(now) && phase == Phase::running, lease_lost);
   serving = may;

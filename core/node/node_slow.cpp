@@ -1,5 +1,8 @@
 // Acts on the latency of replicas: logs the slow ones, keeps reads away from them, and proposes to sideline them.
+#include <algorithm>
+
 #include "core/base/sim_bug.hpp"
+#include "core/base/sim_probe.hpp"
 #include "core/client/slow_findings.hpp"
 #include "core/node/node_impl.hpp"
 
@@ -8,6 +11,30 @@ namespace sd {
 bool Node::Impl::sidelined() const {
   const cluster::Member* self = control.state().member(identity.id());
   return self && self->sidelined;
+}
+
+bool Node::Impl::evacuating() const { return evacuation.id != 0 && evacuation.epoch == control.state().epoch(); }
+
+// If the link between two owners fails, one of them is sidelined, and its own writes still wait for the other. It
+// cannot finish them, so a handover is impossible. A third node, which reaches both, takes all its VDIs.
+void Node::Impl::evacuate_if_stalled(Time now, Effects& fx) {
+  if (!evacuating()) {
+    if (!sidelined() || SD_BUG(never_evacuate)) return;
+    const std::vector<ReplicaLatency> replicas = latency.replicas();
+    const auto stalled = std::ranges::find(replicas, true, &ReplicaLatency::delays_writes);
+    const auto target = std::ranges::find(replicas, false, &ReplicaLatency::slow);
+    if (stalled == replicas.end() || target == replicas.end()) return;
+    const cluster::Evacuate command{identity.id(), control.state().epoch(), target->id};
+    if (!cluster::may_commit(control.state(), command)) return;
+    log(fx, LogLine::Level::warning,
+        "moving all VDIs to " + control.name_of(target->id) + ": this node is sidelined, and its writes wait for " +
+            control.name_of(stalled->id));
+    SD_SOMETIMES(true, owner_evacuates);
+    evacuation = command;
+    latency.forget();
+    refresh(now, fx);
+  }
+  control.propose_untracked(now, evacuation);
 }
 
 void Node::Impl::watch_replicas(Time now, Effects& fx) {
@@ -36,6 +63,7 @@ void Node::Impl::watch_replicas(Time now, Effects& fx) {
       control.propose_untracked(now, cluster::Sideline{each.id, state.epoch(), identity.id()});
   }
   if (!SD_BUG(read_from_slow)) placement.set_slow(std::move(slow));
+  evacuate_if_stalled(now, fx);
 }
 
 }  // namespace sd

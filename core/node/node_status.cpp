@@ -39,6 +39,7 @@ std::string Node::Impl::trouble_at(Time now) const {
   if (!control.lease().holds(now)) return "a majority of the cluster cannot be reached, so this node has no lease";
   if (!control.state().formatted) return "the cluster is not formatted; run `dog cluster format`";
   if (control.state().shut_down) return "the cluster is shutting down";
+  if (evacuating()) return "its VDIs are moving to another node";
   return {};
 }
 

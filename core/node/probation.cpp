@@ -50,6 +50,10 @@ void Probations::observe(Time now, const cluster::Member& member, Case& seen, st
   seen = {member.up, member.sidelined, member.probation.strikes(), now, out_since};
 }
 
+Time Probations::delay_end(const cluster::Member& member, const Case& seen) const {
+  return seen.since + cluster::readmission_delay(member.probation, lease_, seen.needed);
+}
+
 NodeId Probations::examiner_of(const cluster::Member& member) const {
   const auto fits = [&](const cluster::Member& other) { return other.id != member.id && other.takes_writes(); };
   if (const cluster::Member* reporter = state_.member(member.probation.reporter); reporter && fits(*reporter))
@@ -66,8 +70,7 @@ std::optional<cluster::CommandBody> Probations::decision(Time now, const cluster
     if (now - seen.since < trial_rules::leases_until_forgotten * lease_) return {};
     return cluster::EndProbation{member.id, epoch};
   }
-  if (now - seen.since >= cluster::readmission_delay(member.probation, lease_) &&
-      (seen.score >= trial_rules::passing_score || SD_BUG(readmit_without_trial)))
+  if (now >= delay_end(member, seen) && (seen.score >= trial_rules::passing_score || SD_BUG(readmit_without_trial)))
     return cluster::EndSideline{member.id, epoch};
   if (seen.diagnosis && member.probation.cause == cluster::Probation::Cause::slow) {
     cluster::Sideline diagnosis = *seen.diagnosis;
@@ -77,18 +80,20 @@ std::optional<cluster::CommandBody> Probations::decision(Time now, const cluster
   if (!member.has_share() || now - seen.out_since < milliseconds(state_.grace_ms)) return {};
   cluster::Member without_share = member;
   without_share.placed = false;
-  if (!cluster::can_spare(state_, without_share)) return {};
+  if (!cluster::may_stay_out(state_, without_share)) return {};
   return cluster::ReassignShare{member.id, epoch};
 }
 
 // --- The trial
 
 void Probations::run_trial(Time now, NodeId self, const cluster::Member& member, Case& seen) {
+  if (std::exchange(seen.judged_at, state_.applied) != state_.applied)
+    seen.needed = !cluster::can_spare(state_, member);
   if (seen.round) {
     const Round& round = *seen.round;
-    if ((round.of_member && round.of_control) || now - round.sent >= trial_rules::round_timeout)
-      end_round(now, member, seen);
-  } else if (now >= seen.next_round) {
+    const bool complete = round.of_member && (round.of_control || round.control == 0 || seen.needed);
+    if (complete || now - round.sent >= trial_rules::round_timeout) end_round(now, member, seen);
+  } else if (seen.next_round == 0 || now >= std::max(seen.next_round, delay_end(member, seen))) {
     begin_round(now, self, member.id, seen);
   }
 }
@@ -97,25 +102,26 @@ void Probations::begin_round(Time now, NodeId self, NodeId member, Case& seen) {
   std::vector<NodeId> controls;
   for (const auto& [id, other] : state_.members)
     if (id != self && other.takes_writes() && other.has_share()) controls.push_back(id);
-  if (controls.empty()) return;
+  // The payload doubles with each good round, so that a narrow link fails before the trial crowds out its heartbeats.
+  const std::size_t size = std::min(std::size_t{limits::block_size} << seen.score, peer::max_trial_bytes);
   Random random(now + ++rounds_);
-  const Round round{random.next(), now, controls[random.below(controls.size())]};
+  const Round round{random.next(), now, controls.empty() ? 0 : controls[random.below(controls.size())], size};
   // Random bytes, because a file system or a link may compress.
-  Slice bytes = pool_.allocate(peer::trial_bytes);
-  for (std::size_t at = 0; at < peer::trial_bytes; at += sizeof(std::uint64_t)) {
+  Slice bytes = pool_.allocate(size);
+  for (std::size_t at = 0; at < size; at += sizeof(std::uint64_t)) {
     const std::uint64_t word = random.next();
     std::memcpy(bytes.mutable_data() + at, &word, sizeof word);
   }
   for (const NodeId to : {member, round.control})
-    outbox_.messages.emplace_back(to, peer::TrialRequest{round.id, Payload(1, bytes)});
+    if (to != 0) outbox_.messages.emplace_back(to, peer::TrialRequest{round.id, Payload(1, bytes)});
   seen.round = round;
 }
 
 void Probations::on_reply(Time now, NodeId from, const peer::TrialReply& reply) {
-  if (total_size(reply.payload) != peer::trial_bytes) return;
   for (auto& [id, seen] : cases_) {
     if (!seen.round || seen.round->id != reply.id || (from != id && from != seen.round->control)) continue;
     Round& round = *seen.round;
+    if (total_size(reply.payload) != round.bytes) continue;
     const Time total = now - round.sent, drive = std::min(total, reply.drive_time);
     (from == id ? round.of_member : round.of_control) = Timing{total - drive, drive, reply.ok, reply.drive};
   }
@@ -128,15 +134,15 @@ void Probations::end_round(Time now, const cluster::Member& member, Case& seen) 
   const Timing own = round.of_member.value_or(Timing{round_timeout, 0, true});
   const bool bad_drive = !own.ok || own.drive > std::max(drive_floor, ratio * control.drive);
   const bool bad_link = own.link > std::max(link_floor, ratio * control.link);
-  const Time delay_end = seen.since + cluster::readmission_delay(member.probation, lease_);
-  if (!bad_drive && !bad_link) {
-    if (round.sent >= delay_end && seen.score < passing_score) ++seen.score;
-    seen.next_round = delay_end;
+  const bool usable = round.of_member && own.link <= lease_ / 2 && own.drive < DriveTrial::timeout;
+  if ((!bad_drive && !bad_link) || (seen.needed && usable)) {
+    if (round.sent >= delay_end(member, seen) && seen.score < passing_score) ++seen.score;
+    seen.next_round = now;
     return;
   }
   seen.score -= std::min(seen.score, 2u);
   // The rounds must leave a narrow link free for heartbeats.
-  seen.next_round = std::max(delay_end, now + std::max(lease_ / 3, 2 * (own.link + own.drive)));
+  seen.next_round = now + std::max(lease_ / 3, 2 * (own.link + own.drive));
   using Cause = cluster::Probation::Cause;
   const bool drive = bad_drive && (!bad_link || own.drive > own.link);
   seen.diagnosis = cluster::Sideline{member.id, 0, member.probation.reporter,

@@ -7,6 +7,7 @@
 // After the delay the member must pass a trial. A round sends the same payload to the member and to a control node,
 // which both write and sync it on their drives and send it back. The round is good if the member's link and drives were
 // fast, or nearly as fast as the control's. One round runs at the start too, to find out which of the two is slow.
+// A member that is needed for redundancy may be slow, as long as it can carry the payload and keep its lease.
 #pragma once
 #include <map>
 #include <optional>
@@ -36,7 +37,8 @@ class Probations {
   struct Round {
     std::uint64_t id = 0;
     Time sent = 0;
-    NodeId control = 0;
+    NodeId control = 0;  // 0: there is no third node
+    std::size_t bytes = 0;
     std::optional<Timing> of_member = {}, of_control = {};
   };
   // What this node has seen of one member. It starts again when the member's standing changes.
@@ -47,11 +49,14 @@ class Probations {
     Time out_since = never;  // of the write path, up or not
     Time next_round = 0, next_proposal = 0;
     unsigned score = 0;
+    bool needed = false;  // for redundancy, as of the log index `judged_at`
+    std::uint64_t judged_at = 0;
     std::optional<Round> round = {};
     std::optional<cluster::Sideline> diagnosis = {};
   };
 
   void observe(Time now, const cluster::Member& member, Case& seen, std::vector<LogLine>& log) const;
+  Time delay_end(const cluster::Member& member, const Case& seen) const;
   NodeId examiner_of(const cluster::Member& member) const;
   std::optional<cluster::CommandBody> decision(Time now, const cluster::Member& member, const Case& seen) const;
   void run_trial(Time now, NodeId self, const cluster::Member& member, Case& seen);

@@ -368,8 +368,9 @@ struct VdisInUse {
   static void fields(auto& m, auto& f) { f.list(m.vdis, max_vdis); }
 };
 
-// One round of a sidelined member's trial (core/node/probation.hpp), from sideline_level on. Both carry trial_bytes.
-inline constexpr std::size_t trial_bytes = 64u << 10, max_trial_path = 256;
+// One round of a sidelined member's trial (core/node/probation.hpp), from sideline_level on. Both carry the same
+// payload: whole blocks, up to max_trial_bytes.
+inline constexpr std::size_t max_trial_bytes = 64u << 10, max_trial_path = 256;
 struct TrialRequest {
   std::uint64_t id = 0;
   Payload payload;

@@ -225,6 +225,10 @@ bool Raft::hand_over(Time now, NodeId to, Effects& out) {
   return true;
 }
 
+void Raft::step_down(Time now) {
+  if (leadership_) become_follower(now, term(), 0);
+}
+
 void Raft::leader_gone(Time now, NodeId leader) {
   if (!ready() || leader == 0 || leader != leader_ || role() != Role::follower) return;
   leader_ = 0;

@@ -83,6 +83,8 @@ class Raft {
   // Leader: steps down now in favour of a voter whose log is complete, the one heard last if none is named; that one
   // campaigns at once. False: not the leader, or no such voter; nothing happened.
   bool hand_over(Time now, NodeId to, Effects& out);
+  // Leader: steps down without a successor, as it does when it has lost its majority.
+  void step_down(Time now);
   // The caller knows that the process of the leader of this term is gone: nothing has to wait for its lease. Ignored if
   // `leader` does not lead.
   void leader_gone(Time now, NodeId leader);

@@ -32,6 +32,8 @@ class StoreDurability {
   void finish(WriteLedger::Stamp started, const DiskDone& done) { ledger_.finish(started, done); }
   void process_died() { ledger_.process_died(); }
   void power_lost() { ledger_.power_lost(); }
+  // Moves to that drive are over, and the node reports every object that it lacks as possibly lost.
+  void drive_lost(std::uint8_t disk) { drives_[disk].copies.clear(); }
   // Files were changed behind the store's back, so the history of operations no longer describes them.
   void disable() { enabled_ = false; }
 

@@ -6,6 +6,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/ec/geometry.hpp"
 #include "core/replication/repair_request.hpp"
 
 namespace sd::volume_detail {
@@ -23,6 +24,7 @@ constexpr Time begins_for = seconds(2);  // after that a request ends with what 
 // with an object that does not get on; what waits for members that are away is not waited for here
 constexpr Time patience = seconds(10);
 constexpr Time load_pause = milliseconds(250);
+constexpr Time pause_after_timeout = seconds(2), blocks_after_timeout = seconds(30);
 constexpr unsigned max_rounds = 3;
 
 // How many objects from this one on are known not to exist; its page is loaded. A large disk is mostly that.
@@ -228,24 +230,41 @@ void DiskCheck::ask_all_anew(Checked& checked) {
   if (replication::Object* object = objects_.find(checked.oid); object && object->ready) objects_.demote(*object);
 }
 
+bool DiskCheck::timed_out_within(Time span) const {
+  return timed_out_at_ != never && context_.now - timed_out_at_ < span && !SD_BUG(verify_slow_chunks);
+}
+
+// Guests wait for the rows that are being compared. On a narrow link they also wait behind the replies, even those of
+// comparisons that have timed out.
+bool DiskCheck::compares_by_blocks(const replication::Object& object) const {
+  const auto is_slow = [&](NodeId id) { return context_.placement.is_slow(id) && !SD_BUG(verify_slow_chunks); };
+  return timed_out_within(blocks_after_timeout) || std::ranges::any_of(object.acting, is_slow);
+}
+
 // True while strips are to be compared.
 bool DiskCheck::verify(replication::Object& object, Checked& checked) {
   if (!object.redundancy.coded() || SD_BUG(scrub_ignores_parity)) return false;
   while (checked.chunks != 0 && !checked.verifying) {
-    const std::uint64_t bytes = std::uint64_t{object.redundancy.size()} * limits::chunk_size;
+    if (timed_out_within(pause_after_timeout)) return true;
+    const bool by_blocks = compares_by_blocks(object);
+    const std::uint64_t bytes =
+        std::uint64_t{object.redundancy.size()} * (by_blocks ? limits::block_size : limits::chunk_size);
     if (!throttle_.take(context_.now, bytes, context_.state.recovery_rates)) {
       next_at_ = std::min(next_at_, throttle_.free_at());
       checked.since = context_.now;
       return true;
     }
     const auto chunk = static_cast<std::uint32_t>(std::countr_zero(checked.chunks));
-    const std::uint32_t begin = chunk * limits::chunk_size * object.redundancy.data;
+    if (!by_blocks || checked.row / limits::chunk_size != chunk) checked.row = chunk * limits::chunk_size;
+    const ec::Geometry geometry(object.redundancy);
+    const std::uint32_t begin = checked.row / geometry.unit() * geometry.stripe() + checked.row % geometry.unit();
     Op op;
     op.kind = Op::Kind::verify;
     op.cause.purpose = Op::Cause::Purpose::verify;
     op.cause.entry = chunk;
     op.offset = begin;
-    op.length = std::min(limits::chunk_size * object.redundancy.data, limits::object_size - begin);
+    op.length = by_blocks ? limits::block_size
+                          : std::min(limits::chunk_size * object.redundancy.data, limits::object_size - begin);
     checked.verifying = true;
     objects_.enqueue(object, context_.ops.insert(std::move(op)));
   }
@@ -253,6 +272,7 @@ bool DiskCheck::verify(replication::Object& object, Checked& checked) {
 }
 
 void DiskCheck::on_verified(const Op& op, Status status) {
+  if (status == Status::busy) timed_out_at_ = context_.now;
   if (checks_.empty()) return;
   for (Checked& checked : checks_.front().open) {
     if (checked.oid != op.object->oid || !checked.verifying) continue;
@@ -260,7 +280,12 @@ void DiskCheck::on_verified(const Op& op, Status status) {
     // Where too few strips can be read nothing is to be compared: what is damaged or away is counted elsewhere.
     if ((status != Status::ok && status != Status::unavailable) || (checked.chunks >> op.cause.entry & 1) == 0)
       continue;
-    checked.chunks &= ~(1ull << op.cause.entry);
+    const ec::Geometry geometry(op.object->redundancy);
+    const ec::StripRange rows = geometry.ranges(op.offset, op.length).front();
+    if (rows.offset != checked.row) continue;  // of an earlier check that timed out
+    checked.row = rows.end();
+    if (checked.row % limits::chunk_size == 0 || checked.row == geometry.strip_size())
+      checked.chunks &= ~(1ull << op.cause.entry);
     checked.since = context_.now;
     checked.counts.misfits += op.misfits.found;
     checked.counts.refitted += op.misfits.known;

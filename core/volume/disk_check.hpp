@@ -74,6 +74,7 @@ class DiskCheck {
     bool removing = false;     // the copies that differ
     std::uint64_t chunks = 0;  // of strips, where a member has blocks that are yet to be compared
     bool verifying = false;    // the first of them is
+    std::uint32_t row = 0;     // offset in the strips at which a chunk that is compared by blocks continues
     CheckCounts counts;
   };
   // The check that a client asked for.
@@ -98,6 +99,8 @@ class DiskCheck {
   bool compare(Checked& checked);
   void on_removed(std::uint64_t id, replication::Op& op, NodeId from, Checked& checked, Status status);
   void ask_all_anew(Checked& checked);
+  bool timed_out_within(Time span) const;
+  bool compares_by_blocks(const replication::Object& object) const;
   bool verify(replication::Object& object, Checked& checked);
   peer::ObjectRequest request(const Checked& checked, NodeId member) const;
   Checked* checked_by(std::uint64_t op);
@@ -110,6 +113,7 @@ class DiskCheck {
   std::deque<Check> checks_;  // in order of arrival; the first is under way
   Throttle throttle_;         // of comparing
   Time next_at_ = never;
+  Time timed_out_at_ = never;  // of the last comparison that did
 };
 
 }  // namespace sd::volume_detail
