@@ -41,8 +41,17 @@ bool DiskRecovery::all_up() const {
   return std::ranges::all_of(context_.placement.current().record.members, &cluster::RingMember::up);
 }
 
+bool DiskRecovery::lists_pending() const {
+  return context_.state.level >= listing_level && sweep_.generation() == context_.generation &&
+         !(compares_lists_ && sweep_.done());
+}
+
 bool DiskRecovery::renews(Time now) {
   if (sweep_.generation() == context_.generation && !sweep_.done()) return true;
+  if (lists_pending()) {
+    begin_sweep();
+    return true;
+  }
   if (context_.state.level >= listing_level || !context_.baseline.has_changes()) return false;
   if (renew_at_ == never) renew_at_ = now + context_.limits.baseline_every;
   if (now < renew_at_ || context_.state.find(context_.vid)->objects() < context_.limits.baseline_objects || !all_up())
@@ -75,8 +84,9 @@ bool DiskRecovery::is_ready(Oid oid) {
 
 // An object that the owner is using may have changed since it was listed.
 bool DiskRecovery::skips(Oid oid, ReplicaLists::Finding finding) {
-  if (finding != ReplicaLists::Finding::equal || objects_.find(oid)) return false;
+  if (finding != ReplicaLists::Finding::equal) return false;
   if (oid.is_data() && lists_->is_empty(oid)) context_.owner.found_empty(oid);
+  if (objects_.find(oid)) return false;
   sweep_.found();
   return true;
 }

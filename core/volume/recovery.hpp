@@ -38,6 +38,9 @@ class DiskRecovery {
   void on_request_ended(std::uint64_t io, bool ok);
   // While all is redundant. True: a sweep for a new baseline is due or under way, and wants `start`.
   bool renews(Time now);
+  // This generation's scan has not compared all lists yet. One that ran before an upgrade is repeated, because only the
+  // lists show the objects that trims emptied.
+  bool lists_pending() const;
   // While an operation of the kind `inventory` is in flight.
   void on_inventory(NodeId from, const peer::ObjectReply& reply);
   void repeat_inventory();
