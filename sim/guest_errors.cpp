@@ -18,8 +18,10 @@ bool may_fail(const Config& config, OpClass kind, Status status, Time waited, bo
   if (config.break_plan) return true;
   switch (status) {
     case Status::no_space:
-      return (config.faults & bit(FaultClass::full)) != 0 ||
-             ((config.faults & bit(FaultClass::tight)) != 0 && may_allocate(kind) && !overwrite);
+      if ((config.faults & bit(FaultClass::full)) != 0) return true;
+      // Any change of shared data may need a copy. No seed draws both, but `snapshots=1` combines them.
+      return (config.faults & bit(FaultClass::tight)) != 0 &&
+             (config.snapshots ? kind != OpClass::read && kind != OpClass::flush : may_allocate(kind) && !overwrite);
     case Status::io_error:
       return (config.faults & damage) != 0 || waited >= patience || config.remembered_writes < max_recent;
     case Status::not_supported: return kind == OpClass::fast_zeroes;  // not quick

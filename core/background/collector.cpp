@@ -295,7 +295,7 @@ std::string_view Collector::check_state() const {
   for (const auto& [id, candidate] : candidates_) {
     if (id == 0 || id > last_number_) return "a candidate's request is known by its number";
     if (candidate.step != Candidate::Step::look && candidate.why == Why::elsewhere &&
-        candidate.info.version == Version{})
+        candidate.info.version == Version{} && !candidate.info.incomplete)  // a first copy has no version until it ends
       return "what is verified was found here";
   }
   return {};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/assert.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
@@ -120,6 +121,7 @@ std::uint32_t Index::trimmed_length(const Op& op) const {
 }
 
 void Index::write_entry(std::uint32_t index, std::uint64_t id) {
+  SD_ASSERT(!drops(index), "operations wait while their entry is being dropped");
   const Op& op = *context_.ops.find(id);
   if (op.trims && !has_own(index) && !copies_.has(index) && trimmed_length(op) == limits::object_size)
     return begin_drop(index, {Drop::Of::shared, id});

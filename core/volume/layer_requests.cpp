@@ -34,7 +34,7 @@ Status LayerRequests::begin(std::uint64_t io, const IoRequest& request) {
     } else {
       op.kind = Op::Kind::layer;
     }
-    admit(context_.ops.insert(std::move(op)));
+    if (const std::uint64_t id = context_.ops.insert(std::move(op)); !index_.holds_back(first + i, id)) admit(id);
   }
   return Status::ok;
 }
