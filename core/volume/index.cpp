@@ -123,11 +123,15 @@ std::uint32_t Index::trimmed_length(const Op& op) const {
 void Index::write_entry(std::uint32_t index, std::uint64_t id) {
   SD_ASSERT(!drops(index), "operations wait while their entry is being dropped");
   const Op& op = *context_.ops.find(id);
-  if (op.trims && !has_own(index) && !copies_.has(index) && trimmed_length(op) == limits::object_size)
+  const bool idle = !copies_.has(index) && !map_.is_writing(index);
+  if (op.trims && !has_own(index) && idle && trimmed_length(op) == limits::object_size)
     return begin_drop(index, {Drop::Of::shared, id});
   const bool first = map_.begin_write(index, id);
   SD_SOMETIMES(!first, index_page_shared);
-  if (const ObjectMap::Object known = map_.object(index); known.owner != 0 || is_trimmed(index)) {
+  // An ancestor's empty object can become a tombstone at any time, and the reverse. An entry that was begun one way
+  // must be finished that way, or the two writers would undo each other.
+  const ObjectMap::Object known = map_.object(index);
+  if (copies_.has(index) || (idle && (known.owner != 0 || is_trimmed(index)))) {
     const Pieces touched = op.kind == Op::Kind::write && takes_blocks() ? pieces_torn(op.offset, op.length)
                                                                         : pieces_touched(op.offset, op.length);
     const Pieces zeros = op.kind == Op::Kind::zero ? pieces_covered(op.offset, trimmed_length(op)) : 0;
@@ -165,6 +169,7 @@ void Index::fail(std::uint32_t index, Status status) {
 }
 
 void Index::set_entry(std::uint32_t index) {
+  SD_ASSERT(!copies_.has(index), "an entry has one writer at a time");
   if (SD_BUG(lose_index_entry)) {
     on_entry_written(index, Status::ok);
     return;
@@ -197,7 +202,7 @@ void Index::remove(std::uint32_t index) { begin_drop(index, {Drop::Of::empty}); 
 
 // The entry first: an object that no index names is removed in any case.
 void Index::begin_drop(std::uint32_t index, const Drop& drop) {
-  if (copies_.has(index) || drops(index)) return end_drop(index, drop, Status::busy);
+  if (copies_.has(index) || map_.is_writing(index) || drops(index)) return end_drop(index, drop, Status::busy);
   if (drop.of != Drop::Of::shared && !objects_.forget(Oid::data(context_.vid, index)))
     return end_drop(index, drop, Status::busy);
   dropping_.emplace(index, drop);

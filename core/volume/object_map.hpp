@@ -111,6 +111,7 @@ class ObjectMap {
   Vid owner(std::uint32_t index) const { return object(index).owner; }
   // An operation waits for the entry to be written. True if it is the first: the caller has to write it now.
   bool begin_write(std::uint32_t index, std::uint64_t operation);
+  bool is_writing(std::uint32_t index) const { return writing_.contains(index); }
   void begin_write(std::uint32_t index) { writing_[index]; }  // nobody waits
   // It was written, and this is the object now; or it failed: none. The operations that waited, in order of arrival.
   std::vector<std::uint64_t> on_written(std::uint32_t index, const Object& object);
