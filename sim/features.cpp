@@ -210,9 +210,9 @@ std::vector<Feature> make_rows() { return {
    .excludes = "rot lost_write hang", .avoids = "OWN_PLAN",
    .setup = [](FeatureDraw& d) { d.config.chaos = std::max(d.config.chaos, 6 * d.config.lease);
                                  d.config.workload.think_max = d.config.chaos * 2 / d.config.workload.ops; }},
-  // Overwrites must succeed, so nothing else may take their blocks away or keep the cluster below level 4.
+  // Overwrites must succeed, so only snapshots may take their blocks away, and the cluster must be at level 4.
   {.name = "tight", .odds = one_in(Site::holders, 3), .needs = survives_more,
-   .excludes = "BAD_DRIVE BAD_WRITES NEW_IDENTITY snapshots operates upgrade disk_loss", .avoids = "OWN_PLAN",
+   .excludes = "BAD_DRIVE BAD_WRITES NEW_IDENTITY operates upgrade disk_loss", .avoids = "OWN_PLAN",
    .setup = [](FeatureDraw& d) { d.config.grace_ms = 0; }},
   {.name = "chains", .odds = one_in(Site::chains, 2), .needs = [](const Config& c) { return c.snapshots; },
    .flag = &Config::chains},

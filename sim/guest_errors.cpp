@@ -19,7 +19,7 @@ bool may_fail(const Config& config, OpClass kind, Status status, Time waited, bo
   switch (status) {
     case Status::no_space:
       if ((config.faults & bit(FaultClass::full)) != 0) return true;
-      // Any change of shared data may need a copy. No seed draws both, but `snapshots=1` combines them.
+      // Any change of shared data may need a copy.
       return (config.faults & bit(FaultClass::tight)) != 0 &&
              (config.snapshots ? kind != OpClass::read && kind != OpClass::flush : may_allocate(kind) && !overwrite);
     case Status::io_error:

@@ -43,7 +43,9 @@ NodeMachine::~NodeMachine() = default;
 Time NodeMachine::now() const { return world_.now; }
 
 Time NodeMachine::local(Time t) const {
-  const auto drift = static_cast<std::int64_t>(t / 1'000'000) * drift_ppm_;
+  // To the nanosecond: a slow clock that lost its time in steps would run backwards at each of them.
+  const auto drift = static_cast<std::int64_t>(t / 1'000'000) * drift_ppm_ +
+                     static_cast<std::int64_t>(t % 1'000'000) * drift_ppm_ / 1'000'000;
   return clock_offset_ + t + static_cast<std::uint64_t>(drift);
 }
 

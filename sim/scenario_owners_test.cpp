@@ -268,6 +268,21 @@ std::string replica_hangs() {
 
 TEST(Owners, AHandoverThatCannotDrainIsAbortedAndRetried) { EXPECT_EQ(replica_hangs(), ""); }
 
+// The request names an entry that has become a snapshot, and the snapshot stays at the old owner.
+std::string request_is_lost_before_a_snapshot() {
+  Cluster c({.nodes = 4, .gateways = 1}, seconds(10));
+  const std::uint32_t leader = c.s.leader(), owner = c.follower(0), gateway = 3;
+  EXPECT_EQ(c.s.write(owner, 0, 8), Answer::ok);
+  c.s.partition({gateway}, {owner});
+  const auto write = c.s.ask(OpClass::write, gateway, 0, 8);
+  c.s.run(milliseconds(200));
+  EXPECT_EQ(c.s.order(client::VdiSnapshot{"vol0", "s"}, leader), "");
+  EXPECT_EQ(c.s.order(client::VdiPin{"vol0", c.s.status(leader).id}, leader), "");
+  return c.s.wait(write, seconds(5)) == Answer::ok ? c.s.settle() : "the write hangs";
+}
+
+TEST(Owners, ARequestFromBeforeASnapshotFollowsItsVdi) { EXPECT_EQ(request_is_lost_before_a_snapshot(), ""); }
+
 TEST(Owners, EitherNodeMayLosePowerAtAnyPointOfAHandover) {
   Cluster c({.nodes = 4, .copies = 2, .data_strips = 2, .gateways = 1});
   constexpr std::uint32_t gateway = 3;
@@ -300,6 +315,7 @@ TEST(Owners, PlantedBugsAreCaught) {
   EXPECT_PRED2(says, with_bug(SimBug::hand_over_late, proposal_comes_late), "two nodes serve");
   EXPECT_PRED2(says, with_bug(SimBug::hand_over_undrained, replica_hangs), "two nodes serve");
   EXPECT_PRED2(says, with_bug(SimBug::drain_for_ever, replica_hangs), "the guest waits");
+  EXPECT_EQ(with_bug(SimBug::retry_at_snapshots_owner, request_is_lost_before_a_snapshot), "the write hangs");
   EXPECT_EQ(with_bug(SimBug::adopt_at_leader, [] { return std::to_string(adopted_by_one_node()); }), "24");
   EXPECT_NE(with_bug(SimBug::follow_at_once, [] { return std::to_string(moves_with_visitors()); }), "1");
 }

@@ -257,7 +257,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::ack_in_flight_below_floor, SimBug::admit_deaf_node, SimBug::ask_for_useless_leases,
     SimBug::count_nodes_as_zones, SimBug::forget_failed_drive,
     SimBug::serve_after_release, SimBug::hand_over_undrained, SimBug::hand_over_late, SimBug::drain_for_ever,
-    SimBug::follow_at_once, SimBug::adopt_at_leader,
+    SimBug::follow_at_once, SimBug::adopt_at_leader, SimBug::retry_at_snapshots_owner,
     SimBug::keep_slow_leader, SimBug::never_evacuate, SimBug::serve_while_evacuating, SimBug::verify_slow_chunks,
     SimBug::sideline_last_copy, SimBug::sideline_over_history, SimBug::never_ask_sidelined,
     SimBug::slow_without_comparing, SimBug::ignore_unanswered,

@@ -184,6 +184,7 @@
   X(sideline_over_history, "a member is sidelined although it alone holds writes of an earlier epoch")                \
   X(never_evacuate, "a sidelined owner keeps its VDIs although it cannot reach a replica")                            \
   X(serve_while_evacuating, "an owner goes on serving after it has proposed to give up its VDIs")                     \
+  X(retry_at_snapshots_owner, "a request from before a snapshot does not follow its VDI to the next owner")           \
   X(verify_slow_chunks, "a check reads whole chunks from a slow replica, and guests wait behind them")                \
   X(never_ask_sidelined, "peering does without a sidelined member that has the only usable copy")                     \
   X(slow_without_comparing, "a replica counts as slow although the others are as slow")                               \

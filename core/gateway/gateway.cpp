@@ -660,8 +660,10 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
   for (const auto& [number, id] : forwarded_) {
     const Pending& p = *pending_.find(id);
     const auto* vdi = state_.find(p.request.vid);
-    const bool other_entry =  // see route()
-        describes_entry(p.request.kind) && state_.disk(p.request.vid, p.request.created_index) != vdi;
+    // After a snapshot the VDI has another entry, which can move by itself. See also route().
+    const auto* current = state_.disk(p.request.vid, p.request.created_index);
+    const bool moved = current && current->owner_since != p.owner_index && !SD_BUG(retry_at_snapshots_owner);
+    const bool other_entry = moved || (describes_entry(p.request.kind) && current != vdi);
     if (!vdi || other_entry || vdi->owner_since != p.owner_index || !state_.is_up(p.sent_to, p.process))
       lost.push_back(id);
   }
