@@ -31,9 +31,9 @@ constexpr Time endurance_limit = seconds(180);
 // For four copies of each object that guests use, holes too. On the slowest paths one takes ten seconds.
 Time copying_time(const Config& config) { return 4 * config.vdis * config.workload.regions.size() * seconds(10); }
 
-// An operator's changes of redundancy have to end.
+// An operator's changes of redundancy and flattenings have to end.
 Time drain_limit(const Config& config) {
-  return seconds(90) + (config.operates && config.network.window <= 4096 ? copying_time(config) : 0);
+  return seconds(90) + ((config.operates || config.chains) && config.network.window <= 4096 ? copying_time(config) : 0);
 }
 
 // The heirs of deleted snapshots copy what they shared.

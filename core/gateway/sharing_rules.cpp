@@ -9,8 +9,12 @@ bool refuses_copy(const cluster::State& state, const cluster::Vdi& vdi, IoReques
 
 Status verify_sharing(const cluster::State& state, const IoRequest& request, bool of_client, std::uint64_t sent_at) {
   using Kind = IoRequest::Kind;
-  if (request.fua && (request.kind == Kind::layers || request.kind == Kind::adopt))
+  if (request.fua && (request.kind == Kind::layers || request.kind == Kind::adopt)) {
+    // An owner that had not applied a snapshot yet has served the request from the entry that is now frozen.
+    const cluster::Vdi* entry = state.find(request.vid);
+    if (!entry || entry->known_as != request.created_index) return Status::busy;
     return state.generation(request.vid) <= sent_at && sent_at <= state.applied ? Status::ok : Status::busy;
+  }
   if (of_client || request.of_heir || state.level < layers_level) return Status::ok;
   const bool reads = request.kind == Kind::read || request.kind == Kind::blocks || request.kind == Kind::layers;
   return reads && state.hidden().contains(request.vid) ? Status::not_found : Status::ok;

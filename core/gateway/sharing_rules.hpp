@@ -15,7 +15,7 @@ bool refuses_copy(const cluster::State& state, const cluster::Vdi& vdi, IoReques
 
 // The final status of a request that has succeeded. `sent_at`: the log index that its sender had applied.
 // not_found: it has read a deleted snapshot without knowing, and the blocks may have been freed.
-// busy: it promises durability, but the replicas have changed meanwhile or this node knows less than the sender.
+// busy: it promises durability, but the entry or its replicas have changed, or this node knows less than the sender.
 Status verify_sharing(const cluster::State& state, const IoRequest& request, bool of_client, std::uint64_t sent_at);
 
 }  // namespace sd
