@@ -34,6 +34,7 @@ io "$work/base" "write -P 1 0 12M" "write -P 2 20M 5M" "write -P 3 40M 64k" "wri
 check "a disk is made" dog_on 0 vdi create disk $size
 check "qemu-img convert fills it" qemu-img convert -n -f raw -O raw "$work/base" "$(nbd_uri 0 disk)"
 check "it holds the image" same 1 disk base
+for node in 0 1 2; do wait_until 60 "the image to reach the object files" journal_is_empty $node || exit 1; done
 full=$(stored)
 
 phase "Snapshots"
