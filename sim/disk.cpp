@@ -737,11 +737,11 @@ bool SimDisk::overwrite(FileId id, std::uint64_t offset, std::span<const std::by
   return true;
 }
 
-bool SimDisk::flip_bit_held_by(const SimDisk& other) {
+bool SimDisk::flip_bit_held_by(const SimDisk& other, const std::function<bool(Oid)>& eligible) {
   std::vector<std::pair<FileId, std::uint64_t>> candidates;
   for (const auto& [id, file] : files_) {
     const auto theirs = other.files_.find(id);
-    if (id.kind != FileKind::object || theirs == other.files_.end()) continue;
+    if (id.kind != FileKind::object || theirs == other.files_.end() || !eligible(Oid{id.id})) continue;
     file.pages.each(0, pages_up_to(file.size), [&](std::uint64_t number, const Page& page) {
       const Page* twin = theirs->second.pages.find(number);
       if (!page.current || !twin || !twin->current) return;

@@ -22,6 +22,7 @@
 #pragma once
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -110,7 +111,7 @@ class SimDisk {
   bool readable(FileId file, std::uint64_t offset, std::uint64_t length) const;
   std::vector<FileId> files() const;
   // Damages a block of an object file that `other` holds with the same contents.
-  bool flip_bit_held_by(const SimDisk& other);
+  bool flip_bit_held_by(const SimDisk& other, const std::function<bool(Oid)>& eligible);
   // What a read would see now, for checkers; short at the end of the file.
   std::vector<std::byte> peek(FileId file, std::uint64_t offset, std::size_t length) const;
   const DiskStats& stats() const { return stats_; }

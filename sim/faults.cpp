@@ -208,6 +208,7 @@ bool Faults::leave_behind() {
   const Config& config = world_.config;
   if (config.nodes < 3 || any_active(losses | network_cuts) || rotted_ || !world_.redundant()) return false;
   rotted_ = true;
+  left_behind_at_ = world_.nodes.front()->node()->state().applied;
   const auto one = static_cast<std::uint32_t>(choose(config.nodes - config.gateways));
   world_.trace("faults", "node " + std::to_string(one) + " dies and will be behind");
   world_.nodes[one]->die(false);
@@ -339,12 +340,17 @@ void Faults::rot_before_return(std::uint32_t returning) {
   const std::uint32_t one = (returning + 1) % storing, other = (returning + 2) % storing;
   if (storing >= 3)
     for (std::uint64_t blocks = 1 + choose(4); blocks > 0; --blocks)
-      if (world_.nodes[one]->disk.flip_bit_held_by(world_.nodes[other]->disk))
+      if (world_.nodes[one]->disk.flip_bit_held_by(world_.nodes[other]->disk, [](Oid) { return true; }))
         world_.trace("faults", "a block rots at node " + std::to_string(one));
   for (std::uint32_t i = 0; i < storing; ++i) {
-    if (i == returning) continue;
+    if (i == returning || !world_.nodes[i]->running()) continue;
+    // If the VDI's id was reused meanwhile, the returning node holds a leftover, which is no copy whatever its bytes.
+    const auto is_known = [&](Oid oid) {
+      const cluster::Vdi* vdi = world_.nodes[i]->node()->state().find(oid.vid());
+      return vdi && vdi->created_index <= left_behind_at_;
+    };
     for (std::uint64_t blocks = 1 + choose(4); blocks > 0; --blocks)
-      if (world_.nodes[i]->disk.flip_bit_held_by(world_.nodes[returning]->disk))
+      if (world_.nodes[i]->disk.flip_bit_held_by(world_.nodes[returning]->disk, is_known))
         world_.trace("faults", "a block rots at node " + std::to_string(i));
   }
   world_.nodes[returning]->start();

@@ -90,6 +90,7 @@ class Faults {
   std::uint32_t bad_disk_ = 0;
   std::uint64_t count_ = 0;
   bool rotted_ = false;
+  std::uint64_t left_behind_at_ = 0;  // log index
   bool wiped_ = false;
   bool lied_ = false;  // a drive may hold data that it has reported as durable, and that is not
   bool exceeded_plan_ = false;

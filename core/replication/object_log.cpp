@@ -130,6 +130,9 @@ void ObjectLog::pump_ready(Object& object) {
       continue;
     }
     if (op.kind == Op::Kind::recall) {
+      // The VDI may have moved without its snapshot. This owner's own writes then count too, and `held` lacks them.
+      const bool frozen = context_.state.find(context_.vid)->frozen != 0;
+      if (frozen && op.origin != Origin{} && object.round_used && op.repeats++ == 0) return demote(object);
       object.waiting.pop_front();
       if (!answered_without_members(object, id, op)) context_.finish(id, Status::not_found);
       continue;

@@ -28,6 +28,14 @@ bool is_deep(const replication::Context& context, const ObjectMap::Object& objec
   return object.depth > max_depth && context.state.level < layers_level;
 }
 
+// In some epoch of the history. Clearing the object did not reach that replica.
+bool has_absent_replica(const replication::Context& context, std::uint32_t index) {
+  return std::ranges::any_of(context.placement.periods(), [&](const cluster::Placement::Period& period) {
+    const ActingSet acting = period.acting(Oid::data(context.vid, index), context.data_redundancy.size());
+    return !std::ranges::all_of(acting, [&](NodeId member) { return context.takes_writes(member); });
+  });
+}
+
 bool is_large(Pieces pieces) { return static_cast<std::uint32_t>(std::popcount(pieces)) > parts_at_once; }
 
 // Of a piece, which begins with this block: without blocks that the disk has written itself, and without blocks of
@@ -177,12 +185,13 @@ void CopyUps::copy_pieces(std::uint32_t index, Copy& copy) {
   copy.parts = 1;
   // What the disk has written itself must be durable as well when the rest of the piece is zeros.
   copy.stored = !copy.fresh && copy.wanted != 0;
-  if (copy.renews && !SD_BUG(entry_before_object)) renew(index, copy);
+  if ((copy.renews || (copy.fresh && has_absent_replica(context_, index))) && !SD_BUG(entry_before_object))
+    renew(index, copy);
   go_on(index, copy);
 }
 
-// A node that was absent when the object was removed may still hold it. A newer version must be durable before the
-// entry is set, or peering could choose that copy.
+// A node that was absent when the object or an interrupted copy was removed may still hold it. A newer version must be
+// durable before the entry is set, or peering could choose that copy.
 void CopyUps::renew(std::uint32_t index, Copy& copy) {
   Op op;
   op.kind = Op::Kind::zero;

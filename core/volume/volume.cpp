@@ -174,9 +174,9 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
   Io& made = *requests_.find(io);
   made.parts_left = static_cast<std::uint32_t>(last - first + 1);
   // Asked for before the disk became what it is: an ancestor may have carried it out.
-  const bool recall = request.first_index != 0 && request.kind != IoRequest::Kind::read &&
-                      request.kind != IoRequest::Kind::fill && ancestors_.any() &&
-                      request.first_index < context_.state.find(context_.vid)->created_index &&
+  const bool recall = request.first_index != 0 && request.attempt != replication::Attempt::first &&
+                      request.kind != IoRequest::Kind::read && request.kind != IoRequest::Kind::fill &&
+                      ancestors_.any() && request.first_index < context_.state.find(context_.vid)->created_index &&
                       !SD_BUG(forget_before_cut);
   if (request.kind == IoRequest::Kind::read && made.parts_left > 1) made.parts.resize(made.parts_left);
   for (std::uint64_t index = first; index <= last; ++index) {
