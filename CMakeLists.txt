@@ -195,7 +195,7 @@ sd_folder(core_replication core/replication core_base core_cluster core_ec core_
 sd_folder(core_disks core/disks core_base core_ring core_store)
 sd_folder(core_member core/member core_base core_cluster core_disks core_ec core_peer core_store)
 sd_folder(core_background core/background core_base core_cluster core_disks core_peer)
-sd_folder(core_volume core/volume core_base core_cluster core_disk core_peer core_replication)
+sd_folder(core_volume core/volume core_base core_cluster core_disk core_ec core_peer core_replication)
 sd_folder(core_gateway core/gateway core_base core_cluster core_volume)
 sd_folder(core_control core/control core_background core_base core_cluster core_disk core_peer core_raft)
 sd_folder(core_nbd core/nbd core_base)

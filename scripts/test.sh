@@ -197,6 +197,7 @@ real_programs() {
 # Sanitizers make these take minutes. Without --long they run only where the simulator is optimised.
 slow='.*DailySnapshots|Scale\.|ColdStart\.|Evil\.|Datagrams\.|World\.(EveryRegression|TheFirstSeeds)|AlteredDisk\.Outlives'
 slow+='|DataPlaneChaos\.PlantedBugsAreFound|PlantedBugs\.(ShowInSnapshots|MetadataThatRot|AnObjectThatNoIndex|AFirstWriteThat)'
+slow+='|Owners\.(AVdiFollowsItsOnlyClient|AfterARollingRestart)'
 slow="^sim/($slow)|^core_store/StoreCrash\.PlantedBugs|^core_raft/Raft(Chaos|BugDeathTest)\."
 # These have sockets, threads and clocks.
 timed='^(runtime|secure)'
