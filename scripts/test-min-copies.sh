@@ -17,7 +17,7 @@ start() {
   start_node "$1" "${options[@]}"
 }
 io() { qemu-io -f raw "$(nbd_uri 0 "$1")" -c "$2"; }
-finds() { { dog_on 0 cluster check || true; } | grep -q -- "$1"; }
+finds() { { dog_on 0 cluster check || true; } | grep -q -- "$1"; }  # the check exits with 6 when it warns
 has_voters() { [[ $(dog_on 0 --json node list | grep -c '"voter": true') == 3 ]]; }
 warnings() { grep -c "writes to VDI 'safe' wait" "$(node_log 0)"; }
 has_warned() { (($(warnings) > $1)); }

@@ -328,7 +328,7 @@ void BlockPass::punch(std::uint32_t index, Object& object) {
     memory_.trimmed[index] |= pieces_of(unseen);
 }
 
-// Asks the only heir to copy the next few objects. False if none is left.
+// Asks the only descendant to copy the next few objects. False if none is left.
 bool BlockPass::offer() {
   const cluster::Vdi* heir = path_.empty() ? nullptr : find(path_.back());
   if (!heir || only_path().empty()) return false;
