@@ -1,15 +1,15 @@
 // One pass over a deleted snapshot (a hidden entry) that frees what no VDI or snapshot reads any more.
 //
-// For each window of objects: list -> look (the entry's layers) -> survey (the descendants' layers) -> survey again, with a
-// flush -> free (trim blocks, drop objects). None of these steps needs free space.
+// For each window of objects: list -> look (the entry's layers) -> survey (the descendants' layers) -> survey again,
+// with a flush -> free (trim blocks, drop objects). None of these steps needs free space.
 //
-// A block that a descendant covers durably stays covered, and a hidden entry gets no new children. So a block that no descendant
-// sees is never seen again, and freeing it late or twice is harmless.
+// A block that a descendant covers durably stays covered, and a hidden entry gets no new children. So a block that no
+// descendant sees is never seen again, and freeing it late or twice is harmless.
 //
 // If exactly one VDI or snapshot reads from the entry, the pass then measures the entries below it. If those are at
-// least half as large as the entry, a second round moves the rest to that descendant, 4 MB at a time, and frees it. So in a
-// run of hidden entries each is over twice as large as all later ones together, which bounds their number, and a block
-// moves only into a much larger entry, which bounds how often it is copied.
+// least half as large as the entry, a second round moves the rest to that descendant, 4 MB at a time, and frees it. So
+// in a run of hidden entries each is over twice as large as all later ones together, which bounds their number, and a
+// block moves only into a much larger entry, which bounds how often it is copied.
 #pragma once
 #include <deque>
 #include <map>
