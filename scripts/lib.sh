@@ -256,6 +256,7 @@ healthy_without() {
   (( code == 6 )) || return 1
   while read -r line; do
     [[ $line != *"more than 85% of the drive"* ]] || continue  # a note about this machine
+    [[ $line != "note: node "*" is flapping: "* ]] || continue  # the test has killed it often; it takes writes again
     for address in "$@"; do [[ $line == *"node $address is down"* ]] && continue 2; done
     printf '%s\n' "$said"
     return 1
