@@ -1,6 +1,6 @@
 // Charges the space that a survey has found to the VDIs and snapshots that users see.
 //
-// A deleted snapshot whose data is still shared has no name. Its space is charged to its heir: the oldest VDI or
+// A deleted snapshot whose data is still shared has no name. Its space is charged to the oldest VDI or
 // snapshot that descends from it through deleted snapshots only. So the figures of all names add up to the total.
 #pragma once
 #include <map>

@@ -112,7 +112,7 @@ Result perform(State& state, std::uint64_t index, const TakeOwnership& take) {
   if (!state.is_up(take.node, take.incarnation)) return {Status::stale};
   if (vdi.owner == take.node) return {};
   if (vdi.owner_index != take.expected_owner_index) return {Status::stale};
-  // An owner that is up keeps the VDI until it proposes HandOver; others forward to it.
+  // An owner that is up keeps the VDI until it proposes HandOver or Evacuate; others forward to it.
   if (const Member* owner = state.member(vdi.owner); owner && owner->up) return {Status::exists};
   vdi.owner = take.node;
   vdi.owner_index = vdi.owner_since = index;

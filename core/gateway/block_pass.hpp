@@ -51,7 +51,7 @@ class BlockPass {
   struct Object {
     bool listed = false;    // the entry has it
     bool has_base = false;  // an ancestor has it too, so its holes hide data
-    bool offered = false;   // to the heir
+    bool offered = false;   // to the descendant
     Layer layer;
     Blocks seen;  // of those that matter, by any VDI or snapshot
 
@@ -108,10 +108,10 @@ class BlockPass {
   std::uint32_t first_ = 0;               // of the window
   std::vector<Object> window_;
   std::vector<Visit> visits_;  // a stack
-  bool visited_sees_ = false;  // the heir that is being asked had readers at that time
-  bool durable_ = false;       // this survey flushes the heirs
+  bool visited_sees_ = false;  // the descendant that is being asked had readers at that time
+  bool durable_ = false;       // this survey flushes the descendants
 
-  std::vector<cluster::DiskId> path_;  // from the only child to the only heir with readers; empty: no merge
+  std::vector<cluster::DiskId> path_;  // from the only child to the only descendant with readers; empty: no merge
   std::uint64_t kept_ = 0;             // blocks that the entry keeps, at least one for each object
   std::uint64_t below_ = 0;            // blocks of the entries on path_
   bool freed_ = false, failed_ = false;
