@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -190,8 +191,8 @@ struct Search {
     bool optional;
   };
   std::vector<Op> ops;  // by invocation
-  std::set<std::pair<std::vector<bool>, OpId>> tried;
-  std::vector<bool> done;
+  std::set<std::pair<OpId, std::string>> tried;
+  std::string done;  // a flag for each operation; vector<bool> would be compared bit by bit
   std::size_t budget = 100'000;
 
   bool run(OpId value) {
@@ -211,7 +212,7 @@ struct Search {
     }
     const Tick horizon = earliest_return();
     bool found = horizon == no_tick;
-    if (!found && tried.insert({done, value}).second) {
+    if (!found && tried.insert({value, done}).second) {
       for (std::size_t i = 0; i < ops.size() && ops[i].invoked < horizon && !found; ++i) {
         if (done[i] || ops[i].read) continue;
         done[i] = true;
