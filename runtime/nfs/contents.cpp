@@ -272,7 +272,17 @@ Error Service::write_contents(const FilePtr& file, std::uint64_t offset, const S
   }
   if (const Error error = give_objects(file, offset, end, yield); error != Error::ok || file->gone) return error;
   if (const Error error = zero_behind_end(*file, offset, yield); error != Error::ok || file->gone) return error;
-  wrote();
+  // The size changes only if the write succeeds. Until then, a write further on must not zero this range.
+  const auto in_flight = file->write_ends.insert(end);
+  const Error error = write_objects(file, offset, data, yield);
+  file->write_ends.erase(in_flight);
+  if (error == Error::ok && !file->gone) wrote();
+  return error;
+}
+
+Error Service::write_objects(const FilePtr& file, std::uint64_t offset, const Slice& data, asio::yield_context yield) {
+  const std::uint64_t end = offset + data.size();
+  const Volume* on = nullptr;
   file->zeros_from = std::max(file->zeros_from, end);
   file->unflushed = true;
   for (std::size_t done = 0; done < data.size();) {
@@ -342,7 +352,8 @@ Error Service::give_objects(const FilePtr& file, std::uint64_t offset, std::uint
 // A file that becomes longer reads as zeros between its old end and what is written.
 Error Service::zero_behind_end(File& file, std::uint64_t until, asio::yield_context yield) {
   until = std::min(until, file.zeros_from);
-  for (std::uint64_t at = file.inode.size; at < until && !file.gone && !file.small;) {
+  const std::uint64_t end = std::max(file.inode.size, file.write_ends.empty() ? 0 : *file.write_ends.rbegin());
+  for (std::uint64_t at = end; at < until && !file.gone && !file.small;) {
     const std::uint64_t n = std::min(until - at, piece_size - at % piece_size);
     const Volume* on = volume(file.inode.filesystem);
     if (!on) return Error::stale;

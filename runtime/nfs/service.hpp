@@ -93,6 +93,7 @@ class Service {
   Error read_contents(File& file, std::uint64_t offset, std::uint32_t size, Slice& data, asio::yield_context yield);
   Error take_powers(File& file, asio::yield_context yield);
   Error write_contents(const FilePtr& file, std::uint64_t offset, const Slice& data, asio::yield_context yield);
+  Error write_objects(const FilePtr& file, std::uint64_t offset, const Slice& data, asio::yield_context yield);
   Error give_objects(const FilePtr& file, std::uint64_t offset, std::uint64_t end, asio::yield_context yield);
   Error zero_behind_end(File& file, std::uint64_t until, asio::yield_context yield);
   Error make_durable(const FilePtr& file, asio::yield_context yield);

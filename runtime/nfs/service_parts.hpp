@@ -15,6 +15,7 @@ struct Service::File {
   std::map<std::uint64_t, Extent> extents;  // by their first piece; else contents are in these objects
   // Objects hold zeros from here on; before it, behind the file's end, they may hold anything.
   std::uint64_t zeros_from = 0;
+  std::multiset<std::uint64_t> write_ends;  // of the writes in flight
 
   bool dirty = false, small_dirty = false, outgrown = false;  // what the catalog does not know: see Written
   bool unflushed = false;                                     // the disk may lose what was written
