@@ -38,6 +38,8 @@ finds() { findings | grep -Eq -- "$1"; }
 # follow NODE COMMAND: runs on NODE the first command in the findings that begins with `dog COMMAND`.
 follow() {
   local words
+  # A node that has just started may not be in the findings yet.
+  wait_until 60 "the advice" finds "\`dog $2 " || { findings; return 1; }
   read -ra words < <(findings | grep -oP "\`dog \K$2 [^\`]+") || { findings; return 1; }
   dog_on "$1" "${words[@]}"
 }
