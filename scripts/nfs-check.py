@@ -14,6 +14,7 @@ nfs-check.py HOST:PORT[,HOST:PORT...] FILESYSTEM COMMAND
   paused PID              the first server serves and is this process. After a pause it must not serve old contents, and
                           the second server must close the connections that it had passed on to it
   full STATUS             writes until that is refused with STATUS, and makes room again
+  refused FILLER          fills the drive of a node that does not serve with this file; a refused write keeps the size
   small FILES             seconds for creating, writing, committing and removing so many small files
 """
 import os
@@ -238,6 +239,27 @@ def paused(client, root, pid):
     relayed.remove(root, "paused")
 
 
+def refused(client, root, filler):
+    file, data, size = client.create(root, "refused"), random.randbytes(1 << 20), 0
+
+    def append(count):
+        nonlocal size
+        for _ in range(count):
+            client.write(file, size, data)
+            size += len(data)
+
+    append(5)  # this allocates 32 MB ahead, so the following writes do not need the catalog
+    client.commit(file)
+    space = os.statvfs(os.path.dirname(filler))
+    with open(filler, "wb") as out:
+        os.posix_fallocate(out.fileno(), 0, space.f_bavail * space.f_frsize - (8 << 20))
+    try:
+        fails(28, lambda: append(200))
+        assert client.getattr(file)["size"] == size, "the refused write has changed the size"
+    finally:
+        os.unlink(filler)
+
+
 def full(client, root, status):
     file, data, written = client.create(root, "full"), random.randbytes(1 << 20), []
 
@@ -265,7 +287,8 @@ def main():
     client = nfs.Client(nfs.servers_of(servers))
     root = client.mount("/" + filesystem)
     work = {"model": model, "bad": bad, "moved": moved, "many": many, "load": load, "small": small,
-            "count": counting, "counted": counted, "once": once, "paused": paused, "full": full}[command]
+            "count": counting, "counted": counted, "once": once, "paused": paused, "full": full,
+            "refused": refused}[command]
     work(client, root, *(int(word) if word.isdigit() else word for word in rest))
 
 

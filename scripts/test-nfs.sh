@@ -185,5 +185,14 @@ if mount -t tmpfs -o size=600M sheepdog-full "$(node_dir 0)" 2>/dev/null; then
   check "which is served without a key" wait_until 60 "the node" served_by_all
   check "a write without space changes nothing, and removing makes room" client "$(servers 0)" home full 28
   check "it stops" stop_all
+
+  phase "A node that does not serve is full"
+  unset SHEEPDOG_CLUSTER_KEY
+  rm -rf "$(node_dir 0)"/* "$(node_dir 1)"
+  SD_NODES=2 SD_SHEEP_ARGS=${SD_SHEEP_ARGS% --cluster-key *}
+  check "two nodes store a file system" eval 'start_node 0 --journal-size 32 && start_serving 1 && dog_on 1 cluster format --nodes 2 -c 2 &&
+    dog_on 1 fs create home && wait_until 60 "the node" nfs-ls "$(url 1 /)"'
+  check "a write that the cluster refuses keeps the size" client "$(servers 1)" home refused "$(node_dir 0)/filler"
+  kill_all
 fi
 summary

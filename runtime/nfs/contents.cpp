@@ -248,6 +248,7 @@ Error Service::write_contents(const FilePtr& file, std::uint64_t offset, const S
   if (cluster_.total != 0) {                                               // else this node stores nothing
     cluster_.free -= std::min<std::uint64_t>(cluster_.free, data.size());  // until the node says how much it is
     if (cluster_.free == 0) return Error::nospc;
+    written_in_round_ += data.size();
   }
   if (end > file->inode.size && on->filesystem.label.quota != 0) {
     const std::uint64_t more = end - std::max(offset, file->inode.size);

@@ -85,7 +85,8 @@ bool Service::refresh(asio::yield_context yield) {
     return false;
   }
   cluster_ = found->space;
-  cluster_.free -= std::min(cluster_.free, headroom);
+  // The node measures its space once a second, so its figure may miss all writes since the previous round.
+  cluster_.free -= std::min(cluster_.free, headroom + std::exchange(written_in_round_, 0));
   const SipKey key{drawn(), drawn()};
   struct Known {
     std::vector<Filesystem> filesystems;

@@ -119,7 +119,8 @@ class Service {
   std::map<std::uint32_t, std::unique_ptr<Volume>> volumes_;
   std::shared_ptr<Mounts> mounts_;  // on the catalog's thread
   Usage cluster_;
-  std::uint64_t verifier_ = 0;  // changes when what was written and not committed may be lost
+  std::uint64_t written_in_round_ = 0;  // bytes, since cluster_ was refreshed
+  std::uint64_t verifier_ = 0;          // changes when what was written and not committed may be lost
   std::map<std::uint64_t, FilePtr> files_;
   std::vector<FilePtr> dirty_;
   bool stored_ = false;                         // the catalog has changes that are not durable yet
