@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <string>
 
-#include "core/http/chunks.hpp"
-#include "core/http/form.hpp"
+#include "core/services/http/chunks.hpp"
+#include "core/services/http/form.hpp"
 
 using namespace sd::http;
 

@@ -7,15 +7,15 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
-#include "core/http/json.hpp"
-#include "core/http/limits.hpp"
-#include "core/http/text.hpp"
-#include "core/s3/acl.hpp"
-#include "core/s3/cors.hpp"
-#include "core/s3/documents.hpp"
-#include "core/s3/form_policy.hpp"
-#include "core/s3/policy.hpp"
-#include "core/swift/manifest.hpp"
+#include "core/services/http/json.hpp"
+#include "core/services/http/limits.hpp"
+#include "core/services/http/text.hpp"
+#include "core/services/s3/acl.hpp"
+#include "core/services/s3/cors.hpp"
+#include "core/services/s3/documents.hpp"
+#include "core/services/s3/form_policy.hpp"
+#include "core/services/s3/policy.hpp"
+#include "core/services/swift/manifest.hpp"
 
 using namespace sd;
 

@@ -4,10 +4,10 @@
 // Input: a byte that chooses what the rest is.
 #include <cstdlib>
 
-#include "core/http/conditions.hpp"
-#include "core/s3/operations.hpp"
-#include "core/s3/signature.hpp"
-#include "core/swift/access.hpp"
+#include "core/services/http/conditions.hpp"
+#include "core/services/s3/operations.hpp"
+#include "core/services/s3/signature.hpp"
+#include "core/services/swift/access.hpp"
 
 using namespace sd;
 

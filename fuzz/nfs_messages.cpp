@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "core/base/assert.hpp"
-#include "core/nfs/mount.hpp"
-#include "core/nfs/record.hpp"
-#include "core/nfs/test_support.hpp"
+#include "core/services/nfs/mount.hpp"
+#include "core/services/nfs/record.hpp"
+#include "core/services/nfs/test_support.hpp"
 
 using namespace sd;
 using namespace sd::nfs;

@@ -8,7 +8,7 @@
 #include <set>
 
 #include "core/base/random.hpp"
-#include "runtime/catalog/catalog.hpp"
+#include "runtime/services/catalog/catalog.hpp"
 #include "sim/disk_user.hpp"
 #include "sim/node_machine.hpp"
 

@@ -14,7 +14,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
 port, node_count, disk_count = map(int, sys.argv[1:])
-page = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../runtime/monitor/page.html")
+page = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../runtime/services/monitor/page.html")
 TB, MB = 1 << 40, 1 << 20
 chance = random.Random(1)
 owners = [f"10.0.{i // 100}.{i % 100 + 1}:7000" for i in range(node_count)]

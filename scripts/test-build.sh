@@ -29,7 +29,7 @@ check_exit 8 'run scripts/setup.sh' "running them fails" ctest --test-dir "$work
 
 phase "The same build directory, once they are installed"
 check "it is configured again" configure -U 'CMAKE_DISABLE_FIND_PACKAGE_*'
-for target in runtime_dpdk runtime_test prop_catalog_power; do check "it has $target" has_target "$target"; done
+for target in runtime_dpdk runtime_node_test prop_catalog_power; do check "it has $target" has_target "$target"; done
 
 phase "Compiler options"
 # Prints the product's objects that are not optimised and hardened. The last -O option counts.

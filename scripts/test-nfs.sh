@@ -103,7 +103,7 @@ make_door() {
 
 make_client() {
   mkdir -p "$work/initrd" || return 1
-  tar -c -C "$SD_ROOT" core/nfs core/base docs | tee "$work/initrd/tree.tar" | tar -x -C "$work" || return 1
+  tar -c -C "$SD_ROOT" core/services/nfs core/base docs | tee "$work/initrd/tree.tar" | tar -x -C "$work" || return 1
   (cd "$work" && find core docs -type f -exec md5sum {} +) >"$work/initrd/sums"
   make_initrd "failover net_failover virtio_net sunrpc grace lockd netfs fscache nfs_acl nfs nfsv3" <<'END'
 ifconfig lo 127.0.0.1 && ifconfig eth0 10.0.2.15

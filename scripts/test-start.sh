@@ -263,7 +263,7 @@ if (( $(id -u) == 0 )) && unshare -n ip link add eth7 type bridge 2>/dev/null; t
   check_exit 2 'no address that other machines can reach' "is not 127.0.0.1 with seeds" guessing "" --seed 10.0.0.1:7000
   check_exit 124 '127.0.0.1:7000 .guessed from' "is 127.0.0.1 for a node without" guessing ""
 else
-  warn "no network namespaces with bridges here: the guess is tested by runtime_test alone"
+  warn "no network namespaces with bridges here: the guess is tested by runtime_net_test alone"
 fi
 
 summary

@@ -92,7 +92,7 @@ run_ctest() { ctest --test-dir "build/$1" -j "$jobs" --output-on-failure --timeo
 
 # Address randomisation beyond 28 bits confuses the thread sanitizer of this compiler.
 without_aslr() { setarch "$(uname -m)" -R "$@"; }
-tsan_tests=(core_base_test runtime_test)
+tsan_tests=(core_base_test runtime_{os,net,client,node}_test)
 build_tsan() { configure tsan && without_aslr cmake --build --preset tsan -j "$jobs" --target "${tsan_tests[@]}"; }
 run_tsan() {
   local target
@@ -245,8 +245,8 @@ if (( long )); then
   step 'build release' build release --target all
   step 'unit tests release' run_ctest release
 else
-  step 'build release' build release --target programs runtime_test
-  step 'unit tests release' run_ctest release -R '^runtime/'
+  step 'build release' build release --target programs runtime_{os,net,client,node}_test
+  step 'unit tests release' run_ctest release -R '^runtime_(os|net|client|node)/'
 fi
 
 # It watches which of two requests is answered first, and so wants the machine for itself.

@@ -1,4 +1,4 @@
-// Datagrams between simulated nodes, and the sessions that make a data plane of them, as runtime/datagram_driver.cpp
+// Datagrams between simulated nodes, and the sessions that make a data plane of them, as runtime/net/datagram_driver.cpp
 // does it.
 //
 // While there is chaos they get lost, come twice, come late (so that others overtake them) and get damaged, each run at

@@ -439,7 +439,7 @@ void NodeMachine::after_step(unsigned kind) {
   world_.checkers->after_step(*this, steps_);
   if (!node_->fatal().empty()) {
     world_.checkers->on_fatal(*this);
-    ++options_.boot;  // see runtime/boot_mark.hpp
+    ++options_.boot;  // see runtime/node/boot_mark.hpp
     die(false);
     world_.events.push({now() + restart_after, id_, 1, 0, EventKind::fault, 0});  // as a service manager would
     return;

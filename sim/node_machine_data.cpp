@@ -1,4 +1,4 @@
-// What a driver with a data plane does between the network and a node, as runtime/datagram_driver.cpp does it.
+// What a driver with a data plane does between the network and a node, as runtime/net/datagram_driver.cpp does it.
 #include "core/datagram/fake_seal.hpp"
 #include "sim/node_data_plane.hpp"
 #include "sim/world.hpp"

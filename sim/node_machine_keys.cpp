@@ -1,4 +1,4 @@
-// What a driver with keys does between the network and a node, as runtime/stream_driver.cpp does it.
+// What a driver with keys does between the network and a node, as runtime/node/stream_driver.cpp does it.
 #include "sim/node_machine.hpp"
 #include "sim/world.hpp"
 

@@ -14,10 +14,10 @@
 #include <ctime>
 #include <filesystem>
 
-#include "runtime/address.hpp"
-#include "runtime/data_directory.hpp"
-#include "runtime/log.hpp"
-#include "runtime/old_directory.hpp"
+#include "runtime/net/address.hpp"
+#include "runtime/node/data_directory.hpp"
+#include "runtime/node/old_directory.hpp"
+#include "runtime/os/log.hpp"
 
 namespace sd::daemon {
 
@@ -113,7 +113,7 @@ std::expected<runtime::LoopOptions, std::string> loop_options(const Arguments& a
 }
 
 // Parts of this process that are clients themselves, such as object storage, prove the same: they go by the
-// environment, as every client program does (runtime/client_connection.cpp).
+// environment, as every client program does (runtime/client/client_connection.cpp).
 static void tell_own_clients(const Arguments& a) {
   const auto set = [](const char* name, const std::string& path) {
     path.empty() ? ::unsetenv(name) : ::setenv(name, path.c_str(), 1);

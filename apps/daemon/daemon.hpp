@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "apps/options/command_line.hpp"
-#include "runtime/loop.hpp"
+#include "runtime/node/loop.hpp"
 
 namespace sd::daemon {
 

@@ -17,8 +17,8 @@
 #include "apps/dog/client.hpp"
 #include "core/base/add_bytes.hpp"
 #include "core/base/codec.hpp"
-#include "core/http/digest.hpp"
-#include "core/http/text.hpp"
+#include "core/services/http/digest.hpp"
+#include "core/services/http/text.hpp"
 
 namespace sd::dog {
 

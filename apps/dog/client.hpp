@@ -13,8 +13,8 @@
 
 #include "core/client/protocol.hpp"
 #include "core/client/report.hpp"
-#include "runtime/address.hpp"
-#include "runtime/client_connection.hpp"
+#include "runtime/client/client_connection.hpp"
+#include "runtime/net/address.hpp"
 
 namespace sd::dog {
 

@@ -12,7 +12,7 @@
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
-#include "core/nfs/label.hpp"
+#include "core/services/nfs/label.hpp"
 
 namespace sd::dog {
 

@@ -9,11 +9,11 @@
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
-#include "core/http/disks.hpp"
-#include "core/http/relay.hpp"
-#include "core/http/text.hpp"
-#include "runtime/address.hpp"
-#include "runtime/catalog/seat.hpp"
+#include "core/services/http/disks.hpp"
+#include "core/services/http/relay.hpp"
+#include "core/services/http/text.hpp"
+#include "runtime/net/address.hpp"
+#include "runtime/services/catalog/seat.hpp"
 
 namespace sd::dog {
 

@@ -15,7 +15,7 @@
 #include "core/access/names.hpp"
 #include "core/access/rules.hpp"
 #include "core/client/printable_text.hpp"
-#include "runtime/data_directory.hpp"
+#include "runtime/node/data_directory.hpp"
 #include "runtime/secure/authority.hpp"
 #include "runtime/secure/certificate.hpp"
 #include "runtime/secure/disk_key.hpp"

@@ -3,8 +3,8 @@
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/runs.hpp"
-#include "core/http/digest.hpp"
-#include "core/http/text.hpp"
+#include "core/services/http/digest.hpp"
+#include "core/services/http/text.hpp"
 
 namespace sd::dog {
 

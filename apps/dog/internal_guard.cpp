@@ -6,7 +6,7 @@
 
 #include "apps/dog/commands.hpp"
 #include "core/client/internal_vdis.hpp"
-#include "core/nfs/label.hpp"
+#include "core/services/nfs/label.hpp"
 
 namespace sd::dog {
 

@@ -7,7 +7,7 @@
 #include "core/client/printable_text.hpp"
 #include "core/client/shared_space.hpp"
 #include "core/client/size_text.hpp"
-#include "runtime/node_survey.hpp"
+#include "runtime/client/node_survey.hpp"
 
 namespace sd::dog {
 

@@ -9,8 +9,8 @@
 #include <memory>
 #include <string>
 
-#include "runtime/address.hpp"
-#include "runtime/client_connection.hpp"
+#include "runtime/client/client_connection.hpp"
+#include "runtime/net/address.hpp"
 
 namespace sd::node_client {
 

@@ -10,7 +10,7 @@
 
 #include "apps/options/config_file.hpp"
 #include "apps/options/value_rule.hpp"
-#include "runtime/address.hpp"
+#include "runtime/net/address.hpp"
 
 namespace sd::node_client {
 

@@ -1,7 +1,7 @@
 #include "apps/sheep/data_plane.hpp"
 
-#include "runtime/address.hpp"
-#include "runtime/udp_port.hpp"
+#include "runtime/net/address.hpp"
+#include "runtime/net/udp_port.hpp"
 #ifdef SD_HAS_DPDK
 #include "runtime/dpdk/dpdk_port.hpp"
 #endif

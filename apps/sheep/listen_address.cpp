@@ -6,7 +6,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "runtime/address.hpp"
+#include "runtime/net/address.hpp"
 
 namespace sd::daemon {
 

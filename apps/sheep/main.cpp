@@ -17,9 +17,9 @@
 #include "core/base/ids.hpp"
 #include "core/base/program_version.hpp"
 #include "core/ring/ring.hpp"
-#include "runtime/address.hpp"
-#include "runtime/data_directory.hpp"
-#include "runtime/seeds.hpp"
+#include "runtime/net/address.hpp"
+#include "runtime/net/seeds.hpp"
+#include "runtime/node/data_directory.hpp"
 
 namespace {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "apps/sheep/listen_address.hpp"
-#include "runtime/address.hpp"
+#include "runtime/net/address.hpp"
 
 namespace sd::daemon {
 

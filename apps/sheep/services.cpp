@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "apps/sheep/listen_address.hpp"
-#include "runtime/address.hpp"
+#include "runtime/net/address.hpp"
 
 namespace sd::daemon {
 

@@ -7,9 +7,9 @@
 
 #include "apps/daemon/daemon.hpp"
 #include "apps/sheep/service_options.hpp"
-#include "runtime/http/object_server.hpp"
-#include "runtime/monitor/node_server.hpp"
-#include "runtime/nfs/server.hpp"
+#include "runtime/services/gateway/object_server.hpp"
+#include "runtime/services/monitor/node_server.hpp"
+#include "runtime/services/nfs/server.hpp"
 
 namespace sd::daemon {
 

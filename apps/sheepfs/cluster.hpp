@@ -10,9 +10,9 @@
 
 #include "core/client/protocol.hpp"
 #include "core/client/space_account.hpp"
-#include "runtime/address.hpp"
-#include "runtime/client_connection.hpp"
-#include "runtime/node_survey.hpp"
+#include "runtime/client/client_connection.hpp"
+#include "runtime/client/node_survey.hpp"
+#include "runtime/net/address.hpp"
 
 namespace sd::sheepfs {
 

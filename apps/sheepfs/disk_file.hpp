@@ -17,9 +17,9 @@
 
 #include "apps/sheepfs/cluster.hpp"
 #include "core/base/slice.hpp"
-#include "runtime/clock.hpp"
-#include "runtime/disk_client.hpp"
-#include "runtime/fiber.hpp"
+#include "runtime/client/disk_client.hpp"
+#include "runtime/os/clock.hpp"
+#include "runtime/os/fiber.hpp"
 
 namespace sd::sheepfs {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "apps/sheepfs/cluster.hpp"
-#include "runtime/disk_client.hpp"
+#include "runtime/client/disk_client.hpp"
 
 struct fuse_session;
 

@@ -11,7 +11,7 @@
 #include "apps/options/command_line.hpp"
 #include "apps/sheepfs/filesystem.hpp"
 #include "core/base/program_version.hpp"
-#include "runtime/client_connection.hpp"
+#include "runtime/client/client_connection.hpp"
 
 namespace {
 

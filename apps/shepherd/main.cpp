@@ -9,10 +9,10 @@
 #include "apps/daemon/daemon.hpp"
 #include "apps/shepherd/legacy_witness.hpp"
 #include "core/base/program_version.hpp"
-#include "runtime/address.hpp"
-#include "runtime/data_directory.hpp"
-#include "runtime/monitor/cluster_server.hpp"
-#include "runtime/service_manager.hpp"
+#include "runtime/net/address.hpp"
+#include "runtime/node/data_directory.hpp"
+#include "runtime/os/service_manager.hpp"
+#include "runtime/services/monitor/cluster_server.hpp"
 
 namespace {
 

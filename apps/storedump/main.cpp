@@ -14,9 +14,9 @@
 #include "core/base/crc32c.hpp"
 #include "core/base/program_version.hpp"
 #include "core/store/store.hpp"
-#include "runtime/data_directory.hpp"
-#include "runtime/disk_driver.hpp"
-#include "runtime/stream_driver.hpp"
+#include "runtime/node/data_directory.hpp"
+#include "runtime/node/disk_driver.hpp"
+#include "runtime/node/stream_driver.hpp"
 
 namespace {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/nfs/label.hpp"
+#include "core/services/nfs/label.hpp"
 
 namespace sd::client {
 

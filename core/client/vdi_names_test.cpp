@@ -5,7 +5,7 @@
 #include "core/client/bound_name.hpp"
 #include "core/client/fake_backend.hpp"
 #include "core/client/internal_vdis.hpp"
-#include "core/http/disks.hpp"
+#include "core/services/http/disks.hpp"
 
 namespace sd::client {
 namespace vdi_names_test {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "runtime/packet_port.hpp"
+#include "runtime/net/packet_port.hpp"
 
 namespace sd::runtime {
 

@@ -64,7 +64,7 @@ def scripts(source: Path) -> Iterator[str]:
 
 def finding_codes(source: Path) -> Iterator[str]:
     """Taken from the source, because most findings need a fault that a short test cannot cause."""
-    for path in [*source.glob("core/client/*.?pp"), *source.glob("core/monitor/*.?pp")]:
+    for path in [*source.glob("core/client/*.?pp"), *source.glob("core/services/monitor/*.?pp")]:
         if "test" not in path.name:
             yield from (f"finding {code}" for code in re.findall(r'"([A-Z][A-Z_]{2,}[A-Z])"', path.read_text()))
 

@@ -1,0 +1,210 @@
+#include "core/services/http/date.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+
+#include "core/services/http/text.hpp"
+
+namespace sd::http {
+
+namespace {
+
+constexpr std::array<std::string_view, 12> months = {"Jan", "Feb", "Mar", "Apr", "May", "Jun",
+                                                     "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
+constexpr std::array<std::string_view, 7> weekdays = {"Thu", "Fri", "Sat", "Sun",
+                                                      "Mon", "Tue", "Wed"};  // 0: 1970-01-01
+constexpr std::int64_t day_ms = 86'400'000;
+
+struct Civil {
+  std::int64_t year = 1970, month = 1, day = 1, hour = 0, minute = 0, second = 0, millisecond = 0;
+};
+
+// Days since 1970 of a date of the Gregorian calendar, and back (Howard Hinnant, chrono-Compatible Low-Level Date
+// Algorithms).
+std::int64_t days_of(std::int64_t year, std::int64_t month, std::int64_t day) {
+  year -= month <= 2;
+  const std::int64_t era = (year >= 0 ? year : year - 399) / 400, of_era = year - era * 400;
+  const std::int64_t of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
+  return era * 146097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719468;
+}
+
+Civil civil_of(Moment moment) {
+  std::int64_t days = moment / day_ms, rest = moment % day_ms;
+  if (rest < 0) {
+    --days;
+    rest += day_ms;
+  }
+  days += 719468;
+  const std::int64_t era = (days >= 0 ? days : days - 146096) / 146097, of_era = days - era * 146097;
+  const std::int64_t year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
+  const std::int64_t of_year = of_era - (365 * year + year / 4 - year / 100), month = (5 * of_year + 2) / 153;
+  Civil c;
+  c.day = of_year - (153 * month + 2) / 5 + 1;
+  c.month = month < 10 ? month + 3 : month - 9;
+  c.year = year + era * 400 + (c.month <= 2);
+  c.hour = rest / 3'600'000;
+  c.minute = rest / 60'000 % 60;
+  c.second = rest / 1000 % 60;
+  c.millisecond = rest % 1000;
+  return c;
+}
+
+std::optional<Moment> moment_of(const Civil& c) {
+  if (c.month < 1 || c.month > 12 || c.day < 1 || c.day > 31 || c.hour > 24 || c.minute > 59 || c.second > 60 ||
+      c.year > 9999)
+    return std::nullopt;
+  return ((days_of(c.year, c.month, c.day) * 24 + c.hour) * 60 + c.minute) * 60'000 + c.second * 1000 + c.millisecond;
+}
+
+template <typename... Arguments>
+std::string print(const char* format, Arguments... arguments) {
+  std::array<char, 64> buffer;
+  const int size = std::snprintf(buffer.data(), buffer.size(), format, arguments...);
+  return {buffer.data(), static_cast<std::size_t>(std::clamp(size, 0, 63))};
+}
+
+// Takes numbers and marks off the front of a text; once something is missing, it has failed for good.
+struct Scanner {
+  std::string_view text;
+  bool failed = false;
+
+  std::int64_t number(std::size_t least, std::size_t most) {
+    std::size_t n = 0;
+    std::int64_t value = 0;
+    while (n < most && n < text.size() && text[n] >= '0' && text[n] <= '9') value = value * 10 + (text[n++] - '0');
+    failed |= n < least;
+    text.remove_prefix(n);
+    return value;
+  }
+  bool skip(std::string_view mark) {
+    if (!text.starts_with(mark)) return false;
+    text.remove_prefix(mark.size());
+    return true;
+  }
+  void expect(std::string_view mark) { failed |= !skip(mark); }
+  void spaces() {
+    while (skip(" ")) {
+    }
+  }
+  std::int64_t month() {
+    const auto at = std::ranges::find(months, text.substr(0, 3));
+    failed |= at == months.end();
+    text.remove_prefix(std::min<std::size_t>(3, text.size()));
+    return at - months.begin() + 1;
+  }
+  void time(Civil& c) {
+    c.hour = number(1, 2);
+    expect(":");
+    c.minute = number(2, 2);
+    expect(":");
+    c.second = number(2, 2);
+  }
+  // "+0100" or "+01:00", in milliseconds.
+  std::int64_t zone() {
+    const bool west = text.starts_with('-');
+    if (!skip("+") && !skip("-")) return 0;
+    const std::int64_t hours = number(2, 2);
+    skip(":");
+    return (west ? -1 : 1) * (hours * 60 + number(2, 2)) * 60'000;
+  }
+};
+
+}  // namespace
+
+std::string http_date(Moment moment) {
+  const Civil c = civil_of(moment);
+  const std::int64_t day = ((days_of(c.year, c.month, c.day) % 7) + 7) % 7;
+  return print("%s, %02d %s %04d %02d:%02d:%02d GMT", weekdays[static_cast<std::size_t>(day)].data(),
+               static_cast<int>(c.day), months[static_cast<std::size_t>(c.month - 1)].data(), static_cast<int>(c.year),
+               static_cast<int>(c.hour), static_cast<int>(c.minute), static_cast<int>(c.second));
+}
+
+std::string iso_date(Moment moment, bool fractions) {
+  const Civil c = civil_of(moment);
+  const std::string seconds =
+      print("%04d-%02d-%02dT%02d:%02d:%02d", static_cast<int>(c.year), static_cast<int>(c.month),
+            static_cast<int>(c.day), static_cast<int>(c.hour), static_cast<int>(c.minute), static_cast<int>(c.second));
+  return fractions ? seconds + print(".%03dZ", static_cast<int>(c.millisecond)) : seconds + "Z";
+}
+
+std::string basic_date(Moment moment) {
+  const Civil c = civil_of(moment);
+  return print("%04d%02d%02dT%02d%02d%02dZ", static_cast<int>(c.year), static_cast<int>(c.month),
+               static_cast<int>(c.day), static_cast<int>(c.hour), static_cast<int>(c.minute),
+               static_cast<int>(c.second));
+}
+
+std::optional<Moment> parse_http_date(std::string_view text) {
+  Scanner in{trim(text)};
+  Civil c;
+  if (const auto comma = in.text.find(','); comma != std::string_view::npos) {
+    in.text.remove_prefix(comma + 1);
+    in.spaces();
+    c.day = in.number(1, 2);
+    if (!in.skip("-")) in.expect(" ");
+    c.month = in.month();
+    if (!in.skip("-")) in.expect(" ");
+    const std::size_t before = in.text.size();
+    c.year = in.number(2, 4);
+    if (before - in.text.size() == 2) c.year += c.year < 70 ? 2000 : 1900;
+    in.expect(" ");
+    in.time(c);
+  } else {  // asctime: Sun Nov  6 08:49:37 1994
+    in.text.remove_prefix(std::min<std::size_t>(4, in.text.size()));
+    c.month = in.month();
+    in.spaces();
+    c.day = in.number(1, 2);
+    in.expect(" ");
+    in.time(c);
+    in.expect(" ");
+    c.year = in.number(4, 4);
+  }
+  in.spaces();
+  if (!in.skip("GMT") && !in.skip("UTC") && !in.skip("Z")) {
+    const std::int64_t zone = in.zone();
+    const auto moment = moment_of(c);
+    return in.failed || !in.text.empty() || !moment ? std::nullopt : std::optional(*moment - zone);
+  }
+  return in.failed || !in.text.empty() ? std::nullopt : moment_of(c);
+}
+
+std::optional<Moment> parse_iso_date(std::string_view text) {
+  Scanner in{trim(text)};
+  Civil c;
+  c.year = in.number(4, 4);
+  in.expect("-");
+  c.month = in.number(2, 2);
+  in.expect("-");
+  c.day = in.number(2, 2);
+  std::int64_t zone = 0;
+  if (in.skip("T") || in.skip(" ")) {
+    in.time(c);
+    if (in.skip(".")) {
+      const std::size_t before = in.text.size();
+      std::int64_t fraction = in.number(1, 9);
+      for (std::size_t digits = before - in.text.size(); digits != 3; digits < 3 ? ++digits : --digits)
+        fraction = digits < 3 ? fraction * 10 : fraction / 10;
+      c.millisecond = fraction;
+    }
+    if (!in.skip("Z")) zone = in.zone();
+  }
+  const auto moment = moment_of(c);
+  return in.failed || !in.text.empty() || !moment ? std::nullopt : std::optional(*moment - zone);
+}
+
+std::optional<Moment> parse_basic_date(std::string_view text) {
+  Scanner in{text};
+  Civil c;
+  c.year = in.number(4, 4);
+  c.month = in.number(2, 2);
+  c.day = in.number(2, 2);
+  in.expect("T");
+  c.hour = in.number(2, 2);
+  c.minute = in.number(2, 2);
+  c.second = in.number(2, 2);
+  in.expect("Z");
+  return in.failed || !in.text.empty() ? std::nullopt : moment_of(c);
+}
+
+}  // namespace sd::http

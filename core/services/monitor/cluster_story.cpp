@@ -1,0 +1,381 @@
+#include "core/services/monitor/cluster_story.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <utility>
+
+#include "core/base/redundancy.hpp"
+#include "core/client/drive_findings.hpp"
+
+namespace sd::monitor {
+
+using json = nlohmann::ordered_json;
+using client::Severity;
+
+namespace {
+
+constexpr std::string_view severity_names[] = {"note", "warning", "error"};
+
+std::string_view text_of(Severity severity) { return severity_names[static_cast<std::size_t>(severity)]; }
+
+constexpr std::string_view no_answer = "NO_ANSWER";
+
+// A look without the finding proves its end only if those who would know have answered.
+bool would_show(const Look& look, const client::Finding& finding) {
+  if (finding.code == no_answer) return true;
+  if (!look.trouble.empty() || look.cluster.leader == 0) return false;
+  bool listed = false;
+  for (const Look::Node& node : look.nodes) {
+    if (node.entry.address != finding.node) continue;
+    if (node.report || (node.entry.witness && node.entry.up)) return true;
+    listed = true;
+  }
+  return !listed;
+}
+
+// Of counters, which begin anew with their node. `ms` is not 0.
+std::uint64_t rate(std::uint64_t now, std::uint64_t before, std::int64_t ms) {
+  return (now - std::min(now, before)) * 1000 / static_cast<std::uint64_t>(ms);
+}
+
+std::string_view state_of(const Look::Node& node) {
+  const client::NodeEntry& entry = node.entry;
+  if (!entry.up) return entry.placed ? "down, its share is kept" : "down, others hold its share";
+  if (entry.drained && !entry.voter) return "drained";
+  if (entry.draining) return "being drained";
+  if (entry.witness) return "up";
+  if (!node.report) return "does not answer";
+  return node.report->serving ? "up" : "does not serve";
+}
+
+struct Swept {
+  std::uint64_t done = 0, all = 0, bytes = 0;
+};
+Swept swept(const Look& look) {
+  Swept sum;
+  for (const Look::Node& node : look.nodes) {
+    if (!node.recovery) continue;
+    const client::RecoveryReport& r = *node.recovery;
+    sum.bytes += r.pulled_bytes;
+    if (r.epoch == r.clean_epoch) continue;
+    sum.done += r.at - std::min(r.at, r.open);
+    sum.all += r.end;
+  }
+  return sum;
+}
+
+struct Space {
+  std::uint64_t size = 0, free = 0;
+};
+Space space_of(const Look& look) {
+  Space sum;
+  for (const Look::Node& node : look.nodes) {
+    if (!node.report || node.entry.vnodes == 0) continue;
+    sum.size += node.report->space_total;
+    sum.free += std::min(node.report->space_free, node.report->space_total);
+  }
+  return sum;
+}
+
+}  // namespace
+
+std::string key_of(const client::Finding& finding) {
+  return finding.node.empty() ? finding.code : finding.code + " " + finding.node;
+}
+
+std::string to_string(const Alert& alert) {
+  if (alert.resolved) return "resolved: " + key_of(alert.finding);
+  return std::string(text_of(alert.finding.severity)) + " " + alert.finding.code + ": " + alert.finding.text;
+}
+
+json alert_message(std::span<const Alert> alerts, std::int64_t time_ms) {
+  std::string text;
+  json list = json::array();
+  for (const Alert& alert : alerts) {
+    if (!text.empty()) text += '\n';
+    text += to_string(alert);
+    list.push_back({{"status", alert.resolved ? "resolved" : "firing"},
+                    {"code", alert.finding.code},
+                    {"node", alert.finding.node},
+                    {"severity", text_of(alert.finding.severity)},
+                    {"text", alert.finding.text},
+                    {"since", alert.since_ms}});
+  }
+  return {{"text", text}, {"time", time_ms}, {"alerts", std::move(list)}};
+}
+
+void ClusterStory::tell(const Look& at, Severity severity, std::string text) {
+  past_.events.push_back({at.time_ms, severity, std::move(text)});
+  if (past_.events.size() > events) past_.events.pop_front();
+}
+
+void ClusterStory::open_findings(const Look& next, std::vector<Alert>& alerts) {
+  std::set<std::string> seen;
+  for (const client::Finding& finding : next.findings.findings) {
+    const std::string key = key_of(finding);
+    if (!seen.insert(key).second) continue;  // several drives of one node: the gravest finding counts
+    const auto [at, is_new] = past_.open.try_emplace(key, OpenFinding{finding, next.time_ms});
+    if (is_new) tell(next, finding.severity, finding.text);
+    OpenFinding& open = at->second;
+    if (finding.severity == Severity::note && std::exchange(open.alerted, false)) {  // a drive was dismissed
+      alerts.push_back({open.finding, open.since_ms, true});
+      alerted_ms_.erase(key);
+    }
+    open.finding = finding;
+    open.since_ms = std::min(open.since_ms, next.time_ms);  // the clock may have been set back
+    if (finding.severity == Severity::note || next.time_ms - open.since_ms < failure_timeout_ms_) continue;
+    if (const auto last = alerted_ms_.find(key); last != alerted_ms_.end() && next.time_ms - last->second < reminder_ms)
+      continue;
+    open.alerted = true;
+    alerted_ms_[key] = next.time_ms;
+    alerts.push_back({finding, open.since_ms, false});
+  }
+}
+
+void ClusterStory::close_findings(const Look& next, std::vector<Alert>& alerts) {
+  std::set<std::string> seen;
+  for (const client::Finding& finding : next.findings.findings) seen.insert(key_of(finding));
+  for (auto at = past_.open.begin(); at != past_.open.end();) {
+    const auto& [key, open] = *at;
+    if (seen.contains(key) || !would_show(next, open.finding)) {
+      ++at;
+      continue;
+    }
+    tell(next, Severity::note, open.finding.code == no_answer ? "the cluster is reachable again" : "resolved: " + key);
+    if (open.alerted) alerts.push_back({open.finding, open.since_ms, true});
+    alerted_ms_.erase(key);
+    at = past_.open.erase(at);
+  }
+}
+
+void ClusterStory::note_epoch(const Look& next) {
+  if (next.trouble.empty() && look_.cluster.epoch != 0 && next.cluster.epoch != look_.cluster.epoch)
+    tell(next, Severity::note,
+         "epoch " + std::to_string(next.cluster.epoch) + ": the set of nodes that store data changed");
+}
+
+// A node that was started anew counts from nothing.
+void ClusterStory::measure_disks(const Look::Node& now, const Look::Node& before, std::int64_t ms) {
+  for (const auto& [disk, t] : now.traffic) {
+    const auto known = before.traffic.find(disk);
+    const client::Traffic old = known == before.traffic.end() ? client::Traffic{} : known->second;
+    if (t.reads + t.writes <= old.reads + old.writes) continue;
+    Rates& rates = disk_rates_[disk];
+    rates.read += rate(t.read_bytes, old.read_bytes, ms);
+    rates.write += rate(t.write_bytes, old.write_bytes, ms);
+    rates.requests += rate(t.reads + t.writes, old.reads + old.writes, ms);
+    answered_ += t.reads + t.writes - old.reads - old.writes;
+    const std::uint64_t us = t.read_us + t.write_us;
+    taken_us_ += us - std::min(us, old.read_us + old.write_us);
+  }
+}
+
+void ClusterStory::measure(const Look& next) {
+  node_rates_.clear();
+  disk_rates_.clear();
+  answered_ = taken_us_ = recovery_rate_ = 0;
+  recovery_left_s_.reset();
+  const std::int64_t ms = next.time_ms - look_.time_ms;
+  if (ms <= 0 || !next.trouble.empty() || !look_.trouble.empty() || look_.nodes.empty()) return;
+
+  std::map<std::uint64_t, const Look::Node*> before;
+  for (const Look::Node& node : look_.nodes)
+    if (node.report) before[node.entry.id] = &node;
+  Point point{next.time_ms};
+  for (const Look::Node& node : next.nodes) {
+    const auto known = before.find(node.entry.id);
+    if (!node.report || known == before.end()) continue;
+    const client::NodeReport &now = *node.report, &old = *known->second->report;
+    const Rates rates{rate(now.read_bytes, old.read_bytes, ms), rate(now.write_bytes, old.write_bytes, ms),
+                      rate(now.reads + now.writes, old.reads + old.writes, ms)};
+    node_rates_[node.entry.address] = rates;
+    point.read_rate += rates.read;
+    point.write_rate += rates.write;
+    point.requests += rates.requests;
+    measure_disks(node, *known->second, ms);
+  }
+  point.latency_us = answered_ == 0 ? 0 : taken_us_ / answered_;
+  const Space space = space_of(next);
+  point.size = space.size;
+  point.used = space.size - space.free;
+  past_.points.push_back(point);
+  if (past_.points.size() > points) past_.points.pop_front();
+
+  const Swept now = swept(next), old = swept(look_);
+  recovery_rate_ = rate(now.bytes, old.bytes, ms);
+  if (now.all == old.all && now.done > old.done)
+    recovery_left_s_ = (now.all - now.done) * static_cast<std::uint64_t>(ms) / (now.done - old.done) / 1000;
+}
+
+std::vector<Alert> ClusterStory::add(Look look) {
+  if (!look.trouble.empty()) look.findings.findings = {{Severity::error, std::string(no_answer), look.trouble, {}}};
+  std::vector<Alert> alerts;
+  open_findings(look, alerts);
+  close_findings(look, alerts);
+  note_epoch(look);
+  measure(look);
+  look_ = std::move(look);
+  return alerts;
+}
+
+json ClusterStory::as_json(const Event& event) {
+  return {{"time", event.time_ms}, {"severity", text_of(event.severity)}, {"text", event.text}};
+}
+
+json ClusterStory::overview() const {
+  const client::ClusterReport& cluster = look_.cluster;
+  json findings = json::array(), nodes = json::array();
+  for (const client::Finding& finding : look_.findings.findings)
+    findings.push_back({{"severity", text_of(finding.severity)},
+                        {"code", finding.code},
+                        {"node", finding.node},
+                        {"text", finding.text},
+                        {"since", past_.open.at(key_of(finding)).since_ms}});
+  for (const Look::Node& node : look_.nodes) {
+    const client::NodeEntry& entry = node.entry;
+    json one = {{"address", entry.address},
+                {"zone", entry.zone},
+                {"default_zone", node.default_zone},
+                {"state", state_of(node)},
+                {"up", entry.up},
+                {"role", entry.witness       ? "witness"
+                         : entry.vnodes == 0 ? "gateway"
+                                             : "store"},
+                {"leader", entry.leader}};
+    if (node.report) {
+      const auto rates = node_rates_.find(entry.address);
+      const Rates of = rates == node_rates_.end() ? Rates{} : rates->second;
+      one.update({{"size", node.report->space_total},
+                  {"free", std::min(node.report->space_free, node.report->space_total)},
+                  {"clients", node.report->nbd_connections},
+                  {"read", of.read},
+                  {"written", of.write},
+                  {"trouble", node.report->trouble}});
+    }
+    nodes.push_back(std::move(one));
+  }
+  const Swept sweep = swept(look_);
+  json recovery = {{"under_way", cluster.epoch != cluster.clean_epoch},
+                   {"enabled", !cluster.recovery_off},
+                   {"done", sweep.done},
+                   {"all", sweep.all},
+                   {"rate", recovery_rate_},
+                   {"seconds_left", recovery_left_s_ ? json(*recovery_left_s_) : json()}};
+  const Space space = space_of(look_);
+  json out = {
+      {"time", look_.time_ms},
+      {"findings", std::move(findings)},
+      {"formatted", cluster.formatted},
+      {"epoch", cluster.epoch},
+      {"disks", look_.disks.size()},
+      {"snapshots", std::ranges::count_if(look_.disks, [](const client::VdiEntry& vdi) { return vdi.snapshot; })},
+      {"disk_bytes", cluster.vdi_bytes},
+      {"size", space.size},
+      {"free", space.free},
+      {"recovery", std::move(recovery)},
+      {"nodes", std::move(nodes)}};
+  if (!past_.points.empty() && past_.points.back().time_ms == look_.time_ms) {
+    const Point& p = past_.points.back();
+    out["point"] = {p.time_ms, p.read_rate, p.write_rate, p.requests, p.latency_us, p.used, p.size};
+  }
+  out["events"] = json::array();
+  for (const Event& event : past_.events)
+    if (event.time_ms == look_.time_ms) out["events"].push_back(as_json(event));
+  return out;
+}
+
+json ClusterStory::history() const {
+  json past = json::array(), told = json::array();
+  for (const Point& p : past_.points)
+    past.push_back({p.time_ms, p.read_rate, p.write_rate, p.requests, p.latency_us, p.used, p.size});
+  for (const Event& event : past_.events) told.push_back(as_json(event));
+  return {{"time", look_.time_ms},
+          {"point", {"time", "read", "written", "requests", "latency_us", "used", "size"}},
+          {"points", std::move(past)},
+          {"events", std::move(told)}};
+}
+
+json ClusterStory::disks(const std::string& search, std::size_t first) const {
+  json found = json::array();
+  std::size_t matching = 0;
+  for (const client::VdiEntry& disk : look_.disks) {
+    if (!disk.name.contains(search) || matching++ < first || found.size() == disks_at_once) continue;
+    const Redundancy redundancy = redundancy_of(disk.copies, disk.policy);
+    const client::VdiSpace space = look_.space.of(disk);
+    const auto rates = disk_rates_.find(disk.name);
+    const Rates of = rates == disk_rates_.end() ? Rates{} : rates->second;
+    std::size_t clients = 0;
+    for (const Look::Node& node : look_.nodes)
+      if (const auto at = node.clients.find(disk.name); at != node.clients.end()) clients += at->second;
+    found.push_back({{"name", disk.name},
+                     {"size", disk.size},
+                     {"used", space.complete ? json(space.used) : json()},
+                     {"stored", space.complete ? json(space.stored) : json()},
+                     {"redundancy", to_string(look_.weak.contains(disk.vid) ? look_.weak.at(disk.vid) : redundancy)},
+                     {"degraded", look_.degraded.contains(disk.vid) ? json(look_.degraded.at(disk.vid)) : json()},
+                     {"snapshot", disk.snapshot},
+                     {"owner", disk.owner_address},
+                     {"clients", clients},
+                     {"read", of.read},
+                     {"written", of.write},
+                     {"requests", of.requests}});
+  }
+  return {{"matching", matching}, {"first", first}, {"disks", std::move(found)}};
+}
+
+std::string ClusterStory::trouble() const {
+  if (look_.time_ms == 0) return "the cluster has not been polled yet\n";
+  std::string text;
+  for (const client::Finding& finding : look_.findings.findings)
+    if (finding.severity == Severity::error || client::is_failed_drive(finding))
+      text += finding.code + ": " + finding.text + "\n";
+  return text;
+}
+
+std::span<const Metric<Look>> cluster_metrics() {
+  using enum MetricKind;
+  static constexpr Metric<Look> table[] = {
+      {"sheepdog_cluster_answers", gauge, "1 if any node replies",
+       [](const Look& l, Samples& s) { s.add(l.trouble.empty()); }},
+      {"sheepdog_cluster_finding", gauge, "1 for each finding of `dog cluster check`",
+       [](const Look& l, Samples& s) {
+         for (const client::Finding& f : l.findings.findings)
+           s.add(1, {{"severity", text_of(f.severity)}, {"code", f.code}, {"subject", f.node}});
+       }},
+      {"sheepdog_cluster_node_up", gauge, "1 if the node is up",
+       [](const Look& l, Samples& s) {
+         for (const Look::Node& node : l.nodes) s.add(node.entry.up, {{"node", node.entry.address}});
+       }},
+      {"sheepdog_cluster_space_bytes", gauge, "Total drive capacity",
+       [](const Look& l, Samples& s) { s.add(space_of(l).size); }},
+      {"sheepdog_cluster_space_free_bytes", gauge, "Total free space",
+       [](const Look& l, Samples& s) { s.add(space_of(l).free); }},
+      {"sheepdog_cluster_disks", gauge, "VDIs and snapshots", [](const Look& l, Samples& s) { s.add(l.disks.size()); }},
+      {"sheepdog_cluster_disk_used_bytes", gauge, "Allocated data per VDI or snapshot; absent while unknown",
+       [](const Look& l, Samples& s) {
+         for (const client::VdiEntry& disk : l.disks)
+           if (const auto space = l.space.of(disk); space.complete) s.add(space.used, {{"disk", disk.name}});
+       }},
+      {"sheepdog_cluster_disk_stored_bytes", gauge, "Allocated data per VDI or snapshot, with redundancy",
+       [](const Look& l, Samples& s) {
+         for (const client::VdiEntry& disk : l.disks)
+           if (const auto space = l.space.of(disk); space.complete) s.add(space.stored, {{"disk", disk.name}});
+       }},
+      {"sheepdog_cluster_node_stored_bytes", gauge, "Object data and metadata per node",
+       [](const Look& l, Samples& s) {
+         for (const client::UsageSurvey::Node& node : l.space.survey.nodes) {
+           if (!node.gives_figures() || l.space.survey.whole_objects) continue;
+           s.add(node.stored, {{"node", node.entry.address}, {"kind", "data"}});
+           s.add(node.metadata, {{"node", node.entry.address}, {"kind", "metadata"}});
+         }
+       }},
+      {"sheepdog_cluster_sweep_objects", gauge, "Objects in the recovery scan",
+       [](const Look& l, Samples& s) { s.add(swept(l).all); }},
+      {"sheepdog_cluster_sweep_done_objects", gauge, "Scanned objects with full redundancy",
+       [](const Look& l, Samples& s) { s.add(swept(l).done); }},
+  };
+  return table;
+}
+
+}  // namespace sd::monitor

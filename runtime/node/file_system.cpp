@@ -1,0 +1,143 @@
+#include "runtime/node/file_system.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <string_view>
+
+#include "core/store/store.hpp"
+#include "runtime/node/file_cache.hpp"
+
+namespace sd::runtime {
+
+namespace {
+
+// Kept for the cluster log, the directories of a tree and the monitor's history.
+constexpr std::uint64_t reserved_inodes = 16;
+// On a copy-on-write file system, overwrites and deletes need free space too, until the next commit frees the old
+// blocks. A twentieth of it is kept for them, within these bounds.
+constexpr std::uint64_t least_cow_reserve = 64u << 20, most_cow_reserve = 4ull << 30;
+
+enum class Support : std::uint8_t { full, not_persistent, untested };
+
+struct FileSystemType {
+  std::uint32_t magic;
+  std::string_view name;
+  Support support;
+  bool copy_on_write = false;
+};
+
+constexpr FileSystemType file_system_types[] = {
+    {EXT4_SUPER_MAGIC, "ext4", Support::full},
+    {XFS_SUPER_MAGIC, "XFS", Support::full},
+    {BTRFS_SUPER_MAGIC, "btrfs", Support::full, true},
+    {TMPFS_MAGIC, "tmpfs", Support::not_persistent},
+    {RAMFS_MAGIC, "ramfs", Support::not_persistent},
+    {0x2fc12fc1, "ZFS", Support::untested, true},
+    {0xca451a4e, "bcachefs", Support::untested, true},
+    {F2FS_SUPER_MAGIC, "F2FS", Support::untested, true},
+    {OVERLAYFS_SUPER_MAGIC, "overlayfs", Support::untested},
+    {NFS_SUPER_MAGIC, "NFS", Support::untested},
+    {FUSE_SUPER_MAGIC, "FUSE", Support::untested},
+};
+
+FileSystemType type_of(const struct statfs& file_system) {
+  const auto magic = static_cast<std::uint32_t>(file_system.f_type);
+  const auto known = std::ranges::find(file_system_types, magic, &FileSystemType::magic);
+  return known == std::end(file_system_types) ? FileSystemType{magic, "an unknown file system", Support::untested}
+                                              : *known;
+}
+
+bool is_unsupported_call(int result) {
+  return result != 0 && (errno == EINVAL || errno == ENOSYS || errno == EOPNOTSUPP);
+}
+
+// Files that are created in the directory inherit the flag; existing ones cannot get it.
+void turn_off_copy_on_write(const std::string& directory, const Log& log) {
+  OpenFile opened;
+  opened.fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  int flags = 0;
+  const bool known = ::ioctl(opened.fd, FS_IOC_GETFLAGS, &flags) == 0;
+  if (known && (flags & FS_NOCOW_FL) != 0) return;
+  flags |= FS_NOCOW_FL;
+  if (!known || ::ioctl(opened.fd, FS_IOC_SETFLAGS, &flags) != 0)
+    log.warning(fmt::format("cannot turn copy-on-write off for {}: {}", directory, std::strerror(errno)));
+}
+
+// Other errors than "not supported" are left to the store, which knows what to do on a full or failing drive.
+std::expected<void, std::string> probe_calls(const std::string& directory, const Log& log) {
+  const std::string name = directory + "/.probe";
+  OpenFile parent, file;
+  parent.fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  file.fd = ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+  const bool syncs = (file.fd < 0 || !is_unsupported_call(::fdatasync(file.fd))) &&
+                     (parent.fd < 0 || !is_unsupported_call(::fsync(parent.fd)));
+  const bool punches = file.fd < 0 || !is_unsupported_call(::fallocate(
+                                          file.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, limits::block_size));
+  ::unlink(name.c_str());
+  if (!syncs)
+    return std::unexpected(
+        fmt::format("the file system of {} cannot sync files and directories; use ext4, XFS or btrfs", directory));
+  if (!punches)
+    log.warning(
+        fmt::format("the file system of {} cannot punch holes: trims write zeros and free no space", directory));
+  return {};
+}
+
+void log_support(const std::string& directory, const FileSystemType& type, const Log& log) {
+  if (type.support == Support::full)
+    log.debug(fmt::format("{} is on {}", directory, type.name));
+  else if (type.support == Support::not_persistent)
+    log.warning(
+        fmt::format("{} is on {}, which keeps data in memory only: a reboot loses everything", directory, type.name));
+  else
+    log.warning(fmt::format("{} is on {}, which is not supported; use ext4, XFS or btrfs", directory, type.name));
+}
+
+}  // namespace
+
+std::expected<void, std::string> prepare_file_systems(const std::string& directory,
+                                                      const std::string& journal_directory, const Log& log) {
+  std::optional<dev_t> probed;
+  for (const std::string& path :
+       {directory, directory + "/raft", directory + "/obj", directory + "/meta", journal_directory}) {
+    struct statfs file_system;
+    struct stat status;
+    if (::statfs(path.c_str(), &file_system) != 0 || ::stat(path.c_str(), &status) != 0)
+      return std::unexpected(fmt::format("cannot examine the file system of {}: {}", path, std::strerror(errno)));
+    const FileSystemType type = type_of(file_system);
+    if (type.magic == BTRFS_SUPER_MAGIC) turn_off_copy_on_write(path, log);
+    if (std::exchange(probed, status.st_dev) == status.st_dev) continue;
+    log_support(path, type, log);
+    if (auto ok = probe_calls(path, log); !ok) return ok;
+  }
+  return {};
+}
+
+UsableSpace usable_space(const struct statfs& file_system) {
+  const auto unit = static_cast<std::uint64_t>(file_system.f_frsize);
+  UsableSpace space{file_system.f_bavail * unit, file_system.f_blocks * unit};
+  if (type_of(file_system).copy_on_write)
+    space.free -= std::min(space.free, std::clamp(space.total / 20, least_cow_reserve, most_cow_reserve));
+  if (file_system.f_files == 0) return space;  // inodes are not limited
+  space.free_inodes = file_system.f_ffree - std::min<std::uint64_t>(file_system.f_ffree, reserved_inodes);
+  space.limited_by_inodes = space_for_inodes(space.free_inodes) < space.free;
+  space.free = std::min(space.free, space_for_inodes(space.free_inodes));
+  return space;
+}
+
+std::optional<UsableSpace> usable_space(const std::string& directory) {
+  struct statfs file_system;
+  if (::statfs(directory.c_str(), &file_system) != 0) return std::nullopt;
+  return usable_space(file_system);
+}
+
+}  // namespace sd::runtime

@@ -1,0 +1,30 @@
+// The file system under a drive: whether it can do what the store needs, and how much of it is usable.
+// docs/operations.md lists the supported ones.
+#pragma once
+#include <sys/statfs.h>
+
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+
+#include "runtime/os/log.hpp"
+
+namespace sd::runtime {
+
+// Probes the file systems of a drive and of its journal, and turns copy-on-write off where that is possible. Logs what
+// is unsupported or limited. The error is a sentence for the user: syncs do not work there. A full file system passes.
+std::expected<void, std::string> prepare_file_systems(const std::string& directory,
+                                                      const std::string& journal_directory, const Log& log);
+
+struct UsableSpace {
+  std::uint64_t free = 0, total = 0;       // bytes; `free` is no more than objects with the free inodes can hold
+  std::uint64_t free_inodes = UINT64_MAX;  // for objects
+  bool limited_by_inodes = false;
+};
+
+UsableSpace usable_space(const struct statfs& file_system);
+// Nothing if the file system does not reply.
+std::optional<UsableSpace> usable_space(const std::string& directory);
+
+}  // namespace sd::runtime

@@ -1,0 +1,642 @@
+#include "runtime/node/loop.hpp"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <boost/asio.hpp>
+#include <csignal>
+#include <ctime>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "runtime/net/datagram_driver.hpp"
+#include "runtime/node/boot_mark.hpp"
+#include "runtime/node/cache_directory.hpp"
+#include "runtime/node/data_directory.hpp"
+#include "runtime/node/file_system.hpp"
+#include "runtime/node/store_thread.hpp"
+#include "runtime/node/stream_driver.hpp"
+#include "runtime/os/huge_pages.hpp"
+#include "runtime/os/polling.hpp"
+#include "runtime/os/service_manager.hpp"
+#include "runtime/os/watchdog.hpp"
+#include "runtime/secure/key_watch.hpp"
+
+namespace sd::runtime {
+
+namespace {
+
+constexpr std::size_t disk_budget = 256u << 10;  // bytes of disk operations started before replies are sent
+constexpr Time turn_limit = milliseconds(1);     // then other streams and timers have their turn
+constexpr auto stop_timeout = std::chrono::seconds(15);
+constexpr auto space_interval = std::chrono::seconds(1);
+constexpr auto look_interval = std::chrono::seconds(1);    // of the watchdog, no shorter than what wakes the loop
+constexpr auto hung_disk = std::chrono::seconds(5);        // what takes longer at the end is not waited for
+constexpr int joining_patience = 15, joining_repeat = 60;  // seconds: before the log says that it takes long, and then
+
+BlockSource* block_source([[maybe_unused]] HugePages& pages) {
+#ifdef SD_SANITIZES_ADDRESS
+  return nullptr;  // it watches the ends of blocks on the heap only
+#else
+  return &pages;
+#endif
+}
+
+// One disk of the node, and its driver.
+struct OpenDisk {
+  OpenDisk(asio::io_context& io, std::unique_ptr<DiskDriver> d, std::string at,
+           std::shared_ptr<DataDirectory> holds = {})
+      : path(std::move(at)), directory(std::move(holds)), driver(std::move(d)), event(io) {
+    event.assign(::dup(driver->wait_fd()));
+  }
+  std::string path;
+  std::shared_ptr<DataDirectory> directory;  // of the first it is kept elsewhere
+  std::unique_ptr<DiskDriver> driver;
+  asio::posix::stream_descriptor event;
+  bool armed = false;
+  bool short_of_inodes = false;           // as the log said last
+  std::unique_ptr<DiskDriver> for_store;  // until a store loop takes it
+  StoreThread::Health of_store;           // as that loop told last
+};
+
+// A store loop, from this side.
+struct OtherLoop {
+  OtherLoop(asio::io_context& io, unsigned number, BufferPool& pool)
+      : thread(number, pool), event(io, thread.reports().wait_fd()) {}
+  ~OtherLoop() { event.release(); }
+  StoreThread thread;
+  asio::posix::stream_descriptor event;
+  bool armed = false;
+  bool hangs = false;
+  std::vector<LoopOrder> unsent;
+};
+
+}  // namespace
+
+struct Loop::Impl {
+  Impl(LoopOptions o, Log l)
+      : options(std::move(o)),
+        log(std::move(l)),
+        node(options.node, pool, options.random_seed),
+        streams(io, node, effects, pool, log) {
+    if (options.keys) streams.use_keys(options.keys);
+    if (options.data_port)
+      datagrams.emplace(io, node, effects, pool, options.data_port, options.node.lease, ~options.random_seed);
+  }
+  ~Impl() { inspector.close(); }
+
+  std::expected<void, std::string> open();
+  int run();
+  void wait_for_work();
+  void settle();
+  void perform();
+  void send();
+  void flush();
+  void arm_deadline();
+  void arm_disks();
+  std::expected<void, std::string> open_disk(std::uint8_t number, FurtherDirectory&& found);
+  std::expected<void, std::string> add_disk(std::uint8_t number, const DiskDriverOptions& driver,
+                                            std::shared_ptr<DataDirectory> directory);
+  std::expected<void, std::string> open_cache();
+  void pass_on(LoopOrder&& order);
+  bool exchange_with_loops();
+  void arm_loops();
+  void watch_disks();
+  void attach(const Effects::Attach& wanted);
+  void detach(std::uint8_t number);
+  void drop_retired();
+  bool disks_pending() const;
+  void watch_space();
+  void watch_signals();
+  void watch_harmless_signals();
+  void update_space();
+  void watch_joining();
+  void watch_keys();
+  void tell_trust();
+  void tell_manager();
+  void answer(const Inspector::Answer& answer);
+
+  LoopOptions options;
+  Log log;
+  HugePages huge_pages;
+  // Keeps unused what an applied batch gives back: it is wanted again at once. Connections that end with the loop leave
+  // their handlers, and with them their buffers, to `io`.
+  // One request of the largest size is taken beyond each share, and what it needs from other nodes must still fit.
+  BufferPool pool{options.node.max_dirty_bytes + (32u << 20),
+                  std::max<std::size_t>(options.memory, 4 * limits::max_nbd_payload), block_source(huge_pages)};
+  asio::io_context io{BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO};  // one thread runs it
+  std::optional<Watchdog> watchdog;                            // until everything else is gone
+  Polling polling{options.poll};
+  Effects effects, performing;
+  std::unique_ptr<CacheDirectory> cache;
+  std::map<std::uint8_t, std::shared_ptr<OpenDisk>> disks;  // by FileId::disk
+  std::vector<std::shared_ptr<OpenDisk>> retired;           // not used any more, and something is still under way
+  std::map<std::uint8_t, OtherLoop> loops;                  // each from its first store on
+  std::vector<LoopReport> reports;
+  Node node;
+  StreamDriver streams;
+  std::optional<DatagramDriver> datagrams;  // the data plane, if there is one
+  std::vector<DiskDone> done;
+  asio::steady_timer deadline_timer{io}, space_timer{io}, stop_timer{io}, starved_timer{io};
+  Time armed_deadline = never;
+  bool starved_armed = false;
+  asio::signal_set signals{io, SIGTERM, SIGINT}, harmless_signals{io, SIGHUP, SIGUSR1, SIGUSR2};
+  bool stopping = false;
+  std::optional<LogLine::Level> told_level;  // to the log
+  bool told_secure = false;                  // to the inspector
+  int joining_told_in = joining_patience;    // seconds
+  bool work_left = false;                    // settle gave others a turn before it was through
+  int exit_code = -1;                        // -1: goes on
+  bool after_error = false;                  // see BootMark
+  secure::KeyWatch key_watch{"node " + to_string(options.node.address), options.key_paths, options.keys,
+                             [this](const std::string& text) { log.warning(text); }};
+  ServiceManager manager;
+  Inspector inspector{[this](Inspector::Answer to) { asio::post(io, [this, to = std::move(to)] { answer(to); }); }};
+};
+
+std::expected<void, std::string> Loop::Impl::open() {
+  const std::string journal =
+      options.disk.journal_directory.empty() ? options.disk.directory + "/journal" : options.disk.journal_directory;
+  if (auto ok = check_identity(options.disk.directory, journal); !ok) return ok;
+  if (auto ok = prepare_file_systems(options.disk.directory, journal, log); !ok) return ok;
+  if (const std::size_t files = raise_open_file_limit(); files < least_open_files)
+    return std::unexpected(
+        fmt::format("this process may open only {} files, and a node needs {}: raise the limit (LimitNOFILE= in a "
+                    "systemd unit, ulimit -Hn in a shell)",
+                    files, least_open_files));
+  if (auto ok = arrange(options.disk.directory, options.layout); !ok) return ok;
+  if (!options.layout) options.disk.tree_wanted = std::make_shared<std::atomic<bool>>();
+  if (auto ok = add_disk(0, options.disk, {}); !ok) return ok;
+  if (auto ok = open_cache(); !ok) return ok;
+  for (auto& [number, found] : options.further_disks)
+    if (auto ok = open_disk(number, std::move(found)); !ok) return ok;
+  if (auto ok = streams.listen(options.client, Service::client); !ok) return ok;
+  if (options.listen_peers) {
+    Endpoint peer = options.client;
+    ++peer.port;
+    if (auto ok = streams.listen(peer, Service::peer); !ok) return ok;
+  }
+  if (options.nbd)
+    if (auto ok = streams.listen(*options.nbd, Service::nbd); !ok) return ok;
+  if (!options.nbd_socket.empty())
+    if (auto ok =
+            streams.listen_unix(options.nbd_socket, Service::nbd, options.nbd_socket_mode, options.nbd_socket_group);
+        !ok)
+      return ok;
+  log.debug(fmt::format("I/O engine: {}", disks.at(0)->driver->engine_name()));
+  return {};
+}
+
+int Loop::Impl::run() {
+  watchdog.emplace(look_interval, static_cast<unsigned>(options.node.disk_patience / seconds(1)), [] {
+    end_at_once(
+        "sheep: the event loop has been blocked for longer than --disk-timeout, probably by a hung drive; this node "
+        "stops so that the others can take over\n",
+        exit_gave_up);
+  });
+  watch_signals();
+  watch_harmless_signals();
+  watch_space();
+  for (const std::string& seed : options.unresolved_seeds)
+    log.warning(fmt::format("{}; the node starts without that seed and resolves it again at its next start", seed));
+  if (options.node.security.exposed && options.node.security.takes_plain)
+    log.warning(
+        "this node accepts connections without a key: anyone who can reach its ports can read, change and delete all "
+        "data. Give it a key (--cluster-key; docs/security.md), or isolate the network");
+  streams.watch_seeds(options.node.seeds);
+  node.start(steady_now(), effects);
+  streams.on_handshake = [this](const auto& chain) { key_watch.on_handshake(std::time(nullptr), chain); };
+  streams.accept_all();
+  if (datagrams) {
+    datagrams->start();
+    log.info("transport: " + options.data_port->description());
+  }
+  tell_trust();
+  if (options.started) options.started(log, inspector);
+  settle();
+  while (exit_code < 0) {
+    if (work_left)
+      io.poll();
+    else
+      wait_for_work();
+    settle();
+  }
+  streams.stop_accepting();
+  log.tell_left_out(true);
+  log.flush();
+  // Whoever waits for a disk that hangs waits for ever, and so would everybody who is connected.
+  const auto hangs = [](const std::shared_ptr<OpenDisk>& each) { return each->driver->oldest() >= hung_disk; };
+  if (std::ranges::any_of(retired, hangs) ||
+      std::ranges::any_of(loops, [](const auto& each) { return each.second.hangs; }) ||
+      std::ranges::any_of(disks, [&](const auto& each) { return hangs(each.second); }))
+    end_at_once("", exit_code);
+  return exit_code;
+}
+
+// Runs one handler.
+void Loop::Impl::wait_for_work() {
+  const Time began = steady_now(), until = began + polling.window();
+  for (Time now = began; now < until; now = steady_now())
+    if (io.poll_one() > 0) return polling.waited(now - began);
+  io.run_one();
+  polling.waited(steady_now() - began);
+}
+
+// Performs effects, hands back results, and performs what those ask for, until nothing is left that can be done without
+// waiting.
+void Loop::Impl::settle() {
+  watchdog->beat();
+  work_left = false;
+  const Time began = steady_now();
+  for (auto& [number, loop] : loops) loop.thread.reports().stay_awake();
+  for (;;) {
+    perform();
+    const bool reported = exchange_with_loops();
+    if (disks_pending()) send();  // the other members write while this one does
+    done.clear();
+    for (const auto& [number, each] : disks) each->driver->poll(done, disk_budget);
+    if (!done.empty()) {
+      const Time now = steady_now();
+      for (DiskDone& d : done) node.on_disk(now, std::move(d), effects);
+    } else if (!reported) {
+      flush();
+      if (effects.empty() && !disks_pending()) break;
+    }
+    if (steady_now() - began > turn_limit) {
+      perform();
+      flush();
+      work_left = !effects.empty() || disks_pending();
+      break;
+    }
+  }
+  if (!node.fatal().empty()) {
+    remove_boot_mark(options.disk.directory);
+    perform();  // the log says why
+    if (options.node.security.node != 0 && exit_code != exit_gave_up)
+      log.warning(
+          "this node takes its id from its certificate: to rejoin as a new node, renew the certificate with --new-id "
+          "(see `dog security issue --help`), and then start it with an empty data directory");
+    exit_code = exit_gave_up;
+    return;
+  }
+  if (node.stopped() && exit_code < 0) {
+    log.info("stopped");
+    exit_code = 0;
+    return;
+  }
+  arm_deadline();
+  arm_disks();
+  arm_loops();
+}
+
+// --- Store loops
+
+void Loop::Impl::pass_on(LoopOrder&& order) {
+  OtherLoop& loop = loops.try_emplace(order.loop, io, order.loop, pool).first->second;
+  if (std::holds_alternative<LoopOrder::Open>(order.what)) {
+    OpenDisk& disk = *disks.at(order.disk);
+    loop.thread.give(order.disk, {disk.directory, std::move(disk.for_store)});
+  }
+  loop.unsent.push_back(std::move(order));
+}
+
+// True: the node was told something.
+bool Loop::Impl::exchange_with_loops() {
+  bool reported = false;
+  for (auto& [number, loop] : loops) {
+    loop.thread.orders().send(loop.unsent);
+    if (!loop.thread.reports().take(reports)) continue;
+    node.on_reports(steady_now(), reports, effects);
+    reported = true;
+  }
+  return reported;
+}
+
+// Orders that find no room go at the next event: a loop that has so many will report.
+void Loop::Impl::arm_loops() {
+  for (auto& [number, loop] : loops) {
+    loop.thread.orders().send(loop.unsent);
+    if (!work_left) work_left = !loop.thread.reports().may_sleep();
+    if (std::exchange(loop.armed, true)) continue;
+    loop.event.async_wait(asio::posix::stream_descriptor::wait_read, [&one = loop](boost::system::error_code error) {
+      if (error) return;
+      one.armed = false;
+      one.thread.reports().on_readable();
+    });
+  }
+}
+
+// --- Disks
+
+bool Loop::Impl::disks_pending() const {
+  return std::ranges::any_of(disks, [](const auto& each) { return each.second->driver->pending(); });
+}
+
+std::expected<void, std::string> Loop::Impl::open_disk(std::uint8_t number, FurtherDirectory&& found) {
+  DiskDriverOptions driver = options.disk;
+  driver.directory = found.directory->path();
+  driver.journal_directory = found.directory->journal_path();
+  driver.key = std::move(found.key);
+  if (auto ok = add_disk(number, driver, std::move(found.directory)); !ok) return ok;
+  update_space();
+  return {};
+}
+
+// Its label, and the cluster's log, stay with this loop. So a store in another one has a driver of its own.
+std::expected<void, std::string> Loop::Impl::add_disk(std::uint8_t number, const DiskDriverOptions& driver,
+                                                      std::shared_ptr<DataDirectory> directory) {
+  auto made = DiskDriver::create(driver, pool, log);
+  if (!made) return std::unexpected(std::move(made.error()));
+  auto disk = std::make_shared<OpenDisk>(io, std::move(*made), driver.directory, std::move(directory));
+  if (options.node.loops > 1 && number != cache_file.disk) {
+    made = DiskDriver::create(driver, pool, log);
+    if (!made) return std::unexpected(std::move(made.error()));
+    disk->for_store = std::move(*made);
+  }
+  for (DiskDriver* each : {disk->driver.get(), disk->for_store.get()})
+    if (each && after_error) each->rescue_cached_pages();
+  disks[number] = std::move(disk);
+  return {};
+}
+
+std::expected<void, std::string> Loop::Impl::open_cache() {
+  if (!options.node.cache_in_file) return {};
+  auto opened = CacheDirectory::open(options.cache_directory);
+  if (!opened) return std::unexpected(std::move(opened.error()));
+  cache = std::move(*opened);
+  DiskDriverOptions driver = options.disk;
+  driver.directory = options.cache_directory;
+  driver.in_place = false;  // the node goes on when that disk hangs
+  return add_disk(cache_file.disk, driver, {});
+}
+
+void Loop::Impl::attach(const Effects::Attach& wanted) {
+  std::string trouble;
+  for (const auto& [number, each] : disks)
+    if (trouble.empty()) trouble = overlap_of(wanted.path, each->path);
+  // Made here it would be on another disk than is meant, if that one is not mounted.
+  struct stat there{};
+  if (trouble.empty() && ::stat(wanted.path.c_str(), &there) != 0)
+    trouble = wanted.path + " does not exist: mount the drive, and create the directory on it";
+  if (trouble.empty()) {
+    auto found = open_further(wanted.path, options.disk_key, options.layout, log, std::chrono::milliseconds(0));
+    if (!found)
+      trouble = std::move(found.error());
+    else if (auto ok = open_disk(wanted.number, std::move(*found)); !ok)
+      trouble = std::move(ok.error());
+  }
+  node.on_attached(steady_now(), wanted.number, std::move(trouble), effects);
+}
+
+void Loop::Impl::detach(std::uint8_t number) {
+  const auto at = disks.find(number);
+  if (at == disks.end()) return;
+  retired.push_back(std::move(at->second));
+  disks.erase(at);
+  drop_retired();
+}
+
+void Loop::Impl::drop_retired() {
+  std::erase_if(retired, [](const std::shared_ptr<OpenDisk>& each) {
+    std::vector<DiskDone> dropped;
+    each->driver->poll(dropped, 0);
+    if (each->driver->in_flight() > 0) return false;
+    each->event.close();
+    each->directory.reset();
+    return true;
+  });
+}
+
+void Loop::Impl::perform() {
+  if (effects.empty()) return;
+  effects.swap(performing);  // what the node adds meanwhile is for the next round
+  if (told_level != node.log_level()) log.set_level(told_level.emplace(node.log_level()));
+  if (node.state().secure != told_secure) tell_trust();
+  if (const auto& wanted = options.disk.tree_wanted; wanted && *wanted != node.state().tree)
+    *wanted = node.state().tree;
+  for (const LogLine& line : performing.log) log.write(line.level, line.text);
+  for (DiskOp& op : performing.disk)
+    if (const auto at = disks.find(op.file.disk); at != disks.end()) at->second->driver->start(std::move(op));
+  for (LoopOrder& order : performing.orders) pass_on(std::move(order));
+  for (const Effects::Attach& wanted : performing.attach) attach(wanted);
+  for (const std::uint8_t number : performing.detach) detach(number);
+  if (datagrams) {
+    for (const StreamId id : performing.keys) datagrams->add_key(id);
+    for (const StreamId id : performing.ended_keys) datagrams->end_key(id);
+  }
+  for (const Effects::Dial& dial : performing.dial)
+    if (!dial.datagrams)
+      streams.dial(dial.stream, dial.to, dial.secure);
+    else if (datagrams)
+      datagrams->dial(dial.stream, dial.to, dial.key);
+  for (const StreamId id : performing.output) streams.note_output(id);
+  for (const StreamId id : performing.secure) streams.note_secure(id);
+  for (const StreamId id : performing.close) streams.note_close(id);
+  for (const StreamId id : performing.resume) streams.note_resume(id);
+  if (datagrams) {
+    for (const StreamId id : performing.output) datagrams->note_output(id);
+    for (const StreamId id : performing.close) datagrams->note_close(id);
+    for (const StreamId id : performing.resume) datagrams->note_resume(id);
+  }
+  performing.clear();
+}
+
+void Loop::Impl::send() {
+  streams.send();
+  if (datagrams) datagrams->flush();
+}
+
+void Loop::Impl::flush() {
+  streams.flush();
+  if (datagrams) datagrams->flush();
+}
+
+// Only a nearer deadline moves the timer: one that fires too early costs a call of tick, and moving it for each request
+// would cost more.
+void Loop::Impl::arm_deadline() {
+  const Time next = node.next_deadline();
+  if (next >= armed_deadline) return;
+  armed_deadline = next;
+  const Time now = steady_now();
+  deadline_timer.expires_after(std::chrono::nanoseconds(next > now ? next - now : 0));
+  deadline_timer.async_wait([this](boost::system::error_code error) {
+    if (error) return;
+    armed_deadline = never;
+    node.tick(steady_now(), effects);
+  });
+}
+
+void Loop::Impl::arm_disks() {
+  for (const auto& [number, each] : disks) {
+    if (each->driver->starved() && !std::exchange(starved_armed, true)) {
+      starved_timer.expires_after(DiskDriver::starved_retry);
+      starved_timer.async_wait([this](boost::system::error_code) { starved_armed = false; });
+    }
+    if (each->armed || each->driver->in_flight() == 0) continue;
+    each->armed = true;
+    each->event.async_wait(asio::posix::stream_descriptor::wait_read,
+                           [one = each](boost::system::error_code) { one->armed = false; });
+  }
+}
+
+void Loop::Impl::update_space() {
+  std::vector<std::uint8_t> dead;  // nobody may write there for hours, so nothing else would tell
+  for (const auto& [number, each] : disks) {
+    if (number == cache_file.disk) continue;
+    const auto space = usable_space(each->path);
+    if (!space || (each->directory && each->directory->was_replaced())) {
+      dead.push_back(number);
+      continue;
+    }
+    node.set_space(space->free, space->total, number, space->free_inodes);
+    const bool short_of_inodes =
+        space->limited_by_inodes && space->free < std::max(space->total / 10, 2 * options.node.reserve_bytes);
+    if (!std::exchange(each->short_of_inodes, short_of_inodes) && short_of_inodes)
+      log.warning(fmt::format("the file system of {} is running out of inodes: there are enough for {} more objects",
+                              each->path, space->free_inodes / inodes_per_object));
+  }
+  for (const std::uint8_t number : dead)
+    if (number != 0) node.set_disk_delay(steady_now(), options.node.disk_patience, effects, number);
+}
+
+void Loop::Impl::watch_disks() {
+  for (auto& [number, loop] : loops) {
+    loop.hangs = false;
+    for (const auto& [disk, health] : loop.thread.look()) {
+      loop.hangs = loop.hangs || std::chrono::nanoseconds(health.oldest) >= hung_disk;
+      if (const auto at = disks.find(disk); at != disks.end()) at->second->of_store = health;
+    }
+  }
+  for (const auto& [number, each] : disks) {
+    const Time oldest = std::max(static_cast<Time>(each->driver->oldest().count()), each->of_store.oldest);
+    if (number != cache_file.disk) node.set_disk_delay(steady_now(), oldest, effects, number);
+  }
+}
+
+void Loop::Impl::watch_space() {
+  update_space();
+  watch_disks();
+  drop_retired();
+  log.tell_left_out();
+  watch_joining();
+  watch_keys();
+  tell_manager();
+  space_timer.expires_after(space_interval);
+  space_timer.async_wait([this](boost::system::error_code error) {
+    if (!error) watch_space();
+  });
+}
+
+// Whoever changes a key, a root or what is revoked copies files; no node is restarted for that.
+void Loop::Impl::watch_keys() {
+  if (key_watch.reload()) {
+    log.info("the keys have changed and were reloaded");
+    options.keys = key_watch.keys();
+    streams.use_keys(options.keys);
+    tell_trust();
+  }
+  const auto finding = key_watch.check(std::time(nullptr), inspector.http_certificate().get());
+  node.set_key_findings(finding ? std::vector{*finding} : std::vector<std::string>());
+}
+
+void Loop::Impl::tell_trust() {
+  told_secure = node.state().secure;
+  inspector.set_trust({options.keys, node.takes_plain(), told_secure});
+}
+
+// A seed that takes connections and says nothing looks like one that is busy.
+void Loop::Impl::watch_joining() {
+  if (options.node.seeds.empty() || stopping) return;
+  if (--joining_told_in > 0) return;
+  joining_told_in = joining_repeat;
+  if (node.status(steady_now()).member) return;
+  std::string seeds;
+  for (const Endpoint& seed : options.node.seeds)
+    if (seed != options.node.address) seeds += (seeds.empty() ? "" : ", ") + to_string(seed);
+  log.warning(seeds.empty() ? "this node has not joined a cluster yet, and its only seed is itself"
+                            : fmt::format("this node has not joined a cluster yet; its seeds are {}", seeds));
+}
+
+void Loop::Impl::tell_manager() {
+  if (!manager.listens()) return;
+  manager.alive();
+  const NodeStatus status = node.status(steady_now());
+  if (!status.open || stopping) return;
+  manager.ready(status.trouble.empty() ? "serving" : "not serving: " + status.trouble);
+}
+
+void Loop::Impl::answer(const Inspector::Answer& answer) {
+  NodeMetrics metrics = node.metrics(steady_now());
+  metrics.payload_limit = options.memory;
+  for (const auto& [number, each] : disks)
+    for (const Latencies& syncs : {each->driver->syncs(), each->of_store.syncs}) {
+      std::ranges::transform(metrics.disk_syncs.counts, syncs.counts, metrics.disk_syncs.counts.begin(), std::plus());
+      metrics.disk_syncs.sum_us += syncs.sum_us;
+    }
+  if (datagrams) {
+    const datagram::Counters c = datagrams->counters();
+    metrics.datagrams = {c.sent, c.received, c.lost, c.damaged + c.strange};
+  }
+  answer(std::move(metrics));
+}
+
+void Loop::Impl::watch_signals() {
+  signals.async_wait([this](boost::system::error_code error, int signal) {
+    if (error) return;
+    if (stopping) {
+      log.warning("stopping immediately: received a second signal");
+      exit_code = 1;
+      return;
+    }
+    stopping = true;
+    log.info(fmt::format("received {}", signal == SIGTERM ? "SIGTERM" : "SIGINT"));
+    manager.stopping();
+    node.stop(steady_now(), effects);
+    stop_timer.expires_after(stop_timeout);
+    stop_timer.async_wait([this](boost::system::error_code timer_error) {
+      if (timer_error) return;
+      log.error("stopping immediately: the clean shutdown timed out");
+      exit_code = 1;
+    });
+    watch_signals();
+  });
+}
+
+void Loop::Impl::watch_harmless_signals() {
+  harmless_signals.async_wait([this](boost::system::error_code error, int signal) {
+    if (error) return;
+    if (signal == SIGHUP)
+      log.on_sighup();
+    else
+      log.info(fmt::format("received {}, which is ignored", signal == SIGUSR1 ? "SIGUSR1" : "SIGUSR2"));
+    watch_harmless_signals();
+  });
+}
+
+void ignore_harmless_signals() {
+  for (const int signal : {SIGHUP, SIGUSR1, SIGUSR2}) std::signal(signal, SIG_IGN);
+}
+
+Loop::Loop(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+
+// The signal sets give the signals back to the system, which would end the process while it cleans up.
+Loop::~Loop() {
+  impl_.reset();
+  ignore_harmless_signals();
+}
+
+std::expected<std::unique_ptr<Loop>, std::string> Loop::create(LoopOptions options, Log log) {
+  const BootMark mark = boot_mark(options.disk.directory);
+  options.node.boot ^= mark.number;
+  auto impl = std::make_unique<Impl>(std::move(options), std::move(log));
+  impl->after_error = mark.is_new;
+  if (auto opened = impl->open(); !opened) return std::unexpected(std::move(opened.error()));
+  return std::make_unique<Loop>(std::move(impl));
+}
+
+int Loop::run() { return impl_->run(); }
+
+}  // namespace sd::runtime

@@ -1,0 +1,69 @@
+// A database on a disk of the cluster, for programs whose requests change it in small steps: SQLite on a thread of its
+// own, and one flush for all that waits (group commit).
+//
+// How to use it:
+//   1. Attach the disk exclusively: `DiskDevice` (disk_device.hpp), or any BlockDevice. Whoever has it is the only one.
+//   2. `Catalog::open(device, schema)`. What was committed is there, what was not is gone.
+//   3. `submit(work, done)` from any thread. `work` runs on the catalog's thread, inside a transaction that it shares
+//      with others; `done` is told, on that thread, once all of it is durable. Work reads what earlier work wrote.
+//      With `When::stored` it is told earlier: no death of nodes undoes the work then, but a loss of power of all of
+//      them may, with all that followed it. The next work that is to be durable makes that durable, too.
+//   4. A failure of `work` (see Database) undoes this work alone. `lost` after a failure of the disk: nothing is served
+//      any more, make a new Catalog, here or on another node.
+//
+// Another node may take the disk while this one is paused or cut off, and caches would go on serving old data. So the
+// holder has a lease: BlockDevice::check_attached proves that it still has the disk, and the proof counts
+// for `lease_time` from the start of that call. A new holder waits longer than that before it changes anything.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "core/base/status.hpp"
+#include "core/base/time.hpp"
+#include "runtime/services/catalog/block_device.hpp"
+#include "runtime/services/catalog/database.hpp"
+
+namespace sd::catalog {
+
+inline constexpr Time lease_time = milliseconds(100);
+
+struct CatalogOptions {
+  std::size_t cache_bytes = 16u << 20;  // for pages; the log takes as much again
+  std::size_t max_batch = 256;          // pieces of work in one transaction
+  std::size_t max_waiting = 8192;       // more are refused with `busy`
+};
+
+class Catalog {
+ public:
+  using Work = std::move_only_function<void(Database&)>;
+  using Done = std::move_only_function<void(Status)>;
+
+  // `schema` runs once, first, in a transaction of its own. It may take as long as the disk needs. The error is a
+  // sentence.
+  static std::expected<std::unique_ptr<Catalog>, std::string> open(std::unique_ptr<BlockDevice> device, Work schema,
+                                                                   const CatalogOptions& options = {});
+  ~Catalog();  // closes it
+  // Finishes what was submitted, lets go of the disk, and refuses all else. One thread may call it.
+  void close();
+
+  enum class When : std::uint8_t { durable, stored };
+  void submit(Work work, Done done, When when = When::durable);
+  // The disk failed, or is attached elsewhere: all work is refused with `unavailable`.
+  bool lost() const;
+
+  // Before a request is served from a cache, either has_lease() must be true or confirm() must report ok. Submitted
+  // work needs neither: it runs only under the lease. Any thread may call them.
+  bool has_lease() const;
+  void confirm(Done done);
+
+ private:
+  struct Impl;
+  explicit Catalog(std::unique_ptr<Impl> impl);
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace sd::catalog

@@ -1,0 +1,157 @@
+#include "runtime/services/catalog/disk_device.hpp"
+
+#include <algorithm>
+#include <array>
+#include <boost/asio/io_context.hpp>
+#include <cstring>
+#include <utility>
+
+#include "core/client/protocol.hpp"
+#include "runtime/client/client_connection.hpp"
+#include "runtime/client/disk_client.hpp"
+
+namespace sd::catalog {
+
+namespace {
+
+constexpr std::uint64_t longest_trim = 1ull << 30;
+constexpr int client_timeout_ms = 10000;
+
+}  // namespace
+
+std::string exclusive_export(const std::string& disk) { return disk + "?exclusive"; }
+
+struct DiskDevice::Impl {
+  Impl(const std::string& name, std::vector<runtime::Gateway> gateways)
+      : client(io.get_executor(), pool,
+               {.export_name = name,
+                .gateways = std::move(gateways),
+                .reconnect = false,
+                .patience = std::chrono::seconds(30)}) {}
+
+  // Runs the loop until `left` answers have come.
+  void wait(const std::size_t& left) {
+    io.restart();
+    while (left > 0) io.run_one();
+  }
+
+  Status write(std::span<const Piece> pieces, bool durably) {
+    std::size_t left = pieces.size();
+    Status status = Status::ok;
+    const auto done = [&](Status result) {
+      if (result != Status::ok) status = result;
+      --left;
+    };
+    for (const Piece& piece : pieces) client.write(piece.offset, pool.copy_of(piece.bytes), done, durably);
+    wait(left);
+    return status;
+  }
+
+  BufferPool pool{4u << 20};  // outlives the loop, whose handlers hold slices
+  boost::asio::io_context io;
+  runtime::DiskClient client;
+};
+
+DiskDevice::DiskDevice(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+DiskDevice::~DiskDevice() = default;
+
+std::expected<std::unique_ptr<DiskDevice>, Status> DiskDevice::open(const std::string& export_name,
+                                                                    const std::vector<std::string>& gateways,
+                                                                    const std::function<bool()>& given_up) {
+  std::vector<runtime::Gateway> list;
+  for (const std::string& text : gateways)
+    if (auto gateway = runtime::parse_gateway(text)) list.push_back(std::move(*gateway));
+  if (list.empty()) return std::unexpected(Status::invalid);
+  std::size_t left = 1;
+  Status status = Status::ok;
+  auto impl = std::make_unique<Impl>(export_name, std::move(list));
+  impl->client.open([&](runtime::DiskClient::Opened opened) {
+    if (!opened) status = opened.error().status;
+    --left;
+  });
+  while (left > 0) {
+    if (given_up()) return std::unexpected(Status::unavailable);
+    impl->io.run_one_for(std::chrono::milliseconds(100));
+  }
+  if (status != Status::ok) return std::unexpected(status);
+  return std::unique_ptr<DiskDevice>(new DiskDevice(std::move(impl)));
+}
+
+std::uint64_t DiskDevice::size() const { return impl_->client.info().size; }
+
+Status DiskDevice::read(std::uint64_t offset, std::span<std::byte> to) {
+  std::size_t left = 1;
+  Status status = Status::ok;
+  impl_->client.read(offset, static_cast<std::uint32_t>(to.size()), [&](runtime::DiskClient::Data data) {
+    if (data)
+      std::memcpy(to.data(), data->data(), to.size());
+    else
+      status = data.error();
+    --left;
+  });
+  impl_->wait(left);
+  return status;
+}
+
+Status DiskDevice::write(std::span<const Piece> pieces) { return impl_->write(pieces, false); }
+Status DiskDevice::write_durably(std::span<const Piece> pieces) { return impl_->write(pieces, true); }
+
+Status DiskDevice::flush() {
+  std::size_t left = 1;
+  Status status = Status::ok;
+  impl_->client.flush([&](Status result) {
+    status = result;
+    --left;
+  });
+  impl_->wait(left);
+  return status;
+}
+
+Status DiskDevice::trim(std::uint64_t offset, std::uint64_t length) {
+  while (length > 0) {
+    const auto n = static_cast<std::uint32_t>(std::min(length, longest_trim));
+    std::size_t left = 1;
+    Status status = Status::ok;
+    impl_->client.trim(offset, n, [&](Status result) {
+      status = result;
+      --left;
+    });
+    impl_->wait(left);
+    if (status != Status::ok) return status;
+    offset += n;
+    length -= n;
+  }
+  return Status::ok;
+}
+
+// The VDI's owner refuses a read that is made under a lock which has ended.
+Status DiskDevice::check_attached() {
+  std::array<std::byte, block_size> block;
+  return read(0, block);
+}
+
+// One request to a node's client port.
+static std::expected<client::ResponseResult, runtime::CallFailure> ask(const Endpoint& client,
+                                                                       const client::SdRequest& request) {
+  auto connection = runtime::ClientConnection::open(client, client_timeout_ms);
+  if (!connection) return std::unexpected(runtime::CallFailure{connection.error(), std::nullopt});
+  return connection->call(request);
+}
+
+std::expected<void, std::string> ensure_disk(const Endpoint& client, const std::string& name, std::uint64_t size,
+                                             std::uint8_t copies, std::uint8_t policy) {
+  const auto answer = ask(client, client::VdiCreate{name, size, copies, policy});
+  if (answer || answer.error().error == client::SdError::vdi_exist) return {};
+  return std::unexpected(answer.error().message);
+}
+
+std::expected<std::string, std::string> peek(const Endpoint& client, const std::string& name, std::uint64_t offset,
+                                             std::uint32_t length) {
+  auto answer = ask(client, client::VdiRead{name, offset, length});
+  if (!answer) return std::unexpected(std::move(answer.error().message));
+  auto* data = std::get_if<client::Data>(&*answer);
+  if (!data || data->bytes.size() != length) return std::unexpected("the node sent a malformed reply");
+  return std::move(data->bytes);
+}
+
+}  // namespace sd::catalog

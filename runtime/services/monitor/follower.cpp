@@ -1,0 +1,198 @@
+#include "runtime/services/monitor/follower.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cstring>
+#include <functional>
+#include <future>
+
+#include "core/client/cluster_check.hpp"
+#include "core/client/cluster_view.hpp"
+#include "core/client/degraded_report.hpp"
+#include "runtime/net/address.hpp"
+
+namespace sd::monitor {
+
+namespace {
+constexpr int patience_ms = 3000;
+constexpr std::size_t at_once = 32;
+constexpr unsigned looks_between_disks = 5;
+}  // namespace
+
+template <typename Report>
+std::optional<Report> Follower::ask(const std::string& address, const client::SdRequest& request) {
+  if (ended_) return std::nullopt;
+  std::optional<runtime::ClientConnection> connection;
+  std::expected<client::ResponseResult, runtime::CallFailure> answer = std::unexpected(runtime::CallFailure{});
+  const auto is_silent = [&] { return !answer && !answer.error().error; };
+  {
+    const std::lock_guard lock(mutex_);
+    if (const auto at = idle_.find(address); at != idle_.end()) {
+      connection = std::move(at->second);
+      idle_.erase(at);
+    }
+  }
+  const auto began = std::chrono::steady_clock::now();
+  if (connection) answer = connection->call(request);
+  // The node may have been started anew since; one that keeps silent is not asked twice.
+  if (is_silent() && std::chrono::steady_clock::now() - began < std::chrono::milliseconds(patience_ms / 2)) {
+    const auto at = runtime::split_address(address, {});
+    auto opened = at ? runtime::ClientConnection::open(at->host, at->port, patience_ms, keys_.keys())
+                     : std::unexpected(at.error());
+    if (opened) {
+      connection = std::move(*opened);
+      answer = connection->call(request);
+    } else {
+      answer = std::unexpected(runtime::CallFailure{opened.error(), std::nullopt});
+    }
+  }
+  const std::lock_guard lock(mutex_);
+  if (!is_silent()) idle_.insert_or_assign(address, std::move(*connection));
+  if (!answer) problem_ = answer.error().message;
+  const auto* data = answer ? std::get_if<client::Data>(&*answer) : nullptr;
+  return data ? client::bincode::from_bytes<Report>(data->bytes) : std::nullopt;
+}
+
+// One that hears from a majority, if there is one; else whoever answers.
+bool Follower::ask_any(Look& look, std::string& asked) {
+  std::vector<std::string> candidates;
+  for (const Endpoint& node : first_) candidates.push_back(to_string(node));
+  candidates.insert(candidates.end(), known_.begin(), known_.end());
+  for (const std::string& address : candidates) {
+    auto report = ask<client::ClusterReport>(address, client::ClusterStatus{});
+    if (!report || (!asked.empty() && report->leader == 0)) continue;
+    auto findings = ask<client::CheckReport>(address, client::ClusterCheck{});
+    if (!findings) continue;
+    look.cluster = std::move(*report);
+    look.findings = std::move(*findings);
+    asked = address;
+    if (look.cluster.leader != 0) break;
+  }
+  return !asked.empty();
+}
+
+void Follower::ask_for_disks(Look& look, const std::string& asked) {
+  if (looks_++ % looks_between_disks == 0) {
+    disks_.clear();
+    for (std::uint32_t next = 0;;) {
+      auto page = ask<client::VdiPage>(asked, client::VdiList{next, {}});
+      if (!page) break;
+      std::ranges::copy_if(page->vdis, std::back_inserter(disks_), [](const auto& disk) { return !disk.deleting; });
+      if (page->next_vid <= next) break;
+      next = page->next_vid;
+    }
+    // vm-2 comes before vm-10.
+    std::ranges::sort(disks_, [](const auto& a, const auto& b) {
+      const int order = ::strverscmp(a.name.c_str(), b.name.c_str());
+      return order != 0 ? order < 0 : a.name < b.name;
+    });
+    weak_.clear();
+    for (std::uint32_t next = 0; const auto page = ask<client::WeakVdiPage>(asked, client::WeakVdis{next});) {
+      for (const auto& vdi : page->vdis) weak_[vdi.vid] = redundancy_of(vdi.copies, vdi.policy);
+      if (page->next_vid <= next) break;
+      next = page->next_vid;
+    }
+    if (survey_pace_.is_due()) ask_for_space(look, asked);
+  }
+  look.disks = disks_;
+  look.space = space_;
+  look.weak = weak_;
+  if (std::ranges::none_of(look.findings.findings, client::questions_redundancy) && !look.cluster.recovery_off) return;
+  for (std::uint32_t next = 0; const auto page = ask<client::DegradedVdiPage>(asked, client::DegradedVdis{next});) {
+    for (const auto& vdi : page->vdis) look.degraded[vdi.vid] = to_string(client::shortfall_of(vdi));
+    if (page->next_vid <= next) break;
+    next = page->next_vid;
+  }
+}
+
+void Follower::ask_for_space(const Look& look, const std::string& asked) {
+  auto lineage =
+      client::read_lineage([&](Vid first) { return ask<client::VdiTreePage>(asked, client::VdiTree{first}); });
+  if (!lineage) return;
+  std::vector<client::NodeEntry> nodes;
+  for (const Look::Node& node : look.nodes) nodes.emplace_back(node.entry).up = node.report.has_value();
+  survey_pace_.begin();
+  // A long census is not waited for: a later survey has the result.
+  space_ = {std::move(*lineage),
+            runtime::survey_nodes(nodes, {.census_wait_ms = 200}, {patience_ms, keys_.keys(), &ended_})};
+  survey_pace_.end();
+}
+
+// Adds the KEYS findings that no storage node reports: those of witnesses and of the monitor itself.
+void Follower::check_certificates(Look& look) {
+  if (!keys_.keys()) return;
+  auto& findings = look.findings.findings;
+  bool is_member = false;
+  for (const Look::Node& node : look.nodes) {
+    is_member = is_member || node.entry.id == keys_.keys()->self().node;
+    if (!node.entry.up || !node.entry.witness || node.entry.id == look.cluster.node) continue;
+    if (const auto report = ask<client::CheckReport>(node.entry.address, client::ClusterCheck{}))
+      std::ranges::copy_if(report->findings, std::back_inserter(findings),
+                           [](const client::Finding& finding) { return finding.code == "KEYS"; });
+  }
+  if (const auto own = is_member ? std::nullopt : keys_.check(std::time(nullptr)))
+    findings.push_back({client::Severity::warning, "KEYS", *own, {}});
+  std::ranges::stable_sort(findings, std::greater(), &client::Finding::severity);
+}
+
+Look Follower::look() {
+  Look look;
+  if (keys_.reload()) idle_.clear();  // nodes would go on warning about the previous certificate
+  std::string asked;
+  if (ask_any(look, asked)) {
+    auto nodes = std::move(look.cluster.nodes);
+    client::sort_by_address(nodes);
+    for (auto& node : nodes) {
+      const auto address = runtime::parse_address(node.address, std::nullopt);
+      const bool default_zone = address && runtime::default_zone(*address) == node.zone;
+      look.nodes.push_back({std::move(node), {}, {}, {}, {}, default_zone});
+    }
+
+    std::vector<std::optional<client::CheckReport>> findings(look.nodes.size());
+    const auto ask_one = [&](std::size_t i) {
+      Look::Node& node = look.nodes[i];
+      const std::string& address = node.entry.address;
+      node.report = ask<client::NodeReport>(address, client::NodeDetail{});
+      if (!node.report) return;
+      node.recovery = ask<client::RecoveryReport>(address, client::NodeRecovery{});
+      findings[i] = ask<client::CheckReport>(address, client::ClusterCheck{});
+      if (!findings[i]) return node.report.reset();  // what was wrong with it may be so still
+      if (const auto users = ask<client::DiskUserList>(address, client::DiskUsers{}))
+        for (const client::DiskUser& user : users->users) ++node.clients[user.disk];
+      if (const auto traffic = ask<client::TrafficReport>(address, client::DiskTraffic{}))
+        for (const auto& [disk, counts] : traffic->disks) node.traffic[disk] = counts;
+    };
+    std::vector<std::future<void>> asking;
+    known_.clear();
+    for (std::size_t i = 0; i < look.nodes.size(); ++i) {
+      if (!look.nodes[i].entry.up) continue;
+      known_.push_back(look.nodes[i].entry.address);
+      asking.push_back(std::async(std::launch::async, ask_one, i));
+      if (asking.size() == at_once) asking.clear();  // waits for them
+    }
+    asking.clear();
+
+    std::vector<client::NodeFindings> others;
+    for (std::size_t i = 0; i < look.nodes.size(); ++i) {
+      const client::NodeEntry& node = look.nodes[i].entry;
+      if (node.up && !node.witness && node.id != look.cluster.node)
+        others.push_back({node.address, std::move(findings[i])});
+    }
+    look.findings = client::join_findings(std::move(look.findings), others);
+    // A node remembers a refused connection until it has something to send there again.
+    std::erase_if(look.findings.findings, [&](const client::Finding& finding) {
+      const auto answered = [&](const Look::Node& node) { return node.report && node.entry.address == finding.node; };
+      return finding.code == "NODE_GONE" && std::ranges::any_of(look.nodes, answered);
+    });
+    ask_for_disks(look, asked);
+  } else {
+    look.trouble = "no node replies: " + problem_;
+  }
+  check_certificates(look);
+  look.time_ms =
+      std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch())
+          .count();
+  return look;
+}
+
+}  // namespace sd::monitor

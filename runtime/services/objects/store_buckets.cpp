@@ -1,0 +1,141 @@
+#include "runtime/services/objects/store.hpp"
+
+namespace sd::http::store {
+
+namespace {
+
+Bucket read_bucket(const catalog::Query& row) {
+  Bucket b;
+  b.id = row.integer(0);
+  b.name = row.text(1);
+  b.owner = row.text(2);
+  b.created = row.integer(3);
+  b.versioning = static_cast<Versioning>(row.integer(4));
+  b.objects = static_cast<std::uint64_t>(row.integer(5));
+  b.bytes = static_cast<std::uint64_t>(row.integer(6));
+  b.max_objects = static_cast<std::uint64_t>(row.integer(7));
+  b.max_bytes = static_cast<std::uint64_t>(row.integer(8));
+  b.acl = s3::acl_of_text(row.text(9));
+  b.headers = headers_of_text(row.text(10));
+  return b;
+}
+
+}  // namespace
+
+Result<std::int64_t> create_bucket(Database& db, const Bucket& b, std::uint64_t max_buckets) {
+  if (max_buckets > 0 && usage_of(db, b.owner).buckets >= max_buckets)
+    return std::unexpected(Error{"TooManyBuckets", {}});
+  db.run(
+      "INSERT INTO buckets (name, owner, created, versioning, objects, bytes, max_objects, max_bytes, acl, headers)"
+      " VALUES (?, ?, ?, ?, 0, 0, ?, ?, ?, ?)",
+      b.name, b.owner, b.created, static_cast<int>(b.versioning), b.max_objects, b.max_bytes, s3::to_text(b.acl),
+      to_text(b.headers));
+  const std::int64_t id = db.last_row_id();
+  for (const auto& [name, value] : b.settings) set_setting(db, id, name, value);
+  return id;
+}
+
+std::optional<Bucket> find_bucket(Database& db, std::string_view name) {
+  std::optional<Bucket> bucket;
+  {
+    auto row = db.query(
+        "SELECT id, name, owner, created, versioning, objects, bytes, max_objects, max_bytes, acl, headers FROM buckets"
+        " WHERE name = ?",
+        name);
+    if (row.next()) bucket = read_bucket(row);
+  }
+  if (bucket)
+    for (auto row = db.query("SELECT name, value FROM settings WHERE bucket = ?", bucket->id); row.next();)
+      bucket->settings.emplace(row.text(0), row.text(1));
+  return bucket;
+}
+
+std::vector<Bucket> list_buckets(Database& db, std::string_view owner, std::string_view prefix, std::string_view after,
+                                 std::size_t most) {
+  std::vector<Bucket> list;
+  auto row = owner.empty()
+                 ? db.query(
+                       "SELECT id, name, owner, created, versioning, objects, bytes, max_objects, max_bytes, acl,"
+                       " headers FROM buckets WHERE name > ? ORDER BY name",
+                       after)
+                 : db.query(
+                       "SELECT id, name, owner, created, versioning, objects, bytes, max_objects, max_bytes, acl,"
+                       " headers FROM buckets WHERE owner = ? AND name > ? ORDER BY name",
+                       owner, after);
+  while (list.size() < most && row.next())
+    if (row.text(1).starts_with(prefix)) list.push_back(read_bucket(row));
+  return list;
+}
+
+std::optional<Error> remove_bucket(Database& db, std::int64_t bucket, FreedList& freed) {
+  {
+    auto row = db.query("SELECT 1 FROM objects WHERE bucket = ? LIMIT 1", bucket);
+    if (row.next()) return Error{"BucketNotEmpty", {}};
+  }
+  std::vector<std::int64_t> uploads;
+  for (auto row = db.query("SELECT id FROM uploads WHERE bucket = ?", bucket); row.next();)
+    uploads.push_back(row.integer(0));
+  for (const std::int64_t upload : uploads) abort_upload(db, upload, freed);
+  db.run("DELETE FROM settings WHERE bucket = ?", bucket);
+  if (db.run("DELETE FROM buckets WHERE id = ?", bucket) == 0) return Error{"NoSuchBucket", {}};
+  return std::nullopt;
+}
+
+void update_bucket(Database& db, const Bucket& b) {
+  db.run("UPDATE buckets SET versioning = ?, max_objects = ?, max_bytes = ?, acl = ?, headers = ? WHERE id = ?",
+         static_cast<int>(b.versioning), b.max_objects, b.max_bytes, s3::to_text(b.acl), to_text(b.headers), b.id);
+}
+
+void set_setting(Database& db, std::int64_t bucket, const std::string& name, const std::optional<std::string>& value) {
+  if (value)
+    db.run("INSERT OR REPLACE INTO settings VALUES (?, ?, ?)", bucket, name, *value);
+  else
+    db.run("DELETE FROM settings WHERE bucket = ? AND name = ?", bucket, name);
+}
+
+AccountUsage usage_of(Database& db, std::string_view owner) {
+  auto row = db.query("SELECT count(*), sum(objects), sum(bytes) FROM buckets WHERE owner = ?", owner);
+  AccountUsage usage;
+  if (row.next())
+    usage = {static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1)),
+             static_cast<std::uint64_t>(row.integer(2))};
+  return usage;
+}
+
+// --- Data disks
+
+static std::string end_name(std::uint64_t disk) {
+  return disk == 0 ? "slots_end" : "slots_end_" + std::to_string(disk);
+}
+
+std::vector<DiskInUse> disks_in_use(Database& db) {
+  std::vector<DiskInUse> disks(1);
+  for (auto row = db.query("SELECT number, name FROM disks ORDER BY number"); row.next();)
+    disks.push_back({static_cast<std::uint64_t>(row.integer(0)), std::string(row.text(1)), {}, 0});
+  for (DiskInUse& disk : disks) {
+    const std::uint64_t begin = disk.number * slots_of_disk;
+    for (auto row = db.query("SELECT slot, size FROM pieces WHERE slot >= ? AND slot < ? ORDER BY slot", begin,
+                             begin + slots_of_disk);
+         row.next();)
+      disk.pieces.push_back({static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1))});
+    auto row = db.query("SELECT value FROM state WHERE name = ?", end_name(disk.number));
+    disk.end = row.next() ? static_cast<std::uint64_t>(row.integer(0)) : begin;
+  }
+  return disks;
+}
+
+std::optional<std::uint64_t> add_disk(Database& db, const std::string& name) {
+  db.run("INSERT OR IGNORE INTO disks (name) VALUES (?)", name);
+  auto row = db.query("SELECT number FROM disks WHERE name = ?", name);
+  if (row.next() && static_cast<std::uint64_t>(row.integer(0)) < max_data_disks)
+    return static_cast<std::uint64_t>(row.integer(0));
+  db.give_up(Status::invalid);
+  return std::nullopt;
+}
+
+void set_slots_end(Database& db, std::uint64_t disk, std::uint64_t end) {
+  db.run("INSERT INTO state VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET value = max(value, excluded.value)",
+         end_name(disk), end);
+}
+
+}  // namespace sd::http::store

@@ -1,0 +1,202 @@
+#include "core/services/s3/cors.hpp"
+#include "core/services/s3/xml.hpp"
+#include "runtime/services/s3/s3.hpp"
+
+namespace sd::http {
+
+using s3::Error;
+using s3::Permission;
+
+void S3::list_buckets() {
+  const std::string after(query_.get("continuation-token"));
+  const std::uint64_t most = std::min<std::uint64_t>(parse_number(query_.get("max-buckets")).value_or(10000), 10000);
+  const std::string prefix(query_.get("prefix"));
+  std::vector<Bucket> buckets;
+  if (!user_.id.empty())
+    buckets = store_->run(exchange_, [&](catalog::Database& db) {
+      return store::list_buckets(db, user_.account, prefix, after, most + 1);
+    });
+  // Containers of Swift whose names are taken.
+  std::erase_if(buckets, [](const Bucket& bucket) { return bucket.name.find('/') != std::string::npos; });
+  const bool truncated = buckets.size() > most;
+  if (truncated) buckets.pop_back();
+  s3::XmlWriter out("ListAllMyBucketsResult");
+  out.open("Owner").text("ID", user_.account).text("DisplayName", user_.name).close().open("Buckets");
+  for (const Bucket& bucket : buckets)
+    out.open("Bucket").text("Name", bucket.name).text("CreationDate", iso_date(bucket.created)).close();
+  out.close();
+  if (truncated && !buckets.empty()) out.text("ContinuationToken", buckets.back().name);
+  answer_xml(out.finish());
+}
+
+void S3::create_bucket() {
+  if (user_.id.empty() || !user_.owner) throw Error{"AccessDenied", {}};
+  if (!s3::is_bucket_name(bucket_name_)) throw Error{"InvalidBucketName", {}};
+  const auto location = s3::parse_create_bucket(document_);
+  if (!location) throw location.error();
+  Bucket bucket;
+  bucket.name = bucket_name_;
+  bucket.owner = user_.account;
+  bucket.created = wall_clock();
+  bucket.acl = acl_of_request(bucket, user_.account, false);
+  if (!location->empty()) bucket.settings["location"] = *location;
+  if (const auto rule = request_.headers.find("x-amz-object-ownership")) {
+    if (!s3::is_ownership(*rule)) throw Error{"InvalidArgument", "The object ownership setting is not valid"};
+    bucket.settings["ownershipControls"] =
+        s3::XmlWriter("OwnershipControls").open("Rule").text("ObjectOwnership", *rule).finish();
+    if (*rule == "BucketOwnerEnforced" && !is_private(bucket)) throw Error{"InvalidBucketAclWithObjectOwnership", {}};
+  }
+  const auto made = store_->run(exchange_, [&](catalog::Database& db) -> store::Result<std::int64_t> {
+    if (const auto existing = store::find_bucket(db, bucket.name)) {
+      // Whoever makes a bucket of his own again, as it is, gets it.
+      if (existing->owner != bucket.owner || existing->acl != bucket.acl)
+        return std::unexpected(Error{"BucketAlreadyExists", {}});
+      return existing->id;
+    }
+    return store::create_bucket(db, bucket, user_.max_buckets);
+  });
+  if (!made) throw made.error();
+  store_->forget();
+  answer(200, {{"location", "/" + bucket_name_}});
+}
+
+void S3::delete_bucket() {
+  need_bucket_owner(need_bucket(), "s3:DeleteBucket");
+  store::FreedList freed;
+  const auto error =
+      store_->run(exchange_, [&](catalog::Database& db) { return store::remove_bucket(db, bucket_->id, freed); });
+  if (error) throw *error;
+  store_->free(freed);
+  store_->forget();
+  answer(204);
+}
+
+void S3::head_bucket() {
+  need(need_bucket(), {}, {.action = "s3:ListBucket"});
+  Headers headers{{"x-amz-bucket-region", options_.region}};
+  if (query_.has("read-stats")) {
+    const auto fresh =
+        store_->run(exchange_, [&](catalog::Database& db) { return store::find_bucket(db, bucket_name_); });
+    if (fresh) {
+      headers.set("x-rgw-object-count", std::to_string(fresh->objects));
+      headers.set("x-rgw-bytes-used", std::to_string(fresh->bytes));
+      headers.set("x-rgw-quota-max-buckets", std::to_string(user_.max_buckets));
+    }
+  }
+  answer(200, std::move(headers));
+}
+
+// Reads the bucket anew, so that two changes at the same time both count.
+void S3::change_bucket(const std::function<void(Bucket&)>& change) {
+  const bool there = store_->run(exchange_, [&](catalog::Database& db) {
+    auto bucket = store::find_bucket(db, bucket_name_);
+    if (!bucket) return false;
+    change(*bucket);
+    store::update_bucket(db, *bucket);
+    return true;
+  });
+  if (!there) throw Error{"NoSuchBucket", {}};
+  store_->forget();
+}
+
+void S3::get_setting(const s3::Route& route) {
+  need_bucket_owner(need_bucket(), route.action);
+  const std::string* value = bucket_->setting(std::string(route.subresource));
+  if (!value) throw Error{route.if_unset, {}};
+  if (route.subresource == "policy") return answer(200, {{"content-type", "application/json"}}, *value);
+  answer_xml(*value);
+}
+
+void S3::change_setting(const s3::Route& route) {
+  need_bucket_owner(need_bucket(), route.action);
+  const std::string name(route.subresource);
+  const auto value = route.method == "PUT" ? std::optional(checked_setting(name)) : std::nullopt;
+  store_->run(exchange_, [&](catalog::Database& db) { store::set_setting(db, bucket_->id, name, value); });
+  store_->forget();
+  answer(!value || name == "policy" || name == "tagging" ? 204 : 200);
+}
+
+std::string S3::checked_setting(std::string_view name) {
+  const auto parsed = [](auto result) {
+    if (!result) throw result.error();
+    return std::move(*result);
+  };
+  if (name == "cors") return s3::render_cors(parsed(s3::parse_cors(document_)));
+  if (name == "tagging") return s3::render_tagging(parsed(s3::parse_tagging(document_, 50)));
+  if (name == "publicAccessBlock") return s3::render(parsed(s3::parse_public_access_block(document_)));
+  if (name == "policy") {
+    if (parsed(s3::Policy::parse(document_, bucket_name_)).is_public() && access_block(*bucket_).block_policy)
+      throw Error{"AccessDenied", {}};
+  } else if (parsed(s3::parse_ownership(document_)) == "BucketOwnerEnforced" && !is_private(*bucket_)) {
+    throw Error{"InvalidBucketAclWithObjectOwnership", {}};
+  }
+  return document_;
+}
+
+void S3::get_location() {
+  need_bucket_owner(need_bucket(), "s3:GetBucketLocation");
+  const std::string* location = bucket_->setting("location");
+  answer_xml(s3::XmlWriter("LocationConstraint").raw(xml_escape(location ? *location : "")).finish());
+}
+
+void S3::get_bucket_acl() {
+  const Bucket& bucket = need_bucket();
+  need(bucket, {}, {.action = "s3:GetBucketAcl", .permission = Permission::read_acp});
+  answer_xml(s3::render_acl(bucket.acl, bucket.owner, users()));
+}
+
+void S3::put_bucket_acl() {
+  const Bucket& bucket = need_bucket();
+  need(bucket, {}, {.action = "s3:PutBucketAcl", .permission = Permission::write_acp});
+  if (ownership(bucket) == "BucketOwnerEnforced") throw Error{"AccessControlListNotSupported", {}};
+  s3::Acl acl;
+  if (trim(document_).empty()) {
+    acl = acl_of_request(bucket, bucket.owner, false);
+  } else {
+    const auto parsed = s3::parse_acl(document_, bucket.owner, users());
+    if (!parsed) throw parsed.error();
+    acl = *parsed;
+    if (acl.is_public() && access_block(bucket).block_acls) throw Error{"AccessDenied", {}};
+  }
+  change_bucket([&](Bucket& b) { b.acl = acl; });
+  answer(200);
+}
+
+void S3::get_versioning() {
+  need_bucket_owner(need_bucket(), "s3:GetBucketVersioning");
+  s3::XmlWriter out("VersioningConfiguration");
+  if (bucket_->versioning != Versioning::off)
+    out.text("Status", bucket_->versioning == Versioning::on ? "Enabled" : "Suspended");
+  answer_xml(out.finish());
+}
+
+void S3::put_versioning() {
+  need_bucket_owner(need_bucket(), "s3:PutBucketVersioning");
+  const auto on = s3::parse_versioning(document_);
+  if (!on) throw on.error();
+  change_bucket([&](Bucket& b) { b.versioning = *on ? Versioning::on : Versioning::suspended; });
+  answer(200);
+}
+
+void S3::get_policy_status() {
+  need_bucket_owner(need_bucket(), "s3:GetBucketPolicyStatus");
+  const bool is_public = bucket_->acl.is_public() || (bucket_->policy && bucket_->policy->is_public());
+  answer_xml(s3::XmlWriter("PolicyStatus").boolean("IsPublic", is_public).finish());
+}
+
+void S3::preflight() {
+  bucket_ = store_->bucket(exchange_, bucket_name_);
+  const std::string_view origin = request_.headers.get("origin");
+  const std::string_view method = request_.headers.get("access-control-request-method");
+  if (origin.empty() || method.empty())
+    throw Error{"InvalidRequest", "A preflight request needs Origin and Access-Control-Request-Method"};
+  const std::string* text = need_bucket().setting("cors");
+  const auto rules = text ? s3::parse_cors(*text) : std::vector<s3::CorsRule>{};
+  const auto headers =
+      rules ? s3::allow_origin(*rules, origin, method, request_.headers.get("access-control-request-headers"))
+            : std::nullopt;
+  if (!headers) throw Error{"AccessDenied", "No CORS rule of the bucket allows this request"};
+  answer(200, *headers);
+}
+
+}  // namespace sd::http
