@@ -4,10 +4,8 @@
 
 #include <algorithm>
 #include <set>
-#include <thread>
 #include <utility>
 
-#include "apps/node_client/connect.hpp"
 #include "core/client/cluster_view.hpp"
 #include "runtime/secure/keys.hpp"
 
@@ -29,6 +27,7 @@ int exit_code_for(SdError error) {
     case SdError::no_base_vdi:
     case SdError::not_found: return exit_code::missing;
     case SdError::wait_for_format: return exit_code::unformatted;
+    case SdError::again: return exit_code::not_now;
     case SdError::vdi_locked: return exit_code::in_use;
     case SdError::network_error:
     case SdError::ver_mismatch:
@@ -63,13 +62,6 @@ std::vector<runtime::HostPort> endpoints_of(const Options& options) {
 
 }  // namespace
 
-std::string Client::where() const { return endpoints_[at_].host + ":" + std::to_string(endpoints_[at_].port); }
-
-void Client::try_another() {
-  connection_.reset();
-  if (!endpoints_.empty()) at_ = (at_ + 1) % endpoints_.size();
-}
-
 std::shared_ptr<const secure::Keys> keys_of(const Options& options) {
   const secure::KeyPaths paths{options.cluster_key, options.certificates};
   if (paths.empty()) return nullptr;
@@ -78,80 +70,49 @@ std::shared_ptr<const secure::Keys> keys_of(const Options& options) {
   return std::move(*loaded);
 }
 
-void Client::connect() {
-  using Kind = node_client::ConnectError::Kind;
-  if (endpoints_.empty()) {
-    endpoints_ = endpoints_of(options_);
-    from_options_ = true;
-  }
-  const auto keys = keys_of(options_);
-  std::string problems;
-  bool refused = false;
-  for (std::size_t tries = 0; tries < endpoints_.size(); ++tries) {
-    const int timeout_ms = timeout_s() * 1000;
-    auto opened =
-        node_client::connect_to_node(endpoints_[at_], std::min(connect_timeout_ms, timeout_ms), timeout_ms, keys);
-    if (opened) {
-      connection_ = std::move(*opened);
-      return;
-    }
-    const auto& [kind, message] = opened.error();
-    // The next address would be a node of the same release, or of another cluster.
-    if (kind == Kind::incompatible) throw IncompatibleRelease(exit_code::system, message + origin_note());
-    refused = refused || kind == Kind::refused;
-    problems += (problems.empty() ? "" : "; ") + message;
-    try_another();
-  }
-  problems += origin_note();
-  if (refused) throw ConnectionRefused(exit_code::system, problems);
-  throw Unreachable(exit_code::system, problems);
+runtime::ClusterClient& Client::cluster() const {
+  if (cluster_) return *cluster_;
+  runtime::ClusterClientOptions settings;
+  settings.nodes = node_ ? std::vector{*node_} : endpoints_of(options_);
+  settings.reply_timeout_ms = timeout_s() * 1000;
+  settings.connect_timeout_ms = std::min(connect_timeout_ms, settings.reply_timeout_ms);
+  settings.keys = keys_of(options_);
+  if (options_.verbose)
+    settings.on_attempt = [](const std::string& node, std::chrono::duration<double, std::milli> elapsed) {
+      fmt::print(stderr, "request to {}: {:.2f} ms\n", node, elapsed.count());
+    };
+  return cluster_.emplace(std::move(settings));
 }
 
 std::string Client::origin_note() const {
-  return from_options_ ? fmt::format("\n({}; select other nodes with -a A,B,C)", options_.address_origin) : "";
+  return node_ ? "" : fmt::format("\n({}; select other nodes with -a A,B,C)", options_.address_origin);
 }
 
-client::ResponseResult Client::call_once(const client::SdRequest& request, std::string_view data) {
-  if (!connection_) connect();
-  const auto begin = std::chrono::steady_clock::now();
-  auto result = connection_->call(request, data);
-  if (options_.verbose) {
-    const std::chrono::duration<double, std::milli> taken = std::chrono::steady_clock::now() - begin;
-    fmt::print(stderr, "request to {}: {:.2f} ms\n", where(), taken.count());
-  }
-  if (result) return std::move(*result);
-  const auto& [message, error] = result.error();
-  if (!error) {
-    try_another();
+client::ResponseResult Client::send(const client::SdRequest& request, std::string_view data,
+                                    const runtime::RetryPolicy& retry) {
+  using Kind = runtime::ClusterError::Kind;
+  auto reply = cluster().call(request, data, retry);
+  if (reply) return std::move(*reply);
+  const runtime::ClusterError& error = reply.error();
+  if (error.code == SdError::eio) throw IoError(exit_code::failed, error.message);
+  if (error.code == SdError::no_support) throw NotSupported(exit_code::failed, error.message);
+  if (error.code) throw CommandError(exit_code_for(*error.code), error.message);
+  if (error.kind == Kind::no_reply)
     throw Unreachable(exit_code::system,
-                      message + (changes(request) ? ". The request may still take effect; check before you retry"
-                                                  : "; try another node: dog -a HOST:PORT ..."));
-  }
-  if (*error == SdError::again) throw Again(exit_code::not_now, message);
-  if (*error == SdError::eio) throw IoError(exit_code_for(*error), message);
-  if (*error == SdError::no_support) throw NotSupported(exit_code_for(*error), message);
-  throw CommandError(exit_code_for(*error), message);
+                      error.message + (changes(request) ? ". The request may still take effect; check before you retry"
+                                                        : "; try another node: dog -a HOST:PORT ..."));
+  const std::string message = error.message + origin_note();
+  if (error.kind == Kind::incompatible) throw IncompatibleRelease(exit_code::system, message);
+  if (error.kind == Kind::connection_refused) throw ConnectionRefused(exit_code::system, message);
+  throw Unreachable(exit_code::system, message);
 }
 
 client::ResponseResult Client::call(const client::SdRequest& request, std::string_view data) {
-  return call_once(request, data);
+  return send(request, data, {});
 }
 
 client::ResponseResult Client::call_until_done(const client::SdRequest& request, std::string_view data) {
-  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(timeout_s());
-  const bool was_connected = connection_.has_value();
-  while (true) {
-    try {
-      return call_once(request, data);
-    } catch (const Unreachable&) {
-      // A sheep that was never there is a wrong address, and waiting does not help.
-      if (!was_connected || std::chrono::steady_clock::now() >= end) throw;
-    } catch (const Again&) {
-      if (std::chrono::steady_clock::now() >= end) throw;
-      if (endpoints_.size() > 1) try_another();
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds(200));
-  }
+  return send(request, data, {.timeout_ms = timeout_s() * 1000});
 }
 
 client::ClusterReport cluster_report(Client& client) {
@@ -173,7 +134,7 @@ std::string Client::bytes(client::ResponseResult result) {
 }
 
 CommandError Client::invalid_reply() const {
-  return CommandError(exit_code::system, "invalid reply from " + where() + "; check that it runs a compatible release");
+  return CommandError(exit_code::system, cluster().invalid_reply().message);
 }
 
 }  // namespace sd::dog

@@ -13,7 +13,7 @@
 
 #include "core/client/protocol.hpp"
 #include "core/client/report.hpp"
-#include "runtime/client/client_connection.hpp"
+#include "runtime/client/cluster_client.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::dog {
@@ -64,7 +64,7 @@ class Client {
   explicit Client(const Options& options) : options_(options) {}
   // Of that node alone, which need not be among the options' addresses.
   Client(const Options& options, runtime::HostPort node, int timeout_s)
-      : options_(options), endpoints_{std::move(node)}, timeout_s_(timeout_s) {}
+      : options_(options), node_(std::move(node)), timeout_s_(timeout_s) {}
 
   // The answer, which is no error; throws CommandError otherwise. Connects at the first call, to the first address that
   // takes the connection.
@@ -83,7 +83,16 @@ class Client {
   Report report_until_done(const client::SdRequest& request) {
     return decoded<Report>(call_until_done(request));
   }
-  std::string where() const;
+  // All pages of a list.
+  template <typename Page>
+  std::vector<Page> pages(const auto& request) {
+    return runtime::read_pages(request, [this](const auto& next) { return this->report<Page>(next); });
+  }
+  template <typename Page>
+  std::vector<Page> pages_until_done(const auto& request) {
+    return runtime::read_pages(request, [this](const auto& next) { return this->report_until_done<Page>(next); });
+  }
+  std::string where() const { return cluster().where(); }
   CommandError invalid_reply() const;
 
   struct Unreachable : CommandError {
@@ -96,26 +105,21 @@ class Client {
 
  private:
   template <typename Report>
-  Report decoded(client::ResponseResult result) {
-    auto report = client::report_from_bytes<Report>(bytes(std::move(result)));
+  Report decoded(const client::ResponseResult& result) {
+    auto report = runtime::decode_report<Report>(result);
     if (!report) throw invalid_reply();
     return std::move(*report);
   }
-  struct Again : CommandError {
-    using CommandError::CommandError;
-  };
-  client::ResponseResult call_once(const client::SdRequest& request, std::string_view data);
-  void connect();
-  void try_another();
+  runtime::ClusterClient& cluster() const;
+  client::ResponseResult send(const client::SdRequest& request, std::string_view data,
+                              const runtime::RetryPolicy& retry);
   std::string origin_note() const;
   int timeout_s() const { return timeout_s_ > 0 ? timeout_s_ : options_.timeout_s; }
 
   const Options& options_;
-  std::vector<runtime::HostPort> endpoints_;
-  std::size_t at_ = 0;
-  int timeout_s_ = 0;          // 0: the options'
-  bool from_options_ = false;  // the endpoints are the options' addresses
-  std::optional<runtime::ClientConnection> connection_;
+  std::optional<runtime::HostPort> node_;                  // none: the options' addresses
+  int timeout_s_ = 0;                                      // 0: the options'
+  mutable std::optional<runtime::ClusterClient> cluster_;  // made at first use, when the options have been parsed
 };
 
 // Nodes stand in the order of their addresses; of those that had an address one after the other, the one that is up

@@ -24,12 +24,8 @@ struct Lock {
 // Of the named VDI, or of all that are locked; by the VDI's name. A node of an older release knows of none.
 std::map<std::string, client::HolderEntry> holders_of(Client& client, const std::string& name) try {
   std::map<std::string, client::HolderEntry> all;
-  std::uint32_t next = 0;
-  do {
-    const auto page = client.report<client::HolderPage>(client::VdiHolders{next, name});
+  for (const auto& page : client.pages<client::HolderPage>(client::VdiHolders{0, name}))
     for (const auto& entry : page.entries) all[entry.vdi] = entry;
-    next = page.next_vid > next ? page.next_vid : 0;
-  } while (next != 0);
   return all;
 } catch (const NotSupported&) {
   return {};

@@ -62,12 +62,8 @@ void move_vdi(const Options& options, Client& client, const MoveArguments& argum
 std::map<std::string, std::string> pinned_vdis(Client& client) {
   std::map<std::string, std::string> pins;
   try {
-    for (std::uint32_t next = 0;;) {
-      const auto page = client.report_until_done<client::PinPage>(client::VdiPins{next});
+    for (const auto& page : client.pages_until_done<client::PinPage>(client::VdiPins{}))
       for (const auto& pin : page.pins) pins.emplace(pin.vdi, pin.node);
-      if (page.next_vid <= next) break;
-      next = page.next_vid;
-    }
   } catch (const NotSupported&) {
     return {};
   }

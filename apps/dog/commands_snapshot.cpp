@@ -213,16 +213,7 @@ client::VdiEntry take_snapshot(Client& client, const std::string& vdi, const std
 }
 
 client::VdiTreePage whole_tree(Client& client) {
-  client::VdiTreePage all;
-  for (std::uint32_t next = 0;;) {
-    auto page = client.report<client::VdiTreePage>(client::VdiTree{next});
-    std::ranges::move(page.nodes, std::back_inserter(all.nodes));
-    std::ranges::move(page.hidden, std::back_inserter(all.hidden));
-    if (page.next_vid <= next) break;
-    next = page.next_vid;
-  }
-  std::ranges::sort(all.nodes, {}, [](const VdiTreeNode& node) { return std::pair(node.order, node.vid); });
-  return all;
+  return runtime::join_pages(client.pages<client::VdiTreePage>(client::VdiTree{}));
 }
 
 std::vector<VdiTreeNode> vdi_tree(Client& client) { return whole_tree(client).nodes; }

@@ -60,12 +60,8 @@ class Effective {
   Effective() = default;  // for a VDI that shares nothing
   explicit Effective(Client& client) {
     try {
-      for (std::uint32_t next = 0;;) {
-        const auto page = client.report_until_done<client::WeakVdiPage>(client::WeakVdis{next});
+      for (const auto& page : client.pages_until_done<client::WeakVdiPage>(client::WeakVdis{}))
         for (const auto& vdi : page.vdis) weak_.emplace(vdi.vid, redundancy_of(vdi.copies, vdi.policy));
-        if (page.next_vid <= next) break;
-        next = page.next_vid;
-      }
     } catch (const NotSupported&) {  // an older sheep knows only what was requested
     }
   }
@@ -436,20 +432,8 @@ std::uint64_t size_argument(const std::string& text, const char* what) {
 }
 
 std::vector<client::VdiEntry> all_vdis(Client& client, bool hidden) {
-  std::vector<client::VdiEntry> vdis;
-  for (std::uint32_t next = 0;;) {
-    auto page = client.report<client::VdiPage>(client::VdiList{next, {}});
-    std::ranges::copy_if(page.vdis, std::back_inserter(vdis), [&](const auto& vdi) {
-      return !vdi.deleting && (hidden || !client::is_hidden_name(vdi.name));
-    });
-    if (page.next_vid <= next) break;
-    next = page.next_vid;
-  }
-  // Numbers in names count as such: vm-2 comes before vm-10.
-  std::ranges::sort(vdis, [](const auto& a, const auto& b) {
-    const int order = ::strverscmp(a.name.c_str(), b.name.c_str());
-    return order != 0 ? order < 0 : a.name < b.name;
-  });
+  auto vdis = runtime::join_pages(client.pages<client::VdiPage>(client::VdiList{}));
+  if (!hidden) std::erase_if(vdis, [](const auto& vdi) { return client::is_hidden_name(vdi.name); });
   return vdis;
 }
 

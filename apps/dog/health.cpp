@@ -24,16 +24,13 @@ client::CheckReport ask_for_findings(const Options& options, Client& client) {
 VdiHealth::VdiHealth(const Options& options, Client& client) {
   bool recovering = false;
   try {
-    for (std::uint32_t next = 0;;) {
-      const auto page = client.report_until_done<client::DegradedVdiPage>(client::DegradedVdis{next});
+    for (const auto& page : client.pages_until_done<client::DegradedVdiPage>(client::DegradedVdis{})) {
       current_ = page.current;
       recovering = page.recovering;
       for (const client::DegradedVdi& vdi : page.vdis) {
         if (vdi.cause >= page.causes.size()) throw client.invalid_reply();
         degraded_[vdi.vid] = {client::shortfall_of(vdi), page.causes[vdi.cause]};
       }
-      if (page.next_vid <= next) break;
-      next = page.next_vid;
     }
   } catch (const NotSupported&) {
     supported_ = false;

@@ -2,10 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <chrono>
-#include <thread>
 
-#include "apps/node_client/connect.hpp"
 #include "core/client/bound_name.hpp"
 #include "core/client/cluster_view.hpp"
 
@@ -15,7 +12,6 @@ namespace {
 
 using client::SdError;
 constexpr int connect_timeout_ms = 2000, answer_timeout_ms = 15'000;
-constexpr auto patience = std::chrono::seconds(30);
 
 int to_errno(SdError error) {
   switch (error) {
@@ -39,56 +35,29 @@ int to_errno(SdError error) {
 
 }  // namespace
 
-std::expected<client::ResponseResult, runtime::CallFailure> Cluster::try_once(const client::SdRequest& request,
-                                                                              std::string_view data) {
-  if (!connection_) {
-    auto opened = node_client::connect_to_node(nodes_[next_], connect_timeout_ms, answer_timeout_ms);
-    if (!opened) {
-      const auto& [kind, message] = opened.error();
-      const bool incompatible = kind == node_client::ConnectError::Kind::incompatible;
-      return std::unexpected(
-          runtime::CallFailure{message, incompatible ? std::optional(SdError::ver_mismatch) : std::nullopt});
-    }
-    connection_ = std::move(*opened);
-  }
-  sent_ = true;
-  return connection_->call(request, data);
+Cluster::Cluster(std::vector<runtime::HostPort> nodes)
+    : client_({.nodes = std::move(nodes),
+               .connect_timeout_ms = connect_timeout_ms,
+               .reply_timeout_ms = answer_timeout_ms}) {}
+
+int Cluster::failed(const runtime::ClusterError& error) {
+  using Kind = runtime::ClusterError::Kind;
+  problem_ = error.message;
+  if (error.code) return to_errno(*error.code);
+  return error.kind == Kind::invalid_reply ? EPROTO : error.kind == Kind::incompatible ? EIO : EHOSTUNREACH;
 }
 
 std::expected<client::ResponseResult, int> Cluster::call(const client::SdRequest& request, std::string_view data) {
-  const auto end = std::chrono::steady_clock::now() + patience;
-  sent_ = false;
-  bool repeated = false;
-  for (std::size_t silent = 0;;) {
-    auto result = try_once(request, data);
-    if (result) return std::move(*result);
-    const std::optional<SdError> error = result.error().error;
-    problem_ = std::move(result.error().message);
-    if (!error) {
-      connection_.reset();
-      next_ = (next_ + 1) % nodes_.size();
-      repeated = sent_;
-      if (++silent % nodes_.size() != 0) continue;
-    } else if (repeated && *error == SdError::vdi_exist && request.is<client::VdiCreate>()) {
-      return client::Success{};  // the first request was carried out, though its answer was lost
-    }
-    const bool may_pass = !error || *error == SdError::again;
-    if (!may_pass || !patient_ || std::chrono::steady_clock::now() >= end)
-      return std::unexpected(error ? to_errno(*error) : EHOSTUNREACH);
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
-  }
+  auto reply = client_.call(request, data, retry_);
+  if (!reply && reply.error().reply_lost && reply.error().code == SdError::vdi_exist && request.is<client::VdiCreate>())
+    return client::Success{};  // an earlier attempt has created it
+  return with_errno(std::move(reply));
 }
 
 std::expected<std::vector<client::VdiEntry>, int> Cluster::disks() {
-  std::vector<client::VdiEntry> all;
-  for (std::uint32_t from = 0;;) {
-    auto page = report<client::VdiPage>(client::VdiList{from, {}});
-    if (!page) return std::unexpected(page.error());
-    for (auto& vdi : page->vdis)
-      if (!vdi.deleting) all.push_back(std::move(vdi));
-    if (page->next_vid <= from) return all;
-    from = page->next_vid;
-  }
+  auto pages = with_errno(client_.pages<client::VdiPage>(client::VdiList{}, retry_));
+  if (!pages) return std::unexpected(pages.error());
+  return runtime::join_pages(std::move(*pages));
 }
 
 std::expected<client::VdiEntry, int> Cluster::disk(const std::string& name) {
@@ -157,9 +126,10 @@ std::optional<std::uint64_t> Cluster::allocated(const VdiRef& vdi) {
   if (survey_pace_.is_due()) {
     survey_pace_.begin();
     const auto members = nodes();
-    auto lineage = client::read_lineage([&](Vid first) { return report<client::VdiTreePage>(client::VdiTree{first}); });
-    if (!members || !lineage) return std::nullopt;
-    space_ = {std::move(*lineage), runtime::survey_nodes(*members, {}, {connect_timeout_ms})};
+    auto tree = client_.pages<client::VdiTreePage>(client::VdiTree{}, retry_);
+    if (!members || !tree) return std::nullopt;
+    space_ = {client::Lineage(runtime::join_pages(std::move(*tree))),
+              runtime::survey_nodes(*members, {}, {connect_timeout_ms})};
     survey_pace_.end();
   }
   return space_.with_ancestors(*entry);

@@ -10,7 +10,7 @@
 
 #include "core/client/protocol.hpp"
 #include "core/client/space_account.hpp"
-#include "runtime/client/client_connection.hpp"
+#include "runtime/client/cluster_client.hpp"
 #include "runtime/client/node_survey.hpp"
 #include "runtime/net/address.hpp"
 
@@ -34,14 +34,14 @@ struct VdiRef {
 // Blocking, and for one thread at a time.
 class Cluster {
  public:
-  explicit Cluster(std::vector<runtime::HostPort> nodes) : nodes_(std::move(nodes)) {}
+  explicit Cluster(std::vector<runtime::HostPort> nodes);
 
   // Asks node after node until one answers; `data` is that of a write. Repeats what the cluster cannot do yet, for 30
   // s.
   std::expected<client::ResponseResult, int> call(const client::SdRequest& request, std::string_view data = {});
   template <typename Report>
   std::expected<Report, int> report(const client::SdRequest& request) {
-    return decoded<Report>(call(request));
+    return with_errno(client_.report<Report>(request, retry_));
   }
   // Asks this node, and no other.
   template <typename Report>
@@ -49,7 +49,7 @@ class Cluster {
     const auto node = runtime::split_address(address, 7000);
     if (!node) return std::unexpected(EIO);
     Cluster one({*node});
-    one.patient_ = false;
+    one.retry_ = {};
     return one.report<Report>(request);
   }
 
@@ -70,23 +70,16 @@ class Cluster {
   const std::string& problem() const { return problem_; }  // a sentence about the last failure
 
  private:
-  template <typename Report>
-  static std::expected<Report, int> decoded(std::expected<client::ResponseResult, int> answer) {
-    if (!answer) return std::unexpected(answer.error());
-    const auto* data = std::get_if<client::Data>(&*answer);
-    auto report = data ? client::bincode::from_bytes<Report>(data->bytes) : std::nullopt;
-    if (!report) return std::unexpected(EPROTO);
-    return std::move(*report);
+  template <typename T>
+  std::expected<T, int> with_errno(runtime::ClusterResult<T> result) {
+    if (!result) return std::unexpected(failed(result.error()));
+    return std::move(*result);
   }
-  std::expected<client::ResponseResult, runtime::CallFailure> try_once(const client::SdRequest& request,
-                                                                       std::string_view data);
+  int failed(const runtime::ClusterError& error);  // records the problem and returns its errno
 
-  std::vector<runtime::HostPort> nodes_;
-  std::size_t next_ = 0;  // the node that is asked
-  std::optional<runtime::ClientConnection> connection_;
+  runtime::ClusterClient client_;
+  runtime::RetryPolicy retry_{.timeout_ms = 30'000, .wait_for_node = true};
   std::string problem_;
-  bool sent_ = false;  // the request under way has been sent to some node, which may have carried it out
-  bool patient_ = true;
   client::SpaceAccount space_;
   runtime::SurveyPace survey_pace_;
 };

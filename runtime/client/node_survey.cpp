@@ -6,6 +6,7 @@
 #include <optional>
 #include <thread>
 
+#include "runtime/client/cluster_client.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/os/clock.hpp"
 
@@ -38,13 +39,15 @@ class ConnectedUsageSource final : public client::UsageSource {
  private:
   Reply ask_one(const Question& question) {
     if (access_.cancelled && *access_.cancelled) return {};
-    std::optional<ClientConnection>& connection = connections_[question.node];
+    std::optional<ClusterClient>& connection = connections_[question.node];
     if (!connection) {
       const auto address = split_address(nodes_[question.node].address, {});
       if (!address) return {};
-      auto opened = ClientConnection::open(address->host, address->port, access_.timeout_ms, access_.keys);
-      if (!opened) return {};
-      connection = std::move(*opened);
+      connection.emplace(ClusterClientOptions{.nodes = {*address},
+                                              .connect_timeout_ms = access_.timeout_ms,
+                                              .reply_timeout_ms = access_.timeout_ms,
+                                              .keys = access_.keys,
+                                              .check_release = false});
     }
     auto result = connection->call(question.request);
     if (auto* data = result ? std::get_if<client::Data>(&*result) : nullptr)
@@ -52,14 +55,14 @@ class ConnectedUsageSource final : public client::UsageSource {
     connection.reset();
     if (result) return {};
     // To a key that may only observe, an older node denies an unknown request instead of calling it unsupported.
-    const auto error = result.error().error;
+    const auto error = result.error().code;
     const bool refused = error == client::SdError::no_support || error == client::SdError::invalid_parms;
     return {refused ? Reply::Kind::refused : Reply::Kind::silent};
   }
 
   std::span<const client::NodeEntry> nodes_;
   const SurveyAccess& access_;
-  std::vector<std::optional<ClientConnection>> connections_;  // by node
+  std::vector<std::optional<ClusterClient>> connections_;  // by node
 };
 
 }  // namespace

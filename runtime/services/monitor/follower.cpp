@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstring>
 #include <functional>
 #include <future>
 
@@ -17,40 +16,44 @@ namespace {
 constexpr int patience_ms = 3000;
 constexpr std::size_t at_once = 32;
 constexpr unsigned looks_between_disks = 5;
+// Replaces the connection to a node that has restarted. A request that has timed out is not retried.
+constexpr runtime::RetryPolicy reconnect_once{.timeout_ms = patience_ms / 2, .max_attempts = 2};
 }  // namespace
+
+template <typename T>
+std::optional<T> Follower::with_node(const std::string& address, const auto& use) {
+  if (ended_) return std::nullopt;
+  std::unique_lock lock(mutex_);
+  const auto at = runtime::split_address(address, {});
+  if (!at) {
+    problem_ = at.error();
+    return std::nullopt;
+  }
+  idle_.try_emplace(address, runtime::ClusterClientOptions{.nodes = {*at},
+                                                           .connect_timeout_ms = patience_ms,
+                                                           .reply_timeout_ms = patience_ms,
+                                                           .keys = keys_.keys(),
+                                                           .check_release = false});
+  auto node = idle_.extract(address);
+  lock.unlock();
+  runtime::ClusterResult<T> result = use(node.mapped());
+  lock.lock();
+  if (result || result.error().code) idle_.insert(std::move(node));
+  if (result) return std::move(*result);
+  problem_ = result.error().message;
+  return std::nullopt;
+}
 
 template <typename Report>
 std::optional<Report> Follower::ask(const std::string& address, const client::SdRequest& request) {
-  if (ended_) return std::nullopt;
-  std::optional<runtime::ClientConnection> connection;
-  std::expected<client::ResponseResult, runtime::CallFailure> answer = std::unexpected(runtime::CallFailure{});
-  const auto is_silent = [&] { return !answer && !answer.error().error; };
-  {
-    const std::lock_guard lock(mutex_);
-    if (const auto at = idle_.find(address); at != idle_.end()) {
-      connection = std::move(at->second);
-      idle_.erase(at);
-    }
-  }
-  const auto began = std::chrono::steady_clock::now();
-  if (connection) answer = connection->call(request);
-  // The node may have been started anew since; one that keeps silent is not asked twice.
-  if (is_silent() && std::chrono::steady_clock::now() - began < std::chrono::milliseconds(patience_ms / 2)) {
-    const auto at = runtime::split_address(address, {});
-    auto opened = at ? runtime::ClientConnection::open(at->host, at->port, patience_ms, keys_.keys())
-                     : std::unexpected(at.error());
-    if (opened) {
-      connection = std::move(*opened);
-      answer = connection->call(request);
-    } else {
-      answer = std::unexpected(runtime::CallFailure{opened.error(), std::nullopt});
-    }
-  }
-  const std::lock_guard lock(mutex_);
-  if (!is_silent()) idle_.insert_or_assign(address, std::move(*connection));
-  if (!answer) problem_ = answer.error().message;
-  const auto* data = answer ? std::get_if<client::Data>(&*answer) : nullptr;
-  return data ? client::bincode::from_bytes<Report>(data->bytes) : std::nullopt;
+  return with_node<Report>(address,
+                           [&](runtime::ClusterClient& node) { return node.report<Report>(request, reconnect_once); });
+}
+
+template <typename Page>
+std::vector<Page> Follower::ask_pages(const std::string& address, const auto& request) {
+  const auto read = [&](runtime::ClusterClient& node) { return node.pages<Page>(request, reconnect_once); };
+  return with_node<std::vector<Page>>(address, read).value_or(std::vector<Page>());
 }
 
 // One that hears from a majority, if there is one; else whoever answers.
@@ -73,47 +76,28 @@ bool Follower::ask_any(Look& look, std::string& asked) {
 
 void Follower::ask_for_disks(Look& look, const std::string& asked) {
   if (looks_++ % looks_between_disks == 0) {
-    disks_.clear();
-    for (std::uint32_t next = 0;;) {
-      auto page = ask<client::VdiPage>(asked, client::VdiList{next, {}});
-      if (!page) break;
-      std::ranges::copy_if(page->vdis, std::back_inserter(disks_), [](const auto& disk) { return !disk.deleting; });
-      if (page->next_vid <= next) break;
-      next = page->next_vid;
-    }
-    // vm-2 comes before vm-10.
-    std::ranges::sort(disks_, [](const auto& a, const auto& b) {
-      const int order = ::strverscmp(a.name.c_str(), b.name.c_str());
-      return order != 0 ? order < 0 : a.name < b.name;
-    });
+    disks_ = runtime::join_pages(ask_pages<client::VdiPage>(asked, client::VdiList{}));
     weak_.clear();
-    for (std::uint32_t next = 0; const auto page = ask<client::WeakVdiPage>(asked, client::WeakVdis{next});) {
-      for (const auto& vdi : page->vdis) weak_[vdi.vid] = redundancy_of(vdi.copies, vdi.policy);
-      if (page->next_vid <= next) break;
-      next = page->next_vid;
-    }
+    for (const auto& page : ask_pages<client::WeakVdiPage>(asked, client::WeakVdis{}))
+      for (const auto& vdi : page.vdis) weak_[vdi.vid] = redundancy_of(vdi.copies, vdi.policy);
     if (survey_pace_.is_due()) ask_for_space(look, asked);
   }
   look.disks = disks_;
   look.space = space_;
   look.weak = weak_;
   if (std::ranges::none_of(look.findings.findings, client::questions_redundancy) && !look.cluster.recovery_off) return;
-  for (std::uint32_t next = 0; const auto page = ask<client::DegradedVdiPage>(asked, client::DegradedVdis{next});) {
-    for (const auto& vdi : page->vdis) look.degraded[vdi.vid] = to_string(client::shortfall_of(vdi));
-    if (page->next_vid <= next) break;
-    next = page->next_vid;
-  }
+  for (const auto& page : ask_pages<client::DegradedVdiPage>(asked, client::DegradedVdis{}))
+    for (const auto& vdi : page.vdis) look.degraded[vdi.vid] = to_string(client::shortfall_of(vdi));
 }
 
 void Follower::ask_for_space(const Look& look, const std::string& asked) {
-  auto lineage =
-      client::read_lineage([&](Vid first) { return ask<client::VdiTreePage>(asked, client::VdiTree{first}); });
-  if (!lineage) return;
+  auto tree = ask_pages<client::VdiTreePage>(asked, client::VdiTree{});
+  if (tree.empty()) return;
   std::vector<client::NodeEntry> nodes;
   for (const Look::Node& node : look.nodes) nodes.emplace_back(node.entry).up = node.report.has_value();
   survey_pace_.begin();
   // A long census is not waited for: a later survey has the result.
-  space_ = {std::move(*lineage),
+  space_ = {client::Lineage(runtime::join_pages(std::move(tree))),
             runtime::survey_nodes(nodes, {.census_wait_ms = 200}, {patience_ms, keys_.keys(), &ended_})};
   survey_pace_.end();
 }

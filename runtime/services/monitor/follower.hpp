@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "core/services/monitor/cluster_story.hpp"
-#include "runtime/client/client_connection.hpp"
+#include "runtime/client/cluster_client.hpp"
 #include "runtime/client/node_survey.hpp"
 #include "runtime/secure/key_watch.hpp"
 
@@ -27,10 +27,16 @@ class Follower {
   void end() { ended_ = true; }
 
  private:
-  using Connections = std::map<std::string, runtime::ClientConnection>;  // by address
+  using Connections = std::map<std::string, runtime::ClusterClient>;  // by address
 
   template <typename Report>
   std::optional<Report> ask(const std::string& address, const client::SdRequest& request);
+  // Empty if a page cannot be read.
+  template <typename Page>
+  std::vector<Page> ask_pages(const std::string& address, const auto& request);
+  // Lends the client of that node to `use`, which returns a ClusterResult<T>.
+  template <typename T>
+  std::optional<T> with_node(const std::string& address, const auto& use);
   bool ask_any(Look& look, std::string& asked);
   void ask_for_disks(Look& look, const std::string& asked);
   void ask_for_space(const Look& look, const std::string& asked);

@@ -1,0 +1,32 @@
+#include "runtime/client/paging.hpp"
+
+#include <algorithm>
+#include <cstring>
+#include <iterator>
+#include <utility>
+
+namespace sd::runtime {
+
+std::vector<client::VdiEntry> join_pages(std::vector<client::VdiPage> pages) {
+  std::vector<client::VdiEntry> vdis;
+  for (client::VdiPage& page : pages)
+    for (client::VdiEntry& vdi : page.vdis)
+      if (!vdi.deleting) vdis.push_back(std::move(vdi));
+  std::ranges::sort(vdis, [](const auto& a, const auto& b) {
+    const int order = ::strverscmp(a.name.c_str(), b.name.c_str());
+    return order != 0 ? order < 0 : a.name < b.name;
+  });
+  return vdis;
+}
+
+client::VdiTreePage join_pages(std::vector<client::VdiTreePage> pages) {
+  client::VdiTreePage all;
+  for (client::VdiTreePage& page : pages) {
+    std::ranges::move(page.nodes, std::back_inserter(all.nodes));
+    std::ranges::move(page.hidden, std::back_inserter(all.hidden));
+  }
+  std::ranges::sort(all.nodes, {}, [](const client::VdiTreeNode& node) { return std::pair(node.order, node.vid); });
+  return all;
+}
+
+}  // namespace sd::runtime
