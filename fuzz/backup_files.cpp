@@ -11,11 +11,11 @@
 #include <cstdlib>
 #include <string>
 
-#include "apps/dog/backup_header.hpp"
-#include "apps/dog/backup_stream.hpp"
 #include "apps/dog/client.hpp"
 #include "apps/dog/image_format.hpp"
-#include "apps/dog/saved_disks.hpp"
+#include "runtime/backup/backup_header.hpp"
+#include "runtime/backup/backup_stream.hpp"
+#include "runtime/backup/saved_disks.hpp"
 
 namespace backup_files {
 

@@ -10,7 +10,7 @@
 #include <cstring>
 
 #include "apps/dog/client.hpp"
-#include "apps/dog/file_io.hpp"
+#include "runtime/backup/file_io.hpp"
 
 namespace sd::dog {
 

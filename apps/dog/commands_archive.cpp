@@ -7,14 +7,14 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "apps/dog/archive_tasks.hpp"
-#include "apps/dog/interruption.hpp"
 #include "apps/dog/progress.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/cluster/vdi_name.hpp"
+#include "runtime/backup/archive_tasks.hpp"
+#include "runtime/backup/interruption.hpp"
 
 namespace sd::dog {
 

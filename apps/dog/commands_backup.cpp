@@ -15,17 +15,17 @@
 #include <random>
 #include <sstream>
 
-#include "apps/dog/backup_header.hpp"
-#include "apps/dog/backup_stream.hpp"
-#include "apps/dog/changes.hpp"
 #include "apps/dog/commands.hpp"
-#include "apps/dog/interruption.hpp"
 #include "apps/dog/progress.hpp"
-#include "apps/dog/snapshot_digests.hpp"
-#include "apps/dog/transfer.hpp"
 #include "core/base/crc32c.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
+#include "runtime/backup/backup_header.hpp"
+#include "runtime/backup/backup_stream.hpp"
+#include "runtime/backup/changes.hpp"
+#include "runtime/backup/interruption.hpp"
+#include "runtime/backup/snapshot_digests.hpp"
+#include "runtime/backup/transfer.hpp"
 
 namespace sd::dog {
 

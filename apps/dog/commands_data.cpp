@@ -17,13 +17,13 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/image_format.hpp"
 #include "apps/dog/internal_guard.hpp"
-#include "apps/dog/interruption.hpp"
 #include "apps/dog/output_file.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/qemu_image.hpp"
-#include "apps/dog/transfer.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
+#include "runtime/backup/interruption.hpp"
+#include "runtime/backup/transfer.hpp"
 
 namespace sd::dog {
 

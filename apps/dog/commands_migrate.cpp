@@ -8,7 +8,6 @@
 #include <ranges>
 
 #include "apps/dog/commands.hpp"
-#include "apps/dog/interruption.hpp"
 #include "apps/dog/migrate_copy.hpp"
 #include "core/base/limits.hpp"
 #include "core/client/internal_vdis.hpp"
@@ -17,6 +16,7 @@
 #include "core/client/writable_space.hpp"
 #include "core/cluster/text.hpp"
 #include "core/cluster/vdi_name.hpp"
+#include "runtime/backup/interruption.hpp"
 
 namespace sd::dog::migrate {
 

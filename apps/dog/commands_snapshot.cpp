@@ -8,11 +8,11 @@
 #include <thread>
 #include <vector>
 
-#include "apps/dog/changes.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/internal_guard.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
+#include "runtime/backup/changes.hpp"
 
 namespace sd::dog {
 

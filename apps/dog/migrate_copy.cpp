@@ -6,11 +6,11 @@
 #include <future>
 #include <random>
 
-#include "apps/dog/interruption.hpp"
 #include "apps/dog/progress.hpp"
-#include "apps/dog/transfer.hpp"
 #include "core/base/limits.hpp"
 #include "core/client/printable_text.hpp"
+#include "runtime/backup/interruption.hpp"
+#include "runtime/backup/transfer.hpp"
 
 namespace sd::dog::migrate {
 

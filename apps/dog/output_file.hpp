@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "apps/dog/file_io.hpp"
+#include "runtime/backup/file_io.hpp"
 
 namespace sd::dog {
 

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "apps/dog/child_process.hpp"
-#include "apps/dog/file_io.hpp"
 #include "apps/dog/json_limits.hpp"
 #include "apps/dog/qemu_nbd.hpp"
+#include "runtime/backup/file_io.hpp"
 
 namespace sd::dog {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "apps/dog/client.hpp"
-#include "apps/dog/file_io.hpp"
+#include "runtime/backup/file_io.hpp"
 
 namespace sd::dog {
 

@@ -1,9 +1,9 @@
-#include "apps/dog/transfer.hpp"
+#include "runtime/backup/transfer.hpp"
 
 #include <algorithm>
 
-#include "apps/dog/interruption.hpp"
 #include "core/base/limits.hpp"
+#include "runtime/backup/interruption.hpp"
 
 namespace sd::dog {
 

@@ -1,4 +1,4 @@
-#include "apps/dog/backup_header.hpp"
+#include "runtime/backup/backup_header.hpp"
 
 #include <nlohmann/json.hpp>
 

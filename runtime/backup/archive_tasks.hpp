@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
-#include "apps/dog/saved_disks.hpp"
+#include "runtime/backup/saved_disks.hpp"
 
 namespace sd::dog {
 

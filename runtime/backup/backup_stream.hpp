@@ -20,7 +20,7 @@
 #include <string>
 #include <string_view>
 
-#include "apps/dog/content_digest.hpp"
+#include "runtime/backup/content_digest.hpp"
 
 namespace sd::dog {
 

@@ -1,4 +1,4 @@
-#include "apps/dog/interruption.hpp"
+#include "runtime/backup/interruption.hpp"
 
 #include <unistd.h>
 

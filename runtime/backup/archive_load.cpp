@@ -7,13 +7,13 @@
 #include <ranges>
 #include <set>
 
-#include "apps/dog/archive_tasks.hpp"
-#include "apps/dog/interruption.hpp"
 #include "apps/dog/progress.hpp"
-#include "apps/dog/transfer.hpp"
 #include "core/access/rules.hpp"
 #include "core/base/limits.hpp"
 #include "core/cluster/vdi_name.hpp"
+#include "runtime/backup/archive_tasks.hpp"
+#include "runtime/backup/interruption.hpp"
+#include "runtime/backup/transfer.hpp"
 
 namespace sd::dog {
 

@@ -1,4 +1,4 @@
-#include "apps/dog/snapshot_digests.hpp"
+#include "runtime/backup/snapshot_digests.hpp"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "apps/dog/archive.hpp"
+#include "runtime/backup/archive.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>

@@ -1,4 +1,4 @@
-#include "apps/dog/saved_disks.hpp"
+#include "runtime/backup/saved_disks.hpp"
 
 #include <fmt/format.h>
 

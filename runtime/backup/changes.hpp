@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
-#include "apps/dog/content_digest.hpp"
 #include "apps/dog/progress.hpp"
-#include "apps/dog/transfer.hpp"
 #include "core/base/ids.hpp"
+#include "runtime/backup/content_digest.hpp"
+#include "runtime/backup/transfer.hpp"
 
 namespace sd::dog {
 

@@ -1,4 +1,4 @@
-#include "apps/dog/content_digest.hpp"
+#include "runtime/backup/content_digest.hpp"
 
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "apps/dog/archive.hpp"
 #include "apps/dog/json_limits.hpp"
 #include "core/client/protocol.hpp"
+#include "runtime/backup/archive.hpp"
 
 namespace sd::dog {
 

@@ -1,4 +1,4 @@
-#include "apps/dog/backup_stream.hpp"
+#include "runtime/backup/backup_stream.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -9,12 +9,12 @@
 #include <cstring>
 #include <vector>
 
-#include "apps/dog/backup_header.hpp"
 #include "apps/dog/client.hpp"
-#include "apps/dog/file_io.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
 #include "core/base/limits.hpp"
+#include "runtime/backup/backup_header.hpp"
+#include "runtime/backup/file_io.hpp"
 
 namespace sd::dog {
 

@@ -1,4 +1,4 @@
-#include "apps/dog/file_io.hpp"
+#include "runtime/backup/file_io.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -10,9 +10,9 @@
 #include <cstring>
 
 #include "apps/dog/client.hpp"
-#include "apps/dog/interruption.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/runs.hpp"
+#include "runtime/backup/interruption.hpp"
 
 namespace sd::dog {
 

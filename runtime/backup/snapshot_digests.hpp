@@ -7,7 +7,7 @@
 #include <string>
 
 #include "apps/dog/client.hpp"
-#include "apps/dog/content_digest.hpp"
+#include "runtime/backup/content_digest.hpp"
 
 namespace sd::dog {
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "apps/dog/client.hpp"
-#include "apps/dog/file_io.hpp"
 #include "core/base/runs.hpp"
+#include "runtime/backup/file_io.hpp"
 
 namespace sd::dog {
 

@@ -1,11 +1,11 @@
-#include "apps/dog/changes.hpp"
+#include "runtime/backup/changes.hpp"
 
 #include <algorithm>
 
-#include "apps/dog/interruption.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
 #include "core/cluster/sources.hpp"
+#include "runtime/backup/interruption.hpp"
 
 namespace sd::dog {
 

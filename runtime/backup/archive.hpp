@@ -20,8 +20,8 @@
 #include <string_view>
 #include <vector>
 
-#include "apps/dog/file_io.hpp"
 #include "core/base/limits.hpp"
+#include "runtime/backup/file_io.hpp"
 
 namespace sd::dog {
 

@@ -11,13 +11,13 @@
 #include <ranges>
 #include <thread>
 
-#include "apps/dog/archive_tasks.hpp"
-#include "apps/dog/changes.hpp"
-#include "apps/dog/interruption.hpp"
 #include "apps/dog/progress.hpp"
-#include "apps/dog/transfer.hpp"
 #include "core/base/limits.hpp"
 #include "core/cluster/sources.hpp"
+#include "runtime/backup/archive_tasks.hpp"
+#include "runtime/backup/changes.hpp"
+#include "runtime/backup/interruption.hpp"
+#include "runtime/backup/transfer.hpp"
 
 namespace sd::dog {
 
