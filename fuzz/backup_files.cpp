@@ -11,15 +11,16 @@
 #include <cstdlib>
 #include <string>
 
-#include "apps/dog/client.hpp"
 #include "apps/dog/image_format.hpp"
 #include "runtime/backup/backup_header.hpp"
 #include "runtime/backup/backup_stream.hpp"
+#include "runtime/backup/error.hpp"
 #include "runtime/backup/saved_disks.hpp"
 
 namespace backup_files {
 
 using namespace sd;
+using namespace sd::backup;
 using namespace sd::dog;
 
 void require(bool condition) {

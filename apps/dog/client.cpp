@@ -88,10 +88,9 @@ std::string Client::origin_note() const {
   return node_ ? "" : fmt::format("\n({}; select other nodes with -a A,B,C)", options_.address_origin);
 }
 
-client::ResponseResult Client::send(const client::SdRequest& request, std::string_view data,
-                                    const runtime::RetryPolicy& retry) {
+client::ResponseResult Client::send(const client::SdRequest& request, std::string_view data, bool retry) {
   using Kind = runtime::ClusterError::Kind;
-  auto reply = cluster().call(request, data, retry);
+  auto reply = cluster().call(request, data, {.timeout_ms = retry ? timeout_s() * 1000 : 0});
   if (reply) return std::move(*reply);
   const runtime::ClusterError& error = reply.error();
   if (error.code == SdError::eio) throw IoError(exit_code::failed, error.message);
@@ -107,14 +106,6 @@ client::ResponseResult Client::send(const client::SdRequest& request, std::strin
   throw Unreachable(exit_code::system, message);
 }
 
-client::ResponseResult Client::call(const client::SdRequest& request, std::string_view data) {
-  return send(request, data, {});
-}
-
-client::ResponseResult Client::call_until_done(const client::SdRequest& request, std::string_view data) {
-  return send(request, data, {.timeout_ms = timeout_s() * 1000});
-}
-
 client::ClusterReport cluster_report(Client& client) {
   auto report = client.report<client::ClusterReport>(client::ClusterStatus{});
   client::sort_by_address(report.nodes);
@@ -126,11 +117,6 @@ std::size_t zones_up(const client::ClusterReport& report) {
   for (const client::NodeEntry& node : report.nodes)
     if (node.up && node.vnodes > 0) zones.insert(node.zone);
   return zones.size();
-}
-
-std::string Client::bytes(client::ResponseResult result) {
-  if (auto* data = std::get_if<client::Data>(&result)) return std::move(data->bytes);
-  throw invalid_reply();
 }
 
 CommandError Client::invalid_reply() const {

@@ -13,27 +13,14 @@
 
 #include "core/client/protocol.hpp"
 #include "core/client/report.hpp"
+#include "runtime/backup/vdi_client.hpp"
 #include "runtime/client/cluster_client.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::dog {
 
-// Documented in docs/troubleshooting.md and in `dog --help`; they stay what they are.
-namespace exit_code {
-inline constexpr int ok = 0, failed = 1, system = 2, exists = 3, full = 4, missing = 5, unhealthy = 6, unformatted = 7,
-                     not_now = 8, in_use = 9, usage = 64;
-}
-
-// Ends a command. Thrown and caught inside apps/dog only.
-struct CommandError : std::runtime_error {
-  CommandError(int exit, const std::string& message) : std::runtime_error(message), code(exit) {}
-  int code;
-};
-
-// The cluster cannot read or write that: nobody has good data there any more, or too many nodes are away.
-struct IoError : CommandError {
-  using CommandError::CommandError;
-};
+// All commands share the library's errors, VDI lookups and data transfer.
+using namespace backup;
 
 // The sheep is of an older release, and does not know the request.
 struct NotSupported : CommandError {
@@ -59,41 +46,15 @@ struct Options {
 // Null: the options name none. Throws CommandError.
 std::shared_ptr<const secure::Keys> keys_of(const Options& options);
 
-class Client {
+class Client final : public VdiClient {
  public:
   explicit Client(const Options& options) : options_(options) {}
   // Of that node alone, which need not be among the options' addresses.
   Client(const Options& options, runtime::HostPort node, int timeout_s)
       : options_(options), node_(std::move(node)), timeout_s_(timeout_s) {}
 
-  // The answer, which is no error; throws CommandError otherwise. Connects at the first call, to the first address that
-  // takes the connection.
-  client::ResponseResult call(const client::SdRequest& request, std::string_view data = {});
-  // As `call`, and asks again (another sheep if need be) while the cluster says "again" or the connection breaks, up to
-  // the time-out. For requests that may be repeated.
-  client::ResponseResult call_until_done(const client::SdRequest& request, std::string_view data = {});
-
-  // Data answers.
-  std::string bytes(client::ResponseResult result);
-  template <typename Report>
-  Report report(const client::SdRequest& request) {
-    return decoded<Report>(call(request));
-  }
-  template <typename Report>
-  Report report_until_done(const client::SdRequest& request) {
-    return decoded<Report>(call_until_done(request));
-  }
-  // All pages of a list.
-  template <typename Page>
-  std::vector<Page> pages(const auto& request) {
-    return runtime::read_pages(request, [this](const auto& next) { return this->report<Page>(next); });
-  }
-  template <typename Page>
-  std::vector<Page> pages_until_done(const auto& request) {
-    return runtime::read_pages(request, [this](const auto& next) { return this->report_until_done<Page>(next); });
-  }
   std::string where() const { return cluster().where(); }
-  CommandError invalid_reply() const;
+  CommandError invalid_reply() const override;
 
   struct Unreachable : CommandError {
     using CommandError::CommandError;
@@ -104,15 +65,8 @@ class Client {
   };
 
  private:
-  template <typename Report>
-  Report decoded(const client::ResponseResult& result) {
-    auto report = runtime::decode_report<Report>(result);
-    if (!report) throw invalid_reply();
-    return std::move(*report);
-  }
   runtime::ClusterClient& cluster() const;
-  client::ResponseResult send(const client::SdRequest& request, std::string_view data,
-                              const runtime::RetryPolicy& retry);
+  client::ResponseResult send(const client::SdRequest& request, std::string_view data, bool retry) override;
   std::string origin_note() const;
   int timeout_s() const { return timeout_s_ > 0 ? timeout_s_ : options_.timeout_s; }
 

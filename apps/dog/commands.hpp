@@ -13,6 +13,7 @@
 #include "apps/dog/client.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
+#include "runtime/backup/context.hpp"
 
 namespace sd::dog {
 
@@ -46,27 +47,12 @@ void add_check_commands(CLI::App& app, const Options& options, Client& client);
 CLI::App* add_vdi_command(CLI::App& group, const char* command, const char* what, std::string& vdi,
                           bool required = true);
 
-// Throws if there is none.
-client::VdiEntry find_vdi(Client& client, const std::string& name);
-// As find_vdi, after a change that the cluster has accepted. It asks another sheep if need be. If none answers, the
-// error begins with `done`, so that nobody repeats the change.
-client::VdiEntry find_changed(Client& client, const std::string& name, const std::string& done);
-// Requests name a disk, and the name may pass to another one between two of them. True if it still means `vdi`. A disk
-// stays the same when it is written or a snapshot of it is taken, but not when it is rolled back.
-bool is_still_there(Client& client, const client::VdiEntry& vdi);
-void expect_still_there(Client& client, const client::VdiEntry& vdi);
-// By name, vm-2 before vm-10. `hidden`: also those that belong to the system, whose names begin with a dot.
-std::vector<client::VdiEntry> all_vdis(Client& client, bool hidden = true);
+// The cluster and the terminal, for runtime/backup. `options` must outlive the result.
+Context context_of(const Options& options);
 
-// What was made from what, in the order in which it was made.
-std::vector<client::VdiTreeNode> vdi_tree(Client& client);
-client::VdiTreePage whole_tree(Client& client);  // the same, with what else the pages tell
 // Of the entry `vid`, its parent first.
 std::vector<client::VdiTreeNode> ancestors_of(const std::vector<client::VdiTreeNode>& tree, std::uint32_t vid);
 std::string entry_name(const client::VdiTreeNode& node);  // its name, or "(deleted 00ab12)"
-// Returns when the snapshot would survive a loss of power.
-client::VdiEntry take_snapshot(Client& client, const std::string& vdi, const std::string& tag);
-std::map<std::string, std::string> attributes_of(Client& client, const std::string& vdi);
 
 // A node by its id, the beginning of it, its address in any form, or the name of its machine. Of those that had the
 // address one after the other, the one that is up. Throws if there is none, or several.
@@ -129,9 +115,6 @@ void confirm_loss(const std::string& warning, bool yes);
 
 // What --copies and --copy-policy ask for, as requests carry it; 0 and 0: neither was given. Throws if they make no
 // sense.
-struct RedundancyWish {
-  std::uint8_t copies = 0, policy = 0;
-};
 RedundancyWish redundancy_wish(unsigned copies, const std::string& policy);
 // The two options. `what` the first one says beyond "Copies of every object".
 void add_redundancy_options(CLI::App* command, unsigned& copies, std::string& policy, const std::string& what = {});

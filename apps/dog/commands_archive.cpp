@@ -5,16 +5,14 @@
 #include <ctime>
 #include <memory>
 #include <nlohmann/json.hpp>
-#include <set>
 
-#include "apps/dog/progress.hpp"
+#include "apps/dog/commands.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "runtime/backup/archive_tasks.hpp"
-#include "runtime/backup/interruption.hpp"
 
 namespace sd::dog {
 
@@ -73,7 +71,7 @@ void save(const Options& options, Client& client, const ArchiveArguments& argume
   chosen(vdis, arguments.names);  // before a directory is made
   Archive archive(arguments.directory, Archive::Purpose::saving, arguments.level);
   if (archive.has(name)) throw CommandError(exit_code::exists, fmt::format("the save '{}' already exists", name));
-  const Save made = save_disks(options, client, archive, name, arguments.names);
+  const Save made = save_disks(context_of(options), client, archive, name, arguments.names);
   const Sums sums = sums_of(made);
   if (options.json)
     fmt::print("{}\n", as_json(name, made).dump(2));
@@ -81,13 +79,6 @@ void save(const Options& options, Client& client, const ArchiveArguments& argume
     fmt::print("Saved {} and {} as '{}': {} of data, of which {} were new to the archive.\n",
                counted(sums.disks, "VDI", "VDIs"), counted(sums.snapshots, "snapshot", "snapshots"),
                client::printable(name), client::format_size(sums.data), client::format_size(made.added));
-}
-
-std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive) {
-  std::vector<std::pair<std::string, Save>> saves;
-  for (const std::string& name : archive.saves()) saves.emplace_back(name, read_save(archive, name));
-  std::ranges::stable_sort(saves, {}, [](const auto& each) { return each.second.time; });
-  return saves;
 }
 
 // The one that is named, or the latest.
@@ -127,27 +118,11 @@ void list(const Options& options, const ArchiveArguments& arguments) {
     print(options, table);
 }
 
-// Reads all that the save needs.
-void check(const Archive& archive, const std::vector<const SavedDisk*>& disks) {
-  std::set<Content::Hash> contents;
-  for (const SavedDisk* disk : disks)
-    for (const auto& [number, ignored] : disk->pages)
-      for (const SavedObject& object : read_page(archive, *disk, number))
-        if (object.content.exists()) contents.insert(object.content.hash);
-  const Interruptible interruptible;
-  Progress progress("Checking", contents.size() * limits::object_size);
-  for (const Content::Hash& hash : contents) {
-    stop_if_interrupted();
-    archive.get({hash, {}});
-    progress.add(limits::object_size);
-  }
-}
-
 void show(const Options& options, const ArchiveArguments& arguments) {
   const Archive archive(arguments.directory, Archive::Purpose::reading);
   const auto [name, save] = wanted_save(archive, arguments);
   const auto disks = chosen(save.disks, arguments.names);
-  if (arguments.check) check(archive, disks);
+  if (arguments.check) check_disks(context_of(options), archive, disks);
   json out = as_json(name, save);
   if (arguments.check) out["good"] = true;
   out["disks"] = json::array();
@@ -183,9 +158,14 @@ void show(const Options& options, const ArchiveArguments& arguments) {
 void load(const Options& options, Client& client, const ArchiveArguments& arguments) {
   const Archive archive(arguments.directory, Archive::Purpose::reading);
   const auto [name, save] = wanted_save(archive, arguments);
+  const auto confirm = [&](std::size_t count) {
+    confirm_loss(fmt::format("{} replaced, and {} snapshots with {}.", counted(count, "VDI is", "VDIs are"),
+                             count == 1 ? "its" : "their", count == 1 ? "it" : "them"),
+                 arguments.yes);
+  };
   const LoadWish wish{arguments.names, arguments.prefix, redundancy_wish(arguments.copies, arguments.policy),
-                      arguments.force, arguments.yes};
-  const auto made = load_disks(options, client, archive, save, wish);
+                      arguments.force, confirm};
+  const auto made = load_disks(context_of(options), client, archive, save, wish);
   if (options.json)
     fmt::print("{}\n", json({{"save", name}, {"loaded", made}}).dump(2));
   else
@@ -194,25 +174,7 @@ void load(const Options& options, Client& client, const ArchiveArguments& argume
 
 void remove(const Options& options, const ArchiveArguments& arguments) {
   Archive archive(arguments.directory, Archive::Purpose::removing);
-  for (const std::string& name : arguments.names) archive.description(name);  // it is there
-  std::vector<Content::Hash> needed;
-  const auto need = [&](const Content& content) {
-    for (const Content::Hash& hash : {content.hash, content.base})
-      if (hash != Content::Hash()) needed.push_back(hash);
-  };
-  for (const std::string& name : archive.saves()) {
-    if (std::ranges::find(arguments.names, name) != arguments.names.end()) continue;
-    need(archive.description(name));
-    for (const SavedDisk& disk : read_save(archive, name).disks)
-      for (const auto& [number, page] : disk.pages) {
-        need(page);
-        for (const SavedObject& object : read_page(archive, disk, number)) need(object.content);
-      }
-    std::ranges::sort(needed);
-    needed.erase(std::ranges::unique(needed).begin(), needed.end());
-  }
-  for (const std::string& name : arguments.names) archive.remove(name);
-  const std::uint64_t bytes = archive.remove_others(needed);
+  const std::uint64_t bytes = delete_saves(archive, arguments.names);
   if (options.json)
     fmt::print("{}\n", json({{"deleted", arguments.names}, {"freed", bytes}}).dump(2));
   else

@@ -52,13 +52,6 @@ void get(const Options& options, Client& client, const AttributeArguments& argum
 
 }  // namespace
 
-std::map<std::string, std::string> attributes_of(Client& client, const std::string& vdi) {
-  std::map<std::string, std::string> attributes;
-  for (auto& entry : client.report<client::AttributeList>(client::VdiAttributes{vdi}).attributes)
-    attributes.emplace(std::move(entry.key), std::move(entry.value));
-  return attributes;
-}
-
 void add_attribute_commands(CLI::App& app, const Options& options, Client& client) {
   auto* vdi = app.get_subcommand("vdi");
   auto arguments = std::make_shared<AttributeArguments>();

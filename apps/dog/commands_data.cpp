@@ -61,7 +61,7 @@ Range range_of(const client::VdiEntry& vdi, const DataArguments& arguments) {
 
 void copy_out(const Options& options, const std::string& name, const Range& range, int fd, bool skip_lost = false) {
   Progress progress("Reading", range.end - range.begin);
-  DiskReader reader(options, name, range.begin, range.end);
+  DiskReader reader(context_of(options), name, range.begin, range.end);
   std::atomic<std::uint64_t> lost = 0;
   if (skip_lost) reader.skip_lost(lost);
   SparseFile file(fd);
@@ -90,7 +90,7 @@ std::uint64_t copy_in(const Options& options, Client& client, const client::VdiE
                       std::uint64_t expected, std::string head = {}) {
   using Clock = std::chrono::steady_clock;
   Progress progress("Writing", expected);
-  DiskWriter writer(options, vdi.name);
+  DiskWriter writer(context_of(options), vdi.name);
   // A disk that has taken the name meanwhile must not get all the rest.
   auto looked = Clock::now();
   const auto look_now_and_then = [&] {
@@ -237,7 +237,7 @@ std::string tail_of_file(int fd, off_t begin, off_t end) {
 }
 std::string tail_of_vdi(const Options& options, const std::string& name, std::uint64_t end) {
   std::string tail;
-  DiskReader reader(options, name, end - std::min<std::uint64_t>(end, limits::sector_size), end);
+  DiskReader reader(context_of(options), name, end - std::min<std::uint64_t>(end, limits::sector_size), end);
   while (const auto piece = reader.next()) tail += piece->data.empty() ? std::string(piece->length, '\0') : piece->data;
   return tail;
 }

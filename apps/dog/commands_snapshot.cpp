@@ -46,7 +46,7 @@ std::string same_as_now(const Options& options, Client& client, const std::strin
     return node.name.starts_with(disk + "@") && !node.name.starts_with(disk + "@.");
   });
   if (last == candidates.end()) return {};
-  return same_contents(options, {disk, now->size}, {last->name, last->size}) ? last->name : "";
+  return same_contents(context_of(options), {disk, now->size}, {last->name, last->size}) ? last->name : "";
 }
 
 void snapshot(const Options& options, Client& client, const SnapshotArguments& arguments) {
@@ -189,34 +189,7 @@ void graph(Client& client, const SnapshotArguments& arguments) {
   fmt::print("}}\n");
 }
 
-// A snapshot that was just taken. A concurrent rename changes its name, but not its number.
-client::VdiEntry find_snapshot(Client& client, const std::string& name, std::uint32_t vid) try {
-  return find_changed(client, name, fmt::format("the snapshot '{}' was taken", name));
-} catch (const CommandError& error) {
-  if (error.code != exit_code::missing) throw;
-  const auto vdis = client.report_until_done<client::VdiPage>(client::VdiList{vid, {}}).vdis;
-  if (vdis.empty() || vdis.front().vid != vid || vdis.front().deleting || !vdis.front().snapshot) throw;
-  return vdis.front();
-}
-
 }  // namespace
-
-client::VdiEntry take_snapshot(Client& client, const std::string& vdi, const std::string& tag) {
-  const auto result = client.call(client::VdiSnapshot{vdi, tag});
-  const auto* id = std::get_if<client::VdiId>(&result);
-  const std::string name = vdi + "@" + tag;
-  while (true) {
-    const auto snapshot = find_snapshot(client, name, id ? id->vdi_id : 0);
-    if (snapshot.ready) return snapshot;
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-}
-
-client::VdiTreePage whole_tree(Client& client) {
-  return runtime::join_pages(client.pages<client::VdiTreePage>(client::VdiTree{}));
-}
-
-std::vector<VdiTreeNode> vdi_tree(Client& client) { return whole_tree(client).nodes; }
 
 std::vector<VdiTreeNode> ancestors_of(const std::vector<VdiTreeNode>& tree, std::uint32_t vid) {
   std::map<std::uint32_t, const VdiTreeNode*> left;

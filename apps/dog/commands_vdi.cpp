@@ -384,41 +384,6 @@ void expect_name(const std::string& name) {
   if (!problem.empty()) throw CommandError(exit_code::usage, problem);
 }
 
-static client::VdiEntry entry_of(const client::VdiPage& page, const std::string& name) {
-  if (page.vdis.empty())
-    throw CommandError(exit_code::missing, fmt::format("VDI '{}' not found; see `dog vdi list`", name));
-  return page.vdis.front();
-}
-
-client::VdiEntry find_vdi(Client& client, const std::string& name) {
-  if (name.empty()) throw CommandError(exit_code::usage, "the VDI name is empty");
-  return entry_of(client.report<client::VdiPage>(client::VdiList{0, name}), name);
-}
-
-client::VdiEntry find_changed(Client& client, const std::string& name, const std::string& done) try {
-  return entry_of(client.report_until_done<client::VdiPage>(client::VdiList{0, name}), name);
-} catch (const CommandError& error) {
-  // `not_now` would promise that nothing was done.
-  throw CommandError(error.code == exit_code::not_now ? exit_code::system : error.code,
-                     fmt::format("{}, but its current state is unknown: {}", done, error.what()));
-}
-
-bool is_still_there(Client& client, const client::VdiEntry& vdi) {
-  const auto page = client.report_until_done<client::VdiPage>(client::VdiList{0, vdi.name});
-  if (page.vdis.empty()) return false;
-  const std::uint64_t now = page.vdis.front().taken;
-  return now == vdi.taken || now == 0 || vdi.taken == 0;  // an older sheep does not tell it of a disk
-}
-
-void expect_still_there(Client& client, const client::VdiEntry& vdi) {
-  if (!is_still_there(client, vdi))
-    throw CommandError(
-        exit_code::failed,
-        fmt::format(
-            "'{}' was deleted, replaced or rolled back during the operation, so the data may be a mix of two VDIs",
-            vdi.name));
-}
-
 std::uint64_t size_argument(const std::string& text, const char* what) {
   const auto size = client::parse_size(text);
   if (size) return *size;
@@ -429,12 +394,6 @@ std::uint64_t size_argument(const std::string& text, const char* what) {
       fmt::format(
           "'{}' is not a valid {}: give a number of bytes, optionally with K, M, G, T or P, such as 20G or 1.5T", text,
           what));
-}
-
-std::vector<client::VdiEntry> all_vdis(Client& client, bool hidden) {
-  auto vdis = runtime::join_pages(client.pages<client::VdiPage>(client::VdiList{}));
-  if (!hidden) std::erase_if(vdis, [](const auto& vdi) { return client::is_hidden_name(vdi.name); });
-  return vdis;
 }
 
 RedundancyWish redundancy_wish(unsigned copies, const std::string& policy) {

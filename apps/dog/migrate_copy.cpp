@@ -6,6 +6,7 @@
 #include <future>
 #include <random>
 
+#include "apps/dog/commands.hpp"
 #include "apps/dog/progress.hpp"
 #include "core/base/limits.hpp"
 #include "core/client/printable_text.hpp"
@@ -55,9 +56,9 @@ void for_each_piece(const char* activity, const legacy::Cluster& old, Job& job, 
 
 // Reads only the written ranges: the map of a very large VDI would cost more than its data.
 void verify(const Options& options, const legacy::Cluster& old, Job& job, const std::string& vdi) {
-  Workers workers(options);
+  Workers workers(context_of(options));
   std::deque<std::future<void>> pending;
-  const auto compare = [&](Client& client, std::uint64_t offset, const std::string& expected) {
+  const auto compare = [&](VdiClient& client, std::uint64_t offset, const std::string& expected) {
     if (read_range(client, vdi, offset, expected.size()) != expected)
       throw CommandError(exit_code::failed, fmt::format("the data read back at offset {} differ", offset));
   };
@@ -90,7 +91,7 @@ bool copy(const Options& options, Client& client, const legacy::Cluster& old, Jo
   // The random part keeps two concurrent runs from writing to the same VDI.
   TemporaryVdi vdi(client, fmt::format("{}{:08x}", temporary_prefix(old, job), std::random_device()()));
   client.call(client::VdiCreate{vdi.name(), job.vdi->size, job.redundancy.copies, job.redundancy.policy});
-  DiskWriter writer(options, vdi.name());
+  DiskWriter writer(context_of(options), vdi.name());
   bool wrote = false;
   for_each_piece("Copying", old, job,
                  [&](std::uint64_t offset, const std::string& bytes, const std::vector<Run>& runs) {

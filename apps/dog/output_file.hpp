@@ -24,8 +24,8 @@ class OutputFile {
   const std::string given_;
   const bool replace_;
   std::filesystem::path target_, written_;
-  TemporaryDirectory temporary_;
-  std::optional<FileDescriptor> file_;
+  backup::TemporaryDirectory temporary_;
+  std::optional<backup::FileDescriptor> file_;
 };
 
 }  // namespace sd::dog

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "apps/dog/child_process.hpp"
-#include "apps/dog/json_limits.hpp"
 #include "apps/dog/qemu_nbd.hpp"
+#include "core/services/http/json.hpp"
 #include "runtime/backup/file_io.hpp"
 
 namespace sd::dog {
@@ -31,8 +31,7 @@ nlohmann::json image_info(const QemuImage& image, bool chain) {
   std::string text;
   run_qemu_img(arguments, {[&](std::string_view line) { text += line.substr(0, max_bytes - text.size()); }});
   if (!chain) text = "[" + text + "]";
-  nlohmann::json info;
-  if (within_limits(text, {.depth = 32, .values = 1u << 20})) info = nlohmann::json::parse(text, nullptr, false);
+  auto info = http::parse_json(text, {.bytes = text.size(), .depth = 32, .values = 1u << 20}).value_or(nullptr);
   if (!info.is_array() || info.empty() || !info[0].contains("virtual-size"))
     throw CommandError(exit_code::system, "qemu-img did not report the size of the image");
   return info;

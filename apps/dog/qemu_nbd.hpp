@@ -29,8 +29,8 @@ class NbdAccess {
 
   // QEMU wants credentials under fixed names in one directory. This one holds only links, and the key is in memory: a
   // killed dog leaves no secret behind.
-  TemporaryDirectory links_;
-  std::optional<FileDescriptor> key_;
+  backup::TemporaryDirectory links_;
+  std::optional<backup::FileDescriptor> key_;
   Route chosen_;
 };
 

@@ -129,6 +129,7 @@ constexpr std::array rules = {
     Rule{"core/raft/", "fail("},
     Rule{"core/store/", "context_.fail("},
     Rule{"runtime/", "complain_of_seed("},
+    Rule{"runtime/backup/", "CommandError("},
     Rule{"apps/dog/", "CommandError("},
     Rule{"apps/dog/", "Unreachable("},
 };

@@ -14,13 +14,13 @@
 #include <mutex>
 #include <random>
 
-#include "apps/dog/client.hpp"
 #include "core/base/add_bytes.hpp"
 #include "core/base/codec.hpp"
 #include "core/services/http/digest.hpp"
 #include "core/services/http/text.hpp"
+#include "runtime/backup/error.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 
@@ -317,4 +317,4 @@ std::uint64_t Archive::remove_others(const std::vector<Hash>& needed) {
   return bytes;
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -23,7 +23,7 @@
 #include "core/base/limits.hpp"
 #include "runtime/backup/file_io.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 // Where bytes are. Zeros alone are nowhere, and have no hash.
 struct Content {
@@ -85,4 +85,4 @@ class Archive {
 // As wide as an offset.
 inline constexpr std::uint64_t object_size = limits::object_size;
 
-}  // namespace sd::dog
+}  // namespace sd::backup

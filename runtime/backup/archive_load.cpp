@@ -7,7 +7,6 @@
 #include <ranges>
 #include <set>
 
-#include "apps/dog/progress.hpp"
 #include "core/access/rules.hpp"
 #include "core/base/limits.hpp"
 #include "core/cluster/vdi_name.hpp"
@@ -15,7 +14,7 @@
 #include "runtime/backup/interruption.hpp"
 #include "runtime/backup/transfer.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 
@@ -106,8 +105,8 @@ std::vector<Difference> differences(const Archive& archive, const Step& step, st
 
 class Loading {
  public:
-  Loading(const Options& options, Client& client, const Archive& archive)
-      : options_(options),
+  Loading(const Context& context, VdiClient& client, const Archive& archive)
+      : context_(context),
         client_(client),
         archive_(archive),
         mark_(fmt::format(".load-{:08x}-", std::random_device()())) {}
@@ -123,10 +122,10 @@ class Loading {
   std::string place(const std::string& disk);  // under which name it is until then
   void begin(const Step& step, const RedundancyWish& redundancy);
   void note(const SavedDisk& disk, const std::string& place);
-  void write(const Step& step, Progress& progress);
+  void write(const Step& step, const ProgressMeter& progress);
 
-  const Options& options_;
-  Client& client_;
+  const Context& context_;
+  VdiClient& client_;
   const Archive& archive_;
   const std::string mark_;  // with which the names begin of all that is to go away in the end
   std::map<std::string, std::string> places_;
@@ -145,7 +144,7 @@ Loading::~Loading() {
       if (vdi.name.starts_with(mark_)) names.push_back(vdi.name);
     for (const std::string& name : names) client_.call_until_done(client::VdiDelete{name, true});
   } catch (const CommandError& error) {
-    fmt::print(stderr, "dog: {}; temporary VDIs named {}... remain; see `dog vdi list --all`\n", error.what(), mark_);
+    context_.warn(fmt::format("{}; temporary VDIs named {}... remain; see `dog vdi list --all`", error.what(), mark_));
   }
 }
 
@@ -167,9 +166,9 @@ void Loading::begin(const Step& step, const RedundancyWish& redundancy) {
 }
 
 // Only what differs, so that holes stay holes, and the rest is shared with what it was made of.
-void Loading::write(const Step& step, Progress& progress) {
+void Loading::write(const Step& step, const ProgressMeter& progress) {
   const SavedDisk& disk = *step.wanted;
-  DiskWriter writer(options_, place(disk.disk()));
+  DiskWriter writer(context_, place(disk.disk()));
   const auto contents = [&](const Content& content) {
     return content.exists() ? archive_.get(content) : std::string();
   };
@@ -186,7 +185,7 @@ void Loading::write(const Step& step, Progress& progress) {
           writer.zeros(offset + change.begin, change.length);
         else
           writer.write(offset + change.begin, now.substr(change.begin, change.length));
-      progress.add(object_size);
+      progress(object_size);
       wrote = true;
     }
   if (wrote) writer.finish();
@@ -212,7 +211,7 @@ void Loading::run(const std::vector<Step>& steps, const Redundancies& redundancy
   for (const Step& step : steps)
     for (std::uint64_t number = 0; number < step.wanted->page_count(); ++number)
       objects += differences(archive_, step, number).size();
-  Progress progress("Loading", objects * object_size);
+  const ProgressMeter progress = context_.progress("Loading", objects * object_size);
   for (const Step& step : steps) {
     stop_if_interrupted();
     const std::string disk = step.wanted->disk(), tag = step.wanted->tag();
@@ -237,7 +236,7 @@ void Loading::name(const std::string& disk, const std::string& name, bool in_the
 }
 
 // Names that are taken, and what to do about them.
-std::set<std::string> disks_in_the_way(const Options& options, Client& client, const std::set<std::string>& names,
+std::set<std::string> disks_in_the_way(const Context& context, VdiClient& client, const std::set<std::string>& names,
                                        bool replace) {
   std::set<std::string> disks, snapshots;
   for (const auto& vdi : all_vdis(client)) {
@@ -260,16 +259,16 @@ std::set<std::string> disks_in_the_way(const Options& options, Client& client, c
         fmt::format("these VDIs already exist: {}; load under other names with --prefix, or replace them with --force",
                     list(disks)));
   if (!disks.empty())
-    for (const auto& user : users_of_disks(options, client).users)
-      if (disks.contains(user.user.disk))
+    for (const Attachment& attached : context.attachments())
+      if (disks.contains(attached.vdi))
         throw CommandError(exit_code::in_use,
-                           fmt::format("VDI '{}' is in use: {}; nothing was changed", user.user.disk, user_text(user)));
+                           fmt::format("VDI '{}' is in use: {}; nothing was changed", attached.vdi, attached.user));
   return disks;
 }
 
 }  // namespace
 
-std::vector<std::string> load_disks(const Options& options, Client& client, const Archive& archive, const Save& save,
+std::vector<std::string> load_disks(const Context& context, VdiClient& client, const Archive& archive, const Save& save,
                                     const LoadWish& wish) {
   const auto disks = chosen(save.disks, wish.disks);
   std::set<std::string> names;
@@ -281,16 +280,13 @@ std::vector<std::string> load_disks(const Options& options, Client& client, cons
   for (const std::string& name : names)
     if (const std::string problem = cluster::name_problem(name); !problem.empty())
       throw CommandError(exit_code::usage, fmt::format("invalid VDI name '{}': {}", name, problem));
-  const auto in_the_way = disks_in_the_way(options, client, names, wish.replace);
-  if (!in_the_way.empty())
-    confirm_loss(fmt::format("{} replaced, and {} snapshots with {}.", counted(in_the_way.size(), "VDI is", "VDIs are"),
-                             in_the_way.size() == 1 ? "its" : "their", in_the_way.size() == 1 ? "it" : "them"),
-                 wish.yes);
+  const auto in_the_way = disks_in_the_way(context, client, names, wish.replace);
+  if (!in_the_way.empty() && wish.confirm) wish.confirm(in_the_way.size());
   const auto redundancy = redundancies(disks, wish.redundancy);
   const auto steps = plan(save, disks, redundancy);
 
   const Interruptible interruptible;
-  Loading loading(options, client, archive);
+  Loading loading(context, client, archive);
   try {
     loading.run(steps, redundancy, live);
   } catch (const CommandError& error) {
@@ -302,11 +298,13 @@ std::vector<std::string> load_disks(const Options& options, Client& client, cons
       loading.name(disk, name, in_the_way.contains(name), !live.contains(disk));
       done.push_back(name);
     } catch (const CommandError& error) {
-      throw CommandError(error.code,
-                         fmt::format("{}; {} loaded before the error", error.what(),
-                                     done.empty() ? "nothing was" : counted(done.size(), "VDI was", "VDIs were")));
+      throw CommandError(
+          error.code,
+          fmt::format("{}; {} loaded before the error", error.what(),
+                      done.empty() ? "nothing was"
+                                   : fmt::format("{} {}", done.size(), done.size() == 1 ? "VDI was" : "VDIs were")));
     }
   return done;
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -11,7 +11,6 @@
 #include <ranges>
 #include <thread>
 
-#include "apps/dog/progress.hpp"
 #include "core/base/limits.hpp"
 #include "core/cluster/sources.hpp"
 #include "runtime/backup/archive_tasks.hpp"
@@ -19,7 +18,7 @@
 #include "runtime/backup/interruption.hpp"
 #include "runtime/backup/transfer.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 
@@ -27,13 +26,14 @@ namespace {
 // left behind are known, and go away when the next one saves there.
 class Cuts {
  public:
-  Cuts(Client& client, const Archive& archive) : client_(client), tag_(".save-" + archive.id()) {}
+  Cuts(const Context& context, VdiClient& client, const Archive& archive)
+      : context_(context), client_(client), tag_(".save-" + archive.id()) {}
   ~Cuts() {
     try {
       while (!disks_.empty()) remove(disks_.back());
     } catch (const CommandError& error) {
-      fmt::print(stderr, "dog: {}; {} named ...@{} remain. The next save to this directory deletes them\n",
-                 error.what(), counted(disks_.size(), "snapshot", "snapshots"), tag_);
+      context_.warn(fmt::format("{}; {} {} named ...@{} remain. The next save to this directory deletes them",
+                                error.what(), disks_.size(), disks_.size() == 1 ? "snapshot" : "snapshots", tag_));
     }
   }
   Cuts(const Cuts&) = delete;
@@ -62,7 +62,8 @@ class Cuts {
   }
 
  private:
-  Client& client_;
+  const Context& context_;
+  VdiClient& client_;
   const std::string tag_;
   std::vector<std::string> disks_;
 };
@@ -86,8 +87,8 @@ struct Subject {
 class Saving {
  public:
   // `frozen`: the log index at which each entry of the cluster was frozen, of those that are.
-  Saving(const Options& options, Client& client, Archive& archive, std::map<Vid, std::uint64_t> frozen)
-      : client_(client), archive_(archive), frozen_(std::move(frozen)), workers_(options) {}
+  Saving(const Context& context, VdiClient& client, Archive& archive, std::map<Vid, std::uint64_t> frozen)
+      : context_(context), client_(client), archive_(archive), frozen_(std::move(frozen)), workers_(context) {}
 
   void run(std::vector<Subject>& subjects, Cuts& cuts);
 
@@ -103,10 +104,11 @@ class Saving {
   static void recognise(std::vector<Found>& found, std::uint64_t size, const Page& page, std::uint64_t page_disk_size);
   Page page_before(const Subject& subject, std::uint64_t number) const;
   std::uint64_t count_new(const Subject& subject);
-  void read_new(const Subject& subject, std::vector<Found>& found, Progress& progress);
-  void save(Subject& subject, Progress& progress);
+  void read_new(const Subject& subject, std::vector<Found>& found, const ProgressMeter& progress);
+  void save(Subject& subject, const ProgressMeter& progress);
 
-  Client& client_;
+  const Context& context_;
+  VdiClient& client_;
   Archive& archive_;
   const std::map<Vid, std::uint64_t> frozen_;
   Workers workers_;
@@ -180,8 +182,8 @@ std::uint64_t Saving::count_new(const Subject& subject) {
   return count;
 }
 
-void Saving::read_new(const Subject& subject, std::vector<Found>& found, Progress& progress) {
-  const auto read = [&](Client& client, const Found& each) {
+void Saving::read_new(const Subject& subject, std::vector<Found>& found, const ProgressMeter& progress) {
+  const auto read = [&](VdiClient& client, const Found& each) {
     constexpr std::size_t block = limits::block_size;
     const std::uint64_t offset = each.object.index * object_size;
     const std::string data =
@@ -197,7 +199,7 @@ void Saving::read_new(const Subject& subject, std::vector<Found>& found, Progres
   const auto take_first = [&] {
     asked.front().first->object.content = asked.front().second.get();
     asked.pop_front();
-    progress.add(object_size);
+    progress(object_size);
   };
   for (Found& each : found) {
     if (each.known) continue;
@@ -208,7 +210,7 @@ void Saving::read_new(const Subject& subject, std::vector<Found>& found, Progres
   while (!asked.empty()) take_first();
 }
 
-void Saving::save(Subject& subject, Progress& progress) {
+void Saving::save(Subject& subject, const ProgressMeter& progress) {
   SavedDisk& disk = subject.saved;
   for (std::uint64_t number = 0; number < disk.page_count(); ++number) {
     auto found = objects_now(subject.snapshot, disk.size, number);
@@ -249,7 +251,7 @@ void Saving::run(std::vector<Subject>& subjects, Cuts& cuts) {
   };
   std::uint64_t objects = 0;
   for (Subject& subject : subjects) unless_gone(subject, [&] { objects += count_new(subject); });
-  Progress progress("Saving", objects * object_size);
+  const ProgressMeter progress = context_.progress("Saving", objects * object_size);
   for (Subject& subject : subjects) {
     unless_gone(subject, [&] { save(subject, progress); });
     if (subject.saved.tag().empty()) cuts.remove(subject.saved.name);
@@ -294,7 +296,7 @@ void relate(std::vector<Subject>& subjects, const std::vector<client::VdiTreeNod
 }
 
 // What there is to know about it, once it is frozen. False: it is gone.
-bool describe(Client& client, Subject& subject) try {
+bool describe(VdiClient& client, Subject& subject) try {
   auto entry = find_vdi(client, subject.snapshot);
   for (; !entry.ready; entry = find_vdi(client, subject.snapshot)) {
     stop_if_interrupted();
@@ -314,15 +316,15 @@ bool describe(Client& client, Subject& subject) try {
 
 }  // namespace
 
-Save save_disks(const Options& options, Client& client, Archive& archive, const std::string& name,
+Save save_disks(const Context& context, VdiClient& client, Archive& archive, const std::string& name,
                 const std::vector<std::string>& names) {
   Save save;
   save.time = std::time(nullptr);
-  save.cluster = id_text(cluster_report(client).uuid);
+  save.cluster = cluster_id(client);
   const auto before = saved_before(archive, save.cluster);
 
   const Interruptible interruptible;
-  Cuts cuts(client, archive);
+  Cuts cuts(context, client, archive);
   std::vector<client::VdiEntry> disks = all_vdis(client, true);
   std::erase_if(disks, [&](const client::VdiEntry& vdi) {
     const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
@@ -355,7 +357,7 @@ Save save_disks(const Options& options, Client& client, Archive& archive, const 
   std::map<Vid, std::uint64_t> frozen;
   for (const auto& node : tree)
     if (node.snapshot) frozen[node.vid] = node.order;
-  Saving(options, client, archive, std::move(frozen)).run(subjects, cuts);
+  Saving(context, client, archive, std::move(frozen)).run(subjects, cuts);
 
   for (Subject& subject : subjects) {
     if (subject.gone) continue;
@@ -368,4 +370,4 @@ Save save_disks(const Options& options, Client& client, Archive& archive, const 
   return save;
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -3,10 +3,12 @@
 #include <string>
 #include <vector>
 
-#include "apps/dog/commands.hpp"
+#include <fmt/format.h>
+#include <functional>
+#include "runtime/backup/context.hpp"
 #include "runtime/backup/saved_disks.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 // The disks of these names with their snapshots, and snapshots that are named as NAME@TAG; or, without names, all but
 // the system's. `disks` must outlive the result. Throws if there is one that is not there.
@@ -27,19 +29,28 @@ std::vector<const Disk*> chosen(const std::vector<Disk>& disks, const std::vecto
 
 // Each disk as it is at one moment, and its snapshots. What an earlier save has of them is not read again. Afterwards
 // the archive has all of it, or nothing.
-Save save_disks(const Options& options, Client& client, Archive& archive, const std::string& name,
+Save save_disks(const Context& context, VdiClient& client, Archive& archive, const std::string& name,
                 const std::vector<std::string>& disks);
 
 struct LoadWish {
   std::vector<std::string> disks;  // as for `chosen`
   std::string prefix;              // of their new names
   RedundancyWish redundancy;       // 0 and 0: what they had
-  bool replace = false;            // disks that have these names ...
-  bool yes = false;                // ... without asking
+  bool replace = false;            // disks that have these names
+  // Called before anything changes, with the number of VDIs to be replaced, if there are any. It throws to refuse.
+  std::function<void(std::size_t)> confirm{};
 };
 // Returns the names of the disks that were made. All of them are there afterwards, or none, unless the error says how
 // many.
-std::vector<std::string> load_disks(const Options& options, Client& client, const Archive& archive, const Save& save,
+std::vector<std::string> load_disks(const Context& context, VdiClient& client, const Archive& archive, const Save& save,
                                     const LoadWish& wish);
 
-}  // namespace sd::dog
+// With their names, oldest first.
+std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive);
+// Reads all data of these VDIs of a save, and throws if any is damaged.
+void check_disks(const Context& context, const Archive& archive, const std::vector<const SavedDisk*>& disks);
+// Also deletes the data that no other save uses, and returns its size. Deletes nothing if a name is unknown or another
+// save cannot be read.
+std::uint64_t delete_saves(Archive& archive, const std::vector<std::string>& names);
+
+}  // namespace sd::backup

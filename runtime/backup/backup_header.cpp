@@ -2,17 +2,19 @@
 
 #include <nlohmann/json.hpp>
 
-#include "apps/dog/client.hpp"
 #include "core/base/limits.hpp"
+#include "core/services/http/json.hpp"
+#include "runtime/backup/error.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 BackupHeader parse_backup_header(std::string_view line) {
   const auto invalid = [] {
     return CommandError(exit_code::failed, "the backup cannot be used: its header is invalid");
   };
-  if (line.size() > max_backup_header_bytes || !within_limits(line, backup_header_limits)) throw invalid();
-  const auto header = nlohmann::json::parse(line, nullptr, false);
+  const auto parsed = http::parse_json(line, {.bytes = max_backup_header_bytes, .depth = 8, .values = 256});
+  if (!parsed) throw invalid();
+  const nlohmann::json& header = *parsed;
   const auto number = [&](const char* key, std::uint64_t most) {
     if (!header.contains(key) || !header[key].is_number_unsigned() || header[key].get<std::uint64_t>() > most)
       throw invalid();
@@ -37,4 +39,4 @@ BackupHeader parse_backup_header(std::string_view line) {
   return result;
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

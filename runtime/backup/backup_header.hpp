@@ -5,12 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "apps/dog/json_limits.hpp"
-
-namespace sd::dog {
+namespace sd::backup {
 
 inline constexpr std::size_t max_backup_header_bytes = 64u << 10;
-inline constexpr JsonLimits backup_header_limits{.depth = 8, .values = 256};
 
 struct SnapshotMark {
   std::string tag;
@@ -34,4 +31,4 @@ inline bool same_subject(const BackupHeader& a, const BackupHeader& b) {
   return a.size == b.size && a.snapshot == b.snapshot && a.since == b.since;
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -9,14 +9,14 @@
 #include <cstring>
 #include <vector>
 
-#include "apps/dog/client.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
 #include "core/base/limits.hpp"
 #include "runtime/backup/backup_header.hpp"
+#include "runtime/backup/error.hpp"
 #include "runtime/backup/file_io.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 constexpr std::string_view backup_magic = "sheepdog backup 2\n", version_1_magic = "sheepdog backup 1\n";
@@ -202,4 +202,4 @@ void BackupReader::expect_end() {
     throw damaged("it has trailing data; restore concatenated backups one at a time");
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -22,7 +22,7 @@
 
 #include "runtime/backup/content_digest.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 struct BackupRecord {
   std::uint64_t offset = 0;
@@ -92,4 +92,4 @@ class BackupReader {
   bool over_ = false;  // the frame is complete, and its checksum right
 };
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -7,18 +7,18 @@
 #include "core/cluster/sources.hpp"
 #include "runtime/backup/interruption.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 
-std::string read_object(Client& client, const Side& side, std::uint64_t index, bool has_data) {
+std::string read_object(VdiClient& client, const Side& side, std::uint64_t index, bool has_data) {
   const std::uint64_t length = cluster::bytes_in_object(side.size, index);
   return has_data ? read_range(client, side.name, index * limits::object_size, length) : std::string(length, '\0');
 }
 
 }  // namespace
 
-std::vector<Vid> read_sources(Client& client, const Side& side, std::uint64_t first) {
+std::vector<Vid> read_sources(VdiClient& client, const Side& side, std::uint64_t first) {
   const std::uint64_t objects = (side.size + limits::object_size - 1) / limits::object_size;
   if (first >= objects) return {};
   const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(objects - first, client::max_mapped_objects));
@@ -31,24 +31,24 @@ std::vector<Vid> read_sources(Client& client, const Side& side, std::uint64_t fi
   return sources;
 }
 
-ChangeReader::ChangeReader(const Options& options, Side now, Side before, const char* activity,
+ChangeReader::ChangeReader(const Context& context, Side now, Side before, const char* activity,
                            std::uint64_t first_object)
     : now_(std::move(now)),
       before_(std::move(before)),
-      now_map_(options, now_.name, now_.size),
-      before_map_(options, before_.name, before_.size),
-      client_(options),
-      workers_(options),
+      now_map_(context, now_.name, now_.size),
+      before_map_(context, before_.name, before_.size),
+      client_(context.connect()),
+      workers_(context),
       next_(first_object),
       reported_(std::min(first_object * limits::object_size, now_.size)),
-      progress_(activity, now_.size - reported_) {}
+      progress_(context.progress(activity, now_.size - reported_)) {}
 
 // The object lies inside both sides.
 bool ChangeReader::is_shared(std::uint64_t index) {
   if (index >= shared_begin_ + shared_.size()) {
-    const std::vector<Vid> now = read_sources(client_, now_, index), before = read_sources(client_, before_, index);
+    const std::vector<Vid> now = read_sources(*client_, now_, index), before = read_sources(*client_, before_, index);
     // Vids are reused. A vid means the same entry in both replies only if it is still the source afterwards.
-    const std::vector<Vid> again = read_sources(client_, now_, index);
+    const std::vector<Vid> again = read_sources(*client_, now_, index);
     shared_begin_ = index;
     shared_.resize(std::min(now.size(), before.size()));
     for (std::size_t i = 0; i < shared_.size(); ++i)
@@ -87,23 +87,23 @@ std::optional<ChangeReader::Object> ChangeReader::next() {
     read_ahead();
   }
   const std::uint64_t done = read ? std::min(read->offset + limits::object_size, now_.size) : now_.size;
-  progress_.add(done - std::exchange(reported_, done));
+  progress_(done - std::exchange(reported_, done));
   return read;
 }
 
-bool same_contents(const Options& options, const Side& a, const Side& b) {
+bool same_contents(const Context& context, const Side& a, const Side& b) {
   if (a.size != b.size) return false;
-  ChangeReader reader(options, a, b, "Comparing");
+  ChangeReader reader(context, a, b, "Comparing");
   while (const auto read = reader.next())
     if (read->now != read->before) return false;
   return true;
 }
 
-ContentDigest read_digest(const Options& options, const Side& now, const Side& before) {
-  ChangeReader reader(options, now, before, "Verifying");
+ContentDigest read_digest(const Context& context, const Side& now, const Side& before) {
+  ChangeReader reader(context, now, before, "Verifying");
   ContentDigest digest;
   while (const auto read = reader.next()) digest ^= read->difference;
   return digest;
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

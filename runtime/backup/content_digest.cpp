@@ -6,7 +6,7 @@
 #include "core/services/http/digest.hpp"
 #include "core/services/http/text.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 ContentDigest ContentDigest::of_object(std::uint64_t offset, std::string_view data) {
   while (data.size() >= limits::block_size && is_zero(data.substr(data.size() - limits::block_size)))
@@ -40,4 +40,4 @@ ContentDigest& ContentDigest::operator^=(const ContentDigest& other) {
   return *this;
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

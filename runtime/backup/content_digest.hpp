@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-namespace sd::dog {
+namespace sd::backup {
 
 class ContentDigest {
  public:
@@ -34,4 +34,4 @@ class ContentDigest {
   std::array<char, size> bytes_{};
 };
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -9,12 +9,12 @@
 #include <cerrno>
 #include <cstring>
 
-#include "apps/dog/client.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/runs.hpp"
+#include "runtime/backup/error.hpp"
 #include "runtime/backup/interruption.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 CommandError file_error(const char* what) {
@@ -28,6 +28,19 @@ std::uint64_t step(std::uint64_t at, std::uint64_t end) {
 
 FileDescriptor::~FileDescriptor() {
   if (fd >= 0) ::close(fd);
+}
+
+BackupFile::BackupFile(const std::string& path, int flags)
+    : opened_(path == "-" ? -1 : ::open(path.c_str(), flags | O_CLOEXEC, 0600)), fd_(opened_.fd) {
+  const bool writes = (flags & O_ACCMODE) != O_RDONLY;
+  if (path == "-") fd_ = writes ? STDOUT_FILENO : STDIN_FILENO;
+  if (fd_ < 0)
+    throw CommandError(errno == EEXIST ? exit_code::exists : exit_code::system,
+                       fmt::format("cannot open {}: {}", path, std::strerror(errno)));
+  if (::isatty(fd_) == 1)
+    throw CommandError(exit_code::usage,
+                       writes ? "refusing to write a backup to a terminal; give a file name or redirect the output"
+                              : "give the backup as a file name or on standard input");
 }
 
 TemporaryDirectory::~TemporaryDirectory() {
@@ -116,4 +129,4 @@ std::size_t read_fully(int fd, char* to, std::size_t size) {
   return have;
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

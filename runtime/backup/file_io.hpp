@@ -3,9 +3,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <string>
 #include <string_view>
 
-namespace sd::dog {
+namespace sd::backup {
 
 // A file descriptor that is written from its position on. Blocks of zeros become holes, if it is a regular file that
 // ends there.
@@ -33,6 +34,16 @@ struct FileDescriptor {
   ~FileDescriptor();
   const int fd;
 };
+// A backup on standard input or output ("-"), or in a file. Terminals are refused.
+class BackupFile {
+ public:
+  BackupFile(const std::string& path, int flags);
+  int fd() const { return fd_; }
+
+ private:
+  FileDescriptor opened_;
+  int fd_;
+};
 // Removed in the end, with what it holds.
 struct TemporaryDirectory {
   TemporaryDirectory() = default;
@@ -47,4 +58,4 @@ std::size_t read_fully(int fd, char* to, std::size_t size);
 // How much to move in one request: to the next border of an object, so that each request is for one object.
 std::uint64_t step(std::uint64_t at, std::uint64_t end);
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -4,9 +4,9 @@
 
 #include <string_view>
 
-#include "apps/dog/client.hpp"
+#include "runtime/backup/error.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 
@@ -41,4 +41,4 @@ void stop_if_interrupted() {
   if (came != 0) throw CommandError(128 + came, "interrupted");
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

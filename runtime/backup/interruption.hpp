@@ -4,7 +4,7 @@
 
 #include <array>
 
-namespace sd::dog {
+namespace sd::backup {
 
 // As long as one exists, the first SIGINT, SIGTERM or SIGHUP only makes `stop_if_interrupted` throw. The second one
 // ends the program at once. There is one at a time.
@@ -22,4 +22,4 @@ class Interruptible {
 // Throws a CommandError whose exit code is 128 and the signal's number.
 void stop_if_interrupted();
 
-}  // namespace sd::dog
+}  // namespace sd::backup

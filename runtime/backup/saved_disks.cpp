@@ -7,15 +7,18 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "apps/dog/client.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
+#include "core/services/http/json.hpp"
+#include "runtime/backup/error.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 
 using json = nlohmann::ordered_json;
+
+constexpr http::JsonLimits save_limits{.bytes = Archive::max_content_bytes, .depth = 8, .values = 1u << 24};
 
 CommandError senseless(std::string_view what) {
   return {exit_code::failed, fmt::format("the archive is damaged or from a newer release: {} is invalid", what)};
@@ -78,7 +81,7 @@ Content write_save(Archive& archive, const Save& save) {
   for (const SavedDisk& disk : save.disks) out["disks"].push_back(as_json(disk));
   out["exact_sources"] = save.exact_sources;
   const std::string text = out.dump();
-  if (!within_limits(text, save_limits))
+  if (!http::parse_json(text, save_limits))
     throw CommandError(exit_code::failed, "too many VDIs for one save; save them in several parts");
   return archive.put(text);
 }
@@ -88,9 +91,10 @@ Save read_save(const Archive& archive, const std::string& name) {
 }
 
 Save parse_save(std::string_view text, const std::string& name) {
-  if (!within_limits(text, save_limits)) throw senseless(fmt::format("the save '{}'", name));
+  const auto parsed = http::parse_json(text, save_limits);
+  if (!parsed) throw senseless(fmt::format("the save '{}'", name));
   try {
-    const auto in = nlohmann::json::parse(text);
+    const nlohmann::json& in = *parsed;
     Save save;
     save.time = static_cast<std::int64_t>(number_from(in, "time", INT64_MAX));
     in.at("cluster").get_to(save.cluster);
@@ -145,4 +149,4 @@ Page parse_page(std::string_view bytes, const SavedDisk& disk, std::uint64_t num
   return page;
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -6,11 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "apps/dog/json_limits.hpp"
 #include "core/client/protocol.hpp"
 #include "runtime/backup/archive.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 // An object of 4 MB that was written to.
 struct SavedObject {
@@ -54,9 +53,8 @@ Save read_save(const Archive& archive, const std::string& name);
 Content write_page(Archive& archive, const Page& page, const Content& like);
 Page read_page(const Archive& archive, const SavedDisk& disk, std::uint64_t number);
 
-// The parsers behind the two. A description has at most Archive::max_content_bytes, and these limits.
-inline constexpr JsonLimits save_limits{.depth = 8, .values = 1u << 24};
+// The parsers behind the two.
 Save parse_save(std::string_view text, const std::string& name);
 Page parse_page(std::string_view bytes, const SavedDisk& disk, std::uint64_t number);
 
-}  // namespace sd::dog
+}  // namespace sd::backup

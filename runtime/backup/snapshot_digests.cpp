@@ -6,10 +6,9 @@
 #include <sstream>
 #include <vector>
 
-#include "apps/dog/commands.hpp"
 #include "core/base/limits.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 
@@ -17,18 +16,18 @@ constexpr const char* digests_key = "backup-digests";
 
 std::string vdi_of(const client::VdiEntry& snapshot) { return snapshot.name.substr(0, snapshot.name.find('@')); }
 
-std::vector<std::string> digest_words(Client& client, const client::VdiEntry& snapshot) {
+std::vector<std::string> digest_words(VdiClient& client, const client::VdiEntry& snapshot) {
   std::istringstream text(attributes_of(client, vdi_of(snapshot))[digests_key]);
   return {std::istream_iterator<std::string>(text), std::istream_iterator<std::string>()};
 }
 
 }  // namespace
 
-std::string snapshot_id(Client& client, const client::VdiEntry& snapshot) {
-  return fmt::format("{}-{}", id_text(cluster_report(client).uuid), snapshot.taken);
+std::string snapshot_id(VdiClient& client, const client::VdiEntry& snapshot) {
+  return fmt::format("{}-{}", cluster_id(client), snapshot.taken);
 }
 
-std::optional<ContentDigest> remembered_digest(Client& client, const client::VdiEntry& snapshot) try {
+std::optional<ContentDigest> remembered_digest(VdiClient& client, const client::VdiEntry& snapshot) try {
   const std::string prefix = snapshot_id(client, snapshot) + "=";
   for (const std::string& word : digest_words(client, snapshot))
     if (word.starts_with(prefix)) return ContentDigest::from_hex(word.substr(prefix.size()));
@@ -37,7 +36,7 @@ std::optional<ContentDigest> remembered_digest(Client& client, const client::Vdi
   return std::nullopt;
 }
 
-void remember_digest(Client& client, const client::VdiEntry& snapshot, const ContentDigest& digest) try {
+void remember_digest(VdiClient& client, const client::VdiEntry& snapshot, const ContentDigest& digest) try {
   const std::string prefix = snapshot_id(client, snapshot) + "=";
   std::string text = prefix + digest.hex();
   for (const std::string& word : digest_words(client, snapshot))
@@ -46,4 +45,4 @@ void remember_digest(Client& client, const client::VdiEntry& snapshot, const Con
 } catch (const CommandError&) {  // likewise, or the table of attributes is full
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -6,15 +6,15 @@
 #include <optional>
 #include <string>
 
-#include "apps/dog/client.hpp"
 #include "runtime/backup/content_digest.hpp"
+#include "runtime/backup/vdi_client.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 // Unique among the snapshots of all clusters. It outlasts renames and changes of redundancy.
-std::string snapshot_id(Client& client, const client::VdiEntry& snapshot);
+std::string snapshot_id(VdiClient& client, const client::VdiEntry& snapshot);
 
-std::optional<ContentDigest> remembered_digest(Client& client, const client::VdiEntry& snapshot);
-void remember_digest(Client& client, const client::VdiEntry& snapshot, const ContentDigest& digest);
+std::optional<ContentDigest> remembered_digest(VdiClient& client, const client::VdiEntry& snapshot);
+void remember_digest(VdiClient& client, const client::VdiEntry& snapshot, const ContentDigest& digest);
 
-}  // namespace sd::dog
+}  // namespace sd::backup

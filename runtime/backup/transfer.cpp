@@ -5,7 +5,7 @@
 #include "core/base/limits.hpp"
 #include "runtime/backup/interruption.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 namespace {
 constexpr std::uint64_t object = limits::object_size, block = limits::block_size;
@@ -30,19 +30,19 @@ std::vector<Change> changes_of(std::string_view data, std::string_view before, s
   return changes;
 }
 
-Workers::Workers(const Options& options) {
-  for (std::size_t i = 0; i < count; ++i) clients_.push_back(std::make_unique<Client>(options));
+Workers::Workers(const Context& context) {
+  for (std::size_t i = 0; i < count; ++i) clients_.push_back(context.connect());
 }
 
 // --- Reading
 
-Contents::Contents(const Options& options, std::string disk, std::uint64_t size)
-    : disk_(std::move(disk)), objects_((size + object - 1) / object), client_(options) {}
+Contents::Contents(const Context& context, std::string disk, std::uint64_t size)
+    : disk_(std::move(disk)), objects_((size + object - 1) / object), client_(context.connect()) {}
 
 void Contents::load(std::uint64_t first) {
   stop_if_interrupted();
   const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(objects_ - first, mapped_at_once));
-  bits_ = client_.bytes(client_.call_until_done(client::VdiMap{disk_, first, count}));
+  bits_ = client_->bytes(client_->call_until_done(client::VdiMap{disk_, first, count}));
   if (bits_.size() != (count + 7) / 8)
     throw CommandError(exit_code::system, "invalid reply from the node: the allocation map has the wrong size");
   begin_ = first;
@@ -59,10 +59,10 @@ std::uint64_t Contents::next_data(std::uint64_t from) {
   return none;
 }
 
-DiskReader::DiskReader(const Options& options, std::string disk, std::uint64_t begin, std::uint64_t end)
-    : disk_(std::move(disk)), at_(begin), end_(end), workers_(options), contents_(options, disk_, end) {}
+DiskReader::DiskReader(const Context& context, std::string disk, std::uint64_t begin, std::uint64_t end)
+    : disk_(std::move(disk)), at_(begin), end_(end), workers_(context), contents_(context, disk_, end) {}
 
-std::string read_range(Client& client, const std::string& disk, std::uint64_t offset, std::uint64_t length) {
+std::string read_range(VdiClient& client, const std::string& disk, std::uint64_t offset, std::uint64_t length) {
   std::string data =
       client.bytes(client.call_until_done(client::VdiRead{disk, offset, static_cast<std::uint32_t>(length)}));
   if (data.size() != length)
@@ -70,7 +70,7 @@ std::string read_range(Client& client, const std::string& disk, std::uint64_t of
   return data;
 }
 
-std::string read_around(Client& client, const std::string& disk, std::uint64_t offset, std::uint64_t length,
+std::string read_around(VdiClient& client, const std::string& disk, std::uint64_t offset, std::uint64_t length,
                         std::atomic<std::uint64_t>& lost) {
   const auto read_part = [&](std::uint64_t at, std::uint64_t size) -> std::optional<std::string> {
     try {
@@ -140,7 +140,7 @@ std::optional<DiskReader::Piece> DiskReader::next() {
 
 // --- Writing
 
-DiskWriter::DiskWriter(const Options& options, std::string disk) : disk_(std::move(disk)), workers_(options) {}
+DiskWriter::DiskWriter(const Context& context, std::string disk) : disk_(std::move(disk)), workers_(context) {}
 
 void DiskWriter::wait_for_room() {
   stop_if_interrupted();
@@ -170,4 +170,4 @@ void DiskWriter::finish() {
   workers_.next().call_until_done(client::VdiFlush{disk_});
 }
 
-}  // namespace sd::dog
+}  // namespace sd::backup

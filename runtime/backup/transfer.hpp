@@ -10,21 +10,21 @@
 #include <string_view>
 #include <vector>
 
-#include "apps/dog/client.hpp"
 #include "core/base/runs.hpp"
+#include "runtime/backup/context.hpp"
 #include "runtime/backup/file_io.hpp"
 
-namespace sd::dog {
+namespace sd::backup {
 
 // Connections that work at the same time, each in its turn.
 class Workers {
  public:
   static constexpr std::size_t count = 4;
-  explicit Workers(const Options& options);
-  Client& next() { return *clients_[turn_++ % count]; }
+  explicit Workers(const Context& context);
+  VdiClient& next() { return *clients_[turn_++ % count]; }
 
  private:
-  std::vector<std::unique_ptr<Client>> clients_;
+  std::vector<std::unique_ptr<VdiClient>> clients_;
   std::size_t turn_ = 0;
 };
 
@@ -32,7 +32,7 @@ class Workers {
 class Contents {
  public:
   static constexpr std::uint64_t none = UINT64_MAX;
-  Contents(const Options& options, std::string disk, std::uint64_t size);
+  Contents(const Context& context, std::string disk, std::uint64_t size);
   // The first such object at or after `from`, or `none`. `from` must not decrease between calls.
   std::uint64_t next_data(std::uint64_t from);
 
@@ -41,16 +41,16 @@ class Contents {
 
   const std::string disk_;
   const std::uint64_t objects_;
-  Client client_;
+  std::unique_ptr<VdiClient> client_;
   std::uint64_t begin_ = 0, end_ = 0;  // the objects that `bits_` covers
   std::string bits_;
   std::uint64_t at_ = 0;  // where the last search stopped
 };
 
 // A range within one object.
-std::string read_range(Client& client, const std::string& disk, std::uint64_t offset, std::uint64_t length);
+std::string read_range(VdiClient& client, const std::string& disk, std::uint64_t offset, std::uint64_t length);
 // Likewise, with zeros for the blocks that cannot be read; adds up their bytes.
-std::string read_around(Client& client, const std::string& disk, std::uint64_t offset, std::uint64_t length,
+std::string read_around(VdiClient& client, const std::string& disk, std::uint64_t offset, std::uint64_t length,
                         std::atomic<std::uint64_t>& lost);
 
 // The bytes [begin, end) of a disk, in order. What no guest has written costs nothing.
@@ -60,7 +60,7 @@ class DiskReader {
     std::uint64_t offset = 0, length = 0;
     std::string data;  // empty: zeros
   };
-  DiskReader(const Options& options, std::string disk, std::uint64_t begin, std::uint64_t end);
+  DiskReader(const Context& context, std::string disk, std::uint64_t begin, std::uint64_t end);
   // What cannot be read becomes zeros, from now on, and is counted here.
   void skip_lost(std::atomic<std::uint64_t>& lost) { lost_ = &lost; }
   std::optional<Piece> next();  // nothing: that was all
@@ -79,7 +79,7 @@ class DiskReader {
 // Any order of offsets; what was put there is durable when `finish` returns.
 class DiskWriter {
  public:
-  DiskWriter(const Options& options, std::string disk);
+  DiskWriter(const Context& context, std::string disk);
   void write(std::uint64_t offset, std::string data);  // within one object; zeros become a hole
   void zeros(std::uint64_t offset, std::uint64_t length);
   void finish();
@@ -99,4 +99,4 @@ struct Change {
 };
 std::vector<Change> changes_of(std::string_view data, std::string_view before, std::size_t grain);
 
-}  // namespace sd::dog
+}  // namespace sd::backup

@@ -13,7 +13,7 @@ namespace {
 // Stops the library's event parser, which keeps its stack on the heap, at the first violation.
 class JsonLimitCheck final : public nlohmann::json::json_sax_t {
  public:
-  explicit JsonLimitCheck(DuplicateKeys duplicates) : duplicates_(duplicates) {}
+  JsonLimitCheck(const JsonLimits& limits, DuplicateKeys duplicates) : limits_(limits), duplicates_(duplicates) {}
   const std::string& error() const { return error_; }
 
   bool null() override { return count(); }
@@ -41,12 +41,12 @@ class JsonLimitCheck final : public nlohmann::json::json_sax_t {
     return false;
   }
   bool count() {
-    return ++values_ <= max_json_values ||
-           refuse("The document has more than " + std::to_string(max_json_values) + " values");
+    return ++values_ <= limits_.values ||
+           refuse("The document has more than " + std::to_string(limits_.values) + " values");
   }
   bool enter() {
-    if (keys_.size() == max_document_depth)
-      return refuse("The document is nested deeper than " + std::to_string(max_document_depth) + " levels");
+    if (keys_.size() == limits_.depth)
+      return refuse("The document is nested deeper than " + std::to_string(limits_.depth) + " levels");
     keys_.emplace_back();
     return count();
   }
@@ -55,6 +55,7 @@ class JsonLimitCheck final : public nlohmann::json::json_sax_t {
     return true;
   }
 
+  JsonLimits limits_;
   DuplicateKeys duplicates_;
   std::vector<std::set<std::string>> keys_;  // one entry per open array or object
   std::size_t values_ = 0;
@@ -63,13 +64,18 @@ class JsonLimitCheck final : public nlohmann::json::json_sax_t {
 
 }  // namespace
 
-std::expected<nlohmann::json, std::string> parse_json(std::string_view text, std::size_t max_bytes,
+std::expected<nlohmann::json, std::string> parse_json(std::string_view text, const JsonLimits& limits,
                                                       DuplicateKeys duplicates) {
-  if (text.size() > max_bytes)
-    return std::unexpected("The document is larger than " + std::to_string(max_bytes) + " bytes");
-  JsonLimitCheck check(duplicates);
+  if (text.size() > limits.bytes)
+    return std::unexpected("The document is larger than " + std::to_string(limits.bytes) + " bytes");
+  JsonLimitCheck check(limits, duplicates);
   if (!nlohmann::json::sax_parse(text, &check)) return std::unexpected(check.error());
   return nlohmann::json::parse(text, nullptr, false);
+}
+
+std::expected<nlohmann::json, std::string> parse_json(std::string_view text, std::size_t max_bytes,
+                                                      DuplicateKeys duplicates) {
+  return parse_json(text, {max_bytes, max_document_depth, max_json_values}, duplicates);
 }
 
 }  // namespace sd::http

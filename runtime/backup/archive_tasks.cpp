@@ -1,0 +1,53 @@
+#include "runtime/backup/archive_tasks.hpp"
+
+#include <algorithm>
+#include <set>
+#include "runtime/backup/interruption.hpp"
+
+namespace sd::backup {
+
+std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive) {
+  std::vector<std::pair<std::string, Save>> saves;
+  for (const std::string& name : archive.saves()) saves.emplace_back(name, read_save(archive, name));
+  std::ranges::stable_sort(saves, {}, [](const auto& each) { return each.second.time; });
+  return saves;
+}
+
+void check_disks(const Context& context, const Archive& archive, const std::vector<const SavedDisk*>& disks) {
+  std::set<Content::Hash> contents;
+  for (const SavedDisk* disk : disks)
+    for (const auto& [number, ignored] : disk->pages)
+      for (const SavedObject& object : read_page(archive, *disk, number))
+        if (object.content.exists()) contents.insert(object.content.hash);
+  const Interruptible interruptible;
+  const ProgressMeter progress = context.progress("Checking", contents.size() * limits::object_size);
+  for (const Content::Hash& hash : contents) {
+    stop_if_interrupted();
+    archive.get({hash, {}});
+    progress(limits::object_size);
+  }
+}
+
+std::uint64_t delete_saves(Archive& archive, const std::vector<std::string>& names) {
+  for (const std::string& name : names) archive.description(name);  // it is there
+  std::vector<Content::Hash> needed;
+  const auto need = [&](const Content& content) {
+    for (const Content::Hash& hash : {content.hash, content.base})
+      if (hash != Content::Hash()) needed.push_back(hash);
+  };
+  for (const std::string& name : archive.saves()) {
+    if (std::ranges::find(names, name) != names.end()) continue;
+    need(archive.description(name));
+    for (const SavedDisk& disk : read_save(archive, name).disks)
+      for (const auto& [number, page] : disk.pages) {
+        need(page);
+        for (const SavedObject& object : read_page(archive, disk, number)) need(object.content);
+      }
+    std::ranges::sort(needed);
+    needed.erase(std::ranges::unique(needed).begin(), needed.end());
+  }
+  for (const std::string& name : names) archive.remove(name);
+  return archive.remove_others(needed);
+}
+
+}  // namespace sd::backup
