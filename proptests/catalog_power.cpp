@@ -208,7 +208,7 @@ bool lose_power_while_closing(std::uint64_t at, std::uint64_t seed) {
     return Catalog::open(std::make_unique<SimDevice>(power, "catalog"), table).value();
   };
   Power power(s, never, seed);
-  const auto before = open(power);
+  auto before = open(power);
   for (std::int64_t version = 1; version <= versions; ++version) {
     const auto rewrite = [&](Database& db) {
       for (std::int64_t n = 0; n < rows; ++n) db.run("REPLACE INTO t VALUES (?, ?, zeroblob(3000))", n, version);
@@ -216,7 +216,7 @@ bool lose_power_while_closing(std::uint64_t at, std::uint64_t seed) {
     EXPECT_EQ(do_now(*before, rewrite), Status::ok);
   }
   power.last = power.begun() + at;
-  before->close();
+  before.reset();
   if (!power.off) return false;
   for (std::uint32_t node = 0; node < nodes; ++node) s.start({node});
   EXPECT_TRUE(s.until([&] { return s.serving() == nodes; })) << s.troubles();

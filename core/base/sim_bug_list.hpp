@@ -201,6 +201,14 @@
   X(release_trimmed, "a deleted snapshot is released although its index hides an older snapshot's data")              \
   X(entry_before_object, "a removed object gets its entry back before a newer version exists")                        \
   X(raise_without_absent, "the level is raised although a member that is down cannot do it")                          \
+  X(stale_holder_replies, "a catalog holder replies without a lease")                                                 \
+  X(holder_skips_lease_wait, "a new catalog holder does not wait for the old lease to end")                           \
+  X(extent_reused_under_reader, "slots are trimmed and reused while a request reads them")                            \
+  X(extent_reused_before_trim_is_durable, "a slot is reused before its trim is flushed")                              \
+  X(row_commits_before_data, "a row commits before the data that it names are flushed")                               \
+  X(body_freed_after_unknown_commit, "an S3 body is freed although its row may have committed")                       \
+  X(stale_access_key, "a change of users is confirmed while other holders still cache them")                          \
+  X(nfs_verifier_kept, "the NFS write verifier survives the loss of unstable writes")                                 \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

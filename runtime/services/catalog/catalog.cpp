@@ -2,21 +2,18 @@
 
 #include <algorithm>
 #include <atomic>
-#include <condition_variable>
 #include <deque>
 #include <mutex>
-#include <thread>
 #include <utility>
 #include <vector>
 
+#include "core/base/sim_bug.hpp"
 #include "runtime/os/clock.hpp"
+#include "runtime/services/env/thread_worker.hpp"
 
 namespace sd::catalog {
 
 namespace {
-
-// An idle holder renews its lease this often, only to notice a loss and step down.
-constexpr auto idle_check_interval = std::chrono::seconds(1);
 
 struct Job {
   Catalog::Work work;
@@ -32,56 +29,62 @@ bool concerns_one(Status status) {
 
 }  // namespace
 
-struct Catalog::Impl {
-  std::unique_ptr<BlockDevice> device;
+struct Catalog::Impl : std::enable_shared_from_this<Impl> {
+  std::shared_ptr<BlockDevice> device;
   std::unique_ptr<Vfs> vfs;
   std::unique_ptr<Database> database;
   CatalogOptions options;
+  services::Worker* worker = nullptr;  // a job must not own its worker
 
   std::mutex mutex;  // of what follows
-  std::condition_variable changed;
   std::deque<Job> waiting;
-  bool stopping = false;
+  bool stopping = false, running = false;
+  std::uint64_t pause = 0;
 
   std::atomic<bool> lost = false;
   std::atomic<Time> lease_end = 0;
-  std::thread thread;  // last: it uses all the others
+  std::atomic<std::uint64_t> operations = 0;
 
+  // With the mutex held.
+  void wake() {
+    if (!std::exchange(running, true)) worker->post([self = shared_from_this()] { self->run(); });
+  }
   void run();
   void renew_lease();
   void carry_out(std::vector<Job>& batch);
 };
 
 void Catalog::Impl::run() {
-  std::vector<Job> batch;
-  for (;;) {
+  for (std::vector<Job> batch;; batch.clear()) {
     {
-      std::unique_lock lock(mutex);
-      changed.wait_for(lock, idle_check_interval, [&] { return stopping || !waiting.empty(); });
+      const std::lock_guard lock(mutex);
       if (stopping && waiting.empty()) break;
+      running = pause == 0 && !waiting.empty();
+      if (!running) return;
       while (!waiting.empty() && batch.size() < options.max_batch) {
         batch.push_back(std::move(waiting.front()));
         waiting.pop_front();
       }
     }
+    operations += batch.size();
     renew_lease();
     if (lost)
       for (Job& job : batch) job.status = Status::unavailable;
-    else if (!batch.empty())
+    else
       carry_out(batch);
     for (Job& job : batch) job.done(job.status);
-    batch.clear();
   }
+  lost = true;
   database.reset();  // it may have to write
   vfs.reset();
   device.reset();  // who else wants it may have it now
 }
 
 void Catalog::Impl::renew_lease() {
-  const Time now = runtime::steady_now();
+  const Time now = options.clock();
   if (lost || now < lease_end) return;
   if (device->check_attached() == Status::ok)
-    lease_end = now + lease_time;
+    lease_end = SD_BUG(stale_holder_replies) ? never : now + lease_time;
   else
     lost = true;
 }
@@ -122,9 +125,9 @@ void Catalog::Impl::carry_out(std::vector<Job>& batch) {
   for (Job& job : batch) job.status = failure;
 }
 
-std::expected<std::unique_ptr<Catalog>, std::string> Catalog::open(std::unique_ptr<BlockDevice> device, Work schema,
+std::expected<std::unique_ptr<Catalog>, std::string> Catalog::open(std::shared_ptr<BlockDevice> device, Work schema,
                                                                    const CatalogOptions& options) {
-  auto impl = std::make_unique<Impl>();
+  auto impl = std::make_shared<Impl>();
   impl->device = std::move(device);
   impl->options = options;
   auto vfs = Vfs::open(*impl->device);
@@ -138,39 +141,55 @@ std::expected<std::unique_ptr<Catalog>, std::string> Catalog::open(std::unique_p
   schema(db);
   db.run("COMMIT");
   if (db.failed()) return std::unexpected("cannot initialize the catalog database: " + db.failure_text());
-  impl->thread = std::thread([state = impl.get()] { state->run(); });
-  return std::unique_ptr<Catalog>(new Catalog(std::move(impl)));
+  auto worker = options.worker ? std::move(impl->options.worker) : services::make_thread_worker();
+  impl->worker = worker.get();
+  if (!options.clock) impl->options.clock = runtime::steady_now;
+  return std::unique_ptr<Catalog>(new Catalog(std::move(worker), std::move(impl)));
 }
 
-Catalog::Catalog(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Catalog::Catalog(std::shared_ptr<services::Worker> worker, std::shared_ptr<Impl> impl)
+    : worker_(std::move(worker)), impl_(std::move(impl)) {}
 
 Catalog::~Catalog() { close(); }
 
 void Catalog::close() {
-  {
-    const std::lock_guard lock(impl_->mutex);
-    if (std::exchange(impl_->stopping, true)) return;
-  }
-  impl_->changed.notify_one();
-  impl_->thread.join();
-  impl_->lost = true;
+  const std::lock_guard lock(impl_->mutex);
+  impl_->stopping = true;
+  impl_->pause = 0;
+  impl_->wake();
 }
 
 void Catalog::submit(Work work, Done done, When when) {
-  {
-    const std::lock_guard lock(impl_->mutex);
-    if (!impl_->stopping && impl_->waiting.size() < impl_->options.max_waiting) {
-      impl_->waiting.push_back({std::move(work), std::move(done), when});
-      if (impl_->waiting.size() == 1) impl_->changed.notify_one();
-      return;
-    }
+  std::unique_lock lock(impl_->mutex);
+  if (!impl_->stopping && impl_->waiting.size() < impl_->options.max_waiting) {
+    impl_->waiting.push_back({std::move(work), std::move(done), when});
+    return impl_->wake();
   }
-  done(lost() ? Status::unavailable : Status::busy);
+  const Status refusal = impl_->stopping ? Status::unavailable : Status::busy;
+  lock.unlock();
+  done(refusal);
 }
+
+void Catalog::pause(std::uint64_t token, Done done) {
+  const std::lock_guard lock(impl_->mutex);
+  const bool possible = !impl_->stopping && impl_->pause == 0;
+  if (possible) impl_->pause = token;
+  worker_->post([possible, paused = std::move(done)]() mutable { paused(possible ? Status::ok : Status::busy); });
+}
+
+bool Catalog::resume(std::uint64_t token) {
+  const std::lock_guard lock(impl_->mutex);
+  if (token == 0 || impl_->pause != token) return false;
+  impl_->pause = 0;
+  impl_->wake();
+  return true;
+}
+
+std::uint64_t Catalog::operations() const { return impl_->operations; }
 
 bool Catalog::lost() const { return impl_->lost; }
 
-bool Catalog::has_lease() const { return !lost() && runtime::steady_now() < impl_->lease_end; }
+bool Catalog::has_lease() const { return !lost() && impl_->options.clock() < impl_->lease_end; }
 
 void Catalog::confirm(Done done) {
   // Other work of the same transaction may run out of space; the lease was renewed before that.

@@ -23,18 +23,21 @@
 #include <string>
 
 #include "core/base/status.hpp"
-#include "core/base/time.hpp"
-#include "runtime/services/catalog/block_device.hpp"
+#include "core/services/host/election.hpp"
 #include "runtime/services/catalog/database.hpp"
+#include "runtime/services/env/block_device.hpp"
+#include "runtime/services/env/task.hpp"
 
 namespace sd::catalog {
 
-inline constexpr Time lease_time = milliseconds(100);
+using services::lease_time;
 
 struct CatalogOptions {
-  std::size_t cache_bytes = 16u << 20;  // for pages; the log takes as much again
-  std::size_t max_batch = 256;          // pieces of work in one transaction
-  std::size_t max_waiting = 8192;       // more are refused with `busy`
+  std::size_t cache_bytes = 16u << 20;         // for pages; the log takes as much again
+  std::size_t max_batch = 256;                 // pieces of work in one transaction
+  std::size_t max_waiting = 8192;              // more are refused with `busy`
+  std::shared_ptr<services::Worker> worker{};  // the catalog's thread; null: a new one
+  std::function<Time()> clock{};               // null: the system's
 };
 
 class Catalog {
@@ -44,10 +47,10 @@ class Catalog {
 
   // `schema` runs once, first, in a transaction of its own. It may take as long as the disk needs. The error is a
   // sentence.
-  static std::expected<std::unique_ptr<Catalog>, std::string> open(std::unique_ptr<BlockDevice> device, Work schema,
+  static std::expected<std::unique_ptr<Catalog>, std::string> open(std::shared_ptr<BlockDevice> device, Work schema,
                                                                    const CatalogOptions& options = {});
   ~Catalog();  // closes it
-  // Finishes what was submitted, lets go of the disk, and refuses all else. One thread may call it.
+  // Refuses new work. The worker finishes what was submitted and then releases the device.
   void close();
 
   enum class When : std::uint8_t { durable, stored };
@@ -60,10 +63,16 @@ class Catalog {
   bool has_lease() const;
   void confirm(Done done);
 
+  // Nothing is written to the device from `done` until resume() gets the same nonzero token; work waits meanwhile.
+  void pause(std::uint64_t token, Done done);
+  bool resume(std::uint64_t token);  // false if that pause is not in force
+  std::uint64_t operations() const;  // pieces of work so far
+
  private:
   struct Impl;
-  explicit Catalog(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+  Catalog(std::shared_ptr<services::Worker> worker, std::shared_ptr<Impl> impl);
+  std::shared_ptr<services::Worker> worker_;
+  std::shared_ptr<Impl> impl_;
 };
 
 }  // namespace sd::catalog

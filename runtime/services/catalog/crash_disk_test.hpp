@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "core/base/random.hpp"
-#include "runtime/services/catalog/block_device.hpp"
+#include "runtime/services/env/block_device.hpp"
 
 namespace sd::catalog {
 

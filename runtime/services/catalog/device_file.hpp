@@ -10,7 +10,7 @@
 #include <span>
 #include <vector>
 
-#include "runtime/services/catalog/block_device.hpp"
+#include "runtime/services/env/block_device.hpp"
 
 namespace sd::catalog {
 

@@ -19,8 +19,8 @@
 #include <memory>
 #include <string>
 
-#include "runtime/services/catalog/block_device.hpp"
 #include "runtime/services/catalog/device_file.hpp"
+#include "runtime/services/env/block_device.hpp"
 
 namespace sd::catalog {
 

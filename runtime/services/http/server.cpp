@@ -20,7 +20,7 @@
 #include "core/services/http/text.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/os/fiber.hpp"
-#include "runtime/services/http/stream.hpp"
+#include "runtime/services/relay/stream.hpp"
 
 namespace sd::http {
 

@@ -1,4 +1,4 @@
-#include "runtime/services/http/stream.hpp"
+#include "runtime/services/relay/stream.hpp"
 
 #include <boost/asio/write.hpp>
 

@@ -1,0 +1,21 @@
+#include "runtime/services/env/thread_worker.hpp"
+
+#include <boost/asio/post.hpp>
+#include <boost/asio/thread_pool.hpp>
+
+namespace sd::services {
+
+namespace {
+class ThreadWorker final : public Worker {
+ public:
+  ~ThreadWorker() override { thread_.join(); }
+  void post(std::move_only_function<void()> job) override { boost::asio::post(thread_, std::move(job)); }
+
+ private:
+  boost::asio::thread_pool thread_{1};
+};
+}  // namespace
+
+std::shared_ptr<Worker> make_thread_worker() { return std::make_shared<ThreadWorker>(); }
+
+}  // namespace sd::services

@@ -1,0 +1,93 @@
+// Takes a request or an admin call to the holder of its catalog.
+#include <fmt/format.h>
+
+#include "core/services/http/digest.hpp"
+#include "runtime/services/host/host.hpp"
+
+namespace sd::services {
+
+namespace {
+constexpr Time route_retry = milliseconds(20), call_timeout = seconds(120);
+constexpr Time longest_pause = seconds(30);  // in case the caller dies before it resumes the catalog
+}  // namespace
+
+Host::Route Host::route(Fiber& fiber, CatalogId catalog, Time deadline) {
+  if (catalog >= max_catalogs) return {.problem = fmt::format("there is no catalog {}", catalog)};
+  Candidate& candidate = candidates_[catalog];
+  do {
+    if (offline_) return {.problem = "the service is offline for `dog catalog restore` or `dog catalog salvage`"};
+    if (auto service = candidate.admit(fiber)) return {.local = std::move(service)};
+    if (!candidate.problem().empty()) return {.problem = candidate.problem()};
+    if (env_.now() >= deadline) break;
+    if (!candidate.secret().empty()) continue;
+    if (!holders_[catalog].address.empty()) return {.remote = holders_[catalog]};
+    look_again();
+  } while (env_.sleep(fiber, route_retry));
+  return {.problem = fmt::format("no node serves the catalog {} at the moment; retry, or run `dog cluster check`",
+                                 catalog_vdi(kind_.prefix, catalog))};
+}
+
+void Host::on_unreachable(Fiber& fiber) {
+  look_again();
+  if (!env_.sleep(fiber, 2 * route_retry)) std::ranges::fill(holders_, Holder());
+}
+
+bool Host::holds(std::string_view secret) const {
+  return std::ranges::any_of(candidates_, [&](const Candidate& candidate) {
+    return !candidate.secret().empty() && http::equal_secrets(secret, candidate.secret());
+  });
+}
+
+bool Host::is_current(std::string_view secret) const {
+  return std::ranges::count(holders_, secret, &Holder::secret) > 0;
+}
+
+Json Host::call(Fiber& fiber, CatalogId catalog, Json request) {
+  request["catalog"] = catalog;
+  return on_call(fiber, request);
+}
+
+Json Host::on_call(Fiber& fiber, const Json& request) {
+  if (!request.is_object()) return failure(400, "the request must be a JSON object");
+  try {
+    return dispatch(fiber, request);
+  } catch (const Json::exception& error) {
+    return failure(400, fmt::format("the request is malformed: {}", error.what()));
+  }
+}
+
+Json Host::dispatch(Fiber& fiber, const Json& request) {
+  const std::string operation = request.value("do", "");
+  if (operation == "report") return on_report(request);
+  const auto catalog = static_cast<CatalogId>(std::min<std::uint64_t>(request.value("catalog", 0ull), max_catalogs));
+  // A paused catalog admits nothing.
+  if (operation == "catalog-resume" && catalog < max_catalogs)
+    if (const auto& held = candidates_[catalog].catalog())
+      return held->resume(request.at("pause").get<std::uint64_t>()) &&
+                     fiber.wait_for<Status>([&](auto done) { held->confirm(std::move(done)); }) == Status::ok
+                 ? Json::object()
+                 : failure(409, "the pause has expired, or the holder has changed");
+  for (const Time deadline = env_.now() + takeover_timeout;; on_unreachable(fiber)) {
+    const Route to = route(fiber, catalog, deadline);
+    if (to.local) return call_here(fiber, catalog, *to.local, request);
+    if (!to.problem.empty()) return failure(503, to.problem);
+    auto reply = env_.call(fiber, to.remote, request, call_timeout);
+    if (reply) return std::move(*reply);
+    if (reply.error() == CallError::no_reply && !request.value("idempotent", false))
+      return failure(503, fmt::format("no reply from {}; the request may have been carried out", to.remote.address));
+  }
+}
+
+Json Host::call_here(Fiber& fiber, CatalogId catalog, Service& service, const Json& request) {
+  const std::string operation = request.value("do", "");
+  const auto held = candidates_[catalog].catalog();
+  if (operation == "catalog-status") return {{"holder", address_}, {"operations", held->operations()}};
+  if (operation != "catalog-pause") return service.call(fiber, request);
+  const std::uint64_t pause = env_.random() | 1;
+  if (fiber.wait_for<Status>([&](auto done) { held->pause(pause, std::move(done)); }) != Status::ok)
+    return failure(503, "the catalog is paused already, or its holder is changing");
+  env_.after(longest_pause, [held, pause] { held->resume(pause); });
+  return {{"pause", pause}};
+}
+
+}  // namespace sd::services
