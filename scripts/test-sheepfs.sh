@@ -92,6 +92,25 @@ check "a temporary dot file works, as rsync needs it" eval '
 check "dog creates a hidden VDI" dog_on 0 vdi create .private 1M
 check_exit 1 'exists' "mv does not replace it" mv "$mnt/vdi/over" "$mnt/vdi/.private"
 
+phase "Locked VDIs and invalid names"
+check "a VDI is locked" eval 'dog_on 0 vdi create held 1M && dog_on 0 vdi lock take held'
+check "it is listed" ls -l "$mnt/vdi/held"
+check_exit 1 'busy' "... but cannot be opened" cat "$mnt/vdi/held"
+check "... until it is unlocked" eval 'dog_on 0 vdi lock unlock held && cmp -n 1M "$mnt/vdi/held" /dev/zero'
+check_exit 1 'not permitted' "mv refuses a name that no VDI can have" mv "$mnt/vdi/held" "$mnt/vdi/b@c"
+check_exit 1 'not permitted' "... or that of a snapshot" mv -f "$mnt/vdi/held" "$mnt/vdi/holes@before"
+
+phase "Space"
+check "an empty VDI of 100 TiB takes a block at most" eval 'dog_on 0 vdi create vast 100T && (( $(stat -c %b "$mnt/vdi/vast") <= 8 ))'
+check "... and stat has not attached it" dog_on 0 vdi delete vast
+df_agrees() {
+  local used available
+  read -r used available < <(df -B1 --output=used,avail "$mnt" | tail -1)
+  dog_on 0 --json cluster df | "$SD_PYTHON" -c "import json, sys
+sys.exit(not (20 << 20 <= $used < 200 << 20 and 0.9 < $available / json.load(sys.stdin)['writable'] < 1.1))"
+}
+check "df shows the data of the VDIs, and what can still be written" wait_until 30 "df" df_agrees
+
 phase "Programs"
 check "fio writes and verifies" fio --name=verify --verify_state_save=0 --filename="$mnt/vdi/first" --size=16M --bs=4k --rw=randwrite --ioengine=psync \
   --verify=crc32c --do_verify=1 --verify_fatal=1 --fsync=64 --randrepeat=1

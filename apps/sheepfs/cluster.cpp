@@ -5,6 +5,7 @@
 
 #include "core/client/bound_name.hpp"
 #include "core/client/cluster_view.hpp"
+#include "core/client/writable_space.hpp"
 
 namespace sd::sheepfs {
 
@@ -120,19 +121,43 @@ std::expected<std::vector<client::NodeEntry>, int> Cluster::nodes() {
   return std::move(cluster->nodes);
 }
 
+bool Cluster::refresh_space() {
+  if (!survey_pace_.is_due()) return true;
+  survey_pace_.begin();
+  const auto members = nodes();
+  auto tree = client_.pages<client::VdiTreePage>(client::VdiTree{}, retry_);
+  if (!members || !tree) return false;
+  space_ = {client::Lineage(runtime::join_pages(std::move(*tree))),
+            runtime::survey_nodes(*members, {}, {connect_timeout_ms})};
+  survey_pace_.end();
+  return true;
+}
+
 std::optional<std::uint64_t> Cluster::allocated(const VdiRef& vdi) {
   const auto entry = locate(vdi);
   if (!entry) return std::nullopt;
-  if (survey_pace_.is_due()) {
-    survey_pace_.begin();
-    const auto members = nodes();
-    auto tree = client_.pages<client::VdiTreePage>(client::VdiTree{}, retry_);
-    if (!members || !tree) return std::nullopt;
-    space_ = {client::Lineage(runtime::join_pages(std::move(*tree))),
-              runtime::survey_nodes(*members, {}, {connect_timeout_ms})};
-    survey_pace_.end();
+  if (!space_.lineage.contains(entry->vid)) survey_pace_ = {};  // it is newer than the last survey
+  return refresh_space() ? space_.with_ancestors(*entry) : std::nullopt;
+}
+
+Capacity Cluster::capacity() {
+  if (!capacity_pace_.is_due()) return capacity_;
+  const auto status = report<client::ClusterReport>(client::ClusterStatus{});
+  if (!status || !status->formatted || !refresh_space()) return capacity_;
+  capacity_pace_.begin();
+  const auto vdis = disks();
+  if (!vdis) return capacity_;
+  std::vector<client::NodeRoom> rooms;
+  for (const client::UsageSurvey::Node& node : space_.survey.nodes) {
+    if (node.state >= client::UsageSurvey::Node::State::silent || node.entry.vnodes == 0 || node.entry.draining)
+      continue;
+    if (const auto detail = report_of<client::NodeReport>(node.entry.address, client::NodeDetail{}))
+      rooms.push_back({node.entry.zone, node.entry.vnodes, detail->full ? 0 : detail->space_free});
   }
-  return space_.with_ancestors(*entry);
+  capacity_ = {.writable = client::writable_space(rooms, redundancy_of(status->copies, status->policy))};
+  for (const client::VdiEntry& vdi : *vdis) capacity_.used += space_.of(vdi).used;
+  capacity_pace_.end();
+  return capacity_;
 }
 
 }  // namespace sd::sheepfs

@@ -31,6 +31,12 @@ struct VdiRef {
   std::uint32_t vid;       // changes with every snapshot
 };
 
+// Bytes, without redundancy.
+struct Capacity {
+  std::uint64_t used = 0;      // by all VDIs and snapshots
+  std::uint64_t writable = 0;  // with the cluster's default redundancy
+};
+
 // Blocking, and for one thread at a time.
 class Cluster {
  public:
@@ -66,6 +72,8 @@ class Cluster {
 
   // An upper bound of the data that the VDI shows, by the nodes' counts. In a large cluster it may be some seconds old.
   std::optional<std::uint64_t> allocated(const VdiRef& vdi);
+  // It may be as old. If the cluster does not reply, the last known figures.
+  Capacity capacity();
 
   const std::string& problem() const { return problem_; }  // a sentence about the last failure
 
@@ -76,12 +84,14 @@ class Cluster {
     return std::move(*result);
   }
   int failed(const runtime::ClusterError& error);  // records the problem and returns its errno
+  bool refresh_space();                            // if a survey is due; false if that fails
 
   runtime::ClusterClient client_;
   runtime::RetryPolicy retry_{.timeout_ms = 30'000, .wait_for_node = true};
   std::string problem_;
   client::SpaceAccount space_;
-  runtime::SurveyPace survey_pace_;
+  Capacity capacity_;
+  runtime::SurveyPace survey_pace_, capacity_pace_;
 };
 
 }  // namespace sd::sheepfs

@@ -81,6 +81,7 @@ int DiskFile::reach(std::uint64_t end, asio::yield_context yield) {
   if (reaches(end)) return 0;
   for (int attempt = 0; attempt < max_renames; ++attempt) {
     if (const int error = refresh(yield)) return error;
+    if (locked_) return EBUSY;
     auto made = std::make_shared<runtime::DiskClient>(
         disks_.io.get_executor(), disks_.pool,
         runtime::DiskClientOptions{
@@ -181,7 +182,7 @@ std::expected<std::uint64_t, int> DiskFile::seek(std::uint64_t offset, bool data
 }
 
 std::optional<std::uint64_t> DiskFile::count_extents(asio::yield_context yield) {
-  if ((locked_ && !is_open()) || reach(length(), yield) != 0) return std::nullopt;
+  if (length() > max_counting * step || reach(length(), yield) != 0) return std::nullopt;
   const auto client = client_;
   std::uint64_t count = 0, offset = 0;
   for (std::size_t i = 0; offset < length() && i < max_counting; ++i) {

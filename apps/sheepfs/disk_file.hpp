@@ -84,7 +84,7 @@ class DiskFile {
   timespec modified{}, accessed{};
 
  private:
-  // By block status; nothing if the VDI is locked, does not reply, or has too many extents.
+  // By block status; nothing if the VDI is locked, does not reply, is very large, or has too many extents.
   std::optional<std::uint64_t> count_extents(asio::yield_context yield);
   int refresh(asio::yield_context yield);
   int extend(std::uint64_t end, std::uint64_t offset, Slice data, asio::yield_context yield);

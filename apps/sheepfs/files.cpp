@@ -12,6 +12,7 @@
 #include <charconv>
 
 #include "apps/sheepfs/filesystem_impl.hpp"
+#include "core/cluster/vdi_name.hpp"
 
 namespace sd::sheepfs {
 
@@ -131,8 +132,9 @@ void Filesystem::Impl::unlink(fuse_req_t req, fuse_ino_t parent, std::string nam
 }
 
 void Filesystem::Impl::rename(fuse_req_t req, const std::string& name, const std::string& new_name, bool replaces) {
-  if (!shows(name) || client::is_internal_name(new_name)) {
-    fuse_reply_err(req, EPERM);
+  // Not EINVAL for an invalid name: from rename(2) that means moving a directory into itself.
+  if (!shows(name) || client::is_internal_name(new_name) || !sd::cluster::name_problem(new_name).empty()) {
+    fuse_reply_err(req, new_name.size() > limits::max_vdi_name ? ENAMETOOLONG : EPERM);
     return;
   }
   fiber([this, req, name, new_name, replaces = replaces && shows(new_name)](asio::yield_context yield) {
@@ -285,15 +287,12 @@ void Filesystem::Impl::seek(fuse_req_t req, fuse_ino_t inode, std::uint64_t offs
 
 void Filesystem::Impl::statfs(fuse_req_t req) {
   fiber([this, req](asio::yield_context yield) {
-    const auto answer = worker.run([this] { return cluster.call(client::StatSheep{}); }, yield);
-    const auto* node = answer ? std::get_if<client::NodeInfo>(&*answer) : nullptr;
+    const Capacity capacity = worker.run([this] { return cluster.capacity(); }, yield);
     struct statvfs s{};
     s.f_bsize = s.f_frsize = limits::block_size;
     s.f_namemax = limits::max_vdi_name;
-    if (node) {
-      s.f_blocks = node->store_size / s.f_frsize;
-      s.f_bfree = s.f_bavail = node->store_free / s.f_frsize;
-    }
+    s.f_bfree = s.f_bavail = capacity.writable / s.f_frsize;
+    s.f_blocks = s.f_bfree + capacity.used / s.f_frsize;
     fuse_reply_statfs(req, &s);
   });
 }
