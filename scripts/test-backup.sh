@@ -193,6 +193,16 @@ phase "Random chains"
 for seed in $(seq 5 $(( long ? 15 : 5 ))); do check "seed $seed" model "$seed" $(( long ? 24 : 12 )); done
 converted() { wait "$converting" || { cat model.log; return 1; }; }
 check "seed 1, with a change of redundancy" converted
+
+phase "A nearly empty VDI of 1 PiB"
+vast() {
+  vdi create vast 1P && echo old | vdi write vast 700T && vdi snapshot vast -s 1 && echo new | vdi write vast 1023T
+}
+is_vast() { [[ $(vdi read "$1" 700T 3)$(vdi read "$1" 1023T 3) == oldnew ]]; }
+check "it has one object of its own and one of a snapshot" vast
+check "the backup skips most of its 4,096 map pages" fewer_requests_than 500 backup vast vast.backup
+check "so does the restore" eval 'fewer_requests_than 500 restore vast.backup vast-copy && is_vast vast-copy'
+check "it is saved and loaded" eval 'archive save vast vast && archive load vast --prefix saved- && is_vast saved-vast'
 check "the nodes stop" stop_all
 
 phase "qemu-img over TLS"

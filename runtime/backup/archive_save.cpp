@@ -81,8 +81,18 @@ struct Subject {
   client::VdiEntry entry;               // of that snapshot
   const EarlierDisk* before = nullptr;  // the disk in an earlier save
   const Subject* base = nullptr;        // one that is saved before and shares data with it
+  std::vector<std::uint64_t> pages;     // those that may have objects
   bool gone = false;                    // somebody has deleted it meanwhile
 };
+
+std::vector<std::uint64_t> pages_with_data(const Context& context, const Subject& subject) {
+  Contents contents(context, subject.snapshot, subject.saved.size);
+  std::vector<std::uint64_t> pages;
+  for (std::uint64_t index = contents.next_data(0); index != Contents::none;
+       index = contents.next_data((pages.back() + 1) * SavedDisk::page_objects))
+    pages.push_back(index / SavedDisk::page_objects);
+  return pages;
+}
 
 class Saving {
  public:
@@ -167,7 +177,7 @@ void Saving::recognise(std::vector<Found>& found, std::uint64_t size, const Page
 
 std::uint64_t Saving::count_new(const Subject& subject) {
   std::uint64_t count = 0;
-  for (std::uint64_t number = 0; number < subject.saved.page_count(); ++number) {
+  for (const std::uint64_t number : subject.pages) {
     auto found = objects_now(subject.snapshot, subject.saved.size, number);
     if (found.empty()) continue;
     if (subject.before) recognise(found, subject.saved.size, page_before(subject, number), subject.before->saved.size);
@@ -212,7 +222,7 @@ void Saving::read_new(const Subject& subject, std::vector<Found>& found, const P
 
 void Saving::save(Subject& subject, const ProgressMeter& progress) {
   SavedDisk& disk = subject.saved;
-  for (std::uint64_t number = 0; number < disk.page_count(); ++number) {
+  for (const std::uint64_t number : subject.pages) {
     auto found = objects_now(subject.snapshot, disk.size, number);
     if (found.empty()) continue;
     Content like;
@@ -250,7 +260,11 @@ void Saving::run(std::vector<Subject>& subjects, Cuts& cuts) {
     }
   };
   std::uint64_t objects = 0;
-  for (Subject& subject : subjects) unless_gone(subject, [&] { objects += count_new(subject); });
+  for (Subject& subject : subjects)
+    unless_gone(subject, [&] {
+      subject.pages = pages_with_data(context_, subject);
+      objects += count_new(subject);
+    });
   const ProgressMeter progress = context_.progress("Saving", objects * object_size);
   for (Subject& subject : subjects) {
     unless_gone(subject, [&] { save(subject, progress); });

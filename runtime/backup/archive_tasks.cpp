@@ -46,7 +46,7 @@ std::uint64_t delete_saves(Archive& archive, const std::vector<std::string>& nam
     std::ranges::sort(needed);
     needed.erase(std::ranges::unique(needed).begin(), needed.end());
   }
-  for (const std::string& name : names) archive.remove(name);
+  for (const std::string& name : std::set(names.begin(), names.end())) archive.remove(name);
   return archive.remove_others(needed);
 }
 

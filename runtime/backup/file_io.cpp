@@ -50,6 +50,7 @@ TemporaryDirectory::~TemporaryDirectory() {
 
 void write_fully(int fd, std::string_view data) {
   while (!data.empty()) {
+    stop_if_interrupted();  // a pipe may stay full forever
     const ssize_t n = ::write(fd, data.data(), data.size());
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) throw file_error("cannot write");

@@ -4,6 +4,7 @@
 
 #include <string_view>
 
+#include <atomic>
 #include "runtime/backup/error.hpp"
 
 namespace sd::backup {
@@ -11,7 +12,7 @@ namespace sd::backup {
 namespace {
 
 constexpr std::array signals = {SIGINT, SIGTERM, SIGHUP};
-volatile sig_atomic_t came = 0;  // a signal handler reaches nothing else
+std::atomic<int> came = 0;  // a signal handler reaches nothing else
 
 void note(int signal) {
   came = signal;
@@ -23,7 +24,6 @@ void note(int signal) {
 }  // namespace
 
 Interruptible::Interruptible() {
-  came = 0;
   struct sigaction action{};
   action.sa_handler = note;
   action.sa_flags = static_cast<int>(SA_RESETHAND);
@@ -35,6 +35,7 @@ Interruptible::Interruptible() {
 
 Interruptible::~Interruptible() {
   for (std::size_t i = 0; i < signals.size(); ++i) ::sigaction(signals[i], &before_[i], nullptr);
+  came = 0;
 }
 
 void stop_if_interrupted() {

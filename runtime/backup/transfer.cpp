@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/limits.hpp"
+#include "runtime/backup/index_survey.hpp"
 #include "runtime/backup/interruption.hpp"
 
 namespace sd::backup {
@@ -10,6 +11,7 @@ namespace sd::backup {
 namespace {
 constexpr std::uint64_t object = limits::object_size, block = limits::block_size;
 constexpr std::uint32_t mapped_at_once = client::max_mapped_objects;
+constexpr unsigned empty_pages_before_survey = 16;  // 4 TiB
 }  // namespace
 
 std::vector<Change> changes_of(std::string_view data, std::string_view before, std::size_t grain) {
@@ -37,7 +39,7 @@ Workers::Workers(const Context& context) {
 // --- Reading
 
 Contents::Contents(const Context& context, std::string disk, std::uint64_t size)
-    : disk_(std::move(disk)), objects_((size + object - 1) / object), client_(context.connect()) {}
+    : context_(context), disk_(std::move(disk)), objects_((size + object - 1) / object), client_(context.connect()) {}
 
 void Contents::load(std::uint64_t first) {
   stop_if_interrupted();
@@ -47,11 +49,24 @@ void Contents::load(std::uint64_t first) {
     throw CommandError(exit_code::system, "invalid reply from the node: the allocation map has the wrong size");
   begin_ = first;
   end_ = first + count;
+  if (is_zero(bits_) && ++empty_pages_ == empty_pages_before_survey)
+    index_objects_ = survey_index(context_, *client_, disk_);
+}
+
+std::uint64_t Contents::skip_unwritten(std::uint64_t from) const {
+  constexpr std::uint64_t entries = limits::index_entries_per_object;
+  if (!index_objects_) return from;
+  const auto next = index_objects_->lower_bound(static_cast<std::uint32_t>(from / entries));
+  return next == index_objects_->end() ? objects_ : std::max(from, *next * entries);
 }
 
 std::uint64_t Contents::next_data(std::uint64_t from) {
   for (at_ = std::max(at_, from); at_ < objects_; ++at_) {
-    if (at_ >= end_) load(at_);
+    if (at_ >= end_) {
+      at_ = skip_unwritten(at_);
+      if (at_ >= objects_) break;
+      load(at_);
+    }
     const std::uint64_t bit = at_ - begin_;
     if ((static_cast<unsigned char>(bits_[bit / 8]) >> (bit % 8) & 1) != 0) return at_;
     if (bit == 0 && is_zero(bits_)) at_ = end_ - 1;

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include <set>
 #include "core/base/runs.hpp"
 #include "runtime/backup/context.hpp"
 #include "runtime/backup/file_io.hpp"
@@ -28,7 +29,8 @@ class Workers {
   std::size_t turn_ = 0;
 };
 
-// Which objects of a VDI may hold data. The map is fetched a page at a time.
+// Which objects of a VDI may hold data. The map is fetched a page at a time. After many empty pages, the ranges
+// that were never written are skipped (index_survey.hpp).
 class Contents {
  public:
   static constexpr std::uint64_t none = UINT64_MAX;
@@ -38,13 +40,17 @@ class Contents {
 
  private:
   void load(std::uint64_t first);
+  std::uint64_t skip_unwritten(std::uint64_t from) const;
 
+  const Context context_;
   const std::string disk_;
   const std::uint64_t objects_;
   std::unique_ptr<VdiClient> client_;
   std::uint64_t begin_ = 0, end_ = 0;  // the objects that `bits_` covers
   std::string bits_;
   std::uint64_t at_ = 0;  // where the last search stopped
+  unsigned empty_pages_ = 0;
+  std::optional<std::set<std::uint32_t>> index_objects_;  // none: not known
 };
 
 // A range within one object.

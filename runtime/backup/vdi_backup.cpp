@@ -26,19 +26,19 @@ SnapshotMark mark_of(VdiClient& client, const client::VdiEntry& snapshot) {
 }
 
 // Writes the records for one object. Returns their bytes of data.
-std::uint64_t save_object(BackupWriter& writer, const ChangeReader::Object& object, bool only_changes) {
+std::uint64_t save_object(BackupWriter& writer, const ChangeReader::Object& read, bool only_changes) {
   if (!only_changes) {
-    if (is_zero(object.now)) return 0;
-    writer.data(object.offset, object.now);
-    return object.now.size();
+    if (is_zero(read.now)) return 0;
+    writer.data(read.offset, read.now);
+    return read.now.size();
   }
   std::uint64_t bytes = 0;
-  for (const Change& change : changes_of(object.now, object.before, limits::block_size)) {
+  for (const Change& change : changes_of(read.now, read.before, limits::block_size)) {
     if (change.zeros) {
-      writer.zeros(object.offset + change.begin, change.length);
+      writer.zeros(read.offset + change.begin, change.length);
       continue;
     }
-    writer.data(object.offset + change.begin, std::string_view(object.now).substr(change.begin, change.length));
+    writer.data(read.offset + change.begin, std::string_view(read.now).substr(change.begin, change.length));
     bytes += change.length;
   }
   return bytes;
@@ -53,9 +53,9 @@ Saved save_from(const Context& context, BackupWriter& writer, const Side& now, c
                 const BackupPlace& from) {
   ChangeReader reader(context, now, since, "Saving", from.offset / limits::object_size);
   Saved saved{0, from.digest};
-  while (const auto object = reader.next()) {
-    saved.bytes += save_object(writer, *object, !since.name.empty());
-    saved.difference ^= object->difference;
+  while (const auto read = reader.next()) {
+    saved.bytes += save_object(writer, *read, !since.name.empty());
+    saved.difference ^= read->difference;
     writer.end_of_object(saved.difference);
   }
   return saved;

@@ -1,0 +1,155 @@
+#include "runtime/backup/archive_tasks.hpp"
+
+#include "runtime/backup/memory_cluster_test.hpp"
+
+namespace sd::backup {
+namespace archive_tasks_test {
+
+// The helpers return an exit code.
+class ArchiveTasks : public MemoryClusterTest {
+ protected:
+  int with_archive(Archive::Purpose purpose, const std::function<void(Archive&)>& work) {
+    return exit_code_of([&] {
+      Archive archive(path("archive"), purpose);
+      work(archive);
+    });
+  }
+  int save(const std::string& name) {
+    return with_archive(Archive::Purpose::saving, [&](Archive& to) { save_disks(context, vdis, to, name, {}); });
+  }
+  int load(const std::string& name, const LoadWish& wish = {}) {
+    return with_archive(Archive::Purpose::reading,
+                        [&](Archive& from) { load_disks(context, vdis, from, read_save(from, name), wish); });
+  }
+  int check(const std::string& name) {
+    return with_archive(Archive::Purpose::reading,
+                        [&](Archive& from) { check_disks(context, from, chosen(read_save(from, name).disks, {})); });
+  }
+  int prune(const std::vector<std::string>& names) {
+    return with_archive(Archive::Purpose::removing, [&](Archive& from) { delete_saves(from, names); });
+  }
+  void delete_all_vdis() {
+    for (const auto& vdi : all_vdis(vdis)) vdis.call(client::VdiDelete{vdi.name});
+  }
+  void make_two_vdis() {
+    for (const std::string name : {"v", "w"}) {
+      create(name, 4096);
+      write(name, 0, "data of " + name);
+    }
+  }
+  std::vector<std::string> content_files() const {
+    std::vector<std::string> files;
+    for (const auto& entry : std::filesystem::recursive_directory_iterator(path("archive/contents")))
+      if (entry.is_regular_file()) files.push_back(entry.path());
+    return files;
+  }
+};
+
+class ArchiveHistory : public ArchiveTasks, public testing::WithParamInterface<unsigned> {};
+INSTANTIATE_TEST_SUITE_P(Seeds, ArchiveHistory, testing::Range(0u, 3u));
+
+TEST_P(ArchiveHistory, EachSaveLoadsAfterOthersAreDeleted) {
+  Random random(GetParam());
+  std::map<std::string, std::map<std::string, Image>> model;  // by save
+  create("v", 2 * object_bytes + 8192);
+  for (unsigned day = 0; day < 4; ++day) {
+    const std::string name = std::to_string(day);
+    for (int i = 0; i < 4; ++i) change_randomly(random, "v", day);
+    take_snapshot(vdis, "v", name);
+    if (day == 0) vdis.call(client::VdiClone{"v@0", "clone"});
+    for (const char* vdi : {"v", "clone"}) change_randomly(random, vdi, 0);
+    model[name] = cluster.images();
+    ASSERT_EQ(save(name), 0);
+  }
+  while (!model.empty()) {
+    const auto next = model.extract(std::next(model.begin(), static_cast<int>(random.below(model.size()))));
+    delete_all_vdis();
+    ASSERT_EQ(load(next.key()), 0);
+    ASSERT_EQ(cluster.images(), next.mapped()) << next.key();
+    ASSERT_EQ(prune({next.key()}), 0);
+  }
+  EXPECT_TRUE(content_files().empty());
+}
+
+TEST_F(ArchiveTasks, ALaterSaveReadsOnlyChanges) {
+  make_two_vdis();
+  ASSERT_EQ(save("1"), 0);
+  write("w", 0, "new");
+  EXPECT_EQ(count_requests<client::VdiRead>([&] { EXPECT_EQ(save("2"), 0); }), 1);
+}
+
+TEST_F(ArchiveTasks, DamageToAnyFileIsFoundAndLoadsNothing) {
+  make_two_vdis();
+  ASSERT_EQ(save("1"), 0);
+  delete_all_vdis();
+  ASSERT_EQ(content_files().size(), 5u);
+  for (const std::string& file : content_files()) {
+    const std::string good = file_bytes(file);
+    std::string flipped = good;
+    flipped[good.size() / 2] ^= '\xff';
+    for (const std::string& bad : {flipped, good.substr(0, good.size() - 1), std::string()}) {
+      put_file(file, bad);
+      EXPECT_EQ(check("1"), exit_code::failed);
+      EXPECT_EQ(load("1"), exit_code::failed);
+      EXPECT_TRUE(cluster.images().empty());
+    }
+    put_file(file, good);
+  }
+  EXPECT_EQ(check("1"), 0);
+}
+
+TEST_F(ArchiveTasks, InterruptionLeavesNothingBehind) {
+  make_two_vdis();
+  const auto before = cluster.images();
+  at_request<client::VdiRead>(1, interrupt);
+  EXPECT_EQ(save("1"), interrupted);
+  EXPECT_EQ(cluster.images(), before);
+  EXPECT_TRUE(content_files().empty());
+  ASSERT_EQ(save("1"), 0);
+  delete_all_vdis();
+  at_request<client::VdiWrite>(1, interrupt);
+  EXPECT_EQ(load("1"), interrupted);
+  EXPECT_TRUE(cluster.images().empty());
+}
+
+TEST_F(ArchiveTasks, ReplacesOnlyUnusedVdisAfterConfirmation) {
+  make_two_vdis();
+  const auto saved = cluster.images();
+  ASSERT_EQ(save("1"), 0);
+  write("v", 0, "newer");
+  const auto newer = cluster.images();
+  EXPECT_EQ(load("1"), exit_code::exists);
+  LoadWish wish;
+  wish.replace = true;
+  wish.confirm = [](std::size_t) { throw CommandError(exit_code::usage, "refused"); };
+  attached = {{"w", "a guest"}};
+  EXPECT_EQ(load("1", wish), exit_code::in_use);
+  attached.clear();
+  EXPECT_EQ(load("1", wish), exit_code::usage);
+  EXPECT_EQ(cluster.images(), newer);
+  wish.confirm = [](std::size_t count) { EXPECT_EQ(count, 2u); };
+  EXPECT_EQ(load("1", wish), 0);
+  EXPECT_EQ(cluster.images(), saved);
+}
+
+TEST_F(ArchiveTasks, DeletesAllNamedSavesOrNone) {
+  make_two_vdis();
+  ASSERT_EQ(save("1"), 0);
+  EXPECT_EQ(prune({"1", "unknown"}), exit_code::missing);
+  EXPECT_EQ(check("1"), 0);
+  EXPECT_EQ(prune({"1", "1"}), 0);
+  EXPECT_TRUE(content_files().empty());
+}
+
+TEST_F(ArchiveTasks, AHugeVdiCostsWhatItHolds) {
+  create("v", 1ull << 46);
+  write("v", 50ull << 40, "far");
+  const auto saved = cluster.images();
+  EXPECT_LT((count_requests<client::VdiMap, client::VdiSources>([&] { EXPECT_EQ(save("1"), 0); })), 100);
+  delete_all_vdis();
+  ASSERT_EQ(load("1"), 0);
+  EXPECT_EQ(cluster.images(), saved);
+}
+
+}  // namespace archive_tasks_test
+}  // namespace sd::backup
