@@ -6,14 +6,13 @@
 #include <nlohmann/json.hpp>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/service_admin.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/services/http/disks.hpp"
-#include "core/services/http/relay.hpp"
 #include "core/services/http/text.hpp"
 #include "runtime/net/address.hpp"
-#include "runtime/services/catalog/seat.hpp"
 
 namespace sd::dog {
 
@@ -28,46 +27,8 @@ struct HttpArguments {
   bool member = false;
 };
 
-catalog::Holder find_holder(Client& client) {
-  try {
-    const std::string block =
-        client.bytes(client.call(client::VdiRead{http::catalog_disk, catalog::holder_offset, catalog::block_size}));
-    auto holder = catalog::decode_holder(std::as_bytes(std::span(block)));
-    if (!holder.address.empty()) return holder;
-  } catch (const CommandError& error) {
-    if (error.code != exit_code::missing) throw;
-  }
-  throw CommandError(exit_code::missing, "this cluster has no S3 gateway yet; start a node with --http-port");
-}
-
-// Sends one request to the node that serves the object store.
 json ask(const Options& options, Client& client, const json& request) {
-  const auto holder = find_holder(client);
-  const auto address = runtime::split_address(holder.address, std::nullopt);
-  if (!address) throw CommandError(exit_code::system, address.error());
-  const auto keys = keys_of(options);
-  const http::RelayLine relay{holder.secret, "dog", keys ? http::Via::admin : http::Via::http};
-  const std::string body = request.dump(-1, ' ', false, json::error_handler_t::replace);
-  const std::string question = fmt::format(
-      "{}POST /_admin HTTP/1.1\r\nHost: {}\r\nAuthorization: Bearer {}\r\nContent-Length: {}\r\n"
-      "Connection: close\r\n\r\n{}",
-      relay.text(), holder.address, holder.secret, body.size(), body);
-  auto connection = runtime::ClientConnection::open(address->host, address->port, options.timeout_s * 1000, keys,
-                                                    {&http::keyed_greeting, 1});
-  const std::string said = connection ? connection->exchange_unframed(question).value_or("") : "";
-  constexpr std::string_view version = "HTTP/1.1 ";
-  const auto status = said.starts_with(version) ? http::parse_number(said.substr(version.size(), 3)).value_or(0) : 0;
-  const json answer = json::parse(said.substr(std::min(said.find("\r\n\r\n"), said.size())), nullptr, false);
-  if (status == 0 || status == 503 || answer.is_discarded())
-    throw CommandError(exit_code::system, fmt::format("no reply from the S3 gateway on {}; retry in a few seconds, "
-                                                      "when another node with --http-port has taken over",
-                                                      client::printable(holder.address)));
-  if (status == 200) return answer;
-  throw CommandError(status == 404   ? exit_code::missing
-                     : status == 409 ? exit_code::exists
-                     : status == 400 ? exit_code::usage
-                                     : exit_code::failed,
-                     answer.value("error", "the S3 gateway rejected the request"));
+  return ask_service(options, client, s3_service, request);
 }
 
 std::uint64_t quota_argument(const std::string& text) {
@@ -95,7 +56,7 @@ std::string make_data_disk(Client& client, unsigned copies, const std::string& p
   std::string name = std::string(http::data_disk) + "." + (wish.copies > 0 ? std::to_string(wish.copies) : policy);
   std::ranges::replace(name, ':', '-');
   try {
-    client.call(client::VdiCreate{name, catalog::data_disk_size, wish.copies, wish.policy});
+    client.call(client::VdiCreate{name, services::data_vdi_size, wish.copies, wish.policy});
   } catch (const CommandError& error) {
     if (error.code != exit_code::exists) throw;
   }

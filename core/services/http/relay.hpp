@@ -1,6 +1,6 @@
-// How nodes and `dog` begin a connection to the node that serves the object store. It is the port of all clients.
+// How nodes and `dog` begin a connection to the holder of a catalog. It is the port of all clients.
 //
-//   [keyed_greeting, then TLS with a key of the cluster]  "RELAY <secret> <client's address>[ <via>]\r\n"  HTTP
+//   [keyed_greeting, then TLS with a key of the cluster]  "RELAY <secret> <client's address>[ <via>][ anonymous]\r\n"  requests
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -23,9 +23,15 @@ struct RelayLine {
   std::string secret;  // of the node that serves
   std::string peer;
   Via via = Via::http;
+  bool anonymous = false;  // Request::anonymous; only from format level 4 on
 
   std::string text() const;                                      // with its end of line
   static std::optional<RelayLine> parse(std::string_view line);  // without it
 };
+
+inline constexpr std::string_view admin_path = "/_admin";
+// A whole request on the admin channel. `header` is one more header line, without its end.
+std::string admin_request(const std::string& host, const std::string& secret, const std::string& header,
+                          const std::string& body);
 
 }  // namespace sd::http

@@ -39,7 +39,9 @@ bool Host::holds(std::string_view secret) const {
 }
 
 bool Host::is_current(std::string_view secret) const {
-  return std::ranges::count(holders_, secret, &Holder::secret) > 0;
+  return std::ranges::any_of(holders_, [&](const Holder& holder) {
+    return !holder.secret.empty() && http::equal_secrets(secret, holder.secret);
+  });
 }
 
 Json Host::call(Fiber& fiber, CatalogId catalog, Json request) {

@@ -2,7 +2,13 @@
 
 #include <algorithm>
 
+#include "core/services/http/text.hpp"
+
 namespace sd::http {
+
+bool Request::expects_continue() const {
+  return (chunked || length.value_or(0) > 0) && !http_1_0 && equal_ignoring_case(headers.get("expect"), "100-continue");
+}
 
 std::size_t Exchange::read_all(std::span<std::byte> to) {
   std::size_t filled = 0;

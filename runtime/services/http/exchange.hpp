@@ -12,8 +12,10 @@
 #include <string>
 #include <string_view>
 
+#include "core/services/host/holder.hpp"
 #include "core/services/http/headers.hpp"
 #include "core/services/http/relay.hpp"
+#include "runtime/services/env/task.hpp"
 
 namespace sd::http {
 
@@ -33,6 +35,10 @@ struct Request {
   std::string peer;         // the client's address, without its port
   std::string id;           // of this request, in the log and in errors
   Via via = Via::http;
+  bool relayed = false;    // by another node
+  bool anonymous = false;  // the node that the client connected to serves unsigned requests
+
+  bool expects_continue() const;  // it has a body, which the client may hold back until "100 Continue"
 
   // Where the client has found this server: "https://host:port".
   std::string base_url() const {
@@ -40,15 +46,14 @@ struct Request {
   }
 };
 
-class Exchange {
+class Exchange : public services::Fiber {
  public:
   explicit Exchange(Request r) : request(std::move(r)) {}
-  virtual ~Exchange() = default;
   const Request request;
 
-  // --- Waiting. `start` is given what resumes this fiber: to be called once, from any thread.
-  using Resume = std::function<void()>;
-  virtual void await(std::move_only_function<void(Resume)> start) = 0;
+  // Has another node reply, before anything is read or sent here. False: that node did not take the request, which may
+  // be routed again.
+  virtual bool forward(const services::Holder& holder) = 0;
 
   // --- The body of the request. Fills some of `to`; 0 is the end. Throws Disconnected.
   virtual std::size_t read(std::span<std::byte> to) = 0;

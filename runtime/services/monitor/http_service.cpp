@@ -9,16 +9,15 @@ namespace sd::monitor {
 
 namespace {
 // A page of many disks, and whoever watches it, are served beside each other; a crowd is not.
-constexpr http::ServerLimits limits{.connections = 64, .head = 16u << 10};
+constexpr std::size_t max_connections = 64;
 }  // namespace
 
 HttpService::~HttpService() { SD_ASSERT(!thread_.joinable(), "a service is stopped before it is gone"); }
 
 std::expected<void, std::string> HttpService::listen(const Endpoint& at) {
-  auto server = http::Server::listen(io_, at, *this, limits);
-  if (!server) return std::unexpected(std::move(server.error()));
-  server_ = std::move(*server);
-  return {};
+  services::ListenerOptions options = http::listener_options(*this);
+  options.max_connections = max_connections;
+  return server_.emplace(io_, std::move(options)).listen(at);
 }
 
 void HttpService::start() {

@@ -27,10 +27,9 @@ class HttpService : public http::Application {
   boost::asio::io_context io_{1};
 
  private:
-  Place place() final { return {true, {}, {}}; }
-  void look_again() final {}
+  std::size_t max_head() final { return 16u << 10; }
 
-  std::unique_ptr<http::Server> server_;
+  std::optional<services::Listener> server_;
   std::thread thread_;
 };
 

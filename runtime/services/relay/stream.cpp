@@ -7,10 +7,34 @@ namespace sd::http {
 namespace asio = boost::asio;
 using State = secure::Channel::State;
 
+namespace {
+struct Counted {
+  explicit Counted(unsigned& counter) : count(++counter) {}
+  ~Counted() { --count; }
+  unsigned& count;
+};
+}  // namespace
+
+void Stream::set_options() {
+  const auto set = [this](int level, int name, int value) {
+    ::setsockopt(socket_.native_handle(), level, name, &value, sizeof value);
+  };
+  set(IPPROTO_TCP, TCP_NODELAY, 1);
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+  set(IPPROTO_TCP, TCP_KEEPIDLE, 30);
+  set(IPPROTO_TCP, TCP_KEEPINTVL, 10);
+  set(IPPROTO_TCP, TCP_KEEPCNT, 3);
+}
+
+bool Stream::is_quiet() {
+  char byte = 0;
+  return is_open() && ::recv(socket_.native_handle(), &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN;
+}
+
 bool Stream::connect(const asio::ip::tcp::endpoint& to, const Yield& yield) {
   boost::system::error_code error;
   socket_.async_connect(to, yield[error]);
-  if (!error) socket_.set_option(asio::ip::tcp::no_delay(true), error);
+  if (!error) set_options();
   return !error;
 }
 
@@ -32,6 +56,7 @@ bool Stream::secure(std::shared_ptr<const secure::Keys> keys, secure::Channel::S
 }
 
 std::size_t Stream::read(std::span<std::byte> to, const Yield& yield) {
+  const Counted waiting(waiting_);
   boost::system::error_code error;
   if (!channel_) return socket_.async_read_some(asio::buffer(to.data(), to.size()), yield[error]);
   for (;;) {
@@ -41,6 +66,7 @@ std::size_t Stream::read(std::span<std::byte> to, const Yield& yield) {
 }
 
 bool Stream::write(std::span<const asio::const_buffer> pieces, const Yield& yield) {
+  const Counted waiting(waiting_);
   if (!channel_) {
     boost::system::error_code error;
     asio::async_write(socket_, pieces, yield[error]);

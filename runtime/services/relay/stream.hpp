@@ -33,6 +33,9 @@ class Stream {
   void end(const Yield& yield);
   void close();  // whoever waits is told that the stream has ended
   bool is_open() const { return socket_.is_open(); }
+  bool is_waiting() const { return waiting_ > 0; }  // a read or write is in progress
+  bool is_quiet();                                  // it is open, and neither bytes nor its end have arrived
+  void set_options();  // no delay, and keepalive probes that find a dead peer in about a minute
 
  private:
   bool receive_ciphertext(const Yield& yield);
@@ -40,6 +43,7 @@ class Stream {
 
   boost::asio::ip::tcp::socket socket_;
   BufferPool& pool_;
+  unsigned waiting_ = 0;
   std::optional<secure::Channel> channel_;
 };
 
