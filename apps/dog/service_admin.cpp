@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/client/printable_text.hpp"
 #include "core/services/http/relay.hpp"
 #include "core/services/http/text.hpp"
 #include "runtime/client/client_connection.hpp"

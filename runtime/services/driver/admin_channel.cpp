@@ -67,7 +67,7 @@ std::shared_ptr<Stream> AdminClient::connect(const Holder& holder, const Yield& 
   while (auto known = idle_.extract(holder.secret))
     if (relay_.is_reusable(*known.mapped(), holder.secret)) return std::move(known.mapped());
   std::erase_if(idle_, [this](const auto& one) { return !relay_.is_reusable(*one.second, one.first); });
-  return relay_.dial(holder, http::RelayLine{holder.secret, "node", http::Via::admin}.text(), yield);
+  return relay_.dial(holder, http::RelayLine{holder.secret, node_peer, http::Via::admin}.text(), yield);
 }
 
 std::expected<Json, CallError> AdminClient::call(const Holder& holder, const Json& request, Time timeout,

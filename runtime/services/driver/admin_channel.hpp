@@ -9,6 +9,8 @@
 
 namespace sd::services {
 
+inline constexpr const char* node_peer = "node";  // Request::peer of a call from another node
+
 // Replies to a request for http::admin_path.
 void serve_admin(http::Exchange& exchange, Host& host, const TlsPolicy& policy);
 

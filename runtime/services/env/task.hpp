@@ -1,6 +1,8 @@
 // How a service's straight-line code waits. All fibers of a service run on one thread, its loop.
 #pragma once
 #include <functional>
+#include <list>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -42,6 +44,27 @@ class Signal {
 
  private:
   std::vector<Fiber::Resume> waiting_;
+};
+
+// For the fibers of one loop; first come, first served.
+class Mutex {
+ public:
+  // Held until the result is destroyed.
+  [[nodiscard]] auto lock(Fiber& fiber) {
+    if (std::exchange(held_, true))
+      fiber.await([this](Fiber::Resume resume) { waiting_.push_back(std::move(resume)); });
+    const auto unlock = [](Mutex* mutex) {
+      mutex->held_ = !mutex->waiting_.empty();
+      if (!mutex->held_) return;
+      mutex->waiting_.front()();
+      mutex->waiting_.pop_front();
+    };
+    return std::unique_ptr<Mutex, decltype(unlock)>(this, unlock);
+  }
+
+ private:
+  bool held_ = false;
+  std::list<Fiber::Resume> waiting_;
 };
 
 // Runs jobs that block, one at a time and in order, beside the loop.

@@ -1,5 +1,4 @@
-// Object storage on one node: S3 and Swift over HTTP, on a thread of its own beside the node's loop. Of all nodes that
-// run one, the one that holds the catalog serves; the others pass requests on to it.
+// Object storage on one node: S3 and Swift over HTTP, on a thread of its own beside the node's loop.
 #pragma once
 #include <expected>
 #include <memory>
@@ -21,6 +20,7 @@ struct ObjectServerOptions {
   Endpoint client{};                    // this node's client port
   std::vector<std::string> gateways{};  // serve NBD, as runtime::parse_gateway has them; this node first
   S3Options s3{};
+  bool anonymous = false;                             // see Request::anonymous
   std::string access_log{};                           // a file, with a line for each request; empty: none
   std::string certificate_file{}, key_file{};         // for clients with TLS; they are looked at again and again ...
   std::shared_ptr<const secure::Keys> certificate{};  // ... and what was in them; null: clients get no TLS

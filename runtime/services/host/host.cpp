@@ -118,13 +118,16 @@ CatalogId Host::place(Fiber& fiber, std::vector<std::uint64_t> counts) {
   if (level_ < services_level || !count_catalogs(fiber)) return first_catalog;
   counts.resize(catalogs_);
   const CatalogId catalog = spread_.place(counts);
-  if (catalog < catalogs_) return catalog;
-  const std::string like = catalog_vdi(kind_.prefix, first_catalog);
-  if (!env_.cluster().create_vdi(fiber, catalog_vdi(kind_.prefix, catalog), catalog_vdi_size, like))
-    return first_catalog;
-  catalogs_ = std::max(catalogs_, catalog + 1);
-  look_again();
-  return catalog;
+  if (catalog == first_catalog) return catalog;
+  if (catalog == catalogs_) {
+    const std::string like = catalog_vdi(kind_.prefix, first_catalog);
+    if (!env_.cluster().create_vdi(fiber, catalog_vdi(kind_.prefix, catalog), catalog_vdi_size, like))
+      return first_catalog;
+    catalogs_ = std::max(catalogs_, catalog + 1);
+  }
+  // Nothing is placed in a catalog that does not open, for damage or for lack of space.
+  return status_of(call(fiber, catalog, {{"do", "catalog-status"}, {"idempotent", true}})) == 200 ? catalog
+                                                                                                  : first_catalog;
 }
 
 }  // namespace sd::services

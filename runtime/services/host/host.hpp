@@ -33,7 +33,8 @@ class Host {
   void look_again() { wake_->notify_all(); }
 
   // Whether this node holds a catalog under that secret. It authenticates relayed requests.
-  bool holds(std::string_view secret) const;
+  bool holds(std::string_view secret) const { return catalog_of(secret).has_value(); }
+  std::optional<CatalogId> catalog_of(std::string_view secret) const;
   // False once another holder has replaced the remote one with that secret. Connections to it must be closed.
   bool is_current(std::string_view secret) const;
 

@@ -32,10 +32,11 @@ void Host::on_unreachable(Fiber& fiber) {
   if (!env_.sleep(fiber, 2 * route_retry)) std::ranges::fill(holders_, Holder());
 }
 
-bool Host::holds(std::string_view secret) const {
-  return std::ranges::any_of(candidates_, [&](const Candidate& candidate) {
-    return !candidate.secret().empty() && http::equal_secrets(secret, candidate.secret());
-  });
+std::optional<CatalogId> Host::catalog_of(std::string_view secret) const {
+  for (CatalogId catalog = 0; catalog < max_catalogs && !secret.empty(); ++catalog)
+    if (const std::string& own = candidates_[catalog].secret(); !own.empty() && http::equal_secrets(secret, own))
+      return catalog;
+  return std::nullopt;
 }
 
 bool Host::is_current(std::string_view secret) const {

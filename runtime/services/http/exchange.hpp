@@ -35,8 +35,8 @@ struct Request {
   std::string peer;         // the client's address, without its port
   std::string id;           // of this request, in the log and in errors
   Via via = Via::http;
-  bool relayed = false;    // by another node
-  bool anonymous = false;  // the node that the client connected to serves unsigned requests
+  std::string relay_secret;  // of the holder to which another node has relayed it; empty if none has
+  bool anonymous = false;    // the node that the client connected to serves unsigned requests
 
   bool expects_continue() const;  // it has a body, which the client may hold back until "100 Continue"
 

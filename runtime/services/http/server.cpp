@@ -190,7 +190,7 @@ Request request_of(const Parser& parser, const Connection& connection) {
   request.id = fmt::format("{:016x}", ++requests ^ static_cast<std::uint64_t>(wall_now()) << 20);
   request.peer = connection.origin.peer;
   request.via = connection.origin.via;
-  request.relayed = connection.relayed();
+  request.relay_secret = connection.origin.secret;
   request.anonymous = connection.origin.anonymous;
   const auto& head = parser.get();
   request.method = std::string(head.method_string());

@@ -1,4 +1,5 @@
 #include "runtime/services/objects/bucket_policy.hpp"
+#include "runtime/services/objects/procedures.hpp"
 
 namespace sd::http {
 
@@ -14,8 +15,7 @@ ConditionValue tag_value(std::string_view tags, std::string_view key) { return c
 std::string existing_tags(Exchange& exchange, ObjectStore& store, const Bucket& bucket, const PolicyQuestion& q) {
   if (q.object) return q.object->tags;
   if (q.action != "s3:GetObject") return {};
-  const auto object =
-      store.run(exchange, [&](catalog::Database& db) { return store::find_object(db, bucket.id, q.key); });
+  const auto object = call::find_object(store, exchange, bucket.catalog, bucket.id, q.key, {});
   return object ? object->tags : std::string();
 }
 
@@ -36,8 +36,8 @@ ConditionValue condition_value(Exchange& exchange, ObjectStore& store, const Buc
   if (key == "aws:securetransport") return request.via == Via::http ? "false" : "true";
   if (key == "aws:useragent") return copy_of(request.headers.find("user-agent"));
   if (key == "aws:referer") return copy_of(request.headers.find("referer"));
-  if (key == "aws:currenttime") return iso_date(wall_clock());
-  if (key == "aws:epochtime") return std::to_string(wall_clock() / 1000);
+  if (key == "aws:currenttime") return iso_date(store.now());
+  if (key == "aws:epochtime") return std::to_string(store.now() / 1000);
   if (key == "aws:username" || key == "aws:userid") return unless_empty(q.user.id);
   if (key == "s3:versionid") return unless_empty(q.version);
   if (key == "s3:if-none-match") return copy_of(request.headers.find("if-none-match"));

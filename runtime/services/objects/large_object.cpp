@@ -4,6 +4,7 @@
 
 #include "core/services/http/digest.hpp"
 #include "core/services/http/text.hpp"
+#include "runtime/services/objects/procedures.hpp"
 
 namespace sd::http {
 
@@ -33,14 +34,9 @@ std::vector<Leaf> cut(const std::vector<Leaf>& leaves, const ByteRange& range) {
 
 }  // namespace
 
-std::vector<swift::Segment> read_manifest(Exchange& exchange, ObjectStore& store, const Object& object) {
-  const std::string text = store.run(exchange, [&](catalog::Database& db) {
-    const auto size = parse_number(object.headers.get(manifest_size)).value_or(0);
-    std::string all;
-    for (const Extent& extent : store::extents_of(db, object, {0, size})) all += extent.text;
-    return all;
-  });
-  return swift::manifest_of_text(text);
+std::vector<swift::Segment> read_manifest(Exchange& exchange, ObjectStore& store, const Bucket& bucket,
+                                          const Object& object) {
+  return swift::manifest_of_text(call::read_range(store, exchange, bucket.catalog, object, 0, object.stored_size()));
 }
 
 // `budget`: bytes of manifests that may still be read. Ten levels of 1000 references to the next level are ten small
@@ -53,23 +49,25 @@ static std::optional<Leaves> expand_manifest(Exchange& exchange, ObjectStore& st
   budget -= bytes;
   Leaves leaves;
   leaves.etag = object.headers.get(static_etag);
-  for (const swift::Segment& segment : read_manifest(exchange, store, object)) {
+  std::string container_name;
+  std::shared_ptr<const Bucket> container;  // of the previous segment: a lookup may go to another node
+  for (const swift::Segment& segment : read_manifest(exchange, store, bucket, object)) {
     std::vector<Leaf> own;
     if (!segment.data.empty()) {
       own.push_back({.data = segment.data});
     } else {
-      const auto container = store.container(exchange, bucket.owner, segment.container);
+      if (std::exchange(container_name, segment.container) != segment.container)
+        container = store.container(exchange, bucket.owner, segment.container);
       if (!container || !may_read(*container, segment.object)) return std::nullopt;
       const std::uint64_t size = segment.size.value_or(0);
       if (segment.is_manifest) {
-        const auto nested = store.run(
-            exchange, [&](catalog::Database& db) { return store::find_object(db, container->id, segment.object); });
+        const auto nested = call::find_object(store, exchange, container->catalog, container->id, segment.object, {});
         if (!nested || !is_static_manifest(*nested)) return std::nullopt;
         auto inner = expand_manifest(exchange, store, *container, *nested, may_read, depth + 1, budget);
         if (!inner) return std::nullopt;
         own = std::move(inner->list);
       } else {
-        own.push_back({.bucket = container->id, .key = segment.object, .etag = segment.etag, .range = {0, size}});
+        own.push_back({.bucket = container, .key = segment.object, .etag = segment.etag, .range = {0, size}});
       }
       if (!segment.range.empty())
         if (const auto ranges = parse_ranges("bytes=" + segment.range, size); ranges && !ranges->empty())
@@ -101,14 +99,13 @@ std::optional<Leaves> leaves_of_dynamic(Exchange& exchange, ObjectStore& store, 
   Digest etags(Algorithm::md5);
   ListQuery query{.prefix = path.substr(slash + 1), .most = segments_per_page};
   for (;;) {
-    const auto listing =
-        store.run(exchange, [&](catalog::Database& db) { return store::list_objects(db, container->id, query); });
+    const auto listing = call::list_objects(store, exchange, container->catalog, container->id, query);
     for (const auto& [prefix, segment] : listing.entries) {
       if (!may_read(*container, segment.key)) return std::nullopt;
       etags.update(segment.etag);
       if (segment.size == 0) continue;
       leaves.list.push_back(
-          {.bucket = container->id, .key = segment.key, .etag = segment.etag, .range = {0, segment.size}});
+          {.bucket = container, .key = segment.key, .etag = segment.etag, .range = {0, segment.size}});
       leaves.size += segment.size;
     }
     if (!listing.next) break;
@@ -125,20 +122,11 @@ bool read_leaves(Exchange& exchange, const std::shared_ptr<ObjectStore>& store, 
       sink(std::as_bytes(std::span(leaf.data.data(), leaf.data.size())));
       continue;
     }
-    struct Found {
-      std::int64_t content = 0;
-      std::vector<Extent> extents;
-    };
-    Found found = store->run(exchange, [&](catalog::Database& db) {
-      const auto object = store::find_object(db, leaf.bucket, leaf.key);
-      if (!object || object->delete_marker || (!leaf.etag.empty() && object->etag != leaf.etag) ||
-          object->size < leaf.range.end)
-        return Found();
-      return Found{object->content, store::extents_of(db, *object, leaf.range)};
-    });
-    if (found.content == 0) return false;
-    const ObjectStore::Reading reading(store, found.content);
-    store->read(exchange, std::move(found.extents), sink);
+    auto [object, extents, pin] = store->open(exchange, *leaf.bucket, leaf.key, {}, leaf.range);
+    if (!object || object->delete_marker || (!leaf.etag.empty() && object->etag != leaf.etag) ||
+        object->stored_size() < leaf.range.end)
+      return false;
+    store->read(exchange, std::move(extents), sink);
   }
   return true;
 }

@@ -10,16 +10,9 @@
 
 namespace sd::http {
 
-// Headers of the manifest object. The static one's body is the manifest, of the size that the last one says; its
-// Object::size is that of all it stands for.
-inline constexpr std::string_view static_mark = "x-static-large-object", dynamic_mark = "x-object-manifest",
-                                  static_etag = "x-sheep-slo-etag", manifest_size = "x-sheep-slo-size";
-
-inline bool is_static_manifest(const Object& object) { return object.headers.has(static_mark); }
-
 // One stretch of an ordinary object, or bytes.
 struct Leaf {
-  std::int64_t bucket = 0;
+  std::shared_ptr<const Bucket> bucket{};
   std::string key{}, etag{};  // as it was when the manifest was made; empty: any
   ByteRange range{};
   std::string data{};
@@ -38,7 +31,8 @@ std::optional<Leaves> leaves_of_static(Exchange& exchange, ObjectStore& store, c
                                        const Object& object, const MayRead& may_read);
 std::optional<Leaves> leaves_of_dynamic(Exchange& exchange, ObjectStore& store, const Bucket& bucket,
                                         const Object& object, const MayRead& may_read);
-std::vector<swift::Segment> read_manifest(Exchange& exchange, ObjectStore& store, const Object& object);
+std::vector<swift::Segment> read_manifest(Exchange& exchange, ObjectStore& store, const Bucket& bucket,
+                                          const Object& object);
 
 // Gives a range of it to `sink`, in order. False: a segment has changed or is gone; nothing was given if it is the
 // first.

@@ -1,59 +1,58 @@
-// The object store of the node that holds the catalog, as requests use it: work on the catalog, bodies on their way to
-// the data disk and from it, and what is known without asking. One of these lives as long as the catalog is held; it is
-// used on the HTTP server's loop, by fibers.
+// One catalog of S3 and Swift on the node that holds it, as requests use it.
 #pragma once
-#include <deque>
-#include <functional>
-#include <memory>
-#include <optional>
-#include <set>
-#include <span>
-#include <string>
 #include <type_traits>
-#include <utility>
 #include <variant>
 
-#include "core/base/slice.hpp"
-#include "runtime/services/catalog/catalog.hpp"
+#include "runtime/services/host/host.hpp"
 #include "runtime/services/http/exchange.hpp"
-#include "runtime/services/objects/data_disk.hpp"
-#include "runtime/services/objects/store.hpp"
+#include "runtime/services/objects/bodies.hpp"
+#include "runtime/services/objects/expiry.hpp"
+#include "runtime/services/objects/users.hpp"
 
 namespace sd::http {
 
-// The cluster cannot do it now: no space, or this node holds the catalog no more.
+using services::CatalogId;
+using services::first_catalog;
+
+// The storage failed. Every function that takes a fiber may throw it.
 struct Unavailable : std::exception {
-  explicit Unavailable(Status s) : status(s) {}
+  explicit Unavailable(Status s, std::string why = {}) : status(s), text(std::move(why)) {}
   const char* what() const noexcept override { return "the S3 gateway's storage is unavailable"; }
+  bool is_damage() const { return status == Status::damaged || status == Status::io_error; }
+  s3::Error error() const;  // for the client; it always has a message
   Status status;
+  std::string text;
 };
 
-Moment wall_clock();
-
-// Memory of one request: what is on its way to the data disk or from it, in pieces of this size.
-inline constexpr std::size_t transfer_size = 1u << 20, transfers = 4;
-// Bodies up to this length lie in the catalog.
-inline constexpr std::size_t max_inline = 64u << 10;
-
-class ObjectStore : public std::enable_shared_from_this<ObjectStore> {
+class ObjectStore final : public services::Service {
  public:
-  // Attaches a data disk, as DataDisk::open does; without a name that of the cluster's redundancy.
-  using OpenDisk = std::function<std::shared_ptr<DataDisk>(const std::string& name, DataDisk::Done)>;
-  ObjectStore(std::shared_ptr<catalog::Catalog> catalog, OpenDisk open_disk, BufferPool& pool);
-  // One for each row of the catalog, before anything else. What lies between the pieces that the catalog knows was
-  // given up by a former holder, or never finished: it is trimmed.
-  void add_disk(std::shared_ptr<DataDisk> disk, const store::DiskInUse& use);
+  ObjectStore(services::Host& host, CatalogId id, std::shared_ptr<catalog::Catalog> catalog,
+              const ExpiryOptions& expiry);
 
-  const std::shared_ptr<catalog::Catalog>& catalog() const { return catalog_; }
+  std::expected<void, std::string> start(Fiber& fiber) override;
+  void maintain(Fiber& fiber) override;
+  services::Json call(Fiber& fiber, const services::Json& request) override;
+  bool lost() const override { return bodies_.lost(); }
+  void stop() override { bodies_.stop(); }
 
-  // Runs `work(Database&)` and returns what it returns, once that is durable. Throws Unavailable. It is undone if the
-  // work says Database::give_up, and what it returns says why.
+  services::Host& host() const { return host_; }
+  services::Environment& env() const { return host_.env(); }
+  CatalogId id() const { return id_; }
+  Moment now() const { return static_cast<Moment>(env().wall_time() / milliseconds(1)); }  // on any thread
+  Bodies& bodies() { return bodies_; }
+  Users& users() { return users_; }
+  services::Mutex& placement_mutex() { return placement_mutex_; }
+
+  // --- This catalog. For buckets that may be in another, see procedures.hpp.
+
+  // Runs `work(Database&)` and returns what it returns, once that is durable. It is undone if the work says
+  // Database::give_up, and what it returns says why.
   template <typename Work>
-  auto run(Exchange& exchange, Work&& work) {
+  auto run(Fiber& fiber, Work&& work) {
     using Returned = std::invoke_result_t<Work, catalog::Database&>;
     using Result = std::conditional_t<std::is_void_v<Returned>, std::monostate, Returned>;
     std::optional<Result> result;
-    submit(exchange, [&](catalog::Database& db) {
+    const Status status = submit(fiber, [&](catalog::Database& db) {
       if constexpr (std::is_void_v<Returned>) {
         work(db);
         result.emplace();
@@ -61,107 +60,63 @@ class ObjectStore : public std::enable_shared_from_this<ObjectStore> {
         result.emplace(work(db));
       }
     });
+    if (!result || (status != Status::ok && status != Status::invalid && status != Status::not_found))
+      throw Unavailable(status);
     return std::move(*result);
   }
+  Status submit(Fiber& fiber, catalog::Catalog::Work work);  // does not throw
+  bool readable(Fiber& fiber, catalog::Catalog::Work work);  // false if the work met damage
 
-  // Looked up once, and again after a change.
-  std::shared_ptr<const Bucket> bucket(Exchange& exchange, const std::string& name);  // nullptr: there is none
-  // Swift's names belong to an account. One that is somebody else's bucket already is kept as "ACCOUNT/NAME", which no
-  // bucket is called: S3 does not see it.
-  std::shared_ptr<const Bucket> container(Exchange& exchange, const std::string& account, const std::string& name);
-  std::shared_ptr<const store::Identity> identity(Exchange& exchange, const std::string& access_key);
-  std::shared_ptr<const User> user(Exchange& exchange, const std::string& id);
-  std::string display_name(Exchange& exchange, const std::string& user);
-  // A secret of the cluster's own, made when it is first asked for.
-  std::string constant(Exchange& exchange, const std::string& name);
-  // To be called after a change of buckets or users, before it is answered.
+  // Cached until forget(). Null if this catalog has no such bucket.
+  std::shared_ptr<const Bucket> own_bucket(Fiber& fiber, const std::string& name);
+  // To be called after a change of a bucket, before it is answered.
   void forget();
 
-  // --- Bodies
-  // Slots that go back unless what lies in them was committed.
-  class Reservation {
-   public:
-    Reservation(std::shared_ptr<ObjectStore> s) : store(std::move(s)) {}
-    ~Reservation() {
-      if (!kept)
-        for (const Run& run : runs) store->reclaim(run);
-    }
-    std::shared_ptr<ObjectStore> store;
-    std::vector<Run> runs;
-    bool kept = false;
-  };
-  struct Incoming {
-    Body body;
-    std::shared_ptr<Reservation> reservation;
-    void keep() const {
-      if (reservation) reservation->kept = true;
-    }
-  };
-  // Fills some of a span; 0 is the end. What it throws is passed on.
-  using Source = std::function<std::size_t(std::span<std::byte>)>;
-  // Stores what comes, durably, on the disk of that bucket. `length`: as much will come, if that is known.
-  Incoming receive(Exchange& exchange, const Bucket& bucket, const Source& source, std::optional<std::uint64_t> length);
-  // Bodies of one bucket can be shared by objects of the other.
-  static bool share_disk(const Bucket& one, const Bucket& other) { return disk_of(one) == disk_of(other); }
-  // From now on buckets may keep their bodies on that disk (their setting "disk"). False: it cannot be attached.
-  bool use_disk(Exchange& exchange, const std::string& name);
-
+  using Incoming = http::Incoming;
   // As store::put_object: `incoming` is a new body. Throws what keeps the object from being stored (s3::Error).
-  Object put(Exchange& exchange, const Bucket& bucket, Object object, const Incoming* incoming,
+  Object put(Fiber& fiber, const Bucket& bucket, Object object, const Incoming* incoming,
              const store::WriteConditions& conditions);
+  // The bucket with Bucket::account_space, for work that adds bytes to it.
+  Bucket with_quota(Fiber& fiber, Bucket bucket);
+  // After the change that freed them was committed.
+  void free(const store::FreedList& list) { bodies_.free(list); }
 
+  // --- Buckets of any catalog
+
+  std::shared_ptr<const Bucket> bucket(Fiber& fiber, const std::string& name);  // nullptr: there is none
+  // Swift's names belong to an account. One that is somebody else's bucket already is kept as "ACCOUNT/NAME", which no
+  // bucket is called: S3 does not see it.
+  std::shared_ptr<const Bucket> container(Fiber& fiber, const std::string& account, const std::string& name);
+
+  struct Opened {
+    std::optional<Object> object;
+    std::vector<Extent> extents;
+    Bodies::Pin pin;
+  };
+  // The object and a range of its stored body. A body in another catalog is not pinned: reading it fails with
+  // Status::busy once it is deleted.
+  Opened open(Fiber& fiber, const Bucket& bucket, const std::string& key, std::optional<std::int64_t> version = {},
+              ByteRange range = {0, UINT64_MAX});
   // Gives the bytes to `sink`, in their order. What it throws is passed on.
   using Sink = std::function<void(std::span<const std::byte>)>;
-  void read(Exchange& exchange, std::vector<Extent> extents, const Sink& sink);
-  // Reads and stores it anew, for that bucket; `seen` is shown the bytes.
-  Incoming copy(Exchange& exchange, const Bucket& bucket, const std::vector<Extent>& extents, const Sink& seen);
-
-  // While one of these lives, the bytes of a content stay where they are. To be made as soon as they were looked up.
-  class Reading {
-   public:
-    Reading(std::shared_ptr<ObjectStore> store, std::int64_t content);
-    ~Reading();
-    Reading(const Reading&) = delete;
-    Reading& operator=(const Reading&) = delete;
-
-   private:
-    std::shared_ptr<ObjectStore> store_;
-    std::int64_t content_;
-  };
-  // After the change that freed them was committed.
-  void free(const store::FreedList& list);
-  void reclaim(const Run& run);  // trims the slots; then they may be taken again
-  void end() { ended_ = true; }  // nothing is reclaimed any more
+  void read(Fiber& fiber, std::vector<Extent> extents, const Sink& sink);
+  // Stores the bytes again, for a bucket of this catalog; `seen` is shown them.
+  Incoming copy(Fiber& fiber, const Bucket& bucket, std::vector<Extent> extents, const Sink& seen);
+  // Gives `copy`, a new object in `to`, the body of `source`: shared if possible, otherwise stored again with the same
+  // parts. `extents` are all of the source's.
+  std::unique_ptr<Incoming> copy_body(Fiber& fiber, const Bucket& from, const Object& source,
+                                      const std::vector<Extent>& extents, const Bucket& to, Object& copy);
 
  private:
-  struct Place {
-    std::string name;
-    std::shared_ptr<DataDisk> disk;
-    Slots slots;
-    std::uint64_t slots_end;  // as the catalog knows it: what lies in front may be in use
-    std::uint64_t first_slot;
-  };
-  static std::string disk_of(const Bucket& bucket);
-  void submit(Exchange& exchange, catalog::Catalog::Work work);
-  Place& place_for(const Bucket& bucket);
-  Run take_slots(Exchange& exchange, Place& place, std::uint64_t count);
-
-  std::shared_ptr<catalog::Catalog> catalog_;
-  OpenDisk open_disk_;
-  BufferPool& pool_;
-  std::map<std::uint64_t, Place> disks_;  // by number; none goes
-  bool ended_ = false;
-  std::set<std::string> opening_;  // disks that are being attached
+  services::Host& host_;
+  const CatalogId id_;
+  const std::shared_ptr<catalog::Catalog> catalog_;
+  Bodies bodies_{*this};
+  Users users_{*this};
+  Expiry expiry_;
+  services::Mutex placement_mutex_;
   std::map<std::string, std::shared_ptr<const Bucket>> buckets_;
-  std::map<std::string, std::shared_ptr<const store::Identity>> identities_;
-  std::map<std::string, std::shared_ptr<const User>> users_;
-  std::map<std::string, std::string> constants_;
   std::uint64_t changes_ = 0;
-  struct Read {
-    unsigned readers = 0;
-    std::vector<Piece> doomed;
-  };
-  std::map<std::int64_t, Read> reads_;
 };
 
 }  // namespace sd::http

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <charconv>
+#include "core/services/http/text.hpp"
 
 namespace sd::http {
 
@@ -11,6 +12,15 @@ std::string version_text(std::int64_t version) {
 }
 
 std::string Object::version_text() const { return null_version ? "null" : http::version_text(version); }
+
+std::uint64_t Object::stored_size() const {
+  return is_static_manifest(*this) ? parse_number(headers.get(manifest_size)).value_or(0) : size;
+}
+
+void parse_settings(Bucket& bucket) {
+  if (const std::string* policy = bucket.setting("policy"))
+    bucket.policy = std::make_shared<const s3::Policy>(s3::Policy::load(*policy, bucket.name));
+}
 
 std::optional<std::int64_t> parse_version(std::string_view text) {
   if (text == "null") return http::null_version;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "core/services/host/names.hpp"
 #include "core/services/http/date.hpp"
 #include "core/services/http/headers.hpp"
 #include "core/services/s3/acl.hpp"
@@ -29,7 +30,8 @@ struct Key {
 enum class Versioning : std::uint8_t { off, on, suspended };
 
 struct Bucket {
-  std::int64_t id = 0;
+  std::int64_t id = 0;  // unique within its catalog
+  services::CatalogId catalog = services::first_catalog;
   std::string name, owner;  // an account
   Moment created = 0;
   Versioning versioning = Versioning::off;
@@ -38,21 +40,27 @@ struct Bucket {
   s3::Acl acl;
   Headers headers;                              // Swift's metadata of the container
   std::map<std::string, std::string> settings;  // "policy", "cors" and so on: what a client sent
-  std::shared_ptr<const s3::Policy> policy;     // the setting "policy", parsed by ObjectStore::bucket
+  std::shared_ptr<const s3::Policy> policy;     // the setting "policy", see parse_settings
+  std::optional<std::uint64_t> account_space;   // the part of the owner's quota that this catalog may use
   const std::string* setting(const std::string& which) const {
     const auto at = settings.find(which);
     return at == settings.end() ? nullptr : &at->second;
   }
 };
 
+void parse_settings(Bucket& bucket);
+
 // Bytes on a data disk, from the beginning of a slot on.
 struct Piece {
   std::uint64_t slot = 0, size = 0;
+  std::string checksums{};  // a CRC-32C for each checksum_block; none before format level 4
 };
+inline constexpr std::size_t checksum_block = 256u << 10;
 // The body of an object or of a part: small ones in the catalog, others in pieces.
 struct Body {
   std::string text;
   std::vector<Piece> pieces;
+  std::vector<struct PartBody> parts;  // of the copy of a multipart object
   std::uint64_t size = 0;
 };
 
@@ -74,17 +82,37 @@ struct Object {
   Moment expires = 0;  // 0: never
 
   std::string version_text() const;
+  std::uint64_t stored_size() const;  // differs from `size` for a static manifest
 };
 std::string version_text(std::int64_t version);
 // "null" is a version that no number names: -1.
 std::optional<std::int64_t> parse_version(std::string_view text);
 inline constexpr std::int64_t null_version = -1;
 
-// A stretch of an object's body, and where it is.
+// Headers of the manifest object. The static one's body is the manifest, of the size that the last one says; its
+// Object::size is that of all it stands for.
+inline constexpr std::string_view static_mark = "x-static-large-object", dynamic_mark = "x-object-manifest",
+                                  static_etag = "x-sheep-slo-etag", manifest_size = "x-sheep-slo-size";
+
+inline bool is_static_manifest(const Object& object) { return object.headers.has(static_mark); }
+
+struct StoredPiece {
+  Piece piece;
+  std::int64_t content = 0;
+  std::uint64_t content_size = 0;
+  std::string md5{};  // of the whole content, if the piece has no checksums
+};
+struct RemoteBody {
+  services::CatalogId catalog = 0;
+  Object object;
+};
+
+// A stretch of an object's body: `text`, or from `at` on in `stored` or `remote`.
 struct Extent {
-  std::uint64_t size = 0;
-  std::uint64_t at = 0;  // on the data disk, if `text` is empty
-  std::string text;
+  std::uint64_t size = 0, at = 0;
+  std::string text{};
+  std::shared_ptr<const StoredPiece> stored{};
+  std::shared_ptr<const RemoteBody> remote{};
 };
 
 struct Part {
@@ -93,6 +121,11 @@ struct Part {
   std::string etag{}, checksum{};
   Moment modified = 0;
   std::int64_t content = 0;
+};
+
+struct PartBody {
+  Part part;
+  Body body;
 };
 
 struct Upload {

@@ -47,7 +47,7 @@ std::optional<Identity> find_key(Database& db, std::string_view access);
 std::vector<std::string> secrets_of(Database& db, std::string_view user);
 
 // --- Buckets
-Result<std::int64_t> create_bucket(Database& db, const Bucket& bucket, std::uint64_t max_buckets);
+std::int64_t create_bucket(Database& db, const Bucket& bucket);
 std::optional<Bucket> find_bucket(Database& db, std::string_view name);
 // Buckets of an account by name, behind `after`, at most `most`. An empty owner means all.
 std::vector<Bucket> list_buckets(Database& db, std::string_view owner, std::string_view prefix, std::string_view after,
@@ -59,6 +59,8 @@ struct AccountUsage {
   std::uint64_t buckets = 0, objects = 0, bytes = 0;
 };
 AccountUsage usage_of(Database& db, std::string_view owner);
+std::uint64_t stored_bytes(Database& db, std::string_view owner);  // with unfinished uploads
+std::uint64_t byte_limit(Database& db, std::string_view account);  // the lowest of its users; 0: none
 Headers account_headers(Database& db, std::string_view account);
 void set_account_headers(Database& db, std::string_view account, const Headers& headers);
 // A text that is made once and then stays: secrets of the cluster's own.
@@ -78,7 +80,7 @@ std::optional<Error> remove_bucket(Database& db, std::int64_t bucket, FreedList&
 // `version`: a number, null_version, or nothing for the newest, also if that is a delete marker.
 std::optional<Object> find_object(Database& db, std::int64_t bucket, std::string_view key,
                                   std::optional<std::int64_t> version = {});
-// Its body between two bytes.
+// Its stored body between two bytes. Missing rows fail the work as damaged.
 std::vector<Extent> extents_of(Database& db, const Object& object, const ByteRange& range);
 std::vector<Part> parts_of(Database& db, std::int64_t content, std::uint32_t after = 0, std::size_t most = 10000);
 
@@ -141,19 +143,5 @@ struct UploadListing {
 // `after` is made by upload_marker.
 UploadListing list_uploads(Database& db, std::int64_t bucket, const ListQuery& query);
 std::string upload_marker(std::string_view key, std::optional<std::int64_t> id);
-
-// --- Data disks. Number 0 has the redundancy of the cluster; it is there without a row, and has no name here. A slot's
-// number says on which disk it is.
-inline constexpr std::uint64_t slots_of_disk = 1ull << 32, max_data_disks = 1000;
-struct DiskInUse {
-  std::uint64_t number = 0;
-  std::string name;
-  std::vector<Piece> pieces;  // what lies there, in the order of slots
-  std::uint64_t end = 0;      // the first slot that never was in use
-};
-std::vector<DiskInUse> disks_in_use(Database& db);
-// Its number. Nothing if there are too many.
-std::optional<std::uint64_t> add_disk(Database& db, const std::string& name);
-void set_slots_end(Database& db, std::uint64_t disk, std::uint64_t end);
 
 }  // namespace sd::http::store

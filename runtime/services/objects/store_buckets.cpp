@@ -22,9 +22,7 @@ Bucket read_bucket(const catalog::Query& row) {
 
 }  // namespace
 
-Result<std::int64_t> create_bucket(Database& db, const Bucket& b, std::uint64_t max_buckets) {
-  if (max_buckets > 0 && usage_of(db, b.owner).buckets >= max_buckets)
-    return std::unexpected(Error{"TooManyBuckets", {}});
+std::int64_t create_bucket(Database& db, const Bucket& b) {
   db.run(
       "INSERT INTO buckets (name, owner, created, versioning, objects, bytes, max_objects, max_bytes, acl, headers)"
       " VALUES (?, ?, ?, ?, 0, 0, ?, ?, ?, ?)",
@@ -64,6 +62,9 @@ std::vector<Bucket> list_buckets(Database& db, std::string_view owner, std::stri
                        owner, after);
   while (list.size() < most && row.next())
     if (row.text(1).starts_with(prefix)) list.push_back(read_bucket(row));
+  for (Bucket& bucket : list)
+    if (auto disk = db.query("SELECT value FROM settings WHERE bucket = ? AND name = 'disk'", bucket.id); disk.next())
+      bucket.settings.emplace("disk", disk.text(0));
   return list;
 }
 
@@ -102,40 +103,12 @@ AccountUsage usage_of(Database& db, std::string_view owner) {
   return usage;
 }
 
-// --- Data disks
-
-static std::string end_name(std::uint64_t disk) {
-  return disk == 0 ? "slots_end" : "slots_end_" + std::to_string(disk);
-}
-
-std::vector<DiskInUse> disks_in_use(Database& db) {
-  std::vector<DiskInUse> disks(1);
-  for (auto row = db.query("SELECT number, name FROM disks ORDER BY number"); row.next();)
-    disks.push_back({static_cast<std::uint64_t>(row.integer(0)), std::string(row.text(1)), {}, 0});
-  for (DiskInUse& disk : disks) {
-    const std::uint64_t begin = disk.number * slots_of_disk;
-    for (auto row = db.query("SELECT slot, size FROM pieces WHERE slot >= ? AND slot < ? ORDER BY slot", begin,
-                             begin + slots_of_disk);
-         row.next();)
-      disk.pieces.push_back({static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1))});
-    auto row = db.query("SELECT value FROM state WHERE name = ?", end_name(disk.number));
-    disk.end = row.next() ? static_cast<std::uint64_t>(row.integer(0)) : begin;
-  }
-  return disks;
-}
-
-std::optional<std::uint64_t> add_disk(Database& db, const std::string& name) {
-  db.run("INSERT OR IGNORE INTO disks (name) VALUES (?)", name);
-  auto row = db.query("SELECT number FROM disks WHERE name = ?", name);
-  if (row.next() && static_cast<std::uint64_t>(row.integer(0)) < max_data_disks)
-    return static_cast<std::uint64_t>(row.integer(0));
-  db.give_up(Status::invalid);
-  return std::nullopt;
-}
-
-void set_slots_end(Database& db, std::uint64_t disk, std::uint64_t end) {
-  db.run("INSERT INTO state VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET value = max(value, excluded.value)",
-         end_name(disk), end);
+std::uint64_t stored_bytes(Database& db, std::string_view owner) {
+  auto row = db.query(
+      "SELECT sum(parts.size) FROM buckets CROSS JOIN uploads CROSS JOIN parts"
+      " WHERE buckets.owner = ? AND uploads.bucket = buckets.id AND parts.upload = uploads.id",
+      owner);
+  return usage_of(db, owner).bytes + (row.next() ? static_cast<std::uint64_t>(row.integer(0)) : 0);
 }
 
 }  // namespace sd::http::store

@@ -43,74 +43,6 @@ std::optional<Object> find_object(Database& db, std::int64_t bucket, std::string
   return std::nullopt;
 }
 
-// --- Contents
-
-std::int64_t add_content(Database& db, const Body& body) {
-  db.run(
-      "INSERT INTO contents (users, bytes) VALUES (1, ?)",
-      body.pieces.empty() ? std::optional(std::as_bytes(std::span(body.text.data(), body.text.size()))) : std::nullopt);
-  const std::int64_t id = db.last_row_id();
-  std::int64_t number = 0;
-  for (const Piece& piece : body.pieces)
-    db.run("INSERT INTO pieces VALUES (?, ?, ?, ?)", id, number++, piece.slot, piece.size);
-  return id;
-}
-
-void release_content(Database& db, std::int64_t content, FreedList& freed) {
-  if (content == 0) return;
-  if (db.run("UPDATE contents SET users = users - 1 WHERE id = ? AND users > 1", content) > 0) return;
-  if (db.run("DELETE FROM contents WHERE id = ?", content) == 0) return;
-  for (auto row = db.query("SELECT slot, size FROM pieces WHERE content = ?", content); row.next();)
-    freed.push_back(
-        {content, {static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1))}});
-  db.run("DELETE FROM pieces WHERE content = ?", content);
-  std::vector<std::int64_t> parts;
-  for (auto row = db.query("SELECT content FROM parts WHERE upload = ?", content); row.next();)
-    parts.push_back(row.integer(0));
-  if (parts.empty()) return;
-  db.run("DELETE FROM parts WHERE upload = ?", content);
-  const std::size_t first = freed.size();
-  for (const std::int64_t part : parts) release_content(db, part, freed);
-  // Whoever reads the object knows it by its own content.
-  for (std::size_t i = first; i < freed.size(); ++i) freed[i].content = content;
-}
-
-namespace {
-
-void add_extents(Database& db, std::int64_t content, const ByteRange& range, std::vector<Extent>& out) {
-  std::uint64_t at = 0;
-  for (auto row = db.query("SELECT slot, size FROM pieces WHERE content = ? ORDER BY number", content); row.next();) {
-    const auto size = static_cast<std::uint64_t>(row.integer(1));
-    const std::uint64_t begin = std::max(range.begin, at), end = std::min(range.end, at + size);
-    if (begin < end)
-      out.push_back({end - begin, static_cast<std::uint64_t>(row.integer(0)) * slot_size + (begin - at), {}});
-    at += size;
-  }
-  if (at > 0) return;
-  auto row = db.query("SELECT bytes FROM contents WHERE id = ?", content);
-  if (!row.next() || row.blob(0).size() < range.end) return;
-  const catalog::Blob bytes = row.blob(0).subspan(range.begin, range.size());
-  out.push_back({range.size(), 0, std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size())});
-}
-
-}  // namespace
-
-std::vector<Extent> extents_of(Database& db, const Object& object, const ByteRange& range) {
-  std::vector<Extent> extents;
-  if (range.size() == 0) return extents;
-  if (object.parts == 0) {
-    add_extents(db, object.content, range, extents);
-    return extents;
-  }
-  std::uint64_t at = 0;
-  for (const Part& part : parts_of(db, object.content)) {
-    const std::uint64_t begin = std::max(range.begin, at), end = std::min(range.end, at + part.size);
-    if (begin < end) add_extents(db, part.content, {begin - at, end - at}, extents);
-    at += part.size;
-  }
-  return extents;
-}
-
 // --- Changes
 
 namespace {
@@ -155,13 +87,7 @@ bool exceeds_quota(Database& db, const Bucket& bucket) {
         bucket.id, upload_bytes(db, bucket.id));
     if (row.next()) return true;
   }
-  auto row = db.query(
-      "SELECT 1 FROM users WHERE account = ? AND max_bytes > 0 AND"
-      " max_bytes < (SELECT sum(bytes) FROM buckets WHERE owner = users.account) +"
-      " (SELECT coalesce(sum(parts.size), 0) FROM buckets CROSS JOIN uploads CROSS JOIN parts"
-      "  WHERE buckets.owner = users.account AND uploads.bucket = buckets.id AND parts.upload = uploads.id)",
-      bucket.owner);
-  return row.next();
+  return bucket.account_space && stored_bytes(db, bucket.owner) > *bucket.account_space;
 }
 
 Result<Object> put_object(Database& db, const Bucket& bucket, Object object, const Body* body,

@@ -2,7 +2,6 @@
 #pragma once
 #include <algorithm>
 
-#include "runtime/services/objects/data_disk.hpp"
 #include "runtime/services/objects/store.hpp"
 
 namespace sd::http::store {

@@ -36,6 +36,11 @@ constexpr std::array schema_statements = {
     "CREATE INDEX IF NOT EXISTS uploads_by_key ON uploads (bucket, key, id)",
     "CREATE TABLE IF NOT EXISTS parts (upload INTEGER, number INTEGER, content INTEGER, size INTEGER, etag TEXT,"
     " checksum TEXT, modified INTEGER, PRIMARY KEY (upload, number)) WITHOUT ROWID",
+    // These stay empty below format level 4.
+    "CREATE TABLE IF NOT EXISTS checksums (content INTEGER, number INTEGER, crcs BLOB, PRIMARY KEY (content, number))"
+    " WITHOUT ROWID",
+    "CREATE TABLE IF NOT EXISTS placements (name TEXT PRIMARY KEY, catalog INTEGER, owner TEXT) WITHOUT ROWID",
+    "CREATE INDEX IF NOT EXISTS placements_by_owner ON placements (owner, catalog)",
 };
 
 User read_user(const catalog::Query& row) {
@@ -97,6 +102,11 @@ std::vector<Credentials> list_users(Database& db) {
 
 void set_limits(Database& db, const std::string& id, std::uint64_t max_buckets, std::uint64_t max_bytes) {
   db.run("UPDATE users SET max_buckets = ?, max_bytes = ? WHERE id = ?", max_buckets, max_bytes, id);
+}
+
+std::uint64_t byte_limit(Database& db, std::string_view account) {
+  auto row = db.query("SELECT min(max_bytes) FROM users WHERE account = ? AND max_bytes > 0", account);
+  return row.next() ? static_cast<std::uint64_t>(row.integer(0)) : 0;
 }
 
 bool add_key(Database& db, const std::string& user, const Key& key) {

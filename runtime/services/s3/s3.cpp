@@ -11,12 +11,14 @@ using s3::Error;
 
 constexpr std::size_t max_ignored_body = 64u << 10;  // of an operation that takes none
 
-S3::S3(Exchange& exchange, std::shared_ptr<ObjectStore> store, const S3Options& options)
+S3::S3(Exchange& exchange, std::shared_ptr<ObjectStore> store, std::shared_ptr<const Bucket> bucket,
+       const S3Options& options)
     : exchange_(exchange),
       store_(std::move(store)),
       options_(options),
       request_(exchange.request),
-      query_(Query::parse(exchange.request.query)) {}
+      query_(Query::parse(exchange.request.query)),
+      bucket_(std::move(bucket)) {}
 
 void S3::serve() {
   std::optional<Error> error;
@@ -25,7 +27,7 @@ void S3::serve() {
   } catch (const Error& e) {
     error = e;
   } catch (const Unavailable& e) {
-    error = Error{e.status == Status::no_space ? "InsufficientStorage" : "ServiceUnavailable", {}};
+    error = e.error();
   }
   if (!error) return;
   if (error->code == "AccessDenied" && error->message.empty() && user_.id.empty())
@@ -66,27 +68,32 @@ void S3::fail(const Error& error) {
              status);
 }
 
-// "/bucket/key", or a bucket in the host's name.
-void S3::find_names() {
-  std::string_view path = request_.path;
+// "/bucket/key", or a bucket in the host's name. Returns the bucket in the host's name, the bucket, and the key.
+static std::tuple<std::string, std::string, std::string> names_of(const Request& request, const S3Options& options) {
+  std::string_view path = request.path;
   if (path.starts_with('/')) path.remove_prefix(1);
-  std::string_view host = request_.headers.get("host");
+  std::string_view host = request.headers.get("host");
   host = host.substr(0, host.find(':'));
-  if (!options_.domain.empty() && host.size() > options_.domain.size() + 1 && host.ends_with("." + options_.domain)) {
-    host_bucket_ = host.substr(0, host.size() - options_.domain.size() - 1);
-    bucket_name_ = host_bucket_;
-    key_ = percent_decode(path);
-  } else {
-    const auto slash = std::min(path.find('/'), path.size());
-    bucket_name_ = percent_decode(path.substr(0, slash));
-    if (slash < path.size()) key_ = percent_decode(path.substr(slash + 1));
+  if (!options.domain.empty() && host.size() > options.domain.size() + 1 && host.ends_with("." + options.domain)) {
+    const std::string bucket(host.substr(0, host.size() - options.domain.size() - 1));
+    return {bucket, bucket, percent_decode(path)};
   }
+  const auto slash = std::min(path.find('/'), path.size());
+  return {"", percent_decode(path.substr(0, slash)), percent_decode(path.substr(std::min(slash + 1, path.size())))};
+}
+
+std::string S3::bucket_of(const Request& request, const S3Options& options) {
+  return std::get<1>(names_of(request, options));
+}
+
+void S3::find_names() {
+  std::tie(host_bucket_, bucket_name_, key_) = names_of(request_, options_);
   if (key_.size() > s3::max_key) throw Error{"KeyTooLongError", {}};
   if (!is_utf8(key_) || !is_utf8(bucket_name_) || key_.find('\0') != std::string::npos) throw Error{"InvalidURI", {}};
 }
 
 void S3::authenticate() {
-  const Moment now = wall_clock();
+  const Moment now = store_->now();
   const auto with = [&](const Headers& headers) {
     return s3::SignedRequest{request_.method, request_.path, request_.query, headers, host_bucket_};
   };
@@ -94,7 +101,7 @@ void S3::authenticate() {
   if (!claim) throw claim.error();
   claim_ = std::move(*claim);
   if (claim_.kind == s3::Claim::Kind::anonymous) return;
-  const auto identity = store_->identity(exchange_, claim_.access_key);
+  const auto identity = store_->users().identity(exchange_, claim_.access_key);
   if (!identity) throw Error{"InvalidAccessKeyId", {}};
   // Version 4 signs the whole query. Version 2 signs x-amz- parameters as the headers that they stand for.
   const bool v4 = claim_.kind == s3::Claim::Kind::v4_header || claim_.kind == s3::Claim::Kind::v4_query;
@@ -107,7 +114,6 @@ void S3::authenticate() {
 void S3::dispatch() {
   find_names();
   if (request_.method == "OPTIONS") return preflight();
-  if (!bucket_name_.empty()) bucket_ = store_->bucket(exchange_, bucket_name_);
   if (const std::string* cors = bucket_ ? bucket_->setting("cors") : nullptr; cors && request_.headers.has("origin")) {
     const auto rules = s3::parse_cors(*cors);
     if (rules) {

@@ -22,11 +22,15 @@ namespace sd::http {
 struct S3Options {
   std::string domain;                // of hosts such as BUCKET.DOMAIN; empty: buckets stand in the path only
   std::string region = "us-east-1";  // of buckets that were made without naming one
+  ExpiryOptions expiry{};
 };
 
 class S3 {
  public:
-  S3(Exchange& exchange, std::shared_ptr<ObjectStore> store, const S3Options& options);
+  static std::string bucket_of(const Request& request, const S3Options& options);  // empty: it names none
+  // `bucket` is that bucket, which is in the catalog of `store`, or null if it does not exist.
+  S3(Exchange& exchange, std::shared_ptr<ObjectStore> store, std::shared_ptr<const Bucket> bucket,
+     const S3Options& options);
 
   // Answers, also if something is wrong. Throws Disconnected.
   void serve();
@@ -94,7 +98,7 @@ class S3 {
     std::optional<std::vector<ByteRange>> ranges;
     std::optional<Part> part;  // that was asked for
     std::uint32_t parts = 0;   // looked at for it
-    std::unique_ptr<ObjectStore::Reading> reading;
+    Bodies::Pin pin;
   };
   // `range`: as in the header. Nothing is read yet, but what is found stays.
   Found find(const Bucket& bucket, const std::string& key, std::optional<std::int64_t> version, std::string_view range,

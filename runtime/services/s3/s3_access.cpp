@@ -1,6 +1,7 @@
 #include "core/services/s3/checksum.hpp"
 
 #include <algorithm>
+#include "runtime/services/objects/procedures.hpp"
 #include "runtime/services/s3/s3.hpp"
 
 namespace sd::http {
@@ -15,15 +16,14 @@ const Bucket& S3::need_bucket() {
 
 s3::Directory S3::users() {
   return {[this](std::string_view email) {
-            const auto user =
-                store_->run(exchange_, [&](catalog::Database& db) { return store::find_user_by_email(db, email); });
+            const auto user = call::find_user_by_email(*store_, exchange_, first_catalog, email);
             return user ? user->id : std::string();
           },
           [this](std::string_view id) {
-            const auto user = store_->run(exchange_, [&](catalog::Database& db) { return store::find_user(db, id); });
+            const auto user = call::find_user(*store_, exchange_, first_catalog, id);
             return user ? user->id : std::string();
           },
-          [this](std::string_view id) { return store_->display_name(exchange_, std::string(id)); }};
+          [this](std::string_view id) { return store_->users().display_name(exchange_, std::string(id)); }};
 }
 
 std::string S3::ownership(const Bucket& bucket) const {

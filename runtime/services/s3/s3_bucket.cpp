@@ -1,5 +1,6 @@
 #include "core/services/s3/cors.hpp"
 #include "core/services/s3/xml.hpp"
+#include "runtime/services/objects/procedures.hpp"
 #include "runtime/services/s3/s3.hpp"
 
 namespace sd::http {
@@ -12,10 +13,7 @@ void S3::list_buckets() {
   const std::uint64_t most = std::min<std::uint64_t>(parse_number(query_.get("max-buckets")).value_or(10000), 10000);
   const std::string prefix(query_.get("prefix"));
   std::vector<Bucket> buckets;
-  if (!user_.id.empty())
-    buckets = store_->run(exchange_, [&](catalog::Database& db) {
-      return store::list_buckets(db, user_.account, prefix, after, most + 1);
-    });
+  if (!user_.id.empty()) buckets = list_all_buckets(*store_, exchange_, user_.account, prefix, after, most + 1);
   // Containers of Swift whose names are taken.
   std::erase_if(buckets, [](const Bucket& bucket) { return bucket.name.find('/') != std::string::npos; });
   const bool truncated = buckets.size() > most;
@@ -37,7 +35,7 @@ void S3::create_bucket() {
   Bucket bucket;
   bucket.name = bucket_name_;
   bucket.owner = user_.account;
-  bucket.created = wall_clock();
+  bucket.created = store_->now();
   bucket.acl = acl_of_request(bucket, user_.account, false);
   if (!location->empty()) bucket.settings["location"] = *location;
   if (const auto rule = request_.headers.find("x-amz-object-ownership")) {
@@ -46,28 +44,18 @@ void S3::create_bucket() {
         s3::XmlWriter("OwnershipControls").open("Rule").text("ObjectOwnership", *rule).finish();
     if (*rule == "BucketOwnerEnforced" && !is_private(bucket)) throw Error{"InvalidBucketAclWithObjectOwnership", {}};
   }
-  const auto made = store_->run(exchange_, [&](catalog::Database& db) -> store::Result<std::int64_t> {
-    if (const auto existing = store::find_bucket(db, bucket.name)) {
-      // Whoever makes a bucket of his own again, as it is, gets it.
-      if (existing->owner != bucket.owner || existing->acl != bucket.acl)
-        return std::unexpected(Error{"BucketAlreadyExists", {}});
-      return existing->id;
-    }
-    return store::create_bucket(db, bucket, user_.max_buckets);
-  });
-  if (!made) throw made.error();
-  store_->forget();
+  const auto [outcome, made] = bucket_ ? Created(Creation::exists, *bucket_)
+                                       : call::create(*store_, exchange_, first_catalog, bucket, user_.max_buckets);
+  if (outcome == Creation::too_many) throw Error{"TooManyBuckets", {}};
+  // Whoever makes a bucket of his own again, as it is, gets it.
+  if (outcome == Creation::exists && (made.owner != bucket.owner || made.acl != bucket.acl))
+    throw Error{"BucketAlreadyExists", {}};
   answer(200, {{"location", "/" + bucket_name_}});
 }
 
 void S3::delete_bucket() {
   need_bucket_owner(need_bucket(), "s3:DeleteBucket");
-  store::FreedList freed;
-  const auto error =
-      store_->run(exchange_, [&](catalog::Database& db) { return store::remove_bucket(db, bucket_->id, freed); });
-  if (error) throw *error;
-  store_->free(freed);
-  store_->forget();
+  if (const auto error = remove_bucket(*store_, exchange_, *bucket_)) throw *error;
   answer(204);
 }
 
@@ -90,7 +78,7 @@ void S3::head_bucket() {
 void S3::change_bucket(const std::function<void(Bucket&)>& change) {
   const bool there = store_->run(exchange_, [&](catalog::Database& db) {
     auto bucket = store::find_bucket(db, bucket_name_);
-    if (!bucket) return false;
+    if (!bucket || bucket->id != bucket_->id) return false;
     change(*bucket);
     store::update_bucket(db, *bucket);
     return true;
@@ -185,7 +173,6 @@ void S3::get_policy_status() {
 }
 
 void S3::preflight() {
-  bucket_ = store_->bucket(exchange_, bucket_name_);
   const std::string_view origin = request_.headers.get("origin");
   const std::string_view method = request_.headers.get("access-control-request-method");
   if (origin.empty() || method.empty())

@@ -81,11 +81,11 @@ void S3::post_form() {
       access_key = credential.substr(0, credential.find('/'));
     if (access_key.empty() || (!fields.has("signature") && !fields.has("x-amz-signature")))
       throw Error{"InvalidArgument", "A form with a policy needs an access key and a signature"};
-    const auto identity = store_->identity(exchange_, access_key);
+    const auto identity = store_->users().identity(exchange_, access_key);
     if (!identity) throw Error{"InvalidAccessKeyId", {}};
     if (auto error = verify_policy(fields, identity->secret)) throw *error;
     const auto policy = from_base64(fields.get("policy"));
-    const auto checked = s3::check_form(policy.value_or(""), fields, wall_clock());
+    const auto checked = s3::check_form(policy.value_or(""), fields, store_->now());
     if (!checked) throw checked.error();
     limits = *checked;
     user_ = identity->user;
@@ -122,7 +122,7 @@ void S3::post_form() {
   std::string_view piece;
   std::uint64_t size = 0;
   bool ended = false;
-  const auto incoming = store_->receive(
+  const auto incoming = store_->bodies().receive(
       exchange_, bucket,
       [&](std::span<std::byte> to) -> std::size_t {
         while (piece.empty() && !ended) {

@@ -3,6 +3,7 @@
 
 #include "core/services/s3/checksum.hpp"
 #include "core/services/s3/xml.hpp"
+#include "runtime/services/objects/body_reader.hpp"
 #include "runtime/services/objects/large_object.hpp"
 #include "runtime/services/s3/s3.hpp"
 
@@ -109,8 +110,8 @@ void S3::put_object() {
   object.tags = tags;
   const auto checksum = s3::checksum_wish(request_.headers);
   S3Body body = open_upload(checksum);
-  const auto incoming =
-      store_->receive(exchange_, bucket, [&](std::span<std::byte> to) { return body.read(to); }, body.length());
+  const auto incoming = store_->bodies().receive(
+      exchange_, bucket, [&](std::span<std::byte> to) { return body.read(to); }, body.length());
   const S3Body::Summary summary = body.finish();
   object.size = incoming.body.size;
   object.etag = summary.md5;
@@ -134,7 +135,13 @@ S3::Source S3::find_copy_source(std::string_view range) {
   if (const auto owner = request_.headers.find("x-amz-source-expected-bucket-owner");
       owner && *owner != source.bucket->owner)
     throw Error{"AccessDenied", "The source bucket's owner does not match x-amz-source-expected-bucket-owner"};
-  source.found = find(*source.bucket, key, version, range);
+  auto opened = store_->open(exchange_, *source.bucket, key, version);
+  Found& found = source.found;
+  found.object = std::move(opened.object);
+  found.pin = std::move(opened.pin);
+  if (found.object) found.ranges = parse_ranges(range, found.object->size);
+  found.extents = found.ranges && found.ranges->size() == 1 ? cut_extents(opened.extents, found.ranges->front())
+                                                            : std::move(opened.extents);
   const auto& object = source.found.object;
   const Wish wish{.action = version ? "s3:GetObjectVersion" : "s3:GetObject",
                   .object = object ? &*object : nullptr,
@@ -159,12 +166,11 @@ void S3::copy_object() {
   const bool replaces = equal_ignoring_case(directive, "REPLACE");
   if (!directive.empty() && !replaces && !equal_ignoring_case(directive, "COPY"))
     throw Error{"InvalidArgument", "x-amz-metadata-directive must be COPY or REPLACE"};
-  if (source.bucket->id == bucket.id && from.key == key_ && from.latest && !replaces &&
+  if (source.bucket->name == bucket.name && from.key == key_ && from.latest && !replaces &&
       !request_.headers.has("x-amz-storage-class") && !request_.headers.has("x-amz-website-redirect-location"))
     throw Error{"InvalidRequest", "An object can be copied to itself only to change its metadata"};
   // The stored body is the manifest, which means the same only with its headers, and in the same account.
-  if (is_static_manifest(from) &&
-      (replaces || source.bucket->owner != bucket.owner || !ObjectStore::share_disk(*source.bucket, bucket)))
+  if (is_static_manifest(from) && (replaces || source.bucket->owner != bucket.owner))
     throw Error{"NotImplemented", "The source is a Swift large object; copy it with Swift"};
   Object object;
   object.key = key_;
@@ -174,18 +180,9 @@ void S3::copy_object() {
       if (is_checksum(name)) object.headers.set(name, value);
   object.acl = acl_of_request(bucket, user_.id.empty() ? bucket.owner : user_.account, true);
   object.tags = new_tags ? tags : from.tags;
-  object.etag = from.etag;
-  object.size = from.size;
-  const Moment now = wall_clock();
-  Headers headers;
-  if (ObjectStore::share_disk(*source.bucket, bucket)) {
-    object.content = from.content;
-    object.parts = from.parts;
-    headers = store_object(bucket, std::move(object), nullptr);
-  } else {
-    const auto incoming = store_->copy(exchange_, bucket, source.found.extents, [](std::span<const std::byte>) {});
-    headers = store_object(bucket, std::move(object), &incoming);
-  }
+  const Moment now = store_->now();
+  const auto incoming = store_->copy_body(exchange_, *source.bucket, from, source.found.extents, bucket, object);
+  Headers headers = store_object(bucket, std::move(object), incoming.get());
   if (source.bucket->versioning != Versioning::off) headers.set("x-amz-copy-source-version-id", from.version_text());
   s3::XmlWriter out("CopyObjectResult");
   out.text("ETag", "\"" + from.etag + "\"").text("LastModified", iso_date(now));
@@ -208,7 +205,7 @@ S3::Found S3::find(const Bucket& bucket, const std::string& key, std::optional<s
   Found found = store_->run(exchange_, [&](catalog::Database& db) {
     Found f;
     f.object = store::find_object(db, bucket.id, key, version);
-    if (f.object && f.object->expires != 0 && f.object->expires <= wall_clock()) f.object.reset();
+    if (f.object && f.object->expires != 0 && f.object->expires <= store_->now()) f.object.reset();
     if (!f.object || f.object->delete_marker) return f;
     ByteRange wanted{0, f.object->size};
     if (part) {
@@ -231,8 +228,8 @@ S3::Found S3::find(const Bucket& bucket, const std::string& key, std::optional<s
     if (!head) f.extents = store::extents_of(db, *f.object, wanted);
     return f;
   });
-  if (found.object && !found.object->delete_marker)
-    found.reading = std::make_unique<ObjectStore::Reading>(store_, found.object->content);
+  if (std::ranges::any_of(found.extents, [](const Extent& extent) { return extent.stored != nullptr; }))
+    found.pin = store_->bodies().pin(found.object->content);
   return found;
 }
 
@@ -326,8 +323,11 @@ void S3::get_object() {
       throw Disconnected();
     return;
   }
-  exchange_.begin(status, headers, range.size());
-  store_->read(exchange_, std::move(found.extents), [&](std::span<const std::byte> bytes) { exchange_.send(bytes); });
+  // The head leaves with the first bytes, so that damage in them gets an error reply.
+  store_->read(exchange_, std::move(found.extents), [&](std::span<const std::byte> bytes) {
+    if (exchange_.status() == 0) exchange_.begin(status, headers, range.size());
+    exchange_.send(bytes);
+  });
 }
 
 void S3::get_attributes() {
@@ -394,7 +394,7 @@ void S3::delete_object() {
     throw Error{"InvalidArgument", "An x-amz-if-match- header is malformed"};
   store::FreedList freed;
   const auto deleted = store_->run(exchange_, [&](catalog::Database& db) {
-    return store::delete_object(db, bucket, key_, version, conditions, user_.account, wall_clock(), freed);
+    return store::delete_object(db, bucket, key_, version, conditions, user_.account, store_->now(), freed);
   });
   if (!deleted) throw deleted.error();
   store_->free(freed);
@@ -425,8 +425,8 @@ void S3::delete_objects() {
       else if (!entry.version.empty() && !version)
         all.push_back(std::unexpected(Error{"NoSuchVersion", {}}));
       else
-        all.push_back(
-            store::delete_object(db, bucket, entry.key, version, entry.conditions, user_.account, wall_clock(), freed));
+        all.push_back(store::delete_object(db, bucket, entry.key, version, entry.conditions, user_.account,
+                                           store_->now(), freed));
     }
     return all;
   });

@@ -29,7 +29,7 @@ void S3::start_upload() {
   upload.key = key_;
   upload.owner = owner_of_new(bucket);
   upload.initiator = user_.id.empty() ? bucket.owner : user_.account;
-  upload.started = wall_clock();
+  upload.started = store_->now();
   upload.headers = headers_to_store(request_.headers);
   upload.acl = acl_of_request(bucket, upload.owner, true);
   upload.tags = tags;
@@ -64,8 +64,9 @@ Upload S3::need_upload(const Bucket& bucket) {
 
 void S3::store_part(const Upload& upload, const Part& part, const ObjectStore::Incoming& incoming) {
   store::FreedList freed;
+  const Bucket bucket = store_->with_quota(exchange_, *bucket_);
   const auto error = store_->run(exchange_, [&](catalog::Database& db) {
-    return store::put_part(db, *bucket_, upload.id, part, incoming.body, freed);
+    return store::put_part(db, bucket, upload.id, part, incoming.body, freed);
   });
   if (error) throw *error;
   incoming.keep();
@@ -88,14 +89,14 @@ void S3::put_part() {
   // A part without the upload's checksum gets one here.
   if (const auto algorithm = algorithm_of(upload); algorithm && !checksum) checksum = {*algorithm, {}};
   S3Body body = open_upload(checksum);
-  const auto incoming =
-      store_->receive(exchange_, bucket, [&](std::span<std::byte> to) { return body.read(to); }, body.length());
+  const auto incoming = store_->bodies().receive(
+      exchange_, bucket, [&](std::span<std::byte> to) { return body.read(to); }, body.length());
   const S3Body::Summary summary = body.finish();
   Part part{.number = number,
             .size = incoming.body.size,
             .etag = summary.md5,
             .checksum = summary.checksum,
-            .modified = wall_clock()};
+            .modified = store_->now()};
   store_part(upload, part, incoming);
   Headers headers{{"etag", "\"" + part.etag + "\""}};
   if (!summary.checksum.empty()) headers.set(s3::header_of(checksum->algorithm), summary.checksum);
@@ -137,7 +138,7 @@ void S3::copy_part() {
             .size = incoming.body.size,
             .etag = to_hex(md5.finish()),
             .checksum = checksum ? to_base64(checksum->finish()) : std::string(),
-            .modified = wall_clock()};
+            .modified = store_->now()};
   store_part(upload, part, incoming);
   s3::XmlWriter out("CopyPartResult");
   out.text("ETag", "\"" + part.etag + "\"").text("LastModified", iso_date(part.modified));
@@ -253,7 +254,7 @@ void S3::complete_upload() {
   const auto conditions = write_conditions();
   const auto stored = store_->run(exchange_, [&](catalog::Database& db) -> store::Result<Object> {
     if (!store::find_upload(db, bucket.id, key_, state.upload->id)) return std::unexpected(Error{"NoSuchUpload", {}});
-    return store::complete_upload(db, bucket, *state.upload, numbers, std::move(object), conditions, wall_clock(),
+    return store::complete_upload(db, bucket, *state.upload, numbers, std::move(object), conditions, store_->now(),
                                   freed);
   });
   if (!stored) throw stored.error();

@@ -6,6 +6,7 @@
 
 #include "core/services/http/digest.hpp"
 #include "core/services/swift/access.hpp"
+#include "runtime/services/objects/procedures.hpp"
 
 namespace sd::http {
 
@@ -16,7 +17,7 @@ constexpr std::string_view account_prefix = "AUTH_";
 
 // Made once by the first holder, and the same for all that follow.
 std::string token_secret(Exchange& exchange, ObjectStore& store) {
-  return store.constant(exchange, "swift-token-secret");
+  return store.users().secret(exchange, "swift-token-secret");
 }
 
 }  // namespace
@@ -30,11 +31,27 @@ bool Swift::speaks(const Request& request) {
          (request.headers.has("x-auth-user") || request.headers.has("x-storage-user"));
 }
 
-Swift::Swift(Exchange& exchange, std::shared_ptr<ObjectStore> store)
+std::pair<std::string, std::string> Swift::target_of(const Request& request) {
+  Swift::Names names;
+  try {
+    names = names_of(request);
+  } catch (const Refusal&) {
+    return {};
+  }
+  if (request.method != "COPY" || names.object.empty()) return {names.account, names.container};
+  std::string_view account = request.headers.find("destination-account").value_or(names.account);
+  if (account.starts_with(account_prefix)) account.remove_prefix(account_prefix.size());
+  std::string path = percent_decode(request.headers.get("destination"));
+  if (path.starts_with('/')) path.erase(0, 1);
+  return {percent_decode(account), path.substr(0, path.find('/'))};
+}
+
+Swift::Swift(Exchange& exchange, std::shared_ptr<ObjectStore> store, std::shared_ptr<const Bucket> target)
     : exchange_(exchange),
       store_(std::move(store)),
       request_(exchange.request),
-      query_(Query::parse(exchange.request.query)) {}
+      query_(Query::parse(exchange.request.query)),
+      target_(std::move(target)) {}
 
 void Swift::serve() {
   std::optional<Refusal> refusal;
@@ -45,7 +62,7 @@ void Swift::serve() {
   } catch (const s3::Error& e) {
     refusal = Refusal{s3::status_of(e.code), std::string(s3::message_of(e.code))};
   } catch (const Unavailable& e) {
-    refusal = Refusal{e.status == Status::no_space ? 507 : 503, "The cluster is temporarily unavailable."};
+    refusal = Refusal{s3::status_of(e.error().code), xml_escape(e.error().message)};
   }
   if (!refusal) return;
   if (exchange_.status() != 0) throw Disconnected();
@@ -110,12 +127,13 @@ void Swift::log_in() {
     return std::string(request_.headers.find(a).value_or(request_.headers.get(b)));
   };
   const std::string id = either("x-auth-user", "x-storage-user"), key = either("x-auth-key", "x-storage-pass");
-  const auto user = store_->user(exchange_, id);
-  const auto secrets = store_->run(exchange_, [&](catalog::Database& db) { return store::secrets_of(db, id); });
+  const auto user = store_->users().find(exchange_, id);
+  const auto secrets = call::secrets_of(*store_, exchange_, first_catalog, id);
   bool right = false;
   for (const std::string& secret : secrets) right |= equal_secrets(secret, key);
   if (!user || !right) throw Refusal{401, "Unauthorized"};
-  const std::string token = swift::make_token(token_secret(exchange_, *store_), id, wall_clock() / 1000 + token_life_s);
+  const std::string token =
+      swift::make_token(token_secret(exchange_, *store_), id, store_->now() / 1000 + token_life_s);
   answer(200,
          {{"x-storage-url", request_.base_url() + "/v1/" + std::string(account_prefix) + percent_encode(user->account)},
           {"x-auth-token", token},
@@ -125,8 +143,9 @@ void Swift::log_in() {
 }
 
 // "/v1/AUTH_account/container/object"
-void Swift::find_names() {
-  std::string_view path = request_.path;
+Swift::Names Swift::names_of(const Request& request) {
+  Names names;
+  std::string_view path = request.path;
   if (!path.starts_with("/v1/")) throw Refusal{412, "Bad URL"};
   path.remove_prefix(3);
   if (path == "/") throw Refusal{412, "Bad URL"};
@@ -136,20 +155,21 @@ void Swift::find_names() {
   const auto first = rest.find('/');
   const std::string_view account = rest.substr(0, first);
   if (account.empty()) throw Refusal{404, "Not Found"};
-  account_ = account.starts_with(account_prefix) ? account.substr(account_prefix.size()) : account;
-  if (first == std::string_view::npos) return;
+  names.account = account.starts_with(account_prefix) ? account.substr(account_prefix.size()) : account;
+  if (first == std::string_view::npos) return names;
   const std::string_view behind = rest.substr(first + 1);
   const auto second = behind.find('/');
-  container_ = behind.substr(0, second);
-  if (second != std::string_view::npos) object_ = behind.substr(second + 1);
-  if (container_.empty() && !object_.empty()) throw Refusal{404, "Not Found"};
+  names.container = behind.substr(0, second);
+  if (second != std::string_view::npos) names.object = behind.substr(second + 1);
+  if (names.container.empty() && !names.object.empty()) throw Refusal{404, "Not Found"};
+  return names;
 }
 
 void Swift::authenticate() {
   const std::string token(request_.headers.find("x-auth-token").value_or(request_.headers.get("x-storage-token")));
   if (token.empty()) return;
-  const std::string id = swift::user_of_token(token_secret(exchange_, *store_), token, wall_clock() / 1000);
-  const auto user = id.empty() ? nullptr : store_->user(exchange_, id);
+  const std::string id = swift::user_of_token(token_secret(exchange_, *store_), token, store_->now() / 1000);
+  const auto user = id.empty() ? nullptr : store_->users().find(exchange_, id);
   if (!user) throw Refusal{401, "Unauthorized"};
   user_ = *user;
 }
@@ -175,7 +195,8 @@ bool Swift::may(const Bucket& bucket, std::string_view action, std::string_view 
   const PolicyEffect effect = policy_effect(bucket, action, key, listing);
   if (effect == PolicyEffect::deny) return false;
   if (signed_by_ == SignedBy::account) return bucket.owner == account_;
-  if (signed_by_ == SignedBy::container) return bucket_ && bucket.id == bucket_->id;
+  if (signed_by_ == SignedBy::container)
+    return bucket_ && bucket.catalog == bucket_->catalog && bucket.id == bucket_->id;
   if (effect == PolicyEffect::allow || owns(user_, bucket)) return true;
   if (action == "s3:DeleteBucket") return false;  // no list grants it
   const bool lists = action == "s3:ListBucket", reads = lists || action == "s3:GetObject";
@@ -243,9 +264,8 @@ Swift::SignedBy Swift::signer_of_url() {
   if (const auto date = parse_iso_date(expires); date && expires.find('T') != std::string::npos)
     expires = std::to_string(*date / 1000);
   const auto until = parse_number(expires);
-  if (!until || static_cast<std::int64_t>(*until) * 1000 < wall_clock() || object_.empty()) refuse_access();
-  const Headers account =
-      store_->run(exchange_, [&](catalog::Database& db) { return store::account_headers(db, account_); });
+  if (!until || static_cast<std::int64_t>(*until) * 1000 < store_->now() || object_.empty()) refuse_access();
+  const Headers account = call::account_headers(*store_, exchange_, first_catalog, account_);
   std::string path = request_.path;
   if (const auto prefix = query_.find("temp_url_prefix")) {
     if (!object_.starts_with(*prefix)) refuse_access();
@@ -306,8 +326,10 @@ void Swift::dispatch() {
   if (request_.path == "/info") return info();
   if (request_.path == "/healthcheck") return answer(200, {{"content-type", "text/plain"}}, "OK");
   if (request_.path.starts_with("/auth")) return log_in();
-  find_names();
-  if (!container_.empty()) bucket_ = store_->container(exchange_, account_, container_);
+  const Names names = names_of(request_);
+  std::tie(account_, container_, object_) = std::tie(names.account, names.container, names.object);
+  bucket_ =
+      request_.method == "COPY" && !object_.empty() ? store_->container(exchange_, account_, container_) : target_;
   signed_by_ = signer_of_url();
   if (signed_by_ == SignedBy::nobody) authenticate();
   static constexpr std::string_view methods[] = {"GET", "HEAD", "PUT", "POST", "DELETE", "COPY", "OPTIONS"};

@@ -21,7 +21,10 @@ class Swift {
   // Whether a request is meant for this protocol.
   static bool speaks(const Request& request);
 
-  Swift(Exchange& exchange, std::shared_ptr<ObjectStore> store);
+  // The account and the container in whose catalog the request must run: for COPY, those of the destination.
+  static std::pair<std::string, std::string> target_of(const Request& request);
+  // `target` is that container, or null if it does not exist.
+  Swift(Exchange& exchange, std::shared_ptr<ObjectStore> store, std::shared_ptr<const Bucket> target);
   // Answers, also if something is wrong. Throws Disconnected.
   void serve();
 
@@ -36,7 +39,10 @@ class Swift {
   void dispatch();
   void info();
   void log_in();
-  void find_names();
+  struct Names {
+    std::string account, container, object;
+  };
+  static Names names_of(const Request& request);
   void authenticate();
   void answer(int status, Headers headers = {}, std::string_view body = {});
   bool owns_account() const { return user_.owner && !user_.id.empty() && user_.account == account_; }
@@ -89,7 +95,7 @@ class Swift {
   std::string account_, container_, object_;
   User user_;  // without an id: nobody
   SignedBy signed_by_ = SignedBy::nobody;
-  std::shared_ptr<const Bucket> bucket_;
+  std::shared_ptr<const Bucket> bucket_, target_;
 };
 
 // Rounded up to a second.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/services/swift/access.hpp"
+#include "runtime/services/objects/procedures.hpp"
 #include "runtime/services/swift/swift.hpp"
 
 namespace sd::http {
@@ -112,7 +113,7 @@ void Swift::serve_account() {
     if (request_.method != "POST") throw Refusal{405, "Method Not Allowed"};
     // ACLs of accounts are not offered: they are taken, and grant nothing.
     if (request_.headers.get("x-account-access-control").size() > 8192) throw Refusal{400, "Header Line Too Long"};
-    Headers kept = store_->run(exchange_, [&](catalog::Database& db) { return store::account_headers(db, account_); });
+    Headers kept = call::account_headers(*store_, exchange_, first_catalog, account_);
     change_metadata(kept, "x-account-meta-");
     store_->run(exchange_, [&](catalog::Database& db) { store::set_account_headers(db, account_, kept); });
     return answer(204);
@@ -129,11 +130,10 @@ void Swift::list_containers() {
     store::AccountUsage usage;
     std::vector<Bucket> buckets;
   };
-  Found found = store_->run(exchange_, [&](catalog::Database& db) {
-    return Found{
-        store::account_headers(db, account_), store::usage_of(db, account_),
-        request_.method == "HEAD" ? std::vector<Bucket>() : store::list_buckets(db, account_, "", "", SIZE_MAX)};
-  });
+  Found found;
+  found.headers = call::account_headers(*store_, exchange_, first_catalog, account_);
+  found.usage = total_usage(*store_, exchange_, account_);
+  if (request_.method != "HEAD") found.buckets = list_all_buckets(*store_, exchange_, account_, "", "", SIZE_MAX);
   Headers headers{{"x-account-container-count", std::to_string(found.usage.buckets)},
                   {"x-account-object-count", std::to_string(found.usage.objects)},
                   {"x-account-bytes-used", std::to_string(found.usage.bytes)},
@@ -221,14 +221,9 @@ void Swift::bulk_delete() {
       errors.push_back({percent_encode("/" + path, true), "403 Forbidden"});
       continue;
     }
-    store::FreedList freed;
-    const int status = store_->run(exchange_, [&](catalog::Database& db) {
-      if (key.empty()) return store::remove_bucket(db, bucket->id, freed) ? 409 : 204;
-      const auto result = store::delete_object(db, *bucket, key, {}, {}, account_, wall_clock(), freed);
-      return result && result->found ? 204 : 404;
-    });
-    store_->free(freed);
-    if (key.empty()) store_->forget();
+    const int status = !key.empty() ? call::delete_newest(*store_, exchange_, bucket->catalog, *bucket, key, account_)
+                       : remove_bucket(*store_, exchange_, *bucket) ? 409
+                                                                    : 204;
     if (status == 204) ++deleted;
     if (status == 404) ++missing;
     if (status == 409) errors.push_back({percent_encode("/" + path, true), "409 Conflict"});
@@ -293,36 +288,26 @@ void Swift::serve_container() {
       if (bucket_ && bucket.headers.get(name) != bucket_->headers.get(name) &&
           policy_effect(*bucket_, "s3:PutBucketAcl") == PolicyEffect::deny)
         refuse_access();
-    bucket.headers.set(changed_mark, std::to_string(wall_clock()));
+    bucket.headers.set(changed_mark, std::to_string(store_->now()));
     if (!bucket_) {
       bucket.name = store_->bucket(exchange_, container_) ? account_ + "/" + container_ : container_;
       bucket.owner = account_;
-      bucket.created = wall_clock();
+      bucket.created = store_->now();
       bucket.acl = *s3::canned_acl("private", account_, account_);
+      const auto [outcome, made] = call::create(*store_, exchange_, first_catalog, bucket, 0);
+      if (outcome == Creation::created || made.owner != account_)
+        return answer(outcome == Creation::created ? 201 : 409);
+      bucket.catalog = made.catalog;
+      bucket.id = made.id;
     }
-    const int status = store_->run(exchange_, [&](catalog::Database& db) {
-      auto now = store::find_bucket(db, bucket.name);
-      if (now && now->owner != account_) return 409;
-      if (!now) {
-        store::create_bucket(db, bucket, 0);
-        return 201;
-      }
-      now->headers = bucket.headers;
-      store::update_bucket(db, *now);
-      return method == "POST" ? 204 : 202;
-    });
-    store_->forget();
-    return answer(status);
+    const int status = call::set_bucket_headers(*store_, exchange_, bucket.catalog, bucket);
+    return answer(method == "POST" ? status : 202);
   }
   if (method == "DELETE") {
     const Bucket& bucket = need_container();
     need(bucket, "s3:DeleteBucket");
-    store::FreedList freed;
-    const auto error =
-        store_->run(exchange_, [&](catalog::Database& db) { return store::remove_bucket(db, bucket.id, freed); });
-    if (error) throw Refusal{409, "There was a conflict when trying to complete your request."};
-    store_->free(freed);
-    store_->forget();
+    if (remove_bucket(*store_, exchange_, bucket))
+      throw Refusal{409, "There was a conflict when trying to complete your request."};
     return answer(204);
   }
   if (method != "GET" && method != "HEAD") throw Refusal{405, "Method Not Allowed"};

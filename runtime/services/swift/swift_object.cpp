@@ -3,6 +3,8 @@
 #include <cstring>
 
 #include "core/services/http/digest.hpp"
+#include "runtime/services/objects/body_reader.hpp"
+#include "runtime/services/objects/procedures.hpp"
 #include "runtime/services/swift/swift.hpp"
 
 namespace sd::http {
@@ -58,8 +60,8 @@ MayRead Swift::reader() {
 }
 
 std::optional<Object> Swift::find(const Bucket& bucket, const std::string& key) {
-  auto object = store_->run(exchange_, [&](catalog::Database& db) { return store::find_object(db, bucket.id, key); });
-  if (!object || object->delete_marker || (object->expires != 0 && object->expires <= wall_clock()))
+  auto object = call::find_object(*store_, exchange_, bucket.catalog, bucket.id, key, {});
+  if (!object || object->delete_marker || (object->expires != 0 && object->expires <= store_->now()))
     return std::nullopt;
   return object;
 }
@@ -109,13 +111,13 @@ std::optional<Moment> Swift::expiry() const {
     const auto seconds = parse_number(*after);
     if (!seconds) throw Refusal{400, "Non-integer X-Delete-After"};
     if (*seconds == 0 || *seconds > 1ull << 33) throw Refusal{400, "X-Delete-After in past"};
-    return (wall_clock() / 1000 + static_cast<Moment>(*seconds)) * 1000;
+    return (store_->now() / 1000 + static_cast<Moment>(*seconds)) * 1000;
   }
   if (!at) return std::nullopt;
   const bool digits = !at->empty() && at->find_first_not_of("0123456789") == std::string_view::npos;
   const auto seconds = digits ? std::optional(std::min(parse_number(*at).value_or(latest), latest)) : std::nullopt;
   if (!seconds) throw Refusal{400, "Non-integer X-Delete-At"};
-  if (static_cast<Moment>(*seconds) * 1000 <= wall_clock()) throw Refusal{400, "X-Delete-At in past"};
+  if (static_cast<Moment>(*seconds) * 1000 <= store_->now()) throw Refusal{400, "X-Delete-At in past"};
   return static_cast<Moment>(*seconds) * 1000;
 }
 
@@ -157,7 +159,7 @@ void Swift::put_object() {
   object.expires = expiry().value_or(0);
   if (query_.get("multipart-manifest") == "put") return put_manifest(std::move(object));
   Digest md5(Algorithm::md5);
-  const auto incoming = store_->receive(
+  const auto incoming = store_->bodies().receive(
       exchange_, bucket,
       [&](std::span<std::byte> to) {
         const std::size_t n = exchange_.read(to);
@@ -248,20 +250,17 @@ void Swift::copy_object(const std::string& source_account, const std::string& so
                                                        : std::string_view(account_));
   if (target_account.starts_with("AUTH_")) target_account.erase(0, 5);
   target_account = percent_decode(target_account);
-  const auto from = store_->container(exchange_, source_account, from_container),
-             to = store_->container(exchange_, target_account, to_container);
+  const auto from = store_->container(exchange_, source_account, from_container), to = target_;
   const auto missing = [&](const std::string& account) {
     if (user_.owner && user_.account == account) throw Refusal{404, "Not Found"};
     refuse_access();
   };
   if (!from) missing(source_account);
   need(*from, "s3:GetObject", from_key);
-  const auto found = find(*from, from_key);
-  if (!found) throw Refusal{404, "Not Found"};
+  const auto [found, extents, pin] = store_->open(exchange_, *from, from_key);
+  if (!found || found->delete_marker) throw Refusal{404, "Not Found"};
   if (!to) missing(target_account);
   need_put(*to, to_key);
-  const ObjectStore::Reading reading(store_, found->content);
-
   Object object;
   object.key = to_key;
   object.headers = headers_to_store(to_key, false);
@@ -270,7 +269,7 @@ void Swift::copy_object(const std::string& source_account, const std::string& so
   // A manifest is worth something only where its segments are.
   if (as_manifest && is_static_manifest(*found) && from->owner != to->owner) {
     std::string errors;
-    for (const swift::Segment& s : read_manifest(exchange_, *store_, *found))
+    for (const swift::Segment& s : read_manifest(exchange_, *store_, *from, *found))
       if (s.data.empty()) {
         const auto container = store_->container(exchange_, to->owner, s.container);
         const bool readable = container && may(*container, "s3:GetObject", s.object);
@@ -290,12 +289,9 @@ void Swift::copy_object(const std::string& source_account, const std::string& so
   object.expires = expiry().value_or(fresh ? 0 : found->expires);
   const std::string range(request_.headers.get("range"));
   const auto part = parse_number(query_.get("part-number"));
-  if (!large && range.empty() && ObjectStore::share_disk(*from, *to)) {
-    object.etag = found->etag;
-    object.size = found->size;
-    object.content = found->content;
-    object.parts = found->parts;
-    return store_object(*to, std::move(object), nullptr);
+  if (!large && range.empty()) {
+    const auto incoming = store_->copy_body(exchange_, *from, *found, extents, *to, object);
+    return store_object(*to, std::move(object), incoming.get());
   }
   // What is not all of one object is read and stored anew.
   std::optional<Leaves> leaves;
@@ -303,8 +299,8 @@ void Swift::copy_object(const std::string& source_account, const std::string& so
     leaves = is_static_manifest(*found) ? leaves_of_static(exchange_, *store_, *from, *found, reader())
                                         : leaves_of_dynamic(exchange_, *store_, *from, *found, reader());
   else
-    leaves = Leaves{
-        {{.bucket = from->id, .key = found->key, .etag = found->etag, .range = {0, found->size}}}, found->size, {}};
+    leaves =
+        Leaves{{{.bucket = from, .key = found->key, .etag = found->etag, .range = {0, found->size}}}, found->size, {}};
   if (!leaves) throw Refusal{409, "Conflict"};
   ByteRange wanted{0, leaves->size};
   if (part && *part > 0 && *part <= leaves->list.size()) {
@@ -317,7 +313,7 @@ void Swift::copy_object(const std::string& source_account, const std::string& so
   std::string held;
   std::size_t at = 0;
   std::uint64_t next = wanted.begin;
-  const auto incoming = store_->receive(
+  const auto incoming = store_->bodies().receive(
       exchange_, *to,
       [&](std::span<std::byte> out) -> std::size_t {
         if (at == held.size()) {
@@ -348,10 +344,11 @@ void Swift::copy_object(const std::string& source_account, const std::string& so
 void Swift::get_object() {
   const Bucket& bucket = need_container();
   need(bucket, "s3:GetObject", object_);
-  const auto found = find(bucket, object_);
-  if (!found) throw Refusal{404, "<html><h1>Not Found</h1><p>The resource could not be found.</p></html>"};
+  const auto opened = store_->open(exchange_, bucket, object_, {}, {0, request_.method == "HEAD" ? 0 : UINT64_MAX});
+  const auto& found = opened.object;
+  if (!found || found->delete_marker)
+    throw Refusal{404, "<html><h1>Not Found</h1><p>The resource could not be found.</p></html>"};
   const Object& object = *found;
-  const ObjectStore::Reading reading(store_, object.content);
   Headers headers{{"last-modified", header_date(object.modified)},
                   {"accept-ranges", "bytes"},
                   {"x-timestamp", std::to_string(object.modified / 1000) + "." +
@@ -370,7 +367,7 @@ void Swift::get_object() {
   }
   const bool as_manifest = query_.get("multipart-manifest") == "get";
   if (is_static_manifest(object) && as_manifest) {
-    const auto segments = read_manifest(exchange_, *store_, object);
+    const auto segments = read_manifest(exchange_, *store_, bucket, object);
     const std::string text =
         query_.get("format") == "raw" ? swift::render_raw_manifest(segments) : swift::render_manifest(segments);
     if (query_.get("format") != "raw") headers.set("content-type", "application/json; charset=utf-8");
@@ -379,13 +376,11 @@ void Swift::get_object() {
   }
   const bool dynamic = object.headers.has(dynamic_mark) && !as_manifest;
   if (!is_static_manifest(object) && !dynamic)
-    return send(
-        object, std::move(headers), object.size, object.etag, [&](ByteRange range, const ObjectStore::Sink& sink) {
-          auto extents =
-              store_->run(exchange_, [&](catalog::Database& db) { return store::extents_of(db, object, range); });
-          store_->read(exchange_, std::move(extents), sink);
-          return true;
-        });
+    return send(object, std::move(headers), object.size, object.etag,
+                [&](ByteRange range, const ObjectStore::Sink& sink) {
+                  store_->read(exchange_, cut_extents(opened.extents, range), sink);
+                  return true;
+                });
   const auto leaves = dynamic ? leaves_of_dynamic(exchange_, *store_, bucket, object, reader())
                               : leaves_of_static(exchange_, *store_, bucket, object, reader());
   if (!leaves && dynamic) refuse_access();
@@ -396,7 +391,7 @@ void Swift::get_object() {
   if (const auto part = query_.find("part-number"); part && !dynamic) {
     const auto number = parse_number(*part);
     if (!number || *number == 0) throw Refusal{400, "Part number must be an integer greater than 0"};
-    const auto segments = read_manifest(exchange_, *store_, object);
+    const auto segments = read_manifest(exchange_, *store_, bucket, object);
     headers.set("x-parts-count", std::to_string(segments.size()));
     headers.set("etag", "\"" + leaves->etag + "\"");
     if (*number > segments.size()) {
@@ -506,7 +501,7 @@ void Swift::post_object() {
   const auto expires = expiry();
   const bool there = store_->run(exchange_, [&](catalog::Database& db) {
     auto object = store::find_object(db, bucket.id, object_);
-    if (!object || object->delete_marker || (object->expires != 0 && object->expires <= wall_clock())) return false;
+    if (!object || object->delete_marker || (object->expires != 0 && object->expires <= store_->now())) return false;
     Headers headers = fresh;
     for (const auto& [name, value] : object->headers) {
       const bool stays = name == static_mark || name == static_etag || name == manifest_size ||
@@ -515,7 +510,7 @@ void Swift::post_object() {
     }
     object->headers = std::move(headers);
     object->expires = expires.value_or(0);
-    object->modified = wall_clock();
+    object->modified = store_->now();
     store::update_object(db, bucket.id, *object);
     return true;
   });
@@ -535,7 +530,7 @@ void Swift::delete_object() {
     throw Refusal{412, "X-If-Delete-At and X-Delete-At do not match"};
   const bool with_segments = query_.get("multipart-manifest") == "delete" && is_static_manifest(*found);
   if (with_segments)
-    for (const swift::Segment& s : read_manifest(exchange_, *store_, *found))
+    for (const swift::Segment& s : read_manifest(exchange_, *store_, bucket, *found))
       if (s.data.empty()) segments.emplace_back(s.container, s.object);
   // All or nothing: without its manifest nobody would find the segments that stay.
   for (const auto& [container, key] : segments)
@@ -543,12 +538,7 @@ void Swift::delete_object() {
   segments.emplace_back(container_, object_);
   for (const auto& [container, key] : segments) {
     const auto own = store_->container(exchange_, account_, container);
-    if (!own) continue;
-    store::FreedList freed;
-    store_->run(exchange_, [&](catalog::Database& db) {
-      (void)store::delete_object(db, *own, key, {}, {}, account_, wall_clock(), freed);
-    });
-    store_->free(freed);
+    if (own) call::delete_newest(*store_, exchange_, own->catalog, *own, key, account_);
   }
   if (!with_segments) return answer(204);
   const std::string count = std::to_string(segments.size());

@@ -1,0 +1,111 @@
+#include "runtime/services/objects/check.hpp"
+#include "runtime/services/objects/procedures.hpp"
+#include "runtime/services/objects/store_rows.hpp"
+
+namespace sd::http {
+
+using catalog::Database;
+using services::Json;
+
+namespace {
+
+constexpr std::size_t max_reported = 1000;
+
+struct Losses {
+  Json listed = Json::array();
+  std::uint64_t more = 0;
+  void add(const std::string& name, const std::string& problem) {
+    if (listed.size() < max_reported)
+      listed.push_back({{"name", name}, {"problem", problem}});
+    else
+      ++more;
+  }
+};
+
+void recreate_buckets(Database& db, CatalogId catalog, Moment now, Losses& losses) {
+  std::map<std::int64_t, std::string> owners;
+  for (auto row =
+           db.query("SELECT bucket, min(owner) FROM objects WHERE bucket NOT IN (SELECT id FROM buckets) GROUP BY 1");
+       row.next();)
+    owners.emplace(row.integer(0), row.text(1));
+  for (const auto& [id, owner] : owners) {
+    const std::string name = "lost-" + std::to_string(catalog) + "-" + std::to_string(id);
+    const bool versions =
+        db.query("SELECT 1 FROM objects WHERE bucket = ? AND flags & ? = 0", id, store::flag_null).next();
+    db.run("INSERT INTO buckets VALUES (?, ?, ?, ?, ?, 0, 0, 0, 0, ?, '')", id, name, owner, now,
+           static_cast<int>(versions ? Versioning::on : Versioning::off),
+           s3::to_text(*s3::canned_acl("private", owner, owner)));
+    db.run("DELETE FROM settings WHERE bucket = ? AND name = 'policy'", id);  // it names the old bucket
+    losses.add(name, "this new bucket has the objects of a bucket whose name was lost");
+  }
+}
+
+void delete_incomplete_objects(Database& db, Losses& losses) {
+  std::vector<std::tuple<std::int64_t, std::string, std::int64_t>> lost;
+  for (auto row = db.query(
+           "SELECT key, version, flags, size, modified, etag, owner, content, parts, headers, acl, tags, expires, "
+           "bucket, (SELECT name FROM buckets WHERE id = bucket) FROM objects");
+       row.next();) {
+    const Object object = store::read_object(row);
+    if (store::find_extents(db, object, {0, UINT64_MAX})) continue;
+    lost.emplace_back(row.integer(13), object.key, object.version);
+    losses.add(std::string(row.text(14)) + "/" + object.key, "its body was lost, so it was deleted");
+  }
+  for (const auto& [bucket, key, version] : lost)
+    db.run("DELETE FROM objects WHERE bucket = ? AND key = ? AND version = ?", bucket, key, version);
+}
+
+void recount(Database& db, store::FreedList& freed, Losses& losses) {
+  db.script(R"(
+    DELETE FROM uploads WHERE bucket NOT IN (SELECT id FROM buckets);
+    DELETE FROM parts WHERE upload NOT IN (SELECT content FROM objects UNION SELECT id FROM uploads);
+    DELETE FROM parts WHERE size != coalesce((SELECT sum(size) FROM pieces WHERE content = parts.content),
+                                             (SELECT length(bytes) FROM contents WHERE id = parts.content), 0);
+    WITH uses (id) AS (SELECT content FROM objects UNION ALL SELECT content FROM parts UNION ALL SELECT id FROM uploads)
+      INSERT INTO contents (id, users) SELECT id, count(*) FROM uses WHERE id != 0 GROUP BY id
+      ON CONFLICT (id) DO UPDATE SET users = excluded.users WHERE users != excluded.users;
+    DELETE FROM contents WHERE id NOT IN
+      (SELECT content FROM objects UNION SELECT content FROM parts UNION SELECT id FROM uploads);
+    DELETE FROM checksums WHERE content NOT IN (SELECT id FROM contents))");
+  for (auto row =
+           db.query("DELETE FROM pieces WHERE content NOT IN (SELECT id FROM contents) RETURNING content, slot, size");
+       row.next();)
+    freed.push_back(
+        {row.integer(0), {static_cast<std::uint64_t>(row.integer(1)), static_cast<std::uint64_t>(row.integer(2))}});
+  for (auto row = db.query(
+           "SELECT name, objects - (SELECT count(*) FROM objects WHERE bucket = id AND flags & ? = 0) FROM buckets",
+           store::flag_delete_marker);
+       row.next();)
+    if (row.integer(1) > 0)
+      losses.add(std::string(row.text(0)), "objects lost in all: " + std::to_string(row.integer(1)));
+  db.run(
+      "UPDATE buckets SET (objects, bytes) = (SELECT count(*), coalesce(sum(size), 0) FROM objects "
+      "WHERE bucket = id AND flags & ? = 0)",
+      store::flag_delete_marker);
+}
+
+}  // namespace
+
+Json repair_catalog(Fiber& fiber, ObjectStore& store) {
+  Losses losses;
+  store::FreedList freed;
+  std::vector<Bucket> buckets = store.run(fiber, [&](Database& db) {
+    recreate_buckets(db, store.id(), store.now(), losses);
+    delete_incomplete_objects(db, losses);
+    recount(db, freed, losses);
+    return store::list_buckets(db, "", "", "", SIZE_MAX);
+  });
+  store.free(freed);
+  store.forget();
+  for (Bucket& bucket : buckets) {
+    bucket.catalog = store.id();
+    if (!call::adopt(store, fiber, first_catalog, bucket))
+      losses.add(bucket.name, "another catalog has a bucket of this name");
+  }
+  if (losses.more > 0)
+    losses.listed.push_back({{"name", services::catalog_vdi(services::s3_prefix, store.id())},
+                             {"problem", "further losses: " + std::to_string(losses.more)}});
+  return {{"problems", std::move(losses.listed)}};
+}
+
+}  // namespace sd::http
