@@ -59,19 +59,6 @@ class Lineage {
   std::map<std::uint32_t, Entry> entries_;
 };
 
-// `page_from(first_vid)` gives a pointer-like reply to VdiTree. Nothing if a page cannot be had.
-std::optional<Lineage> read_lineage(auto&& page_from) {
-  VdiTreePage all;
-  for (std::uint32_t next = 0;;) {
-    const auto page = page_from(next);
-    if (!page) return std::nullopt;
-    all.nodes.insert(all.nodes.end(), page->nodes.begin(), page->nodes.end());
-    all.hidden.insert(all.hidden.end(), page->hidden.begin(), page->hidden.end());
-    if (page->next_vid <= next) return Lineage(all);
-    next = page->next_vid;
-  }
-}
-
 struct SpaceAccount {
   Lineage lineage;
   UsageSurvey survey;

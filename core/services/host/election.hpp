@@ -44,9 +44,7 @@ class Election {
   void on_opened(Time now, bool opened);
   void on_lost() { lost_ = true; }  // of the lock, or of any other VDI of the catalog
 
-  Goal goal() const { return goal_; }
   bool admits() const { return state_ == State::serving && !lost_ && goal_ != Goal::stop; }
-  bool draining() const { return state_ == State::draining; }
   void on_request_begin() { ++in_flight_; }
   void on_request_end() { --in_flight_; }
 

@@ -1,7 +1,6 @@
 #include "runtime/services/env/thread_worker.hpp"
 
-#include <boost/asio/post.hpp>
-#include <boost/asio/thread_pool.hpp>
+#include "runtime/os/fiber.hpp"
 
 namespace sd::services {
 

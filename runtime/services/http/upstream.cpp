@@ -16,7 +16,7 @@ using services::Yield;
 namespace {
 
 constexpr std::size_t head_read_size = 16u << 10, body_read_size = 256u << 10, max_reply_head = 1u << 20;
-constexpr std::uint64_t max_replayable_body = 64u << 10;
+constexpr std::uint64_t max_replayable_body = 64u << 10, max_discarded_body = 1u << 20;
 
 bool receive_into(beast::flat_buffer& input, Stream& from, std::size_t most, const Yield& yield) {
   const auto space = input.prepare(most);
@@ -83,6 +83,44 @@ std::shared_ptr<Stream> upstream_of(services::Relay& relay, const services::Hold
   return stream;
 }
 
+Forwarded copy_reply(Stream& upstream, beast::flat_buffer& input, const std::optional<ReplyHead>& reply,
+                     const Request& request, Connection& client, const Yield& yield) {
+  if (!reply) return Forwarded::close;
+  const bool empty = request.method == "HEAD" || reply->status == 204 || reply->status == 304;
+  const BodyEnd body(!empty && reply->chunked, empty ? 0 : reply->length.value_or(UINT64_MAX));
+  const bool copied = copy_message(upstream, input, reply->size, body, client.stream, client, yield) == Copied::all;
+  return copied && reply->keep_alive ? Forwarded::keep : Forwarded::close;
+}
+
+// Most clients read no reply before they have sent their body.
+void discard_body(const Request& request, Connection& client, const Yield& yield) {
+  if (request.length > max_discarded_body) return;
+  BodyEnd body(request.chunked, request.length.value_or(0));
+  for (std::uint64_t total = 0; body.take(client.buffered()) && body.left() > 0 && total < max_discarded_body;) {
+    total += client.input.size();
+    client.input.clear();
+    if (!client.receive(yield)) return;
+  }
+}
+
+// The holder may reply before it has read the body, so another fiber sends that.
+Forwarded stream_body(asio::io_context& io, Stream& upstream, beast::flat_buffer& input, const Request& request,
+                      Connection& client, const Yield& yield) {
+  std::optional<Copied> sent;
+  services::Signal finished;
+  services::start_fiber(io, [&](const Yield& own) {
+    sent = copy_message(client.stream, client.input, 0, {request.chunked, request.length.value_or(0)}, upstream, client,
+                        own);
+    if (sent == Copied::source_failed) upstream.close();
+    finished.notify_all();
+  });
+  const Forwarded result = copy_reply(upstream, input, read_reply_head(upstream, input, yield), request, client, yield);
+  if (!sent && result == Forwarded::close) client.close();
+  if (services::AsioFiber fiber(yield); !sent) finished.wait(fiber);
+  client.input.shrink_to_fit();
+  return sent == Copied::all ? result : Forwarded::close;
+}
+
 }  // namespace
 
 std::optional<ReplyHead> read_reply_head(Stream& from, beast::flat_buffer& input, const Yield& yield) {
@@ -106,10 +144,10 @@ std::optional<ReplyHead> read_reply_head(Stream& from, beast::flat_buffer& input
 
 Forwarded forward_request(services::Relay& relay, const services::Holder& holder, Connection& client,
                           const Request& request, std::size_t head_size, const Yield& yield) {
-  // A request stays in the buffer until it has a reply, unless its body has to be streamed.
+  // A request stays in the buffer until the holder has accepted it: a small one by its reply, any other by a
+  // "100 Continue". So a change of holder fails no request that has not begun.
   const std::uint64_t length = request.length.value_or(0);
-  const bool awaits_continue = request.expects_continue() && client.input.size() == head_size;
-  const bool whole = !awaits_continue && !request.chunked && length <= max_replayable_body;
+  const bool whole = !request.expects_continue() && !request.chunked && length <= max_replayable_body;
   const std::size_t first_size = head_size + (whole ? length : 0);
   while (client.input.size() < first_size) {
     if (!client.receive(yield)) return Forwarded::close;
@@ -120,36 +158,30 @@ Forwarded forward_request(services::Relay& relay, const services::Holder& holder
     client.upstreams.erase(holder.secret);
     return client.stream.is_open() ? Forwarded::not_delivered : Forwarded::close;
   };
-  if (!upstream || !upstream->write(asio::buffer(client.buffered(), first_size), yield)) return undelivered();
+  const bool adds_expect = !whole && !request.http_1_0 && !request.headers.has("expect");
+  const std::array<asio::const_buffer, 2> first{
+      asio::buffer(client.buffered(), adds_expect ? head_size - 2 : first_size),
+      asio::buffer(std::string_view(adds_expect ? "Expect: 100-continue\r\n\r\n" : ""))};
+  if (!upstream || !upstream->write(first, yield)) return undelivered();
 
   beast::flat_buffer input;
   std::optional<ReplyHead> reply;
-  if (whole || awaits_continue) {
+  if (whole || adds_expect || request.expects_continue()) {
     reply = read_reply_head(*upstream, input, yield);
     if (reply ? reply->moved : request.method == "GET" || request.method == "HEAD") return undelivered();
     if (!reply) return Forwarded::close;
   }
   client.input.consume(first_size);
-  bool sent_all = whole;
-  if (!whole && (!reply || reply->status == 100)) {
-    if (reply) copy_message(*upstream, input, reply->size, {false, 0}, client.stream, client, yield);
-    // A holder that refuses the request stops reading, but its reply is still there.
-    const Copied body =
-        copy_message(client.stream, client.input, 0, {request.chunked, length}, *upstream, client, yield);
-    if (body == Copied::source_failed) return Forwarded::close;
-    sent_all = body == Copied::all;
-    client.input.shrink_to_fit();
-    reply = read_reply_head(*upstream, input, yield);
+  if (reply && reply->status != 100) {
+    const Forwarded result = copy_reply(*upstream, input, reply, request, client, yield);
+    if (adds_expect) discard_body(request, client, yield);
+    return whole ? result : Forwarded::close;
   }
-  if (reply && reply->status == 100) {  // the client did not wait for it
+  if (reply) {
+    if (!adds_expect) client.stream.write(asio::buffer(input.data(), reply->size), yield);
     input.consume(reply->size);
-    reply = read_reply_head(*upstream, input, yield);
   }
-  if (!reply) return Forwarded::close;
-  const bool empty = request.method == "HEAD" || reply->status == 204 || reply->status == 304;
-  const BodyEnd body(!empty && reply->chunked, empty ? 0 : reply->length.value_or(UINT64_MAX));
-  const bool copied = copy_message(*upstream, input, reply->size, body, client.stream, client, yield) == Copied::all;
-  return copied && sent_all && reply->keep_alive ? Forwarded::keep : Forwarded::close;
+  return stream_body(relay.io(), *upstream, input, request, client, yield);
 }
 
 }  // namespace sd::http

@@ -34,6 +34,7 @@ class Relay {
                                Transport transport = Transport::by_policy);
   // Whether a stream with no request in flight can carry another.
   bool is_reusable(Stream& stream, std::string_view secret) const { return is_current_(secret) && stream.is_quiet(); }
+  boost::asio::io_context& io() const { return io_; }
   void stop();  // closes all streams
 
  private:
