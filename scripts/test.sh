@@ -93,7 +93,7 @@ run_ctest() { ctest --test-dir "build/$1" -j "$jobs" --output-on-failure --timeo
 # Address randomisation beyond 28 bits confuses the thread sanitizer of this compiler.
 without_aslr() { setarch "$(uname -m)" -R "$@"; }
 tsan_tests=(core_base_test runtime_{os,net,client,node}_test)
-build_tsan() { configure tsan && without_aslr cmake --build --preset tsan -j "$jobs" --target "${tsan_tests[@]}"; }
+build_tsan() { configure tsan && without_aslr cmake --build --preset tsan -j "$jobs" --target sheep "${tsan_tests[@]}"; }
 run_tsan() {
   local target
   for target in "${tsan_tests[@]}"; do without_aslr "build/tsan/bin/$target" || return 1; done
@@ -178,7 +178,7 @@ real_programs() {
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
   if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
-  for name in recovery ec vdi dog fencing backup md failover members http security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
+  for name in recovery ec vdi dog fencing backup md failover members http spread security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   step 'test-docs' scripts/test-docs.py
@@ -227,7 +227,7 @@ builds_and_seeds() {
   step 'slow unit tests' run_ctest sim -R "$slow" -E 'World\.EveryRegression'
   step 'planted bugs of one machine' build/sim/bin/core_gateway_test --gtest_filter='*PlantedBugs*'
   (( ! long )) || step 'sim compilers agree' compilers_agree 1..400
-  step 'build debug' build debug --target tests fuzzers sheepsim
+  step 'build debug' build debug --target tests fuzzers sheepsim sheep dog sheepfs
   step 'sim debug' build/debug/bin/sheepsim --seeds 1..10 --jobs "$jobs"
   step 'sim same traces' same_traces 1..5
   local not_now=$timed
@@ -258,8 +258,13 @@ wait
 
 step 'unit tests debug, runtime' run_ctest debug -R "$timed"
 last_steps() {
-  step 'tsan' run_tsan
   step 'fuzz run' fuzz_run
+  step 'tsan' run_tsan
+  local name
+  for name in debug tsan; do step "test-services $name" scripts/sanitized.sh $name scripts/test-services.sh; done
+  (( long )) || return 0
+  for name in http spread nfs sheepfs dog backup; do step "test-$name debug" scripts/sanitized.sh debug "scripts/test-$name.sh"; done
+  for name in http spread nfs; do step "test-$name tsan" scripts/sanitized.sh tsan "scripts/test-$name.sh"; done
 }
 lane last_steps
 (( list )) || lane last_steps
