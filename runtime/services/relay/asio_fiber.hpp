@@ -1,5 +1,6 @@
 // Fibers on an Asio loop that one thread runs.
 #pragma once
+#include <boost/asio/error.hpp>  // spawn.hpp lacks it
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/spawn.hpp>
 
