@@ -14,6 +14,8 @@
 #include "core/services/s3/cors.hpp"
 #include "core/services/s3/documents.hpp"
 #include "core/services/s3/form_policy.hpp"
+#include "core/services/s3/lifecycle.hpp"
+#include "core/services/s3/object_lock.hpp"
 #include "core/services/s3/policy.hpp"
 #include "core/services/swift/manifest.hpp"
 
@@ -33,6 +35,17 @@ void read_xml(std::string_view text) {
     require(s3::acl_of_text(s3::to_text(*acl)) == *acl);
   if (const auto tags = s3::parse_tagging(text)) require(s3::tags_of_text(s3::to_text(*tags)) == *tags);
   if (const auto rules = s3::parse_cors(text)) require(s3::parse_cors(s3::render_cors(*rules)).has_value());
+  if (const auto lifecycle = s3::parse_lifecycle(text)) {
+    require(s3::parse_lifecycle(s3::render(*lifecycle)).value().rules == lifecycle->rules);
+    require(!lifecycle->of_version({.key = "key", .delete_marker = true, .has_older = true}));
+    if (const auto expiration = lifecycle->of_version({"key", "a=b", 5}))
+      require(lifecycle->first_covered("key") == "key" && http::is_header_value(s3::expiration_header(*expiration)));
+  }
+  if (const auto lock = s3::parse_lock_configuration(text))
+    require(s3::parse_lock_configuration(s3::render(*lock)).value().retention_from(1) == lock->retention_from(1));
+  if (const auto retention = s3::parse_retention(text, 0))
+    require(s3::parse_retention(s3::render(*retention), 0).value() == *retention);
+  (void)s3::parse_legal_hold(text);
   (void)s3::parse_delete(text);
   (void)s3::parse_complete(text);
   (void)s3::parse_versioning(text);

@@ -11,8 +11,6 @@ namespace sd::s3 {
 
 namespace {
 
-constexpr std::string_view user_variables[] = {"${aws:username}", "${aws:userid}"};
-
 // Condition keys in lowercase. The first list names who sends a request. Its keys after the third describe AWS
 // networks and services, so no request has them here.
 constexpr std::string_view source_keys[] = {"aws:sourceip",  "aws:username",   "aws:userid",        "aws:sourcearn",
@@ -22,12 +20,17 @@ constexpr std::string_view request_keys[] = {"aws:securetransport",
                                              "aws:referer",
                                              "aws:currenttime",
                                              "aws:epochtime",
+                                             "aws:principaltype",
                                              "s3:prefix",
                                              "s3:delimiter",
                                              "s3:max-keys",
                                              "s3:versionid",
                                              "s3:if-match",
                                              "s3:if-none-match",
+                                             "s3:object-lock-mode",
+                                             "s3:object-lock-legal-hold",
+                                             "s3:object-lock-retain-until-date",
+                                             "s3:object-lock-remaining-retention-days",
                                              "s3:x-amz-*",
                                              "s3:existingobjecttag/*",
                                              "s3:requestobjecttag/*"};
@@ -57,44 +60,32 @@ bool remove_front(std::string_view& text, std::string_view front) {
   return true;
 }
 
+bool is_condition_key(std::string_view name) {
+  const auto names_key = [key = http::to_lower(name)](std::string_view known) { return matches(known, key); };
+  return std::ranges::any_of(source_keys, names_key) || std::ranges::any_of(request_keys, names_key);
+}
+
 }  // namespace
 
-bool matches(std::string_view pattern, std::string_view text) {
-  std::size_t p = 0, t = 0, star = std::string_view::npos, after = 0;
-  while (t < text.size()) {
-    if (p < pattern.size() && pattern[p] == '*') {
-      star = p++;
-      after = t;
-    } else if (p < pattern.size() && (pattern[p] == '?' || pattern[p] == text[t])) {
-      ++t;
-      if (pattern[p++] == '?')
-        while (t < text.size() && (text[t] & 0xc0) == 0x80) ++t;  // the rest of a UTF-8 character
-    } else if (star != std::string_view::npos) {
-      p = star + 1;
-      t = ++after;
-    } else {
-      return false;
-    }
-  }
-  while (p < pattern.size() && pattern[p] == '*') ++p;
-  return p == pattern.size();
+std::optional<std::string> PolicyRequest::value_of(std::string_view key) const {
+  if (http::equal_ignoring_case(key, "aws:PrincipalType")) return user.empty() ? "Anonymous" : "User";
+  if (http::equal_ignoring_case(key, "aws:username") || http::equal_ignoring_case(key, "aws:userid"))
+    return user.empty() ? std::nullopt : std::optional<std::string>(user);
+  return value ? value(key) : std::nullopt;
 }
 
-std::optional<std::string> expand_variables(std::string_view text, std::string_view user) {
-  std::string out;
-  while (!text.empty()) {
-    if (text.front() == '$' && std::ranges::any_of(user_variables, [&](auto v) { return remove_front(text, v); })) {
-      if (user.empty() || user.find_first_of("*?") != std::string_view::npos) return std::nullopt;
-      out += user;
-    } else {
-      out += text.front();
-      text.remove_prefix(1);
-    }
-  }
-  return out;
+std::optional<Pattern> PolicyRequest::expand(std::string_view text) const {
+  return expand_variables(text, [this](std::string_view key) { return value_of(key); });
 }
 
-bool has_unknown_variable(std::string_view text) { return expand_variables(text, "user")->contains("${"); }
+bool has_unknown_variable(std::string_view text) {
+  bool unknown = false;
+  const auto pattern = expand_variables(text, [&](std::string_view key) {
+    unknown = unknown || !is_condition_key(key);
+    return std::string();
+  });
+  return unknown || !pattern;
+}
 
 std::optional<Condition> Condition::make(std::string_view name, std::string key, std::vector<std::string> values) {
   Condition c;
@@ -127,9 +118,10 @@ std::optional<Condition> Condition::make(std::string_view name, std::string key,
   return c;
 }
 
-bool Condition::test(std::string_view wanted, std::string_view value) const {
+bool Condition::test(const Pattern& pattern, std::string_view value) const {
+  const std::string_view wanted = pattern.text;
   if (test_ == Test::equal) return wanted == value;
-  if (test_ == Test::like) return matches(wanted, value);
+  if (test_ == Test::like) return pattern.matches(value);
   if (test_ == Test::address) return is_in_network(wanted, value);
   if (test_ != Test::number && test_ != Test::date) return http::equal_ignoring_case(wanted, value);
   const auto parse = test_ == Test::date ? parse_policy_date : parse_integer;
@@ -138,11 +130,11 @@ bool Condition::test(std::string_view wanted, std::string_view value) const {
 }
 
 bool Condition::holds(const PolicyRequest& request) const {
-  auto value = request.value ? request.value(key_) : std::nullopt;
+  auto value = request.value_of(key_);
   if (test_ == Test::null) value = value ? "false" : "true";
   if (!value) return if_absent_;
   return negated_ != std::ranges::any_of(values_, [&](const std::string& wanted) {
-           const auto expanded = expand_variables(wanted, request.user);
+           const auto expanded = request.expand(wanted);
            return expanded && test(*expanded, *value);
          });
 }
@@ -159,9 +151,7 @@ bool Condition::is_valid(std::string_view wanted) const {
 }
 
 std::optional<std::string> Condition::problem() const {
-  const auto names_key = [key = http::to_lower(key_)](std::string_view known) { return matches(known, key); };
-  if (std::ranges::none_of(source_keys, names_key) && std::ranges::none_of(request_keys, names_key))
-    return "The condition key " + key_ + " is not supported";
+  if (!is_condition_key(key_)) return "The condition key " + key_ + " is not supported";
   if (values_.empty()) return "The condition on " + key_ + " has no value";
   for (const std::string& wanted : values_)
     if (!is_valid(wanted)) return "The value " + wanted + " is not valid in the condition on " + key_;

@@ -2,28 +2,27 @@
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_condition_operators.html
 #pragma once
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-namespace sd::s3 {
+#include "core/services/s3/pattern.hpp"
 
-// `*` matches any text, `?` one character.
-bool matches(std::string_view pattern, std::string_view text);
+namespace sd::s3 {
 
 struct PolicyRequest {
   std::string_view user;      // id; empty: anonymous
   std::string_view action;    // "s3:GetObject"
   std::string_view resource;  // "bucket" or "bucket/key"
-  // The value of a condition key, such as "aws:SourceIp" or "s3:prefix"; nothing if the request has none.
-  std::function<std::optional<std::string>(std::string_view)> value;
+  KeyLookup value;            // of the keys that do not follow from `user`
+
+  std::optional<std::string> value_of(std::string_view key) const;
+  // Nothing, which matches nothing, if a variable has no value in this request.
+  std::optional<Pattern> expand(std::string_view text) const;
 };
 
-// Replaces ${aws:username} and ${aws:userid}. Nothing, which matches nothing, if the text needs a user and the request
-// is anonymous or the user's id would act as a wildcard.
-std::optional<std::string> expand_variables(std::string_view text, std::string_view user);
+// Whether a variable is malformed or names no supported condition key.
 bool has_unknown_variable(std::string_view text);
 
 class Condition {
@@ -40,7 +39,7 @@ class Condition {
 
  private:
   enum class Test : std::uint8_t { equal, equal_ignoring_case, like, boolean, address, null, number, date };
-  bool test(std::string_view wanted, std::string_view value) const;
+  bool test(const Pattern& pattern, std::string_view value) const;
   bool is_valid(std::string_view wanted) const;
 
   Test test_ = Test::equal;

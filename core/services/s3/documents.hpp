@@ -15,6 +15,8 @@ namespace sd::s3 {
 
 inline constexpr std::size_t max_key = 1024, max_deletes = 1000, max_parts = 10000;
 inline constexpr std::uint64_t max_part = 5ull << 30, least_part = 5u << 20;
+inline constexpr std::int64_t ms_per_day = 86'400'000;
+inline constexpr http::Moment year_10000 = 253'402'300'800'000;  // dates have four digits for the year
 
 // 3 to 63 lowercase letters, digits, dots and hyphens, no address.
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html

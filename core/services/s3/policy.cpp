@@ -74,6 +74,13 @@ std::optional<std::string> unknown_element(const json& object, std::initializer_
   return std::nullopt;
 }
 
+std::size_t count_variables(const std::vector<std::string>& texts) {
+  std::size_t count = 0;
+  for (const std::string& text : texts)
+    for (auto at = text.find("${"); at != std::string::npos; at = text.find("${", at + 2)) ++count;
+  return count;
+}
+
 // Mistakes in a statement's structure that would otherwise change what it grants.
 std::optional<std::string> structure_problem(const json& statement) {
   if (auto problem = unknown_element(statement, {"Sid", "Effect", "Principal", "NotPrincipal", "Action", "NotAction",
@@ -112,6 +119,7 @@ std::expected<Policy::Statement, Error> Policy::read_statement(const json& from,
     return malformed("A statement must have a Principal, an Action and a Resource");
   s.principals = *principals;
   s.actions = *actions;
+  s.variables = count_variables(*resources);
   s.problem = structure_problem(from);
   for (const std::string& action : s.actions)
     if (action != "*" && !http::to_lower(action).starts_with("s3:")) s.problem = action + " is not an S3 action";
@@ -120,7 +128,7 @@ std::expected<Policy::Statement, Error> Policy::read_statement(const json& from,
     if (!name || !(matches(name->substr(0, name->find('/')), bucket) || matches(*name, bucket)))
       s.problem = "Every resource must be this bucket or objects in it";
     if (has_unknown_variable(resource))
-      s.problem = "Only the variables ${aws:username} and ${aws:userid} are supported";
+      s.problem = "The resource " + resource + " has a malformed or unsupported variable";
     if (name) s.resources.emplace_back(*name);
   }
   if (!from.contains("Condition")) return s;
@@ -132,6 +140,7 @@ std::expected<Policy::Statement, Error> Policy::read_statement(const json& from,
       auto condition = texts ? Condition::make(name, key, *texts) : std::nullopt;
       if (!condition) return malformed("The condition " + name + " is unknown or has invalid values");
       if (auto problem = condition->problem()) s.problem = std::move(problem);
+      s.variables += count_variables(*texts);
       s.conditions.push_back(std::move(*condition));
     }
   }
@@ -160,6 +169,7 @@ std::expected<Policy, Error> Policy::parse(std::string_view text, std::string_vi
   if (const auto problem = unknown_element(*document, {"Version", "Id", "Statement"})) return malformed(*problem);
   for (const Statement& statement : policy->statements_)
     if (statement.problem) return malformed(*statement.problem);
+  if (policy->variables() > max_policy_variables) return malformed("A policy may use at most 100 variables");
   return policy;
 }
 
@@ -180,8 +190,8 @@ bool Policy::applies(const Statement& s, const PolicyRequest& request) {
     return matches(http::to_lower(action), http::to_lower(request.action));
   };
   const auto lies = [&](const std::string& resource) {
-    const auto pattern = expand_variables(resource, request.user);
-    return pattern && matches(*pattern, request.resource);
+    const auto pattern = request.expand(resource);
+    return pattern && pattern->matches(request.resource);
   };
   return std::ranges::any_of(s.principals, meant) != s.not_principal &&
          std::ranges::any_of(s.actions, acts) != s.not_action &&
@@ -197,6 +207,12 @@ Policy::Effect Policy::evaluate(const PolicyRequest& request) const {
     effect = Effect::allow;
   }
   return effect;
+}
+
+std::size_t Policy::variables() const {
+  std::size_t count = 0;
+  for (const Statement& statement : statements_) count += statement.variables;
+  return count;
 }
 
 bool Policy::is_public() const {

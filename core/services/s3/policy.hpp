@@ -15,6 +15,7 @@
 namespace sd::s3 {
 
 inline constexpr std::size_t max_policy = 20 << 10;  // bytes
+inline constexpr std::size_t max_policy_variables = 100;
 
 class Policy {
  public:
@@ -28,13 +29,15 @@ class Policy {
   static Policy load(std::string_view json, std::string_view bucket);
 
   Effect evaluate(const PolicyRequest& request) const;  // a denial beats all else
-  bool is_public() const;  // it grants something to everybody, not only to fixed users or networks
+  bool is_public() const;         // it grants something to everybody, not only to fixed users or networks
+  std::size_t variables() const;  // occurrences of "${"
 
  private:
   struct Statement {
     bool allow = false, not_principal = false, not_action = false, not_resource = false;
     std::vector<std::string> principals{}, actions{}, resources{};
     std::vector<Condition> conditions{};
+    std::size_t variables = 0;
     std::optional<std::string> problem{};  // why `parse` refuses it
   };
   static std::expected<Statement, Error> read_statement(const nlohmann::json& from, std::string_view bucket);

@@ -37,6 +37,27 @@ TEST(Policy, AVariableStandsForTheUserAndIsNoWildcard) {
   EXPECT_FALSE(covers("b/${aws:username}*", "b/alice/a", ""));
 }
 
+TEST(Policy, VariablesHaveEscapesAndDefaults) {
+  EXPECT_TRUE(covers("b/${AWS:UserName}/*", "b/*/a", "*"));
+  EXPECT_TRUE(covers("b/${*}${?}${$}{a}?", "b/*?${a}x"));
+  for (const char* resource : {"b/", "b/a"}) EXPECT_FALSE(covers("b/${*}", resource) || covers("b/${?}", resource));
+  EXPECT_TRUE(covers("b/${aws:username, 'it''s}'}/*", "b/it's}/a"));
+  EXPECT_FALSE(covers("b/${aws:username, 'guest'}", "b/guest", "alice"));
+  EXPECT_FALSE(covers("b/${aws:username, '*'}", "b/a"));
+  EXPECT_TRUE(covers("b/${aws:PrincipalType}", "b/Anonymous"));
+  for (const char* text : {"${", "${}", "${aws:userid", "${aws:userid, a}", "${aws:userid, 'a}", "${other, 'a'}"})
+    EXPECT_TRUE(has_unknown_variable(text)) << text;
+}
+
+TEST(Condition, AValueFromTheRequestIsNeitherAWildcardNorAVariable) {
+  const auto like = [](const std::string& referer, const std::string& prefix) {
+    const auto value = [&](std::string_view key) { return key == "s3:prefix" ? prefix : referer; };
+    return Condition::make("StringLike", "s3:prefix", {"${aws:Referer}/*"}).value().holds({"a", "", "", value});
+  };
+  EXPECT_TRUE(like("a", "a/1"));
+  for (const char* referer : {"*", "?", "${aws:username}"}) EXPECT_FALSE(like(referer, "a/1")) << referer;
+}
+
 TEST(Policy, WhatWouldBeMisreadIsRefusedAndGrantsNothingIfStored) {
   for (const std::string& text :
        {document(R"("Resource": "*", "Conditions": {})"), document(R"("NotResource": [])"),

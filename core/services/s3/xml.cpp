@@ -1,5 +1,6 @@
 #include "core/services/s3/xml.hpp"
 
+#include <algorithm>
 #include <charconv>
 
 #include "core/services/http/limits.hpp"
@@ -37,6 +38,18 @@ pugi::xml_node parse_xml(pugi::xml_document& document, std::string_view text, co
   if (!document.load_buffer(text.data(), text.size(), pugi::parse_default | pugi::parse_ws_pcdata_single)) return {};
   XmlShapeCheck check;
   return document.traverse(check) ? document.child(root) : pugi::xml_node();
+}
+
+bool has_only(pugi::xml_node node, std::initializer_list<std::string_view> children) {
+  const auto listed = [&](std::string_view name) { return std::ranges::find(children, name) != children.end(); };
+  const auto is_element = [](pugi::xml_node child) { return child.type() == pugi::node_element; };
+  return std::all_of(node.begin(), node.end(), [&](pugi::xml_node child) {
+    if (!is_element(child))
+      return std::string_view(child.value()).find_first_not_of(" \t\r\n") == std::string_view::npos;
+    const std::string name = child.name();
+    if (listed(name + '*')) return true;
+    return !child.next_sibling(child.name()) && (listed(name + '/') || (listed(name) && !child.find_child(is_element)));
+  });
 }
 
 XmlWriter::XmlWriter(std::string_view root, bool with_namespace)
