@@ -2,7 +2,6 @@
 // disks in turn. Nothing that was answered is lost, nothing is there by halves, and what a row names is what was
 // stored. The simulator may not use runtime/, where the catalog is; this program may use both.
 #include <gtest/gtest.h>
-#include <sqlite3.h>
 
 #include <future>
 #include <set>
@@ -82,8 +81,9 @@ class SimDevice final : public catalog::BlockDevice {
   sim::DiskUser user_;
 };
 
+Time stopped_clock() { return 0; }  // so that a run can be repeated
+
 void schema(Database& db) {
-  db.run("PRAGMA wal_autocheckpoint = 8");  // pages: the log is emptied into the database often
   db.run("CREATE TABLE IF NOT EXISTS objects (n INTEGER PRIMARY KEY, slot INTEGER, filler BLOB)");
   db.run("CREATE TABLE IF NOT EXISTS counted (n INTEGER PRIMARY KEY)");
 }
@@ -102,7 +102,8 @@ std::uint64_t place_of(std::int64_t slot) { return static_cast<std::uint64_t>(sl
 std::set<std::int64_t> store_objects(Power& power, std::int64_t count) {
   std::set<std::int64_t> there;
   SimDevice data(power, "data");
-  auto opened = Catalog::open(std::make_unique<SimDevice>(power, "catalog"), schema);
+  auto opened = Catalog::open(std::make_unique<SimDevice>(power, "catalog"), schema,
+                              {.clock = stopped_clock, .checkpoint_frames = 8});
   if (!opened) return there;
   Catalog& catalog = **opened;
   for (std::int64_t n = 0; n < count; ++n) {
@@ -164,7 +165,6 @@ void check_objects(sim::Scenario& s, const std::set<std::int64_t>& answered, std
 
 // Returns how many syncs there were. Power fails at the one of that number, if there are so many.
 std::uint64_t lose_power(std::uint32_t nodes, std::int64_t count, std::uint64_t at, std::uint64_t seed) {
-  sqlite3_test_control(SQLITE_TESTCTRL_PRNG_SEED, static_cast<int>(seed), nullptr);  // so that a run can be repeated
   sim::Scenario s({.nodes = nodes, .copies = nodes, .objects = 1, .seed = seed});
   EXPECT_EQ(s.order(client::VdiCreate{"catalog", catalog::least_device}), "");
   EXPECT_EQ(s.order(client::VdiCreate{"data", 1ull << 40}), "");
@@ -205,7 +205,7 @@ bool lose_power_while_closing(std::uint64_t at, std::uint64_t seed) {
     const auto table = [](Database& db) {
       db.run("CREATE TABLE IF NOT EXISTS t (n INTEGER PRIMARY KEY, version, filler)");
     };
-    return Catalog::open(std::make_unique<SimDevice>(power, "catalog"), table).value();
+    return Catalog::open(std::make_unique<SimDevice>(power, "catalog"), table, {.clock = stopped_clock}).value();
   };
   Power power(s, never, seed);
   auto before = open(power);

@@ -9,6 +9,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "runtime/os/clock.hpp"
+#include "runtime/services/catalog/schema_copy.hpp"
 #include "runtime/services/env/thread_worker.hpp"
 
 namespace sd::catalog {
@@ -22,10 +23,9 @@ struct Job {
   Status status = Status::ok;
 };
 
-bool concerns_one(Status status) {
-  return status == Status::exists || status == Status::invalid || status == Status::not_found ||
-         status == Status::not_supported;
-}
+constexpr Time idle_time = milliseconds(500);  // without a commit
+constexpr Time longest_checkpoint_interval = seconds(30), checkpoint_retry = seconds(1);
+constexpr PageNumber freed_pages_per_checkpoint = 1024;
 
 }  // namespace
 
@@ -36,12 +36,15 @@ struct Catalog::Impl : std::enable_shared_from_this<Impl> {
   CatalogOptions options;
   services::Worker* worker = nullptr;  // a job must not own its worker
 
+  Time changed_at = 0, checkpointed_at = 0, retry_at = 0;
+  bool rested = false;  // PageStore::rest has succeeded since the last change
+
   std::mutex mutex;  // of what follows
   std::deque<Job> waiting;
   bool stopping = false, running = false;
   std::uint64_t pause = 0;
 
-  std::atomic<bool> lost = false;
+  std::atomic<bool> lost = false, resumed = false;
   std::atomic<Time> lease_end = 0;
   std::atomic<std::uint64_t> operations = 0;
 
@@ -51,7 +54,10 @@ struct Catalog::Impl : std::enable_shared_from_this<Impl> {
   }
   void run();
   void renew_lease();
+  Status execute(Work& work);
+  void drop_transaction();
   void carry_out(std::vector<Job>& batch);
+  void maintain();
 };
 
 void Catalog::Impl::run() {
@@ -59,7 +65,7 @@ void Catalog::Impl::run() {
     {
       const std::lock_guard lock(mutex);
       if (stopping && waiting.empty()) break;
-      running = pause == 0 && !waiting.empty();
+      running = pause == 0 && (!waiting.empty() || (!lost && vfs->store().has_untrimmed()));
       if (!running) return;
       while (!waiting.empty() && batch.size() < options.max_batch) {
         batch.push_back(std::move(waiting.front()));
@@ -72,10 +78,11 @@ void Catalog::Impl::run() {
       for (Job& job : batch) job.status = Status::unavailable;
     else
       carry_out(batch);
+    if (!lost) maintain();
     for (Job& job : batch) job.done(job.status);
   }
-  lost = true;
-  database.reset();  // it may have to write
+  if (!lost.exchange(true) && !rested) vfs->store().rest();
+  database.reset();
   vfs.reset();
   device.reset();  // who else wants it may have it now
 }
@@ -89,40 +96,88 @@ void Catalog::Impl::renew_lease() {
     lost = true;
 }
 
-// Runs everything in one transaction. What fails for reasons of its own is undone alone.
-void Catalog::Impl::carry_out(std::vector<Job>& batch) {
+// Leaves the changes of successful work in the store's open transaction.
+Status Catalog::Impl::execute(Work& work) {
   Database& db = *database;
-  const bool durable = std::ranges::find(batch, Catalog::When::durable, &Job::when) != batch.end();
-  vfs->flush_commits(durable);
-  db.run("BEGIN");
-  for (Job& job : batch) {
-    db.run("SAVEPOINT work");
-    job.work(db);
-    if (!db.failed()) {
-      db.run("RELEASE work");
-    } else if (concerns_one(db.failure())) {
-      job.status = db.failure();
-      db.forgive();
-      db.run("ROLLBACK TO work");
-      db.run("RELEASE work");
-    }
-    if (db.failed()) break;
-  }
+  db.begin_work();
+  const std::int64_t changes = db.changed_rows();
+  work(db);
+  const bool finished = !db.failed();
   db.run("COMMIT");
-  if (!db.failed()) {
-    if (!durable || vfs->flush() == Status::ok) return;  // of what was only stored before
-    lost = true;
-    for (Job& job : batch) job.status = Status::unavailable;
-    return;
-  }
-  // Without space nothing was sent, and the database goes on. Otherwise only the disk knows whether the transaction is
-  // on it, and the database has to be opened anew.
-  const Status failure = db.failure() == Status::no_space ? Status::no_space : Status::unavailable;
+  const Status status = db.failure();
+  if (status == Status::ok) return status;
   db.forgive();
   if (db.in_transaction()) db.run("ROLLBACK");
-  if (db.failed() || failure != Status::no_space) lost = true;
-  db.forgive();
-  for (Job& job : batch) job.status = failure;
+  if (db.failed() || vfs->store().has_transaction()) drop_transaction();
+  // SQLite commits nothing once it has seen a corrupt page, but a check that forgave it has nothing to commit.
+  return finished && status == Status::damaged && db.changed_rows() == changes ? Status::ok : status;
+}
+
+void Catalog::Impl::drop_transaction() {
+  vfs->store().drop_transaction();
+  database->reconnect();
+  if (database->failed()) lost = true;
+}
+
+void Catalog::Impl::carry_out(std::vector<Job>& batch) {
+  PageStore& store = vfs->store();
+  const bool durable = std::ranges::find(batch, Catalog::When::durable, &Job::when) != batch.end();
+  std::vector<Job*> uncommitted;  // work that has made or seen changes which are not in the log
+  const auto commit = [&] {
+    const Status status = store.commit(durable);
+    if (status != Status::ok)
+      for (Job* job : uncommitted) job->status = status;
+    if (status == Status::no_space) drop_transaction();
+    uncommitted.clear();
+    return status;
+  };
+  for (Job& job : batch) {
+    if (lost || store.lost()) break;
+    job.status = execute(job.work);
+    if (store.has_transaction() && !store.fits_in_log()) {
+      job.status = commit();
+      store.checkpoint();
+    }
+    if (store.has_transaction()) {
+      job.status = store.accept(database->may_use_reserve());
+      if (job.status == Status::no_space) drop_transaction();
+      changed_at = options.clock();
+      if (std::exchange(rested, false)) checkpointed_at = changed_at;
+    }
+    if (store.has_batch()) uncommitted.push_back(&job);
+  }
+  if (lost || commit() == Status::unavailable) {
+    lost = true;
+    for (Job& job : batch) job.status = Status::unavailable;
+  }
+}
+
+void Catalog::Impl::maintain() {
+  PageStore& store = vfs->store();
+  const Time now = options.clock();
+  // A pause is for a snapshot, which takes over the blocks that deletes and takeovers must be able to overwrite.
+  const bool after_snapshot = resumed.exchange(false);
+  if (after_snapshot) {
+    store.on_snapshot();
+    Page holder;
+    const BlockDevice::Piece piece{holder_offset, holder};
+    if (device->read(holder_offset, holder) == Status::ok) device->write({&piece, 1});
+  }
+  const bool idle = after_snapshot || now - changed_at >= idle_time;
+  // Random changes to a larger database hit the same page less often, so it takes a longer log to combine them.
+  const auto longest_log =
+      std::clamp<std::uint64_t>(store.header().used() / 4, options.checkpoint_frames, 4 * options.checkpoint_frames);
+  const bool due = idle || store.log_frames() >= longest_log ||
+                   store.freed_since_checkpoint() >= freed_pages_per_checkpoint ||
+                   now - checkpointed_at >= longest_checkpoint_interval;
+  if (after_snapshot || (due && !rested && now >= retry_at)) {
+    const bool done = (idle ? store.rest() : store.checkpoint()) == Status::ok;
+    rested = idle && done;
+    checkpointed_at = now;
+    if (!done) retry_at = now + checkpoint_retry;
+  }
+  if (store.has_untrimmed()) store.trim_some();
+  if (store.lost()) lost = true;
 }
 
 std::expected<std::unique_ptr<Catalog>, std::string> Catalog::open(std::shared_ptr<BlockDevice> device, Work schema,
@@ -130,7 +185,9 @@ std::expected<std::unique_ptr<Catalog>, std::string> Catalog::open(std::shared_p
   auto impl = std::make_shared<Impl>();
   impl->device = std::move(device);
   impl->options = options;
-  auto vfs = Vfs::open(*impl->device);
+  if (!options.clock) impl->options.clock = runtime::steady_now;
+  impl->changed_at = impl->checkpointed_at = impl->options.clock();
+  auto vfs = Vfs::open(*impl->device, static_cast<std::uint64_t>(impl->changed_at));
   if (!vfs) return std::unexpected(std::move(vfs.error()));
   impl->vfs = std::move(*vfs);
   auto database = Database::open(*impl->vfs, options.cache_bytes);
@@ -140,10 +197,18 @@ std::expected<std::unique_ptr<Catalog>, std::string> Catalog::open(std::shared_p
   db.run("BEGIN");
   schema(db);
   db.run("COMMIT");
+  if (db.failure() == Status::damaged) return std::unexpected(needs_salvage("the database"));
   if (db.failed()) return std::unexpected("cannot initialize the catalog database: " + db.failure_text());
+  if (PageStore& store = impl->vfs->store(); store.has_transaction()) {
+    Status status = store.accept(true);
+    if (status == Status::ok) status = store.commit(true);
+    if (status != Status::ok)
+      return std::unexpected("cannot initialize the catalog database: " + std::string(to_string(status)));
+    store.rest();
+  }
+  update_schema_copy(db, *impl->device);
   auto worker = options.worker ? std::move(impl->options.worker) : services::make_thread_worker();
   impl->worker = worker.get();
-  if (!options.clock) impl->options.clock = runtime::steady_now;
   return std::unique_ptr<Catalog>(new Catalog(std::move(worker), std::move(impl)));
 }
 
@@ -180,6 +245,7 @@ void Catalog::pause(std::uint64_t token, Done done) {
 bool Catalog::resume(std::uint64_t token) {
   const std::lock_guard lock(impl_->mutex);
   if (token == 0 || impl_->pause != token) return false;
+  impl_->resumed = true;
   impl_->pause = 0;
   impl_->wake();
   return true;
@@ -192,7 +258,7 @@ bool Catalog::lost() const { return impl_->lost; }
 bool Catalog::has_lease() const { return !lost() && impl_->options.clock() < impl_->lease_end; }
 
 void Catalog::confirm(Done done) {
-  // Other work of the same transaction may run out of space; the lease was renewed before that.
+  // Other work of the same commit may run out of space; the lease was renewed before that.
   submit([](Database&) {},
          [done = std::move(done)](Status status) mutable { done(status == Status::no_space ? Status::ok : status); },
          When::stored);

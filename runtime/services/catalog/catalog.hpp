@@ -4,12 +4,15 @@
 // How to use it:
 //   1. Attach the disk exclusively: `DiskDevice` (disk_device.hpp), or any BlockDevice. Whoever has it is the only one.
 //   2. `Catalog::open(device, schema)`. What was committed is there, what was not is gone.
-//   3. `submit(work, done)` from any thread. `work` runs on the catalog's thread, inside a transaction that it shares
-//      with others; `done` is told, on that thread, once all of it is durable. Work reads what earlier work wrote.
+//   3. `submit(work, done)` from any thread. `work` runs on the catalog's thread, in a transaction of its own;
+//      `done` is told, on that thread, once it is durable. Work reads what earlier work wrote.
 //      With `When::stored` it is told earlier: no death of nodes undoes the work then, but a loss of power of all of
 //      them may, with all that followed it. The next work that is to be durable makes that durable, too.
-//   4. A failure of `work` (see Database) undoes this work alone. `lost` after a failure of the disk: nothing is served
-//      any more, make a new Catalog, here or on another node.
+//   4. Work that fails (see Database), needs a damaged page (`damaged`) or needs space that the cluster lacks
+//      (`no_space`) is undone alone. After any failure but `unavailable` the work is not committed and never will be.
+//      Work that deletes more rows than it inserts may use a reserve, so it succeeds on a full cluster.
+//   5. `lost` after a failure of the disk: nothing is served any more, make a new Catalog, here or on another node.
+//   6. Call confirm() each second while there is no work. An idle catalog uses that to empty its log.
 //
 // Another node may take the disk while this one is paused or cut off, and caches would go on serving old data. So the
 // holder has a lease: BlockDevice::check_attached proves that it still has the disk, and the proof counts
@@ -33,11 +36,12 @@ namespace sd::catalog {
 using services::lease_time;
 
 struct CatalogOptions {
-  std::size_t cache_bytes = 16u << 20;         // for pages; the log takes as much again
-  std::size_t max_batch = 256;                 // pieces of work in one transaction
+  std::size_t cache_bytes = 64u << 20;         // for pages, filled on demand; those in the log come on top
+  std::size_t max_batch = 256;                 // pieces of work in one commit
   std::size_t max_waiting = 8192;              // more are refused with `busy`
   std::shared_ptr<services::Worker> worker{};  // the catalog's thread; null: a new one
   std::function<Time()> clock{};               // null: the system's
+  std::uint64_t checkpoint_frames = 4096;      // log length; up to four times that for a large database
 };
 
 class Catalog {

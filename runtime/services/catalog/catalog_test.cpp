@@ -13,7 +13,6 @@ namespace sd::catalog {
 namespace catalog_test {
 
 void schema(Database& db) {
-  db.run("PRAGMA wal_autocheckpoint = 20");  // pages: the log is emptied into the database often
   db.run("CREATE TABLE IF NOT EXISTS a (n INTEGER PRIMARY KEY, filler BLOB)");
   db.run("CREATE TABLE IF NOT EXISTS b (n INTEGER PRIMARY KEY)");
 }
@@ -32,7 +31,10 @@ struct Borrowed final : BlockDevice {
   std::atomic<bool> taken = false;
 };
 
-auto open_on(CrashDisk& disk) { return Catalog::open(std::make_unique<Borrowed>(disk), schema); }
+auto open_on(CrashDisk& disk) {
+  return Catalog::open(std::make_unique<Borrowed>(disk), schema,
+                       {.clock = [] { return Time{0}; }, .checkpoint_frames = 20});
+}
 
 Status do_now(Catalog& catalog, Catalog::Work work, Catalog::When when = Catalog::When::durable) {
   std::promise<Status> promise;
@@ -186,18 +188,12 @@ void lose_power_at_any_flush(int durable_each) {
     }
 }
 
-// What does not fit into memory is sent before the commit, and is durable with it all the same.
 TEST(Catalog, LargeWorkIsDurableAsAWhole) {
   CrashDisk disk({}, CrashDisk::never, 1);
-  auto catalog = open_on(disk);
+  auto catalog = Catalog::open(std::make_unique<Borrowed>(disk), schema, {.clock = [] { return Time{0}; }});
   ASSERT_TRUE(catalog) << catalog.error();
-  // The second one finds an empty log that has its size already, and leaves it full.
   for (const int n : {1, 2})
-    ASSERT_EQ(do_now(**catalog,
-                     [n](Database& db) {
-                       if (n == 2) db.run("PRAGMA wal_autocheckpoint = 0");
-                       db.run("INSERT INTO a VALUES (?, zeroblob(6000000))", n);
-                     }),
+    ASSERT_EQ(do_now(**catalog, [n](Database& db) { db.run("INSERT INTO a VALUES (?, zeroblob(6000000))", n); }),
               Status::ok);
   CrashDisk after(disk.image(), CrashDisk::never, 1);
   auto again = open_on(after);

@@ -47,23 +47,43 @@ bool Query::is_null(int column) const { return sqlite3_column_type(statement_, c
 Database::Database(Vfs* vfs, sqlite3* handle)
     : vfs_(vfs), handle_(handle), statements_(std::make_unique<Statements>()) {}
 
-Database::~Database() {
+Database::~Database() { disconnect(); }
+
+void Database::disconnect() {
   for (const auto& [statement, text] : statements_->texts) sqlite3_finalize(statement);
-  sqlite3_close(handle_);
+  *statements_ = {};
+  counted_changes_ = 0;
+  sqlite3_close(std::exchange(handle_, nullptr));
+}
+
+void Database::reconnect() {
+  disconnect();
+  forgive();
+  note(sqlite3_open_v2("catalog", &handle_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
+                       vfs_->name()));
+  // The large cache is the store's. Some distributions turn secure_delete on, which logs every freed page.
+  script(
+      "PRAGMA locking_mode = EXCLUSIVE; PRAGMA page_size = 4096; PRAGMA journal_mode = MEMORY;"
+      "PRAGMA cache_spill = OFF; PRAGMA cache_size = 512; PRAGMA secure_delete = FAST;"
+      "PRAGMA foreign_keys = OFF; PRAGMA temp_store = MEMORY");
+}
+
+void Database::begin_work() {
+  run("BEGIN");
+  row_balance_ = 0;
+  uses_reserve_ = false;
+}
+
+void Database::repair_from_cache() {
+  if (vfs_) vfs_->store().repair_from_cache();
+  sqlite3_db_release_memory(handle_);
 }
 
 std::expected<std::unique_ptr<Database>, std::string> Database::open(Vfs& vfs, std::size_t cache_bytes) {
-  sqlite3* handle = nullptr;
-  const int result =
-      sqlite3_open_v2("catalog", &handle, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, vfs.name());
-  std::unique_ptr<Database> database(new Database(&vfs, handle));
-  if (result != SQLITE_OK) return std::unexpected(fmt::format("cannot open the database: {}", sqlite3_errstr(result)));
-  // Exclusive before all else: then the index of the log is in this process's memory.
-  database->script(
-      "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
-      "PRAGMA wal_autocheckpoint = 4096; PRAGMA journal_size_limit = 33554432;"
-      "PRAGMA foreign_keys = OFF; PRAGMA temp_store = MEMORY");
-  database->script(fmt::format("PRAGMA cache_size = -{}", cache_bytes >> 10).c_str());
+  vfs.store().set_cache_size(cache_bytes);
+  std::unique_ptr<Database> database(new Database(&vfs, nullptr));
+  database->reconnect();
+  if (database->failure() == Status::damaged) return std::unexpected(needs_salvage("the schema of the database"));
   if (database->failed()) return std::unexpected(fmt::format("cannot open the database: {}", database->failure_text()));
   return database;
 }
@@ -103,7 +123,12 @@ sqlite3_stmt* Database::prepare(const char* sql) {
 void Database::release(sqlite3_stmt* statement) {
   sqlite3_reset(statement);
   sqlite3_clear_bindings(statement);
-  statements_->idle[statements_->texts.at(statement)].push_back(statement);
+  const char* sql = statements_->texts.at(statement);
+  statements_->idle[sql].push_back(statement);
+  const std::int64_t before = std::exchange(counted_changes_, sqlite3_total_changes64(handle_));
+  if (counted_changes_ == before) return;
+  if (std::string_view(sql).starts_with("DELETE")) row_balance_ -= counted_changes_ - before;
+  if (std::string_view(sql).starts_with("INSERT INTO")) row_balance_ += counted_changes_ - before;
 }
 
 void Database::bind(sqlite3_stmt* statement, int n, std::int64_t value, bool) {

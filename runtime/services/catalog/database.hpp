@@ -77,7 +77,7 @@ class Database {
   std::int64_t last_row_id() const;
   bool in_transaction() const;  // SQLite ends one by itself after some failures
 
-  // This piece of work is to be undone, and its submitter told `why`: exists, invalid or not_found.
+  // This piece of work is to be undone, and its submitter told `why`: any failure but `unavailable`.
   void give_up(Status why) {
     if (!failed()) failure_ = why;
   }
@@ -86,11 +86,24 @@ class Database {
   const std::string& failure_text() const { return failure_text_; }  // for the log
   void forgive();
 
+  // On a full cluster, work that deletes more rows than it inserts may use the catalog's reserve. Other work that frees
+  // space calls use_reserve().
+  void use_reserve() { uses_reserve_ = true; }
+  bool may_use_reserve() const { return uses_reserve_ || row_balance_ < 0; }
+  void begin_work();                                              // a transaction
+  std::int64_t changed_rows() const { return counted_changes_; }  // since reconnect()
+  // Forgets all cached pages, after the store has dropped some that SQLite committed. No query may be open.
+  void reconnect();
+  // Rewrites damaged pages that are still cached. Later reads then find the same damage as the next holder would.
+  void repair_from_cache();
+
  private:
   friend class Query;
+  friend class RowWriter;
   struct Statements;
   Database(Vfs* vfs, sqlite3* handle);
 
+  void disconnect();
   sqlite3_stmt* prepare(const char* sql);
   void bind(sqlite3_stmt* statement, int n, std::int64_t value, bool copy);
   void bind(sqlite3_stmt* statement, int n, std::string_view value, bool copy);
@@ -120,6 +133,8 @@ class Database {
   Vfs* vfs_;  // null: an ordinary file
   sqlite3* handle_;
   std::unique_ptr<Statements> statements_;
+  std::int64_t row_balance_ = 0, counted_changes_ = 0;
+  bool uses_reserve_ = false;
   Status failure_ = Status::ok;
   std::string failure_text_;
 };

@@ -9,6 +9,7 @@
 #include "core/client/protocol.hpp"
 #include "runtime/client/client_connection.hpp"
 #include "runtime/client/disk_client.hpp"
+#include "runtime/services/catalog/format.hpp"
 
 namespace sd::catalog {
 
@@ -50,6 +51,7 @@ struct DiskDevice::Impl {
   BufferPool pool{4u << 20};  // outlives the loop, whose handlers hold slices
   boost::asio::io_context io;
   runtime::DiskClient client;
+  std::size_t lease_block = 0;
 };
 
 DiskDevice::DiskDevice(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -124,10 +126,15 @@ Status DiskDevice::trim(std::uint64_t offset, std::uint64_t length) {
   return Status::ok;
 }
 
-// The VDI's owner refuses a read that is made under a lock which has ended.
+// The VDI's owner refuses a read that is made under a lock which has ended. An I/O error proves nothing, so after one
+// the next block is tried.
 Status DiskDevice::check_attached() {
-  std::array<std::byte, block_size> block;
-  return read(0, block);
+  constexpr std::array<std::uint64_t, 4> offsets{0, holder_offset, log_offset, database_offset};
+  Page block;
+  for (std::size_t tries = 0; tries < offsets.size(); ++tries, ++impl_->lease_block)
+    if (const Status status = read(offsets[impl_->lease_block % offsets.size()], block); !is_damage(status))
+      return status;
+  return Status::io_error;
 }
 
 // One request to a node's client port.

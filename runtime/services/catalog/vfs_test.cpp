@@ -101,15 +101,23 @@ struct Opened {
 
   // Each version rewrites every row, which adds 0.8 MB to the log.
   void write_versions(std::int64_t last) {
-    db->script("PRAGMA wal_autocheckpoint = 0; CREATE TABLE t (n INTEGER PRIMARY KEY, version INTEGER, filler BLOB)");
+    db->script("CREATE TABLE t (n INTEGER PRIMARY KEY, version INTEGER, filler BLOB)");
     for (std::int64_t version = 1; version <= last; ++version) {
       db->run("BEGIN");
       for (std::int64_t n = 0; n < rows; ++n) db->run("REPLACE INTO t VALUES (?, ?, zeroblob(3000))", n, version);
       db->run("COMMIT");
+      commit();
     }
     ASSERT_FALSE(db->failed()) << db->failure_text();
   }
-  void change_one_row() { EXPECT_EQ(db->run("UPDATE t SET filler = randomblob(3000) WHERE n = 0"), 1); }
+  void change_one_row() {
+    EXPECT_EQ(db->run("UPDATE t SET filler = randomblob(3000) WHERE n = 0"), 1);
+    commit();
+  }
+  void commit() {
+    EXPECT_EQ(vfs->store().accept(false), Status::ok);
+    EXPECT_EQ(vfs->store().commit(true), Status::ok);
+  }
   void expect_version(std::int64_t version) {
     auto count = db->query("SELECT count(*) FROM t WHERE version = ?", version);
     EXPECT_EQ(count.next() ? count.integer(0) : -1, rows);
@@ -136,8 +144,8 @@ std::vector<ObjectDisk::Image> crashes_of_closing() {
   Opened opened(disk);
   opened.write_versions(versions);
   EXPECT_EQ(disk.log_objects(), 3u);
-  auto images = disk.crashes_during([&] { opened.db.reset(); });
-  EXPECT_EQ(disk.log_objects(), 0u);
+  auto images = disk.crashes_during([&] { opened.vfs->store().rest(); });
+  EXPECT_EQ(disk.log_objects(), 1u);
   return images;
 }
 
@@ -150,25 +158,20 @@ TEST(Vfs, ASecondPowerCutDoesNotReviveAHalfDeletedLog) {
     const auto reuse_log = [&] { opened.emplace(disk).change_one_row(); };
     expect_version_in_all(disk.crashes_during(reuse_log), versions);
     opened.reset();
-    EXPECT_EQ(disk.log_objects(), 0u) << "the old log's space is freed";
+    EXPECT_EQ(disk.log_objects(), 1u) << "the old log's space is freed";
     if (HasFailure()) return;
   }
 }
 
-TEST(Vfs, TruncatesTheLogAtomically) {
-  for (const char* sql :
-       {"PRAGMA wal_checkpoint(TRUNCATE)", "PRAGMA journal_size_limit = 2000000; PRAGMA wal_checkpoint"}) {
-    SCOPED_TRACE(sql);
-    ObjectDisk disk;
-    Opened opened(disk);
-    opened.write_versions(versions);
-    const auto truncate = [&] {
-      opened.db->script(sql);
-      opened.change_one_row();
-    };
-    expect_version_in_all(disk.crashes_during(truncate), versions);
-    EXPECT_EQ(disk.log_objects(), 1u);
-  }
+TEST(Vfs, RestartsTheLogAtomically) {
+  ObjectDisk disk;
+  Opened opened(disk);
+  opened.write_versions(versions);
+  const auto restart = [&] {
+    EXPECT_EQ(opened.vfs->store().checkpoint(), Status::ok);
+    opened.change_one_row();
+  };
+  expect_version_in_all(disk.crashes_during(restart), versions);
 }
 
 }  // namespace vfs_test
