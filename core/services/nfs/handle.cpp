@@ -30,4 +30,11 @@ std::optional<Handle> decode_handle(std::span<const std::byte> bytes, const SipK
   return handle;
 }
 
+services::CatalogId catalog_of_handle(std::span<const std::byte> bytes) {
+  Reader in(bytes);
+  if (bytes.size() != handle_size || in.u32() != format) return services::first_catalog;
+  const services::CatalogId catalog = in.u32() >> filesystem_bits;
+  return catalog < services::max_catalogs ? catalog : services::first_catalog;
+}
+
 }  // namespace sd::nfs

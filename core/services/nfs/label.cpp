@@ -15,6 +15,11 @@ constexpr std::string_view snapshot_prefix = ".fs..snapshot.";
 constexpr std::size_t max_problems = 12, max_problem = 320;
 static_assert(24 + max_problems * (8 + max_problem) <= label_size);
 
+// The catalog is stored in the id, because `dog fs set` of earlier releases rewrites a label without any new field:
+// a marker of 36 bits, the catalog in 4 bits, and 24 random bits. Ids of the first catalog are wholly random.
+constexpr std::uint64_t placed_marker = 0x9'c47a'106e, placed_ids = 1u << 24;
+static_assert(services::max_catalogs == 16);
+
 std::string finished(std::string block) {
   Writer(block).u32(crc32c(block.data(), block.size()));
   block.resize(label_size);
@@ -48,7 +53,9 @@ std::string encode(const Label& label) {
   std::string block;
   Writer out(block);
   out.u64(label_magic);
-  out.u64(label.id);
+  out.u64(label.catalog == services::first_catalog
+              ? label.id
+              : placed_marker << 28 | label.catalog * placed_ids | label.id % placed_ids);
   out.u64(label.quota);
   out.boolean(label.read_only);
   out.boolean(label.squash_root);
@@ -65,6 +72,10 @@ std::optional<Label> decode_label(std::span<const std::byte> block) {
   if (in.u64() != label_magic) return std::nullopt;
   Label label;
   label.id = in.u64();
+  if (label.id >> 28 == placed_marker) {
+    label.catalog = label.id / placed_ids % services::max_catalogs;
+    label.id %= placed_ids;
+  }
   label.quota = in.u64();
   label.read_only = in.boolean();
   label.squash_root = in.boolean();
@@ -125,7 +136,7 @@ std::optional<Blocks> decode_blocks(std::span<const std::byte> bytes) {
 }
 
 Label snapshot_label(Label origin, std::uint64_t id) {
-  origin.id = id;
+  origin.id = origin.catalog == services::first_catalog ? id : id % placed_ids;
   origin.quota = 0;
   origin.read_only = true;
   return origin;

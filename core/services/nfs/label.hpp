@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/services/host/names.hpp"
 #include "core/services/nfs/export.hpp"
 
 namespace sd::nfs {
@@ -37,6 +38,7 @@ struct Label {
   std::uint64_t quota = 0;  // bytes; 0: none
   bool read_only = false, squash_root = true;
   std::vector<Network> clients;
+  services::CatalogId catalog = services::first_catalog;  // with any other, only the low 24 bits of `id` are stored
   friend bool operator==(const Label&, const Label&) = default;
 };
 struct Used {

@@ -51,9 +51,11 @@ std::string refusal(const Call& call, Error error) {
   XdrWriter out(reply);
   put_error(out, error);
   const auto procedure = static_cast<Procedure>(call.procedure);
-  if (procedure == Procedure::link) put_optional(out, std::nullopt);
+  if (call.program != nfs_program || procedure == Procedure::getattr) return reply;
+  const bool has_wcc = is_change(procedure) || procedure == Procedure::write || procedure == Procedure::commit;
+  if (!has_wcc || procedure == Procedure::link) put_optional(out, std::nullopt);
   if (procedure == Procedure::rename) put_changes(out, std::nullopt, std::nullopt);
-  put_changes(out, std::nullopt, std::nullopt);
+  if (has_wcc) put_changes(out, std::nullopt, std::nullopt);
   return reply;
 }
 

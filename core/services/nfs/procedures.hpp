@@ -30,7 +30,7 @@ struct Target {
 
 // What changes names or attributes. It must not be done twice, and is durable when it is answered.
 bool is_change(Procedure procedure);
-// The whole reply to such a call, if nothing was done. It tells no attributes.
+// The whole reply to any NFS call or to MNT, if nothing was done. It tells no attributes.
 std::string refusal(const Call& call, Error error);
 
 class Procedures {

@@ -312,8 +312,10 @@ std::vector<Filesystem> DatabaseStore::know(const std::vector<Filesystem>& wante
       continue;
     }
     if (is_snapshot(one.name)) continue;
-    db_.run("INSERT INTO filesystems (name, label, id, root, next_object, used, files) VALUES (?, ?, ?, 0, ?, 0, 0)",
-            one.name, blob(label), one.label.id, first_object);
+    db_.run(
+        "INSERT INTO filesystems SELECT max(ifnull(max(seq), 0), ?) + 1, ?, ?, ?, 0, ?, 0, 0 FROM sqlite_sequence "
+        "WHERE name = 'filesystems'",
+        one.label.catalog << filesystem_bits, one.name, blob(label), one.label.id, first_object);
     Filesystem made = one;
     made.number = static_cast<std::uint32_t>(db_.last_row_id());
     Inode root;

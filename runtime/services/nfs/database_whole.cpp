@@ -15,7 +15,9 @@ constexpr std::int64_t files_at_once = 256, entries_at_once = 4096;
 // An inode of a snapshot has the number of its original, the snapshot's number above that, and the highest bit. To
 // SQLite that is negative, so the numbers of new files go on as before.
 constexpr unsigned inode_bits = 40, snapshot_bits = 23;
-std::int64_t inode_shift(std::uint32_t snapshot) { return Walk::start + (std::int64_t{snapshot} << inode_bits); }
+std::int64_t inode_shift(std::uint32_t snapshot) {
+  return Walk::start + (std::int64_t{snapshot % (1u << snapshot_bits)} << inode_bits);
+}
 
 }  // namespace
 
@@ -39,7 +41,7 @@ std::optional<std::int64_t> DatabaseStore::step_end(std::uint32_t filesystem, Wa
 std::uint32_t DatabaseStore::begin_snapshot() {
   db_.run("INSERT INTO filesystems (name, label, id, root, next_object, used, files) VALUES ('', '', 0, 0, 0, 0, 0)");
   const auto number = static_cast<std::uint32_t>(db_.last_row_id());
-  if (number >> snapshot_bits != 0 || db_.query("SELECT 1 FROM inodes WHERE id >= 1 << ?", inode_bits).next())
+  if ((number >> snapshot_bits & 1) != 0 || db_.query("SELECT 1 FROM inodes WHERE id >= 1 << ?", inode_bits).next())
     db_.give_up(Status::invalid);
   drop(number);
   return number;

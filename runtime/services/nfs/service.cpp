@@ -1,12 +1,8 @@
 // Names, attributes, and which file systems there are. Contents are in contents.cpp.
-#include <sys/random.h>
-#include <time.h>
 
 #include <algorithm>
 
 #include "core/services/nfs/tree.hpp"
-#include "runtime/os/clock.hpp"
-#include "runtime/services/catalog/disk_device.hpp"
 #include "runtime/services/nfs/filesystems.hpp"
 #include "runtime/services/nfs/service_parts.hpp"
 
@@ -21,26 +17,44 @@ constexpr std::uint64_t headroom = 256u << 20;
 constexpr unsigned purge_steps = 32;  // in one call of refresh
 constexpr unsigned used_rounds = 5;   // how often `used` is written to the disks, in calls of refresh
 
-std::uint64_t drawn() {
-  std::uint64_t number = 0;
-  while (::getrandom(&number, sizeof number, 0) != sizeof number) {
-  }
-  return number;
-}
-
 }  // namespace
 
-Service::Service(asio::io_context& io, BufferPool& pool, std::shared_ptr<catalog::Catalog> catalog,
-                 ServiceOptions options)
-    : io_(io),
-      pool_(pool),
+services::ServiceKind service_kind() {
+  return {"NFS", services::nfs_prefix, DatabaseStore::make_schema,
+          [](services::Host& host, services::CatalogId id, std::shared_ptr<catalog::Catalog> opened) {
+            return std::make_shared<Service>(host, id, std::move(opened));
+          }};
+}
+
+Service::Service(services::Host& host, services::CatalogId id, std::shared_ptr<catalog::Catalog> catalog)
+    : env_(host.env()),
+      id_(id),
+      pool_(env_.pool()),
       catalog_(std::move(catalog)),
-      options_(std::move(options)),
       exports_(std::make_shared<Exports>()),
       mounts_(std::make_shared<Mounts>()),
-      verifier_(drawn()) {}
+      verifier_(env_.random()) {}
 
-Service::~Service() { worker_.join(); }
+Service::~Service() = default;
+
+std::expected<void, std::string> Service::start(Fiber& fiber) {
+  if (!refresh(fiber)) return std::unexpected("cannot load the file systems");
+  return {};
+}
+
+void Service::maintain(Fiber& fiber) { refresh(fiber); }
+
+Json Service::call(Fiber&, const Json&) { return services::failure(400, "unknown operation"); }
+
+void Service::stop() {
+  lost_ = true;
+  for (const auto& [number, on] : volumes_) on->disk.reset();
+}
+
+FileTime Service::time_of_day() const {
+  const Time now = env_.wall_time();
+  return {static_cast<std::uint32_t>(now / seconds(1)), static_cast<std::uint32_t>(now % seconds(1))};
+}
 
 Error Service::error_of(Status status) {
   switch (status) {
@@ -54,175 +68,149 @@ Error Service::error_of(Status status) {
   }
 }
 
-Service::Volume* Service::volume(std::uint32_t filesystem) {
+std::shared_ptr<Service::Volume> Service::volume(std::uint32_t filesystem) {
   const auto at = volumes_.find(filesystem);
-  return at == volumes_.end() ? nullptr : at->second.get();
+  return at == volumes_.end() ? nullptr : at->second;
 }
 
 // Waits until the catalog calls the function that `start` is given.
-Status Service::await_catalog(std::move_only_function<void(catalog::Catalog::Done)> start, asio::yield_context yield) {
-  return asio::async_initiate<asio::yield_context, void(Status)>(
-      [this, &start](auto handler) {
-        auto back = asio::make_work_guard(handler, io_);
-        start([handler = std::move(handler), back = std::move(back)](Status status) mutable {
-          asio::post(back.get_executor(),
-                     [status, handler = std::move(handler)]() mutable { std::move(handler)(status); });
-        });
-      },
-      yield);
+Status Service::await_catalog(std::move_only_function<void(catalog::Catalog::Done)> start, Fiber& fiber) {
+  return fiber.wait_for<Status>(std::move(start));
 }
 
-Status Service::transact(catalog::Catalog::Work work, asio::yield_context yield, When when) {
-  return await_catalog([&](auto done) { catalog_->submit(std::move(work), std::move(done), when); }, yield);
+Status Service::transact(catalog::Catalog::Work work, Fiber& fiber, When when) {
+  return await_catalog([&](auto done) { catalog_->submit(std::move(work), std::move(done), when); }, fiber);
 }
 
 // --- File systems
 
-bool Service::refresh(asio::yield_context yield) {
-  const auto found = worker_.run([node = options_.client] { return find_filesystems(node); }, yield);
+bool Service::refresh(Fiber& fiber) {
+  const auto found = find_filesystems(fiber, env_.cluster());
   if (!found) {
-    options_.log("NFS: cannot list the file systems: " + found.error());
+    env_.info("NFS: cannot list the file systems: " + found.error().text);
     return false;
   }
-  cluster_ = found->space;
-  cluster_.free -= std::min(cluster_.free, headroom);
-  const SipKey key{drawn(), drawn()};
+  if (const auto space = env_.cluster().space(fiber, {std::string(catalog_disk)}))
+    cluster_ = {space->front().total, space->front().free - std::min(space->front().free, headroom), 0};
+  std::vector<Filesystem> wanted;
+  std::vector<Request> requests;
+  for (const auto& [name, blocks] : *found) {
+    if (!blocks) return false;
+    if (blocks->label.catalog != id_) continue;
+    wanted.push_back({0, name, blocks->label, {}});
+    if (blocks->request > blocks->answer.request) requests.push_back({wanted.back(), blocks->request});
+  }
+  const SipKey key{env_.random(), env_.random()};
   struct Known {
     std::vector<Filesystem> filesystems;
     Exports exports;
   };
   auto known = run_and_save(
-      [wanted = found->filesystems, key, now = time_of_day()](DatabaseStore& store) {
+      [wanted, key, now = time_of_day()](DatabaseStore& store) {
         Known all;
         all.filesystems = store.know(wanted, now);
         all.exports.all = store.exports();
         all.exports.key = store.key(key);
         return all;
       },
-      yield);
+      fiber);
   if (!known) return false;
   std::erase_if(volumes_, [&](const auto& entry) {
     return std::ranges::find(known->filesystems, entry.first, &Filesystem::number) == known->filesystems.end();
   });
   for (const Filesystem& one : known->filesystems) {
-    auto& volume = volumes_[one.number];
-    if (!volume) {
-      const bool fixed = is_snapshot(one.name);
-      const std::string name = data_disk_of(one.name);
-      auto disk = std::make_unique<runtime::DiskClient>(
-          io_.get_executor(), pool_,
-          runtime::DiskClientOptions{.export_name = fixed ? name : catalog::exclusive_export(name),
-                                     .gateways = options_.gateways,
-                                     .reconnect = false,
-                                     .max_in_flight = 128});
-      const auto opened = disk->open(yield);
-      if (!opened) {
-        options_.log("NFS: " + opened.error().text);
-        volumes_.erase(one.number);
-        continue;
-      }
-      volume = std::make_unique<Volume>();
-      volume->disk = std::move(disk);
+    if (!volumes_.contains(one.number)) {
+      auto disk = env_.attach(fiber, data_disk_of(one.name),
+                              is_snapshot(one.name) ? services::Access::read_only : services::Access::exclusive);
+      if (!disk || lost_) continue;
+      (volumes_[one.number] = std::make_shared<Volume>())->disk = std::move(*disk);
     }
-    volume->filesystem = one;
+    volumes_[one.number]->filesystem = one;
   }
   // Only what can be served.
   std::erase_if(known->exports.all, [&](const Export& one) { return !volumes_.contains(one.filesystem); });
   exports_ = std::make_shared<const Exports>(std::move(known->exports));
-  collect_garbage(yield);
+  collect_garbage(fiber);
   if (rounds_ > 0) {  // clients wait for the end of the first round
-    for (const Request& request : found->requests) carry_out(request, known->filesystems, yield);
+    for (const Request& request : requests) carry_out(request, known->filesystems, fiber);
     for (unsigned step = 0; step < purge_steps; ++step)
-      if (!run([](DatabaseStore& store) { return store.purge_some(); }, yield, When::stored).value_or(false)) break;
+      if (!run([](DatabaseStore& store) { return store.purge_some(); }, fiber, When::stored).value_or(false)) break;
   }
-  if (rounds_++ % used_rounds == 0) write_used(yield);
-  evict(yield);
+  if (rounds_++ % used_rounds == 0) write_used(fiber);
+  evict(fiber);
   return true;
 }
 
 // Objects that no file has are made zeros, and may then belong to another one. What is under way to them is carried out
 // first: the disk's client keeps the order of what overlaps.
-void Service::collect_garbage(asio::yield_context yield) {
-  const auto garbage = run([](DatabaseStore& store) { return store.garbage(garbage_at_once); }, yield);
+void Service::collect_garbage(Fiber& fiber) {
+  const auto garbage = run([](DatabaseStore& store) { return store.garbage(garbage_at_once); }, fiber);
   if (!garbage) return;
   std::vector<Garbage> trimmed;
   for (const Garbage& run : *garbage) {
-    const Volume* on = volume(run.filesystem);
+    const auto on = volume(run.filesystem);
     Status status = on ? Status::ok : Status::not_found;
     for (std::uint64_t i = 0; i < run.count && status == Status::ok; ++i)
-      status = on->disk->trim((run.object + i) * piece_size, piece_size, yield);
+      status = on->trim((run.object + i) * piece_size, piece_size, fiber);
     if (status == Status::ok) trimmed.push_back(run);
   }
   // Else a loss of power could show the old contents in the next file.
   for (const auto& [number, on] : volumes_)
-    if (std::ranges::count(trimmed, number, &Garbage::filesystem) > 0 && on->disk->flush(yield) != Status::ok) return;
+    if (std::ranges::count(trimmed, number, &Garbage::filesystem) > 0 && on->flush(fiber) != Status::ok) return;
   if (trimmed.empty()) return;
   run(
       [trimmed](DatabaseStore& store) {
         for (const Garbage& one : trimmed) store.recycle(one);
         return true;
       },
-      yield);
+      fiber);
 }
 
-void Service::write_used(asio::yield_context yield) {
+void Service::write_used(Fiber& fiber) {
   std::vector<std::pair<std::string, Used>> changed;
   for (const auto& [number, one] : volumes_) {
     if (one->told == one->filesystem.used) continue;
     one->told = one->filesystem.used;
     changed.emplace_back(one->filesystem.name, one->told);
   }
-  if (changed.empty()) return;
-  worker_.run(
-      [changed, node = options_.client] {
-        for (const auto& [name, used] : changed) tell_used(node, name, used);
-        return true;
-      },
-      yield);
+  for (const auto& [name, used] : changed) env_.cluster().write(fiber, disk_of(name), used_offset, encode(used));
 }
 
 // --- Calls
 
-std::optional<Reply> Service::answer(const Call& call, const Slice& record, const Endpoint& client,
-                                     asio::yield_context yield) {
-  // Hot files and exports are caches of the catalog.
-  if (!catalog_->has_lease() &&
-      await_catalog([&](auto done) { catalog_->confirm(std::move(done)); }, yield) != Status::ok)
-    return std::nullopt;
+std::optional<Reply> Service::answer(Fiber& fiber, const Call& call, const Slice& record, const Endpoint& client) {
   const auto procedure = static_cast<Procedure>(call.procedure);
   const bool changes = call.program == nfs_program && (procedure == Procedure::write || is_change(procedure));
   XdrReader in(record.bytes().subspan(call.arguments_at));
   const auto handle = changes ? decode_handle(in.opaque(max_handle), exports_->key) : std::nullopt;
-  if (!handle) return dispatch(call, record, client, yield);
+  if (!handle) return dispatch(call, record, client, fiber);
   const std::uint32_t filesystem = handle->filesystem;
-  for (boost::system::error_code ignored; frozen_ == filesystem;) thawed_.async_wait(yield[ignored]);
+  while (frozen_ == filesystem) thawed_.wait(fiber);
   ++changing_[filesystem];
-  auto reply = dispatch(call, record, client, yield);
+  auto reply = dispatch(call, record, client, fiber);
   if (--changing_[filesystem] == 0) changing_.erase(filesystem);
   return reply;
 }
 
-std::optional<Reply> Service::dispatch(const Call& call, const Slice& record, const Endpoint& client,
-                                       asio::yield_context yield) {
+std::optional<Reply> Service::dispatch(const Call& call, const Slice& record, const Endpoint& client, Fiber& fiber) {
   const XdrReader in(record.bytes().subspan(call.arguments_at));
   if (call.program == nfs_program) {
     switch (static_cast<Procedure>(call.procedure)) {
-      case Procedure::read: return read(call, in, client, yield);
-      case Procedure::write: return write(call, in, record, client, yield);
-      case Procedure::commit: return commit(call, in, client, yield);
+      case Procedure::read: return read(call, in, client, fiber);
+      case Procedure::write: return write(call, in, record, client, fiber);
+      case Procedure::commit: return commit(call, in, client, fiber);
       case Procedure::getattr:
       case Procedure::access:
         if (auto known = attributes(call, in, client)) return Reply{std::move(*known), {}};
         break;
-      case Procedure::setattr: before_resize(call, record, client, yield); break;
+      case Procedure::setattr: before_resize(call, record, client, fiber); break;
       default: break;
     }
   }
-  return names(call, record, client, yield);
+  return names(call, record, client, fiber);
 }
 
-std::optional<Reply> Service::names(const Call& call, const Slice& record, const Endpoint& client,
-                                    asio::yield_context yield) {
+std::optional<Reply> Service::names(const Call& call, const Slice& record, const Endpoint& client, Fiber& fiber) {
   struct Done {
     std::string reply;
     std::vector<Inode> changed;
@@ -242,9 +230,9 @@ std::optional<Reply> Service::names(const Call& call, const Slice& record, const
     }
     return all;
   };
-  auto done = run_and_save(work, yield, changes ? When::durable : When::stored);
+  auto done = run_and_save(work, fiber, changes ? When::durable : When::stored);
   // What was written before may lack space. Looking needs none.
-  if (!done && !changes && done.error() == Error::nospc) done = run(work, yield, When::stored);
+  if (!done && !changes && done.error() == Error::nospc) done = run(work, fiber, When::stored);
   if (!done && changes && done.error() == Error::nospc) return Reply{refusal(call, Error::nospc), {}};
   if (!done) return std::nullopt;
   apply(done->changed, done->cut);

@@ -8,8 +8,6 @@
 namespace sd::nfs {
 
 struct Service::File {
-  explicit File(asio::io_context& io) : gate(io, asio::steady_timer::time_point::max()) {}
-
   Inode inode;
   std::optional<std::string> small;         // contents that are in the catalog; what is missing is zeros
   std::map<std::uint64_t, Extent> extents;  // by their first piece; else contents are in these objects
@@ -22,11 +20,11 @@ struct Service::File {
   unsigned saving = 0, flushing = 0;                          // fibers that are about to change that
   bool gone = false;                                          // the catalog has cut it off, or released it
   bool busy = false;                                          // one fiber changes where its contents are
-  asio::steady_timer gate;                                    // cancelled when it is free again
+  services::Signal gate;                                      // cancelled when it is free again
 
   void free() {
     busy = false;
-    gate.cancel();
+    gate.notify_all();
   }
   // The object of a piece; nothing: it reads as zeros.
   std::optional<std::uint64_t> object(std::uint64_t piece) const {
@@ -40,14 +38,30 @@ struct Service::File {
 
 struct Service::Volume {
   Filesystem filesystem;
-  std::unique_ptr<runtime::DiskClient> disk;
+  std::unique_ptr<services::Vdi> disk;
+  services::Vdi::Data read(std::uint64_t offset, std::uint32_t size, Fiber& fiber) const {
+    if (!disk) return std::unexpected(Status::unavailable);
+    return fiber.wait_for<services::Vdi::Data>([&](auto done) { disk->read(offset, size, std::move(done)); });
+  }
+  Status write(std::uint64_t offset, const Slice& data, Fiber& fiber, bool durably = false) const {
+    const Status status = request(fiber, [&](auto done) { disk->write(offset, data, std::move(done)); });
+    return status == Status::ok && durably ? flush(fiber) : status;
+  }
+  Status trim(std::uint64_t offset, std::uint32_t size, Fiber& fiber) const {
+    return request(fiber, [&](auto done) { disk->trim(offset, size, std::move(done)); });
+  }
+  Status flush(Fiber& fiber) const {
+    return request(fiber, [&](auto done) { disk->flush(std::move(done)); });
+  }
+  Status request(Fiber& fiber, auto start) const { return disk ? fiber.wait_for<Status>(start) : Status::unavailable; }
+
   Used told;  // as the disk has it for people to read
 };
 
 // Runs work(store) in a transaction on the catalog's thread, and returns what it returned once that is durable, or
 // stored.
 template <typename F>
-auto Service::run(F work, asio::yield_context yield, When when) {
+auto Service::run(F work, Fiber& fiber, When when) {
   using Result = decltype(work(std::declval<DatabaseStore&>()));
   using Outcome = std::expected<Result, Error>;
   auto result = std::make_shared<std::optional<Result>>();
@@ -56,12 +70,12 @@ auto Service::run(F work, asio::yield_context yield, When when) {
         DatabaseStore store(db, cluster);
         result->emplace(work(store));
       },
-      yield, when);
+      fiber, when);
   return status == Status::ok && *result ? Outcome(std::move(**result)) : Outcome(std::unexpected(error_of(status)));
 }
 
 template <typename F>
-auto Service::run_and_save(F work, asio::yield_context yield, When when) {
+auto Service::run_and_save(F work, Fiber& fiber, When when) {
   struct Saved {
     FilePtr file;
     bool small, outgrown;
@@ -82,7 +96,7 @@ auto Service::run_and_save(F work, asio::yield_context yield, When when) {
         for (const Written& one : written) store.keep(one);
         return work(store);
       },
-      yield, when);
+      fiber, when);
   if (when == When::stored || !result) stored_ = true;
   for (const Saved& one : saved) {
     --one.file->saving;
@@ -92,12 +106,6 @@ auto Service::run_and_save(F work, asio::yield_context yield, When when) {
     mark_dirty(one.file);
   }
   return result;
-}
-
-inline FileTime time_of_day() {
-  timespec t;
-  ::clock_gettime(CLOCK_REALTIME, &t);
-  return {static_cast<std::uint32_t>(t.tv_sec), static_cast<std::uint32_t>(t.tv_nsec)};
 }
 
 }  // namespace sd::nfs
