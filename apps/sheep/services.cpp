@@ -162,10 +162,8 @@ std::expected<void, std::string> Services::add_nfs(LoopOptions& loop) {
   nfs.address = {loop.node.address.address, options_.nfs_port};
   nfs.client = own_client_port(loop);
   nfs.gateways = {internal_socket(loop)};
-  on_start(loop, [this, nfs](const Log& log, const Inspector&) mutable {
-    nfs.log = [log](const std::string& line) { log.info(line); };
-    nfs.warn = [log](const std::string& line) { log.warning(line); };
-    keep_or_log(nfs::Server::start(nfs), nfs_, log);
+  on_start(loop, [this, nfs](const Log& log, const Inspector& node) {
+    keep_or_log(nfs::Server::start(nfs, log, node), nfs_, log);
   });
   return {};
 }

@@ -8,7 +8,6 @@ namespace sd::nfs {
 
 namespace {
 
-enum class MountProcedure : std::uint32_t { null, mount, dump, unmount, unmount_all, exports };
 constexpr std::size_t max_mounts = 1024;
 constexpr unsigned max_followed = 16;  // symbolic links in one path
 
@@ -45,6 +44,32 @@ std::expected<Inode, Error> resolve(std::string_view path, Store& store, const E
 
 }  // namespace
 
+std::string mount_reply(const Call& call, std::string_view handle) {
+  std::string reply = reply_head(call);
+  XdrWriter out(reply);
+  out.u32(0);
+  out.opaque(handle);
+  out.u32(1);
+  out.u32(auth_sys);
+  return reply;
+}
+
+std::string exports_reply(const Call& call, const std::vector<Export>& exports) {
+  std::string reply = reply_head(call);
+  XdrWriter out(reply);
+  for (const Export& exported : exports) {
+    out.boolean(true);
+    out.opaque("/" + exported.name);
+    for (const Network& network : exported.clients) {
+      out.boolean(true);
+      out.opaque(to_string(network));
+    }
+    out.boolean(false);
+  }
+  out.boolean(false);
+  return reply;
+}
+
 std::string Mounts::answer(const Call& call, std::span<const std::byte> record, Store& store, const Exports& exports,
                            const Endpoint& client) {
   std::string reply;
@@ -59,11 +84,8 @@ std::string Mounts::answer(const Call& call, std::span<const std::byte> record, 
       const Mount mount{from, std::string(in.text(max_path))};
       if (in.failed()) break;
       const auto root = resolve(mount.path, store, exports, client, call.caller);
-      out.u32(static_cast<std::uint32_t>(root ? Error::ok : root.error()));
-      if (!root) break;
-      out.opaque(encode_handle({root->filesystem, root->id}, exports.key));
-      out.u32(1);
-      out.u32(auth_sys);
+      if (!root) return refusal(call, root.error());
+      reply = mount_reply(call, encode_handle({root->filesystem, root->id}, exports.key));
       std::erase(mounts_, mount);
       mounts_.push_back(mount);
       if (mounts_.size() > max_mounts) mounts_.pop_front();
@@ -81,18 +103,7 @@ std::string Mounts::answer(const Call& call, std::span<const std::byte> record, 
     case MountProcedure::unmount_all:
       std::erase_if(mounts_, [&](const Mount& mount) { return mount.client == from; });
       break;
-    case MountProcedure::exports:
-      for (const Export& exported : exports.all) {
-        out.boolean(true);
-        out.opaque("/" + exported.name);
-        for (const Network& network : exported.clients) {
-          out.boolean(true);
-          out.opaque(to_string(network));
-        }
-        out.boolean(false);
-      }
-      out.boolean(false);
-      break;
+    case MountProcedure::exports: return exports_reply(call, exports.all);
     default: known = false;
   }
   if (in.failed() || !known) {

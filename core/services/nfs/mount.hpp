@@ -8,6 +8,13 @@
 
 namespace sd::nfs {
 
+enum class MountProcedure : std::uint32_t { null, mount, dump, unmount, unmount_all, exports };
+
+// Whole replies: to a MNT that succeeds, and to EXPORT.
+std::string mount_reply(const Call& call, std::string_view handle);
+std::string exports_reply(const Call& call, const std::vector<Export>& exports);
+
+// For the file systems of one catalog.
 class Mounts {
  public:
   // The whole reply, headed as `call` asks for. Clients mount /NAME, or a directory below it.

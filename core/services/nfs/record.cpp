@@ -15,6 +15,12 @@ constexpr std::size_t direct_from = 16u << 10;  // shorter rests are cheaper to 
 
 }  // namespace
 
+std::string record_mark(std::size_t size) {
+  std::string mark;
+  BigEndianWriter(mark).u32(last_fragment | static_cast<std::uint32_t>(size));
+  return mark;
+}
+
 RecordReader::RecordReader(BufferPool& pool, std::size_t largest)
     : pool_(pool), max_record_(largest), staging_(pool, staging_size) {}
 

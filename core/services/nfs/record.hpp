@@ -3,6 +3,7 @@
 #pragma once
 #include <cstdint>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "core/base/slice.hpp"
@@ -11,6 +12,8 @@
 namespace sd::nfs {
 
 inline constexpr std::uint32_t last_fragment = 1u << 31;
+// What precedes a record of one fragment.
+std::string record_mark(std::size_t size);
 
 class RecordReader {
  public:

@@ -74,6 +74,20 @@ void put_reply(std::string& out, std::uint32_t xid, Accepted how) {
   reply.u32(static_cast<std::uint32_t>(how));
 }
 
+std::string reply_head(const Call& call, Accepted how) {
+  std::string out;
+  put_reply(out, call.xid, how);
+  return out;
+}
+
+std::string call_head(std::uint32_t xid, std::uint32_t program, std::uint32_t version, std::uint32_t procedure) {
+  std::string out;
+  for (const std::uint32_t word :
+       {xid, message_call, rpc_version, program, version, procedure, auth_none, 0u, auth_none, 0u})
+    XdrWriter(out).u32(word);
+  return out;
+}
+
 std::string wrong_version(std::uint32_t xid, std::uint32_t lowest, std::uint32_t highest) {
   std::string out;
   put_reply(out, xid, Accepted::no_version);

@@ -44,6 +44,10 @@ enum class Accepted : std::uint32_t {
 };
 // The beginning of a reply; after `success` the results follow.
 void put_reply(std::string& out, std::uint32_t xid, Accepted how);
+std::string reply_head(const Call& call, Accepted how = Accepted::success);
+inline constexpr std::size_t reply_head_size = 24;
+// The beginning of a call without credentials; the arguments follow.
+std::string call_head(std::uint32_t xid, std::uint32_t program, std::uint32_t version, std::uint32_t procedure);
 // A reply to a version that is not served, with those that are.
 std::string wrong_version(std::uint32_t xid, std::uint32_t lowest, std::uint32_t highest);
 

@@ -2,15 +2,20 @@
 
 #include <fmt/format.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <optional>
 #include <vector>
 
+#include "core/services/nfs/locks.hpp"
+#include "core/services/nfs/portmap.hpp"
 #include "core/services/nfs/protocol.hpp"
 #include "core/services/nfs/record.hpp"
 #include "runtime/net/address.hpp"
@@ -19,19 +24,24 @@ namespace sd::nfs {
 
 namespace {
 
-// An entry of rpcbind's table, for version 3 of `program`.
-struct RpcMapping {
-  std::uint32_t program = 0;
-  std::string transport;  // the "netid": tcp, tcp6, udp, ...
-  std::string address;    // the "universal address": HOST.HIGH.LOW, with the two bytes of the port
-  bool operator==(const RpcMapping&) const = default;
-};
+constexpr sockaddr_un rpcbind_socket{AF_UNIX, "/run/rpcbind.sock"};
 
-std::string port_suffix(std::uint16_t port) { return fmt::format(".{}.{}", port >> 8, port & 0xff); }
+std::uint32_t served_version(std::uint32_t program) { return program == lock_program ? lock_version : version_3; }
+
+auto in_slot_of(const RpcMapping& mapping) {
+  return
+      [&](const RpcMapping& other) { return other.program == mapping.program && other.transport == mapping.transport; };
+}
+
+bool rpcbind_socket_is_new() {
+  struct stat status{};
+  return ::stat(rpcbind_socket.sun_path, &status) == 0 && std::abs(std::time(nullptr) - status.st_mtime) <= 5;
+}
 
 std::vector<RpcMapping> mappings_of(const Endpoint& nfs, const Endpoint& mount) {
   std::vector<RpcMapping> mappings;
-  for (const auto& [program, at] : {std::pair{nfs_program, nfs}, std::pair{mount_program, mount}}) {
+  for (const auto& [program, at] :
+       {std::pair{nfs_program, nfs}, std::pair{mount_program, mount}, std::pair{lock_program, nfs}}) {
     mappings.push_back({program, at.is_v4() ? "tcp" : "tcp6", address_text(at) + port_suffix(at.port)});
     if (!at.is_v4() && runtime::is_unspecified(at))  // :: accepts IPv4 too
       mappings.push_back({program, "tcp", "0.0.0.0" + port_suffix(at.port)});
@@ -53,15 +63,14 @@ class Rpcbind {
 
   // Returns 0 or an errno value.
   int connect() {
-    constexpr sockaddr_un address{AF_UNIX, "/run/rpcbind.sock"};
     constexpr timeval timeout{3, 0};
     fd_ = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd_ < 0) return errno;
     for (const int option : {SO_SNDTIMEO, SO_RCVTIMEO}) ::setsockopt(fd_, SOL_SOCKET, option, &timeout, sizeof timeout);
-    return ::connect(fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ? 0 : errno;
+    return ::connect(fd_, reinterpret_cast<const sockaddr*>(&rpcbind_socket), sizeof rpcbind_socket) == 0 ? 0 : errno;
   }
 
-  // The entries of NFS and MOUNT; nothing if there is no valid reply.
+  // The entries of NFS, MOUNT and NLM; nothing if there is no valid reply.
   std::optional<std::vector<RpcMapping>> list() {
     const auto results = call(Procedure::dump, {});
     if (!results) return std::nullopt;
@@ -71,7 +80,8 @@ class Rpcbind {
       const std::uint32_t program = in.u32(), version = in.u32();
       RpcMapping mapping{program, std::string(in.text(max_text)), std::string(in.text(max_text))};
       in.text(max_text);  // the owner
-      if (version == version_3 && (program == nfs_program || program == mount_program))
+      if (version == served_version(program) &&
+          (program == nfs_program || program == mount_program || program == lock_program))
         found.push_back(std::move(mapping));
     }
     if (in.failed()) return std::nullopt;
@@ -83,7 +93,7 @@ class Rpcbind {
     std::string arguments;
     XdrWriter out(arguments);
     out.u32(mapping.program);
-    out.u32(version_3);
+    out.u32(served_version(mapping.program));
     out.opaque(mapping.transport);
     out.opaque(mapping.address);
     out.opaque("");  // rpcbind takes the owner from the socket's credentials
@@ -97,14 +107,9 @@ class Rpcbind {
 
   // Returns the results of a successful call (RFC 5531, section 9).
   std::optional<std::string> call(Procedure procedure, const std::string& arguments) {
-    constexpr std::uint32_t program = 100000, version = 3, rpc_version = 2, is_call = 0, is_reply = 1;
-    std::string body, record;
-    for (const std::uint32_t word :
-         {++xid_, is_call, rpc_version, program, version, static_cast<std::uint32_t>(procedure), 0u, 0u, 0u, 0u})
-      XdrWriter(body).u32(word);
-    body += arguments;
-    XdrWriter(record).u32(last_fragment | static_cast<std::uint32_t>(body.size()));
-    record += body;
+    constexpr std::uint32_t is_reply = 1;
+    const std::string body = call_head(++xid_, portmap_program, 3, static_cast<std::uint32_t>(procedure)) + arguments;
+    const std::string record = record_mark(body.size()) + body;
     if (::send(fd_, record.data(), record.size(), MSG_NOSIGNAL) != std::ssize(record)) return std::nullopt;
 
     const auto reply = receive_record();
@@ -141,37 +146,54 @@ class Rpcbind {
 
 }  // namespace
 
-std::expected<Registration, std::string> register_with_rpcbind(const Endpoint& nfs, const Endpoint& mount) {
+RpcbindEntries::Outcome RpcbindEntries::ensure(bool replace_locks) {
   Rpcbind rpcbind;
   const int error = rpcbind.connect();
-  if (error == ENOENT || error == ECONNREFUSED) return Registration::no_rpcbind;
+  if (error == ENOENT || error == ECONNREFUSED)
+    return rpcbind_socket_is_new() ? Registration::starting : Registration::no_rpcbind;
   if (error != 0) return std::unexpected(fmt::format("cannot connect to it: {}", std::strerror(error)));
   const auto present = rpcbind.list();
   if (!present) return std::unexpected("it sent no valid reply");
   // An entry with our port is usually left from a run that was killed. It leads clients here, so it can stay.
+  const auto leads_here = [this](const RpcMapping& entry) {
+    return entry.address.ends_with(port_suffix(entry.program == mount_program ? mount_.port : nfs_.port));
+  };
   for (const RpcMapping& other : *present)
-    if (!other.address.ends_with(port_suffix(other.program == nfs_program ? nfs.port : mount.port)))
+    if (other.program != lock_program && !leads_here(other))
       return std::unexpected(
           fmt::format("it lists another NFS server (program {}; see `rpcinfo`). If that server is gone, run `rpcinfo "
-                      "-d {} 3` and `rpcinfo -d {} 3` as root and restart this node",
+                      "-d {} 3` and `rpcinfo -d {} 3` as root",
                       other.program, nfs_program, mount_program));
-  for (const RpcMapping& mapping : mappings_of(nfs, mount)) {
-    const auto same_slot = [&](const RpcMapping& other) {
-      return other.program == mapping.program && other.transport == mapping.transport;
-    };
-    if (std::ranges::none_of(*present, same_slot) && !rpcbind.change(Rpcbind::Procedure::set, mapping))
+  Registration result = Registration::registered;
+  for (const RpcMapping& mapping : mappings_of(nfs_, mount_)) {
+    if (const auto other = std::ranges::find_if(*present, in_slot_of(mapping)); other != present->end()) {
+      if (leads_here(*other)) continue;
+      if (!replace_locks || !rpcbind.change(Rpcbind::Procedure::unset, *other)) {
+        result = Registration::without_locks;
+        continue;
+      }
+      std::erase_if(replaced_, in_slot_of(mapping));
+      replaced_.push_back(*other);
+    } else {
+      std::erase_if(replaced_, in_slot_of(mapping));  // the kernel clears the slot when its lock manager stops
+    }
+    if (!rpcbind.change(Rpcbind::Procedure::set, mapping))
       return std::unexpected(fmt::format("it did not accept program {}", mapping.program));
   }
-  return Registration::registered;
+  return result;
 }
 
-void unregister_from_rpcbind(const Endpoint& nfs, const Endpoint& mount) {
+void RpcbindEntries::remove() const {
   Rpcbind rpcbind;
   const auto present = rpcbind.connect() == 0 ? rpcbind.list() : std::nullopt;
   if (!present) return;
   // No other server can listen on an address and port that this process has bound.
-  for (const RpcMapping& mapping : mappings_of(nfs, mount))
-    if (std::ranges::count(*present, mapping) > 0 && !rpcbind.change(Rpcbind::Procedure::unset, mapping)) return;
+  for (const RpcMapping& mapping : mappings_of(nfs_, mount_)) {
+    if (std::ranges::count(*present, mapping) == 0) continue;
+    if (!rpcbind.change(Rpcbind::Procedure::unset, mapping)) return;
+    if (const auto other = std::ranges::find_if(replaced_, in_slot_of(mapping)); other != replaced_.end())
+      rpcbind.change(Rpcbind::Procedure::set, *other);
+  }
 }
 
 }  // namespace sd::nfs

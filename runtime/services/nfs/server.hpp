@@ -1,35 +1,34 @@
-// The NFS server of a node: listens, and either serves (this node holds the catalog) or passes its clients on to the
-// node that does. A thread of its own runs it all.
+// The NFS server of a node, on a thread of its own. Every port serves NFS, MOUNT, NLM and the admin channel.
 //
-//   client --- 2049 of any node --- 2049 of the holder: a first record says who the client is, the rest is passed on
-//
-// When the holder is gone its clients' connections end; they come back here, and wait until another node holds it.
+//   client --- Session --- Router --- Service, if this node holds the call's catalog
+//                                 +-- Upstream --- the holder's Session
 #pragma once
 #include <expected>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "core/base/ids.hpp"
+#include "runtime/node/inspector.hpp"
+#include "runtime/os/log.hpp"
 
 namespace sd::nfs {
 
 struct ServerOptions {
-  Endpoint listen, mount;                        // where to listen; both ports serve both programs
-  std::optional<Endpoint> relay;                 // a third listener, only for other nodes
-  Endpoint address;                              // where those reach this server
-  std::vector<std::string> gateways;             // serve NBD, as runtime::parse_gateway has them; this node first
-  Endpoint client;                               // this node's client port
-  std::function<void(const std::string&)> log;   // lines for people; called on any thread
-  std::function<void(const std::string&)> warn;  // the same, for warnings
+  Endpoint listen, mount;             // where to listen
+  std::optional<Endpoint> relay;      // a third listener, only for other nodes
+  Endpoint address;                   // where those reach this server
+  std::vector<std::string> gateways;  // serve NBD, as runtime::parse_gateway has them; this node first
+  Endpoint client;                    // this node's client port
 };
 
 class Server {
  public:
   // The error is a sentence for the user.
-  static std::expected<std::unique_ptr<Server>, std::string> start(ServerOptions options);
+  static std::expected<std::unique_ptr<Server>, std::string> start(const ServerOptions& options,
+                                                                   const runtime::Log& log,
+                                                                   const runtime::Inspector& node);
   ~Server();
 
  private:

@@ -19,7 +19,7 @@ constexpr unsigned used_rounds = 5;   // how often `used` is written to the disk
 
 }  // namespace
 
-services::ServiceKind service_kind() {
+services::ServiceKind service_kind(std::uint16_t) {
   return {"NFS", services::nfs_prefix, DatabaseStore::make_schema,
           [](services::Host& host, services::CatalogId id, std::shared_ptr<catalog::Catalog> opened) {
             return std::make_shared<Service>(host, id, std::move(opened));
@@ -39,6 +39,7 @@ Service::~Service() = default;
 
 std::expected<void, std::string> Service::start(Fiber& fiber) {
   if (!refresh(fiber)) return std::unexpected("cannot load the file systems");
+  if (id_ == services::first_catalog) env_.info("NFS: this node serves the file systems");
   return {};
 }
 

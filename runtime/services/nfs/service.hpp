@@ -29,7 +29,7 @@ namespace sd::nfs {
 using services::Fiber;
 using services::Json;
 
-services::ServiceKind service_kind();
+services::ServiceKind service_kind(std::uint16_t port = 2049);
 
 // What goes back: `head`, then `data` padded to whole words.
 struct Reply {

@@ -1,0 +1,149 @@
+#include "runtime/services/nfs/session.hpp"
+
+#include <algorithm>
+
+namespace sd::nfs {
+
+using services::CatalogId, services::Yield;
+
+namespace {
+constexpr std::size_t max_lane_calls = 64;
+constexpr std::size_t max_queued_replies = 16u << 20;  // bytes, of one connection
+constexpr std::size_t max_call_bytes = 256u << 20;     // of all connections; beyond it, a lane admits one call
+constexpr Time shared_lane_timeout = seconds(1);
+}  // namespace
+
+Session::Session(Shared& shared, services::Connection& connection, const Endpoint& from)
+    : shared_(shared),
+      thread_(shared.thread),
+      connection_(connection),
+      client_(from),
+      records_(connection.stream, thread_.pool(), max_record, connection.buffered()),
+      fiber_ended_(thread_.io()) {}
+
+void Session::run(const Yield& yield) {
+  services::AsioFiber fiber(yield);
+  start([this](const Yield& own) { records_.write_until_closed(own); });
+  while (const auto record = records_.receive(yield)) {
+    if (!is_open() || !take(*record, yield)) break;
+    connection_.touch();
+    records_.wait_until_queued_at_most(max_queued_replies, fiber);
+  }
+  close();
+  while (fibers_ > 0) wait_for_a_fiber(yield);
+}
+
+// False: close the connection.
+bool Session::take(const Slice& record, const Yield& yield) {
+  const auto reply = [this](const std::string& bytes) {
+    records_.send(bytes);
+    return true;
+  };
+  ParsedCall parsed = parse_call(record.bytes());
+  if (!parsed.call) return !parsed.rejection.empty() && is_permitted() && reply(parsed.rejection);
+  Message message{std::move(*parsed.call), record};
+  if (message.call.program == relay_program) {
+    auto relay = decode_relay_record(message);
+    // Calls in flight would run under the claimed address.
+    if (!relay || relayed() || calls_ > 0) return false;
+    client_ = relay->client;
+    record_secret_ = std::move(relay->secret);
+    return is_permitted();
+  }
+  if (!is_permitted()) return false;
+  if (relayed() && !relayed_catalog_) {
+    relayed_catalog_ = message.arguments().u32();
+    if (relayed_catalog_ >= services::max_catalogs) return false;
+  }
+  Triage where = triage(message);
+  if (!where.reply.empty()) return reply(where.reply);
+  if (relayed()) where.catalog = relayed_catalog_;
+  Lane& lane = lanes_[where.catalog.value_or(services::max_catalogs)];
+  if (!wait_for_slot(lane, yield))
+    return message.call.program == nfs_program && reply(refusal(message.call, Error::jukebox));
+  start_call(std::move(message), where.catalog, lane);
+  return true;
+}
+
+bool Session::is_permitted() {
+  const std::string& secret = relayed() ? connection_.origin.secret : record_secret_;
+  if (secret.empty()) return !connection_.relay_port;
+  if (!thread_.holds(secret)) return false;
+  const Level level = thread_.host().level();
+  const bool may_be_old_node = !relayed() && level >= first_level && level < services::services_level;
+  if (connection_.keyed || may_be_old_node || thread_.tls_policy().plain_nodes) return true;
+  thread_.on_refused(connection_.origin.peer, "it relayed calls without TLS");
+  return false;
+}
+
+// Nothing is read from the connection meanwhile. So if it carries calls for other catalogs too, a lane that has stalled
+// soon rejects further calls, which the client retries later.
+bool Session::wait_for_slot(const Lane& lane, const Yield& yield) {
+  while (lane.in_flight >= (shared_.call_bytes > max_call_bytes ? 1 : max_lane_calls)) {
+    const bool has_others = std::any_of(lanes_.begin(), lanes_.end() - 1,
+                                        [&](const Lane& other) { return &other != &lane && other.progress_at != 0; });
+    const Time timeout = has_others ? shared_lane_timeout : services::takeover_timeout;
+    if (!is_open() || thread_.now() > lane.progress_at + timeout) return false;
+    wait_for_a_fiber(yield);
+  }
+  return true;
+}
+
+void Session::start_call(Message message, std::optional<CatalogId> catalog, Lane& lane) {
+  ++calls_;
+  ++lane.in_flight;
+  lane.progress_at = thread_.now();
+  shared_.call_bytes += message.record.size();
+  connection_.idle = false;
+  start([this, catalog, &lane, own = std::move(message)](const Yield& yield) {
+    services::AsioFiber fiber(yield);
+    if (!relayed() && record_secret_.empty()) {
+      if (!std::exchange(announced_, true)) shared_.discovery.on_client(client_);
+      // Linux sends FSINFO while it mounts, after it has registered its own lock manager.
+      if (own.is(Procedure::fsinfo)) shared_.discovery.refresh(fiber);
+    }
+    const auto reply = shared_.router.answer(fiber, *this, own, catalog);
+    reply ? records_.send(reply->head, reply->data) : close();
+    shared_.call_bytes -= own.record.size();
+    --lane.in_flight;
+    connection_.idle = --calls_ == 0;
+  });
+}
+
+bool Session::connect(Fiber& fiber, CatalogId catalog, const services::Holder& holder) {
+  if (!upstreams_.contains(holder.secret)) {
+    const auto made = upstreams_[holder.secret] = std::make_shared<Upstream>(thread_, catalog);
+    start([this, holder, made](const Yield& yield) {
+      if (made->run(holder, client_, yield)) close();
+      upstreams_.erase(holder.secret);
+    });
+  }
+  return std::shared_ptr(upstreams_.at(holder.secret))->wait_until_open(fiber);
+}
+
+std::optional<Slice> Session::forward(Fiber& fiber, const services::Holder& holder, const Message& message) {
+  return std::shared_ptr(upstreams_.at(holder.secret))->call(fiber, message);
+}
+
+void Session::start(std::move_only_function<void(const Yield&)> body) {
+  ++fibers_;
+  services::start_fiber(thread_.io(), [this, work = std::move(body)](const Yield& yield) mutable {
+    work(yield);
+    --fibers_;
+    fiber_ended_.cancel();
+  });
+}
+
+// Returns when a fiber ends, or after a short time.
+void Session::wait_for_a_fiber(const Yield& yield) {
+  boost::system::error_code ignored;
+  fiber_ended_.expires_after(std::chrono::milliseconds(200));
+  fiber_ended_.async_wait(yield[ignored]);
+}
+
+void Session::close() {
+  records_.close();
+  for (const auto& [secret, upstream] : upstreams_) upstream->close();
+}
+
+}  // namespace sd::nfs
