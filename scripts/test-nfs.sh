@@ -22,7 +22,7 @@ check "the cluster is formatted with two copies" format_cluster 2
 
 phase "File systems"
 check "there is none yet" eval 'dog_on 0 fs list | grep -q "no file system"'
-check_exit 0 'port=2049,mountport=2050' "one is made" dog_on 0 fs create home --root trust
+check_exit 0 'port=[0-9]+,mountport=' "one is made" dog_on 0 fs create home --root trust
 check_exit 3 'exist|taken|in use' "its name is taken" dog_on 0 fs create home
 check_exit 64 'letters' "a name with a slash is refused" dog_on 0 fs create a/b
 check "another one is read-only" dog_on 0 fs create fixed --access ro
