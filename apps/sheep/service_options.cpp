@@ -86,6 +86,13 @@ void define_http(options::CommandLine& app, ServiceOptions& s) {
   app.option("--http-key", s.http_key, "PEM private key for --http-cert")
       .value_name("FILE")
       .may_be_empty(Empty::nowhere);
+  app.flag("--http-anonymous", s.http_anonymous,
+           "Let unsigned S3 requests create and use buckets of their own; a secure cluster refuses this");
+  app.option("--http-lifecycle-day", s.http_lifecycle_day_s,
+             "For tests only: seconds that S3 lifecycle rules count as a day; a lower value deletes objects early")
+      .show_default()
+      .range(1, 86400)
+      .unit(options::Unit::seconds);
 }
 
 // Without this check, the error from the system would blame another process.
@@ -135,7 +142,9 @@ void check(const options::CommandLine& app, const ServiceOptions& s, const NodeP
   };
   need({"--nbd-port", "--nbd-bind"}, "--nbd", s.nbd);
   need({"--nbd-socket-mode", "--nbd-socket-group"}, "--nbd-socket", !s.nbd_socket.empty());
-  need({"--http-bind", "--http-domain", "--http-log", "--http-tls", "--http-cert"}, "--http-port", s.http_port != 0);
+  need({"--http-bind", "--http-domain", "--http-log", "--http-tls", "--http-cert", "--http-lifecycle-day"},
+       "--http-port", s.http_port != 0);
+  if (s.http_anonymous) need({"--http-anonymous"}, "--http-port", s.http_port != 0);
   need({"--http-cert"}, "--http-key", !s.http_key.empty());
   need({"--http-key"}, "--http-cert", !s.http_certificate.empty());
   need({"--nfs-bind", "--nfs-port", "--nfs-mount-port"}, "--nfs", s.nfs);

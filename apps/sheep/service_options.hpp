@@ -19,6 +19,8 @@ struct ServiceOptions {
   std::string nbd_tls, nbd_socket, nbd_socket_mode, nbd_socket_group;
   std::uint32_t nbd_timeout_s = 0;
   std::string http_domain, http_log, http_tls, http_certificate, http_key;
+  bool http_anonymous = false;
+  std::uint32_t http_lifecycle_day_s = 86400;
 };
 
 // Where the node itself listens.

@@ -14,7 +14,7 @@ namespace route_table {
 using enum Target;
 using enum Operation;
 
-constexpr std::size_t small = 64u << 10, acl = 256u << 10, large = max_xml;
+constexpr std::size_t small = 64u << 10, acl = 256u << 10, rules = 512u << 10, large = max_xml;
 
 constexpr std::string_view list_parameters =
     "list-type prefix delimiter encoding-type max-keys marker continuation-token start-after fetch-owner "
@@ -42,7 +42,7 @@ constexpr Route rows[] = {
     {service, "GET", "", list_buckets, "max-buckets continuation-token prefix bucket-region"},
     {service, "POST", "", other_service, "*", "*", small},
 
-    {bucket, "PUT", "", create_bucket, "", "object-ownership bucket-object-lock-enabled=false bucket-namespace=global",
+    {bucket, "PUT", "", create_bucket, "", "object-ownership bucket-object-lock-enabled bucket-namespace=global",
      small},
     {bucket, "DELETE", "", delete_bucket},
     {bucket, "HEAD", "", head_bucket, "read-stats"},
@@ -74,17 +74,20 @@ constexpr Route rows[] = {
     get("ownershipControls", "s3:GetBucketOwnershipControls", "OwnershipControlsNotFoundError"),
     put("ownershipControls", "s3:PutBucketOwnershipControls"),
     erase("ownershipControls", "s3:PutBucketOwnershipControls"),
+    get("lifecycle", "s3:GetLifecycleConfiguration", "NoSuchLifecycleConfiguration"),
+    {bucket, "PUT", "lifecycle", put_setting, "", "transition-default-minimum-object-size", rules,
+     "s3:PutLifecycleConfiguration"},
+    erase("lifecycle", "s3:PutLifecycleConfiguration"),
+    get("object-lock", "s3:GetBucketObjectLockConfiguration", "ObjectLockConfigurationNotFoundError"),
+    put("object-lock", "s3:PutBucketObjectLockConfiguration", "bucket-object-lock-token"),
 
     // Features that cannot be turned on. Clients may still ask whether they are on, or turn them off.
-    get("lifecycle", "s3:GetLifecycleConfiguration", "NoSuchLifecycleConfiguration"),
-    erase("lifecycle", "s3:PutLifecycleConfiguration"),
     get("website", "s3:GetBucketWebsite", "NoSuchWebsiteConfiguration"),
     erase("website", "s3:DeleteBucketWebsite"),
     get("encryption", "s3:GetEncryptionConfiguration", "ServerSideEncryptionConfigurationNotFoundError"),
     erase("encryption", "s3:PutEncryptionConfiguration"),
     get("replication", "s3:GetReplicationConfiguration", "ReplicationConfigurationNotFoundError"),
     erase("replication", "s3:PutReplicationConfiguration"),
-    get("object-lock", "s3:GetBucketObjectLockConfiguration", "ObjectLockConfigurationNotFoundError"),
     get("logging", "s3:GetBucketLogging", "BucketLoggingStatus", get_empty_setting),
     get("notification", "s3:GetBucketNotification", "NotificationConfiguration", get_empty_setting),
     get("accelerate", "s3:GetAccelerateConfiguration", "AccelerateConfiguration", get_empty_setting),
@@ -100,6 +103,10 @@ constexpr Route rows[] = {
     {object, "GET", "tagging", get_tagging, "versionId"},
     {object, "PUT", "tagging", put_tagging, "versionId", "", small},
     {object, "DELETE", "tagging", put_tagging, "versionId"},
+    {object, "GET", "retention", get_lock, "versionId", "", 0, "s3:GetObjectRetention"},
+    {object, "PUT", "retention", put_lock, "versionId", "", small, "s3:PutObjectRetention"},
+    {object, "GET", "legal-hold", get_lock, "versionId", "", 0, "s3:GetObjectLegalHold"},
+    {object, "PUT", "legal-hold", put_lock, "versionId", "", small, "s3:PutObjectLegalHold"},
     {object, "GET", "torrent", get_torrent},
     {object, "POST", "uploads", start_upload},
     {object, "PUT", "uploadId", put_part, "partNumber", "", streamed_body},
@@ -122,15 +129,16 @@ constexpr std::string_view common_headers =
     // Attributes of a new object. Clients repeat them on other requests, where S3 ignores them too.
     "meta-* acl grant-read grant-write grant-read-acp grant-write-acp grant-full-control tagging storage-class "
     "website-redirect-location metadata-directive tagging-directive "
+    "object-lock-mode object-lock-retain-until-date object-lock-legal-hold bypass-governance-retention "
     // Attributes that s3cmd copies from a reply into its next request.
     "tagging-count mp-parts-count "
-    // Without effect on a server that has no billing, sessions, archives or object locks.
-    "request-payer security-token user-agent api-version te cf-id optional-object-attributes "
-    "bypass-governance-retention object-lock-legal-hold=OFF";
+    // Without effect on a server that has no billing, sessions or archives.
+    "request-payer security-token user-agent api-version te cf-id optional-object-attributes";
 
 constexpr std::string_view form_fields =
     "algorithm credential date signature security-token meta-* storage-class website-redirect-location checksum-crc32 "
-    "checksum-crc32c checksum-crc64nvme checksum-sha1 checksum-sha256 checksum-algorithm";
+    "checksum-crc32c checksum-crc64nvme checksum-sha1 checksum-sha256 checksum-algorithm object-lock-mode "
+    "object-lock-retain-until-date object-lock-legal-hold";
 
 // These belong to the signature of a presigned URL, and are no headers.
 constexpr std::string_view signature_parameters =

@@ -48,6 +48,8 @@ enum class Operation : std::uint8_t {
   put_object_acl,
   get_tagging,
   put_tagging,  // or its deletion
+  get_lock,     // the retention or the legal hold
+  put_lock,
   get_torrent,
   start_upload,
   put_part,
@@ -68,7 +70,7 @@ struct Route {
   std::string_view parameters = {}, headers = {};
   // Bytes of the XML or JSON document in the body. 0: the operation has none. streamed_body: the body is object data.
   std::size_t max_document = 0;
-  // For bucket settings: the policy action, and the error code or root element of the reply if nothing is set.
+  // For settings: the policy action, and the error code or root element of the reply if nothing is set.
   std::string_view action = {}, if_unset = {};
 };
 

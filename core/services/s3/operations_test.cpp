@@ -43,7 +43,7 @@ TEST(Operations, ReadsIgnoreCacheBustersButNoSubresource) {
 TEST(Operations, HeadersAreAcceptedByNameAndValue) {
   for (const http::Headers::Header& header : http::Headers{{"x-amz-new", "1"},
                                                            {"x-amz-", ""},
-                                                           {"x-amz-object-lock-legal-hold", "ON"},
+                                                           {"x-amz-object-lock-new", "ON"},
                                                            {"x-amz-sdk-checksum-algorithm", "SHA512"},
                                                            {"x-amz-trailer", "x-amz-checksum-sha512"},
                                                            {"x-amz-server-side-encryption", "AES256"},
@@ -54,8 +54,8 @@ TEST(Operations, HeadersAreAcceptedByNameAndValue) {
                      {"x-amz-object-lock-legal-hold", "OFF"},
                      {"x-amzn-trace-id", "1"}}),
             "accepted");
-  EXPECT_EQ(refusal(Target::bucket, "PUT", "", {{"x-amz-bucket-object-lock-enabled", "False"}}), "accepted");
-  EXPECT_EQ(refusal(Target::bucket, "PUT", "", {{"x-amz-bucket-object-lock-enabled", "True"}}), "NotImplemented");
+  EXPECT_EQ(refusal(Target::bucket, "PUT", "", {{"x-amz-bucket-namespace", "Global"}}), "accepted");
+  EXPECT_EQ(refusal(Target::bucket, "PUT", "", {{"x-amz-bucket-namespace", "other"}}), "NotImplemented");
 }
 
 TEST(Operations, QueryParametersBecomeHeaders) {

@@ -38,7 +38,10 @@ ConditionValue condition_value(Exchange& exchange, ObjectStore& store, const Buc
   if (key == "aws:referer") return copy_of(request.headers.find("referer"));
   if (key == "aws:currenttime") return iso_date(store.now());
   if (key == "aws:epochtime") return std::to_string(store.now() / 1000);
-  if (key == "aws:username" || key == "aws:userid") return unless_empty(q.user.id);
+  if (key.starts_with("s3:object-lock-")) {
+    const bool sets_lock = q.action == "s3:PutObjectRetention" || q.action == "s3:PutObjectLegalHold";
+    return s3::lock_condition_value(q.object && !sets_lock ? q.object->lock : q.lock, key, store.now());
+  }
   if (key == "s3:versionid") return unless_empty(q.version);
   if (key == "s3:if-none-match") return copy_of(request.headers.find("if-none-match"));
   if (key.starts_with("s3:existingobjecttag/")) return tag_value(existing_tags(exchange, store, bucket, q), tag);
@@ -68,7 +71,7 @@ s3::PublicAccessBlock access_block(const Bucket& bucket) {
 }
 
 bool owns(const User& user, const Bucket& bucket) {
-  return user.owner && !user.id.empty() && user.account == bucket.owner;
+  return user.owner && !user.account.empty() && user.account == bucket.owner;
 }
 
 }  // namespace sd::http

@@ -21,6 +21,7 @@ struct PolicyQuestion {
   std::string_view request_tags = {};   // of what is being stored
   const Query* listing = nullptr;       // prefix, delimiter and max-keys
   const Headers* s3_headers = nullptr;  // null for Swift, which obeys none of them
+  s3::ObjectLock lock = {};             // that the request sets
 };
 
 // `bucket` comes from ObjectStore::bucket. With RestrictPublicBuckets, a public policy allows others nothing.

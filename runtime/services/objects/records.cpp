@@ -20,6 +20,10 @@ std::uint64_t Object::stored_size() const {
 void parse_settings(Bucket& bucket) {
   if (const std::string* policy = bucket.setting("policy"))
     bucket.policy = std::make_shared<const s3::Policy>(s3::Policy::load(*policy, bucket.name));
+  if (const std::string* rules = bucket.setting("lifecycle"))
+    bucket.lifecycle = std::make_shared<const s3::Lifecycle>(s3::parse_lifecycle(*rules).value_or(s3::Lifecycle()));
+  if (const std::string* lock = bucket.setting("object-lock"))
+    bucket.lock = s3::parse_lock_configuration(*lock).value_or(s3::LockConfiguration());
 }
 
 std::optional<std::int64_t> parse_version(std::string_view text) {

@@ -11,6 +11,8 @@
 #include "core/services/http/date.hpp"
 #include "core/services/http/headers.hpp"
 #include "core/services/s3/acl.hpp"
+#include "core/services/s3/lifecycle.hpp"
+#include "core/services/s3/object_lock.hpp"
 #include "core/services/s3/policy.hpp"
 
 namespace sd::http {
@@ -23,6 +25,9 @@ struct User {
   bool owner = true;
   std::uint64_t max_buckets = 1000, max_bytes = 0;  // 0: no bound
 };
+// Owns the buckets that unsigned requests create under --http-anonymous. No user ID can contain a slash.
+inline constexpr std::string_view anonymous_account = "/anonymous";
+
 struct Key {
   std::string access, secret;
 };
@@ -38,10 +43,12 @@ struct Bucket {
   std::uint64_t objects = 0, bytes = 0;          // all versions; as of when it was looked up
   std::uint64_t max_objects = 0, max_bytes = 0;  // 0: no bound
   s3::Acl acl;
-  Headers headers;                              // Swift's metadata of the container
-  std::map<std::string, std::string> settings;  // "policy", "cors" and so on: what a client sent
-  std::shared_ptr<const s3::Policy> policy;     // the setting "policy", see parse_settings
-  std::optional<std::uint64_t> account_space;   // the part of the owner's quota that this catalog may use
+  Headers headers;                                 // Swift's metadata of the container
+  std::map<std::string, std::string> settings;     // "policy", "cors" and so on: what a client sent
+  std::shared_ptr<const s3::Policy> policy;        // the setting "policy", see parse_settings
+  std::shared_ptr<const s3::Lifecycle> lifecycle;  // likewise "lifecycle"
+  std::optional<s3::LockConfiguration> lock;       // likewise "object-lock"
+  std::optional<std::uint64_t> account_space;      // the part of the owner's quota that this catalog may use
   const std::string* setting(const std::string& which) const {
     const auto at = settings.find(which);
     return at == settings.end() ? nullptr : &at->second;
@@ -78,8 +85,9 @@ struct Object {
   std::uint32_t parts = 0;   // of a multipart object
   Headers headers;           // as they are sent with it: content-type, x-amz-meta-* and so on
   s3::Acl acl;
-  std::string tags;    // as s3::to_text has them
-  Moment expires = 0;  // 0: never
+  std::string tags;     // as s3::to_text has them
+  Moment expires = 0;   // 0: never
+  s3::ObjectLock lock;  // not sent to other catalogs
 
   std::string version_text() const;
   std::uint64_t stored_size() const;  // differs from `size` for a static manifest

@@ -88,8 +88,10 @@ std::vector<Part> parts_of(Database& db, std::int64_t content, std::uint32_t aft
 struct WriteConditions {
   std::optional<std::string> match, none_match;
 };
+// The error code of put_object if the content to share was deleted after its lookup. Clients retry it.
+inline constexpr std::string_view source_changed = "SlowDown";
 // Stores an object; `object.version` and `modified` are set here. `body` is new, or object.content is one that exists
-// and is shared from now on.
+// and is shared from now on. Without a retention of its own, it gets the bucket's default.
 Result<Object> put_object(Database& db, const Bucket& bucket, Object object, const Body* body,
                           const WriteConditions& conditions, Moment now, FreedList& freed);
 struct Deleted {
@@ -97,9 +99,13 @@ struct Deleted {
   std::string version;         // of the marker, or of what was removed; empty if the bucket has no versions
   bool found = false;
 };
+// Fails with AccessDenied, and changes nothing, if it would remove a locked version.
 Result<Deleted> delete_object(Database& db, const Bucket& bucket, std::string_view key,
                               std::optional<std::int64_t> version, const s3::DeleteConditions& conditions,
-                              std::string_view owner, Moment now, FreedList& freed);
+                              std::string_view owner, Moment now, FreedList& freed, s3::Bypass bypass = s3::Bypass::no);
+// `object` must have been read in this transaction, here and in update_object. A lock cancels Object::expires.
+std::optional<Error> set_lock(Database& db, std::int64_t bucket, Object object, const s3::ObjectLock& lock,
+                              s3::Bypass bypass, Moment now);
 // Headers, ACL, tags and the time it expires; of this version.
 void update_object(Database& db, std::int64_t bucket, const Object& object);
 

@@ -4,6 +4,25 @@
 
 namespace sd::http::store {
 
+namespace {
+
+// From format level 4, the column `flags` also holds the lock: two bits each for the mode and the legal hold, and above
+// them the retain-until time, which needs 48 bits.
+constexpr int lock_mode_shift = 2, legal_hold_shift = 4, retain_until_shift = 12;
+
+std::int64_t flags_of(const Object& o) {
+  return (o.null_version ? flag_null : 0) | (o.delete_marker ? flag_delete_marker : 0) |
+         static_cast<std::int64_t>(o.lock.retention.mode) << lock_mode_shift |
+         static_cast<std::int64_t>(o.lock.hold) << legal_hold_shift | o.lock.retention.until << retain_until_shift;
+}
+
+s3::ObjectLock lock_of_flags(std::int64_t flags) {
+  return {{static_cast<s3::LockMode>(flags >> lock_mode_shift & 3), flags >> retain_until_shift},
+          static_cast<s3::LegalHold>(flags >> legal_hold_shift & 3)};
+}
+
+}  // namespace
+
 Object read_object(const catalog::Query& row) {
   Object o;
   o.key = row.text(0);
@@ -20,24 +39,25 @@ Object read_object(const catalog::Query& row) {
   o.acl = s3::acl_of_text(row.text(10));
   o.tags = row.text(11);
   o.expires = row.integer(12);
+  o.lock = lock_of_flags(row.integer(2));
   return o;
 }
 
 std::optional<Object> find_object(Database& db, std::int64_t bucket, std::string_view key,
                                   std::optional<std::int64_t> version) {
-  std::optional<Object> newest;
+  const bool numbered = version && *version != null_version;
+  bool latest =
+      !numbered ||
+      !db.query("SELECT 1 FROM objects WHERE bucket = ? AND key = ? AND version > ?", bucket, key, *version).next();
   for (auto row =
            db.query("SELECT key, version, flags, size, modified, etag, owner, content, parts, headers, acl, tags,"
-                    " expires FROM objects WHERE bucket = ? AND key = ? ORDER BY version DESC",
-                    bucket, key);
-       row.next();) {
-    const bool first = !newest;
-    if (first) newest = read_object(row);
-    const bool wanted =
-        !version || (*version == null_version ? (row.integer(2) & flag_null) != 0 : row.integer(1) == *version);
-    if (!wanted) continue;
-    Object found = first ? std::move(*newest) : read_object(row);
-    found.latest = first;
+                    " expires FROM objects WHERE bucket = ? AND key = ? AND version <= ? ORDER BY version DESC",
+                    bucket, key, numbered ? *version : INT64_MAX);
+       row.next(); latest = false) {
+    if (numbered && row.integer(1) != *version) break;
+    if (version == null_version && (row.integer(2) & flag_null) == 0) continue;
+    Object found = read_object(row);
+    found.latest = latest;
     return found;
   }
   return std::nullopt;
@@ -56,18 +76,30 @@ std::optional<Error> check(const WriteConditions& conditions, const std::optiona
   return std::nullopt;
 }
 
-// Removes one version, and counts it out.
-void remove_version(Database& db, std::int64_t bucket, const Object& object, FreedList& freed) {
+// Swift's expiry would hide a locked version, and a lock on a manifest would not protect the segments.
+std::optional<Error> check_lockable(const Object& object, Moment now) {
+  if (!object.lock.protects(now)) return std::nullopt;
+  if (object.expires != 0) return Error{"InvalidRequest", "A locked object cannot have an expiry time"};
+  if (is_static_manifest(object) || object.headers.has(dynamic_mark))
+    return Error{"InvalidRequest", "A Swift large object cannot be locked"};
+  return std::nullopt;
+}
+
+// Every request and background pass removes versions here, so none can get around a lock.
+[[nodiscard]] std::optional<Error> remove_version(Database& db, std::int64_t bucket, const Object& object,
+                                                  s3::Bypass bypass, Moment now, FreedList& freed) {
+  if (auto error = s3::check_removal(object.lock, bypass, now)) return error;
   db.run("DELETE FROM objects WHERE bucket = ? AND key = ? AND version = ?", bucket, object.key, object.version);
-  if (object.delete_marker) return;
+  if (object.delete_marker) return std::nullopt;
   release_content(db, object.content, freed);
   db.run("UPDATE buckets SET objects = objects - 1, bytes = bytes - ? WHERE id = ?", object.size, bucket);
+  return std::nullopt;
 }
 
 bool insert_version(Database& db, std::int64_t bucket, const Object& o) {
-  db.run("INSERT INTO objects VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", bucket, o.key, o.version,
-         (o.null_version ? flag_null : 0) | (o.delete_marker ? flag_delete_marker : 0), o.size, o.modified, o.etag,
-         o.owner, o.content, o.parts, to_text(o.headers), s3::to_text(o.acl), o.tags, o.expires);
+  db.run("INSERT INTO objects VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", bucket, o.key, o.version, flags_of(o),
+         o.size, o.modified, o.etag, o.owner, o.content, o.parts, to_text(o.headers), s3::to_text(o.acl), o.tags,
+         o.expires);
   return db.run("UPDATE buckets SET objects = objects + ?, bytes = bytes + ? WHERE id = ?", o.delete_marker ? 0 : 1,
                 o.size, bucket) > 0;
 }
@@ -98,15 +130,20 @@ Result<Object> put_object(Database& db, const Bucket& bucket, Object object, con
   object.modified = now;
   object.null_version = bucket.versioning != Versioning::on;
   object.latest = true;
+  if (bucket.lock && !object.lock.retention) object.lock.retention = bucket.lock->retention_from(now);
+  if (auto error = check_lockable(object, now)) return std::unexpected(std::move(*error));
   if (body) {
     object.content = add_content(db, *body);
   } else if (db.run("UPDATE contents SET users = users + 1 WHERE id = ?", object.content) == 0) {
     db.give_up(Status::not_found);  // the source of a copy was deleted since it was looked up
-    return std::unexpected(Error{"NoSuchKey", {}});
+    return std::unexpected(Error{source_changed, "The source object changed while it was copied; retry the request"});
   }
   if (object.null_version && newest) {
     const auto former = newest->null_version ? newest : find_object(db, bucket.id, object.key, null_version);
-    if (former) remove_version(db, bucket.id, *former, freed);
+    if (auto error = former ? remove_version(db, bucket.id, *former, s3::Bypass::no, now, freed) : std::nullopt) {
+      db.give_up(Status::invalid);
+      return std::unexpected(std::move(*error));
+    }
   }
   if (!insert_version(db, bucket.id, object)) {
     db.give_up(Status::not_found);
@@ -121,7 +158,7 @@ Result<Object> put_object(Database& db, const Bucket& bucket, Object object, con
 
 Result<Deleted> delete_object(Database& db, const Bucket& bucket, std::string_view key,
                               std::optional<std::int64_t> version, const s3::DeleteConditions& conditions,
-                              std::string_view owner, Moment now, FreedList& freed) {
+                              std::string_view owner, Moment now, FreedList& freed, s3::Bypass bypass) {
   const auto newest = find_object(db, bucket.id, key);
   const auto target = version ? find_object(db, bucket.id, key, version) : newest;
   const bool is_object = target && !target->delete_marker;
@@ -133,18 +170,16 @@ Result<Deleted> delete_object(Database& db, const Bucket& bucket, std::string_vi
     return std::unexpected(Error{"PreconditionFailed", {}});
   Deleted result;
   result.found = is_object;
+  const auto removed = version || bucket.versioning == Versioning::off ? target
+                       : bucket.versioning == Versioning::suspended    ? find_object(db, bucket.id, key, null_version)
+                                                                       : std::nullopt;
+  if (auto error = removed ? remove_version(db, bucket.id, *removed, bypass, now, freed) : std::nullopt)
+    return std::unexpected(std::move(*error));
   if (version) {
     result.version = version_text(*version);
-    if (target) {
-      result.delete_marker = target->delete_marker;
-      remove_version(db, bucket.id, *target, freed);
-    }
-    return result;
+    result.delete_marker = target && target->delete_marker;
   }
-  if (bucket.versioning == Versioning::off) {
-    if (target) remove_version(db, bucket.id, *target, freed);
-    return result;
-  }
+  if (version || bucket.versioning == Versioning::off) return result;
   Object marker;
   marker.key = key;
   marker.version = next_version(newest, now);
@@ -152,9 +187,6 @@ Result<Deleted> delete_object(Database& db, const Bucket& bucket, std::string_vi
   marker.delete_marker = true;
   marker.null_version = bucket.versioning == Versioning::suspended;
   marker.owner = owner;
-  if (marker.null_version)
-    if (const auto former = find_object(db, bucket.id, key, null_version))
-      remove_version(db, bucket.id, *former, freed);
   if (!insert_version(db, bucket.id, marker)) {
     db.give_up(Status::not_found);
     return std::unexpected(Error{"NoSuchBucket", {}});
@@ -162,6 +194,17 @@ Result<Deleted> delete_object(Database& db, const Bucket& bucket, std::string_vi
   result.delete_marker = true;
   result.version = marker.version_text();
   return result;
+}
+
+std::optional<Error> set_lock(Database& db, std::int64_t bucket, Object object, const s3::ObjectLock& lock,
+                              s3::Bypass bypass, Moment now) {
+  if (auto error = s3::check_change(object.lock.retention, lock.retention, bypass, now)) return error;
+  object.lock = lock;
+  if (lock.protects(now)) object.expires = 0;
+  if (auto error = check_lockable(object, now)) return error;
+  db.run("UPDATE objects SET flags = ?, expires = ? WHERE bucket = ? AND key = ? AND version = ?", flags_of(object),
+         object.expires, bucket, object.key, object.version);
+  return std::nullopt;
 }
 
 void update_object(Database& db, std::int64_t bucket, const Object& o) {

@@ -4,6 +4,7 @@
 
 #include "core/services/s3/cors.hpp"
 #include "core/services/s3/xml.hpp"
+#include "runtime/services/objects/copy_retry.hpp"
 
 namespace sd::http {
 
@@ -113,6 +114,8 @@ void S3::authenticate() {
 
 void S3::dispatch() {
   find_names();
+  // Until a signature names a user. Without an ID, ACLs and policies still see an unsigned request.
+  if (request_.anonymous) user_.account = anonymous_account;
   if (request_.method == "OPTIONS") return preflight();
   if (const std::string* cors = bucket_ ? bucket_->setting("cors") : nullptr; cors && request_.headers.has("origin")) {
     const auto rules = s3::parse_cors(*cors);
@@ -191,13 +194,15 @@ void S3::run(const s3::Route& route) {
       return answer_xml(s3::XmlWriter("RequestPaymentConfiguration").text("Payer", "BucketOwner").finish());
     case Op::get_object: return get_object();
     case Op::put_object: return put_object();
-    case Op::copy_object: return copy_object();
+    case Op::copy_object: return with_copy_retries([this] { copy_object(); });
     case Op::delete_object: return delete_object();
     case Op::get_attributes: return get_attributes();
     case Op::get_object_acl: return get_object_acl();
     case Op::put_object_acl: return put_object_acl();
     case Op::get_tagging: return get_tagging();
     case Op::put_tagging: return put_tagging();
+    case Op::get_lock: return get_lock(route);
+    case Op::put_lock: return put_lock(route);
     case Op::get_torrent: throw Error{"NoSuchKey", "Torrents are not supported"};
     case Op::start_upload: return start_upload();
     case Op::put_part: return put_part();

@@ -25,6 +25,12 @@ struct S3Options {
   ExpiryOptions expiry{};
 };
 
+template <typename T>
+T value_or_throw(std::expected<T, s3::Error> result) {
+  if (!result) throw result.error();
+  return std::move(*result);
+}
+
 class S3 {
  public:
   static std::string bucket_of(const Request& request, const S3Options& options);  // empty: it names none
@@ -58,12 +64,16 @@ class S3 {
     std::string_view request_tags = {};  // of what is being stored
     std::string_view version = {};       // that the request names
     const Query* listing = nullptr;      // the parameters of a listing
+    s3::ObjectLock lock = {};            // that the request sets
+    bool by_acl = true;                  // otherwise only the bucket's owner may, or a policy must allow it
   };
   bool may(const Bucket& bucket, std::string_view key, const Wish& wish);
   PolicyEffect policy_effect(const Bucket& bucket, std::string_view key, const Wish& wish);
   void need(const Bucket& bucket, std::string_view key, const Wish& wish);  // throws AccessDenied
   void need_bucket_owner(const Bucket& bucket, std::string_view action);
-  void need_put(const Bucket& bucket, std::string_view tags);  // to store key_ with the request's ACL and these tags
+  // To store key_ with these tags, and with the request's ACL and lock. Returns that lock.
+  [[nodiscard]] s3::ObjectLock need_put(const Bucket& bucket, std::string_view tags);
+  void need_services_level(std::string_view feature) const;  // for what an older release would ignore or misread
   std::string ownership(const Bucket& bucket) const;
   std::string owner_of_new(const Bucket& bucket) const;  // of an object that this request stores
   static bool is_private(const Bucket& bucket);          // its list grants nothing to others than its owner
@@ -74,7 +84,8 @@ class S3 {
   void create_bucket();
   void delete_bucket();
   void head_bucket();
-  void change_bucket(const std::function<void(Bucket&)>& change);
+  using BucketChange = std::function<std::optional<s3::Error>(catalog::Database&, Bucket&)>;
+  void change_bucket(const BucketChange& change);
   void get_setting(const s3::Route& route);
   void change_setting(const s3::Route& route);         // PUT or DELETE
   std::string checked_setting(std::string_view name);  // the document as it is to be stored
@@ -123,6 +134,14 @@ class S3 {
   // Stores a new object, or one whose content exists, and answers with its headers.
   Headers store_object(const Bucket& bucket, Object object, const ObjectStore::Incoming* incoming);
   void update_found(const std::function<void(Object&)>& change, const Wish& wish);
+  void add_expiration(Headers& headers, const Object& object) const;
+
+  // --- s3_lock.cpp
+  s3::ObjectLock lock_of_request(const Bucket& bucket);  // for a new object; checks the right to set it
+  s3::Bypass bypass_for(std::string_view key, std::string_view version);
+  void add_lock_headers(Headers& headers, const Object& object);  // those that the user may see
+  void get_lock(const s3::Route& route);
+  void put_lock(const s3::Route& route);
 
   // --- s3_upload.cpp
   void start_upload();
@@ -150,7 +169,7 @@ class S3 {
   Query query_;
   std::string bucket_name_, key_, host_bucket_;
   s3::Claim claim_;
-  User user_;  // without an id: anonymous
+  User user_;  // without an id: unsigned; then the account is empty or anonymous_account
   std::string secret_;
   std::string document_;  // the verified body of a request that is no upload
   std::shared_ptr<const Bucket> bucket_;

@@ -46,9 +46,9 @@ bool S3::is_private(const Bucket& bucket) {
 }
 
 PolicyEffect S3::policy_effect(const Bucket& bucket, std::string_view key, const Wish& wish) {
-  return ask_policy(
-      exchange_, *store_, bucket,
-      {user_, wish.action, key, wish.version, wish.object, wish.request_tags, wish.listing, &request_.headers});
+  return ask_policy(exchange_, *store_, bucket,
+                    {user_, wish.action, key, wish.version, wish.object, wish.request_tags, wish.listing,
+                     &request_.headers, wish.lock});
 }
 
 // The policy says yes or no, or leaves it to the lists. Owners may do everything that no policy denies.
@@ -56,6 +56,7 @@ bool S3::may(const Bucket& bucket, std::string_view key, const Wish& wish) {
   if (const PolicyEffect effect = policy_effect(bucket, key, wish); effect != PolicyEffect::none)
     return effect == PolicyEffect::allow;
   const bool is_owner = owns(user_, bucket);
+  if (!wish.by_acl) return is_owner;
   const bool ignores = access_block(bucket).ignore_acls || ownership(bucket) == "BucketOwnerEnforced";
   if (wish.object_list) {
     // Whether there is none is for those to know who may list it.
@@ -66,7 +67,7 @@ bool S3::may(const Bucket& bucket, std::string_view key, const Wish& wish) {
     }
     // An object belongs to whoever stored it, which may be somebody else than the bucket's owner.
     if (!wish.object) return is_owner || bucket.acl.allows(user_.id, Permission::read, ignores);
-    if (user_.owner && !user_.id.empty() && wish.object->owner == user_.account) return true;
+    if (user_.owner && !user_.account.empty() && wish.object->owner == user_.account) return true;
     if (is_owner && ownership(bucket) == "BucketOwnerEnforced") return true;
     return wish.object->acl.allows(user_.id, wish.permission, ignores);
   }
@@ -86,8 +87,9 @@ void S3::need_bucket_owner(const Bucket& bucket, std::string_view action) {
 }
 
 // A policy that denies setting ACLs or tags also denies setting them with the upload.
-void S3::need_put(const Bucket& bucket, std::string_view tags) {
-  need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write, .request_tags = tags});
+s3::ObjectLock S3::need_put(const Bucket& bucket, std::string_view tags) {
+  const s3::ObjectLock lock = lock_of_request(bucket);
+  need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write, .request_tags = tags, .lock = lock});
   const auto denies = [&](std::string_view action) {
     return policy_effect(bucket, key_, {.action = action, .request_tags = tags}) == PolicyEffect::deny;
   };
@@ -96,6 +98,13 @@ void S3::need_put(const Bucket& bucket, std::string_view tags) {
   });
   if ((grants && denies("s3:PutObjectAcl")) || (!tags.empty() && denies("s3:PutObjectTagging")))
     throw Error{"AccessDenied", {}};
+  return lock;
+}
+
+void S3::need_services_level(std::string_view feature) const {
+  if (store_->host().level() < services::services_level)
+    throw Error{"NotImplemented",
+                std::string(feature) + " needs format level 4; an administrator must finalize the cluster's upgrade"};
 }
 
 s3::Acl S3::acl_of_request(const Bucket& bucket, const std::string& owner, bool of_object) {

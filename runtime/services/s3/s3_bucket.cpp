@@ -13,7 +13,7 @@ void S3::list_buckets() {
   const std::uint64_t most = std::min<std::uint64_t>(parse_number(query_.get("max-buckets")).value_or(10000), 10000);
   const std::string prefix(query_.get("prefix"));
   std::vector<Bucket> buckets;
-  if (!user_.id.empty()) buckets = list_all_buckets(*store_, exchange_, user_.account, prefix, after, most + 1);
+  if (!user_.account.empty()) buckets = list_all_buckets(*store_, exchange_, user_.account, prefix, after, most + 1);
   // Containers of Swift whose names are taken.
   std::erase_if(buckets, [](const Bucket& bucket) { return bucket.name.find('/') != std::string::npos; });
   const bool truncated = buckets.size() > most;
@@ -28,7 +28,7 @@ void S3::list_buckets() {
 }
 
 void S3::create_bucket() {
-  if (user_.id.empty() || !user_.owner) throw Error{"AccessDenied", {}};
+  if (user_.account.empty() || !user_.owner) throw Error{"AccessDenied", {}};
   if (!s3::is_bucket_name(bucket_name_)) throw Error{"InvalidBucketName", {}};
   const auto location = s3::parse_create_bucket(document_);
   if (!location) throw location.error();
@@ -44,12 +44,22 @@ void S3::create_bucket() {
         s3::XmlWriter("OwnershipControls").open("Rule").text("ObjectOwnership", *rule).finish();
     if (*rule == "BucketOwnerEnforced" && !is_private(bucket)) throw Error{"InvalidBucketAclWithObjectOwnership", {}};
   }
+  const std::string locked = to_lower(request_.headers.find("x-amz-bucket-object-lock-enabled").value_or("false"));
+  if (locked == "true") {
+    need_services_level("Object lock");
+    bucket.versioning = Versioning::on;
+    bucket.settings["object-lock"] = s3::render(s3::LockConfiguration());
+  } else if (locked != "false") {
+    throw Error{"InvalidArgument", "x-amz-bucket-object-lock-enabled must be true or false"};
+  }
   const auto [outcome, made] = bucket_ ? Created(Creation::exists, *bucket_)
                                        : call::create(*store_, exchange_, first_catalog, bucket, user_.max_buckets);
   if (outcome == Creation::too_many) throw Error{"TooManyBuckets", {}};
   // Whoever makes a bucket of his own again, as it is, gets it.
   if (outcome == Creation::exists && (made.owner != bucket.owner || made.acl != bucket.acl))
     throw Error{"BucketAlreadyExists", {}};
+  if (outcome == Creation::exists && locked == "true" && !made.setting("object-lock"))
+    throw Error{"BucketAlreadyOwnedByYou", "You already own a bucket with this name, and it has no object lock"};
   answer(200, {{"location", "/" + bucket_name_}});
 }
 
@@ -75,15 +85,15 @@ void S3::head_bucket() {
 }
 
 // Reads the bucket anew, so that two changes at the same time both count.
-void S3::change_bucket(const std::function<void(Bucket&)>& change) {
-  const bool there = store_->run(exchange_, [&](catalog::Database& db) {
+void S3::change_bucket(const BucketChange& change) {
+  const auto error = store_->run(exchange_, [&](catalog::Database& db) -> std::optional<Error> {
     auto bucket = store::find_bucket(db, bucket_name_);
-    if (!bucket || bucket->id != bucket_->id) return false;
-    change(*bucket);
+    if (!bucket || bucket->id != bucket_->id) return Error{"NoSuchBucket", {}};
+    if (auto refusal = change(db, *bucket)) return refusal;
     store::update_bucket(db, *bucket);
-    return true;
+    return std::nullopt;
   });
-  if (!there) throw Error{"NoSuchBucket", {}};
+  if (error) throw *error;
   store_->forget();
 }
 
@@ -99,23 +109,33 @@ void S3::change_setting(const s3::Route& route) {
   need_bucket_owner(need_bucket(), route.action);
   const std::string name(route.subresource);
   const auto value = route.method == "PUT" ? std::optional(checked_setting(name)) : std::nullopt;
-  store_->run(exchange_, [&](catalog::Database& db) { store::set_setting(db, bucket_->id, name, value); });
-  store_->forget();
+  change_bucket([&](catalog::Database& db, const Bucket& bucket) -> std::optional<Error> {
+    if (name == "object-lock" && bucket.versioning != Versioning::on)
+      return Error{"InvalidBucketState", "Enable versioning before object lock"};
+    store::set_setting(db, bucket.id, name, value);
+    if (name == "lifecycle" && value) store::count_lifecycle_change(db);
+    return std::nullopt;
+  });
   answer(!value || name == "policy" || name == "tagging" ? 204 : 200);
 }
 
 std::string S3::checked_setting(std::string_view name) {
-  const auto parsed = [](auto result) {
-    if (!result) throw result.error();
-    return std::move(*result);
-  };
-  if (name == "cors") return s3::render_cors(parsed(s3::parse_cors(document_)));
-  if (name == "tagging") return s3::render_tagging(parsed(s3::parse_tagging(document_, 50)));
-  if (name == "publicAccessBlock") return s3::render(parsed(s3::parse_public_access_block(document_)));
+  if (name == "lifecycle") {
+    need_services_level("A lifecycle configuration");
+    return s3::render(value_or_throw(s3::parse_lifecycle(document_)));
+  }
+  if (name == "object-lock") {
+    need_services_level("Object lock");
+    return s3::render(value_or_throw(s3::parse_lock_configuration(document_)));
+  }
+  if (name == "cors") return s3::render_cors(value_or_throw(s3::parse_cors(document_)));
+  if (name == "tagging") return s3::render_tagging(value_or_throw(s3::parse_tagging(document_, 50)));
+  if (name == "publicAccessBlock") return s3::render(value_or_throw(s3::parse_public_access_block(document_)));
   if (name == "policy") {
-    if (parsed(s3::Policy::parse(document_, bucket_name_)).is_public() && access_block(*bucket_).block_policy)
-      throw Error{"AccessDenied", {}};
-  } else if (parsed(s3::parse_ownership(document_)) == "BucketOwnerEnforced" && !is_private(*bucket_)) {
+    const s3::Policy policy = value_or_throw(s3::Policy::parse(document_, bucket_name_));
+    if (policy.variables() > 0) need_services_level("A policy with variables");
+    if (policy.is_public() && access_block(*bucket_).block_policy) throw Error{"AccessDenied", {}};
+  } else if (value_or_throw(s3::parse_ownership(document_)) == "BucketOwnerEnforced" && !is_private(*bucket_)) {
     throw Error{"InvalidBucketAclWithObjectOwnership", {}};
   }
   return document_;
@@ -146,7 +166,10 @@ void S3::put_bucket_acl() {
     acl = *parsed;
     if (acl.is_public() && access_block(bucket).block_acls) throw Error{"AccessDenied", {}};
   }
-  change_bucket([&](Bucket& b) { b.acl = acl; });
+  change_bucket([&](catalog::Database&, Bucket& b) {
+    b.acl = acl;
+    return std::nullopt;
+  });
   answer(200);
 }
 
@@ -162,7 +185,12 @@ void S3::put_versioning() {
   need_bucket_owner(need_bucket(), "s3:PutBucketVersioning");
   const auto on = s3::parse_versioning(document_);
   if (!on) throw on.error();
-  change_bucket([&](Bucket& b) { b.versioning = *on ? Versioning::on : Versioning::suspended; });
+  change_bucket([&](catalog::Database&, Bucket& b) -> std::optional<Error> {
+    if (!*on && b.setting("object-lock"))
+      return Error{"InvalidBucketState", "Versioning cannot be suspended in a bucket with object lock"};
+    b.versioning = *on ? Versioning::on : Versioning::suspended;
+    return std::nullopt;
+  });
   answer(200);
 }
 

@@ -100,10 +100,11 @@ void S3::post_form() {
   // Policy conditions name the fields as headers.
   for (const auto& [name, value] : fields)
     if (name == "acl" || name.starts_with("x-amz-")) request_.headers.set(name == "acl" ? "x-amz-acl" : name, value);
-  need_put(bucket, tags);
+  const s3::ObjectLock lock = need_put(bucket, tags);
 
   Object object;
   object.key = key_;
+  object.lock = lock;
   object.tags = tags;
   if (!fields.has("content-type")) fields.set("content-type", form.type());
   object.headers = headers_to_store(fields);

@@ -87,7 +87,14 @@ Headers S3::store_object(const Bucket& bucket, Object object, const ObjectStore:
   for (const auto& [name, value] : stored.headers)
     if (is_checksum(name)) headers.set(name, value);
   if (bucket.versioning == Versioning::on) headers.set("x-amz-version-id", stored.version_text());
+  add_expiration(headers, stored);
   return headers;
+}
+
+void S3::add_expiration(Headers& headers, const Object& object) const {
+  if (!bucket_->lifecycle || !object.latest) return;
+  if (const auto expiration = bucket_->lifecycle->of_version({object.key, object.tags, object.size, object.modified}))
+    headers.set("x-amz-expiration", s3::expiration_header(*expiration));
 }
 
 // --- PUT
@@ -102,9 +109,10 @@ S3Body S3::open_upload(std::optional<s3::ChecksumWish> checksum) {
 void S3::put_object() {
   const Bucket& bucket = need_bucket();
   const std::string tags = tags_of_request();
-  need_put(bucket, tags);
+  const s3::ObjectLock lock = need_put(bucket, tags);
   Object object;
   object.key = key_;
+  object.lock = lock;
   object.headers = headers_to_store(request_.headers);
   object.acl = acl_of_request(bucket, user_.id.empty() ? bucket.owner : user_.account, true);
   object.tags = tags;
@@ -159,7 +167,7 @@ void S3::copy_object() {
   const Bucket& bucket = need_bucket();
   const bool new_tags = equal_ignoring_case(request_.headers.get("x-amz-tagging-directive"), "REPLACE");
   const std::string tags = new_tags ? tags_of_request() : std::string();
-  need_put(bucket, tags);
+  const s3::ObjectLock lock = need_put(bucket, tags);
   const Source source = find_copy_source({});
   const Object& from = *source.found.object;
   const std::string directive(request_.headers.get("x-amz-metadata-directive"));
@@ -174,6 +182,7 @@ void S3::copy_object() {
     throw Error{"NotImplemented", "The source is a Swift large object; copy it with Swift"};
   Object object;
   object.key = key_;
+  object.lock = lock;
   object.headers = replaces ? headers_to_store(request_.headers) : from.headers;
   if (replaces)
     for (const auto& [name, value] : from.headers)
@@ -285,6 +294,8 @@ void S3::get_object() {
     }
   if (const auto tags = s3::tags_of_text(object.tags); !tags.empty())
     headers.set("x-amz-tagging-count", std::to_string(tags.size()));
+  add_expiration(headers, object);
+  add_lock_headers(headers, object);
   for (const auto& [name, value] : query_.parts) {
     if (!name.starts_with("response-")) continue;
     if (user_.id.empty()) throw Error{"InvalidRequest", "Only signed requests may override response headers"};
@@ -392,9 +403,10 @@ void S3::delete_object() {
   if (size) conditions.size = parse_number(*size);
   if ((date && !conditions.modified) || (size && !conditions.size))
     throw Error{"InvalidArgument", "An x-amz-if-match- header is malformed"};
+  const s3::Bypass bypass = bypass_for(key_, query_.get("versionId"));
   store::FreedList freed;
   const auto deleted = store_->run(exchange_, [&](catalog::Database& db) {
-    return store::delete_object(db, bucket, key_, version, conditions, user_.account, store_->now(), freed);
+    return store::delete_object(db, bucket, key_, version, conditions, user_.account, store_->now(), freed, bypass);
   });
   if (!deleted) throw deleted.error();
   store_->free(freed);
@@ -409,11 +421,14 @@ void S3::delete_objects() {
   const auto list = s3::parse_delete(document_);
   if (!list) throw list.error();
   std::vector<bool> allowed;
-  for (const auto& entry : list->entries)
+  std::vector<s3::Bypass> bypass;
+  for (const auto& entry : list->entries) {
     allowed.push_back(may(bucket, entry.key,
                           {.action = entry.version.empty() ? "s3:DeleteObject" : "s3:DeleteObjectVersion",
                            .permission = Permission::write,
                            .version = entry.version}));
+    bypass.push_back(bypass_for(entry.key, entry.version));
+  }
   store::FreedList freed;
   const auto results = store_->run(exchange_, [&](catalog::Database& db) {
     std::vector<store::Result<store::Deleted>> all;
@@ -426,7 +441,7 @@ void S3::delete_objects() {
         all.push_back(std::unexpected(Error{"NoSuchVersion", {}}));
       else
         all.push_back(store::delete_object(db, bucket, entry.key, version, entry.conditions, user_.account,
-                                           store_->now(), freed));
+                                           store_->now(), freed, bypass[i]));
     }
     return all;
   });
@@ -438,7 +453,9 @@ void S3::delete_objects() {
       const Error& error = results[i].error();
       out.open("Error").text("Key", entry.key);
       if (!entry.version.empty()) out.text("VersionId", entry.version);
-      out.text("Code", error.code).text("Message", s3::message_of(error.code)).close();
+      out.text("Code", error.code)
+          .text("Message", error.message.empty() ? s3::message_of(error.code) : std::string_view(error.message))
+          .close();
       continue;
     }
     if (list->quiet) continue;
@@ -452,12 +469,20 @@ void S3::delete_objects() {
 
 // --- ACL and tags of an object
 
-// Finds the version that is meant, checks access, and stores what `change` makes of it.
+// Finds the version that is meant, checks access, and stores the ACL or the tags that `change` gives it.
 void S3::update_found(const std::function<void(Object&)>& change, const Wish& wish) {
-  Found found = need_object(wish);
+  const Found found = need_object(wish);
   const Bucket& bucket = need_bucket();
-  change(*found.object);
-  store_->run(exchange_, [&](catalog::Database& db) { store::update_object(db, bucket.id, *found.object); });
+  Object changed = *found.object;
+  change(changed);
+  store_->run(exchange_, [&](catalog::Database& db) {
+    // Another request may have changed or locked the version since the lookup.
+    auto object = store::find_object(db, bucket.id, key_, changed.version);
+    if (!object) return;
+    if (changed.acl != found.object->acl) object->acl = changed.acl;
+    if (changed.tags != found.object->tags) object->tags = changed.tags;
+    store::update_object(db, bucket.id, *object);
+  });
   if (bucket.versioning != Versioning::off) extra_.set("x-amz-version-id", found.object->version_text());
 }
 

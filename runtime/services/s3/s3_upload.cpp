@@ -19,12 +19,18 @@ std::optional<Algorithm> algorithm_of(const Upload& upload) {
   return s3::algorithm_of_name(upload.headers.get(algorithm_header));
 }
 
+Headers abort_headers(const Bucket& bucket, const Upload& upload) {
+  const auto expiration = bucket.lifecycle ? bucket.lifecycle->of_upload(upload.key, upload.started) : std::nullopt;
+  if (!expiration) return {};
+  return {{"x-amz-abort-date", http_date(expiration->at)}, {"x-amz-abort-rule-id", std::string(expiration->rule)}};
+}
+
 }  // namespace
 
 void S3::start_upload() {
   const Bucket& bucket = need_bucket();
   const std::string tags = tags_of_request();
-  need_put(bucket, tags);
+  const s3::ObjectLock lock = need_put(bucket, tags);
   Upload upload;
   upload.key = key_;
   upload.owner = owner_of_new(bucket);
@@ -33,6 +39,7 @@ void S3::start_upload() {
   upload.headers = headers_to_store(request_.headers);
   upload.acl = acl_of_request(bucket, upload.owner, true);
   upload.tags = tags;
+  s3::set_lock_headers(upload.headers, lock);  // kept there until the upload is completed
   Headers headers;
   if (const auto name = request_.headers.find(algorithm_header)) {
     const auto algorithm = s3::algorithm_of_name(*name);
@@ -48,6 +55,7 @@ void S3::start_upload() {
   }
   const std::int64_t id =
       store_->run(exchange_, [&](catalog::Database& db) { return store::start_upload(db, bucket, upload); });
+  for (const auto& [name, value] : abort_headers(bucket, upload)) headers.set(name, value);
   s3::XmlWriter out("InitiateMultipartUploadResult");
   out.text("Bucket", bucket.name).text("Key", key_).text("UploadId", version_text(id));
   answer_xml(out.finish(), 200, std::move(headers));
@@ -175,7 +183,7 @@ void S3::list_parts() {
     if (algorithm && !part.checksum.empty()) out.text("Checksum" + std::string(s3::name_of(*algorithm)), part.checksum);
     out.close();
   }
-  answer_xml(out.finish());
+  answer_xml(out.finish(), 200, abort_headers(bucket, upload));
 }
 
 void S3::complete_upload() {
@@ -240,6 +248,8 @@ void S3::complete_upload() {
   object.etag = to_hex(etags.finish()) + "-" + std::to_string(numbers.size());
   object.headers = state.upload->headers;
   object.headers.remove(algorithm_header);
+  object.lock = value_or_throw(s3::lock_of_headers(object.headers, 0));  // the date may have passed by now
+  s3::set_lock_headers(object.headers, {});
   object.acl = state.upload->acl;
   object.tags = state.upload->tags;
   if (algorithm) {
@@ -261,6 +271,7 @@ void S3::complete_upload() {
   store_->free(freed);
   Headers headers = checksums_of(*stored);
   if (bucket.versioning == Versioning::on) headers.set("x-amz-version-id", stored->version_text());
+  add_expiration(headers, *stored);
   answer_done(stored->etag, std::move(headers));
 }
 

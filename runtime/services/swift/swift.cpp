@@ -32,7 +32,7 @@ bool Swift::speaks(const Request& request) {
 }
 
 std::pair<std::string, std::string> Swift::target_of(const Request& request) {
-  Swift::Names names;
+  Swift::PathNames names;
   try {
     names = names_of(request);
   } catch (const Refusal&) {
@@ -60,7 +60,8 @@ void Swift::serve() {
   } catch (const Refusal& r) {
     refusal = r;
   } catch (const s3::Error& e) {
-    refusal = Refusal{s3::status_of(e.code), std::string(s3::message_of(e.code))};
+    refusal =
+        Refusal{s3::status_of(e.code), e.message.empty() ? std::string(s3::message_of(e.code)) : xml_escape(e.message)};
   } catch (const Unavailable& e) {
     refusal = Refusal{s3::status_of(e.error().code), xml_escape(e.error().message)};
   }
@@ -143,8 +144,8 @@ void Swift::log_in() {
 }
 
 // "/v1/AUTH_account/container/object"
-Swift::Names Swift::names_of(const Request& request) {
-  Names names;
+Swift::PathNames Swift::names_of(const Request& request) {
+  PathNames names;
   std::string_view path = request.path;
   if (!path.starts_with("/v1/")) throw Refusal{412, "Bad URL"};
   path.remove_prefix(3);
@@ -326,7 +327,7 @@ void Swift::dispatch() {
   if (request_.path == "/info") return info();
   if (request_.path == "/healthcheck") return answer(200, {{"content-type", "text/plain"}}, "OK");
   if (request_.path.starts_with("/auth")) return log_in();
-  const Names names = names_of(request_);
+  const PathNames names = names_of(request_);
   std::tie(account_, container_, object_) = std::tie(names.account, names.container, names.object);
   bucket_ =
       request_.method == "COPY" && !object_.empty() ? store_->container(exchange_, account_, container_) : target_;

@@ -39,10 +39,10 @@ class Swift {
   void dispatch();
   void info();
   void log_in();
-  struct Names {
+  struct PathNames {
     std::string account, container, object;
   };
-  static Names names_of(const Request& request);
+  static PathNames names_of(const Request& request);
   void authenticate();
   void answer(int status, Headers headers = {}, std::string_view body = {});
   bool owns_account() const { return user_.owner && !user_.id.empty() && user_.account == account_; }

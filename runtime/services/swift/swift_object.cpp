@@ -4,6 +4,7 @@
 
 #include "core/services/http/digest.hpp"
 #include "runtime/services/objects/body_reader.hpp"
+#include "runtime/services/objects/copy_retry.hpp"
 #include "runtime/services/objects/procedures.hpp"
 #include "runtime/services/swift/swift.hpp"
 
@@ -77,7 +78,7 @@ void Swift::serve_object() {
   if (method != "COPY") throw Refusal{405, "Method Not Allowed"};
   const auto destination = request_.headers.find("destination");
   if (!destination) throw Refusal{412, "Destination header required"};
-  copy_object(account_, "/" + container_ + "/" + object_, std::string(*destination));
+  with_copy_retries([&] { copy_object(account_, "/" + container_ + "/" + object_, std::string(*destination)); });
 }
 
 // --- What is stored with an object
@@ -145,7 +146,8 @@ void Swift::put_object() {
       throw Refusal{412, "X-Copy-From header must be of the form <container name>/<object name>"};
     std::string account(request_.headers.find("x-copy-from-account").value_or(account_));
     if (account.starts_with("AUTH_")) account.erase(0, 5);
-    return copy_object(percent_decode(account), percent_decode(*source), "/" + container_ + "/" + object_);
+    return with_copy_retries(
+        [&] { copy_object(percent_decode(account), percent_decode(*source), "/" + container_ + "/" + object_); });
   }
   const Bucket& bucket = need_container();
   need_put(bucket, object_);
@@ -499,9 +501,13 @@ void Swift::post_object() {
   need_put(bucket, object_);
   const Headers fresh = headers_to_store(object_, false);
   const auto expires = expiry();
+  std::optional<s3::Error> locked;
   const bool there = store_->run(exchange_, [&](catalog::Database& db) {
     auto object = store::find_object(db, bucket.id, object_);
     if (!object || object->delete_marker || (object->expires != 0 && object->expires <= store_->now())) return false;
+    // A POST changes the version in place, and can make it expire or stand for other objects.
+    locked = s3::check_removal(object->lock, s3::Bypass::no, store_->now());
+    if (locked) return true;
     Headers headers = fresh;
     for (const auto& [name, value] : object->headers) {
       const bool stays = name == static_mark || name == static_etag || name == manifest_size ||
@@ -514,6 +520,7 @@ void Swift::post_object() {
     store::update_object(db, bucket.id, *object);
     return true;
   });
+  if (locked) throw *locked;
   if (!there) throw Refusal{404, "<html><h1>Not Found</h1><p>The resource could not be found.</p></html>"};
   answer(202, {{"content-type", "text/html; charset=UTF-8"}});
 }
