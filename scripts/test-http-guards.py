@@ -12,7 +12,6 @@ import hmac
 import http.client
 import json
 import os
-import select
 import signal
 import socket
 import subprocess
@@ -186,8 +185,6 @@ def unknown_operations():
         ("PUT", {"renameObject": ""}, {"x-amz-rename-source": "unknown/src"}),
         ("PUT", {}, {"x-amz-write-offset-bytes": "1"}),
         ("PUT", {"x-amz-write-offset-bytes": "1"}, {}),
-        ("PUT", {}, {"x-amz-object-lock-mode": "COMPLIANCE"}),
-        ("PUT", {}, {"x-amz-object-lock-legal-hold": "ON"}),
         ("PUT", {}, {"x-amz-checksum-sha512": "AA=="}),
         ("PUT", {}, {"content-range": "bytes 1-1/2"}),
         ("PUT", {}, {"x-amz-content-sha256": "STREAMING-NEW"}),
@@ -197,7 +194,11 @@ def unknown_operations():
     expect("a malformed condition", s3("DELETE", "/unknown/k", headers={"x-amz-if-match-size": "many"}).status, 400)
     expect("a bucket's sub-resource", s3("DELETE", "/empty", query={"metadataConfiguration": ""}).status, 501)
     set_policy("unknown", allow("s3:PutObject", "unknown/*"))
-    expect("a form with a lock", post_form("unknown", {"key": "k", "x-amz-object-lock-mode": "COMPLIANCE"}).status, 501)
+    encrypted = {"key": "k", "x-amz-server-side-encryption": "AES256"}
+    expect("a form with encryption", post_form("unknown", encrypted).status, 501)
+    for lock in ({"x-amz-object-lock-mode": "COMPLIANCE"}, {"x-amz-object-lock-legal-hold": "ON"}):
+        expect(f"{lock} in a bucket without locks", s3("PUT", "/unknown/k", headers=lock).status, 400)
+        expect("... in a form", post_form("unknown", {"key": "k", **lock}).status, 400)
     swift = swift_as("tester")
     for method, path, headers in (
         ("PUT", "/unknown/k", {"X-Symlink-Target": "unknown/src"}),
@@ -434,20 +435,21 @@ def former_holder(pid, relay_url, *revoke):
     def ask(link, user):
         global HOST
         HOST = f"{link.host}:{link.port}"
-        link.request("GET", presign("GET", "/moving/k", user=user))
+        link.request("GET", presign("GET", "/first/k", user=user))
 
-    make("moving", "k")
-    set_policy("moving", allow("s3:GetObject", "moving/*"))
+    assert s3("PUT", "/first/k", b"k").status == 200  # a bucket of the first catalog
+    set_policy("first", allow("s3:GetObject", "first/*"))
     for link in (direct, revoked, relayed):
         ask(link, "guest")
         assert link.getresponse().read() == b"k"
     os.kill(int(pid), signal.SIGSTOP)
     try:
-        assert select.select([relayed.sock], [], [], 60)[0], "the relayed connection stays open"
+        ask(relayed, "tester")
+        expect("a read on a connection to another node", relayed.getresponse().read(), b"k")
         deadline = time.monotonic() + 60
         while subprocess.run(revoke, check=False).returncode != 0:
             assert time.monotonic() < deadline, "no other node takes over"
-        assert s3("PUT", "/moving/k", b"new").status == 200
+        assert s3("PUT", "/first/k", b"new").status == 200
         ask(direct, "tester")
         ask(revoked, "guest")
     finally:
