@@ -31,6 +31,17 @@ bool is_whole(std::span<const std::byte> block, Reader& in) {
   return in.u32() == crc32c(block.data(), end) && !in.failed();
 }
 
+std::pair<Used, Anchor> decode_used(std::span<const std::byte> block) {
+  Reader in(block);
+  if (in.u64() != used_magic) return {};
+  const Used used{in.u64(), in.u64()};
+  if (!is_whole(block, in)) return {};
+  const std::uint64_t pending = in.u64();
+  const Anchor anchor{in.u32(), in.u64(), in.u64()};
+  if (!is_whole(block, in)) return {used, {}};
+  return {{used.bytes, used.files, pending}, anchor};
+}
+
 std::uint64_t decode_request(std::span<const std::byte> block) {
   Reader in(block);
   if (in.u64() != request_magic) return 0;
@@ -89,22 +100,18 @@ std::optional<Label> decode_label(std::span<const std::byte> block) {
   return is_whole(block, in) ? std::optional(std::move(label)) : std::nullopt;
 }
 
-std::string encode(const Used& used) {
+std::string encode(const Used& used, const Anchor& anchor) {
   std::string block;
   Writer out(block);
   out.u64(used_magic);
   out.u64(used.bytes);
   out.u64(used.files);
+  out.u32(crc32c(block.data(), block.size()));  // earlier releases read up to here
+  out.u64(used.pending);
+  out.u32(anchor.number);
+  out.u64(anchor.root);
+  out.u64(anchor.mark);
   return finished(std::move(block));
-}
-
-std::optional<Used> decode_used(std::span<const std::byte> block) {
-  Reader in(block);
-  if (in.u64() != used_magic) return std::nullopt;
-  Used used;
-  used.bytes = in.u64();
-  used.files = in.u64();
-  return is_whole(block, in) ? std::optional(used) : std::nullopt;
 }
 
 std::string encode_request(std::uint64_t number) {
@@ -131,8 +138,8 @@ std::optional<Blocks> decode_blocks(std::span<const std::byte> bytes) {
   const auto block = [&](std::size_t offset) { return bytes.subspan(offset, label_size); };
   const auto label = decode_label(block(0));
   if (!label) return std::nullopt;
-  return Blocks{*label, decode_used(block(used_offset)).value_or(Used{}), decode_request(block(request_offset)),
-                decode_answer(block(answer_offset))};
+  const auto [used, anchor] = decode_used(block(used_offset));
+  return Blocks{*label, used, decode_request(block(request_offset)), decode_answer(block(answer_offset)), anchor};
 }
 
 Label snapshot_label(Label origin, std::uint64_t id) {

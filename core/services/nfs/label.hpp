@@ -4,8 +4,8 @@
 // Of a file system NAME the disk .fs.NAME has the label in block 0, and in block 1 how much is used, which the server
 // writes now and then. Contents are on .fs..data.NAME, which the server attaches exclusively.
 //
-// An operator asks the server for a check by a higher number in block 2, and finds the answer in block 3. So only those
-// who may write to disks can ask, and a request outlives the server.
+// Blocks 2 and 3 are the mailbox of earlier releases: a higher number in block 2 asks for a check, and block 3 has the
+// reply. It is used when dog or the holder has no admin channel.
 //
 // A snapshot NAME@TAG has such a disk too, .fs..snapshot.NAME+TAG. Its first request means: take it. Its contents are
 // on .fs..data.NAME@TAG.
@@ -43,7 +43,14 @@ struct Label {
 };
 struct Used {
   std::uint64_t bytes = 0, files = 0;
+  std::uint64_t pending = 0;  // objects of deleted data that are not trimmed yet
   friend bool operator==(const Used&, const Used&) = default;
+};
+// Ties a file system to its rows. The copy beside the label replaces a row that a salvage has dropped.
+struct Anchor {
+  std::uint32_t number = 0;
+  std::uint64_t root = 0, mark = 0;  // an inode; the allocator's high-water mark
+  friend bool operator==(const Anchor&, const Anchor&) = default;
 };
 
 struct Answer {
@@ -55,13 +62,13 @@ struct Blocks {  // all that the disk says
   Used used;
   std::uint64_t request = 0;
   Answer answer;
+  Anchor anchor{};
 };
 
 // One block. Decoding gives nothing if it is not whole, or none at all.
 std::string encode(const Label& label);
 std::optional<Label> decode_label(std::span<const std::byte> block);
-std::string encode(const Used& used);
-std::optional<Used> decode_used(std::span<const std::byte> block);
+std::string encode(const Used& used, const Anchor& anchor = {});
 std::string encode_request(std::uint64_t number);
 std::string encode(const Answer& answer);
 // Of `blocks_size` bytes. Nothing without a label; other blocks that are not whole count as never written.

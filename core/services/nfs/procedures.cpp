@@ -257,7 +257,7 @@ void Procedures::create(const Call& call, XdrReader& in, XdrWriter& out) {
       cut.size = wanted.size;
       const Error error = wanted.size ? tree.set(*there, cut) : Error::ok;
       made = error == Error::ok ? there : std::unexpected(error);
-      if (made && wanted.size) made->size = *wanted.size;
+      if (made && wanted.size) made = tree.changed().back();
     }
   }
   note(tree.changed());
@@ -327,6 +327,7 @@ void Procedures::rename(const Call& call, XdrReader& in, XdrWriter& out) {
   if (in.failed()) return;
   const auto from = target(from_handle, call, true), to = target(to_handle, call, true);
   Error error = from ? error_of(to) : from.error();
+  if (from && catalog_of_handle(from_handle) != catalog_of_handle(to_handle)) error = Error::xdev;
   if (from && to) {
     Tree tree(store_, from->caller, now_);
     error = tree.rename(from->inode, from_name, to->inode, to_name);
@@ -344,6 +345,7 @@ void Procedures::link(const Call& call, XdrReader& in, XdrWriter& out) {
   if (in.failed()) return;
   const auto file = target(file_handle, call), directory = target(directory_handle, call, true);
   Error error = file ? error_of(directory) : file.error();
+  if (file && catalog_of_handle(file_handle) != catalog_of_handle(directory_handle)) error = Error::xdev;
   if (file && directory) {
     Tree tree(store_, directory->caller, now_);
     error = tree.link(file->inode, directory->inode, name);
@@ -384,7 +386,7 @@ void Procedures::readdir(const Call& call, XdrReader& in, std::string& reply) {
     list.opaque(entry.name);
     list.u64(entry.cookie);
     if (!plus) return;
-    const auto inode = store_.load(entry.inode);
+    const auto inode = omit_attributes_ ? std::nullopt : store_.load(entry.inode);
     put_optional(list, inode);
     list.boolean(inode.has_value());
     if (inode) list.opaque(encode_handle({inode->filesystem, inode->id}, exports_.key));

@@ -42,6 +42,9 @@ class Procedures {
   // comes again.
   std::string answer(const Call& call, std::span<const std::byte> record);
 
+  // READDIRPLUS then lists names only, which works although the inodes are damaged.
+  void omit_attributes() { omit_attributes_ = true; }
+
   // Every file that was changed, as it is now; those that are gone have no links.
   std::vector<Inode> take_changed() { return std::move(changed_); }
 
@@ -74,6 +77,7 @@ class Procedures {
   const Endpoint client_;
   const FileTime now_;
   std::vector<Inode> changed_;
+  bool omit_attributes_ = false;
 };
 
 // What ACCESS answers: the bits of `wanted` that are granted.

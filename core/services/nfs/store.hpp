@@ -18,8 +18,9 @@ struct Entry {
 inline constexpr std::uint64_t first_cookie = 3;  // 1 and 2 are "." and ".."
 
 struct Usage {
-  std::uint64_t total = 0, free = 0;  // bytes: the quota, or what the cluster has
+  std::uint64_t total = 0, free = 0;  // bytes; the difference is what the file system uses
   std::uint64_t files = 0;
+  Error full = Error::ok;  // dquot or nospc: no file may be created
 };
 
 // All calls are about what is there, unless they say otherwise. Failures of the database itself are its owner's
@@ -33,11 +34,14 @@ class Store {
   // All but `size` and `used` of a regular file, which change by `resize` alone.
   virtual void save(const Inode& inode) = 0;
   virtual void resize(const Inode& file, std::uint64_t size) = 0;
+  // Asked before an existing file is resized. False: the call is deferred, and will be run again.
+  virtual bool may_resize(const Inode&, std::uint64_t /*size*/) { return true; }
   // No name leads to it any more.
   virtual void erase(const Inode& inode) = 0;
 
   virtual std::optional<std::uint64_t> find(std::uint64_t directory, std::string_view name) = 0;
-  virtual void enter(std::uint64_t directory, std::string_view name, std::uint64_t inode) = 0;  // the name is free
+  // A name that exists keeps its cookie.
+  virtual void enter(std::uint64_t directory, std::string_view name, std::uint64_t inode) = 0;
   virtual void leave(std::uint64_t directory, std::string_view name) = 0;
   // At most `most` entries with cookies above `after`, in their order.
   virtual std::vector<Entry> list(std::uint64_t directory, std::uint64_t after, std::size_t most) = 0;

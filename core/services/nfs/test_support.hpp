@@ -33,8 +33,9 @@ class MemoryStore final : public Store {
     return at == names.end() ? std::nullopt : std::optional(at->second.inode);
   }
   void enter(std::uint64_t directory, std::string_view name, std::uint64_t inode) override {
-    names[{directory, std::string(name)}] = {++last_cookie, std::string(name), inode};
-    order[{directory, last_cookie}] = std::string(name);
+    Entry& entry = names[{directory, std::string(name)}];
+    entry = {entry.cookie != 0 ? entry.cookie : ++last_cookie, std::string(name), inode};
+    order[{directory, entry.cookie}] = std::string(name);
   }
   void leave(std::uint64_t directory, std::string_view name) override {
     const auto at = names.find({directory, std::string(name)});

@@ -79,8 +79,7 @@ Tree::Made Tree::create(Inode directory, std::string_view name, const Inode& lik
   if (const Error error = may_change(directory, name); error != Error::ok) return std::unexpected(error);
   if (store_.find(directory.id, name)) return std::unexpected(Error::exist);
   if (is_directory(like) && directory.links >= max_links) return std::unexpected(Error::mlink);
-  if (const Usage usage = store_.usage(directory.filesystem); usage.total != 0 && usage.free == 0)
-    return std::unexpected(Error::nospc);
+  if (const Error full = store_.usage(directory.filesystem).full; full != Error::ok) return std::unexpected(full);
   const std::uint64_t size = like.type == Type::regular ? wanted.size.value_or(0) : 0;
   if (size > max_file_size) return std::unexpected(Error::fbig);
   Inode made = like;
@@ -157,7 +156,6 @@ Error Tree::rename(Inode from, std::string_view name, Inode to, std::string_view
     if (!may_take_away(to, *replaced)) return Error::perm;
     if (is_directory(*replaced) != is_directory(*file)) return is_directory(*file) ? Error::notdir : Error::isdir;
     if (is_directory(*replaced) && !store_.list(replaced->id, 0, 1).empty()) return Error::notempty;
-    store_.leave(to.id, new_name);
     drop_link(*replaced);
     if (is_directory(*replaced)) --to.links;
     if (!moves) from.links = to.links;
@@ -209,11 +207,13 @@ Error Tree::set(Inode file, const Wanted& wanted, std::optional<FileTime> guard)
     if (file.type != Type::regular) return Error::inval;
     if (!owner && !allowed(file, caller_, may_write)) return Error::acces;
     if (*wanted.size > max_file_size) return Error::fbig;
+    if (!store_.may_resize(file, *wanted.size)) return Error::jukebox;
   }
 
   if (wanted.size) {
     store_.resize(file, *wanted.size);
     file.size = *wanted.size;
+    file.used = store_.load(file.id).value_or(file).used;
     file.modified = now_;
   }
   if ((wanted.uid || wanted.gid || wanted.size) && !root) file.mode = without_powers(file);

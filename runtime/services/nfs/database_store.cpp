@@ -1,7 +1,6 @@
 #include "runtime/services/nfs/database_store.hpp"
 
 #include <algorithm>
-#include <cstring>
 
 #include "core/base/codec.hpp"
 
@@ -11,19 +10,15 @@ namespace {
 
 constexpr std::int64_t kept_replies = 4096;
 
-std::int64_t packed(FileTime time) {
-  return static_cast<std::int64_t>(std::uint64_t{time.seconds} << 32 | time.nanoseconds);
-}
 FileTime unpacked(std::int64_t value) {
   const auto bits = static_cast<std::uint64_t>(value);
   return {static_cast<std::uint32_t>(bits >> 32), static_cast<std::uint32_t>(bits)};
 }
-std::uint64_t whole_blocks(std::uint64_t bytes) { return (bytes + 4095) / 4096 * 4096; }
-catalog::Blob blob(std::string_view text) { return std::as_bytes(std::span(text.data(), text.size())); }
-std::string text_of(catalog::Blob bytes) { return {reinterpret_cast<const char*>(bytes.data()), bytes.size()}; }
 
 }  // namespace
 
+// Earlier releases list unused objects in `garbage` and `free`. A holder of such a release creates both again, empty,
+// and then allocates from `next_object`, the high-water mark.
 void DatabaseStore::make_schema(catalog::Database& db) {
   db.script(R"(
     CREATE TABLE IF NOT EXISTS settings (name TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -42,9 +37,10 @@ void DatabaseStore::make_schema(catalog::Database& db) {
     CREATE TABLE IF NOT EXISTS extents (
       inode INTEGER, piece INTEGER, count INTEGER NOT NULL, object INTEGER NOT NULL, PRIMARY KEY (inode, piece))
       WITHOUT ROWID;
-    CREATE TABLE IF NOT EXISTS garbage (
-      id INTEGER PRIMARY KEY, filesystem INTEGER, object INTEGER, count INTEGER);
-    CREATE TABLE IF NOT EXISTS free (id INTEGER PRIMARY KEY, filesystem INTEGER, object INTEGER, count INTEGER);
+    CREATE TABLE IF NOT EXISTS holes (
+      inode INTEGER, piece INTEGER, bits BLOB NOT NULL, PRIMARY KEY (inode, piece)) WITHOUT ROWID;
+    DROP TABLE IF EXISTS garbage;
+    DROP TABLE IF EXISTS free;
     CREATE TABLE IF NOT EXISTS dropped (filesystem INTEGER PRIMARY KEY, walk_table INTEGER, walk_after INTEGER);
     CREATE TABLE IF NOT EXISTS replies (
       id INTEGER PRIMARY KEY, call INTEGER UNIQUE NOT NULL, at INTEGER NOT NULL, bytes BLOB NOT NULL);
@@ -79,6 +75,12 @@ std::optional<Inode> DatabaseStore::load(std::uint64_t id) {
   inode.parent = number(13);
   inode.verifier = number(14);
   if (!row.is_null(15)) inode.target = text_of(row.blob(15));
+  if (const auto at = context_.unsaved.find(id); at != context_.unsaved.end()) {
+    inode.size = at->second.size;
+    inode.used = at->second.used;
+    inode.modified = at->second.modified;
+    inode.changed = at->second.changed;
+  }
   return inode;
 }
 
@@ -102,63 +104,6 @@ void DatabaseStore::save(const Inode& i) {
       i.mode, i.links, i.uid, i.gid, packed(i.accessed), packed(i.modified), packed(i.changed), i.parent, i.id);
 }
 
-// Notes the size, and what the file takes: its contents in the database, or its objects, but no more than its length.
-void DatabaseStore::set_size(std::uint64_t inode, std::uint64_t size) {
-  std::uint64_t taken = 0, before = 0;
-  std::int64_t filesystem = 0;
-  if (auto row = db_.query("SELECT length(bytes) FROM small WHERE inode = ?", inode); row.next())
-    taken = whole_blocks(static_cast<std::uint64_t>(row.integer(0)));
-  else if (auto sum = db_.query("SELECT sum(count) FROM extents WHERE inode = ?", inode); sum.next())
-    taken = static_cast<std::uint64_t>(sum.integer(0)) * piece_size;
-  const std::uint64_t used = std::min(taken, whole_blocks(size));
-  if (auto row = db_.query("SELECT used, filesystem FROM inodes WHERE id = ?", inode); row.next()) {
-    before = static_cast<std::uint64_t>(row.integer(0));
-    filesystem = row.integer(1);
-  }
-  db_.run("UPDATE inodes SET size = ?, used = ? WHERE id = ?", size, used, inode);
-  if (used != before)
-    db_.run("UPDATE filesystems SET used = used + ? WHERE number = ?", static_cast<std::int64_t>(used - before),
-            filesystem);
-}
-
-void DatabaseStore::resize(const Inode& file, std::uint64_t size) {
-  cut_.insert(file.id);
-  if (size < file.size) {
-    db_.run("UPDATE small SET bytes = substr(bytes, 1, ?) WHERE inode = ? AND length(bytes) > ?", size, file.id, size);
-    release(file.id, file.filesystem, (size + piece_size - 1) / piece_size);
-  }
-  set_size(file.id, size);
-}
-
-void DatabaseStore::erase(const Inode& inode) {
-  if (inode.type == Type::regular) {
-    cut_.insert(inode.id);
-    release(inode.id, inode.filesystem, 0);
-    db_.run("DELETE FROM small WHERE inode = ?", inode.id);
-  }
-  db_.run("UPDATE filesystems SET files = files - 1, used = used - ? WHERE number = ?", inode.used, inode.filesystem);
-  db_.run("DELETE FROM inodes WHERE id = ?", inode.id);
-}
-
-// The objects of all pieces from `first` on become garbage.
-void DatabaseStore::release(std::uint64_t inode, std::uint32_t filesystem, std::uint64_t first) {
-  std::vector<Extent> all;
-  for (auto row =
-           db_.query("SELECT piece, count, object FROM extents WHERE inode = ? AND piece + count > ?", inode, first);
-       row.next();)
-    all.push_back({static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1)),
-                   static_cast<std::uint64_t>(row.integer(2))});
-  for (const Extent& extent : all) {
-    const std::uint64_t kept = first > extent.piece ? first - extent.piece : 0;
-    if (kept > 0)
-      db_.run("UPDATE extents SET count = ? WHERE inode = ? AND piece = ?", kept, inode, extent.piece);
-    else
-      db_.run("DELETE FROM extents WHERE inode = ? AND piece = ?", inode, extent.piece);
-    db_.run("INSERT INTO garbage (filesystem, object, count) VALUES (?, ?, ?)", filesystem, extent.object + kept,
-            extent.count - kept);
-  }
-}
-
 // --- Names
 
 std::optional<std::uint64_t> DatabaseStore::find(std::uint64_t directory, std::string_view name) {
@@ -167,7 +112,8 @@ std::optional<std::uint64_t> DatabaseStore::find(std::uint64_t directory, std::s
 }
 
 void DatabaseStore::enter(std::uint64_t directory, std::string_view name, std::uint64_t inode) {
-  db_.run("INSERT INTO entries (directory, name, inode) VALUES (?, ?, ?)", directory, blob(name), inode);
+  db_.run("INSERT INTO entries (directory, name, inode) VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET inode = ?3",
+          directory, blob(name), inode);
 }
 
 void DatabaseStore::leave(std::uint64_t directory, std::string_view name) {
@@ -194,80 +140,10 @@ std::optional<std::string> DatabaseStore::reply_to(std::uint64_t call, std::uint
 }
 
 void DatabaseStore::keep_reply(std::uint64_t call, std::uint32_t now, std::string_view reply) {
+  if (resize_deferred()) return;
   db_.run("INSERT OR REPLACE INTO replies (call, at, bytes) VALUES (?, ?, ?)", call, now, blob(reply));
   const std::int64_t last = db_.last_row_id();
   if (last % 64 == 0) db_.run("DELETE FROM replies WHERE id <= ?", last - kept_replies);
-}
-
-// --- Contents
-
-Contents DatabaseStore::contents(std::uint64_t inode) {
-  Contents contents;
-  if (auto row = db_.query("SELECT bytes FROM small WHERE inode = ?", inode); row.next())
-    contents.small = text_of(row.blob(0));
-  for (auto row = db_.query("SELECT piece, count, object FROM extents WHERE inode = ? ORDER BY piece", inode);
-       row.next();)
-    contents.extents.push_back({static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1)),
-                                static_cast<std::uint64_t>(row.integer(2))});
-  return contents;
-}
-
-void DatabaseStore::keep(const Written& w) {
-  if (w.outgrown) db_.run("DELETE FROM small WHERE inode = ?", w.inode);
-  if (w.small) db_.run("UPDATE small SET bytes = ? WHERE inode = ?", blob(*w.small), w.inode);
-  db_.run("UPDATE inodes SET modified = ?, changed = ? WHERE id = ?", packed(w.modified), packed(w.modified), w.inode);
-  set_size(w.inode, w.size);
-}
-
-void DatabaseStore::allocate(const Inode& file, std::uint64_t piece, std::uint64_t count) {
-  if (!load(file.id)) return;  // removed meanwhile: nobody would release the objects
-  std::vector<Extent> there;
-  for (auto row =
-           db_.query("SELECT piece, count, object FROM extents WHERE inode = ? AND piece < ? AND piece + count > ?",
-                     file.id, piece + count, piece);
-       row.next();)
-    there.push_back({static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1)), 0});
-  const auto has = [&](std::uint64_t at) {
-    return std::ranges::any_of(there, [&](const Extent& e) { return at >= e.piece && at < e.piece + e.count; });
-  };
-  const auto add = [&](std::uint64_t at, std::uint64_t n, std::uint64_t object) {
-    // One row for what continues another.
-    const auto grown =
-        db_.run("UPDATE extents SET count = count + ? WHERE inode = ? AND piece + count = ? AND object + count = ?", n,
-                file.id, at, object);
-    if (grown == 0)
-      db_.run("INSERT INTO extents (inode, piece, count, object) VALUES (?, ?, ?, ?)", file.id, at, n, object);
-  };
-  for (std::uint64_t at = piece; at < piece + count;) {
-    if (has(at)) {
-      ++at;
-      continue;
-    }
-    std::uint64_t n = 1;
-    while (at + n < piece + count && !has(at + n)) ++n;
-    std::optional<Extent> run;  // of free objects
-    std::int64_t row_id = 0;
-    if (auto row = db_.query("SELECT id, object, count FROM free WHERE filesystem = ? LIMIT 1", file.filesystem);
-        row.next()) {
-      row_id = row.integer(0);
-      run = Extent{0, static_cast<std::uint64_t>(row.integer(2)), static_cast<std::uint64_t>(row.integer(1))};
-    }
-    std::uint64_t object = 0;
-    if (run) {
-      n = std::min(n, run->count);
-      object = run->object;
-      if (n == run->count)
-        db_.run("DELETE FROM free WHERE id = ?", row_id);
-      else
-        db_.run("UPDATE free SET object = object + ?, count = count - ? WHERE id = ?", n, n, row_id);
-    } else {
-      if (auto row = db_.query("SELECT next_object FROM filesystems WHERE number = ?", file.filesystem); row.next())
-        object = static_cast<std::uint64_t>(row.integer(0));
-      db_.run("UPDATE filesystems SET next_object = next_object + ? WHERE number = ?", n, file.filesystem);
-    }
-    add(at, n, object);
-    at += n;
-  }
 }
 
 // --- File systems
@@ -287,93 +163,77 @@ SipKey DatabaseStore::key(const SipKey& drawn) {
   return key;
 }
 
-std::vector<Filesystem> DatabaseStore::know(const std::vector<Filesystem>& wanted, FileTime now) {
-  std::vector<Filesystem> known;
-  for (auto row = db_.query("SELECT number, name, label, used, files FROM filesystems"); row.next();) {
-    const auto label = decode_label(row.blob(2));
-    known.push_back({static_cast<std::uint32_t>(row.integer(0)),
-                     std::string(row.text(1)),
-                     label.value_or(Label{}),
-                     {static_cast<std::uint64_t>(row.integer(3)), static_cast<std::uint64_t>(row.integer(4))}});
-  }
-  // What was deleted, or deleted and made anew.
-  std::erase_if(known, [&](const Filesystem& old) {
-    const auto at = std::ranges::find(wanted, old.name, &Filesystem::name);
-    if (at != wanted.end() && at->label.id == old.label.id) return false;
-    drop(old.number);
-    return true;
-  });
-  for (const Filesystem& one : wanted) {
-    const std::string label = encode(one.label);
-    const auto at = std::ranges::find(known, one.name, &Filesystem::name);
-    if (at != known.end()) {
-      if (at->label != one.label) db_.run("UPDATE filesystems SET label = ? WHERE number = ?", blob(label), at->number);
-      at->label = one.label;
-      continue;
-    }
-    if (is_snapshot(one.name)) continue;
-    db_.run(
-        "INSERT INTO filesystems SELECT max(ifnull(max(seq), 0), ?) + 1, ?, ?, ?, 0, ?, 0, 0 FROM sqlite_sequence "
-        "WHERE name = 'filesystems'",
-        one.label.catalog << filesystem_bits, one.name, blob(label), one.label.id, first_object);
-    Filesystem made = one;
-    made.number = static_cast<std::uint32_t>(db_.last_row_id());
-    Inode root;
-    root.filesystem = made.number;
-    root.type = Type::directory;
-    root.mode = one.label.squash_root ? 0777 : 0755;  // somebody has to be able to make the first file
-    root.links = 2;
-    root.accessed = root.modified = root.changed = now;
-    const std::uint64_t id = add(root);
-    db_.run("UPDATE inodes SET parent = id WHERE id = ?", id);
-    db_.run("UPDATE filesystems SET root = ? WHERE number = ?", id, made.number);
-    known.push_back(std::move(made));
-  }
-  return known;
-}
-
-std::vector<Export> DatabaseStore::exports() {
-  std::vector<Export> all;
-  for (auto row = db_.query("SELECT number, name, label, root FROM filesystems ORDER BY name"); row.next();) {
-    const auto label = decode_label(row.blob(2));
-    if (!label) continue;
-    all.push_back({.filesystem = static_cast<std::uint32_t>(row.integer(0)),
-                   .name = std::string(row.text(1)),
-                   .root = static_cast<std::uint64_t>(row.integer(3)),
-                   .read_only = label->read_only,
-                   .squash_root = label->squash_root,
-                   .clients = label->clients});
-  }
+std::vector<Filesystem> DatabaseStore::filesystems() {
+  std::vector<Filesystem> all;
+  for (auto row = db_.query("SELECT number, root, next_object, name, label, used, files FROM filesystems"); row.next();)
+    if (const auto label = decode_label(row.blob(4)))
+      all.push_back({{static_cast<std::uint32_t>(row.integer(0)), number_in(row, 1), number_in(row, 2)},
+                     std::string(row.text(3)),
+                     *label,
+                     {number_in(row, 5), number_in(row, 6)}});
+    else
+      db_.give_up(Status::invalid);
+  std::ranges::sort(all, {}, &Filesystem::name);
   return all;
 }
 
-Usage DatabaseStore::usage(std::uint32_t filesystem) {
-  Usage usage = cluster_;
-  auto row = db_.query("SELECT label, used, files FROM filesystems WHERE number = ?", filesystem);
-  if (!row.next()) return usage;
-  const auto label = decode_label(row.blob(0));
-  const auto used = static_cast<std::uint64_t>(row.integer(1));
-  usage.files = static_cast<std::uint64_t>(row.integer(2));
-  if (label && label->quota != 0) {
-    if (usage.total == 0) usage.free = label->quota;  // this node stores nothing
-    usage.total = label->quota;
-    usage.free = std::min(usage.free, label->quota - std::min(label->quota, used));
+void DatabaseStore::follow(const Labels& labels, services::CatalogId catalog, FileTime now) {
+  Labels unknown = labels;
+  for (const Filesystem& old : filesystems()) {
+    const auto at = labels.find(old.name);
+    const Label label = at == labels.end()
+                            ? Label{}
+                            : at->second.transform([](const Blocks& b) { return b.label; }).value_or(old.label);
+    if (at == labels.end() || label.id != old.label.id || label.catalog != catalog) {
+      drop(old.anchor.number);
+      continue;
+    }
+    unknown.erase(old.name);
+    if (label != old.label)
+      db_.run("UPDATE filesystems SET label = ? WHERE number = ?", blob(encode(label)), old.anchor.number);
   }
-  return usage;
+  std::vector<Filesystem> added;  // after the others have their numbers back
+  for (const auto& [name, blocks] : unknown) {
+    if (!blocks || blocks->label.catalog != catalog) continue;
+    Filesystem one{blocks->anchor, name, blocks->label};
+    const bool was_served = blocks->used.files > 0;
+    if (!(was_served && restore_filesystem(one)) && !is_snapshot(name)) added.push_back(std::move(one));
+  }
+  for (const Filesystem& one : added) add_filesystem(one, now);
 }
 
-std::vector<Garbage> DatabaseStore::garbage(std::size_t most) {
-  std::vector<Garbage> found;
-  for (auto row = db_.query("SELECT id, object, count, filesystem FROM garbage LIMIT ?", most); row.next();)
-    found.push_back({static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1)),
-                     static_cast<std::uint64_t>(row.integer(2)), static_cast<std::uint32_t>(row.integer(3))});
-  return found;
+void DatabaseStore::add_filesystem(const Filesystem& filesystem, FileTime now) {
+  const Label& label = filesystem.label;
+  db_.run(
+      "INSERT INTO filesystems SELECT max(n) + 1, ?1, ?2, ?3, 0, ?4, 0, 0 FROM (SELECT ?5 n "
+      "UNION SELECT seq FROM sqlite_sequence WHERE name = 'filesystems' UNION SELECT max(number) FROM filesystems)",
+      filesystem.name, blob(encode(label)), label.id, std::max(first_object, filesystem.anchor.mark),
+      label.catalog << filesystem_bits);
+  const auto number = static_cast<std::uint32_t>(db_.last_row_id());
+  // Somebody has to be able to create the first file.
+  const std::uint64_t root = add_directory(number, label.squash_root ? 0777 : 0755, now);
+  db_.run("UPDATE inodes SET parent = id WHERE id = ?", root);
+  db_.run("UPDATE filesystems SET root = ? WHERE number = ?", root, number);
 }
 
-void DatabaseStore::recycle(const Garbage& garbage) {
-  if (db_.run("DELETE FROM garbage WHERE id = ?", garbage.row) == 1)
-    db_.run("INSERT INTO free (filesystem, object, count) VALUES (?, ?, ?)", garbage.filesystem, garbage.object,
-            garbage.count);
+std::uint64_t DatabaseStore::add_directory(std::uint32_t filesystem, std::uint32_t mode, FileTime now) {
+  Inode made;
+  made.filesystem = filesystem;
+  made.type = Type::directory;
+  made.mode = mode;
+  made.links = 2;
+  made.accessed = made.modified = made.changed = now;
+  return add(made);
+}
+
+Usage DatabaseStore::usage(std::uint32_t filesystem) {
+  auto row = db_.query("SELECT label, used, files FROM filesystems WHERE number = ?", filesystem);
+  if (!row.next()) return {};
+  const std::uint64_t quota = decode_label(row.blob(0)).value_or(Label{}).quota, used = number_in(row, 1);
+  std::uint64_t free = context_.free.value_or(quota);
+  if (quota != 0) free = std::min(free, quota - std::min(quota, used));
+  const Error full = quota != 0 && used >= quota ? Error::dquot : context_.free == 0u ? Error::nospc : Error::ok;
+  return {used + free, free, number_in(row, 2), full};
 }
 
 }  // namespace sd::nfs

@@ -1,50 +1,74 @@
 // Files and names in the catalog, and where the contents of files are: small ones in the database itself, others in
 // objects of the file system's data disk.
 //
-// An object belongs to one piece of 4 MB of one file, from when it is allocated until nothing names it any more. Then
-// it is garbage until the server has trimmed it, so an allocated object reads as zeros. Behind the end of a file its
-// last object may hold anything: whoever makes the file longer writes zeros there first.
+// An object belongs to one 4 MB piece of one file. The rows name only the objects in use; services::Extents derives
+// the rest. Beyond the end of a file its objects may hold anything.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <limits>
+#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
-#include "core/services/nfs/label.hpp"
+#include "core/services/nfs/file_map.hpp"
 #include "core/services/nfs/procedures.hpp"
 #include "core/services/nfs/store.hpp"
 #include "runtime/services/catalog/database.hpp"
+#include "runtime/services/nfs/filesystems.hpp"
 
 namespace sd::nfs {
 
-inline constexpr std::uint32_t piece_size = 4u << 20;
 inline constexpr std::size_t small_file = 32u << 10;  // up to this size contents are in the database
 inline constexpr std::uint64_t first_object = 1;      // 0 means none to people who read the tables
 
-struct Extent {  // `count` pieces of a file from `piece` on, in as many objects
-  std::uint64_t piece = 0, count = 0, object = 0;
-};
 struct Contents {
   std::optional<std::string> small;  // the first bytes; what is missing up to the file's size is zeros
-  std::vector<Extent> extents;       // in order; not looked at while there is `small`
+  FileMap map;                       // not looked at while there is `small`
+  bool incomplete = false;           // the rows hold less than the inode counts: a salvage has dropped some
+
+  std::uint64_t used() const { return small ? whole_blocks(small->size()) : map.used(); }
+  // By how many bytes a write of this range would raise used().
+  std::uint64_t growth(std::uint64_t offset, std::uint64_t end) const {
+    if (!small) return map.growth(offset, end);
+    const std::uint64_t from = std::max(used(), end <= small_file ? 0 : offset / file_block * file_block);
+    return std::max(whole_blocks(end), from) - from;
+  }
+  void truncate(std::uint64_t size) {
+    if (small && small->size() > size) small->resize(size);
+    map.truncate(size);
+  }
 };
 struct Written {  // what a file became by writes
-  std::uint64_t inode = 0, size = 0;
-  FileTime modified;
-  std::optional<std::string> small;  // its contents, if they are in the database and have changed
-  bool outgrown = false;             // they are in objects from now on
+  std::uint64_t inode = 0, size = 0, used = 0;
+  std::optional<FileTime> modified{};  // nothing: both times stay
+  FileTime changed{};
+  std::optional<std::string> small{};
+  FileMap::Holes holes{};  // the changes up to `version`
+  std::uint64_t version = 0;
+};
+struct Effects {    // of a transaction, on what the service keeps in memory
+  struct Counted {  // a change of a file's `used`
+    std::uint32_t filesystem = 0;
+    std::uint64_t inode = 0, before = 0, after = 0;
+  };
+  std::vector<Counted> counted;
+  std::vector<std::uint64_t> erased;
+  std::vector<std::pair<Handle, services::Run>> released;  // the transaction must be durable before they are trimmed
+};
+struct Resize {
+  Handle file;
+  std::uint64_t size = 0;
 };
 struct Filesystem {
-  std::uint32_t number = 0;
-  std::string name;
-  Label label;
-  Used used;
+  Anchor anchor{};
+  std::string name{};
+  Label label{};
+  Used used{};
 };
-struct Garbage {
-  std::uint64_t row = 0, object = 0, count = 0;
-  std::uint32_t filesystem = 0;
+struct Problem {
+  std::string name, text;  // "NAME" or "NAME:/path"; a sentence
 };
 struct Walk {  // how far work on all rows of a file system has come
   static constexpr std::int64_t start = std::numeric_limits<std::int64_t>::min();
@@ -54,13 +78,21 @@ struct Walk {  // how far work on all rows of a file system has come
 
 class DatabaseStore final : public Store {
  public:
-  DatabaseStore(catalog::Database& db, Usage cluster) : db_(db), cluster_(cluster) {}
+  struct Context {                             // what the service knows and the rows do not
+    std::optional<std::uint64_t> free{};       // bytes that the cluster can take for the file system of the call
+    std::optional<std::uint64_t> locked{};     // if set, only this inode may be resized
+    std::map<std::uint64_t, Inode> unsaved{};  // files whose size and times could not be saved
+  };
+
+  explicit DatabaseStore(catalog::Database& db) : db_(db) {}
+  void set_context(Context context) { context_ = std::move(context); }
   static void make_schema(catalog::Database& db);
 
   std::optional<Inode> load(std::uint64_t inode) override;
   std::uint64_t add(const Inode& inode) override;
   void save(const Inode& inode) override;
   void resize(const Inode& file, std::uint64_t size) override;
+  bool may_resize(const Inode& file, std::uint64_t size) override;
   void erase(const Inode& inode) override;
   std::optional<std::uint64_t> find(std::uint64_t directory, std::string_view name) override;
   void enter(std::uint64_t directory, std::string_view name, std::uint64_t inode) override;
@@ -70,20 +102,20 @@ class DatabaseStore final : public Store {
   std::optional<std::string> reply_to(std::uint64_t call, std::uint32_t since) override;
   void keep_reply(std::uint64_t call, std::uint32_t now, std::string_view reply) override;
 
-  Contents contents(std::uint64_t inode);
+  Contents contents(const Inode& file);
   void keep(const Written& written);
-  // Objects for the pieces of the file that have none, among `count` from `piece` on.
-  void allocate(const Inode& file, std::uint64_t piece, std::uint64_t count);
-  // Files whose contents were cut off or released; what is known of them elsewhere is wrong now.
-  const std::set<std::uint64_t>& cut() const { return cut_; }
+  // With `outgrown`, the small contents have moved to the first extent. False if the file was removed.
+  bool add_extents(const Inode& file, const std::vector<Extent>& extents, bool outgrown);
+  std::vector<services::Run> slots_in_use(const Anchor& filesystem);       // sorted
+  std::uint64_t raise_mark(std::uint32_t filesystem, std::uint64_t mark);  // returns the stored mark
+  Effects take_effects() { return std::exchange(effects_, {}); }
+  const std::optional<Resize>& last_resize() const { return resize_; }  // done or deferred
 
   // The key of the handles, drawn by the first who asks.
   SipKey key(const SipKey& drawn);
-  // Makes the database know these file systems and no others; returns them. Snapshots are kept, but not made.
-  std::vector<Filesystem> know(const std::vector<Filesystem>& wanted, FileTime now);
-  std::vector<Export> exports();
-  std::vector<Garbage> garbage(std::size_t most);
-  void recycle(const Garbage& garbage);  // it was trimmed
+  // Adds, changes and drops file systems as the labels say. An unreadable label changes nothing. It takes no snapshots.
+  void follow(const Labels& labels, services::CatalogId catalog, FileTime now);
+  std::vector<Filesystem> filesystems();  // by name
 
   // A snapshot is made in steps of bounded size: begin, which gives its number; copy until the walk is done; finish.
   // Until then it counts as dropped. So the origin must not change meanwhile, and nothing may be purged.
@@ -93,17 +125,51 @@ class DatabaseStore final : public Store {
   // Deletes some rows of file systems that were dropped. False: there were none.
   bool purge_some();
   // Where the rows of a file system contradict each other, for people. Changes nothing.
-  std::vector<std::string> check(const Filesystem& filesystem);
+  std::vector<std::string> check(const Anchor& filesystem);
+  // Makes all rows consistent, and returns what was lost.
+  std::vector<Problem> repair(FileTime now);
 
  private:
+  struct Repair {
+    const Filesystem& filesystem;
+    FileTime now;
+    std::vector<Problem>& problems;
+    std::map<std::uint64_t, std::uint32_t> links{};  // of the inodes reached so far
+  };
+
+  static std::int64_t packed(FileTime time) {
+    return static_cast<std::int64_t>(std::uint64_t{time.seconds} << 32 | time.nanoseconds);
+  }
+  static catalog::Blob blob(std::string_view text) { return std::as_bytes(std::span(text.data(), text.size())); }
+  static std::string text_of(catalog::Blob bytes) {
+    return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  }
+  static std::uint64_t number_in(const catalog::Query& row, int column) {
+    return static_cast<std::uint64_t>(row.integer(column));
+  }
+
+  void add_filesystem(const Filesystem& filesystem, FileTime now);
+  std::uint64_t add_directory(std::uint32_t filesystem, std::uint32_t mode, FileTime now);
   void drop(std::uint32_t filesystem);
   std::optional<std::int64_t> step_end(std::uint32_t filesystem, Walk& walk);
-  void set_size(std::uint64_t inode, std::uint64_t size);
-  void release(std::uint64_t inode, std::uint32_t filesystem, std::uint64_t first_piece);
+  bool set_size(std::uint64_t inode, std::uint64_t size, std::uint64_t used);
+  std::vector<Extent> extents_from(std::uint64_t inode, std::uint64_t piece);
+  void keep_holes(std::uint64_t inode, const FileMap::Holes& changes);
+  void release(const Inode& file, std::uint64_t first_piece);
+  bool resize_deferred() const { return resize_ && context_.locked && resize_->file.inode != *context_.locked; }
+
+  // False if none of its files is left. Either way it raises the mark above all that may have been written.
+  bool restore_filesystem(Filesystem& lost);
+  void restore_directory(std::uint32_t filesystem, std::uint64_t inode, std::uint64_t parent, FileTime now);
+  std::string path_of(const Filesystem& filesystem, std::uint64_t directory, std::string path);
+  void repair_tree(Repair& state, std::uint64_t top);
+  bool repair_entry(Repair& state, std::uint64_t directory, const Entry& entry);
+  void adopt_orphans(Repair& state);
 
   catalog::Database& db_;
-  const Usage cluster_;
-  std::set<std::uint64_t> cut_;
+  Context context_;
+  Effects effects_;
+  std::optional<Resize> resize_;
 };
 
 }  // namespace sd::nfs

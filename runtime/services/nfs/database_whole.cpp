@@ -69,6 +69,9 @@ Walk DatabaseStore::copy_some(std::uint32_t origin, std::uint32_t snapshot, Walk
     copy(
         "INSERT INTO extents SELECT id + ?4, piece, count, object FROM inodes CROSS JOIN extents ON inode = id "
         "WHERE filesystem = ?1 AND id > ?2 AND id <= ?3");
+    copy(
+        "INSERT INTO holes SELECT id + ?4, piece, bits FROM inodes CROSS JOIN holes ON inode = id "
+        "WHERE filesystem = ?1 AND id > ?2 AND id <= ?3");
   }
   return {walk.table, *end};
 }
@@ -77,16 +80,14 @@ void DatabaseStore::finish_snapshot(std::uint32_t origin, const Filesystem& snap
   const std::string label = encode(snapshot.label);
   db_.run(
       "INSERT INTO filesystems SELECT ?, ?, ?, ?, root + ?, next_object, used, files FROM filesystems WHERE number = ?",
-      snapshot.number, snapshot.name, std::as_bytes(std::span(label)), snapshot.label.id, inode_shift(snapshot.number),
-      origin);
-  db_.run("DELETE FROM dropped WHERE filesystem = ?", snapshot.number);
+      snapshot.anchor.number, snapshot.name, std::as_bytes(std::span(label)), snapshot.label.id,
+      inode_shift(snapshot.anchor.number), origin);
+  db_.run("DELETE FROM dropped WHERE filesystem = ?", snapshot.anchor.number);
 }
 
 // --- Dropping
 
 void DatabaseStore::drop(std::uint32_t filesystem) {
-  db_.run("DELETE FROM garbage WHERE filesystem = ?", filesystem);
-  db_.run("DELETE FROM free WHERE filesystem = ?", filesystem);
   db_.run("DELETE FROM filesystems WHERE number = ?", filesystem);
   db_.run("INSERT INTO dropped VALUES (?, ?, ?)", filesystem, int{Walk::entries}, Walk::start);
 }
@@ -109,6 +110,7 @@ bool DatabaseStore::purge_some() {
     } else {
       purge("DELETE FROM small WHERE inode IN (SELECT id FROM inodes WHERE filesystem = ? AND id > ? AND id <= ?)");
       purge("DELETE FROM extents WHERE inode IN (SELECT id FROM inodes WHERE filesystem = ? AND id > ? AND id <= ?)");
+      purge("DELETE FROM holes WHERE inode IN (SELECT id FROM inodes WHERE filesystem = ? AND id > ? AND id <= ?)");
       purge("DELETE FROM inodes WHERE filesystem = ? AND id > ? AND id <= ?");
     }
     walk.after = *end;
@@ -123,7 +125,7 @@ bool DatabaseStore::purge_some() {
 
 // --- Checking
 
-std::vector<std::string> DatabaseStore::check(const Filesystem& filesystem) {
+std::vector<std::string> DatabaseStore::check(const Anchor& filesystem) {
   static_assert(static_cast<int>(Type::directory) == 2, "as the queries have it");
   struct Rule {
     const char* broken;
@@ -153,22 +155,16 @@ std::vector<std::string> DatabaseStore::check(const Filesystem& filesystem) {
       inode = static_cast<std::uint64_t>(row.integer(0));
     if (count > 0) problems.push_back(fmt::format("{}: {}, for example inode {}", rule.broken, count, inode));
   }
-  // Each object is exactly one of these: a file's, garbage, free, or not given out yet.
-  std::int64_t next = first_object, twice = 0, lost = 0;
-  for (auto row = db_.query("SELECT object, count FROM extents CROSS JOIN inodes ON id = inode WHERE filesystem = ?1 "
-                            "UNION ALL SELECT object, count FROM garbage WHERE filesystem = ?1 "
-                            "UNION ALL SELECT object, count FROM free WHERE filesystem = ?1 "
-                            "UNION ALL SELECT next_object, ?2 FROM filesystems WHERE number = ?1 ORDER BY 1",
-                            filesystem.number, data_disk_size / piece_size);
-       row.next();) {
-    const std::int64_t begin = row.integer(0), end = begin + row.integer(1);
-    if (begin > next) lost += begin - next;
-    if (begin < next) twice += std::min(next, end) - begin;
-    next = std::max(next, end);
+  // An object belongs to one file at most, and lies below the mark.
+  std::vector<services::Run> runs = slots_in_use(filesystem);
+  runs.push_back({raise_mark(filesystem.number, 0), data_disk_size / piece_size});
+  std::ranges::sort(runs, {}, &services::Run::first);
+  std::uint64_t next = first_object, twice = 0;
+  for (const services::Run& run : runs) {
+    if (run.first < next) twice += std::min(next, run.end()) - run.first;
+    next = std::max(next, run.end());
   }
   if (twice > 0) problems.push_back(fmt::format("objects allocated twice: {}", twice));
-  if (lost > 0 && !is_snapshot(filesystem.name))  // a snapshot lists only the objects of its files
-    problems.push_back(fmt::format("leaked objects (neither used nor free): {}", lost));
   return problems;
 }
 

@@ -25,4 +25,14 @@ services::Cluster::Result<Labels> find_filesystems(services::Fiber& fiber, servi
   return labels;
 }
 
+services::Cluster::Result<Label> read_label(services::Fiber& fiber, services::Cluster& cluster,
+                                            const std::string& name) {
+  const auto bytes = cluster.read(fiber, disk_of(name), 0, label_size);
+  if (!bytes) return std::unexpected(bytes.error());
+  if (auto label = decode_label(std::as_bytes(std::span(*bytes)))) return std::move(*label);
+  const bool blank = bytes->find_first_not_of('\0') == std::string::npos;
+  return std::unexpected(
+      services::Cluster::Failure{blank ? Status::not_found : Status::io_error, "it has no valid label"});
+}
+
 }  // namespace sd::nfs

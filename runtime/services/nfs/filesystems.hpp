@@ -14,5 +14,8 @@ using Labels = std::map<std::string, std::optional<Blocks>>;
 
 // A snapshot gets the settings and the catalog of its origin.
 services::Cluster::Result<Labels> find_filesystems(services::Fiber& fiber, services::Cluster& cluster);
+// Fails with io_error if the label is damaged, and with not_found if it is not written yet.
+services::Cluster::Result<Label> read_label(services::Fiber& fiber, services::Cluster& cluster,
+                                            const std::string& name);
 
 }  // namespace sd::nfs

@@ -1,14 +1,10 @@
-// Serves NFS while this node holds the catalog: names by the procedures of core/services/nfs on the catalog's thread, contents
-// from and to the file systems' data disks.
+// Serves the file systems of one catalog: names by the procedures of core/services/nfs on the catalog's thread,
+// contents from and to the data VDIs. docs/design/nfs.md has the rules.
 //
-// Files whose contents are in use are kept here ("hot"), as they are after all writes so far. What the catalog does not
-// know of them yet goes there with the next change of names, a COMMIT, or after a second; so a change of names saves
-// what was written before it. A file that the catalog cuts off or releases is forgotten here, and read anew.
+// Files whose contents are in use are kept here ("hot"), as they are after all writes so far. They are saved to the
+// catalog with the next call about names, by COMMIT, or after a second.
 //
-// A change of names or attributes is durable when it is answered, and so is everything before it; changes that come at
-// the same time share a flush. Nothing is written to an object before it is durable whose it is.
-//
-// Everything runs on one thread, in fibers. A function that takes `fiber` may wait.
+// Everything runs on one thread, in fibers. A function that takes a Fiber may wait.
 #pragma once
 #include <expected>
 #include <functional>
@@ -29,6 +25,7 @@ namespace sd::nfs {
 using services::Fiber;
 using services::Json;
 
+// `port` is where clients reach NFS on this node; dog prints it.
 services::ServiceKind service_kind(std::uint16_t port = 2049);
 
 // What goes back: `head`, then `data` padded to whole words.
@@ -37,10 +34,9 @@ struct Reply {
   Slice data;
 };
 
-class Service final : public services::Service {
+class Service final : public services::Service, public std::enable_shared_from_this<Service> {
  public:
-  Service(services::Host& host, services::CatalogId id, std::shared_ptr<catalog::Catalog> catalog);
-  ~Service() override;
+  Service(services::Host& host, services::CatalogId id, std::shared_ptr<catalog::Catalog> catalog, std::uint16_t port);
 
   std::expected<void, std::string> start(Fiber& fiber) override;
   void maintain(Fiber& fiber) override;
@@ -52,80 +48,127 @@ class Service final : public services::Service {
   std::optional<Reply> answer(Fiber& fiber, const Call& call, const Slice& record, const Endpoint& client);
 
  private:
-  struct Request {
-    Filesystem filesystem;
-    std::uint64_t number = 0;
-  };
-  bool refresh(Fiber& fiber);
-  FileTime time_of_day() const;
   struct File;
-  struct Volume;
+  struct Volume;  // a file system or snapshot
+  struct Check;
   using FilePtr = std::shared_ptr<File>;
+  using VolumePtr = std::shared_ptr<Volume>;
+  using When = catalog::Catalog::When;
+  struct Request {
+    const Call& call;
+    const Slice& record;
+    const Endpoint& client;
+    VolumePtr volume{};  // of its first handle
+    XdrReader arguments() const { return XdrReader(record.bytes().subspan(call.arguments_at)); }
+  };
   struct Asked {  // a file that a call names by its handle
     FilePtr file;
     Caller caller;
   };
+  struct Performed {
+    std::string reply;
+    std::vector<Inode> changed;
+    std::optional<Resize> resize;
+  };
+  static constexpr std::size_t max_hot_files = 16384, max_small_bytes = 64u << 20;
 
-  using When = catalog::Catalog::When;
-  Status await_catalog(std::move_only_function<void(catalog::Catalog::Done)> start, Fiber& fiber);
-  Status transact(catalog::Catalog::Work work, Fiber& fiber, When when);
-  template <typename F>
-  auto run(F work, Fiber& fiber, When when = When::durable);
-  // As `run`, and saves what was written before.
-  template <typename F>
-  auto run_and_save(F work, Fiber& fiber, When when = When::durable);
-  void apply(const std::vector<Inode>& changed, const std::set<std::uint64_t>& cut);
-  void forget(std::uint64_t inode);
+  // service.cpp
+  static Error error_of(Status status);
+  FileTime time_of_day() const;
+  Reply dispatch(Fiber& fiber, const Request& request);
+  std::expected<std::string, Error> names(Fiber& fiber, const Request& request);
+  std::expected<Performed, Error> resize(Fiber& fiber, const Request& request, const FilePtr& file, std::uint64_t size);
+  std::expected<Performed, Error> perform(Fiber& fiber, const Request& request, const FilePtr& locked);
+  void adopt(const Inode& changed, std::uint64_t writes_before);
+  std::optional<std::string> attributes(const Request& request);
+  std::expected<Handle, Error> permitted(std::span<const std::byte> bytes, const Endpoint& client, bool changes) const;
 
-  std::optional<Reply> dispatch(const Call& call, const Slice& record, const Endpoint& client, Fiber& fiber);
-  std::optional<Reply> names(const Call& call, const Slice& record, const Endpoint& client, Fiber& fiber);
-  std::optional<std::string> attributes(const Call& call, XdrReader in, const Endpoint& client);
-  std::optional<Reply> read(const Call& call, XdrReader in, const Endpoint& client, Fiber& fiber);
-  std::optional<Reply> write(const Call& call, XdrReader in, const Slice& record, const Endpoint& client, Fiber& fiber);
-  std::optional<Reply> commit(const Call& call, XdrReader in, const Endpoint& client, Fiber& fiber);
+  // contents.cpp
+  std::expected<Asked, Error> ask(Fiber& fiber, const Request& request, std::span<const std::byte> bytes, bool changes);
+  Reply read(Fiber& fiber, const Request& request);
+  Reply write(Fiber& fiber, const Request& request);
+  Reply commit(Fiber& fiber, const Request& request);
+  Error take_powers(Fiber& fiber, File& file);
 
-  std::expected<Handle, Error> permitted(std::span<const std::byte> handle, const Endpoint& client, bool changes) const;
-  std::expected<Asked, Error> ask(std::span<const std::byte> handle, const Call& call, const Endpoint& client,
-                                  bool changes, Fiber& fiber);
-  std::expected<FilePtr, Error> hot(std::uint64_t inode, Fiber& fiber);
-  Error read_contents(File& file, std::uint64_t offset, std::uint32_t size, Slice& data, Fiber& fiber);
-  Error take_powers(File& file, Fiber& fiber);
-  Error write_contents(const FilePtr& file, std::uint64_t offset, const Slice& data, Fiber& fiber);
-  Error write_objects(const FilePtr& file, std::uint64_t offset, const Slice& data, Fiber& fiber);
-  Error give_objects(const FilePtr& file, std::uint64_t offset, std::uint64_t end, Fiber& fiber);
-  Error zero_behind_end(File& file, std::uint64_t until, Fiber& fiber);
-  Error make_durable(const FilePtr& file, Fiber& fiber);
-  void before_resize(const Call& call, const Slice& record, const Endpoint& client, Fiber& fiber);
+  // contents_layout.cpp
+  Error read_contents(Fiber& fiber, File& file, std::uint64_t offset, std::uint32_t size, Slice& data);
+  Error write_contents(Fiber& fiber, const FilePtr& file, std::uint64_t offset, const Slice& data);
+  Error write_objects(Fiber& fiber, File& file, std::uint64_t offset, const Slice& data);
+  static void undo_write(Fiber& fiber, File& file, std::uint64_t offset, std::uint64_t end);
+  static Error zero(Fiber& fiber, File& file, std::uint64_t offset, std::uint64_t end);
+  static Error clear_tail(Fiber& fiber, File& file);
+  Error allocate(Fiber& fiber, File& file, std::uint64_t offset, std::uint64_t end);
+  Error add_extents(Fiber& fiber, File& file, const std::vector<Extent>& extents);
+
+  // service_files.cpp
+  std::expected<FilePtr, Error> hot(Fiber& fiber, const Handle& handle);
+  Error load(Fiber& fiber, const VolumePtr& on, std::uint64_t id);
+  FilePtr loaded(std::uint64_t id) const;
+  void forget(File& file, std::uint64_t id);
+  void discard(File& file, std::uint64_t id);
+  void change_verifier();
   void mark_dirty(const FilePtr& file);
+  std::vector<FilePtr> take_dirty();
+  Status transact(Fiber& fiber, When when, const std::vector<FilePtr>& files,
+                  const std::function<void(DatabaseStore&)>& work);
+  template <typename Work>
+  auto run(Fiber& fiber, When when, Work work, const std::vector<FilePtr>& files = {});
+  void apply(const Effects& effects);
+  Error save(Fiber& fiber, const FilePtr& file, When when);
+  void save_all(Fiber& fiber);
+  static Error flush(Fiber& fiber, File& file);
+  Error make_durable(Fiber& fiber, const FilePtr& file);
   void evict(Fiber& fiber);
-  std::shared_ptr<Volume> volume(std::uint32_t filesystem);
-  Error error_of(Status status);
 
-  void collect_garbage(Fiber& fiber);
-  void write_used(Fiber& fiber);
+  // service_volumes.cpp
+  std::shared_ptr<void> take_turn(Fiber& fiber);  // one fiber at a time refreshes, purges, repairs or takes a snapshot
+  VolumePtr volume(std::uint32_t filesystem) const;
+  VolumePtr volume(std::string_view name) const;
+  Labels refresh(Fiber& fiber);
+  bool load_volumes(Fiber& fiber);
+  void measure_space(Fiber& fiber);
+  void keep_attached(const VolumePtr& on);
+  bool await_attached(Fiber& fiber, const VolumePtr& on);
+  std::expected<void, std::string> attach(Fiber& fiber, const VolumePtr& on);
+  std::optional<services::Extents> load_extents(Fiber& fiber, const Anchor& anchor);
+  void detach(Volume& on);
 
-  const Filesystem* served(std::string_view name);
-  void carry_out(const Request& request, const std::vector<Filesystem>& known, Fiber& fiber);
-  std::expected<void, std::string> take_snapshot(std::uint32_t origin, Filesystem snapshot, Fiber& fiber);
+  // requests.cpp
+  static Json failure_of(Error error);
+  Json contents(const Labels& labels) const;
+  Json place(Fiber& fiber);
+  void serve_mailboxes(Fiber& fiber, const Labels& labels);
+  Json snapshot(Fiber& fiber, const Labels& labels, const std::string& name);
+  Json copy_frozen(Fiber& fiber, const VolumePtr& origin, Filesystem copy);
 
+  // service_check.cpp
+  Json check(Fiber& fiber, const Json& request);
+  std::expected<std::vector<std::string>, Error> check_totals(Fiber& fiber, const VolumePtr& on);
+  Error begin_check(Fiber& fiber, const VolumePtr& on, Check& state);
+  Error check_entry(Fiber& fiber, const VolumePtr& on, Check& state);
+  std::expected<bool, Error> check_piece(Fiber& fiber, const Handle& handle, std::uint64_t& offset);
+  Json repair(Fiber& fiber);
+
+  services::Host& host_;
   services::Environment& env_;
   const services::CatalogId id_;
-  BufferPool& pool_;
   const std::shared_ptr<catalog::Catalog> catalog_;
-  std::shared_ptr<const Exports> exports_;
-  std::map<std::uint32_t, std::shared_ptr<Volume>> volumes_;
-  std::shared_ptr<Mounts> mounts_;  // on the catalog's thread
-  Usage cluster_;
+  const std::uint16_t port_;
+  bool lost_ = false;
+  Error unloaded_ = Error::jukebox;  // the reply to all calls, until the file systems could be loaded
+  std::shared_ptr<const Exports> exports_ = std::make_shared<Exports>();
+  std::map<std::uint32_t, VolumePtr> volumes_;  // one for each export
+  Mounts mounts_;                               // on the catalog's thread
+  bool turn_taken_ = false;
+  services::Signal turn_over_;
+
   std::uint64_t verifier_ = 0;  // changes when what was written and not committed may be lost
   std::map<std::uint64_t, FilePtr> files_;
   std::vector<FilePtr> dirty_;
-  bool stored_ = false;                         // the catalog has changes that are not durable yet
-  std::size_t small_bytes_ = 0;                 // of the hot files, about
-  std::map<std::uint32_t, unsigned> changing_;  // calls under way that change a file system, by its number
-  std::optional<std::uint32_t> frozen_;         // new changes of this file system wait: a snapshot is taken
-  services::Signal thawed_;
-  bool lost_ = false;
-  unsigned rounds_ = 0;
+  std::uint64_t writes_ = 0, failed_saves_ = 0;  // counted so that a call can tell what happened while it waited
+  bool stored_ = false;                          // the catalog may have changes that are not durable yet
+  bool catalog_full_ = false;                    // the last periodic save found no space
+  std::size_t small_bytes_ = 0;                  // of the hot files, about
 };
 
 }  // namespace sd::nfs
