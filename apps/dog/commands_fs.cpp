@@ -3,12 +3,14 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <thread>
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/service_admin.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
@@ -27,6 +29,7 @@ struct FsArguments {
 };
 
 constexpr std::chrono::milliseconds answer_interval{50};
+constexpr int optional_timeout_s = 5;  // of requests that a command can do without
 
 struct Found : nfs::Blocks {
   std::string name;
@@ -34,10 +37,50 @@ struct Found : nfs::Blocks {
   bool ready() const { return !nfs::is_snapshot(name) || (answer.request > 0 && used.files > 0); }
 };
 
-std::optional<nfs::Blocks> read_blocks(Client& client, const std::string& name) try {
-  const std::string bytes =
-      client.bytes(client.call_until_done(client::VdiRead{nfs::disk_of(name), 0, nfs::blocks_size}));
+// Nothing if no holder replies: none is up, or it runs a release without the admin channel.
+std::optional<json> ask_holder(const Options& options, Client& client, const json& request) try {
+  return ask_service(options, client, nfs_service, request);
+} catch (const CommandError& error) {
+  if (error.code != exit_code::system && error.code != exit_code::missing) throw;
+  return std::nullopt;
+}
+
+// An empty object after any failure.
+json try_holder(Options options, Client& client, const json& request) try {
+  options.timeout_s = std::min(options.timeout_s, optional_timeout_s);
+  return ask_service(options, client, nfs_service, request);
+} catch (const CommandError&) {
+  return json::object();
+}
+
+// The figures beside a label lag by a second, and stand still while the cluster is full.
+void update_usage(const Options& options, Client& client, std::span<Found> all) {
+  std::map<services::CatalogId, json> usage;
+  for (Found& found : all) {
+    json& known = usage[found.label.catalog];
+    if (known.is_null())
+      known = try_holder(options, client, {{"do", "contents"}, {"catalog", found.label.catalog}})
+                  .value("usage", json::object());
+    if (const auto at = known.find(found.name); at != known.end())
+      found.used = {at->value("bytes", 0ull), at->value("files", 0ull), at->value("pending", 0ull)};
+  }
+}
+
+// The NFS port also serves MOUNT, so this needs no rpcbind.
+std::string mount_command(const Options& options, Client& client, const std::string& name) {
+  const json reply = try_holder(options, client, {{"do", "port"}});
+  return fmt::format("mount -t nfs -o vers=3,tcp,nolock,{}port={},mountport={} NODE:/{} /mnt",
+                     nfs::is_snapshot(name) ? "ro," : "", reply.value("port", 2049), reply.value("port", 2050), name);
+}
+
+// Nothing if the label is damaged or not written yet.
+std::optional<nfs::Blocks> read_blocks(Client& client, const std::string& name,
+                                       std::uint32_t size = nfs::blocks_size) try {
+  std::string bytes = client.bytes(client.call_until_done(client::VdiRead{nfs::disk_of(name), 0, size}));
+  bytes.resize(nfs::blocks_size);
   return nfs::decode_blocks(std::as_bytes(std::span(bytes)));
+} catch (const IoError&) {
+  return size == nfs::label_size ? std::nullopt : read_blocks(client, name, nfs::label_size);
 } catch (const CommandError& error) {
   if (error.code != exit_code::missing) throw;
   throw CommandError(error.code, fmt::format("file system '{}' not found; see `dog fs list`", name));
@@ -46,7 +89,10 @@ std::optional<nfs::Blocks> read_blocks(Client& client, const std::string& name) 
 Found read(Client& client, const std::string& name) {
   auto blocks = read_blocks(client, name);
   if (!blocks)
-    throw CommandError(exit_code::failed, fmt::format("VDI {} does not contain a file system", nfs::disk_of(name)));
+    throw CommandError(
+        exit_code::failed,
+        fmt::format("VDI {} does not contain a file system label; if it is damaged, `dog fs set {}` restores it",
+                    nfs::disk_of(name), name));
   if (nfs::is_snapshot(name))
     blocks->label = nfs::snapshot_label(read(client, nfs::origin_of(name)).label, blocks->label.id);
   return {*blocks, name};
@@ -64,7 +110,10 @@ std::vector<std::string> all_names(Client& client) {
 std::vector<Found> read_all(Client& client) {
   std::vector<Found> all;
   for (const std::string& name : all_names(client))
-    if (read_blocks(client, name)) all.push_back(read(client, name));  // else it is just being made
+    if (read_blocks(client, name) && (!nfs::is_snapshot(name) || read_blocks(client, nfs::origin_of(name))))
+      all.push_back(read(client, name));
+    else
+      fmt::print(stderr, "note: '{0}' has no readable label; see `dog fs info {0}`\n", name);
   return all;
 }
 
@@ -100,6 +149,8 @@ json as_json(const Found& found) {
           {"ready", found.ready()},
           {"used", found.used.bytes},
           {"files", found.used.files},
+          {"pending_objects", found.used.pending},
+          {"catalog", found.label.catalog},
           {"quota", found.label.quota == 0 ? json() : json(found.label.quota)},
           {"read_only", found.label.read_only},
           {"squash_root", found.label.squash_root},
@@ -156,27 +207,40 @@ void create_filesystem(const Options& options, Client& client, const FsArguments
   // The data disk first: its redundancy may be refused, and then nothing is left behind.
   client.call(client::VdiCreate{nfs::data_disk_of(arguments.name), nfs::data_disk_size, wish.copies, wish.policy});
   client.call(client::VdiCreate{nfs::disk_of(arguments.name), nfs::label_disk_size, 0, 0});
+  label.catalog = try_holder(options, client, {{"do", "place"}}).value("catalog", services::first_catalog);
   write(client, arguments.name, label);
+  try_holder(options, client, {{"do", "contents"}, {"catalog", label.catalog}});  // returns once the holder has seen it
   if (options.json)
     fmt::print("{}\n", as_json({{label, {}, 0, {}}, arguments.name}).dump(2));
   else
-    fmt::print(
-        "Created file system '{0}'. Nodes that run with --nfs serve it within seconds:\n"
-        "  mount -t nfs -o vers=3,tcp,nolock,port=2049,mountport=2050 NODE:/{0} /mnt\n",
-        arguments.name);
+    fmt::print("Created file system '{}'. Nodes that run with --nfs serve it within seconds:\n  {}\n", arguments.name,
+               mount_command(options, client, arguments.name));
+}
+
+// Only the label says which catalog has the file system, so each is asked. False if nothing was restored.
+bool restore_label(const Options& options, Client& client, const std::string& name) {
+  if (read_blocks(client, name)) return false;
+  for (services::CatalogId catalog = 0; catalog < services::max_catalogs; ++catalog)
+    if (!find_holder(client, nfs_service, catalog).address.empty() &&
+        ask_holder(options, client, {{"do", "restore-label"}, {"catalog", catalog}, {"name", name}}))
+      return true;
+  return false;
 }
 
 void set_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
+  if (restore_label(options, client, arguments.name) && nfs::is_snapshot(arguments.name)) return;
   if (nfs::is_snapshot(arguments.name))
     throw CommandError(exit_code::usage, "a snapshot uses the settings of its file system; change those instead");
   Found found = read(client, arguments.name);
   apply(arguments, found.label);
   write(client, arguments.name, found.label);
+  update_usage(options, client, {&found, 1});  // which also puts the settings into effect
   if (options.json) fmt::print("{}\n", as_json(found).dump(2));
 }
 
 void list_filesystems(const Options& options, Client& client) {
-  const auto all = read_all(client);
+  auto all = read_all(client);
+  update_usage(options, client, all);
   if (options.json) {
     json out = json::array();
     for (const Found& found : all) out.push_back(as_json(found));
@@ -199,10 +263,14 @@ void list_filesystems(const Options& options, Client& client) {
                {access_text(options, found)},
                {clients_text(found.label)}});
   fmt::print("{}", table.text());
+  for (const Found& found : all)
+    if (found.used.pending > 0 && options.output != "plain")
+      fmt::print("{}: {} still to be freed\n", found.name, counted(found.used.pending, "object", "objects"));
 }
 
 void info_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
-  const Found found = read(client, arguments.name);
+  Found found = read(client, arguments.name);
+  update_usage(options, client, {&found, 1});
   if (options.json) {
     fmt::print("{}\n", as_json(found).dump(2));
     return;
@@ -218,6 +286,9 @@ void info_filesystem(const Options& options, Client& client, const FsArguments& 
   line("Root", found.label.squash_root ? "squashed to nobody" : "trusted");
   line("Clients", clients_text(found.label));
   line("VDI", nfs::data_disk_of(found.name));
+  if (options.output == "plain") return;
+  line("Catalog", services::catalog_vdi(services::nfs_prefix, found.label.catalog));
+  line("Freeing", counted(found.used.pending, "object", "objects"));
 }
 
 void delete_disks(const Options& options, Client& client, const std::string& name) {
@@ -233,8 +304,8 @@ void delete_disks(const Options& options, Client& client, const std::string& nam
     }
 }
 
-// Asks the node that serves NFS, and returns the file system with the answer.
-Found ask_server(const Options& options, Client& client, const std::string& name, std::uint64_t request) {
+// For holders without the admin channel. The request also waits there while no node serves NFS.
+Found ask_by_mailbox(const Options& options, Client& client, const std::string& name, std::uint64_t request) {
   client.call_until_done(client::VdiWrite{nfs::disk_of(name), nfs::request_offset, true, {}},
                          nfs::encode_request(request));
   const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(options.timeout_s);
@@ -261,18 +332,45 @@ void snapshot_filesystem(const Options& options, Client& client, const FsArgumen
                                                     nfs::max_snapshots));
   client.call(client::VdiCreate{nfs::disk_of(name), nfs::label_disk_size, 0, 0});
   write(client, name, nfs::snapshot_label(origin.label, drawn_id()));
-  const Found taken = ask_server(options, client, name, nfs::snapshot_request);
-  if (taken.answer.request == nfs::snapshot_request && !taken.answer.problems.empty()) {
+  std::string problem;
+  try {
+    ask_holder(options, client, {{"do", "snapshot"}, {"catalog", origin.label.catalog}, {"name", name}});
+  } catch (const CommandError& error) {
+    problem = error.what();
+  }
+  Found taken = read(client, name);
+  if (problem.empty() && !taken.ready()) taken = ask_by_mailbox(options, client, name, nfs::snapshot_request);
+  if (taken.answer.request == nfs::snapshot_request && !taken.answer.problems.empty())
+    problem = taken.answer.problems.front();
+  if (!problem.empty()) {
     delete_disks(options, client, name);
-    throw CommandError(exit_code::failed, fmt::format("the file system snapshot failed: {}",
-                                                      client::printable(taken.answer.problems.front())));
+    throw CommandError(exit_code::failed,
+                       fmt::format("the file system snapshot failed: {}", client::printable(problem)));
   }
   if (options.json)
     fmt::print("{}\n", as_json(taken).dump(2));
   else
-    fmt::print(
-        "Created snapshot '{0}':\n  mount -t nfs -o vers=3,tcp,nolock,ro,port=2049,mountport=2050 NODE:/{0} /mnt\n",
-        name);
+    fmt::print("Created snapshot '{}':\n  {}\n", name, mount_command(options, client, name));
+}
+
+std::vector<std::string> find_problems(const Options& options, Client& client, Found& found) {
+  json request{{"do", "check"}, {"catalog", found.label.catalog}, {"name", found.name}};
+  const auto first = ask_holder(options, client, request);
+  if (!first) {
+    found = ask_by_mailbox(options, client, found.name, std::max(found.request, found.answer.request) + 1);
+    return found.answer.problems;
+  }
+  std::vector<std::string> problems;
+  for (json reply = *first;; reply = ask_service(options, client, nfs_service, request)) {
+    for (const json& one : reply.at("problems")) {
+      const std::string name = one.value("name", "");
+      problems.push_back((name == found.name ? "" : name + ": ") + one.value("problem", ""));
+    }
+    if (!reply.contains("cursor")) break;
+    request["cursor"] = reply.at("cursor");
+  }
+  update_usage(options, client, {&found, 1});
+  return problems;
 }
 
 void check_filesystem(const Options& options, Client& client, const FsArguments& arguments) {
@@ -280,8 +378,7 @@ void check_filesystem(const Options& options, Client& client, const FsArguments&
   if (!found.ready())
     throw CommandError(exit_code::not_now,
                        fmt::format("the snapshot '{}' is still pending; wait, or delete it", found.name));
-  found = ask_server(options, client, found.name, std::max(found.request, found.answer.request) + 1);
-  const auto& problems = found.answer.problems;
+  const auto problems = find_problems(options, client, found);
   if (options.json) {
     const json out = {
         {"name", found.name}, {"good", problems.empty()}, {"files", found.used.files}, {"problems", problems}};
@@ -292,7 +389,7 @@ void check_filesystem(const Options& options, Client& client, const FsArguments&
   } else {
     for (const std::string& problem : problems)
       fmt::print("{}: {}\n", toned(Tone::bad, "error"), client::printable(problem));
-    fmt::print("Nothing was changed. Copy the files to a new file system, and report this as a bug.\n");
+    fmt::print("Nothing was changed. Run `dog catalog check` next.\n");
   }
   if (!problems.empty()) throw CommandError(exit_code::unhealthy, "");
 }
@@ -313,7 +410,7 @@ void remove_filesystem(const Options& options, Client& client, const FsArguments
 }
 
 void add_settings(CLI::App* command, FsArguments& arguments) {
-  command->add_option("--quota", arguments.quota, "Maximum total size of the files, such as 20G; 0 for no limit");
+  command->add_option("--quota", arguments.quota, "Maximum space that the files take, such as 20G; 0 for no limit");
   command->add_option("--client", arguments.clients, "Address or network that may mount it, or 'all'; repeatable");
   command->add_option("--access", arguments.access, "Client access: read-write or read-only")
       ->check(CLI::IsMember({"rw", "ro"}));

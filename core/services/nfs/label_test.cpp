@@ -5,6 +5,17 @@
 namespace sd::nfs {
 namespace label_test {
 
+TEST(NfsLabel, TheCatalogSurvivesARewriteByAnEarlierRelease) {
+  Label placed;
+  placed.id = 77;
+  placed.catalog = 15;
+  const std::string stored = encode(placed);
+  Label seen;  // by a release that knows only the id
+  seen.id = Reader(std::as_bytes(std::span(stored)).subspan(8)).u64();
+  const std::string rewritten = encode(seen);
+  EXPECT_EQ(decode_label(std::as_bytes(std::span(rewritten))), placed);
+}
+
 TEST(Label, OnlyDisksOfLabelsAreFileSystems) {
   for (const char* name : {"home", "a.b", "home@monday"}) {
     EXPECT_EQ(filesystem_on(disk_of(name)), name);

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <map>
+#include <set>
 
 #include "core/base/random.hpp"
 #include "core/services/nfs/test_support.hpp"
@@ -17,14 +17,15 @@ namespace database_store_test {
 struct Kept {
   Kept() {
     DatabaseStore::make_schema(*db);
-    home = store.know({{0, "home", {}, {}}}, {}).at(0);
-    root = store.exports().at(0).root;
+    store.follow({{"home", Blocks{}}}, 0, {});
+    home = store.filesystems().at(0).anchor;
+    root = home.root;
   }
   catalog::CrashDisk disk{{}, catalog::CrashDisk::never, 1};
   std::unique_ptr<catalog::Vfs> vfs = std::move(*catalog::Vfs::open(disk));
   std::unique_ptr<catalog::Database> db = std::move(*catalog::Database::open(*vfs, 1u << 20));
-  DatabaseStore store{*db, {}};
-  Filesystem home;
+  DatabaseStore store{*db};
+  Anchor home;
   std::uint64_t root = 0;
 };
 
@@ -91,54 +92,47 @@ TEST(DatabaseStore, DoesWhatTheStoreInMemoryDoes) {
   EXPECT_THAT(kept.store.check(kept.home), testing::IsEmpty());
 }
 
-TEST(DatabaseStore, EachObjectBelongsToOnePieceOrNone) {
+TEST(DatabaseStore, CountsWrittenBlocksAndReleasesEachObjectOnce) {
   Kept kept;
   Random random(4);
-  const auto file = [&](std::uint64_t id) { return *kept.store.load(id); };
-  std::vector<std::uint64_t> files;
   Inode regular;
   regular.filesystem = 1;
-  for (int i = 0; i < 8; ++i) files.push_back(kept.store.add(regular));
-  for (int step = 0; step < 400; ++step) {
-    std::uint64_t& id = files[random.below(files.size())];
-    const std::uint64_t piece = random.below(30), count = 1 + random.below(9);
-    switch (random.below(6)) {
-      case 0: kept.store.resize(file(id), piece * piece_size); break;
-      case 1:
-        kept.store.erase(file(id));
-        id = kept.store.add(regular);
-        break;
-      case 2:
-        for (const Garbage& one : kept.store.garbage(3)) kept.store.recycle(one);
-        break;
-      default:
-        kept.store.allocate(file(id), piece, count);
-        kept.store.keep(
-            {.inode = id, .size = 30 * std::uint64_t{piece_size}, .modified = {}, .small = {}, .outgrown = true});
-    }
-    std::map<std::uint64_t, std::uint64_t> owners;  // of objects
-    const auto own = [&](std::uint64_t object, std::uint64_t n, std::uint64_t who) {
-      for (std::uint64_t i = 0; i < n; ++i)
-        EXPECT_TRUE(owners.emplace(object + i, who).second) << "step " << step << ": object " << object + i;
-    };
-    for (const std::uint64_t one : files) {
-      std::uint64_t next = 0;
-      for (const Extent& extent : kept.store.contents(one).extents) {
-        EXPECT_GE(extent.piece, next) << "pieces overlap";
-        next = extent.piece + extent.count;
-        own(extent.object, extent.count, one);
+  const std::uint64_t id = kept.store.add(regular);
+  std::set<std::uint64_t> blocks, objects;
+  for (std::uint64_t step = 0, next = first_object; step < 400; ++step) {
+    const Inode file = *kept.store.load(id);
+    const std::uint64_t offset = random.below(12 * std::uint64_t{piece_size}),
+                        end = offset + 1 + random.below(1u << 20);
+    if (random.below(8) == 0) {
+      kept.store.resize(file, offset);
+      blocks.erase(blocks.lower_bound(whole_blocks(offset) / file_block), blocks.end());
+    } else {
+      Contents contents = kept.store.contents(file);
+      const std::uint64_t growth = contents.growth(offset, end);
+      for (std::uint64_t piece = offset / piece_size; piece < pieces_of(end); ++piece) {
+        if (contents.map.object(piece)) continue;
+        kept.store.add_extents(file, {{piece, 1, next}}, next == first_object);
+        contents.map.add({piece, 1, next});
+        objects.insert(next++);
       }
+      contents.map.on_written(offset, end);
+      ASSERT_LE(contents.map.changes().size(), 2u) << "a write saves only its own pieces";
+      kept.store.keep(
+          {.inode = id, .size = std::max(file.size, end), .used = file.used + growth, .holes = contents.map.changes()});
+      for (std::uint64_t block = offset / file_block; block * file_block < end; ++block) blocks.insert(block);
     }
-    for (const Garbage& one : kept.store.garbage(1000)) own(one.object, one.count, 0);
-    for (auto row = kept.db->query("SELECT object, count FROM free"); row.next();)
-      own(static_cast<std::uint64_t>(row.integer(0)), static_cast<std::uint64_t>(row.integer(1)), 0);
-    EXPECT_FALSE(owners.contains(0)) << "that one has the label";
-    if (::testing::Test::HasFailure()) return;
+    ASSERT_EQ(kept.store.filesystems().at(0).used.bytes, blocks.size() * file_block) << step;
+    for (const auto& [owner, run] : kept.store.take_effects().released)
+      for (std::uint64_t object = run.first; object < run.end(); ++object) ASSERT_EQ(objects.erase(object), 1u);
+    std::vector<std::uint64_t> named;
+    for (const services::Run& run : kept.store.slots_in_use(kept.home))
+      for (std::uint64_t object = run.first; object < run.end(); ++object) named.push_back(object);
+    ASSERT_THAT(named, testing::ElementsAreArray(objects));
   }
   EXPECT_FALSE(kept.db->failed()) << kept.db->failure_text();
 }
 
-// The directory "d" with files "0", "1", ...; each holds its name, and has an object.
+// The directory "d" with files "0", "1", ...; each has one block in an object.
 struct Filled : Kept {
   explicit Filled(int files) {
     db->run("BEGIN");
@@ -148,13 +142,16 @@ struct Filled : Kept {
     for (int i = 0; i < files; ++i) {
       const std::string name = std::to_string(i);
       const Inode file = *tree.create(*store.load(directory), name, {}, {});
-      store.keep({file.id, name.size(), {}, name, false});
-      store.allocate(file, 0, 1);
+      Inode written = file;
+      written.size = piece_size;
+      written.used = file_block;
+      store.add_extents(written, {{0, 1, home.mark++}}, true);
     }
+    store.raise_mark(home.number, home.mark);
   }
   Filesystem copy() {
-    const Filesystem snapshot{store.begin_snapshot(), "home@then", {}, {}};
-    for (Walk walk; walk.table != Walk::done;) walk = store.copy_some(home.number, snapshot.number, walk);
+    const Filesystem snapshot{{store.begin_snapshot()}, "home@then", {}, {}};
+    for (Walk walk; walk.table != Walk::done;) walk = store.copy_some(home.number, snapshot.anchor.number, walk);
     return snapshot;
   }
   std::int64_t rows_after_purge() {
@@ -162,7 +159,7 @@ struct Filled : Kept {
     }
     auto row = db->query(
         "SELECT (SELECT count(*) FROM inodes) + (SELECT count(*) FROM entries) + "
-        "(SELECT count(*) FROM small) + (SELECT count(*) FROM extents)");
+        "(SELECT count(*) FROM small) + (SELECT count(*) FROM extents) + (SELECT count(*) FROM holes)");
     return row.next() ? row.integer(0) : -1;
   }
   const Caller caller{0, 0, {}};
@@ -172,28 +169,33 @@ struct Filled : Kept {
 
 TEST(DatabaseStore, ASnapshotKeepsWhatItsOriginLoses) {
   Filled kept(600);  // several steps
+  const Inode note = *kept.tree.create(*kept.store.load(kept.root), "note", {}, {});
+  kept.store.keep({.inode = note.id, .size = 4, .used = file_block, .small = "text"});
   const std::int64_t rows = kept.rows_after_purge();
   const Filesystem snapshot = kept.copy();
   kept.store.finish_snapshot(kept.home.number, snapshot);
-  EXPECT_EQ(kept.tree.create(*kept.store.load(kept.root), "new", {}, {})->id, 603u);
-  kept.store.know({snapshot}, {});
+  EXPECT_EQ(kept.tree.create(*kept.store.load(kept.root), "new", {}, {})->id, 604u);
+  kept.store.follow({{snapshot.name, Blocks{}}}, 0, {});
+  const Anchor copied = kept.store.filesystems().at(0).anchor;
   EXPECT_EQ(kept.rows_after_purge(), rows);
-  EXPECT_THAT(kept.store.check(snapshot), testing::IsEmpty());
-  const auto entries = kept.store.list(kept.store.find(kept.store.exports().at(0).root, "d").value(), 0, 1000);
+  EXPECT_THAT(kept.store.check(copied), testing::IsEmpty());
+  const auto entries = kept.store.list(kept.store.find(copied.root, "d").value(), 0, 1000);
+  EXPECT_EQ(kept.store.contents(*kept.tree.lookup(*kept.store.load(copied.root), "note")).small, "text");
   ASSERT_EQ(entries.size(), 600u);
   for (std::size_t i = 0; i < entries.size(); ++i) {
-    const Contents contents = kept.store.contents(entries[i].inode);
-    EXPECT_EQ(contents.small, entries[i].name);
-    EXPECT_EQ(contents.extents.at(0).object, first_object + i);
+    const Contents contents = kept.store.contents(*kept.store.load(entries[i].inode));
+    EXPECT_EQ(contents.used(), file_block);
+    EXPECT_EQ(contents.map.object(0), first_object + i);
   }
-  kept.store.know({}, {});
+  kept.store.follow({}, 0, {});
   EXPECT_EQ(kept.rows_after_purge(), 0);
 }
 
 TEST(DatabaseStore, AnUnfinishedSnapshotIsNotServedAndLeavesNothing) {
   Filled kept(3);
   const std::int64_t rows = kept.rows_after_purge();
-  EXPECT_EQ(kept.store.know({kept.home, kept.copy()}, {}).size(), 1u);
+  kept.store.follow({{"home", Blocks{}}, {kept.copy().name, Blocks{}}}, 0, {});
+  EXPECT_EQ(kept.store.filesystems().size(), 1u);
   EXPECT_EQ(kept.rows_after_purge(), rows);
   EXPECT_THAT(kept.store.check(kept.home), testing::IsEmpty());
 }
@@ -205,13 +207,66 @@ TEST(DatabaseStore, ACheckFindsEachKindOfDamage) {
       {"UPDATE inodes SET links = 2 WHERE id = 4", "link count: 1, for example inode 4"},
       {"UPDATE inodes SET parent = 2 WHERE id = 2", "subdirectory count: 1"},
       {"UPDATE filesystems SET used = 1", "byte totals"},
-      {"INSERT INTO free VALUES (1, 1, 2, 1)", "twice: 1"},
-      {"UPDATE filesystems SET next_object = 2", "twice: 2"},
-      {"DELETE FROM extents WHERE inode = 5", "(neither used nor free): 1"}};
+      {"UPDATE extents SET object = 1 WHERE inode = 4", "twice: 1"},
+      {"UPDATE filesystems SET next_object = 2", "twice: 2"}};
   for (const auto& [damage, said] : cases) {
     Filled kept(3);
     kept.db->run(damage);
     EXPECT_THAT(kept.store.check(kept.home), testing::Contains(::testing::HasSubstr(said))) << damage;
+  }
+}
+
+TEST(DatabaseStore, AReplacedNameKeepsItsPlace) {
+  Filled kept(3);
+  const Inode directory = *kept.store.load(kept.directory);
+  const Entry before = kept.store.list(directory.id, 0, 1).at(0);
+  ASSERT_EQ(kept.tree.rename(directory, "2", directory, "0"), Error::ok);
+  EXPECT_THAT(kept.store.list(directory.id, 0, 1).at(0), testing::FieldsAre(before.cookie, "0", 5));
+}
+
+TEST(DatabaseStore, HolesAreNotTrustedAfterAnEarlierReleaseHasWritten) {
+  Filled kept(1);
+  kept.db->run("UPDATE inodes SET used = size WHERE id = 3");
+  const Contents contents = kept.store.contents(*kept.store.load(3));
+  EXPECT_FALSE(contents.incomplete);
+  EXPECT_EQ(contents.growth(0, piece_size), 0u);
+}
+
+TEST(DatabaseStore, AnUnreadableLabelDropsNothing) {
+  Filled kept(1);
+  kept.store.follow({{"home", std::nullopt}}, 0, {});
+  EXPECT_EQ(kept.store.filesystems().at(0).anchor, kept.home);
+}
+
+TEST(DatabaseStore, ALostFileSystemRowIsRestoredFromTheLabel) {
+  Filled kept(3);
+  const Filesystem before = kept.store.filesystems().at(0);
+  kept.db->run("DELETE FROM filesystems");
+  kept.store.follow({{"home", Blocks{{}, before.used, 0, {}, before.anchor}}}, 0, {});
+  EXPECT_EQ(kept.store.filesystems().at(0).used, before.used);
+  EXPECT_THAT(kept.store.check(kept.home), testing::IsEmpty());
+}
+
+TEST(DatabaseStore, RepairNamesWhatWasLostAndKeepsTheRest) {
+  const std::tuple<const char*, const char*, unsigned> cases[] = {
+      // damage, the first name, files left
+      {"DELETE FROM inodes WHERE id = 4", "home:/d/1", 2},
+      {"DELETE FROM inodes WHERE id = 2", "home:/d", 3},
+      {"DELETE FROM inodes WHERE id = 1", "home:/", 3},
+      {"DELETE FROM inodes; DELETE FROM sqlite_sequence", "home:/", 0},
+      {"DELETE FROM extents WHERE inode = 5", "home:/d/2", 2},
+      {"DELETE FROM entries WHERE inode = 2", "home:/lost+found/#2", 3},
+      {"DELETE FROM entries", "home:/lost+found/#2", 3},
+      {"UPDATE entries SET directory = 2 WHERE inode = 2", "home:/lost+found/#2", 3}};
+  for (const auto& [damage, name, left] : cases) {
+    SCOPED_TRACE(damage);
+    Filled kept(3);
+    kept.db->script(damage);
+    EXPECT_EQ(kept.store.repair({}).at(0).name, name);
+    EXPECT_THAT(kept.store.check(kept.home), testing::IsEmpty());
+    EXPECT_EQ(kept.store.slots_in_use(kept.home).size(), left);
+    EXPECT_TRUE(kept.store.repair({}).empty());
+    EXPECT_FALSE(kept.db->failed()) << kept.db->failure_text();
   }
 }
 

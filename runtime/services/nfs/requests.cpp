@@ -28,6 +28,7 @@ Json Service::call(Fiber& fiber, const Json& request) {
   if (operation == "contents") return contents(labels);
   if (unloaded_ != Error::ok) return failure_of(unloaded_);
   if (operation == "snapshot") return snapshot(fiber, labels, request.at("name").get<std::string>());
+  if (operation == "restore-label") return restore_label(fiber, request.at("name").get<std::string>());
   if (operation == "repair") return repair(fiber);
   return services::failure(400, "NFS has no such operation");
 }
@@ -42,6 +43,19 @@ Json Service::contents(const Labels& labels) const {
   for (const auto& [name, blocks] : labels)
     if (unloaded_ != Error::ok && blocks && blocks->label.catalog == id_) names.push_back(name);
   return {{"names", names}, {"usage", usage}};
+}
+
+// Replaces a damaged label by the catalog's copy.
+Json Service::restore_label(Fiber& fiber, const std::string& name) {
+  const VolumePtr on = volume(name);
+  if (!on) return services::failure(404, "the file system is not being served");
+  const auto label = read_label(fiber, env_.cluster(), name);
+  if (label || label.error().status != Status::io_error) return Json::object();
+  const Filesystem& known = on->filesystem;
+  const auto written = env_.cluster().write(fiber, disk_of(name), 0,
+                                            encode(known.label) + encode(known.used, known.anchor) + encode_request(0) +
+                                                encode(Answer{snapshot_request, {}}));
+  return written ? Json::object() : services::failure(503, written.error().text);
 }
 
 Json Service::place(Fiber& fiber) {

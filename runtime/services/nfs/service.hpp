@@ -136,6 +136,7 @@ class Service final : public services::Service, public std::enable_shared_from_t
   // requests.cpp
   static Json failure_of(Error error);
   Json contents(const Labels& labels) const;
+  Json restore_label(Fiber& fiber, const std::string& name);
   Json place(Fiber& fiber);
   void serve_mailboxes(Fiber& fiber, const Labels& labels);
   Json snapshot(Fiber& fiber, const Labels& labels, const std::string& name);

@@ -163,6 +163,7 @@ Json Service::repair(Fiber& fiber) {
   auto problems = run(fiber, When::durable, [now = time_of_day()](DatabaseStore& store) { return store.repair(now); });
   if (!problems) return failure_of(problems.error());
   for (const auto& [number, on] : volumes_) detach(*on);  // hot files and allocators are loaded again
+  for (const auto& [number, on] : volumes_) restore_label(fiber, on->filesystem.name);
   refresh(fiber);
   if (const std::size_t all = problems->size(); all > most_repairs_listed) {
     for (const Problem& one : *problems)
