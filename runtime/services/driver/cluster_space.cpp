@@ -1,13 +1,69 @@
+// The cluster's free space, computed as for `dog node info` and sheepfs. The nodes are asked in the background, so that
+// one that hangs delays no takeover.
+#include <algorithm>
+
 #include "runtime/services/driver/node_cluster.hpp"
 
 namespace sd::services {
 
+namespace {
+constexpr int survey_timeout_ms = 1000;
+constexpr Time survey_wait = milliseconds(200), survey_poll = milliseconds(2),
+               survey_pause_per_node = milliseconds(100);
+constexpr std::uint64_t node_reserve = 64u << 20;  // the default of `reserve_bytes`: a node with less refuses writes
+}  // namespace
+
+void NodeCluster::survey_space(Fiber& fiber) {
+  const auto status = ask<client::ClusterReport>(fiber, [](runtime::ClusterClient& node) {
+    return node.report<client::ClusterReport>(client::ClusterStatus{}, reconnect);
+  });
+  if (!status) return;
+  std::map<std::uint64_t, SpaceSurvey::Node> found;
+  for (const client::NodeEntry& node : status->nodes) {
+    const auto address = runtime::split_address(node.address, {});
+    if (!address || !node.up || node.vnodes == 0 || node.draining || env_.stopping()) continue;
+    const auto report = ask<client::NodeReport>(fiber, [&, keys = survey_.keys()](runtime::ClusterClient&) {
+      runtime::ClusterClient other({.nodes = {*address},
+                                    .connect_timeout_ms = survey_timeout_ms,
+                                    .reply_timeout_ms = survey_timeout_ms,
+                                    .keys = keys,
+                                    .check_release = false});
+      return other.report<client::NodeReport>(client::NodeDetail{});
+    });
+    if (report && report->space_total > 0) {
+      const std::uint64_t free = report->full ? 0 : report->space_free - std::min(report->space_free, node_reserve);
+      found[node.id] = {{node.zone, node.vnodes, free}, report->space_total};
+    } else if (const auto known = survey_.nodes.find(node.id); known != survey_.nodes.end()) {
+      found.insert(*known);
+    }
+  }
+  survey_.nodes = std::move(found);
+}
+
+// A total of 0 means that the space is not known.
 Cluster::Result<std::vector<Cluster::Space>> NodeCluster::space(Fiber& fiber, const std::vector<std::string>& vdis) {
-  const auto reply = ask<client::ResponseResult>(
-      fiber, [](runtime::ClusterClient& node) { return node.call(client::StatSheep{}, {}, reconnect); });
-  if (!reply) return std::unexpected(reply.error());
-  const auto* info = std::get_if<client::NodeInfo>(&*reply);
-  return std::vector(vdis.size(), info ? Space{info->store_size, info->store_free} : Space());
+  if (env_.now() >= survey_.due) {
+    survey_.due = never;
+    env_.spawn([this](Fiber& own) {
+      survey_space(own);
+      survey_.due = env_.now() + survey_.nodes.size() * survey_pause_per_node;
+    });
+  }
+  for (const Time end = env_.now() + survey_wait; survey_.due == never && env_.now() < end;)
+    if (!env_.sleep(fiber, survey_poll)) break;
+  std::vector<client::NodeRoom> now, empty;
+  for (const auto& [id, node] : survey_.nodes) {
+    now.push_back(node.room);
+    empty.push_back({node.room.zone, node.room.vnodes, node.total});
+  }
+  std::vector<Space> spaces;
+  for (const std::string& name : vdis) {
+    const auto vdi = find_vdi(fiber, name);
+    if (!vdi) return std::unexpected(vdi.error());
+    const Redundancy redundancy = redundancy_of(vdi->copies, vdi->policy);
+    spaces.push_back({client::writable_space(empty, redundancy), client::writable_space(now, redundancy)});
+  }
+  return spaces;
 }
 
 }  // namespace sd::services

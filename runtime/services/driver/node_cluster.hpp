@@ -3,13 +3,15 @@
 #include <list>
 
 #include "runtime/client/cluster_client.hpp"
+#include "runtime/services/driver/cluster_space.hpp"
 #include "runtime/services/env/environment.hpp"
 
 namespace sd::services {
 
 class NodeCluster final : public Cluster {
  public:
-  NodeCluster(Environment& env, const Endpoint& client_port) : env_(env), port_(client_port) {}
+  NodeCluster(Environment& env, const Endpoint& client_port, SpaceSurvey::Keys keys)
+      : env_(env), port_(client_port), survey_{std::move(keys)} {}
 
   Result<Level> level(Fiber& fiber) override;
   Result<bool> has_vdi(Fiber& fiber, const std::string& name) override;
@@ -27,6 +29,7 @@ class NodeCluster final : public Cluster {
     bool busy = false;
   };
   void on_free_line(Fiber& fiber, const std::function<void(runtime::ClusterClient&)>& job);
+  void survey_space(Fiber& fiber);
   static Failure failure_of(const runtime::ClusterError& error);
 
   // Runs job(client) on another thread.
@@ -47,6 +50,7 @@ class NodeCluster final : public Cluster {
   const Endpoint port_;
   std::list<Line> lines_;
   Signal line_freed_;
+  SpaceSurvey survey_;
 };
 
 }  // namespace sd::services

@@ -44,7 +44,7 @@ ServiceThread::ServiceThread(ServiceKind kind, ServiceAddresses addresses, runti
     : addresses_(std::move(addresses)),
       log_(std::move(log)),
       node_(std::move(node)),
-      cluster_(*this, addresses_.client),
+      cluster_(*this, addresses_.client, [this] { return node_.trust().takes_plain ? nullptr : node_.trust().keys; }),
       relay_(
           io_, pool_, [this] { return tls_policy(); },
           [this](std::string_view secret) { return host_.is_current(secret); }),
