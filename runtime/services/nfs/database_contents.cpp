@@ -18,8 +18,8 @@ Contents DatabaseStore::contents(const Inode& file) {
         std::memcpy(holes[number_in(row, 0)].data(), bits.data(), bits.size());
   found.map = FileMap(extents, holes, file.size);
   if (found.small || found.map.used() >= file.used) return found;
-  // Earlier releases count like this, and may have written into the holes.
-  if (file.used == std::min(found.map.allocated(), whole_blocks(file.size)))
+  // Earlier releases count whole objects up to the file's size, and may have written into the holes.
+  if (file.used <= found.map.allocated() && (file.used % piece_size == 0 || file.used == whole_blocks(file.size)))
     found.map.fill_holes(file.size);
   else
     found.incomplete = true;

@@ -16,6 +16,7 @@ constexpr unsigned purge_steps = 32;  // in one round
 std::expected<void, std::string> Service::start(Fiber& fiber) {
   refresh(fiber);
   if (lost()) return std::unexpected("the catalog is no longer attached");
+  if (id_ == services::first_catalog) env_.info("NFS: this node serves the file systems");
   return {};
 }
 
