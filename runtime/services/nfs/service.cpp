@@ -127,9 +127,12 @@ std::expected<Service::Performed, Error> Service::perform(Fiber& fiber, const Re
     return {procedures.answer(call, request.record.bytes()), procedures.take_changed(), store.last_resize()};
   };
   const std::uint64_t writes_before = writes_, failed_before = failed_saves_;
-  auto done = run(fiber, when, work, take_dirty());
-  // Files that cannot be saved, for lack of space or because of damage, must not fail calls about other files.
-  if (failed_saves_ != failed_before && (!done || !is_change(procedure))) {
+  // Files that cannot be saved, for lack of space or because of damage, must not fail calls about other files. Nor may
+  // they use up the reserve that a full catalog keeps for removals.
+  const bool full = catalog_full_ || context.free == 0u;
+  std::expected<Performed, Error> done;
+  if (!full) done = run(fiber, when, work, take_dirty());
+  if (full || (failed_saves_ != failed_before && (!done || !is_change(procedure)))) {
     if (locked && (locked->gone || locked->saving > 0)) return std::unexpected(Error::jukebox);
     for (const auto& [id, file] : files_)
       if (file != locked && (file->dirty || file->saving > 0)) context.unsaved.emplace(id, file->inode);
