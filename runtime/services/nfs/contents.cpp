@@ -85,7 +85,6 @@ Reply Service::write(Fiber& fiber, const Request& request) {
   std::optional<Inode> after;
   Error error = Error::ok;
   for (bool again = true; again;) {
-    again = false;
     const auto asked = ask(fiber, request, handle, true);
     error = asked ? Error::ok : asked.error();
     if (!asked) break;
@@ -95,7 +94,14 @@ Reply Service::write(Fiber& fiber, const Request& request) {
     if (error == Error::ok && (offset > max_file_size || offset + data.size() > max_file_size)) error = Error::fbig;
     if (error == Error::ok && !data.empty() && asked->caller.uid != 0) error = take_powers(fiber, *file);
     if (error == Error::ok && !data.empty()) error = write_contents(fiber, file, offset, data);
-    if (error == Error::ok && stable != Stable::unstable) error = make_durable(fiber, file);
+    if (error == Error::ok && stable != Stable::unstable) {
+      error = make_durable(fiber, file);
+      if (error != Error::ok && offset + data.size() > before->size) {
+        file->await_unlocked(fiber);
+        discard(*file, file->inode.id);  // a refused write must not change the size, so the row's counts again
+        break;
+      }
+    }
     again = file->gone && error == Error::ok;  // removed or discarded meanwhile
     after = file->inode;
   }

@@ -56,7 +56,8 @@ Service::VolumePtr Service::volume(std::string_view name) const {
 Labels Service::refresh(Fiber& fiber) {
   auto labels = find_filesystems(fiber, env_.cluster());
   if (labels)
-    run(fiber, When::durable, [&, now = time_of_day()](DatabaseStore& store) { store.follow(*labels, id_, now); });
+    std::ignore =
+        run(fiber, When::durable, [&, now = time_of_day()](DatabaseStore& store) { store.follow(*labels, id_, now); });
   save_all(fiber);
   if (!load_volumes(fiber) || !labels) return {};
   measure_space(fiber);
@@ -65,7 +66,7 @@ Labels Service::refresh(Fiber& fiber) {
     if (!on || !blocks || lost() || blocks->label.id != on->filesystem.label.id) continue;
     const Filesystem& now = on->filesystem;
     if (blocks->used != now.used || blocks->anchor != now.anchor)
-      env_.cluster().write(fiber, disk_of(name), used_offset, encode(now.used, now.anchor));
+      std::ignore = env_.cluster().write(fiber, disk_of(name), used_offset, encode(now.used, now.anchor));
   }
   return std::move(*labels);
 }
