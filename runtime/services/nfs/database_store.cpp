@@ -117,6 +117,7 @@ void DatabaseStore::enter(std::uint64_t directory, std::string_view name, std::u
 }
 
 void DatabaseStore::leave(std::uint64_t directory, std::string_view name) {
+  if (context_.removes) db_.use_reserve();
   db_.run("DELETE FROM entries WHERE directory = ? AND name = ?", directory, blob(name));
 }
 

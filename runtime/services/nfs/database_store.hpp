@@ -82,6 +82,7 @@ class DatabaseStore final : public Store {
     std::optional<std::uint64_t> free{};       // bytes that the cluster can take for the file system of the call
     std::optional<std::uint64_t> locked{};     // if set, only this inode may be resized
     std::map<std::uint64_t, Inode> unsaved{};  // files whose size and times could not be saved
+    bool removes = false;                      // the call is a REMOVE or RMDIR, which must work on a full cluster
   };
 
   explicit DatabaseStore(catalog::Database& db) : db_(db) {}

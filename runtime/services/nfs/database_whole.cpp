@@ -88,6 +88,7 @@ void DatabaseStore::finish_snapshot(std::uint32_t origin, const Filesystem& snap
 // --- Dropping
 
 void DatabaseStore::drop(std::uint32_t filesystem) {
+  db_.use_reserve();
   db_.run("DELETE FROM filesystems WHERE number = ?", filesystem);
   db_.run("INSERT INTO dropped VALUES (?, ?, ?)", filesystem, int{Walk::entries}, Walk::start);
 }

@@ -82,7 +82,7 @@ void Service::serve_mailboxes(Fiber& fiber, const Labels& labels) {
     } else {
       result.problems = {"the file system is not being served; see the log of the node that serves NFS"};
     }
-    if (!lost()) std::ignore = env_.cluster().write(fiber, disk_of(name), answer_offset, encode(result));
+    if (!lost()) (void)env_.cluster().write(fiber, disk_of(name), answer_offset, encode(result));
   }
 }
 
@@ -109,7 +109,7 @@ Json Service::snapshot(Fiber& fiber, const Labels& labels, const std::string& na
   if (!taken || taken->filesystem.label.id != blocks->label.id) return failure_of(Error::jukebox);
   // To dog, this marks the snapshot as ready.
   if (blocks->answer.request == 0)
-    std::ignore = env_.cluster().write(fiber, disk_of(name), answer_offset, encode(Answer{snapshot_request, {}}));
+    (void)env_.cluster().write(fiber, disk_of(name), answer_offset, encode(Answer{snapshot_request, {}}));
   return Json::object();
 }
 

@@ -66,7 +66,7 @@ Labels Service::refresh(Fiber& fiber) {
     if (!on || !blocks || lost() || blocks->label.id != on->filesystem.label.id) continue;
     const Filesystem& now = on->filesystem;
     if (blocks->used != now.used || blocks->anchor != now.anchor)
-      std::ignore = env_.cluster().write(fiber, disk_of(name), used_offset, encode(now.used, now.anchor));
+      (void)env_.cluster().write(fiber, disk_of(name), used_offset, encode(now.used, now.anchor));
   }
   return std::move(*labels);
 }
