@@ -94,8 +94,8 @@ def check_s3(urls):
     assert urllib.request.urlopen(f"{urls[0]}/{bucket}/t").read() == b"t"
 
     # What is not offered is refused when it is asked for, and there is none of it otherwise.
-    rule = {"Rules": [{"Status": "Enabled", "Prefix": "", "Expiration": {"Days": 1}}]}
-    refused("NotImplemented", s3().put_bucket_lifecycle_configuration, Bucket=bucket, LifecycleConfiguration=rule)
+    rule = {"Rules": [{"Status": "Enabled", "Prefix": "", "Transitions": [{"Days": 1, "StorageClass": "GLACIER"}]}]}
+    refused("InvalidStorageClass", s3().put_bucket_lifecycle_configuration, Bucket=bucket, LifecycleConfiguration=rule)
     refused("NoSuchLifecycleConfiguration", s3().get_bucket_lifecycle_configuration, Bucket=bucket)
     s3().delete_bucket_lifecycle(Bucket=bucket)
     assert "LoggingEnabled" not in s3().get_bucket_logging(Bucket=bucket)

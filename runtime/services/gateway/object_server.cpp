@@ -23,7 +23,12 @@ struct ObjectServer::Impl final : services::ServiceThread {
     log.warning(fmt::format("the S3 gateway refused a connection from {}: {}", peer, why));
   }
   bool allows_anonymous() override {
-    return options.anonymous && host().level() >= services::services_level && !node().trust().secure;
+    if (!options.anonymous || host().level() == 0) return false;
+    const bool secure = node().trust().secure, allowed = !secure && host().level() >= services::services_level;
+    if (std::exchange(anonymous_allowed, allowed) && !allowed)
+      log.warning(fmt::format("--http-anonymous has no effect {}",
+                              secure ? "in a secure cluster" : "before `dog upgrade finalize`"));
+    return allowed;
   }
   void handle(Exchange& exchange) override;
   void renew_certificate();
@@ -32,6 +37,7 @@ struct ObjectServer::Impl final : services::ServiceThread {
   runtime::Log log;
   std::optional<runtime::Log> access_log;
   Gateway gateway;
+  bool anonymous_allowed = true;  // at the last request
 };
 
 void ObjectServer::Impl::renew_certificate() {

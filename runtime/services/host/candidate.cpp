@@ -11,8 +11,7 @@ namespace {
 constexpr Time watch_interval = milliseconds(50), maintain_interval = seconds(1);
 
 Status confirm_lease(Fiber& fiber, catalog::Catalog& catalog) {
-  return catalog.has_lease() ? Status::ok
-                             : fiber.wait_for<Status>([&](auto done) { catalog.confirm(std::move(done)); });
+  return fiber.wait_for<Status>([&](auto done) { catalog.confirm(std::move(done)); });
 }
 
 }  // namespace
@@ -100,7 +99,7 @@ void Candidate::start_background() {
   env_.spawn([this, service = service_](Fiber& fiber) {
     while (env_.sleep(fiber, maintain_interval) && service == service_) service->maintain(fiber);
   });
-  // An idle holder renews its lease only to notice a loss.
+  // An idle holder confirms its lease to notice a loss, and to let the catalog empty its log.
   env_.spawn([this, held = catalog_](Fiber& fiber) {
     while (env_.sleep(fiber, maintain_interval) && held == catalog_) confirm_lease(fiber, *held);
   });
@@ -123,7 +122,7 @@ std::shared_ptr<Service> Candidate::admit(Fiber& fiber) {
   election_.on_request_begin();
   std::shared_ptr<Service> admitted(service_.get(), [this, kept = service_](Service*) { election_.on_request_end(); });
   const auto held = catalog_;
-  return confirm_lease(fiber, *held) == Status::ok && held == catalog_ ? admitted : nullptr;
+  return (held->has_lease() || confirm_lease(fiber, *held) == Status::ok) && held == catalog_ ? admitted : nullptr;
 }
 
 }  // namespace sd::services

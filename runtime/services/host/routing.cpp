@@ -85,6 +85,10 @@ Json Host::call_here(Fiber& fiber, CatalogId catalog, Service& service, const Js
   const std::string operation = request.value("do", "");
   const auto held = candidates_[catalog].catalog();
   if (operation == "catalog-status") return {{"holder", address_}, {"operations", held->operations()}};
+  // Otherwise the page cache would hide damage that the next holder meets.
+  if (operation == "check" && !request.contains("cursor"))
+    fiber.wait_for<Status>(
+        [&](auto done) { held->submit([](catalog::Database& db) { db.repair_from_cache(); }, std::move(done)); });
   if (operation != "catalog-pause") return service.call(fiber, request);
   const std::uint64_t pause = env_.random() | 1;
   if (fiber.wait_for<Status>([&](auto done) { held->pause(pause, std::move(done)); }) != Status::ok)

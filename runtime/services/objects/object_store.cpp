@@ -52,7 +52,9 @@ services::Json ObjectStore::call(Fiber& fiber, const services::Json& request) {
   try {
     return request.contains("arguments") ? call::serve(*this, fiber, request) : administrate(fiber, *this, request);
   } catch (const Unavailable& failure) {
-    return services::failure(s3::status_of(failure.error().code), failure.error().message);
+    services::Json reply = services::failure(s3::status_of(failure.error().code), failure.error().message);
+    reply["cause"] = failure.status;
+    return reply;
   }
 }
 

@@ -11,12 +11,8 @@ Json request(std::string_view name, Retry retry, Json arguments) {
 }
 
 Json result_of(Json reply) {
-  const int status = services::status_of(reply);
-  if (status == 200) return std::move(reply.at("result"));
-  throw Unavailable(status == 507   ? Status::no_space
-                    : status == 500 ? Status::damaged
-                                    : Status::unavailable,
-                    reply.value("error", ""));
+  if (services::status_of(reply) == 200) return std::move(reply.at("result"));
+  throw Unavailable(std::min(reply.value("cause", Status::unavailable), last_status), reply.value("error", ""));
 }
 
 Json serve(ObjectStore& store, Fiber& fiber, const Json& request) {

@@ -21,7 +21,7 @@ constexpr std::array schema_statements = {
     "CREATE INDEX IF NOT EXISTS buckets_by_owner ON buckets (owner, name)",
     "CREATE TABLE IF NOT EXISTS settings (bucket INTEGER, name TEXT, value TEXT, PRIMARY KEY (bucket, name))"
     " WITHOUT ROWID",
-    // flags: 1 null version, 2 delete marker
+    // flags: 1 null version, 2 delete marker; above them the object lock (flags_of in store_objects.cpp)
     "CREATE TABLE IF NOT EXISTS objects (bucket INTEGER, key TEXT, version INTEGER, flags INTEGER, size INTEGER,"
     " modified INTEGER, etag TEXT, owner TEXT, content INTEGER, parts INTEGER, headers TEXT, acl TEXT, tags TEXT,"
     " expires INTEGER, PRIMARY KEY (bucket, key, version DESC)) WITHOUT ROWID",
