@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_catalog.hpp"
 #include "apps/dog/health.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/table.hpp"
@@ -230,6 +231,8 @@ void check_cluster(const Options& options, Client& client, bool repair) {
     }
     report = ask_for_findings(options, client);
   }
+  if (std::ranges::any_of(report.findings, [](const auto& finding) { return finding.code == "BLOCKS_LOST"; }))
+    add_catalog_findings(options, client, report);
   const bool well = healthy(report) && std::ranges::all_of(disks, &Checked::good);
   if (options.json) {
     json out = {{"healthy", well}, {"findings", as_json(report)}};

@@ -12,6 +12,7 @@
 
 #include "apps/dog/absent.hpp"
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_catalog.hpp"
 #include "apps/dog/commands_sideline.hpp"
 #include "apps/dog/complete.hpp"
 #include "apps/dog/terminal.hpp"
@@ -274,6 +275,7 @@ int run(int argc, char** argv) {
   add_security_commands(app, options, client);
   add_http_commands(app, options, client);
   add_fs_commands(app, options, client);
+  add_catalog_commands(app, options, client);
   add_check_commands(app, options, client);
   add_documentation_commands(app, options, client);
   allow_empty_arguments(app, settings);

@@ -6,8 +6,10 @@
 
 namespace sd::client {
 
+bool is_save_vdi(std::string_view name) { return name.starts_with(".save.s3.") || name.starts_with(".save.nfs."); }
+
 bool is_internal_name(std::string_view name) {
-  return name.starts_with(nfs::disk_prefix) || name.starts_with(".http.");
+  return name.starts_with(nfs::disk_prefix) || name.starts_with(services::s3_prefix) || is_save_vdi(name);
 }
 
 std::string filesystem_of_vdi(std::string_view name) {
@@ -17,12 +19,27 @@ std::string filesystem_of_vdi(std::string_view name) {
   return std::string(name.substr(data_prefix.size()));
 }
 
-bool is_s3_data_vdi(std::string_view name) {
-  return (name == ".http.data" || name.starts_with(".http.data.")) && !name.contains('@');
+// The catalog whose bodies this VDI holds; empty for any other VDI.
+static std::string catalog_of_s3_data(std::string_view name) {
+  if (!name.starts_with(services::s3_prefix) || name.contains('@')) return {};
+  for (services::CatalogId catalog = 0; catalog < services::max_catalogs; ++catalog)
+    if (const std::string data = services::vdi_name(services::s3_prefix, catalog, "data");
+        name == data || name.starts_with(data + "."))
+      return services::catalog_vdi(services::s3_prefix, catalog);
+  return {};
+}
+
+bool is_s3_data_vdi(std::string_view name) { return !catalog_of_s3_data(name).empty(); }
+
+std::optional<services::CatalogId> catalog_of_vdi(std::string_view prefix, std::string_view name) {
+  for (services::CatalogId catalog = 0; name.starts_with(prefix) && catalog < services::max_catalogs; ++catalog)
+    if (name == services::catalog_vdi(prefix, catalog)) return catalog;
+  return std::nullopt;
 }
 
 std::string required_vdi(std::string_view name) {
-  if (is_s3_data_vdi(name)) return std::string(s3_catalog_vdi);
+  if (is_s3_data_vdi(name)) return catalog_of_s3_data(name);
+  if (is_save_vdi(name) && name.contains('+')) return std::string(name.substr(0, name.find('+')));
   const std::string filesystem = filesystem_of_vdi(name);
   if (filesystem.empty()) return {};
   if (const std::string label = nfs::disk_of(filesystem); name != label) return label;

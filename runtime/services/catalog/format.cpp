@@ -83,7 +83,6 @@ Status write_sizes(BlockDevice& device, const FileSizes& sizes) {
 }
 
 DatabaseHeader parse_header(const Page& first) {
-  constexpr PageNumber max_pages = 1u << 30;  // SQLite's default limit
   const DatabaseHeader header{get32(&first[28]), get32(&first[32]), get32(&first[36])};
   const bool valid = std::memcmp(first.data(), "SQLite format 3", 16) == 0 && header.free_pages < header.pages &&
                      header.pages <= max_pages;

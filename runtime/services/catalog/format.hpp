@@ -23,7 +23,8 @@ inline constexpr std::uint64_t holder_offset = block_size, schema_offset = 2ull 
 inline constexpr std::uint64_t log_offset = 1ull << 30, database_offset = 64ull << 30;
 inline constexpr std::uint64_t least_device = 128ull << 30;  // what is not written takes no space
 
-using PageNumber = std::uint32_t;  // from 1
+using PageNumber = std::uint32_t;                  // from 1
+inline constexpr PageNumber max_pages = 1u << 30;  // SQLite's default limit
 using Page = std::array<std::byte, block_size>;
 using Pages = std::map<PageNumber, std::unique_ptr<Page>>;
 using PageReader = std::function<Status(PageNumber, Page&)>;
