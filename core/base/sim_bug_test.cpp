@@ -1,5 +1,5 @@
 // A planted bug proves something only if a run or a test notices it. Runs of `sheepsim --bugs` say so themselves; this
-// looks after those that are left to tests, and after the document.
+// looks after those that are left to tests or to `servicesim --bugs`, and after the document.
 #include "core/base/sim_bug_list.hpp"
 
 #include <gtest/gtest.h>
@@ -22,7 +22,7 @@ TEST(SimBugs, ThatAreLeftToTestsAreEachPlantedByOne) {
   std::set<std::string> left, planted;
   for (const SourceFile& file : source_files()) {
     const std::string text = file.text();
-    if (file.is_test()) planted.merge(bugs_named_in(text));
+    if (file.is_test() || file.path == "proptests/services/main.cpp") planted.merge(bugs_named_in(text));
     if (file.path != "apps/sheepsim/main.cpp") continue;
     const std::size_t begin = text.find("of_scenarios[] = {");
     ASSERT_NE(begin, text.npos);

@@ -1,0 +1,150 @@
+// servicesim: runs the S3 gateway or the NFS service on simulated nodes. See docs/design/simulation.md.
+#include <fmt/ranges.h>
+#include <malloc.h>
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <cstdio>
+
+#include "apps/options/command_line.hpp"
+#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
+#include "proptests/services/batch.hpp"
+#include "proptests/services/run.hpp"
+
+namespace sd::servicesim {
+namespace {
+
+constexpr std::uint64_t large_run = 500;  // seeds; so many must reach every goal
+
+struct ServiceBug {
+  SimBug bug;
+  std::string_view only{};  // the service that has it; empty: both
+};
+constexpr ServiceBug service_bugs[] = {{SimBug::stale_holder_replies},
+                                       {SimBug::holder_skips_lease_wait},
+                                       {SimBug::extent_reused_under_reader},
+                                       {SimBug::row_commits_before_data},
+                                       {SimBug::body_freed_after_unknown_commit, "s3"},
+                                       {SimBug::stale_access_key, "s3"},
+                                       {SimBug::extent_reused_before_trim_is_durable, "nfs"},
+                                       {SimBug::nfs_verifier_kept, "nfs"}};
+
+std::string_view bug_name(SimBug bug) { return sim_bugs[static_cast<std::size_t>(bug)].name; }
+
+// False in a build without planted bugs.
+bool plant([[maybe_unused]] SimBug bug) {
+#ifdef SD_SIM_BUGS
+  planted_bug = bug;
+  return true;
+#else
+  return false;
+#endif
+}
+
+// "A..B" or "N".
+bool parse_seeds(std::string_view text, Batch& batch) {
+  const auto parse = [](std::string_view digits, std::uint64_t& seed) {
+    const auto [end, error] = std::from_chars(digits.begin(), digits.end(), seed);
+    return error == std::errc() && end == digits.end() && seed <= INT64_MAX;
+  };
+  const std::size_t dots = text.find("..");
+  return parse(text.substr(0, dots), batch.first) && parse(text.substr(dots == text.npos ? 0 : dots + 2), batch.last) &&
+         batch.first <= batch.last;
+}
+
+bool run_seeds(const Subject& subject, const Batch& batch, bool print_counts) {
+  const auto start = std::chrono::steady_clock::now();
+  const BatchResult result = run_batch(subject, batch);
+  const std::uint64_t count = batch.last - batch.first + 1;
+  bool passed = result.failed.empty();
+  for (const auto& [goal, times] : result.reached) {
+    if (print_counts) fmt::print("{:>9} {}\n", times, goal);
+    if (times > 0 || count < large_run) continue;
+    fmt::print("never reached: {}\n", goal);
+    passed = false;
+  }
+  fmt::print("{} seeds in {:.1f} s, trace hash {:016x}\n", count,
+             std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count(), result.hash);
+  if (!result.failed.empty())
+    fmt::print("{} failures of {}: {}\nreplay: servicesim {} --seed {} --trace\n", result.failed.size(), subject.name,
+               fmt::join(result.failed, " "), subject.name, *result.failed.begin());
+  return passed;
+}
+
+// A bug is caught by a seed that fails with it and passes without it.
+bool catches(const Subject& subject, Batch batch, SimBug bug) {
+  batch.until_failure = true;
+  while (batch.first <= batch.last) {
+    plant(bug);
+    const BatchResult result = run_batch(subject, batch);
+    plant(SimBug::count);
+    if (result.failed.empty()) break;
+    const std::uint64_t seed = *result.failed.begin();
+    if (run_batch(subject, {.first = seed, .last = seed}).failed.empty()) {
+      fmt::print("{}: caught by seed {}\n", bug_name(bug), seed);
+      return true;
+    }
+    batch.first = seed + 1;
+  }
+  fmt::print("{}: NOT CAUGHT\n", bug_name(bug));
+  return false;
+}
+
+bool run_bugs(const Subject& subject, const Batch& batch, std::string_view chosen) {
+  unsigned planted = 0, caught = 0;
+  for (const auto& [bug, only] : service_bugs) {
+    if (chosen.empty() ? !only.empty() && only != subject.name : chosen != bug_name(bug)) continue;
+    ++planted;
+    if (catches(subject, batch, bug)) ++caught;
+  }
+  fmt::print("{} of {} planted bugs caught\n", caught, planted);
+  return caught == planted;
+}
+
+int misuse(std::string_view text) {
+  fmt::print(stderr, "servicesim: {}\n", text);
+  return options::exit_usage;
+}
+
+int run_program(int argc, char** argv) {
+  std::string service, seeds = "1..1000", bug;
+  bool trace = false, bugs = false, counts = false;
+  Batch batch;
+  std::vector<std::string> bug_names;
+  for (const ServiceBug& one : service_bugs) bug_names.emplace_back(bug_name(one.bug));
+  options::CommandLine line("Runs the S3 gateway or the NFS service on simulated nodes with faults.", "servicesim");
+  line.option("service", service, "The service to run").required().one_of({"s3", "nfs"});
+  line.option("--seeds,--seed", seeds, "A range A..B, or one seed").show_default();
+  line.option("--jobs", batch.jobs, "Number of processes").range(1, 256);
+  line.flag("--trace", trace, "Print the requests, I/O and faults of one seed");
+  line.flag("--counts", counts, "Print how often each fault and operation was reached");
+  line.flag("--check-determinism", batch.twice, "Run each seed twice and compare the traces");
+  line.flag("--bugs", bugs, "Plant each bug in turn; a seed must catch it");
+  line.option("--bug", bug, "Plant this bug").one_of(bug_names);
+  if (const auto code = line.parse(argc, argv)) return *code;
+  if (!parse_seeds(seeds, batch)) return misuse("--seeds must be a number or a rising range, such as 1..1000");
+  if (trace && (batch.first != batch.last || bugs || batch.twice))
+    return misuse("--trace needs --seed N, and excludes --bugs and --check-determinism");
+  if ((bugs || !bug.empty()) && !plant(SimBug::count))
+    return misuse("this build has no planted bugs; use the sim preset");
+
+  const Subject subject = service == "s3" ? s3_subject() : nfs_subject();
+  if (bugs) return run_bugs(subject, batch, bug) ? 0 : 1;
+  if (!bug.empty()) plant(std::ranges::find(sim_bugs, bug, &SimBugInfo::name)->id);
+  if (!trace) return run_seeds(subject, batch, counts) ? 0 : 1;
+  fmt::print("seed {} passed, trace hash {:016x}\n", batch.first, run_seed(subject, batch.first, true).hash);
+  return 0;
+}
+
+}  // namespace
+}  // namespace sd::servicesim
+
+int main(int argc, char** argv) {
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);  // child processes share it, and may abort
+  // Keeping freed memory saves the next seed its page faults.
+  ::mallopt(M_MMAP_THRESHOLD, 32 << 20);
+  ::mallopt(M_TRIM_THRESHOLD, 512 << 20);
+  return sd::servicesim::run_program(argc, argv);
+}
