@@ -10,6 +10,7 @@ NFS, MOUNT = 100003, 100005
 OK, NOENT, EXIST, NOTEMPTY, STALE = 0, 2, 17, 66, 70
 GETATTR, SETATTR, LOOKUP, ACCESS, READLINK, READ, WRITE, CREATE, MKDIR, SYMLINK = range(1, 11)
 MKNOD, REMOVE, RMDIR, RENAME, LINK, READDIR, READDIRPLUS, FSSTAT, FSINFO, PATHCONF, COMMIT = range(11, 22)
+JUKEBOX = 10008
 ATTRIBUTES = 84
 
 
@@ -88,10 +89,10 @@ class Client:
             data += more
         return bytes(data)
 
-    def call(self, program, procedure, arguments):
+    def call(self, program, procedure, arguments, version=3):
         self.xid = (self.xid + 1) & 0xFFFFFFFF
         credentials = u32(0) + opaque("test") + u32(self.uid, self.uid, 0)
-        call = u32(self.xid, 0, 2, program, 3, procedure, 1) + opaque(credentials) + u32(0, 0) + arguments
+        call = u32(self.xid, 0, 2, program, version, procedure, 1) + opaque(credentials) + u32(0, 0) + arguments
         begin = time.monotonic()
         while True:
             try:
@@ -122,8 +123,13 @@ class Client:
         return result
 
     def nfs(self, procedure, arguments, check=True):
-        result = self.call(NFS, procedure, arguments)
-        status = result.u32()
+        end = time.monotonic() + self.patience
+        while True:
+            result = self.call(NFS, procedure, arguments)
+            status = result.u32()
+            if status != JUKEBOX or time.monotonic() > end:
+                break
+            time.sleep(0.1)
         if status != OK and check:
             raise NfsError(status)
         return result if check else (status, result)

@@ -100,13 +100,27 @@ start_nfs() {
   logged "$work/nfs.log" "$1"
 }
 check "without rpcbind the log names the mount options" start_nfs 'not running.*port=2049,mountport=2050'
-stop_background
 : >"$table"
 "$SD_PYTHON" "$SD_ROOT/scripts/rpcbind-mock.py" /run/rpcbind.sock "$table" &
 wait_until 30 "the rpcbind mock" test -S /run/rpcbind.sock
+own=('100003 3 tcp 127.0.0.1.8.1' '100005 3 tcp 127.0.0.1.8.2' '100021 4 tcp 127.0.0.1.8.1')
+set_table() { printf '%s\n' "$@" | grep . >"$table.new"; mv "$table.new" "$table"; }
+routing() { "$SD_PYTHON" "$SD_ROOT/scripts/test-nfs-routing.py" "$@"; }
+check "the node registers with an rpcbind that starts later" wait_until 30 "the entries" table_is "${own[@]}"
+set_table ''
+check "and again when rpcbind has lost its table" wait_until 30 "the entries" table_is "${own[@]}"
+kernel='100021 4 tcp 0.0.0.0.150.1'
+set_table "${own[@]:0:2}" "$kernel"
+check "the kernel's lock manager causes a warning" logged "$work/nfs.log" 'another lock manager'
+check "a client on this machine begins to mount" routing 127.0.0.1:2049 fsinfo
+check "its lock requests then come to the node" wait_until 30 "the entries" table_is "${own[@]}"
+stop_background
+check "a clean stop restores the kernel's entry" table_is "$kernel"
+set_table ''
 check "the node registers" start_nfs 'registered with rpcbind' --nfs-bind ::
-check "both programs, for IPv4 and IPv6" \
-  table_is '100003 3 tcp6 ::.8.1' '100003 3 tcp 0.0.0.0.8.1' '100005 3 tcp6 ::.8.2' '100005 3 tcp 0.0.0.0.8.2'
+check "all programs, for IPv4 and IPv6" \
+  table_is '100003 3 tcp6 ::.8.1' '100003 3 tcp 0.0.0.0.8.1' '100005 3 tcp6 ::.8.2' '100005 3 tcp 0.0.0.0.8.2' \
+  '100021 4 tcp6 ::.8.1' '100021 4 tcp 0.0.0.0.8.1'
 { kill -KILL "$background_pid" && wait "$background_pid"; } 2>/dev/null
 check "after a crash it recognises its entries" start_nfs 'registered with rpcbind' --nfs-bind ::
 stop_background
@@ -138,6 +152,7 @@ nfs_url() { echo "nfs://$1/home/data?version=3&nfsport=2049&mountport=${2:-2050}
 export -f s3
 reads_data() { "$@" | cmp - "$work/data"; }
 
+mv /run/rpcbind.sock /run/hidden.sock
 check "node 0 starts" start_node 0 --nbd-bind fd00::1 --http-port 8000 --http-bind fd00::1 --nfs \
   --nfs-bind 192.168.0.1 --metrics-port 9700
 check "the cluster is formatted" wait_until 30 "the format" dog_on 0 cluster format -c 1
@@ -166,6 +181,14 @@ with socket.create_connection((sys.argv[1], 2049), 30) as server:
 }
 check_exit 0 '^28$' "the client address replies to NFS calls" nfs_null_reply 192.168.0.1
 check_exit 0 '^0$' "the node address does not" nfs_null_reply 10.1.0.1
+check "port 111 stays free while all clients are local" port_closed 111 192.168.0.1
+on_far ip route add 192.168.0.1/32 via 10.1.0.1
+far_routing() { on_far "$SD_PYTHON" "$SD_ROOT/scripts/test-nfs-routing.py" 192.168.0.1:2049 "$@"; }
+check "another machine mounts /, and neither sees nor creates anything" far_routing excluded home
+check "it finds the lock manager without rpcbind" far_routing portmap
+on_far ip route del 192.168.0.1/32
+mv /run/hidden.sock /run/rpcbind.sock
+check "the node leaves port 111 to rpcbind" wait_until 30 "the port" port_closed 111 192.168.0.1
 check "MOUNT is not on the node address" port_closed 2050 10.1.0.1
 check "nor is NBD" port_closed "$(node_nbd_port 0)" 10.1.0.1
 qemu-img convert -f raw -O qcow2 "$work/data" "$work/data.qcow2"

@@ -3,11 +3,18 @@
 #
 #   scripts/test-nfs.sh [--keep] [--preset NAME] [--long]
 #     --long   also Linux's own client, in a virtual machine (setup.sh --vm installs what that needs)
+#
+# Several catalogs, `/` and locks are in test-nfs-routing.sh.
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 long=0
 read_options '--long!=long' "$@"
 need_binaries
+if [[ -S /run/rpcbind.sock ]]; then  # the nodes must not register with this machine's rpcbind
+  (( ! long )) || { source "$SD_ROOT/scripts/guest.sh" && fetch_kernel; }
+  in_namespaces ip "$@"
+  { PATH=$PATH:/usr/sbin:/sbin ip link set lo up && mount -t tmpfs run /run; } || not_here "the namespaces cannot be set up"
+fi
 private_cluster test-nfs
 nfs_port() { echo $(( SD_BASE_PORT + 20 + 2 * $1 )); }
 start_serving() { start_node "$1" --nfs --nfs-port "$(nfs_port "$1")" --nfs-mount-port $(( $(nfs_port "$1") + 1 )); }
@@ -130,6 +137,7 @@ if (( long )); then
   if ! can_boot; then
     warn "QEMU, busybox, cpio or a kernel is missing (scripts/setup.sh --vm): nothing was tested with Linux's client"
   else
+    check "first mounts and locks" env -u SD_IN_NAMESPACES SD_BIN="$SD_BIN" "$SD_ROOT/scripts/test-nfs-linux.sh"
     check "its start-up files are made" make_client
     holder=$(holder)
     # shellcheck disable=SC2046

@@ -53,7 +53,8 @@ std::string Router::ask_all(Fiber& fiber, Peer& peer, const Message& message) {
   return joined;
 }
 
-// Reads only the one label, so that a mount depends on no other file system.
+// Reads only the one label, so that a mount depends on no other file system. `io`: the label is damaged or not
+// written yet. `jukebox`: the cluster does not reply.
 std::expected<CatalogId, Error> Router::locate(Fiber& fiber, std::string_view path) {
   const std::string name = origin_of(first_component(path));
   if (!filesystem_name_problem(name).empty()) return std::unexpected(Error::noent);
@@ -61,7 +62,7 @@ std::expected<CatalogId, Error> Router::locate(Fiber& fiber, std::string_view pa
   if (!block && block.error().status != Status::not_found)
     return std::unexpected(block.error().status == Status::io_error ? Error::io : Error::jukebox);
   const auto label = block ? decode_label(std::as_bytes(std::span(*block))) : std::nullopt;
-  if (!label) return std::unexpected(Error::noent);
+  if (!label) return std::unexpected(block ? Error::io : Error::noent);
   return label->catalog;
 }
 
@@ -72,11 +73,15 @@ auto Router::mount(Fiber& fiber, Peer& peer, const Message& message, const std::
   do {
     const auto catalog = locate(fiber, path);
     if (!catalog && catalog.error() == Error::jukebox) continue;
-    if (!catalog) return Mounted{catalog.error()};
-    const auto reply = ask(fiber, peer, message.with(env_.pool(), MountProcedure::mount, path), *catalog);
+    if (!catalog && catalog.error() == Error::noent) return Mounted{Error::noent};
+    const Message call = message.with(env_.pool(), MountProcedure::mount, path);
+    auto reply = ask(fiber, peer, call, catalog.value_or(services::first_catalog));
+    // Without a label, only the file system's own catalog knows it.
+    for (CatalogId next = 1; !catalog && next < host_.catalogs() && reply && status_in(*reply) == Error::noent; ++next)
+      reply = ask(fiber, peer, call, next);
     if (!reply) return std::unexpected(reply.error());
     const Error error = status_in(*reply);
-    if (error == Error::noent && must_exist && env_.now() < began + new_filesystem_timeout) continue;
+    if (error == Error::noent && catalog && must_exist && env_.now() < began + new_filesystem_timeout) continue;
     XdrReader in(*reply);
     in.fixed(reply_head_size + 4);
     return Mounted{error, std::string(in.text(max_handle))};
@@ -93,7 +98,7 @@ auto Router::mount_root(Fiber& fiber, Peer& peer, const Message& message) -> Res
     if (!asked) return std::unexpected(asked.error());
     backing = mount(fiber, peer, message, path);
   }
-  if (!backing) return backing;
+  if (!backing || backing->error == Error::io || backing->error == Error::serverfault) return backing;
   labels(fiber, 0);  // a new mount shows every file system that was created before it
   return Mounted{Error::ok, root_handle(backing->handle)};
 }
