@@ -143,6 +143,10 @@ std::expected<void, std::string> Services::add_http(LoopOptions& loop) {
   http.client = own_client_port(loop);
   http.gateways = {internal_socket(loop)};
   http.s3.domain = options_.http_domain;
+  http.s3.expiry.day_ms = std::int64_t{options_.http_lifecycle_day_s} * 1000;
+  http.anonymous = options_.http_anonymous;
+  if (http.anonymous && !loop.node.security.takes_plain)
+    return std::unexpected("--http-anonymous cannot be used on a node that requires authentication; remove the option");
   http.access_log = options_.http_log;
   if (auto ok = add_http_tls(loop.node.security, http); !ok) return ok;
   on_start(loop, [this, http](const Log& log, const Inspector& node) {
