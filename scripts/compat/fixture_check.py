@@ -16,6 +16,31 @@ def restore_backups(m: Model) -> None:
         m.vdis |= backup["vdis"]
 
 
+def use_level_4_s3_features(m: Model) -> None:
+    """An older release would ignore these settings, so they must be refused while a node can still go back to it."""
+    bucket = {"Bucket": "level-4"}
+    rule = {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}
+    policy = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::level-4/${*}"}
+    expected = "accepted" if m.programs.dog("upgrade status")["level"] >= 4 else "needs format level 4"
+    s3 = m.s3
+    s3.create_bucket(**bucket)
+    s3.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})
+    requests: dict[str, dict[str, object]] = {
+        "put_bucket_lifecycle_configuration": {"LifecycleConfiguration": {"Rules": [rule]}},
+        "put_object_lock_configuration": {"ObjectLockConfiguration": {"ObjectLockEnabled": "Enabled"}},
+        "create_bucket": {"ObjectLockEnabledForBucket": True},
+        "put_bucket_policy": {"Policy": json.dumps({"Statement": policy})},
+    }
+    for name, arguments in requests.items():
+        outcome = "accepted"
+        try:
+            getattr(s3, name)(**bucket, **arguments)
+        except s3.exceptions.ClientError as error:
+            outcome = str(error)
+        require_same(f"'{expected}' in the outcome of {name} ({outcome})", expected in outcome, True)
+    s3.delete_bucket(**bucket)
+
+
 def finalize(m: Model) -> None:
     status = m.programs.dog("upgrade status")
     require_same("the level before finalize", status["level"], m.stored["level"])
@@ -42,7 +67,11 @@ def check_fixture(checks: Checks, name: str, m: Model) -> None:
     m.programs.wait_healthy()
     m.verify(checks, f"{name}, as stored")
     restore_backups(m)
+    if m.objects:
+        use_level_4_s3_features(m)
     finalize(m)
+    if m.objects:
+        use_level_4_s3_features(m)
     write_everywhere(m)
     m.stop()
     m.start()
