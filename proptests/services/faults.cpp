@@ -46,21 +46,29 @@ void Faults::arm() {
   if (enabled_.empty()) return;
   const Kind kind = sim_.pick(enabled_);
   world_.on_change = [this, kind, left = 1 + sim_.below(20)](Attachment& at) mutable {
-    if (left == 0 || --left > 0) return;
-    ++running_;
-    sim_.spawn([this, kind, attachment = at.shared_from_this()](Fiber& fiber) {
-      if (sim_.one_in(3)) sim_.sleep(fiber, sim_.below(milliseconds(10)));
-      sim_.trace("FAULT {} ({}, {})", kind.name, attachment->process.name, attachment->vdi->name);
-      sim_.reach(kind.name);
-      (this->*kind.run)(fiber, *attachment);
-      sim_.trace("FAULT {} ends", kind.name);
-      --running_;
-    });
+    if (left > 0 && --left == 0) start(kind, at);
   };
+  if (enabled_.front().run == &Faults::cut_power)
+    world_.invite_power_cut = [this] {
+      if (!world_.attachments.empty()) start(enabled_.front(), *world_.attachments.front());
+    };
+}
+
+void Faults::start(Kind kind, Attachment& at) {
+  ++running_;
+  sim_.spawn([this, kind, attachment = at.shared_from_this()](Fiber& fiber) {
+    if (sim_.one_in(3)) sim_.sleep(fiber, sim_.below(milliseconds(10)));
+    sim_.trace("FAULT {} ({}, {})", kind.name, attachment->process.name, attachment->vdi->name);
+    sim_.reach(kind.name);
+    (this->*kind.run)(fiber, *attachment);
+    sim_.trace("FAULT {} ends", kind.name);
+    --running_;
+  });
 }
 
 void Faults::heal(Fiber& fiber) {
   world_.on_change = nullptr;
+  world_.invite_power_cut = nullptr;
   while (running_ > 0) sim_.sleep(fiber, milliseconds(100));
   world_.await_calm(fiber);
   sim_.trace("all faults have ended");

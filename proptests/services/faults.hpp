@@ -21,6 +21,7 @@ class Faults {
     void (Faults::*run)(Fiber&, Attachment&);
   };
   static std::span<const Kind> kinds();
+  void start(Kind kind, Attachment& at);
 
   void cut_power(Fiber& fiber, Attachment& at);
   void crash(Fiber& fiber, Attachment& at);

@@ -86,12 +86,31 @@ void NfsWorkload::step(Fiber& fiber) {
   if (choice < 81) return list(fiber, in, in.directories, name.directory);
   if (choice < 84) return static_cast<void>(look_up(fiber, in, in.directories, name));
   if (choice < 85) return take_snapshot(fiber, in);
+  if (choice < 87) return reuse_slot(fiber, in, name);
   if (Name& other = sim_.pick(in.names); choice < 92 && &other != &name && !other.busy)
     return rename(fiber, in, name, other);
   name.busy = true;
   sim_.in_parallel(fiber, 1 + sim_.below(4), [&](Fiber& own, std::size_t index) {
     index == 0 ? remove(own, in, name) : read(own, file, file.handle, windows[1]);
   });
+}
+
+// The hole of a new file lies where a removed file had data, and the power fails before the new file is flushed.
+void NfsWorkload::reuse_slot(Fiber& fiber, const Filesystem& in, Name& name) {
+  name.busy = true;
+  write(fiber, files_.at(name.file), {++last_id_, 0, 6}, true);
+  remove(fiber, in, name);
+  if (name.file == 0) create(fiber, in, name);
+  if (name.file == 0) return;
+  File& file = files_.at(name.file);
+  write(fiber, file, {++last_id_, 5, 6}, false);
+  call_on(fiber, file,
+          {"chmod",
+           Procedure::setattr,
+           Arguments().opaque(file.handle).attributes(file.number, {}).words({0}),
+           {.space = true}});  // makes the size durable
+  if (world_.invite_power_cut) world_.invite_power_cut();
+  read(fiber, file, file.handle, 0);
 }
 
 void NfsWorkload::probe_stale(Fiber& fiber, Process& former) {

@@ -93,6 +93,7 @@ class NfsWorkload final : public Workload {
                    Name* source = nullptr);
 
   void add_filesystem(Fiber& fiber);
+  void reuse_slot(Fiber& fiber, const Filesystem& in, Name& name);
   void take_snapshot(Fiber& fiber, const Filesystem& of);
   void verify_tree(Fiber& fiber, const Filesystem& model, const std::string& mounted, const Past& past);
   void verify_quota(Fiber& fiber, const Filesystem& empty);

@@ -100,7 +100,7 @@ void S3Workload::step(Fiber& fiber) {
     return copy(fiber, source, {&sim_.pick(buckets_), key_names.back()});
   }
   // Only the end of a large body is read after the reply has begun.
-  if (sim_.one_in(20)) put(fiber, key, new_body(Volume::object, Volume::object + 9000), {});
+  if (sim_.one_in(30)) put(fiber, key, new_body(Volume::object, Volume::object + 9000), {});
   sim_.in_parallel(fiber, 2, [&](Fiber& client, std::size_t index) {
     index == 0 ? get(client, key, {.slow = true}) : put(client, key, new_body(), {});
   });

@@ -72,7 +72,8 @@ class World {
   bool reports_full = true;                     // false: one drive is full, which the total does not show
   std::map<std::uint32_t, Time> damaged_until;  // by content ID
   Time lock_changed = 0;                        // when a lock was last granted or ended
-  std::function<void(Attachment&)> on_change;   // a write, trim or flush took effect, and its reply is not yet sent
+  std::function<void()> invite_power_cut;      // for a client that has just put something at risk; empty if not enabled
+  std::function<void(Attachment&)> on_change;  // a write, trim or flush took effect, and its reply is not yet sent
 
  private:
   std::vector<std::unique_ptr<Process>> processes_;
