@@ -192,12 +192,13 @@ void Faults::damage(Fiber& fiber, std::string_view part_of_name) {
 // The steps of `dog catalog save`.
 void Faults::save(Fiber& fiber, Attachment&) {
   const Time begin = sim_.now();
-  std::vector<Json> pauses;
+  const CatalogId catalogs = world_.catalogs();
+  std::map<CatalogId, Json> pauses;
   bool complete = true;
-  while (complete && pauses.size() < world_.catalogs()) {
-    const Json reply = world_.admin(fiber, static_cast<CatalogId>(pauses.size()), {{"do", "catalog-pause"}});
+  for (CatalogId left = catalogs; complete && left > 0; --left) {
+    const Json reply = world_.admin(fiber, left - 1, {{"do", "catalog-pause"}});
     complete = reply.contains("pause");
-    if (complete) pauses.push_back(reply["pause"]);
+    if (complete) pauses[left - 1] = reply["pause"];
   }
   std::map<std::string, Volume> vdis;
   if (complete)
@@ -205,9 +206,9 @@ void Faults::save(Fiber& fiber, Attachment&) {
       sim_.sleep(fiber, world_.latency());
       vdis.emplace(name, vdi->volume.snapshot());
     }
-  for (CatalogId catalog = 0; catalog < pauses.size(); ++catalog)
-    if (world_.admin(fiber, catalog, {{"do", "catalog-resume"}, {"pause", pauses[catalog]}}).contains("error"))
-      complete = false;
+  if (vdis.size() != world_.vdis.size() || catalogs != world_.catalogs()) complete = false;
+  for (const auto& [catalog, pause] : pauses)
+    if (world_.admin(fiber, catalog, {{"do", "catalog-resume"}, {"pause", pause}}).contains("error")) complete = false;
   if (!complete) return;
   saved_ = {begin, sim_.now()};
   saved_vdis_ = std::move(vdis);
