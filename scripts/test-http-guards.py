@@ -276,6 +276,8 @@ def bodies():
             400,
         )
     expect("the object", s3("GET", "/bodies/k").body, b"data")
+    short = s3("PUT", "/bodies/short", b"ba", headers={"x-amz-checksum-crc32": "dv+Mqg=="})  # of b"bar"
+    expect("the connection after a body that may be cut short", (short.status, short.will_close), (400, True))
 
 
 def policies():

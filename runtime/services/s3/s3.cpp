@@ -53,6 +53,8 @@ void S3::answer_xml(const std::string& xml, int status, Headers headers) {
 void S3::fail(const Error& error) {
   const int status = s3::status_of(error.code);
   if (status == 304) return answer(status);
+  // The cause may be a Content-Length that was too short. The rest of the body would then corrupt the client's retry.
+  if (error.code == "BadDigest") extra_.set("connection", "close");
   // A client must be able to parse the error whatever the request contained.
   const auto readable = [](std::string_view text) {
     return is_header_value(text) && is_utf8(text) ? std::string(text) : percent_encode(text, true);
