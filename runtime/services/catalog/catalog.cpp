@@ -24,7 +24,7 @@ struct Job {
 };
 
 constexpr Time idle_time = milliseconds(500);  // without a commit
-constexpr Time longest_checkpoint_interval = seconds(30), checkpoint_retry = seconds(1);
+constexpr Time longest_checkpoint_interval = seconds(30), retry_when_full = seconds(1);
 constexpr PageNumber freed_pages_per_checkpoint = 1024;
 
 }  // namespace
@@ -36,7 +36,7 @@ struct Catalog::Impl : std::enable_shared_from_this<Impl> {
   CatalogOptions options;
   services::Worker* worker = nullptr;  // a job must not own its worker
 
-  Time changed_at = 0, checkpointed_at = 0, retry_at = 0;
+  Time changed_at = 0, checkpointed_at = 0, retry_at = 0, unshare_at = 0;
   bool rested = false;  // PageStore::rest has succeeded since the last change
 
   std::mutex mutex;  // of what follows
@@ -52,6 +52,9 @@ struct Catalog::Impl : std::enable_shared_from_this<Impl> {
   void wake() {
     if (!std::exchange(running, true)) worker->post([self = shared_from_this()] { self->run(); });
   }
+  bool may_unshare() const { return vfs->store().has_shared() && options.clock() >= unshare_at; }
+  bool has_background_work() const { return !lost && (resumed || vfs->store().has_untrimmed() || may_unshare()); }
+  Status prepare_snapshot();
   void run();
   void renew_lease();
   Status execute(Work& work);
@@ -65,7 +68,7 @@ void Catalog::Impl::run() {
     {
       const std::lock_guard lock(mutex);
       if (stopping && waiting.empty()) break;
-      running = pause == 0 && (!waiting.empty() || (!lost && vfs->store().has_untrimmed()));
+      running = pause == 0 && (!waiting.empty() || has_background_work());
       if (!running) return;
       while (!waiting.empty() && batch.size() < options.max_batch) {
         batch.push_back(std::move(waiting.front()));
@@ -155,14 +158,8 @@ void Catalog::Impl::carry_out(std::vector<Job>& batch) {
 void Catalog::Impl::maintain() {
   PageStore& store = vfs->store();
   const Time now = options.clock();
-  // A pause is for a snapshot, which takes over the blocks that deletes and takeovers must be able to overwrite.
   const bool after_snapshot = resumed.exchange(false);
-  if (after_snapshot) {
-    store.on_snapshot();
-    Page holder;
-    const BlockDevice::Piece piece{holder_offset, holder};
-    if (device->read(holder_offset, holder) == Status::ok) device->write({&piece, 1});
-  }
+  if (after_snapshot) store.on_snapshot();
   const bool idle = after_snapshot || now - changed_at >= idle_time;
   // Random changes to a larger database hit the same page less often, so it takes a longer log to combine them.
   const auto longest_log =
@@ -174,10 +171,20 @@ void Catalog::Impl::maintain() {
     const bool done = (idle ? store.rest() : store.checkpoint()) == Status::ok;
     rested = idle && done;
     checkpointed_at = now;
-    if (!done) retry_at = now + checkpoint_retry;
+    if (!done) retry_at = now + retry_when_full;
   }
   if (store.has_untrimmed()) store.trim_some();
+  if (may_unshare() && store.unshare_some() != Status::ok) unshare_at = now + retry_when_full;
   if (store.lost()) lost = true;
+}
+
+Status Catalog::Impl::prepare_snapshot() {
+  const Status status = lost ? Status::unavailable : vfs->store().prepare_snapshot();
+  if (status == Status::ok) return status;
+  const std::lock_guard lock(mutex);
+  pause = 0;
+  wake();
+  return status;
 }
 
 std::expected<std::unique_ptr<Catalog>, std::string> Catalog::open(std::shared_ptr<BlockDevice> device, Work schema,
@@ -239,7 +246,9 @@ void Catalog::pause(std::uint64_t token, Done done) {
   const std::lock_guard lock(impl_->mutex);
   const bool possible = !impl_->stopping && impl_->pause == 0;
   if (possible) impl_->pause = token;
-  worker_->post([possible, paused = std::move(done)]() mutable { paused(possible ? Status::ok : Status::busy); });
+  worker_->post([self = impl_, possible, paused = std::move(done)]() mutable {
+    paused(possible ? self->prepare_snapshot() : Status::busy);
+  });
 }
 
 bool Catalog::resume(std::uint64_t token) {

@@ -68,6 +68,7 @@ class Catalog {
   void confirm(Done done);
 
   // Nothing is written to the device from `done` until resume() gets the same nonzero token; work waits meanwhile.
+  // This is for snapshots of the device. A full cluster refuses it with `no_space`: deletes would fail afterwards.
   void pause(std::uint64_t token, Done done);
   bool resume(std::uint64_t token);  // false if that pause is not in force
   std::uint64_t operations() const;  // pieces of work so far

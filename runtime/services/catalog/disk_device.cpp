@@ -6,8 +6,6 @@
 #include <cstring>
 #include <utility>
 
-#include "core/client/protocol.hpp"
-#include "runtime/client/client_connection.hpp"
 #include "runtime/client/disk_client.hpp"
 #include "runtime/services/catalog/format.hpp"
 
@@ -16,7 +14,6 @@ namespace sd::catalog {
 namespace {
 
 constexpr std::uint64_t longest_trim = 1ull << 30;
-constexpr int client_timeout_ms = 10000;
 
 }  // namespace
 
@@ -135,30 +132,6 @@ Status DiskDevice::check_attached() {
     if (const Status status = read(offsets[impl_->lease_block % offsets.size()], block); !is_damage(status))
       return status;
   return Status::io_error;
-}
-
-// One request to a node's client port.
-static std::expected<client::ResponseResult, runtime::CallFailure> ask(const Endpoint& client,
-                                                                       const client::SdRequest& request) {
-  auto connection = runtime::ClientConnection::open(client, client_timeout_ms);
-  if (!connection) return std::unexpected(runtime::CallFailure{connection.error(), std::nullopt});
-  return connection->call(request);
-}
-
-std::expected<void, std::string> ensure_disk(const Endpoint& client, const std::string& name, std::uint64_t size,
-                                             std::uint8_t copies, std::uint8_t policy) {
-  const auto answer = ask(client, client::VdiCreate{name, size, copies, policy});
-  if (answer || answer.error().error == client::SdError::vdi_exist) return {};
-  return std::unexpected(answer.error().message);
-}
-
-std::expected<std::string, std::string> peek(const Endpoint& client, const std::string& name, std::uint64_t offset,
-                                             std::uint32_t length) {
-  auto answer = ask(client, client::VdiRead{name, offset, length});
-  if (!answer) return std::unexpected(std::move(answer.error().message));
-  auto* data = std::get_if<client::Data>(&*answer);
-  if (!data || data->bytes.size() != length) return std::unexpected("the node sent a malformed reply");
-  return std::move(data->bytes);
 }
 
 }  // namespace sd::catalog

@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "core/base/ids.hpp"
 #include "runtime/services/env/block_device.hpp"
 
 namespace sd::catalog {
@@ -39,14 +38,5 @@ class DiskDevice final : public BlockDevice {
   explicit DiskDevice(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;
 };
-
-// Creates a disk unless there is one of this name, through a node's client port. `policy` as in client::VdiCreate. The
-// error is a sentence.
-std::expected<void, std::string> ensure_disk(const Endpoint& client, const std::string& name, std::uint64_t size,
-                                             std::uint8_t copies = 0, std::uint8_t policy = 0);
-
-// Reads from a disk that another node may have for itself, through a node's client port.
-std::expected<std::string, std::string> peek(const Endpoint& client, const std::string& name, std::uint64_t offset,
-                                             std::uint32_t length);
 
 }  // namespace sd::catalog

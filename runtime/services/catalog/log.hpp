@@ -33,6 +33,8 @@ class Log {
   Status restart();
   // Marks a log without frames as empty, so that damage to it is harmless, and frees all but `frames` of its space.
   Status shrink(std::uint64_t frames);
+  bool shared() const { return sizes_.shared; }
+  Status record_shared(bool now) { return record({0, sizes_.log, sizes_.database, now}); }
   // After a snapshot of the VDI, overwriting needs space again.
   void forget_allocation() {
     allocated_ = 0;

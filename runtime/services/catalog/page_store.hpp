@@ -44,8 +44,12 @@ class PageStore {
   Status checkpoint();
   // Checkpoints, and brings the reserve to its size. Until the next commit, nothing depends on the log.
   Status rest();
-  // The next rest() takes the space of the log again.
-  void on_snapshot() { log_.forget_allocation(); }
+  // A snapshot takes over all blocks. Before it: fails unless the cluster has the space to replace the reserve.
+  Status prepare_snapshot();
+  // After it: rest() and unshare_some() take the space again.
+  void on_snapshot();
+  bool has_shared() const { return !lost_ && space_->has_shared(); }
+  Status unshare_some();
   bool has_untrimmed() const { return !lost_ && space_->has_untrimmed(); }
   void trim_some() { checked(space_->trim_some()); }
 

@@ -118,15 +118,22 @@ TEST(CatalogSpace, ARefusedCommitIsReportedAsASuccessorFindsIt) {
   }
 }
 
-TEST(CatalogSpace, TheReserveIsRenewedAfterASave) {
-  C catalog(filled(100, 3000));
-  (*catalog.opened)->pause(1, [&](Status) { catalog.device->snapshot(); });
-  catalog.drain();
-  (*catalog.opened)->resume(1);
-  catalog.idle();
-  catalog.device->full = true;
-  EXPECT_EQ(catalog.run(C::remove(0, 10)), ok);
-  EXPECT_EQ(C(*catalog.device).run(C::remove(10, 20)), ok);
+TEST(CatalogSpace, IsTakenAgainAfterASaveAndAfterARestore) {
+  C saved(filled(300, 3000));
+  (*saved.opened)->pause(1, [&](Status) { saved.device->snapshot(); });
+  saved.drain();
+  C restored(*saved.device);
+  (*saved.opened)->resume(1);
+  for (C* catalog : {&saved, &restored}) {
+    catalog->idle();
+    EXPECT_FALSE(read_sizes(*catalog->device).value().shared);
+    catalog->device->full = true;
+    Status paused = ok;
+    (*catalog->opened)->pause(2, [&](Status status) { paused = status; });
+    for (int n = 0; n < 290; ++n) ASSERT_EQ(catalog->run(C::remove(n, n + 1)), ok) << n;
+    EXPECT_EQ(paused, no_space);
+    EXPECT_EQ(C(*catalog->device).count(0, 300), 10);
+  }
 }
 
 TEST(CatalogSpace, ReturnsAtThePaceOfDeletion) {

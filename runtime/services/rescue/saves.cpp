@@ -10,6 +10,8 @@
 #include "core/services/nfs/label.hpp"
 #include "runtime/backup/archive_tasks.hpp"
 #include "runtime/backup/interruption.hpp"
+#include "runtime/services/catalog/format.hpp"
+#include "runtime/services/rescue/vdi_device.hpp"
 
 namespace sd::rescue {
 
@@ -69,6 +71,19 @@ Names snapshot_all(const Service& service, const std::string& tag) {
   }
   if (vdis != names_of(service.vdis())) throw changed_meanwhile();
   return vdis;
+}
+
+// Does for each catalog what its holder does at a pause.
+Names snapshot_offline(const Service& service, const std::string& tag) {
+  for (const CatalogId id : service.catalogs()) {
+    VdiDevice device(service.cluster, service.catalog_vdi(id));
+    if (auto sizes = catalog::read_sizes(device)) {
+      sizes->shared = true;
+      if (catalog::probe_space(device, 1u << 20) == Status::ok) catalog::write_sizes(device, *sizes);
+    }
+    device.rethrow();
+  }
+  return snapshot_all(service, tag);
 }
 
 Names snapshot_paused(const Service& service, const std::string& tag) {
@@ -187,7 +202,7 @@ void delete_save(const Service& service, const std::string& name) {
 }
 
 SaveInfo save_while_offline(const Service& service, const std::string& name) {
-  return make_save(service, name, snapshot_all);
+  return make_save(service, name, snapshot_offline);
 }
 
 SaveInfo save(const Service& service, const std::string& name) {
