@@ -46,8 +46,9 @@ make_guest() {
     ldd "$root"/{tools,sbin}/* 2>/dev/null | awk '$3 ~ /^\// { print $3 }' | sort -u | xargs cp -t "$root/lib"
   printf '%s\n' root:x:0:0::/: _rpc:x:1:1::/: >"$root/etc/passwd"
   echo 127.0.0.1 localhost >"$root/etc/hosts"
+  echo 'hosts: files' >"$root/etc/nsswitch.conf"
   make_initrd "failover net_failover virtio_net sunrpc grace lockd netfs fscache nfs_acl nfs nfsv3" <<'END'
-ifconfig lo 127.0.0.1 && ifconfig eth0 10.0.2.15 && route add default gw 10.0.2.2
+ifconfig lo 127.0.0.1 && ifconfig eth0 10.0.2.15 netmask 255.255.255.0 && route add default gw 10.0.2.2
 mount -t tmpfs -o size=4G data /data; ln -s /proc/mounts /etc/mtab; hostname guest; stty -echo
 export PATH=/tools:/sbin:/bin
 echo "guest: ready"
@@ -67,7 +68,7 @@ check "it boots" boot_guest "guest: ready" -m 1024 -cpu Westmere -device virtio-
   -netdev user,id=net || exit 1
 
 phase "A node without rpcbind"
-check "the printed line mounts: $printed" guest "$printed"
+check "the printed line mounts: $printed" guest "${printed/NODE/10.1.0.2}" || exit 1
 check "locks are local there" guest 'flock /mnt/file true && umount /mnt'
 check "a node starts in the guest" guest 'sheep --nfs --nfs-port 2049 /data/sheep >/tmp/log 2>&1 &'
 check "it is formatted" guest 'until dog cluster format -c 1; do sleep 1; done'

@@ -21,7 +21,8 @@ Discovery::Discovery(services::ServiceThread& thread, const Endpoint& nfs, const
 
 void Discovery::on_client(const Endpoint& client) {
   const auto is_client = [&](const runtime::OwnAddress& own) { return own.endpoint.address == client.address; };
-  const bool local = runtime::is_loopback(client) || std::ranges::any_of(runtime::own_addresses(), is_client);
+  const bool local = runtime::is_loopback(client) || client.address == nfs_.address ||
+                     std::ranges::any_of(runtime::own_addresses(), is_client);
   (local ? local_clients_ : remote_clients_) = true;
 }
 

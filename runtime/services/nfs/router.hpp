@@ -29,6 +29,8 @@ class Peer {
   // False if earlier calls for the catalog went elsewhere.
   bool stays_with(services::CatalogId catalog, const services::Host::Route& route);
 
+  bool mounted_root = false;
+
  private:
   using Destination = std::pair<const services::Service*, std::string>;  // local, or a remote holder's secret
   std::array<std::optional<Destination>, services::max_catalogs> destinations_;
@@ -60,7 +62,7 @@ class Router {
 
   // In router_mount.cpp.
   Result<std::string> answer_mount(Fiber& fiber, Peer& peer, const Message& message);
-  Result<std::string> list_exports(Fiber& fiber, const Call& call);
+  Result<std::string> list_exports(Fiber& fiber, const Peer& peer, const Call& call);
   std::string ask_all(Fiber& fiber, Peer& peer, const Message& message);
   std::expected<services::CatalogId, Error> locate(Fiber& fiber, std::string_view path);
   Result<Mounted> mount(Fiber& fiber, Peer& peer, const Message& message, const std::string& path);

@@ -14,7 +14,7 @@ constexpr Time mount_list_timeout = seconds(1);       // the list of mounts is a
 }  // namespace
 
 auto Router::answer_mount(Fiber& fiber, Peer& peer, const Message& message) -> Result<std::string> {
-  if (message.is(MountProcedure::exports)) return list_exports(fiber, message.call);
+  if (message.is(MountProcedure::exports)) return list_exports(fiber, peer, message.call);
   if (message.is(MountProcedure::dump) || message.is(MountProcedure::unmount_all)) return ask_all(fiber, peer, message);
   std::string path(message.arguments().text(max_path));
   const bool root = first_component(path).empty();
@@ -33,12 +33,15 @@ auto Router::answer_mount(Fiber& fiber, Peer& peer, const Message& message) -> R
   return mount_reply(message.call, mounted->handle);
 }
 
-auto Router::list_exports(Fiber& fiber, const Call& call) -> Result<std::string> {
+auto Router::list_exports(Fiber& fiber, const Peer& peer, const Call& call) -> Result<std::string> {
   const auto all = labels(fiber, 0);
   if (!all) return std::unexpected(CallError::not_delivered);
   std::vector<Export> exports;
   for (const auto& [name, blocks] : *all)
     if (blocks) exports.push_back({.name = name, .clients = blocks->label.clients});
+  // After `/`, libnfs mounts every export on the same connection, and gives up if one is refused.
+  if (peer.mounted_root)
+    std::erase_if(exports, [&](const Export& one) { return is_snapshot(one.name) || !one.open_to(peer.client()); });
   return exports_reply(call, exports);
 }
 
@@ -99,6 +102,7 @@ auto Router::mount_root(Fiber& fiber, Peer& peer, const Message& message) -> Res
     backing = mount(fiber, peer, message, path);
   }
   if (!backing || backing->error == Error::io || backing->error == Error::serverfault) return backing;
+  peer.mounted_root = true;
   labels(fiber, 0);  // a new mount shows every file system that was created before it
   return Mounted{Error::ok, root_handle(backing->handle)};
 }
