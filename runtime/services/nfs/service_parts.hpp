@@ -74,12 +74,16 @@ template <typename Work>
 auto Service::run(Fiber& fiber, When when, Work work, const std::vector<FilePtr>& files) {
   using Result = std::invoke_result_t<Work&, DatabaseStore&>;
   std::expected<Result, Error> result;
-  const Status status = transact(fiber, when, files, [&](DatabaseStore& store) {
+  const auto job = [&](DatabaseStore& store) {
     if constexpr (std::is_void_v<Result>)
       work(store);
     else
       result = work(store);
-  });
+  };
+  Status status = transact(fiber, when, files, job);
+  // Work that only reads also fails if it shares a commit with work that lacks space.
+  for (int retries = 4; retries > 0 && status == Status::no_space && when == When::stored && files.empty(); --retries)
+    status = transact(fiber, when, files, job);
   if (status != Status::ok) result = std::unexpected(error_of(status));
   return result;
 }
