@@ -151,6 +151,7 @@ void Faults::fail_calls(Fiber& fiber, Attachment&) {
 void Faults::fill(Fiber& fiber, Attachment&) {
   const Time duration = sim_.below(seconds(4));
   world_.full_until = std::max(world_.full_until, sim_.now() + duration);
+  if (sharing_ > 0) world_.no_reserve_until = world_.full_until;
   world_.reports_full = sim_.one_in(2);
   sim_.sleep(fiber, duration);
 }
@@ -192,6 +193,7 @@ void Faults::damage(Fiber& fiber, std::string_view part_of_name) {
 // The steps of `dog catalog save`.
 void Faults::save(Fiber& fiber, Attachment&) {
   const Time begin = sim_.now();
+  ++sharing_;
   const CatalogId catalogs = world_.catalogs();
   std::map<CatalogId, Json> pauses;
   bool complete = true;
@@ -209,9 +211,16 @@ void Faults::save(Fiber& fiber, Attachment&) {
   if (vdis.size() != world_.vdis.size() || catalogs != world_.catalogs()) complete = false;
   for (const auto& [catalog, pause] : pauses)
     if (world_.admin(fiber, catalog, {{"do", "catalog-resume"}, {"pause", pause}}).contains("error")) complete = false;
-  if (!complete) return;
-  saved_ = {begin, sim_.now()};
-  saved_vdis_ = std::move(vdis);
+  if (complete) {
+    saved_ = {begin, sim_.now()};
+    saved_vdis_ = vdis;
+  }
+  for (bool rewriting = !vdis.empty(); rewriting;) {
+    const Time since = sim_.now();
+    sim_.sleep(fiber, seconds(1));
+    rewriting = world_.explains_error(since, {.space = true});
+  }
+  --sharing_;
 }
 
 std::optional<Interval> Faults::restore(Fiber& fiber) {
