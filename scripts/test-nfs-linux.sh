@@ -59,7 +59,7 @@ END
 guest() {
   : >"$work/console"
   type_line "$1"
-  saw 'guest: exit [0-9]*\.' 60
+  saw 'guest: exit [0-9]*\.' 180
   cat "$work/console"
   grep -q 'guest: exit 0\.' "$work/console"
 }

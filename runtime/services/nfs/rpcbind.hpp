@@ -36,7 +36,7 @@ class RpcbindEntries {
 
   // Adds the entries that are missing. The error says why it cannot.
   //
-  // When this machine mounts with locking, its kernel registers as the lock manager, but never replies to lock requests.
+  // When this machine mounts with locking, its kernel registers as the lock manager, but ignores lock requests.
   // `replace_locks` takes those entries over, which rpcbind allows only to root.
   using Outcome = std::expected<Registration, std::string>;
   Outcome ensure(bool replace_locks);
