@@ -238,7 +238,7 @@ endif()
 
 sd_folder(runtime_backup runtime/backup core_access core_base core_client core_cluster core_http runtime_client PkgConfig::ZSTD)
 sd_folder(runtime_env runtime/services/env core_base core_host runtime_os)
-sd_folder(runtime_catalog runtime/services/catalog core_base core_client core_host runtime_client runtime_env runtime_os PkgConfig::SQLITE)
+sd_folder(runtime_catalog runtime/services/catalog core_base core_host runtime_client runtime_env runtime_os PkgConfig::SQLITE)
 sd_folder(runtime_rescue runtime/services/rescue core_client core_host core_nfs runtime_backup runtime_catalog runtime_env)
 sd_folder(runtime_host runtime/services/host core_base core_host core_http runtime_catalog runtime_env)
 sd_folder(runtime_relay runtime/services/relay core_base core_host core_http runtime_env runtime_net secure)

@@ -178,7 +178,7 @@ real_programs() {
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
   if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
-  for name in recovery ec vdi dog fencing backup md failover members http spread security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
+  for name in recovery ec vdi dog fencing backup md failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   step 'test-docs' scripts/test-docs.py
@@ -207,7 +207,7 @@ builds_and_seeds() {
   (( BASHPID == $$ )) || chrt --idle --pid 0 "$BASHPID"
   local some=$(( long ? 2000 : 100 )) lasting=$(( long ? 3000 : 400 )) bugs=(--bugs --seeds 1..4000)
   (( long )) || bugs+=(--common)
-  step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test core_store_test sim_test
+  step 'build sim' build sim --target sheepsim servicesim core_gateway_test core_raft_test core_store_test sim_test
   step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
   step "sim $some seeds, datagrams" $sim --seeds 1..$some --jobs "$jobs" datagrams=1
   step "sim $some seeds, loops" $sim --seeds 1..$some --jobs "$jobs" disks=3 loops=3 disk_loss=1
@@ -223,12 +223,19 @@ builds_and_seeds() {
   step 'sim regressions' regressions
   step 'sim determinism' $sim --check-determinism --seeds 1..20
   step 'sim planted bugs' $sim "${bugs[@]}" --jobs "$jobs"
+  local service runs=$(( long ? 1000 : 200 ))
+  for service in s3 nfs; do
+    step "sim $service $runs seeds" build/sim/bin/servicesim $service --seeds 1..$runs --jobs "$jobs"
+    step "sim $service determinism" build/sim/bin/servicesim $service --check-determinism --seeds 1..10
+    step "sim $service planted bugs" build/sim/bin/servicesim $service --bugs --seeds 1..1000 --jobs "$jobs"
+  done
   # The regressions have run above.
   step 'slow unit tests' run_ctest sim -R "$slow" -E 'World\.EveryRegression'
   step 'planted bugs of one machine' build/sim/bin/core_gateway_test --gtest_filter='*PlantedBugs*'
   (( ! long )) || step 'sim compilers agree' compilers_agree 1..400
   step 'build debug' build debug --target tests fuzzers sheepsim sheep dog sheepfs
   step 'sim debug' build/debug/bin/sheepsim --seeds 1..10 --jobs "$jobs"
+  for service in s3 nfs; do step "sim $service debug" build/debug/bin/servicesim $service --seeds 1..4 --jobs "$jobs"; done
   step 'sim same traces' same_traces 1..5
   local not_now=$timed
   (( long )) || not_now+="|$slow"

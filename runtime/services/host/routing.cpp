@@ -91,8 +91,9 @@ Json Host::call_here(Fiber& fiber, CatalogId catalog, Service& service, const Js
         [&](auto done) { held->submit([](catalog::Database& db) { db.repair_from_cache(); }, std::move(done)); });
   if (operation != "catalog-pause") return service.call(fiber, request);
   const std::uint64_t pause = env_.random() | 1;
-  if (fiber.wait_for<Status>([&](auto done) { held->pause(pause, std::move(done)); }) != Status::ok)
-    return failure(503, "the catalog is paused already, or its holder is changing");
+  const auto paused = fiber.wait_for<Status>([&](auto done) { held->pause(pause, std::move(done)); });
+  if (paused == Status::no_space) return failure(507, "the cluster is too full for a save");
+  if (paused != Status::ok) return failure(503, "the catalog is paused already, or its holder is changing");
   env_.after(longest_pause, [held, pause] { held->resume(pause); });
   return {{"pause", pause}};
 }
