@@ -21,7 +21,7 @@ function(install_unit unit program configuration_file runtime description)
   if(prefix MATCHES "^/(home|root)(/|$)")
     set(protect_home read-only)  # `yes` would hide the programs
   endif()
-  if(unit STREQUAL "sheep")
+  if(program STREQUAL "sheep")
     set(capabilities CAP_NET_BIND_SERVICE)  # for port 111, which NFS clients ask before they lock a file
   endif()
   # Written in place: the build directory may belong to another user.
