@@ -15,7 +15,7 @@ void need_lock_enabled(const Bucket& bucket) {
 
 s3::ObjectLock S3::lock_of_request(const Bucket& bucket) {
   const auto lock = s3::lock_of_headers(request_.headers, store_->now());
-  if (!lock) throw lock.error();
+  if (!lock) throw Error(lock.error());
   const auto need_right = [&](std::string_view action) {
     need_services_level("Object lock");
     need_lock_enabled(bucket);
@@ -70,7 +70,7 @@ void S3::put_lock(const s3::Route& route) {
                                                        : s3::ObjectLock{object->lock.retention, wanted.hold};
     return store::set_lock(db, bucket_->id, *object, lock, bypass, store_->now());
   });
-  if (error) throw *error;
+  if (error) throw Error(*error);
   answer(200, {{"x-amz-version-id", found.object->version_text()}});
 }
 
