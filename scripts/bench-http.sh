@@ -2,19 +2,25 @@
 # How fast the object store is on one node: PUT and GET of 4 KB, 1 MB and 64 MB, and a listing of 1,000 keys out of many; beside it the same
 # bytes over NBD.
 #
-#   scripts/bench-http.sh [--seconds N] [--keys N] [--keep] [--preset NAME]
+#   scripts/bench-http.sh [--seconds N] [--keys N] [--growth] [--keep] [--preset NAME]
+#     --growth    only the CPU time of a small PUT at 20,000 and at 200,000 random keys
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-seconds=5 keys=100000
-read_options "--seconds=seconds --keys=keys" "$@"
+seconds=5 keys=100000 growth=0
+read_options "--seconds=seconds --keys=keys --growth!=growth" "$@"
 need_binaries
 private_cluster bench-http
 SD_NODES=1
 port=$(( SD_BASE_PORT + 56 ))
+(( ! growth )) || SD_SHEEP_ARGS+=" --poll-us 0"  # polling would count as CPU time
 start_node 0 --http-port "$port" || exit 1
 wait_until "$SD_HEALTH_TIMEOUT" "the node to be up" sees_nodes 0 1 && format_cluster 1 || exit 1
 wait_until 20 "the object store" eval "[[ \$(curl -s -o /dev/null -w '%{http_code}' http://$SD_BIND:$port/) == 200 ]]" || exit 1
 dog_on 0 http user add bench --access-key bench --secret-key bench >/dev/null || exit 1
+if (( growth )); then
+  "$SD_PYTHON" "$SD_ROOT/scripts/http-load.py" "$SD_BIND" "$port" 0 200000 "$(node_pid 0)"
+  exit
+fi
 "$SD_PYTHON" "$SD_ROOT/scripts/http-load.py" "$SD_BIND" "$port" "$seconds" "$keys"
 dog_on 0 vdi create nbd 1G >/dev/null
 for rw in write read; do

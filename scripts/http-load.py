@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 """A small load generator for the object store: signed requests over kept connections, from two processes.
 
-  http-load.py HOST PORT SECONDS KEYS
+  http-load.py HOST PORT SECONDS KEYS [PID]
+
+With PID it measures only that node's CPU time for a PUT of 1 KB, at a tenth of KEYS random keys and at KEYS.
 """
 import datetime
 import hashlib
@@ -94,7 +96,37 @@ def measure(method, size, count):
     print(f"{method} {size // 1024:6} KB x {count:2}   {rate:8.0f} /s   {rate * size / 1e6:8.0f} MB/s", flush=True)
 
 
+def cpu_ms(pid):
+    with open(f"/proc/{pid}/stat") as stat:
+        return sum(map(int, stat.read().rsplit(")")[-1].split()[11:13])) * 1000 / os.sysconf("SC_CLK_TCK")
+
+
+def put_random(count):
+    pool, body = [Connection() for _ in range(8)], os.urandom(1024)
+    for _ in range(count // len(pool)):
+        for c in pool:
+            c.send(sign("PUT", f"/bench/{os.urandom(16).hex()}"), body)
+        for c in pool:
+            c.receive()
+
+
+def measure_growth(pid):
+    """Each sample is centred on its number of keys, and spans several checkpoints."""
+    stored, sample, costs = 0, keys // 10, []
+    for size in (keys // 10, keys):
+        put_random(size - sample // 2 - stored)
+        before = cpu_ms(pid)
+        put_random(sample)
+        costs.append((cpu_ms(pid) - before) / sample)
+        stored = size + sample // 2
+        print(f"PUT 1 KB at {size:7} keys: {costs[-1]:.3f} ms of CPU", flush=True)
+    print(f"ratio: {costs[1] / costs[0]:.2f}")
+
+
 Connection().ask("PUT", "/bench")
+if len(sys.argv) > 5:
+    measure_growth(sys.argv[5])
+    sys.exit()
 for size, count in ((4096, connections), (1 << 20, 8), (64 << 20, 2)):
     measure("PUT", size, count)
     measure("GET", size, count)

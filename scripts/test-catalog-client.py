@@ -2,9 +2,10 @@
 """The client of test-catalog.sh. It prints the names that failed, each with its status.
 
   test-catalog-client.py HOST PORT put|get|delete NAME:COUNT[:SIZE]...    NAME is BUCKET/KEY or /EXPORT/FILE
-  test-catalog-client.py HOST PORT damage DIRECTORY TEXT...
+  test-catalog-client.py HOST PORT damage DIRECTORY PATTERN...
 """
 import http.client
+import re
 import sys
 from pathlib import Path
 
@@ -24,7 +25,8 @@ def request(method, path, body=None):
 def on_object(name, body):
     status, got = request(action.upper(), name, body if action == "put" else None)
     if action == "put" and status == 404:
-        request("PUT", name.split("/")[0])
+        made = request("PUT", name.split("/")[0])
+        assert made[0] == 200, made
         status, got = request("PUT", name, body)
     if status >= 300:
         return status
@@ -50,9 +52,8 @@ def damage(directory, text):
     found = 0
     for path in Path(directory).glob("node*/obj/" + "[0-9a-f]" * 16):
         with open(path, "r+b") as file:
-            stored, at = file.read(), -1
-            while (at := stored.find(text, at + 1)) >= 0:
-                file.seek(at)
+            for match in re.finditer(text, file.read()):
+                file.seek(match.start())
                 file.write(b"!")
                 found += 1
     assert found >= 2, f"{text} is not stored"

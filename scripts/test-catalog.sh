@@ -32,7 +32,7 @@ wait_served() { wait_until 60 "holders of all catalogs" is_served; }
 used_mb() { df -m --output=used "$(node_dir 0)" | tail -n 1; }
 uses_less_than() { (( $(used_mb) < $1 )); }
 fill_vdi() { yes | head -c 200M | dog_on 0 vdi write foreign; }
-# damage TEXT...: changes each text wherever it is stored, on both nodes.
+# damage PATTERN...: changes every match on both nodes. A save empties the logs first.
 damage() {
   local i
   catalog save s3 settle && catalog save nfs settle && catalog delete-save s3 settle && catalog delete-save nfs settle || return
@@ -44,9 +44,9 @@ damage() {
 check "two nodes start" start_both || exit 1
 check "they are formatted" wait_until 30 "a format" dog_on 0 cluster format --nodes 2 -c 2
 check "both services run" wait_served || exit 1
-check "a file system is created" dog_on 0 fs create home --no-root-squash
+check "a file system is created" dog_on 0 fs create home --root trust
 data=(one/small:20:20000 one/large:2:300000 two/small:20:20000 /home/small:20:20000 /home/large:2:300000)
-check "objects and files are stored" wait_until 30 "the file system" client put "${data[@]}"
+check "objects and files are stored" client put "${data[@]}" || exit 1
 check "the file system gets a snapshot" dog_on 0 fs snapshot home -s daily
 check_exit 0 "s3 .*$SD_BIND.* two" "list names holders and buckets" catalog list
 check_exit 0 '"healthy": true' "check finds nothing" catalog check --data --json
@@ -70,17 +70,23 @@ check_exit 5 '' "so is the later file system" dog_on 0 fs info later
 check "the save is deleted" catalog delete-save s3 monday
 
 phase "Damage"
-check "an object and a file are damaged in all copies" damage '<one/small7>' '</home/small7>'
+check "a bucket gets several pages of keys" client put three/leaf:200:0
+check "such a page, an object and a file are damaged in all copies" damage "leaf177[^>]" '<one/small7>' '</home/small7>'
 check "the catalogs are served" wait_served
 check_exit 1 '^one/small7: 5..; /home/small7: 5$' "only those two fail" client get "${data[@]}"
 check_exit 6 'one/small7' "check names the object" catalog check s3
+check_exit 6 'three: .* damaged after leaf1' "... where the lost keys begin" catalog check s3
+check_exit 6 'three: .* damaged before leaf' "... where they end" catalog check s3
 check_exit 6 'home:/small7' "... and the file" catalog check nfs
 check_exit 6 'one/small7' "so does cluster check" dog_on 0 cluster check
-check_exit 0 'one/small7' "salvage names the lost object" catalog salvage s3 --yes
+catalog salvage s3 --yes >"$work/salvage"
+check "S3 is salvaged" test $? = 0
+check_exit 0 'one/small7' "salvage names the lost object" cat "$work/salvage"
+check_exit 0 'three: objects lost in all: [0-9]{1,2}$' "... the number of lost keys" cat "$work/salvage"
 check_exit 0 'home:/small7' "... and the lost file" catalog salvage nfs --yes
 check "no damage is left" catalog check --data
 check "both can be stored again" client put one/small:8:20000 /home/small:8:20000
-check "all the rest was kept" client get "${data[@]}"
+check "all the rest was kept" client get three/leaf:2:0 "${data[@]}"
 for service in s3 nfs; do check "the damaged state of $service is deleted" catalog delete-save $service before-salvage-1; done
 
 phase "A full cluster"

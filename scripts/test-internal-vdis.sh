@@ -40,6 +40,11 @@ check_exit 0 'orphaned.*\.fs\.\.data\.lost' "cluster check names it" dog_on 0 cl
 check_exit 3 'dog vdi delete \.fs\.\.data\.lost' "fs create says how to remove it" dog_on 0 fs create lost
 check "it is deleted" vdi delete .fs..data.lost
 check "the name is free again" dog_on 0 fs create lost
+check "a further catalog of NFS exists" vdi create .fs..2.catalog 1G
+check_exit 9 "file system 'lost'" "it is guarded too" vdi delete .fs..2.catalog --force
+check "S3 data exist without their catalog" vdi create .http.3.data.4-2 1G
+check_exit 0 'orphaned.*\.http\.3\.data' "they are reported" dog_on 0 cluster check
+check "and can be deleted" vdi delete .http.3.data.4-2
 
 phase "The S3 gateway"
 check "it serves" wait_until 60 "the catalog" dog_on 0 http user list
