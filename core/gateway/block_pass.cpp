@@ -171,12 +171,19 @@ void BlockPass::list() {
   if (!listed || next_batch_ >= listed->objects()) return end_round();
   step_ = Step::list;
   const std::uint64_t count = std::min(listed_at_once, listed->objects() - next_batch_);
-  send(*listed, IoRequest::Kind::owners, next_batch_, count);
+  // Most index objects of a huge VDI do not exist, and `fua` lets the reply say so (Volume::answer_map). Skipping them
+  // can only make a measurement too small.
+  const bool may_skip = next_batch_ >= limits::index_entries_per_object && listed->successor == 0;
+  send(*listed, IoRequest::Kind::owners, next_batch_, count).fua = may_skip;
   next_batch_ += count;
 }
 
 void BlockPass::on_listed(const IoRequest& request, const Payload& payload) {
   auto index = static_cast<std::uint32_t>(request.offset / limits::object_size);
+  if (request.fua && total_size(payload) == 0) {
+    next_batch_ = (index / limits::index_entries_per_object + 1ull) * limits::index_entries_per_object;
+    return;
+  }
   for (const ObjectMap::Object& object : ObjectMap::decode_answer(payload, request.length)) {
     // Of the object, or of its tombstone.
     const Vid holder = object.owner != 0 || SD_BUG(release_trimmed) ? object.owner : object.base;

@@ -520,7 +520,7 @@ void Gateway::on_reply(Time now, NodeId from, peer::GatewayReply&& reply, Gatewa
                                  : is_blocks ? block_map_bytes
                                              : p.request.length;
   if ((is_map || is_owners || is_blocks || p.request.kind == IoRequest::Kind::read) && reply.status == Status::ok &&
-      total_size(reply.payload) != expected)
+      total_size(reply.payload) != expected && !(is_owners && p.request.fua && total_size(reply.payload) == 0))
     return;
   finish(now, id, reply.status, std::move(reply.payload), out);
   collect(now, out);

@@ -304,6 +304,11 @@ void Volume::answer_map(std::uint64_t id) {
   Io& io = *requests_.find(id);
   const auto first = static_cast<std::uint32_t>(io.offset / limits::object_size);
   const auto count = static_cast<std::uint32_t>(io.length);
+  // With `fua`, an empty reply says that this entry has nothing of its own in the whole index object.
+  if (io.kind == IoRequest::Kind::owners && io.fua && context_.serving) {
+    const auto* entries = objects_.find(Oid::index_object(context_.vid, first / limits::index_entries_per_object));
+    if (entries && entries->holds_nothing()) return finish_io(id);
+  }
   for (std::uint32_t page = ObjectMap::page_of(first); count > 0 && page <= ObjectMap::page_of(first + count - 1);
        ++page) {
     if (index_.load(page)) continue;

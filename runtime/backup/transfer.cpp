@@ -49,7 +49,8 @@ void Contents::load(std::uint64_t first) {
     throw CommandError(exit_code::system, "invalid reply from the node: the allocation map has the wrong size");
   begin_ = first;
   end_ = first + count;
-  if (is_zero(bits_) && ++empty_pages_ == empty_pages_before_survey)
+  // A survey fails if an ancestor is released meanwhile, so it is retried.
+  if (is_zero(bits_) && !index_objects_ && ++empty_pages_ % empty_pages_before_survey == 0)
     index_objects_ = survey_index(context_, *client_, disk_);
 }
 
