@@ -46,7 +46,8 @@ void Faults::arm() {
   if (enabled_.empty()) return;
   const Kind kind = sim_.pick(enabled_);
   world_.on_change = [this, kind, left = 1 + sim_.below(20)](Attachment& at) mutable {
-    if (left > 0 && --left == 0) start(kind, at);
+    if (left == 0) return;
+    if (--left == 0) start(kind, at);
   };
   if (enabled_.front().run == &Faults::cut_power)
     world_.invite_power_cut = [this] {
