@@ -43,8 +43,10 @@ std::expected<void, std::string> ObjectStore::start(Fiber& fiber) {
 void ObjectStore::maintain(Fiber& fiber) {
   try {
     expiry_.step(fiber);
-  } catch (const Unavailable&) {
-    // the next round tries again
+  } catch (const Unavailable& failure) {  // the next round tries again
+    if (failure.is_damage())
+      env().warning("S3 objects do not expire, because of damage in " +
+                    services::catalog_vdi(services::s3_prefix, id_));
   }
 }
 

@@ -17,9 +17,8 @@ services::Json request(std::string_view name, Retry retry, services::Json argume
 services::Json result_of(services::Json reply);
 services::Json serve(ObjectStore& store, Fiber& fiber, const services::Json& request);
 
-template <typename Function, typename Returned, typename... Parameters>
+template <typename Function, typename Result, typename... Parameters>
 struct Procedure {
-  using Result = std::conditional_t<std::is_void_v<Returned>, std::monostate, Returned>;
   template <typename T>
   using Owned = std::conditional_t<std::is_same_v<T, std::string_view>, std::string, std::decay_t<T>>;
 
@@ -47,14 +46,13 @@ struct Procedure {
   Retry retry;
 };
 
-template <typename Returned, typename... Parameters>
-constexpr auto procedure(std::string_view name, Returned (*function)(catalog::Database&, Parameters...), Retry retry) {
-  return Procedure<decltype(function), Returned, Parameters...>{name, function, retry};
+template <typename Result, typename... Parameters>
+constexpr auto procedure(std::string_view name, Result (*function)(catalog::Database&, Parameters...), Retry retry) {
+  return Procedure<decltype(function), Result, Parameters...>{name, function, retry};
 }
-template <typename Returned, typename... Parameters>
-constexpr auto procedure(std::string_view name, Returned (*function)(ObjectStore&, Fiber&, Parameters...),
-                         Retry retry) {
-  return Procedure<decltype(function), Returned, Parameters...>{name, function, retry};
+template <typename Result, typename... Parameters>
+constexpr auto procedure(std::string_view name, Result (*function)(ObjectStore&, Fiber&, Parameters...), Retry retry) {
+  return Procedure<decltype(function), Result, Parameters...>{name, function, retry};
 }
 
 namespace local {

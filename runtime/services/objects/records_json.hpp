@@ -1,7 +1,6 @@
 // The records as they travel on the admin channel. Nodes of different releases exchange them: keep the keys.
 #pragma once
 #include <nlohmann/json.hpp>
-#include <variant>
 
 #include "runtime/services/objects/store.hpp"
 
@@ -34,10 +33,4 @@ struct nlohmann::adl_serializer<std::optional<T>> {
   static void from_json(const json& in, std::optional<T>& value) {
     value = in.is_null() ? std::nullopt : std::optional(in.get<T>());
   }
-};
-
-template <>
-struct nlohmann::adl_serializer<std::monostate> {
-  static void to_json(json&, std::monostate) {}
-  static void from_json(const json&, std::monostate&) {}
 };
