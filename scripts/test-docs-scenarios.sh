@@ -108,6 +108,16 @@ s3_setup() {
 s3_before_store_objects_1() { wait_until 60 "the S3 gateway" dog http user list; }
 s3_verify() { aws --endpoint-url http://10.0.0.1:8000 s3 cp s3://photos/cat.jpg - | cmp - cat.jpg; }
 
+catalogs_setup() {
+  start_site 1
+  printf '%s\n' 'http-port = 8000' 'http-anonymous = true' >>/etc/sheepdog/sheep.conf
+  systemctl restart sheep
+  head -c 200K /dev/urandom >cat.jpg
+  wait_until 60 "the S3 gateway" curl -f -X PUT http://10.0.0.1:8000/photos
+  curl -f -T cat.jpg http://10.0.0.1:8000/photos/cat.jpg
+}
+catalogs_verify() { curl -f http://10.0.0.1:8000/photos/cat.jpg | cmp - cat.jpg; }
+
 files_setup() {
   [[ -w /dev/fuse ]] || not_here "sheepfs needs /dev/fuse"
   start_site 3

@@ -58,7 +58,7 @@ struct IoRequest {
   // What had been applied of the log when an owner was first asked for this write; 0: it is for the first time.
   std::uint64_t first_index = 0;
   replication::Attempt attempt = replication::Attempt::any;
-  bool fua = false;  // durable before the answer, like a flush of just this request
+  bool fua = false;  // durable before the reply. For `owners`: reply with nothing if the index object does not exist
   // The sender knows that the entry is a deleted snapshot, and is its child or is reclaiming space. Others get
   // not_found.
   bool of_heir = false;
