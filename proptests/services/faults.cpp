@@ -49,6 +49,14 @@ void Faults::arm() {
     if (left == 0) return;
     if (--left == 0) start(kind, at);
   };
+  // The commit that follows a write of data is the worst one to be left in doubt about.
+  if (kind.run == &Faults::detach && sim_.one_in(2))
+    world_.on_change = [this, kind, data_changes = 0, started = false](Attachment& at) mutable {
+      if (!world_.catalog_on(at.vdi->name))
+        ++data_changes;
+      else if (std::exchange(data_changes, 0) >= 2 && !std::exchange(started, true))
+        start(kind, at);
+    };
   if (enabled_.front().run == &Faults::cut_power)
     world_.invite_power_cut = [this] {
       if (!world_.attachments.empty()) start(enabled_.front(), *world_.attachments.front());
