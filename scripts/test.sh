@@ -223,7 +223,7 @@ builds_and_seeds() {
   step 'sim regressions' regressions
   step 'sim determinism' $sim --check-determinism --seeds 1..20
   step 'sim planted bugs' $sim "${bugs[@]}" --jobs "$jobs"
-  local service runs=$(( long ? 1000 : 200 ))
+  local service runs=$(( long ? 5000 : 1000 ))
   for service in s3 nfs; do
     step "sim $service $runs seeds" build/sim/bin/servicesim $service --seeds 1..$runs --jobs "$jobs"
     step "sim $service determinism" build/sim/bin/servicesim $service --check-determinism --seeds 1..10

@@ -26,7 +26,10 @@ CatalogId Gateway::guess(Exchange& exchange, const Target& target) {
   if (const auto catalog = host_.catalog_of(exchange.request.relay_secret)) return *catalog;
   if (name.empty() || host_.catalogs() == 1) return first_catalog;
   const Time now = host_.env().now();
-  if (const auto at = hints_.find(target); at != hints_.end() && now < at->second.expires) return at->second.catalog;
+  // A restore may have removed the hint's catalog.
+  if (const auto at = hints_.find(target);
+      at != hints_.end() && now < at->second.expires && at->second.catalog < host_.catalogs())
+    return at->second.catalog;
   auto home = account.empty() ? std::nullopt : call::locate(host_, exchange, first_catalog, account + "/" + name);
   if (!home) home = call::locate(host_, exchange, first_catalog, name);
   if (hints_.size() >= max_hints) hints_.clear();
