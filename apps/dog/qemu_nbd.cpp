@@ -7,8 +7,10 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <thread>
 
 #include "apps/dog/child_process.hpp"
+#include "runtime/os/clock.hpp"
 #include "runtime/secure/key_file.hpp"
 
 namespace sd::dog {
@@ -33,21 +35,32 @@ std::optional<std::string> nbd_host(const std::string& node, const std::string& 
   return local || !runtime::is_loopback(*nbd) ? std::optional(address_text(*nbd)) : std::nullopt;
 }
 
-std::string plain_nbd_options(const Options& options, Client& client, const std::string& vdi) {
+// Nothing if the nodes that could serve have no lease yet, as just after a start or a format, and `may_wait`.
+std::optional<std::string> find_nbd_server(const Options& options, Client& client, const std::string& vdi,
+                                           bool may_wait) {
   const auto cluster = cluster_report(client);
   const auto hosts = ask_all_nodes<client::NbdHostReport>(options, cluster, client::NbdHost{});
   const auto details = ask_all_nodes<client::NodeReport>(options, cluster, client::NodeDetail{});
+  bool starting = false;
   for (std::size_t i = 0; i < details.size(); ++i) {
     const auto& answer = details[i];
-    if (!answer.report || answer.report->nbd_port == 0 || !answer.report->serving) continue;
+    if (!answer.report || answer.report->nbd_port == 0) continue;
     const auto host = nbd_host(answer.node.address, hosts[i].report.value_or(client::NbdHostReport{}).host);
-    if (!host) continue;
+    starting = starting || host;
+    if (!host || !answer.report->serving) continue;
     return fmt::format("driver=raw,file.driver=nbd,file.host={},file.port={},file.reconnect-delay=60,file.export={}",
                        *host, answer.report->nbd_port, qemu_option_value(vdi));
   }
+  if (starting && may_wait) return std::nullopt;
   throw CommandError(exit_code::failed,
                      "no node serves NBD to this machine, which qemu-img needs; start one with --nbd (and an "
                      "--nbd-bind that is reachable from here), or use --format raw");
+}
+
+std::string plain_nbd_options(const Options& options, Client& client, const std::string& vdi) {
+  const Time deadline = runtime::steady_now() + seconds(10);
+  for (;; std::this_thread::sleep_for(std::chrono::milliseconds(100)))
+    if (auto found = find_nbd_server(options, client, vdi, runtime::steady_now() < deadline)) return *found;
 }
 
 CommandError cannot_pass_credentials() {
