@@ -5,6 +5,8 @@
 #include "proptests/services/attachment.hpp"
 #include "proptests/services/content.hpp"
 #include "proptests/services/process.hpp"
+#include "proptests/services/volume_device.hpp"
+#include "runtime/services/catalog/copy.hpp"
 
 namespace sd::servicesim {
 
@@ -32,6 +34,7 @@ std::vector<std::string_view> Faults::goals() {
                                       "write refused for space",
                                       "damaged data read",
                                       "damaged catalog read",
+                                      "full during a save",
                                       "restore"};
   for (const Kind& kind : kinds()) names.push_back(kind.name);
   return names;
@@ -160,7 +163,6 @@ void Faults::fail_calls(Fiber& fiber, Attachment&) {
 void Faults::fill(Fiber& fiber, Attachment&) {
   const Time duration = sim_.below(seconds(4));
   world_.full_until = std::max(world_.full_until, sim_.now() + duration);
-  if (sharing_ > 0) world_.no_reserve_until = world_.full_until;
   world_.reports_full = sim_.one_in(2);
   sim_.sleep(fiber, duration);
 }
@@ -202,7 +204,6 @@ void Faults::damage(Fiber& fiber, std::string_view part_of_name) {
 // The steps of `dog catalog save`.
 void Faults::save(Fiber& fiber, Attachment&) {
   const Time begin = sim_.now();
-  ++sharing_;
   const CatalogId catalogs = world_.catalogs();
   std::map<CatalogId, Json> pauses;
   bool complete = true;
@@ -215,21 +216,24 @@ void Faults::save(Fiber& fiber, Attachment&) {
   if (complete)
     for (const auto& [name, vdi] : std::map(world_.vdis)) {
       sim_.sleep(fiber, world_.latency());
-      vdis.emplace(name, vdi->volume.snapshot());
+      vdis.emplace(name, world_.catalog_on(name) ? Volume(vdi->volume.size()) : vdi->volume.snapshot());
     }
   if (vdis.size() != world_.vdis.size() || catalogs != world_.catalogs()) complete = false;
   for (const auto& [catalog, pause] : pauses)
     if (world_.admin(fiber, catalog, {{"do", "catalog-resume"}, {"pause", pause}}).contains("error")) complete = false;
-  if (complete) {
-    saved_ = {begin, sim_.now()};
-    saved_vdis_ = vdis;
+  for (const auto& [id, pause] : pauses) {
+    if (complete) {
+      const auto live = world_.vdis.at(services::catalog_vdi(world_.kind.prefix, id));
+      VolumeDevice from(world_, fiber, live->volume), to(world_, fiber, vdis.at(live->name));
+      const bool had_space = sim_.now() >= world_.full_until;
+      complete = catalog::copy_catalog(from, to, catalog::CopyOf::checkpoint) == Status::ok;
+      if (had_space && sim_.now() < world_.full_until) sim_.reach("full during a save");
+    }
+    if (world_.admin(fiber, id, {{"do", "catalog-release"}, {"pause", pause}}).contains("error")) complete = false;
   }
-  for (bool rewriting = !vdis.empty(); rewriting;) {
-    const Time since = sim_.now();
-    sim_.sleep(fiber, seconds(1));
-    rewriting = world_.explains_error(since, {.space = true});
-  }
-  --sharing_;
+  if (!complete) return;
+  saved_ = {begin, sim_.now()};
+  saved_vdis_ = std::move(vdis);
 }
 
 std::optional<Interval> Faults::restore(Fiber& fiber) {
@@ -240,6 +244,15 @@ std::optional<Interval> Faults::restore(Fiber& fiber) {
   for (const Time deadline = sim_.now() + seconds(10); !world_.attachments.empty();) {
     if (sim_.now() > deadline) sim_.fail("an offline service keeps {} attached", world_.attachments[0]->vdi->name);
     sim_.sleep(fiber, milliseconds(50));
+  }
+  for (auto& [name, volume] : saved_vdis_) {
+    if (!world_.catalog_on(name)) continue;
+    Volume staged(volume.size());
+    VolumeDevice from(world_, fiber, volume), to(world_, fiber, staged);
+    if (catalog::copy_catalog(from, to, catalog::CopyOf::last_commit) != Status::ok ||
+        catalog::take_reserve(to) != Status::ok)
+      sim_.fail("the saved {} cannot be restored", name);
+    volume = std::move(staged);
   }
   world_.vdis.clear();
   for (const auto& [name, volume] : saved_vdis_) world_.create(name, volume);

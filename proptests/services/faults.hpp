@@ -44,7 +44,6 @@ class Faults {
   Workload& workload_;
   std::vector<Kind> enabled_;
   std::size_t running_ = 0;
-  std::size_t sharing_ = 0;  // saves whose holders have not yet had the time to rewrite their catalogs
   std::optional<Interval> saved_;
   std::map<std::string, Volume> saved_vdis_;
 };

@@ -120,7 +120,6 @@ void World::on_io_status(const std::string& vdi, Status status) {
 
 bool World::explains_error(Time begin, const Needs& needs, bool retryable) const {
   if (retryable && begin <= disturbed_until_) return true;
-  if (no_reserve_until != 0 && begin <= no_reserve_until + reopen_time) return true;
   if (needs.space && full_until != 0 && begin <= full_until + space_lag) return true;
   for (CatalogId catalog = 0; catalog < services::max_catalogs; ++catalog)
     if (begin <= unreadable_until_[catalog] && (catalog == 0 || needs.catalog.value_or(catalog) == catalog))

@@ -69,7 +69,6 @@ class World {
   std::vector<Process*> nodes;                             // the latest process of each
 
   Time full_until = 0, calls_fail_until = 0;
-  Time no_reserve_until = 0;                    // the cluster filled while a save shared the blocks of the catalogs
   bool reports_full = true;                     // false: one drive is full, which the total does not show
   std::map<std::uint32_t, Time> damaged_until;  // by content ID
   Time lock_changed = 0;                        // when a lock was last granted or ended

@@ -26,6 +26,7 @@ struct Job {
 constexpr Time idle_time = milliseconds(500);  // without a commit
 constexpr Time longest_checkpoint_interval = seconds(30), retry_when_full = seconds(1);
 constexpr PageNumber freed_pages_per_checkpoint = 1024;
+constexpr std::uint64_t held_log_factor = 16;  // bounds the memory for logged pages, and the replay at a takeover
 
 }  // namespace
 
@@ -36,7 +37,7 @@ struct Catalog::Impl : std::enable_shared_from_this<Impl> {
   CatalogOptions options;
   services::Worker* worker = nullptr;  // a job must not own its worker
 
-  Time changed_at = 0, checkpointed_at = 0, retry_at = 0, unshare_at = 0;
+  Time changed_at = 0, checkpointed_at = 0, retry_at = 0;
   bool rested = false;  // PageStore::rest has succeeded since the last change
 
   std::mutex mutex;  // of what follows
@@ -44,7 +45,8 @@ struct Catalog::Impl : std::enable_shared_from_this<Impl> {
   bool stopping = false, running = false;
   std::uint64_t pause = 0;
 
-  std::atomic<bool> lost = false, resumed = false;
+  std::atomic<bool> lost = false;
+  std::atomic<std::uint64_t> hold = 0;  // its token; cleared before each checkpoint
   std::atomic<Time> lease_end = 0;
   std::atomic<std::uint64_t> operations = 0;
 
@@ -52,9 +54,8 @@ struct Catalog::Impl : std::enable_shared_from_this<Impl> {
   void wake() {
     if (!std::exchange(running, true)) worker->post([self = shared_from_this()] { self->run(); });
   }
-  bool may_unshare() const { return vfs->store().has_shared() && options.clock() >= unshare_at; }
-  bool has_background_work() const { return !lost && (resumed || vfs->store().has_untrimmed() || may_unshare()); }
-  Status prepare_snapshot();
+  bool has_background_work() const { return !lost && vfs->store().has_untrimmed(); }
+  Status begin_hold(std::uint64_t token);
   void run();
   void renew_lease();
   Status execute(Work& work);
@@ -84,6 +85,7 @@ void Catalog::Impl::run() {
     if (!lost) maintain();
     for (Job& job : batch) job.done(job.status);
   }
+  hold = 0;
   if (!lost.exchange(true) && !rested) vfs->store().rest();
   database.reset();
   vfs.reset();
@@ -139,6 +141,7 @@ void Catalog::Impl::carry_out(std::vector<Job>& batch) {
     job.status = execute(job.work);
     if (store.has_transaction() && !store.fits_in_log()) {
       job.status = commit();
+      hold = 0;
       store.checkpoint();
     }
     if (store.has_transaction()) {
@@ -158,29 +161,31 @@ void Catalog::Impl::carry_out(std::vector<Job>& batch) {
 void Catalog::Impl::maintain() {
   PageStore& store = vfs->store();
   const Time now = options.clock();
-  const bool after_snapshot = resumed.exchange(false);
-  if (after_snapshot) store.on_snapshot();
-  const bool idle = after_snapshot || now - changed_at >= idle_time;
+  if (store.log_frames() >= held_log_factor * options.checkpoint_frames) hold = 0;
+  const bool idle = now - changed_at >= idle_time;
   // Random changes to a larger database hit the same page less often, so it takes a longer log to combine them.
   const auto longest_log =
       std::clamp<std::uint64_t>(store.header().used() / 4, options.checkpoint_frames, 4 * options.checkpoint_frames);
   const bool due = idle || store.log_frames() >= longest_log ||
                    store.freed_since_checkpoint() >= freed_pages_per_checkpoint ||
                    now - checkpointed_at >= longest_checkpoint_interval;
-  if (after_snapshot || (due && !rested && now >= retry_at)) {
+  if (due && hold == 0 && !rested && now >= retry_at) {
     const bool done = (idle ? store.rest() : store.checkpoint()) == Status::ok;
     rested = idle && done;
     checkpointed_at = now;
     if (!done) retry_at = now + retry_when_full;
   }
   if (store.has_untrimmed()) store.trim_some();
-  if (may_unshare() && store.unshare_some() != Status::ok) unshare_at = now + retry_when_full;
   if (store.lost()) lost = true;
 }
 
-Status Catalog::Impl::prepare_snapshot() {
-  const Status status = lost ? Status::unavailable : vfs->store().prepare_snapshot();
-  if (status == Status::ok) return status;
+Status Catalog::Impl::begin_hold(std::uint64_t token) {
+  hold = 0;
+  const Status status = lost ? Status::unavailable : vfs->store().rest();
+  if (status == Status::ok) {
+    hold = token;
+    return status;
+  }
   const std::lock_guard lock(mutex);
   pause = 0;
   wake();
@@ -246,19 +251,20 @@ void Catalog::pause(std::uint64_t token, Done done) {
   const std::lock_guard lock(impl_->mutex);
   const bool possible = !impl_->stopping && impl_->pause == 0;
   if (possible) impl_->pause = token;
-  worker_->post([self = impl_, possible, paused = std::move(done)]() mutable {
-    paused(possible ? self->prepare_snapshot() : Status::busy);
+  worker_->post([self = impl_, possible, token, paused = std::move(done)]() mutable {
+    paused(possible ? self->begin_hold(token) : Status::busy);
   });
 }
 
 bool Catalog::resume(std::uint64_t token) {
   const std::lock_guard lock(impl_->mutex);
   if (token == 0 || impl_->pause != token) return false;
-  impl_->resumed = true;
   impl_->pause = 0;
   impl_->wake();
   return true;
 }
+
+bool Catalog::release(std::uint64_t token) { return token != 0 && impl_->hold.compare_exchange_strong(token, 0); }
 
 std::uint64_t Catalog::operations() const { return impl_->operations; }
 

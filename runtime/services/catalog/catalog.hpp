@@ -68,10 +68,12 @@ class Catalog {
   void confirm(Done done);
 
   // Nothing is written to the device from `done` until resume() gets the same nonzero token; work waits meanwhile.
-  // This is for snapshots of the device. A full cluster refuses it with `no_space`: deletes would fail afterwards.
+  // A pause also checkpoints and begins a hold: until release(), checkpoints are put off, so that the database can be
+  // copied (copy.hpp). The hold is broken by another pause, or if the log cannot grow or gets too long.
   void pause(std::uint64_t token, Done done);
-  bool resume(std::uint64_t token);  // false if that pause is not in force
-  std::uint64_t operations() const;  // pieces of work so far
+  bool resume(std::uint64_t token);   // false if that pause is not in force
+  bool release(std::uint64_t token);  // false if the hold was broken; confirm() afterwards rules out a takeover
+  std::uint64_t operations() const;   // pieces of work so far
 
  private:
   struct Impl;

@@ -38,12 +38,6 @@ Status write_zeros(BlockDevice& device, std::uint64_t offset, std::uint64_t leng
   return Status::ok;
 }
 
-Status probe_space(BlockDevice& device, std::uint64_t length) {
-  const Status written = write_zeros(device, scratch_offset, length);
-  const Status trimmed = device.trim(scratch_offset, length);
-  return written == Status::ok ? trimmed : written;
-}
-
 void PageWriter::add(PageNumber number, const Page& page) {
   constexpr std::size_t max_buffered = 256;
   if (runs_.empty() || runs_.back().first + runs_.back().second != number) runs_.emplace_back(number, 0);
@@ -75,7 +69,6 @@ std::expected<FileSizes, Status> read_sizes(BlockDevice& device) {
   FileSizes sizes{in.u64(), in.u64(), in.u64()};
   if (!known || in.u32() != crc32c(bytes.data(), sizes_bytes) || sizes.log > database_offset - log_offset)
     return std::unexpected(Status::invalid);
-  sizes.shared = in.u8() != 0;
   return sizes;
 }
 
@@ -84,7 +77,6 @@ Status write_sizes(BlockDevice& device, const FileSizes& sizes) {
   Writer out(record);
   for (const std::uint64_t field : {sizes_magic, sizes.journal, sizes.log, sizes.database}) out.u64(field);
   out.u32(crc32c(record.data(), record.size()));
-  out.u8(sizes.shared ? 1 : 0);
   record.resize(block_size);
   const BlockDevice::Piece piece{0, std::as_bytes(std::span(record))};
   return device.write({&piece, 1});

@@ -4,7 +4,7 @@
 //   block 0    the sizes of the files: one sector, so it is written whole or not at all
 //   block 1    who holds the catalog (holder.hpp)
 //   block 2    a copy of the schema, for salvage
-//   4 MB       rollback journal: earlier releases use it while they create the database; now scratch space
+//   4 MB       rollback journal: earlier releases use it while they create the database
 //   1 GB       write-ahead log
 //   64 GB      database, to the end of the device
 #pragma once
@@ -20,7 +20,7 @@
 namespace sd::catalog {
 
 inline constexpr std::uint64_t holder_offset = block_size, schema_offset = 2ull * block_size;
-inline constexpr std::uint64_t scratch_offset = 4ull << 20, log_offset = 1ull << 30, database_offset = 64ull << 30;
+inline constexpr std::uint64_t log_offset = 1ull << 30, database_offset = 64ull << 30;
 inline constexpr std::uint64_t least_device = 128ull << 30;  // what is not written takes no space
 
 using PageNumber = std::uint32_t;                  // from 1
@@ -41,8 +41,6 @@ void put32(std::byte* to, std::uint32_t value);
 void move_pages(Pages& from, Pages& to);
 // Writes zeros, which take space, unlike a trim.
 Status write_zeros(BlockDevice& device, std::uint64_t offset, std::uint64_t length);
-// Whether the cluster accepts that many more bytes now.
-Status probe_space(BlockDevice& device, std::uint64_t length);
 
 // Writes pages of the database, adjacent ones as one piece.
 class PageWriter {
@@ -61,7 +59,6 @@ class PageWriter {
 // Block 0, in bytes. A size may be larger than the contents of its file. A log of size 0 holds no commit.
 struct FileSizes {
   std::uint64_t journal = 0, log = 0, database = 0;
-  bool shared = false;  // pages may belong to a snapshot of the VDI; a hint that earlier releases ignore
   friend bool operator==(const FileSizes&, const FileSizes&) = default;
 };
 // not_found: the block is all zeros. invalid: it holds something else.

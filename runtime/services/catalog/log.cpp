@@ -146,9 +146,8 @@ Status Log::allocate(std::uint64_t frames) {
 Status Log::prepare(std::uint64_t pages) {
   if (const Status status = allocate(frames_ + pages); status != Status::ok) return status;
   // Earlier releases ignore the log of a database of size 0.
-  return record({.log = std::max(sizes_.log, round_up(allocated_, size_step)),
-                 .database = std::max(sizes_.database, size_step),
-                 .shared = shared()});
+  return record(
+      {.log = std::max(sizes_.log, round_up(allocated_, size_step)), .database = std::max(sizes_.database, size_step)});
 }
 
 Status Log::append(const Pages& pages, PageNumber database_pages, bool durable) {
@@ -200,9 +199,7 @@ Status Log::flush() {
 }
 
 Status Log::record_database_size(PageNumber database_pages) {
-  return record({.log = sizes_.log,
-                 .database = round_up(std::uint64_t{database_pages} * block_size, size_step),
-                 .shared = shared()});
+  return record({.log = sizes_.log, .database = round_up(std::uint64_t{database_pages} * block_size, size_step)});
 }
 
 // The new header must be durable before any frame is overwritten: a part of the old log, replayed over the
@@ -236,7 +233,7 @@ Status Log::shrink(std::uint64_t frames) {
     if (status != Status::ok && !is_damage(status)) return status;
     extent_ = kept;
   }
-  return record({.database = sizes_.database, .shared = shared()});
+  return record({.database = sizes_.database});
 }
 
 }  // namespace sd::catalog

@@ -33,14 +33,6 @@ class Log {
   Status restart();
   // Marks a log without frames as empty, so that damage to it is harmless, and frees all but `frames` of its space.
   Status shrink(std::uint64_t frames);
-  bool shared() const { return sizes_.shared; }
-  Status record_shared(bool now) { return record({0, sizes_.log, sizes_.database, now}); }
-  // After a snapshot of the VDI, overwriting needs space again.
-  void forget_allocation() {
-    allocated_ = 0;
-    sizes_recorded_ = false;
-    if (frames_ == 0) tail_.reset();
-  }
 
  private:
   using Checksum = std::array<std::uint32_t, 2>;

@@ -6,7 +6,7 @@
 namespace sd::catalog {
 
 namespace {
-constexpr PageNumber growth_step = 64, unshare_step = 256;
+constexpr PageNumber growth_step = 64;
 constexpr int trims_per_step = 16;
 }  // namespace
 
@@ -84,21 +84,6 @@ Status PageSpace::trim_some() {
     if (status != Status::ok && !is_damage(status)) return status;
   }
   return Status::ok;
-}
-
-Status PageSpace::unshare_some() {
-  while (is_hole(shared_)) --shared_;
-  const PageNumber count = std::min(shared_, unshare_step), first = shared_ - count + 1;
-  std::vector<Page> pages(count);
-  const Status read = device_.read(offset_of(first), std::as_writable_bytes(std::span(pages)));
-  if (read != Status::ok && !is_damage(read)) return read;
-  PageWriter writer(device_);
-  for (PageNumber i = 0; i < count; ++i)
-    if (!is_hole(first + i) && (read == Status::ok || device_.read(offset_of(first + i), pages[i]) == Status::ok))
-      writer.add(first + i, pages[i]);
-  const Status status = writer.finish();
-  if (status == Status::ok) shared_ -= count;
-  return status;
 }
 
 }  // namespace sd::catalog

@@ -25,11 +25,6 @@ class PageSpace {
   bool has_untrimmed() const { return !untrimmed_.empty(); }
   Status trim_some();
 
-  // Overwriting a page that is shared with a snapshot needs space, so all pages are rewritten ahead of need.
-  void begin_unsharing() { shared_ = static_cast<PageNumber>(holes_.size() - 1); }
-  bool has_shared() const { return shared_ > 0; }
-  Status unshare_some();
-
  private:
   Status extend(std::uint64_t pages);
   Status fill(std::vector<PageNumber> pages);
@@ -37,7 +32,6 @@ class PageSpace {
   BlockDevice& device_;
   std::vector<bool> holes_;            // by page number; pages beyond its end have no space
   std::vector<PageNumber> untrimmed_;  // were holes when they were added; ascending within each search
-  PageNumber shared_ = 0;              // the pages up to this one
   bool searched_ = false;
 };
 

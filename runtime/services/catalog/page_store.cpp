@@ -45,7 +45,6 @@ std::expected<std::unique_ptr<PageStore>, std::string> PageStore::open(BlockDevi
     return std::unexpected(needs_salvage("the first page of the database"));
   if (status != Status::ok) return std::unexpected(cannot_use(status));
   store->space_ = std::make_unique<PageSpace>(device, store->committed_.pages);
-  if (store->log_.shared()) store->space_->begin_unsharing();
   if (store->rest() == Status::unavailable) return std::unexpected(cannot_use(Status::unavailable));
   return store;
 }
@@ -141,28 +140,6 @@ Status PageStore::rest() {
   if (status == Status::ok) status = allocate_reserve();
   if (checked(status) != Status::unavailable) checked(log_.flush());
   return checked(status);
-}
-
-Status PageStore::prepare_snapshot() {
-  if (const Status status = rest(); status != Status::ok) return status;
-  Status status = probe_space(device_, 2 * reserved_frames(committed_) * block_size);
-  if (status == Status::ok) status = log_.record_shared(true);
-  return checked(status == Status::ok ? log_.flush() : status);
-}
-
-void PageStore::on_snapshot() {
-  log_.forget_allocation();
-  space_->begin_unsharing();
-  Page holder;  // a successor must be able to overwrite it
-  const BlockDevice::Piece piece{holder_offset, holder};
-  if (device_.read(holder_offset, holder) == Status::ok) checked(device_.write({&piece, 1}));
-}
-
-Status PageStore::unshare_some() {
-  Status status = space_->unshare_some();
-  if (status != Status::ok || space_->has_shared()) return checked(status);
-  status = device_.flush();
-  return checked(status == Status::ok ? log_.record_shared(false) : status);
 }
 
 }  // namespace sd::catalog

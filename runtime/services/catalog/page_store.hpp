@@ -41,15 +41,9 @@ class PageStore {
   // The following need an empty batch.
   std::uint64_t log_frames() const { return log_.frames(); }
   PageNumber freed_since_checkpoint() const;
-  Status checkpoint();
+  Status checkpoint();  // nothing else changes the pages that were in use at the previous one
   // Checkpoints, and brings the reserve to its size. Until the next commit, nothing depends on the log.
   Status rest();
-  // A snapshot takes over all blocks. Before it: fails unless the cluster has the space to replace the reserve.
-  Status prepare_snapshot();
-  // After it: rest() and unshare_some() take the space again.
-  void on_snapshot();
-  bool has_shared() const { return !lost_ && space_->has_shared(); }
-  Status unshare_some();
   bool has_untrimmed() const { return !lost_ && space_->has_untrimmed(); }
   void trim_some() { checked(space_->trim_some()); }
 

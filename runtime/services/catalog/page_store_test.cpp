@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "core/base/random.hpp"
+#include "runtime/services/catalog/copy.hpp"
 #include "runtime/services/catalog/memory_catalog_test.hpp"
 
 namespace sd::catalog {
@@ -118,22 +119,50 @@ TEST(CatalogSpace, ARefusedCommitIsReportedAsASuccessorFindsIt) {
   }
 }
 
-TEST(CatalogSpace, IsTakenAgainAfterASaveAndAfterARestore) {
-  C saved(filled(300, 3000));
-  (*saved.opened)->pause(1, [&](Status) { saved.device->snapshot(); });
-  saved.drain();
-  C restored(*saved.device);
-  (*saved.opened)->resume(1);
-  for (C* catalog : {&saved, &restored}) {
-    catalog->idle();
-    EXPECT_FALSE(read_sizes(*catalog->device).value().shared);
-    catalog->device->full = true;
-    Status paused = ok;
-    (*catalog->opened)->pause(2, [&](Status status) { paused = status; });
-    for (int n = 0; n < 290; ++n) ASSERT_EQ(catalog->run(C::remove(n, n + 1)), ok) << n;
-    EXPECT_EQ(paused, no_space);
-    EXPECT_EQ(C(*catalog->device).count(0, 300), 10);
+void begin_hold(C& catalog) {
+  (*catalog.opened)->pause(1, [](Status status) { EXPECT_EQ(status, Status::ok); });
+  catalog.drain();
+  EXPECT_TRUE((*catalog.opened)->resume(1));
+}
+
+TEST(CatalogCopy, ShowsThePauseAndNeedsNoMoreSpace) {
+  C live(filled(300, 3000));
+  live.run(C::remove(200, 300));
+  begin_hold(live);
+  live.run(C::remove(0, 100));
+  live.fill(300, 500, 3000);
+  live.idle();
+  MemoryDevice copy;
+  ASSERT_EQ(copy_catalog(*live.device, copy, CopyOf::checkpoint), ok);
+  EXPECT_TRUE((*live.opened)->release(1));
+  ASSERT_EQ(take_reserve(copy), ok);
+  copy.full = true;
+  C restored(copy);
+  EXPECT_EQ(restored.value("PRAGMA integrity_check"), "ok");
+  EXPECT_EQ(restored.count(0, 200), 200);
+  for (int n = 0; n < 190; ++n) ASSERT_EQ(restored.run(C::remove(n, n + 1)), ok) << n;
+  EXPECT_EQ(C(*restored.device).count(0, 500), 10);
+}
+
+TEST(CatalogCopy, AFullClusterOrALongLogBreaksTheHold) {
+  for (const bool full : {false, true}) {
+    C live(filled(300, 3000), {.checkpoint_frames = full ? 4096u : 8u});
+    begin_hold(live);
+    live.device->full = full;
+    for (int n = 0; n < 290; ++n) ASSERT_EQ(live.run(C::remove(n, n + 1)), ok) << n;
+    EXPECT_FALSE((*live.opened)->release(1));
+    EXPECT_EQ(C(*live.device).count(0, 300), 10);
   }
+}
+
+TEST(CatalogCopy, IncludesTheLogAfterACrashAndReportsDamage) {
+  C live(filled(300, 3000));
+  live.fill(300, 310, 3000);
+  MemoryDevice copy, second;
+  ASSERT_EQ(copy_catalog(*live.device, copy, CopyOf::last_commit), ok);
+  EXPECT_EQ(C(copy).count(0, 310), 310);
+  copy.damaged.insert(copy.find(C::mark(7)));
+  EXPECT_EQ(copy_catalog(copy, second, CopyOf::last_commit), Status::damaged);
 }
 
 TEST(CatalogSpace, ReturnsAtThePaceOfDeletion) {

@@ -9,6 +9,7 @@ namespace sd::services {
 namespace {
 constexpr Time route_retry = milliseconds(20), call_timeout = seconds(120);
 constexpr Time longest_pause = seconds(30);  // in case the caller dies before it resumes the catalog
+constexpr Time longest_hold = seconds(600);  // or before it releases the hold
 }  // namespace
 
 Host::Route Host::route(Fiber& fiber, CatalogId catalog, Time deadline) {
@@ -64,12 +65,15 @@ Json Host::dispatch(Fiber& fiber, const Json& request) {
   if (operation == "report") return on_report(request);
   const auto catalog = static_cast<CatalogId>(std::min<std::uint64_t>(request.value("catalog", 0ull), max_catalogs));
   // A paused catalog admits nothing.
-  if (operation == "catalog-resume" && catalog < max_catalogs)
-    if (const auto& held = candidates_[catalog].catalog())
-      return held->resume(request.at("pause").get<std::uint64_t>()) &&
+  if (const bool resume = operation == "catalog-resume";
+      (resume || operation == "catalog-release") && catalog < max_catalogs)
+    if (const auto held = candidates_[catalog].catalog()) {
+      const auto pause = request.at("pause").get<std::uint64_t>();
+      return (resume ? held->resume(pause) : held->release(pause)) &&
                      fiber.wait_for<Status>([&](auto done) { held->confirm(std::move(done)); }) == Status::ok
                  ? Json::object()
                  : failure(409, "the pause has expired, or the holder has changed");
+    }
   for (const Time deadline = env_.now() + takeover_timeout;; on_unreachable(fiber)) {
     const Route to = route(fiber, catalog, deadline);
     if (to.local) return call_here(fiber, catalog, *to.local, request);
@@ -95,6 +99,9 @@ Json Host::call_here(Fiber& fiber, CatalogId catalog, Service& service, const Js
   if (paused == Status::no_space) return failure(507, "the cluster is too full for a save");
   if (paused != Status::ok) return failure(503, "the catalog is paused already, or its holder is changing");
   env_.after(longest_pause, [held, pause] { held->resume(pause); });
+  env_.after(longest_hold, [weak = std::weak_ptr(held), pause] {
+    if (const auto open = weak.lock()) open->release(pause);
+  });
   return {{"pause", pause}};
 }
 

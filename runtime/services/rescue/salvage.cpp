@@ -6,6 +6,7 @@
 
 #include "runtime/backup/interruption.hpp"
 #include "runtime/services/catalog/salvage.hpp"
+#include "runtime/services/rescue/copies.hpp"
 #include "runtime/services/rescue/saves.hpp"
 #include "runtime/services/rescue/vdi_device.hpp"
 
@@ -25,6 +26,7 @@ void rebuild(const Service& service, CatalogId id, SalvageResult& result) {
   from.rethrow();
   to.rethrow();
   if (!salvaged) throw CommandError(exit_code::failed, fmt::format("cannot salvage {}: {}", vdi, salvaged.error()));
+  take_reserve(service.cluster, target);
   result.rows += salvaged->rows;
   for (const std::string& loss : salvaged->losses) result.losses.push_back({id, vdi, loss});
 }

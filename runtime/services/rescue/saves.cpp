@@ -7,11 +7,11 @@
 #include <ctime>
 #include <map>
 
+#include "core/client/internal_vdis.hpp"
 #include "core/services/nfs/label.hpp"
 #include "runtime/backup/archive_tasks.hpp"
 #include "runtime/backup/interruption.hpp"
-#include "runtime/services/catalog/format.hpp"
-#include "runtime/services/rescue/vdi_device.hpp"
+#include "runtime/services/rescue/copies.hpp"
 
 namespace sd::rescue {
 
@@ -63,60 +63,83 @@ CommandError changed_meanwhile() {
                       "the service's VDIs or holders changed during the save; nothing was saved, so retry");
 }
 
-Names snapshot_all(const Service& service, const std::string& tag) {
+bool is_catalog(const Service& service, const std::string& vdi) {
+  return client::catalog_of_vdi(service.prefix, vdi).has_value();
+}
+
+void clone_snapshot(const Service& service, const std::string& name, const std::string& vdi) {
+  const std::string source = vdi.contains('@') ? vdi : fmt::format("{}@{}", vdi, marker_of(service, name));
+  service.cluster.call(client::VdiClone{source, saved_vdi(service, name, vdi)});
+  if (source != vdi) delete_if_present(service.cluster, source);
+}
+
+// Returns all VDIs of the service, including the catalogs.
+Names snapshot_data(const Service& service, const std::string& tag) {
   Names vdis = names_of(service.vdis());
   for (const std::string& vdi : vdis) {
     backup::stop_if_interrupted();
-    if (!vdi.contains('@')) backup::take_snapshot(service.cluster, vdi, tag);
+    if (!vdi.contains('@') && !is_catalog(service, vdi)) backup::take_snapshot(service.cluster, vdi, tag);
   }
   if (vdis != names_of(service.vdis())) throw changed_meanwhile();
   return vdis;
 }
 
-// Does for each catalog what its holder does at a pause.
-Names snapshot_offline(const Service& service, const std::string& tag) {
+Names capture_offline(const Service& service, const std::string& name) {
+  const std::string tag = marker_of(service, name);
   for (const CatalogId id : service.catalogs()) {
-    VdiDevice device(service.cluster, service.catalog_vdi(id));
-    if (auto sizes = catalog::read_sizes(device)) {
-      sizes->shared = true;
-      if (catalog::probe_space(device, 1u << 20) == Status::ok) catalog::write_sizes(device, *sizes);
-    }
-    device.rethrow();
+    const std::string vdi = service.catalog_vdi(id);
+    if (copy_catalog_vdi(service.cluster, vdi, saved_vdi(service, name, vdi), catalog::CopyOf::last_commit)) continue;
+    // Only a clone keeps unreadable blocks unreadable, which a salvage relies on.
+    backup::take_snapshot(service.cluster, vdi, tag);
+    clone_snapshot(service, name, vdi);
   }
-  return snapshot_all(service, tag);
+  return snapshot_data(service, tag);
 }
 
-Names snapshot_paused(const Service& service, const std::string& tag) {
+// Ends a pause or a hold. True if it lasted until now.
+bool lasted(const Service& service, CatalogId id, const char* operation, const Json& pause) try {
+  service.ask(id, operation, pause);
+  return true;
+} catch (const CommandError&) {
+  return false;
+}
+
+void copy_held(const Service& service, const std::string& name, CatalogId id, const Json& pause) {
+  const std::string vdi = service.catalog_vdi(id);
+  const bool whole = copy_catalog_vdi(service.cluster, vdi, saved_vdi(service, name, vdi), catalog::CopyOf::checkpoint);
+  if (!lasted(service, id, "catalog-release", pause))
+    throw CommandError(exit_code::not_now,
+                       fmt::format("{} changed while it was copied; nothing was saved, so retry", vdi));
+  if (!whole)
+    throw CommandError(exit_code::failed,
+                       fmt::format("{} is damaged and cannot be saved; run `dog catalog check`", vdi));
+}
+
+Names capture_online(const Service& service, const std::string& name) {
   const std::vector<CatalogId> catalogs = service.catalogs();
   for (const CatalogId catalog : catalogs) service.ask_until_done(catalog, "catalog-status");
   std::map<CatalogId, Json> pauses;
-  const auto resume_all = [&] {
-    bool held = true;  // each pause lasted until now
-    for (const auto& [catalog, pause] : pauses) {
-      try {
-        service.ask(catalog, "catalog-resume", pause);
-      } catch (const CommandError&) {
-        held = false;
-      }
-    }
-    return held;
-  };
   Names vdis;
   undo_on_failure(
       [&] {
         // The first catalog is paused last: the others may need it to start.
         for (auto at = catalogs.rbegin(); at != catalogs.rend(); ++at)
           pauses.emplace(*at, service.ask(*at, "catalog-pause"));
-        vdis = snapshot_all(service, tag);
+        vdis = snapshot_data(service, marker_of(service, name));
         if (catalogs != service.catalogs()) throw changed_meanwhile();
+        for (const auto& [id, pause] : pauses)
+          if (!lasted(service, id, "catalog-resume", pause)) throw changed_meanwhile();
+        for (const auto& [id, pause] : pauses) copy_held(service, name, id, pause);
       },
-      resume_all);
-  if (!resume_all()) throw changed_meanwhile();
+      [&] {
+        for (const char* operation : {"catalog-resume", "catalog-release"})
+          for (const auto& [id, pause] : pauses) lasted(service, id, operation, pause);
+      });
   return vdis;
 }
 
 SaveInfo make_save(const Service& service, const std::string& name,
-                   Names (*snapshot)(const Service&, const std::string&)) {
+                   Names (*capture)(const Service&, const std::string&)) {
   backup::VdiClient& cluster = service.cluster;
   const std::string marker = marker_of(service, name);
   if (service.catalogs().empty())
@@ -128,12 +151,9 @@ SaveInfo make_save(const Service& service, const std::string& name,
       [&] {
         const std::string time = fmt::format("{:%FT%TZ}", fmt::gmtime(std::time(nullptr)));
         cluster.call_until_done(client::VdiSetAttribute{marker, "time", time});
-        const Names vdis = snapshot(service, marker);
-        for (const std::string& vdi : vdis) {
-          const std::string source = vdi.contains('@') ? vdi : fmt::format("{}@{}", vdi, marker);
-          cluster.call(client::VdiClone{source, saved_vdi(service, name, vdi)});
-          if (source != vdi) delete_if_present(cluster, source);
-        }
+        const Names vdis = capture(service, name);
+        for (const std::string& vdi : vdis)
+          if (!is_catalog(service, vdi)) clone_snapshot(service, name, vdi);
         cluster.call_until_done(client::VdiSetAttribute{marker, "vdis", std::to_string(vdis.size())});
       },
       [&] { discard(service, marker); });
@@ -157,15 +177,38 @@ Members restorable_members(const Service& service, const std::string& marker, co
   return members;
 }
 
+std::string staged_vdi(std::string_view vdi) { return fmt::format(".restore{}", vdi); }
+
+void discard_staged(const Service& service) {
+  for (const std::string& vdi : names_of(backup::all_vdis(service.cluster), staged_vdi(service.prefix)))
+    delete_if_present(service.cluster, vdi);
+}
+
+// Takes all the space that a restore needs, before anything is replaced.
+void stage_catalogs(const Service& service, const Members& members) {
+  discard_staged(service);
+  for (const auto& [vdi, member] : members) {
+    if (!is_catalog(service, vdi)) continue;
+    if (copy_catalog_vdi(service.cluster, member, staged_vdi(vdi), catalog::CopyOf::last_commit))
+      take_reserve(service.cluster, staged_vdi(vdi));
+    else
+      service.cluster.call(client::VdiClone{member, staged_vdi(vdi)});  // with its damage, for a salvage
+  }
+}
+
 void restore_members(const Service& service, const std::string& name, const Members& members) {
   const backup::Interruptible interruptible;
   while_offline(service, [&] {
+    undo_on_failure([&] { stage_catalogs(service, members); }, [&] { discard_staged(service); });
     begin_change(service, {"restore", name});
     for (const auto& [vdi, member] : members) {
       backup::stop_if_interrupted();
       const std::size_t at = vdi.find('@');
       delete_if_present(service.cluster, vdi.substr(0, at));
-      service.cluster.call(client::VdiClone{member, vdi.substr(0, at)});
+      if (is_catalog(service, vdi))
+        service.cluster.call(client::VdiRename{staged_vdi(vdi), vdi});
+      else
+        service.cluster.call(client::VdiClone{member, vdi.substr(0, at)});
       if (at == vdi.npos) continue;
       delete_if_present(service.cluster, vdi);
       backup::take_snapshot(service.cluster, vdi.substr(0, at), vdi.substr(at + 1));
@@ -202,13 +245,13 @@ void delete_save(const Service& service, const std::string& name) {
 }
 
 SaveInfo save_while_offline(const Service& service, const std::string& name) {
-  return make_save(service, name, snapshot_offline);
+  return make_save(service, name, capture_offline);
 }
 
 SaveInfo save(const Service& service, const std::string& name) {
   if (const auto change = unfinished_change(service)) throw stays_offline(service, *change);
   const backup::Interruptible interruptible;
-  if (service.is_held()) return make_save(service, name, snapshot_paused);
+  if (service.is_held()) return make_save(service, name, capture_online);
   if (service.is_offline()) return save_while_offline(service, name);  // the marker is another command's
   SaveInfo made;
   while_offline(service, [&] { made = save_while_offline(service, name); });

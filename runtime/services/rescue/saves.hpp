@@ -1,4 +1,5 @@
-// A save is a clone of each VDI of a service, all from one moment, and a marker that says when it is complete:
+// A save is a copy of each catalog of a service and a clone of each of its other VDIs, all from one moment, and a
+// marker that says when it is complete:
 //
 //   .save.s3.monday                          the marker
 //   .save.s3.monday+.http.catalog

@@ -6,6 +6,7 @@
 
 #include "runtime/backup/memory_cluster_test.hpp"
 #include "runtime/services/catalog/catalog.hpp"
+#include "runtime/services/rescue/copies.hpp"
 #include "runtime/services/rescue/inspect.hpp"
 #include "runtime/services/rescue/salvage.hpp"
 #include "runtime/services/rescue/vdi_device.hpp"
@@ -33,8 +34,14 @@ struct HeldCluster final : backup::VdiClient {
 class Rescue : public backup::MemoryClusterTest {
  protected:
   Rescue() {
-    for (const char* name : {".fs..catalog", ".fs..1.catalog", ".fs.a", ".fs..data.a", ".http.catalog", "vm"})
-      add(name);
+    create("template", catalog::least_device);
+    const auto one_row = [](catalog::Database& db) { db.script("CREATE TABLE t AS SELECT 1 AS n"); };
+    EXPECT_TRUE(catalog::Catalog::open(std::make_shared<VdiDevice>(vdis, "template"), one_row));
+    for (const char* name : {".fs..catalog", ".fs..1.catalog"}) {  // the same bytes as a restore writes
+      EXPECT_TRUE(copy_catalog_vdi(vdis, "template", name, catalog::CopyOf::last_commit));
+      take_reserve(vdis, name);
+    }
+    for (const char* name : {".fs.a", ".fs..data.a", ".http.catalog", "vm"}) add(name);
     backup::take_snapshot(vdis, ".fs..data.a", "daily");
     write(".fs..data.a", 0, "after the snapshot");
   }
@@ -78,7 +85,7 @@ TEST_F(Rescue, SnapshotsAreTakenWhileAllCatalogsArePaused) {
     if (request.is<client::VdiSnapshot>()) seen.push_back(paused.size());
   };
   EXPECT_EQ(save(nfs, "one").vdis, 5u);
-  EXPECT_EQ(seen, std::vector<std::size_t>(4, 2));
+  EXPECT_EQ(seen, std::vector<std::size_t>(2, 2)) << "the label and the data, but no catalog";
   EXPECT_TRUE(paused.empty());
   EXPECT_EQ(exit_code_of([&] { save(nfs, "one"); }), exit_code::exists);
   EXPECT_EQ(exit_code_of([&] { save(nfs, "one+"); }), exit_code::usage);
@@ -87,7 +94,7 @@ TEST_F(Rescue, SnapshotsAreTakenWhileAllCatalogsArePaused) {
 
 TEST_F(Rescue, AFailedSaveLeavesNothing) {
   const auto before = cluster.images();
-  for (const char* operation : {"catalog-pause", "catalog-resume"}) {
+  for (const char* operation : {"catalog-pause", "catalog-resume", "catalog-release"}) {
     failing = operation;
     EXPECT_NE(exit_code_of([&] { save(nfs, "one"); }), exit_code::ok);
     EXPECT_TRUE(paused.empty());
@@ -144,7 +151,21 @@ TEST_F(Rescue, AnArchiveBringsBackEveryVdi) {
   EXPECT_EQ(cluster.images(), before);
 }
 
+TEST_F(Rescue, OnlyADamagedCatalogIsClonedAndOnlyOffline) {
+  save(nfs, "whole");
+  EXPECT_EQ(count_requests<client::VdiClone>([&] { restore(nfs, "whole", yes); }), 3);
+  write(".fs..catalog", catalog::database_offset, "damage");
+  EXPECT_EQ(exit_code_of([&] { save(nfs, "one"); }), exit_code::failed);
+  EXPECT_EQ(count_requests<client::VdiClone>([&] { save_while_offline(nfs, "one"); }), 4);
+  const auto saved = cluster.images();
+  change();
+  restore(nfs, "one", yes);
+  EXPECT_EQ(cluster.images(), saved);
+}
+
 TEST_F(Rescue, SalvageChangesNothingOnFailureAndCanBeRunAgain) {
+  delete_if_present(vdis, ".fs..catalog");
+  add(".fs..catalog");
   const auto before = cluster.images();
   EXPECT_EQ(exit_code_of([&] { salvage(nfs, {}); }), exit_code::failed);
   EXPECT_EQ(cluster.images(), before);

@@ -1,0 +1,37 @@
+#include "runtime/services/rescue/copies.hpp"
+
+#include <fmt/format.h>
+
+#include "runtime/services/rescue/vdi_device.hpp"
+
+namespace sd::rescue {
+
+namespace {
+void require_written(const VdiDevice& device, const std::string& vdi, Status status) {
+  device.rethrow();
+  if (status != Status::ok)
+    throw CommandError(exit_code::failed, fmt::format("cannot write the catalog copy {}: {}", vdi, to_string(status)));
+}
+}  // namespace
+
+bool copy_catalog_vdi(backup::VdiClient& cluster, const std::string& source, const std::string& target,
+                      catalog::CopyOf state) {
+  const client::VdiEntry entry = backup::find_vdi(cluster, source);
+  cluster.call(client::VdiCreate{target, entry.size, entry.copies, entry.policy});
+  VdiDevice from(cluster, source), to(cluster, target);
+  const Status status = catalog::copy_catalog(from, to, state);
+  from.rethrow();
+  if (status == Status::damaged) {
+    delete_if_present(cluster, target);
+    return false;
+  }
+  require_written(to, target, status);
+  return true;
+}
+
+void take_reserve(backup::VdiClient& cluster, const std::string& vdi) {
+  VdiDevice device(cluster, vdi);
+  require_written(device, vdi, catalog::take_reserve(device));
+}
+
+}  // namespace sd::rescue

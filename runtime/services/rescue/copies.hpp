@@ -1,0 +1,14 @@
+// Builds catalog VDIs that share no blocks with any other VDI.
+#pragma once
+#include "runtime/services/catalog/copy.hpp"
+#include "runtime/services/rescue/service.hpp"
+
+namespace sd::rescue {
+
+// Creates `target`. False, and no target, if the source is damaged.
+bool copy_catalog_vdi(backup::VdiClient& cluster, const std::string& source, const std::string& target,
+                      catalog::CopyOf state);
+// Lets a new catalog be served even if the cluster fills before its first holder starts.
+void take_reserve(backup::VdiClient& cluster, const std::string& vdi);
+
+}  // namespace sd::rescue
