@@ -202,7 +202,7 @@ void Faults::damage(Fiber& fiber, std::string_view part_of_name) {
 }
 
 // The steps of `dog catalog save`.
-void Faults::save(Fiber& fiber, Attachment&) {
+void Faults::save(Fiber& fiber, Attachment& at) {
   const Time begin = sim_.now();
   const CatalogId catalogs = world_.catalogs();
   std::map<CatalogId, Json> pauses;
@@ -226,6 +226,7 @@ void Faults::save(Fiber& fiber, Attachment&) {
       const auto live = world_.vdis.at(services::catalog_vdi(world_.kind.prefix, id));
       VolumeDevice from(world_, fiber, live->volume), to(world_, fiber, vdis.at(live->name));
       const bool had_space = sim_.now() >= world_.full_until;
+      if (sim_.one_in(6)) start({"full cluster", &Faults::fill}, at);
       complete = catalog::copy_catalog(from, to, catalog::CopyOf::checkpoint) == Status::ok;
       if (had_space && sim_.now() < world_.full_until) sim_.reach("full during a save");
     }
