@@ -3,11 +3,18 @@
 #
 #   scripts/test-nfs.sh [--keep] [--preset NAME] [--long]
 #     --long   also Linux's own client, in a virtual machine (setup.sh --vm installs what that needs)
+#
+# Several catalogs, `/` and locks are in test-nfs-routing.sh.
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 long=0
 read_options '--long!=long' "$@"
 need_binaries
+if [[ -S /run/rpcbind.sock ]]; then  # the nodes must not register with this machine's rpcbind
+  (( ! long )) || { source "$SD_ROOT/scripts/guest.sh" && fetch_kernel; }
+  in_namespaces ip "$@"
+  { PATH=$PATH:/usr/sbin:/sbin ip link set lo up && mount -t tmpfs run /run; } || not_here "the namespaces cannot be set up"
+fi
 private_cluster test-nfs
 nfs_port() { echo $(( SD_BASE_PORT + 20 + 2 * $1 )); }
 start_serving() { start_node "$1" --nfs --nfs-port "$(nfs_port "$1")" --nfs-mount-port $(( $(nfs_port "$1") + 1 )); }
@@ -22,7 +29,7 @@ check "the cluster is formatted with two copies" format_cluster 2
 
 phase "File systems"
 check "there is none yet" eval 'dog_on 0 fs list | grep -q "no file system"'
-check_exit 0 'port=2049,mountport=2050' "one is made" dog_on 0 fs create home --root trust
+check_exit 0 'port=[0-9]+,mountport=' "one is made" dog_on 0 fs create home --root trust
 check_exit 3 'exist|taken|in use' "its name is taken" dog_on 0 fs create home
 check_exit 64 'letters' "a name with a slash is refused" dog_on 0 fs create a/b
 check "another one is read-only" dog_on 0 fs create fixed --access ro
@@ -103,7 +110,7 @@ make_door() {
 
 make_client() {
   mkdir -p "$work/initrd" || return 1
-  tar -c -C "$SD_ROOT" core/nfs core/base docs | tee "$work/initrd/tree.tar" | tar -x -C "$work" || return 1
+  tar -c -C "$SD_ROOT" core/services/nfs core/base docs | tee "$work/initrd/tree.tar" | tar -x -C "$work" || return 1
   (cd "$work" && find core docs -type f -exec md5sum {} +) >"$work/initrd/sums"
   make_initrd "failover net_failover virtio_net sunrpc grace lockd netfs fscache nfs_acl nfs nfsv3" <<'END'
 ifconfig lo 127.0.0.1 && ifconfig eth0 10.0.2.15
@@ -130,6 +137,7 @@ if (( long )); then
   if ! can_boot; then
     warn "QEMU, busybox, cpio or a kernel is missing (scripts/setup.sh --vm): nothing was tested with Linux's client"
   else
+    check "first mounts and locks" env -u SD_IN_NAMESPACES SD_BIN="$SD_BIN" "$SD_ROOT/scripts/test-nfs-linux.sh"
     check "its start-up files are made" make_client
     holder=$(holder)
     # shellcheck disable=SC2046

@@ -92,8 +92,8 @@ run_ctest() { ctest --test-dir "build/$1" -j "$jobs" --output-on-failure --timeo
 
 # Address randomisation beyond 28 bits confuses the thread sanitizer of this compiler.
 without_aslr() { setarch "$(uname -m)" -R "$@"; }
-tsan_tests=(core_base_test runtime_test)
-build_tsan() { configure tsan && without_aslr cmake --build --preset tsan -j "$jobs" --target "${tsan_tests[@]}"; }
+tsan_tests=(core_base_test runtime_{os,net,client,node}_test)
+build_tsan() { configure tsan && without_aslr cmake --build --preset tsan -j "$jobs" --target sheep "${tsan_tests[@]}"; }
 run_tsan() {
   local target
   for target in "${tsan_tests[@]}"; do without_aslr "build/tsan/bin/$target" || return 1; done
@@ -178,7 +178,7 @@ real_programs() {
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
   if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
-  for name in recovery ec vdi dog fencing backup md failover members http security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
+  for name in recovery ec vdi dog fencing backup md failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   step 'test-docs' scripts/test-docs.py
@@ -207,7 +207,7 @@ builds_and_seeds() {
   (( BASHPID == $$ )) || chrt --idle --pid 0 "$BASHPID"
   local some=$(( long ? 2000 : 100 )) lasting=$(( long ? 3000 : 400 )) bugs=(--bugs --seeds 1..4000)
   (( long )) || bugs+=(--common)
-  step 'build sim' build sim --target sheepsim core_gateway_test core_raft_test core_store_test sim_test
+  step 'build sim' build sim --target sheepsim servicesim core_gateway_test core_raft_test core_store_test sim_test
   step 'sim 2000 seeds, probes' $sim --probes --seeds 1..2000 --jobs "$jobs"
   step "sim $some seeds, datagrams" $sim --seeds 1..$some --jobs "$jobs" datagrams=1
   step "sim $some seeds, loops" $sim --seeds 1..$some --jobs "$jobs" disks=3 loops=3 disk_loss=1
@@ -223,12 +223,19 @@ builds_and_seeds() {
   step 'sim regressions' regressions
   step 'sim determinism' $sim --check-determinism --seeds 1..20
   step 'sim planted bugs' $sim "${bugs[@]}" --jobs "$jobs"
+  local service runs=$(( long ? 5000 : 1000 ))
+  for service in s3 nfs; do
+    step "sim $service $runs seeds" build/sim/bin/servicesim $service --seeds 1..$runs --jobs "$jobs"
+    step "sim $service determinism" build/sim/bin/servicesim $service --check-determinism --seeds 1..10
+    step "sim $service planted bugs" build/sim/bin/servicesim $service --bugs --seeds 1..1000 --jobs "$jobs"
+  done
   # The regressions have run above.
   step 'slow unit tests' run_ctest sim -R "$slow" -E 'World\.EveryRegression'
   step 'planted bugs of one machine' build/sim/bin/core_gateway_test --gtest_filter='*PlantedBugs*'
   (( ! long )) || step 'sim compilers agree' compilers_agree 1..400
-  step 'build debug' build debug --target tests fuzzers sheepsim
+  step 'build debug' build debug --target tests fuzzers sheepsim sheep dog sheepfs
   step 'sim debug' build/debug/bin/sheepsim --seeds 1..10 --jobs "$jobs"
+  for service in s3 nfs; do step "sim $service debug" build/debug/bin/servicesim $service --seeds 1..4 --jobs "$jobs"; done
   step 'sim same traces' same_traces 1..5
   local not_now=$timed
   (( long )) || not_now+="|$slow"
@@ -245,8 +252,8 @@ if (( long )); then
   step 'build release' build release --target all
   step 'unit tests release' run_ctest release
 else
-  step 'build release' build release --target programs runtime_test
-  step 'unit tests release' run_ctest release -R '^runtime/'
+  step 'build release' build release --target programs runtime_{os,net,client,node}_test
+  step 'unit tests release' run_ctest release -R '^runtime_(os|net|client|node)/'
 fi
 
 # It watches which of two requests is answered first, and so wants the machine for itself.
@@ -258,8 +265,13 @@ wait
 
 step 'unit tests debug, runtime' run_ctest debug -R "$timed"
 last_steps() {
-  step 'tsan' run_tsan
   step 'fuzz run' fuzz_run
+  step 'tsan' run_tsan
+  local name
+  for name in debug tsan; do step "test-services $name" scripts/sanitized.sh $name scripts/test-services.sh; done
+  (( long )) || return 0
+  for name in http spread nfs sheepfs dog backup; do step "test-$name debug" scripts/sanitized.sh debug "scripts/test-$name.sh"; done
+  for name in http spread nfs; do step "test-$name tsan" scripts/sanitized.sh tsan "scripts/test-$name.sh"; done
 }
 lane last_steps
 (( list )) || lane last_steps

@@ -60,12 +60,8 @@ class Effective {
   Effective() = default;  // for a VDI that shares nothing
   explicit Effective(Client& client) {
     try {
-      for (std::uint32_t next = 0;;) {
-        const auto page = client.report_until_done<client::WeakVdiPage>(client::WeakVdis{next});
+      for (const auto& page : client.pages_until_done<client::WeakVdiPage>(client::WeakVdis{}))
         for (const auto& vdi : page.vdis) weak_.emplace(vdi.vid, redundancy_of(vdi.copies, vdi.policy));
-        if (page.next_vid <= next) break;
-        next = page.next_vid;
-      }
     } catch (const NotSupported&) {  // an older sheep knows only what was requested
     }
   }
@@ -388,41 +384,6 @@ void expect_name(const std::string& name) {
   if (!problem.empty()) throw CommandError(exit_code::usage, problem);
 }
 
-static client::VdiEntry entry_of(const client::VdiPage& page, const std::string& name) {
-  if (page.vdis.empty())
-    throw CommandError(exit_code::missing, fmt::format("VDI '{}' not found; see `dog vdi list`", name));
-  return page.vdis.front();
-}
-
-client::VdiEntry find_vdi(Client& client, const std::string& name) {
-  if (name.empty()) throw CommandError(exit_code::usage, "the VDI name is empty");
-  return entry_of(client.report<client::VdiPage>(client::VdiList{0, name}), name);
-}
-
-client::VdiEntry find_changed(Client& client, const std::string& name, const std::string& done) try {
-  return entry_of(client.report_until_done<client::VdiPage>(client::VdiList{0, name}), name);
-} catch (const CommandError& error) {
-  // `not_now` would promise that nothing was done.
-  throw CommandError(error.code == exit_code::not_now ? exit_code::system : error.code,
-                     fmt::format("{}, but its current state is unknown: {}", done, error.what()));
-}
-
-bool is_still_there(Client& client, const client::VdiEntry& vdi) {
-  const auto page = client.report_until_done<client::VdiPage>(client::VdiList{0, vdi.name});
-  if (page.vdis.empty()) return false;
-  const std::uint64_t now = page.vdis.front().taken;
-  return now == vdi.taken || now == 0 || vdi.taken == 0;  // an older sheep does not tell it of a disk
-}
-
-void expect_still_there(Client& client, const client::VdiEntry& vdi) {
-  if (!is_still_there(client, vdi))
-    throw CommandError(
-        exit_code::failed,
-        fmt::format(
-            "'{}' was deleted, replaced or rolled back during the operation, so the data may be a mix of two VDIs",
-            vdi.name));
-}
-
 std::uint64_t size_argument(const std::string& text, const char* what) {
   const auto size = client::parse_size(text);
   if (size) return *size;
@@ -433,24 +394,6 @@ std::uint64_t size_argument(const std::string& text, const char* what) {
       fmt::format(
           "'{}' is not a valid {}: give a number of bytes, optionally with K, M, G, T or P, such as 20G or 1.5T", text,
           what));
-}
-
-std::vector<client::VdiEntry> all_vdis(Client& client, bool hidden) {
-  std::vector<client::VdiEntry> vdis;
-  for (std::uint32_t next = 0;;) {
-    auto page = client.report<client::VdiPage>(client::VdiList{next, {}});
-    std::ranges::copy_if(page.vdis, std::back_inserter(vdis), [&](const auto& vdi) {
-      return !vdi.deleting && (hidden || !client::is_hidden_name(vdi.name));
-    });
-    if (page.next_vid <= next) break;
-    next = page.next_vid;
-  }
-  // Numbers in names count as such: vm-2 comes before vm-10.
-  std::ranges::sort(vdis, [](const auto& a, const auto& b) {
-    const int order = ::strverscmp(a.name.c_str(), b.name.c_str());
-    return order != 0 ? order < 0 : a.name < b.name;
-  });
-  return vdis;
 }
 
 RedundancyWish redundancy_wish(unsigned copies, const std::string& policy) {

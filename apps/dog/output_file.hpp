@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "apps/dog/file_io.hpp"
+#include "runtime/backup/file_io.hpp"
 
 namespace sd::dog {
 
@@ -24,8 +24,8 @@ class OutputFile {
   const std::string given_;
   const bool replace_;
   std::filesystem::path target_, written_;
-  TemporaryDirectory temporary_;
-  std::optional<FileDescriptor> file_;
+  backup::TemporaryDirectory temporary_;
+  std::optional<backup::FileDescriptor> file_;
 };
 
 }  // namespace sd::dog

@@ -10,7 +10,7 @@
 #include <thread>
 
 #include "apps/dog/child_process.hpp"
-#include "runtime/clock.hpp"
+#include "runtime/os/clock.hpp"
 #include "runtime/secure/key_file.hpp"
 
 namespace sd::dog {

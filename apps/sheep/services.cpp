@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "apps/sheep/listen_address.hpp"
-#include "runtime/address.hpp"
+#include "runtime/net/address.hpp"
 
 namespace sd::daemon {
 
@@ -143,6 +143,10 @@ std::expected<void, std::string> Services::add_http(LoopOptions& loop) {
   http.client = own_client_port(loop);
   http.gateways = {internal_socket(loop)};
   http.s3.domain = options_.http_domain;
+  http.s3.expiry.day_ms = std::int64_t{options_.http_lifecycle_day_s} * 1000;
+  http.anonymous = options_.http_anonymous;
+  if (http.anonymous && !loop.node.security.takes_plain)
+    return std::unexpected("--http-anonymous cannot be used on a node that requires authentication; remove the option");
   http.access_log = options_.http_log;
   if (auto ok = add_http_tls(loop.node.security, http); !ok) return ok;
   on_start(loop, [this, http](const Log& log, const Inspector& node) {
@@ -162,10 +166,8 @@ std::expected<void, std::string> Services::add_nfs(LoopOptions& loop) {
   nfs.address = {loop.node.address.address, options_.nfs_port};
   nfs.client = own_client_port(loop);
   nfs.gateways = {internal_socket(loop)};
-  on_start(loop, [this, nfs](const Log& log, const Inspector&) mutable {
-    nfs.log = [log](const std::string& line) { log.info(line); };
-    nfs.warn = [log](const std::string& line) { log.warning(line); };
-    keep_or_log(nfs::Server::start(nfs), nfs_, log);
+  on_start(loop, [this, nfs](const Log& log, const Inspector& node) {
+    keep_or_log(nfs::Server::start(nfs, log, node), nfs_, log);
   });
   return {};
 }

@@ -10,9 +10,9 @@
 
 #include "core/client/protocol.hpp"
 #include "core/client/space_account.hpp"
-#include "runtime/address.hpp"
-#include "runtime/client_connection.hpp"
-#include "runtime/node_survey.hpp"
+#include "runtime/client/cluster_client.hpp"
+#include "runtime/client/node_survey.hpp"
+#include "runtime/net/address.hpp"
 
 namespace sd::sheepfs {
 
@@ -31,17 +31,23 @@ struct VdiRef {
   std::uint32_t vid;       // changes with every snapshot
 };
 
+// Bytes, without redundancy.
+struct Capacity {
+  std::uint64_t used = 0;      // by all VDIs and snapshots
+  std::uint64_t writable = 0;  // with the cluster's default redundancy
+};
+
 // Blocking, and for one thread at a time.
 class Cluster {
  public:
-  explicit Cluster(std::vector<runtime::HostPort> nodes) : nodes_(std::move(nodes)) {}
+  explicit Cluster(std::vector<runtime::HostPort> nodes);
 
   // Asks node after node until one answers; `data` is that of a write. Repeats what the cluster cannot do yet, for 30
   // s.
   std::expected<client::ResponseResult, int> call(const client::SdRequest& request, std::string_view data = {});
   template <typename Report>
   std::expected<Report, int> report(const client::SdRequest& request) {
-    return decoded<Report>(call(request));
+    return with_errno(client_.report<Report>(request, retry_));
   }
   // Asks this node, and no other.
   template <typename Report>
@@ -49,7 +55,7 @@ class Cluster {
     const auto node = runtime::split_address(address, 7000);
     if (!node) return std::unexpected(EIO);
     Cluster one({*node});
-    one.patient_ = false;
+    one.retry_ = {};
     return one.report<Report>(request);
   }
 
@@ -66,29 +72,26 @@ class Cluster {
 
   // An upper bound of the data that the VDI shows, by the nodes' counts. In a large cluster it may be some seconds old.
   std::optional<std::uint64_t> allocated(const VdiRef& vdi);
+  // It may be as old. If the cluster does not reply, the last known figures.
+  Capacity capacity();
 
   const std::string& problem() const { return problem_; }  // a sentence about the last failure
 
  private:
-  template <typename Report>
-  static std::expected<Report, int> decoded(std::expected<client::ResponseResult, int> answer) {
-    if (!answer) return std::unexpected(answer.error());
-    const auto* data = std::get_if<client::Data>(&*answer);
-    auto report = data ? client::bincode::from_bytes<Report>(data->bytes) : std::nullopt;
-    if (!report) return std::unexpected(EPROTO);
-    return std::move(*report);
+  template <typename T>
+  std::expected<T, int> with_errno(runtime::ClusterResult<T> result) {
+    if (!result) return std::unexpected(failed(result.error()));
+    return std::move(*result);
   }
-  std::expected<client::ResponseResult, runtime::CallFailure> try_once(const client::SdRequest& request,
-                                                                       std::string_view data);
+  int failed(const runtime::ClusterError& error);  // records the problem and returns its errno
+  bool refresh_space();                            // if a survey is due; false if that fails
 
-  std::vector<runtime::HostPort> nodes_;
-  std::size_t next_ = 0;  // the node that is asked
-  std::optional<runtime::ClientConnection> connection_;
+  runtime::ClusterClient client_;
+  runtime::RetryPolicy retry_{.timeout_ms = 30'000, .wait_for_node = true};
   std::string problem_;
-  bool sent_ = false;  // the request under way has been sent to some node, which may have carried it out
-  bool patient_ = true;
   client::SpaceAccount space_;
-  runtime::SurveyPace survey_pace_;
+  Capacity capacity_;
+  runtime::SurveyPace survey_pace_, capacity_pace_;
 };
 
 }  // namespace sd::sheepfs

@@ -17,9 +17,9 @@
 
 #include "apps/sheepfs/cluster.hpp"
 #include "core/base/slice.hpp"
-#include "runtime/clock.hpp"
-#include "runtime/disk_client.hpp"
-#include "runtime/fiber.hpp"
+#include "runtime/client/disk_client.hpp"
+#include "runtime/os/clock.hpp"
+#include "runtime/os/fiber.hpp"
 
 namespace sd::sheepfs {
 
@@ -84,7 +84,7 @@ class DiskFile {
   timespec modified{}, accessed{};
 
  private:
-  // By block status; nothing if the VDI is locked, does not reply, or has too many extents.
+  // By block status; nothing if the VDI is locked, does not reply, is very large, or has too many extents.
   std::optional<std::uint64_t> count_extents(asio::yield_context yield);
   int refresh(asio::yield_context yield);
   int extend(std::uint64_t end, std::uint64_t offset, Slice data, asio::yield_context yield);

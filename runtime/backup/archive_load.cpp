@@ -1,0 +1,310 @@
+// dog cluster snapshot load: makes disks of a save, first under names of their own.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <random>
+#include <ranges>
+#include <set>
+
+#include "core/access/rules.hpp"
+#include "core/base/limits.hpp"
+#include "core/cluster/vdi_name.hpp"
+#include "runtime/backup/archive_tasks.hpp"
+#include "runtime/backup/interruption.hpp"
+#include "runtime/backup/transfer.hpp"
+
+namespace sd::backup {
+
+namespace {
+
+// How one disk or snapshot comes to be.
+struct Step {
+  enum class How : std::uint8_t {
+    create,
+    clone,      // of `from`
+    roll_back,  // to `from`, a snapshot
+    go_on       // the disk holds what `from` was
+  };
+  const SavedDisk* wanted;
+  How how = How::create;
+  const SavedDisk* from = nullptr;
+};
+
+using Redundancies = std::map<std::string, RedundancyWish>;  // by disk
+
+// What has snapshots gets the redundancy of the disk itself.
+Redundancies redundancies(const std::vector<const SavedDisk*>& disks, const RedundancyWish& wish) {
+  Redundancies found;
+  for (const SavedDisk* each : disks)
+    found[each->disk()] = wish.copies != 0 || wish.policy != 0 ? wish
+                          : each->policy != 0                  ? RedundancyWish{0, each->policy}
+                                                               : RedundancyWish{each->copies, 0};
+  return found;
+}
+
+std::vector<Step> plan(const Save& save, const std::vector<const SavedDisk*>& disks, const Redundancies& redundancy) {
+  std::map<std::string, const SavedDisk*> all, made, state;  // made: by full name; state: what each disk holds now
+  for (const SavedDisk& each : save.disks) all[each.name] = &each;
+  const auto nearest = [&](const SavedDisk* each) -> const SavedDisk* {
+    std::size_t steps = save.disks.size();  // a base comes before, unless somebody has written nonsense there
+    while (steps-- > 0 && !each->base.empty() && all.contains(each->base)) {
+      each = all[each->base];
+      if (made.contains(each->name)) return each;
+    }
+    return nullptr;
+  };
+  const auto same_redundancy = [&](const SavedDisk& a, const SavedDisk& b) {
+    const RedundancyWish &one = redundancy.at(a.disk()), &other = redundancy.at(b.disk());
+    return one.copies == other.copies && one.policy == other.policy;
+  };
+  std::vector<Step> steps;
+  for (const SavedDisk* each : disks) {
+    const SavedDisk* base = nearest(each);
+    Step step{each};
+    if (const auto now = state.find(each->disk()); now != state.end()) {
+      const bool back = base && base != now->second && base->disk() == each->disk() && !base->tag().empty();
+      step.how = back ? Step::How::roll_back : Step::How::go_on;
+      step.from = back ? base : now->second;
+    } else if (base && same_redundancy(*base, *each) && (!base->tag().empty() || state.at(base->name) == base)) {
+      step.how = Step::How::clone;
+      step.from = base;
+    }
+    state[each->disk()] = made[each->name] = each;
+    steps.push_back(step);
+  }
+  return steps;
+}
+
+struct Difference {
+  std::uint64_t index = 0;
+  Content now, before;
+};
+
+// The objects of a page that `step` has to write.
+std::vector<Difference> differences(const Archive& archive, const Step& step, std::uint64_t number) {
+  const auto page_of = [&](const SavedDisk* disk) {
+    const auto found = disk ? disk->pages.find(number) : decltype(disk->pages.end())();
+    return disk && found != disk->pages.end() ? found->second.hash : Content::Hash();
+  };
+  if (page_of(step.wanted) == page_of(step.from)) return {};
+  std::map<std::uint64_t, Difference> all;
+  if (step.from)
+    for (const SavedObject& object : read_page(archive, *step.from, number))
+      all[object.index] = {object.index, {}, object.content};
+  for (const SavedObject& object : read_page(archive, *step.wanted, number)) {
+    all[object.index].index = object.index;
+    all[object.index].now = object.content;
+  }
+  std::vector<Difference> found;
+  const std::uint64_t end = (step.wanted->size + object_size - 1) / object_size;
+  for (const auto& [index, each] : all)
+    if (each.now.hash != each.before.hash && index < end) found.push_back(each);
+  return found;
+}
+
+class Loading {
+ public:
+  Loading(const Context& context, VdiClient& client, const Archive& archive)
+      : context_(context),
+        client_(client),
+        archive_(archive),
+        mark_(fmt::format(".load-{:08x}-", std::random_device()())) {}
+  ~Loading();
+
+  // `notes`: the disks themselves, without snapshots.
+  void run(const std::vector<Step>& steps, const Redundancies& redundancy,
+           const std::map<std::string, const SavedDisk*>& notes);
+  // Gives the disk its name at last. `in_the_way`: there is a disk of that name, which goes away.
+  void name(const std::string& disk, const std::string& name, bool in_the_way, bool only_snapshots);
+
+ private:
+  std::string place(const std::string& disk);  // under which name it is until then
+  void begin(const Step& step, const RedundancyWish& redundancy);
+  void note(const SavedDisk& disk, const std::string& place);
+  void write(const Step& step, const ProgressMeter& progress);
+
+  const Context& context_;
+  VdiClient& client_;
+  const Archive& archive_;
+  const std::string mark_;  // with which the names begin of all that is to go away in the end
+  std::map<std::string, std::string> places_;
+};
+
+std::string Loading::place(const std::string& disk) {
+  return places_.try_emplace(disk, fmt::format("{}{}", mark_, places_.size())).first->second;
+}
+
+// What did not get another name.
+Loading::~Loading() {
+  if (places_.empty()) return;
+  try {
+    std::vector<std::string> names;
+    for (const auto& vdi : all_vdis(client_))
+      if (vdi.name.starts_with(mark_)) names.push_back(vdi.name);
+    for (const std::string& name : names) client_.call_until_done(client::VdiDelete{name, true});
+  } catch (const CommandError& error) {
+    context_.warn(fmt::format("{}; temporary VDIs named {}... remain; see `dog vdi list --all`", error.what(), mark_));
+  }
+}
+
+void Loading::begin(const Step& step, const RedundancyWish& redundancy) {
+  const std::string name = place(step.wanted->disk());
+  const std::uint64_t size = step.wanted->size;
+  switch (step.how) {
+    case Step::How::create: client_.call(client::VdiCreate{name, size, redundancy.copies, redundancy.policy}); return;
+    case Step::How::clone: {
+      const std::string tag = step.from->tag();
+      client_.call(client::VdiClone{place(step.from->disk()) + (tag.empty() ? "" : "@" + tag), name});
+      break;
+    }
+    case Step::How::roll_back: client_.call(client::VdiRollback{name, step.from->tag()}); break;
+    case Step::How::go_on: break;
+  }
+  if (size > step.from->size) client_.call(client::VdiResize{name, size});
+  if (size < step.from->size) client_.call(client::VdiShrink{name, size});
+}
+
+// Only what differs, so that holes stay holes, and the rest is shared with what it was made of.
+void Loading::write(const Step& step, const ProgressMeter& progress) {
+  const SavedDisk& disk = *step.wanted;
+  DiskWriter writer(context_, place(disk.disk()));
+  const auto contents = [&](const Content& content) {
+    return content.exists() ? archive_.get(content) : std::string();
+  };
+  bool wrote = false;
+  for (std::uint64_t number = 0; number < disk.page_count(); ++number)
+    for (const Difference& each : differences(archive_, step, number)) {
+      const std::uint64_t offset = each.index * object_size, length = std::min(object_size, disk.size - offset);
+      std::string now = contents(each.now);
+      if (now.size() > length)
+        throw CommandError(exit_code::failed, "the archive is damaged: an object is larger than expected");
+      now.resize(length);
+      for (const Change& change : changes_of(now, contents(each.before), limits::piece_size))
+        if (change.zeros)
+          writer.zeros(offset + change.begin, change.length);
+        else
+          writer.write(offset + change.begin, now.substr(change.begin, change.length));
+      progress(object_size);
+      wrote = true;
+    }
+  if (wrote) writer.finish();
+}
+
+// What the cluster keeps about a disk beside its data.
+void Loading::note(const SavedDisk& disk, const std::string& place) {
+  const auto list = client_.report<client::GrantsReport>(client::VdiGrants{place});
+  if (list.listed) client_.call(client::VdiGrant{place, "", 0});  // a clone has that of its parent
+  const auto allow = [&](const std::string& client, access::Use use) {
+    client_.call(client::VdiGrant{place, client, static_cast<std::uint8_t>(use)});
+  };
+  if (disk.clients) allow("nobody", access::Use::none);  // there is a list, though it may be empty
+  for (const auto& grant : disk.clients.value_or(std::vector<client::GrantEntry>()))
+    allow(grant.client, grant.read_only ? access::Use::read : access::Use::write);
+  for (const auto& [key, value] : disk.attributes)
+    client_.call(client::VdiSetAttribute{place, key, value, false, false});
+}
+
+void Loading::run(const std::vector<Step>& steps, const Redundancies& redundancy,
+                  const std::map<std::string, const SavedDisk*>& notes) {
+  std::uint64_t objects = 0;
+  for (const Step& step : steps)
+    for (std::uint64_t number = 0; number < step.wanted->page_count(); ++number)
+      objects += differences(archive_, step, number).size();
+  const ProgressMeter progress = context_.progress("Loading", objects * object_size);
+  for (const Step& step : steps) {
+    stop_if_interrupted();
+    const std::string disk = step.wanted->disk(), tag = step.wanted->tag();
+    begin(step, redundancy.at(disk));
+    const bool is_new = step.how == Step::How::create || step.how == Step::How::clone;
+    if (is_new && notes.contains(disk)) note(*notes.at(disk), place(disk));
+    write(step, progress);
+    if (!tag.empty()) take_snapshot(client_, place(disk), tag);
+  }
+}
+
+void Loading::name(const std::string& disk, const std::string& name, bool in_the_way, bool only_snapshots) {
+  const std::string place = places_.at(disk), old = place + "-old";
+  if (in_the_way) client_.call(client::VdiRename{name, old});
+  try {
+    client_.call(client::VdiRename{place, name});
+  } catch (const CommandError&) {
+    if (in_the_way) client_.call(client::VdiRename{old, name});
+    throw;
+  }
+  if (only_snapshots) client_.call(client::VdiDelete{name, true});
+}
+
+// Names that are taken, and what to do about them.
+std::set<std::string> disks_in_the_way(const Context& context, VdiClient& client, const std::set<std::string>& names,
+                                       bool replace) {
+  std::set<std::string> disks, snapshots;
+  for (const auto& vdi : all_vdis(client)) {
+    const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
+    if (names.contains(disk)) (vdi.snapshot ? snapshots : disks).insert(disk);
+  }
+  const auto list = [](const std::set<std::string>& all) {
+    std::string text;
+    for (const std::string& each : all | std::views::take(10)) text += (text.empty() ? "'" : ", '") + each + "'";
+    return text + (all.size() > 10 ? fmt::format(" and {} more", all.size() - 10) : "");
+  };
+  std::erase_if(snapshots, [&](const std::string& disk) { return disks.contains(disk); });
+  if (!snapshots.empty())
+    throw CommandError(exit_code::exists, fmt::format("snapshots of deleted VDIs with these names already exist: {}; "
+                                                      "delete them first, or load under other names with --prefix",
+                                                      list(snapshots)));
+  if (!disks.empty() && !replace)
+    throw CommandError(
+        exit_code::exists,
+        fmt::format("these VDIs already exist: {}; load under other names with --prefix, or replace them with --force",
+                    list(disks)));
+  if (!disks.empty())
+    for (const Attachment& attached : context.attachments())
+      if (disks.contains(attached.vdi))
+        throw CommandError(exit_code::in_use,
+                           fmt::format("VDI '{}' is in use: {}; nothing was changed", attached.vdi, attached.user));
+  return disks;
+}
+
+}  // namespace
+
+std::vector<std::string> load_disks(const Context& context, VdiClient& client, const Archive& archive, const Save& save,
+                                    const LoadWish& wish) {
+  const auto disks = chosen(save.disks, wish.disks);
+  std::set<std::string> names;
+  std::map<std::string, const SavedDisk*> live;
+  for (const SavedDisk* each : disks) {
+    names.insert(wish.prefix + each->disk());
+    if (each->tag().empty()) live[each->name] = each;
+  }
+  for (const std::string& name : names)
+    if (const std::string problem = cluster::name_problem(name); !problem.empty())
+      throw CommandError(exit_code::usage, fmt::format("invalid VDI name '{}': {}", name, problem));
+  const auto in_the_way = disks_in_the_way(context, client, names, wish.replace);
+  if (!in_the_way.empty() && wish.confirm) wish.confirm(in_the_way.size());
+  const auto redundancy = redundancies(disks, wish.redundancy);
+  const auto steps = plan(save, disks, redundancy);
+
+  const Interruptible interruptible;
+  Loading loading(context, client, archive);
+  try {
+    loading.run(steps, redundancy, live);
+  } catch (const CommandError& error) {
+    throw CommandError(error.code, fmt::format("{}; nothing was loaded", error.what()));
+  }
+  std::vector<std::string> done;
+  for (const auto& [disk, how] : redundancy) try {
+      const std::string name = wish.prefix + disk;
+      loading.name(disk, name, in_the_way.contains(name), !live.contains(disk));
+      done.push_back(name);
+    } catch (const CommandError& error) {
+      throw CommandError(
+          error.code,
+          fmt::format("{}; {} loaded before the error", error.what(),
+                      done.empty() ? "nothing was"
+                                   : fmt::format("{} {}", done.size(), done.size() == 1 ? "VDI was" : "VDIs were")));
+    }
+  return done;
+}
+
+}  // namespace sd::backup

@@ -1,0 +1,387 @@
+// dog cluster snapshot save: reads what no earlier save has, from snapshots that are taken for that.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <ctime>
+#include <deque>
+#include <functional>
+#include <future>
+#include <map>
+#include <ranges>
+#include <thread>
+
+#include "core/base/limits.hpp"
+#include "core/cluster/sources.hpp"
+#include "runtime/backup/archive_tasks.hpp"
+#include "runtime/backup/changes.hpp"
+#include "runtime/backup/interruption.hpp"
+#include "runtime/backup/transfer.hpp"
+
+namespace sd::backup {
+
+namespace {
+
+// One of each disk, for as long as it is needed. They have a tag of the archive's own. So those that a killed `dog` has
+// left behind are known, and go away when the next one saves there.
+class Cuts {
+ public:
+  Cuts(const Context& context, VdiClient& client, const Archive& archive)
+      : context_(context), client_(client), tag_(".save-" + archive.id()) {}
+  ~Cuts() {
+    try {
+      while (!disks_.empty()) remove(disks_.back());
+    } catch (const CommandError& error) {
+      context_.warn(fmt::format("{}; {} {} named ...@{} remain. The next save to this directory deletes them",
+                                error.what(), disks_.size(), disks_.size() == 1 ? "snapshot" : "snapshots", tag_));
+    }
+  }
+  Cuts(const Cuts&) = delete;
+  Cuts& operator=(const Cuts&) = delete;
+
+  std::string of(const std::string& disk) const { return disk + "@" + tag_; }
+  // False: the disk is gone.
+  bool take(const std::string& disk) {
+    disks_.push_back(disk);
+    try {
+      client_.call_until_done(client::VdiSnapshot{disk, tag_});
+    } catch (const CommandError& error) {
+      if (error.code == exit_code::missing) disks_.pop_back();
+      if (error.code != exit_code::missing && error.code != exit_code::exists) throw;  // it exists if this was repeated
+      return error.code == exit_code::exists;
+    }
+    return true;
+  }
+  void remove(const std::string& disk) {
+    try {
+      client_.call_until_done(client::VdiDelete{of(disk), true});
+    } catch (const CommandError& error) {
+      if (error.code != exit_code::missing) throw;
+    }
+    std::erase(disks_, disk);
+  }
+
+ private:
+  const Context& context_;
+  VdiClient& client_;
+  const std::string tag_;
+  std::vector<std::string> disks_;
+};
+
+// A disk in an earlier save.
+struct EarlierDisk {
+  SavedDisk saved;
+  bool exact_sources = false;  // see Save
+};
+
+// What is to be saved, and from where it is read.
+struct Subject {
+  SavedDisk saved;
+  std::string snapshot;                 // to read
+  client::VdiEntry entry;               // of that snapshot
+  const EarlierDisk* before = nullptr;  // the disk in an earlier save
+  const Subject* base = nullptr;        // one that is saved before and shares data with it
+  std::vector<std::uint64_t> pages;     // those that may have objects
+  bool gone = false;                    // somebody has deleted it meanwhile
+};
+
+std::vector<std::uint64_t> pages_with_data(const Context& context, const Subject& subject) {
+  Contents contents(context, subject.snapshot, subject.saved.size);
+  std::vector<std::uint64_t> pages;
+  for (std::uint64_t index = contents.next_data(0); index != Contents::none;
+       index = contents.next_data((pages.back() + 1) * SavedDisk::page_objects))
+    pages.push_back(index / SavedDisk::page_objects);
+  return pages;
+}
+
+class Saving {
+ public:
+  // `frozen`: the log index at which each entry of the cluster was frozen, of those that are.
+  Saving(const Context& context, VdiClient& client, Archive& archive, std::map<Vid, std::uint64_t> frozen)
+      : context_(context), client_(client), archive_(archive), frozen_(std::move(frozen)), workers_(context) {}
+
+  void run(std::vector<Subject>& subjects, Cuts& cuts);
+
+ private:
+  struct Found {
+    SavedObject object;
+    Vid vid = 0;  // of the source
+    bool known = false;
+    Content like;  // what the object was before
+  };
+  std::vector<Found> objects_now(const std::string& snapshot, std::uint64_t size, std::uint64_t page);
+  void confirm_sources(std::vector<Found>& found);
+  static void recognise(std::vector<Found>& found, std::uint64_t size, const Page& page, std::uint64_t page_disk_size);
+  Page page_before(const Subject& subject, std::uint64_t number) const;
+  std::uint64_t count_new(const Subject& subject);
+  void read_new(const Subject& subject, std::vector<Found>& found, const ProgressMeter& progress);
+  void save(Subject& subject, const ProgressMeter& progress);
+
+  const Context& context_;
+  VdiClient& client_;
+  Archive& archive_;
+  const std::map<Vid, std::uint64_t> frozen_;
+  Workers workers_;
+};
+
+// Objects that hold anything, with their sources.
+std::vector<Saving::Found> Saving::objects_now(const std::string& snapshot, std::uint64_t size, std::uint64_t page) {
+  stop_if_interrupted();
+  const std::uint64_t first = page * SavedDisk::page_objects;
+  const std::vector<Vid> sources = read_sources(client_, {snapshot, size}, first);
+  std::vector<Found> found;
+  for (std::size_t i = 0; i < sources.size(); ++i)
+    if (const Vid vid = sources[i]; vid != 0) {
+      const auto source = frozen_.find(vid);
+      found.push_back({{first + i, source == frozen_.end() ? 0 : source->second, {}}, vid, false, {}});
+    }
+  return found;
+}
+
+// Vids are reused, and a snapshot gets another one when its redundancy changes. A source counts only if its vid still
+// names the entry that it named when the save began.
+void Saving::confirm_sources(std::vector<Found>& found) {
+  std::map<Vid, std::uint64_t> frozen_now;
+  for (const Found& each : found) frozen_now.emplace(each.vid, 0);
+  for (auto next = frozen_now.begin(); next != frozen_now.end();) {
+    const auto page = client_.report_until_done<client::VdiTreePage>(client::VdiTree{next->first});
+    for (const auto& node : page.nodes)
+      if (const auto wanted = frozen_now.find(node.vid); wanted != frozen_now.end()) wanted->second = node.order;
+    next = page.next_vid <= next->first ? frozen_now.end() : frozen_now.lower_bound(page.next_vid);
+  }
+  for (Found& each : found)
+    if (frozen_now.at(each.vid) != each.object.source) each.object.source = 0;
+}
+
+Page Saving::page_before(const Subject& subject, std::uint64_t number) const {
+  Page page = read_page(archive_, subject.before->saved, number);
+  if (!subject.before->exact_sources)
+    for (SavedObject& object : page) object.source = 0;
+  return page;
+}
+
+// Takes over the contents that `page` has of the same objects. The sizes are those of the two disks.
+void Saving::recognise(std::vector<Found>& found, std::uint64_t size, const Page& page, std::uint64_t page_disk_size) {
+  auto at = page.begin();
+  for (Found& each : found) {
+    while (at != page.end() && at->index < each.object.index) ++at;
+    if (at == page.end()) return;
+    if (at->index != each.object.index || each.known) continue;
+    each.like = at->content;
+    if (at->source == 0 || !cluster::same_view({each.object.source, size}, {at->source, page_disk_size}, at->index))
+      continue;
+    each.object.content = at->content;
+    each.known = true;
+  }
+}
+
+std::uint64_t Saving::count_new(const Subject& subject) {
+  std::uint64_t count = 0;
+  for (const std::uint64_t number : subject.pages) {
+    auto found = objects_now(subject.snapshot, subject.saved.size, number);
+    if (found.empty()) continue;
+    if (subject.before) recognise(found, subject.saved.size, page_before(subject, number), subject.before->saved.size);
+    if (subject.base) {
+      Page page;
+      for (const Found& each : objects_now(subject.base->snapshot, subject.base->saved.size, number))
+        page.push_back(each.object);
+      recognise(found, subject.saved.size, page, subject.base->saved.size);
+    }
+    count += static_cast<std::uint64_t>(std::ranges::count(found, false, &Found::known));
+  }
+  return count;
+}
+
+void Saving::read_new(const Subject& subject, std::vector<Found>& found, const ProgressMeter& progress) {
+  const auto read = [&](VdiClient& client, const Found& each) {
+    constexpr std::size_t block = limits::block_size;
+    const std::uint64_t offset = each.object.index * object_size;
+    const std::string data =
+        read_range(client, subject.snapshot, offset, std::min(object_size, subject.saved.size - offset));
+    std::size_t size = data.size();
+    for (std::size_t last = 0; size > 0; size = last) {
+      last = (size - 1) / block * block;
+      if (!is_zero(std::string_view(data).substr(last, size - last))) break;
+    }
+    return size == 0 ? Content() : archive_.put(std::string_view(data).substr(0, size), each.like);
+  };
+  std::deque<std::pair<Found*, std::future<Content>>> asked;
+  const auto take_first = [&] {
+    asked.front().first->object.content = asked.front().second.get();
+    asked.pop_front();
+    progress(object_size);
+  };
+  for (Found& each : found) {
+    if (each.known) continue;
+    stop_if_interrupted();
+    if (asked.size() == Workers::count) take_first();
+    asked.emplace_back(&each, std::async(std::launch::async, read, std::ref(workers_.next()), std::cref(each)));
+  }
+  while (!asked.empty()) take_first();
+}
+
+void Saving::save(Subject& subject, const ProgressMeter& progress) {
+  SavedDisk& disk = subject.saved;
+  for (const std::uint64_t number : subject.pages) {
+    auto found = objects_now(subject.snapshot, disk.size, number);
+    if (found.empty()) continue;
+    Content like;
+    const auto reuse = [&](const SavedDisk& other, const Page& objects) {
+      recognise(found, disk.size, objects, other.size);
+      if (const auto same = other.pages.find(number); same != other.pages.end()) like = same->second;
+    };
+    confirm_sources(found);
+    if (subject.before) reuse(subject.before->saved, page_before(subject, number));
+    if (subject.base && !subject.base->gone)
+      reuse(subject.base->saved, read_page(archive_, subject.base->saved, number));
+    read_new(subject, found, progress);
+    Page page;
+    for (const Found& each : found) {
+      page.push_back(each.object);
+      disk.objects += each.object.content.exists() ? 1 : 0;
+    }
+    disk.pages.emplace(number, write_page(archive_, page, like));
+  }
+  // Reads go by name. If the tag has passed to another snapshot, they have returned a mix of the two.
+  if (disk.tag().empty())
+    expect_still_there(client_, subject.entry);
+  else
+    subject.gone = !is_still_there(client_, subject.entry);
+}
+
+void Saving::run(std::vector<Subject>& subjects, Cuts& cuts) {
+  // People delete their snapshots while this goes on.
+  const auto unless_gone = [](Subject& subject, auto&& work) {
+    try {
+      if (!subject.gone) work();
+    } catch (const CommandError& error) {
+      if (error.code != exit_code::missing || subject.saved.tag().empty()) throw;
+      subject.gone = true;
+    }
+  };
+  std::uint64_t objects = 0;
+  for (Subject& subject : subjects)
+    unless_gone(subject, [&] {
+      subject.pages = pages_with_data(context_, subject);
+      objects += count_new(subject);
+    });
+  const ProgressMeter progress = context_.progress("Saving", objects * object_size);
+  for (Subject& subject : subjects) {
+    unless_gone(subject, [&] { save(subject, progress); });
+    if (subject.saved.tag().empty()) cuts.remove(subject.saved.name);
+  }
+}
+
+// What the latest saves have of this cluster's disks.
+std::map<std::string, EarlierDisk> saved_before(const Archive& archive, const std::string& cluster) {
+  constexpr std::size_t enough = 10;
+  std::map<std::string, EarlierDisk> disks;
+  for (const std::string& name : archive.saves() | std::views::reverse | std::views::take(enough)) {
+    Save save = read_save(archive, name);
+    if (save.cluster != cluster) continue;
+    for (const SavedDisk& disk : save.disks) disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources});
+  }
+  return disks;
+}
+
+// In the order in which they were frozen; each one knows an earlier one with which it shares data.
+void relate(std::vector<Subject>& subjects, const std::vector<client::VdiTreeNode>& tree) {
+  std::ranges::sort(subjects, {}, [](const Subject& subject) { return subject.entry.taken; });
+  std::map<Vid, const client::VdiTreeNode*> by_vid;
+  std::map<std::string_view, Vid> vids;
+  for (const auto& node : tree) {
+    by_vid[node.vid] = &node;
+    if (!node.name.empty()) vids[node.name] = node.vid;
+  }
+  std::map<Vid, const Subject*> heir;  // of entries that have one among those before
+  for (Subject& subject : subjects) {
+    std::vector<Vid> way;
+    const auto begin = vids.find(subject.snapshot);
+    for (Vid vid = begin == vids.end() ? 0 : begin->second; vid != 0;
+         vid = by_vid.contains(vid) ? by_vid[vid]->parent : 0) {
+      if (const auto known = heir.find(vid); known != heir.end()) {
+        subject.base = known->second;
+        break;
+      }
+      way.push_back(vid);
+    }
+    for (const Vid vid : way) heir.emplace(vid, &subject);
+  }
+}
+
+// What there is to know about it, once it is frozen. False: it is gone.
+bool describe(VdiClient& client, Subject& subject) try {
+  auto entry = find_vdi(client, subject.snapshot);
+  for (; !entry.ready; entry = find_vdi(client, subject.snapshot)) {
+    stop_if_interrupted();
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  subject.entry = entry;
+  subject.saved.size = entry.size;
+  if (!subject.saved.tag().empty()) return true;
+  subject.saved.attributes = attributes_of(client, subject.saved.name);
+  const auto list = client.report<client::GrantsReport>(client::VdiGrants{subject.saved.name});
+  if (list.listed) subject.saved.clients = list.grants;
+  return true;
+} catch (const CommandError& error) {
+  if (error.code != exit_code::missing) throw;
+  return false;
+}
+
+}  // namespace
+
+Save save_disks(const Context& context, VdiClient& client, Archive& archive, const std::string& name,
+                const std::vector<std::string>& names) {
+  Save save;
+  save.time = std::time(nullptr);
+  save.cluster = cluster_id(client);
+  const auto before = saved_before(archive, save.cluster);
+
+  const Interruptible interruptible;
+  Cuts cuts(context, client, archive);
+  std::vector<client::VdiEntry> disks = all_vdis(client, true);
+  std::erase_if(disks, [&](const client::VdiEntry& vdi) {
+    const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
+    if (vdi.name == cuts.of(disk)) cuts.remove(disk);
+    return vdi.name.contains("@.") || (names.empty() && vdi.name.starts_with('.'));
+  });
+  std::vector<Subject> subjects;
+  for (const client::VdiEntry* vdi : chosen(disks, names)) {
+    Subject subject;
+    subject.saved.name = vdi->name;
+    subject.saved.copies = vdi->copies;
+    subject.saved.policy = vdi->policy;
+    subject.snapshot = vdi->snapshot ? vdi->name : cuts.of(vdi->name);
+    auto known = before.find(vdi->name);
+    if (known == before.end()) known = before.find(subject.saved.disk());
+    if (known != before.end()) subject.before = &known->second;
+    subjects.push_back(std::move(subject));
+  }
+  // All at once, so that the disks are saved as they were at almost the same moment.
+  for (Subject& subject : subjects) {
+    stop_if_interrupted();
+    if (subject.saved.tag().empty()) subject.gone = !cuts.take(subject.saved.name);
+  }
+  for (Subject& subject : subjects) subject.gone = subject.gone || !describe(client, subject);
+  std::erase_if(subjects, std::mem_fn(&Subject::gone));
+  if (subjects.empty()) throw CommandError(exit_code::missing, "there are no VDIs to save");
+
+  const auto tree = vdi_tree(client);
+  relate(subjects, tree);
+  std::map<Vid, std::uint64_t> frozen;
+  for (const auto& node : tree)
+    if (node.snapshot) frozen[node.vid] = node.order;
+  Saving(context, client, archive, std::move(frozen)).run(subjects, cuts);
+
+  for (Subject& subject : subjects) {
+    if (subject.gone) continue;
+    while (subject.base && subject.base->gone) subject.base = subject.base->base;
+    if (subject.base) subject.saved.base = subject.base->saved.name;
+    save.disks.push_back(subject.saved);
+  }
+  save.added = archive.added();
+  archive.keep(name, write_save(archive, save));
+  return save;
+}
+
+}  // namespace sd::backup

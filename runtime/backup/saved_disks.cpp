@@ -1,0 +1,152 @@
+#include "runtime/backup/saved_disks.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstring>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "core/base/codec.hpp"
+#include "core/base/limits.hpp"
+#include "core/services/http/json.hpp"
+#include "runtime/backup/error.hpp"
+
+namespace sd::backup {
+
+namespace {
+
+using json = nlohmann::ordered_json;
+
+constexpr http::JsonLimits save_limits{.bytes = Archive::max_content_bytes, .depth = 8, .values = 1u << 24};
+
+CommandError senseless(std::string_view what) {
+  return {exit_code::failed, fmt::format("the archive is damaged or from a newer release: {} is invalid", what)};
+}
+
+json as_json(const SavedDisk& disk) {
+  json out = {{"name", disk.name},       {"size", disk.size}, {"copies", disk.copies}, {"policy", disk.policy},
+              {"objects", disk.objects}, {"base", disk.base}, {"pages", json::array()}};
+  for (const auto& [number, page] : disk.pages) out["pages"].push_back({number, to_text(page)});
+  if (!disk.attributes.empty()) out["attributes"] = disk.attributes;
+  if (disk.clients) {
+    out["clients"] = json::array();
+    for (const auto& grant : *disk.clients) out["clients"].push_back({grant.client, grant.read_only});
+  }
+  return out;
+}
+
+constexpr std::size_t saved_object_bytes = 2 * sizeof(std::uint64_t) + 2 * sizeof(Content::Hash);
+
+std::uint64_t number_from(const nlohmann::json& in, const char* key, std::uint64_t most) {
+  const auto& value = in.at(key);
+  if (!value.is_number_unsigned() || value.get<std::uint64_t>() > most)
+    throw senseless(fmt::format("the field '{}'", key));
+  return value.get<std::uint64_t>();
+}
+
+// Throws a json::exception, too. Input is not parsed as ordered_json, whose objects take quadratic time to build.
+SavedDisk disk_from(const nlohmann::json& in) {
+  SavedDisk disk;
+  in.at("name").get_to(disk.name);
+  disk.size = number_from(in, "size", limits::max_vdi_size);
+  disk.copies = static_cast<std::uint8_t>(number_from(in, "copies", limits::max_copies));
+  disk.policy = static_cast<std::uint8_t>(number_from(in, "policy", UINT8_MAX));
+  disk.objects = number_from(in, "objects", limits::max_vdi_size / limits::object_size);
+  in.at("base").get_to(disk.base);
+  for (const auto& page : in.at("pages")) {
+    const auto content = content_from(page.at(1).get<std::string>());
+    const auto number = page.at(0).is_number_unsigned() ? page[0].get<std::uint64_t>() : UINT64_MAX;
+    if (!content || number >= disk.page_count()) throw senseless("a page of " + disk.name);
+    disk.pages.emplace(number, *content);
+  }
+  if (in.contains("attributes")) in["attributes"].get_to(disk.attributes);
+  if (in.contains("clients")) {
+    auto& clients = disk.clients.emplace();
+    for (const auto& grant : in["clients"])
+      clients.push_back({grant.at(0).get<std::string>(), grant.at(1).get<bool>()});
+  }
+  return disk;
+}
+
+}  // namespace
+
+std::uint64_t SavedDisk::page_count() const {
+  constexpr std::uint64_t page_bytes = page_objects * limits::object_size;
+  return (size + page_bytes - 1) / page_bytes;
+}
+
+Content write_save(Archive& archive, const Save& save) {
+  json out = {{"time", save.time}, {"cluster", save.cluster}, {"added", save.added}, {"disks", json::array()}};
+  for (const SavedDisk& disk : save.disks) out["disks"].push_back(as_json(disk));
+  out["exact_sources"] = save.exact_sources;
+  const std::string text = out.dump();
+  if (!http::parse_json(text, save_limits))
+    throw CommandError(exit_code::failed, "too many VDIs for one save; save them in several parts");
+  return archive.put(text);
+}
+
+Save read_save(const Archive& archive, const std::string& name) {
+  return parse_save(archive.get(archive.description(name), Archive::max_content_bytes), name);
+}
+
+Save parse_save(std::string_view text, const std::string& name) {
+  const auto parsed = http::parse_json(text, save_limits);
+  if (!parsed) throw senseless(fmt::format("the save '{}'", name));
+  try {
+    const nlohmann::json& in = *parsed;
+    Save save;
+    save.time = static_cast<std::int64_t>(number_from(in, "time", INT64_MAX));
+    in.at("cluster").get_to(save.cluster);
+    save.added = number_from(in, "added", UINT64_MAX);
+    save.exact_sources = in.value("exact_sources", false);
+    std::set<std::string> names;
+    for (const auto& disk : in.at("disks")) {
+      save.disks.push_back(disk_from(disk));
+      if (!names.insert(save.disks.back().name).second) throw senseless(fmt::format("the save '{}'", name));
+    }
+    return save;
+  } catch (const json::exception&) {
+    throw senseless(fmt::format("the save '{}'", name));
+  }
+}
+
+Content write_page(Archive& archive, const Page& page, const Content& like) {
+  std::string bytes;
+  Writer writer(bytes);
+  for (const SavedObject& object : page) {
+    writer.u64(object.index);
+    writer.u64(object.source);
+    writer.raw({object.content.hash.data(), object.content.hash.size()});
+    writer.raw({object.content.base.data(), object.content.base.size()});
+  }
+  return archive.put(bytes, like);
+}
+
+Page read_page(const Archive& archive, const SavedDisk& disk, std::uint64_t number) {
+  const auto found = disk.pages.find(number);
+  if (found == disk.pages.end()) return {};
+  return parse_page(archive.get(found->second, SavedDisk::page_objects * saved_object_bytes), disk, number);
+}
+
+Page parse_page(std::string_view bytes, const SavedDisk& disk, std::uint64_t number) {
+  Page page;
+  Reader reader(bytes);
+  const std::uint64_t begin = number * SavedDisk::page_objects;
+  const std::uint64_t end =
+      std::min(begin + SavedDisk::page_objects, (disk.size + limits::object_size - 1) / limits::object_size);
+  for (std::uint64_t next = begin; reader.remaining() > 0; next = page.back().index + 1) {
+    SavedObject object;
+    object.index = reader.u64();
+    object.source = reader.u64();
+    for (Content::Hash* hash : {&object.content.hash, &object.content.base}) {
+      const auto raw = reader.bytes(hash->size());
+      if (!reader.failed()) std::memcpy(hash->data(), raw.data(), raw.size());
+    }
+    if (reader.failed() || object.index < next || object.index >= end) throw senseless("a page of " + disk.name);
+    page.push_back(object);
+  }
+  return page;
+}
+
+}  // namespace sd::backup
