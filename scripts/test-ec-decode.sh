@@ -39,7 +39,7 @@ phase "Several losses, and too many"
 check "4:2 without two data strips" eval "make_strips 4:2 && same 4:2 --simulate-loss 2,3"
 check_exit 1 "cannot be restored: 3 strips are left, 4 are needed" "4:2 without three" same 4:2 --simulate-loss 2,3,6
 check "a strip that is short is not used" eval "truncate -s 4096 $work/4:2/node02/obj/* && same 4:2 --layout 4:2"
-printf x | dd of="$work/4:2/node04/obj/${oid}_04" bs=1 seek=9000 conv=notrunc status=none
+printf 'sixteen damaged!' | dd of="$work/4:2/node04/obj/${oid}_04" bs=1 seek=9000 conv=notrunc status=none
 check_exit 1 "DIFFERS" "a strip that is damaged does not pass for what the others say" same 4:2 --layout 4:2 --simulate-loss 4
 
 phase "Files as a store leaves them"
