@@ -37,7 +37,7 @@ weak_objects() {
   "$SD_PYTHON" - "$work/build/compile_commands.json" <<'END'
 import json, re, sys
 commands = [entry["command"] for entry in json.load(open(sys.argv[1]))]
-product = [line for line in commands if not re.search(r"CMakeFiles/(\w+_test|prop_\w+|test_headers)\.dir/", line)]
+product = [line for line in commands if not re.search(r"CMakeFiles/(\w+_test|prop_\w+|test_headers|simulated_services|servicesim)\.dir/", line)]
 assert any("CMakeFiles/dog.dir/" in line for line in product)
 for line in product:
     hardened = "-fstack-protector-strong" in line and "-D_FORTIFY_SOURCE=2" in line and "-U_FORTIFY" not in line

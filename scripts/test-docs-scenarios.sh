@@ -109,7 +109,7 @@ s3_before_store_objects_1() { wait_until 60 "the S3 gateway" dog http user list;
 s3_verify() { aws --endpoint-url http://10.0.0.1:8000 s3 cp s3://photos/cat.jpg - | cmp - cat.jpg; }
 
 catalogs_setup() {
-  start_site 1
+  start_site 3
   printf '%s\n' 'http-port = 8000' 'http-anonymous = true' >>/etc/sheepdog/sheep.conf
   systemctl restart sheep
   head -c 200K /dev/urandom >cat.jpg

@@ -143,7 +143,8 @@ def copies():
         copy = s3("GET", f"/{b}/{key}")
         assert (copy.body, copy.headers["etag"]) == (source.body, source.headers["etag"]), key
     assert s3("GET", f"/{b}/parts?partNumber=2").body == parts[1]
-    upload(f"/{c}/cut", [(b"", {"x-amz-copy-source": f"/{b}/parts", "x-amz-copy-source-range": "bytes=4000001-5242900"})])
+    source = {"x-amz-copy-source": f"/{b}/parts", "x-amz-copy-source-range": "bytes=4000001-5242900"}
+    upload(f"/{c}/cut", [(b"", source)])
     assert s3("GET", f"/{c}/cut").body == b"".join(parts)[4000001:5242901]
 
 
@@ -153,7 +154,8 @@ def swift():
 
     def send(method, path, body=b"", status=None, **headers):
         headers = {name.replace("_", "-"): value for name, value in headers.items()}
-        return client.raw(method, "/v1/AUTH_alice" + path, body, {"X-Auth-Token": token["X-Auth-Token"], **headers}, status)
+        headers = {"X-Auth-Token": token["X-Auth-Token"], **headers}
+        return client.raw(method, "/v1/AUTH_alice" + path, body, headers, status)
 
     segments = {f"/{b}/segment": os.urandom(1_100_000), f"/{c}/segment": os.urandom(10)}
     for path, body in segments.items():

@@ -22,9 +22,10 @@ std::uint64_t read_varint(Reader& in) {
 }
 
 std::int64_t read_signed(Reader& in, std::size_t size) {
-  std::uint64_t value = 0;
-  for (std::size_t i = 0; i < size; ++i) value |= std::uint64_t{in.u8()} << (56 - 8 * i);
-  return static_cast<std::int64_t>(value) >> (64 - 8 * size);
+  std::int64_t value = in.u8();
+  if (value >= 128) value -= 256;
+  for (std::size_t i = 1; i < size; ++i) value = value * 256 + in.u8();
+  return value;
 }
 
 StoredRow::Value read_value(Reader& in, std::uint64_t serial_type) {
