@@ -123,6 +123,29 @@ def silent(client, pid, dead, alive):
         os.kill(int(pid), signal.SIGCONT)
 
 
+def in_catalog(handle, number):
+    return opaque(handle[:7] + bytes([number]) + handle[8:])
+
+
+def absent_catalog(client, name):
+    assert status_of(client.nfs, nfs.GETATTR, in_catalog(client.mount("/" + name), 9)) == nfs.STALE
+
+
+def flood(client, pid, name):
+    """Many connections fill every lane with calls that must wait, and read no reply."""
+    handle = client.mount("/" + name)
+    calls = b"".join(record(xid, nfs.GETATTR, in_catalog(handle, 4 + xid % 12)) for xid in range(12 * 64))
+    others = [nfs.Client(client.servers) for _ in range(16)]
+    for other in others:
+        other.connect()
+        other.socket.sendall(calls)
+    for _ in range(20):
+        client.nfs(nfs.GETATTR, opaque(handle))
+        with open(f"/proc/{pid}/maps") as maps:
+            guard_pages = maps.read().count(" ---p ")
+        assert guard_pages < 2000, f"{guard_pages} stacks"
+
+
 def plain_relay(client, secret):
     """Prints whether the holder accepts a relay record, and a relay line, without TLS."""
     for greeting in record(0, 1, bytes(16) + opaque(secret), RELAY), f"RELAY {secret} 127.0.0.1\r\n".encode():

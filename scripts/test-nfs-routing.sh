@@ -39,6 +39,10 @@ check "the cluster is formatted" dog_on 0 cluster format --nodes 3 -c 3
 
 phase "The export /"
 check "there are no exports" client 1 exports
+check "a first mount was interrupted" dog_on 0 vdi create .fs..data.default 4M
+check "/ is read-only" client 0 excluded default
+check "and the log says why" grep -q 'left incomplete VDIs' "$(node_log 0)" "$(node_log 1)" "$(node_log 2)"
+check "the leftover is deleted" dog_on 0 vdi delete .fs..data.default
 check "concurrent first mounts get one writable directory" client "$all" first_mount
 before=$(client 0 root_attributes)
 for name in a b c; do check "file system $name is created" dog_on 0 fs create $name; done
@@ -56,6 +60,8 @@ check "each node holds one" wait_until 60 "the catalogs to spread" is_spread || 
 check "one connection writes to all" client 0 write one a b c
 check "every node reads them, and the list of mounts has all" client "$all" mounts a b c
 check "so has the list of exports" client 2 exports a b c closed default
+check "a handle of a catalog that does not exist is stale" client 0 absent_catalog a
+check "the calls of all connections together are bounded" client 0 flood "$(node_pid 0)" a
 check_exit 0 'refused refused' "a relay needs the holder's secret" client 0 plain_relay wrong
 check_exit 0 'accepted accepted' "with it, a relay may be plain" plain_relay
 

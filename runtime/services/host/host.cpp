@@ -42,7 +42,7 @@ bool Host::look(Fiber& fiber) {
     std::ranges::fill(holders_, Holder());
     return false;
   }
-  if (level_ < services_level) level_ = cluster.level(fiber).value_or(level_);
+  has_services_level(fiber);
   const auto record = cluster.read(fiber, vdi, holder_offset, holder_size);
   if (!record && record.error().status == Status::not_found)
     if (const auto made = cluster.create_vdi(fiber, vdi, catalog_vdi_size, {}); !made) return failed(made.error());
@@ -54,6 +54,20 @@ bool Host::look(Fiber& fiber) {
     if (const auto& held = candidates_[first_catalog].catalog()) held->close();
   trouble_.clear();
   return true;
+}
+
+bool Host::has_services_level(Fiber& fiber) {
+  if (level_ < services_level)
+    if (const auto level = env_.cluster().level(fiber)) level_ = std::max(level_, *level);
+  return level_ >= services_level;
+}
+
+// A restore or salvage replaces VDIs, but only while the service is offline. It may end between two lookups.
+bool Host::is_absent(Fiber& fiber, CatalogId catalog) {
+  if (catalog < catalogs_) return false;
+  const std::string vdi = catalog_vdi(kind_.prefix, catalog);
+  const auto lacks = [&](const std::string& name) { return !env_.cluster().has_vdi(fiber, name).value_or(true); };
+  return lacks(vdi) && lacks(offline_vdi(kind_.prefix)) && lacks(vdi);
 }
 
 void Host::set_holder(CatalogId catalog, Holder holder) {

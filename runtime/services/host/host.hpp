@@ -20,6 +20,9 @@ class Host {
   const std::string& address() const { return address_; }
   Level level() const { return level_; }            // may lag behind the cluster's
   CatalogId catalogs() const { return catalogs_; }  // may lag, except on the holder of the first catalog
+  // These ask the cluster where the two above may lag. Both are false if it does not reply.
+  bool has_services_level(Fiber& fiber);
+  bool is_absent(Fiber& fiber, CatalogId catalog);
 
   struct Route {                       // exactly one member is set
     std::shared_ptr<Service> local{};  // see Candidate::admit; keep it until the reply is sent

@@ -23,7 +23,13 @@ void RecordStream::send(std::string_view head, const Slice& data) {
   if (!head.empty()) output_.append_copy(head);
   if (!data.empty()) output_.append(data);
   if (rest > 0) output_.append_copy(std::string(rest, '\0'));
+  recount();
   queued_.notify_all();
+}
+
+void RecordStream::recount() {
+  const std::size_t queued = stream_.is_open() ? output_.size() : 0;
+  if (total_) *total_ += queued - std::exchange(counted_, queued);
 }
 
 void RecordStream::wait_until_queued_at_most(std::size_t bytes, services::Fiber& fiber) {
@@ -43,6 +49,7 @@ void RecordStream::write_until_closed(const services::Yield& yield) {
     output_.peek(max_segments, [&](std::span<const std::byte> one) { segments.emplace_back(one.data(), one.size()); });
     if (!stream_.write(segments, yield)) break;
     output_.consume(boost::asio::buffer_size(segments));
+    recount();
     written_.notify_all();
   }
   close();
@@ -50,6 +57,7 @@ void RecordStream::write_until_closed(const services::Yield& yield) {
 
 void RecordStream::close() {
   stream_.close();
+  recount();
   queued_.notify_all();
   written_.notify_all();
 }

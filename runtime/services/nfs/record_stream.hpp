@@ -18,16 +18,22 @@ class RecordStream {
   // Queues one record without copying `data`. The caller bounds the queue.
   void send(std::string_view head, const Slice& data = {});
   void wait_until_queued_at_most(std::size_t bytes, services::Fiber& fiber);
+  // Keeps the bytes that are queued here added to `total`, which must outlive this object.
+  void count_queued_in(std::size_t& total) { total_ = &total; }
   void write_until_closed(const services::Yield& yield);
   void close();
 
  private:
+  void recount();
+
   services::Stream& stream_;
   std::string_view received_;
   RecordReader reader_;
   std::vector<Slice> records_;
   std::size_t next_ = 0;  // of records_
   OutQueue output_;
+  std::size_t* total_ = nullptr;
+  std::size_t counted_ = 0;
   services::Signal queued_, written_;
 };
 

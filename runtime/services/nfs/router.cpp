@@ -15,6 +15,7 @@ std::optional<Reply> Router::answer(Fiber& fiber, Peer& peer, const Message& mes
   const bool mounts = message.call.program == mount_program;
   CallError error{};
   if (catalog) {
+    if (!mounts && host_.is_absent(fiber, *catalog)) return Reply{refusal(message.call, Error::stale), {}};
     auto reply = deliver(fiber, peer, message, *catalog, holder_timeout);
     if (reply) return std::move(*reply);
     error = reply.error();

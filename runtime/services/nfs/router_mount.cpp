@@ -114,9 +114,13 @@ void Router::create_default(Fiber& fiber, const Endpoint& client) {
   services::Cluster& cluster = env_.cluster();
   const std::string name(default_filesystem);
   const auto all = labels(fiber, 0);
-  auto label = all && !all->contains(name) ? default_label(client, !all->empty()) : std::nullopt;
-  // A data VDI without a label belongs to a file system that `dog` is creating or deleting.
-  if (label && !cluster.has_vdi(fiber, data_disk_of(name)).value_or(true)) {
+  const bool missing = all && !(all->contains(name) && all->at(name));
+  auto label = missing ? default_label(client, all->size() > all->count(name)) : std::nullopt;
+  // VDIs without a label may belong to a file system that `dog` is creating or deleting.
+  if (label && (all->contains(name) || cluster.has_vdi(fiber, data_disk_of(name)).value_or(true))) {
+    env_.warning(
+        "NFS: cannot create the file system for mounts of /: an earlier attempt may have left incomplete VDIs");
+  } else if (label) {
     label->id = env_.random();
     auto made = cluster.create_vdi(fiber, data_disk_of(name), data_disk_size, {});
     if (made) made = cluster.create_vdi(fiber, disk_of(name), label_disk_size, {});

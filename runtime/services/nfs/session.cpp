@@ -9,9 +9,12 @@ using services::CatalogId, services::Yield;
 namespace {
 constexpr std::size_t max_lane_calls = 64;
 constexpr std::size_t max_queued_replies = 16u << 20;  // bytes, of one connection
-constexpr std::size_t max_call_bytes = 256u << 20;     // of all connections; beyond it, a lane admits one call
+// Of all connections. Beyond the first two, each connection has one call or reply at a time.
+constexpr std::size_t max_calls = 1024, max_bytes = 256u << 20, max_upstreams = 8192;
 constexpr Time shared_lane_timeout = seconds(1);
 }  // namespace
+
+bool Session::Shared::is_overloaded() const { return calls >= max_calls || bytes > max_bytes; }
 
 Session::Session(Shared& shared, services::Connection& connection, const Endpoint& from)
     : shared_(shared),
@@ -19,7 +22,9 @@ Session::Session(Shared& shared, services::Connection& connection, const Endpoin
       connection_(connection),
       client_(from),
       records_(connection.stream, thread_.pool(), max_record, connection.buffered()),
-      fiber_ended_(thread_.io()) {}
+      fiber_ended_(thread_.io()) {
+  records_.count_queued_in(shared.bytes);
+}
 
 void Session::run(const Yield& yield) {
   services::AsioFiber fiber(yield);
@@ -27,7 +32,7 @@ void Session::run(const Yield& yield) {
   while (const auto record = records_.receive(yield)) {
     if (!is_open() || !take(*record, yield)) break;
     connection_.touch();
-    records_.wait_until_queued_at_most(max_queued_replies, fiber);
+    records_.wait_until_queued_at_most(shared_.is_overloaded() ? 0 : max_queued_replies, fiber);
   }
   close();
   while (fibers_ > 0) wait_for_a_fiber(yield);
@@ -79,11 +84,12 @@ bool Session::is_permitted() {
 // Nothing is read from the connection meanwhile. So if it carries calls for other catalogs too, a lane that has stalled
 // soon rejects further calls, which the client retries later.
 bool Session::wait_for_slot(const Lane& lane, const Yield& yield) {
-  while (lane.in_flight >= (shared_.call_bytes > max_call_bytes ? 1 : max_lane_calls)) {
+  const Time began = thread_.now();
+  while (lane.in_flight >= max_lane_calls || (calls_ > 0 && shared_.is_overloaded())) {
     const bool has_others = std::any_of(lanes_.begin(), lanes_.end() - 1,
                                         [&](const Lane& other) { return &other != &lane && other.progress_at != 0; });
     const Time timeout = has_others ? shared_lane_timeout : services::takeover_timeout;
-    if (!is_open() || thread_.now() > lane.progress_at + timeout) return false;
+    if (!is_open() || thread_.now() > (lane.in_flight > 0 ? lane.progress_at : began) + timeout) return false;
     wait_for_a_fiber(yield);
   }
   return true;
@@ -93,7 +99,8 @@ void Session::start_call(Message message, std::optional<CatalogId> catalog, Lane
   ++calls_;
   ++lane.in_flight;
   lane.progress_at = thread_.now();
-  shared_.call_bytes += message.record.size();
+  ++shared_.calls;
+  shared_.bytes += message.record.size();
   connection_.idle = false;
   start([this, catalog, &lane, own = std::move(message)](const Yield& yield) {
     services::AsioFiber fiber(yield);
@@ -104,7 +111,8 @@ void Session::start_call(Message message, std::optional<CatalogId> catalog, Lane
     }
     const auto reply = shared_.router.answer(fiber, *this, own, catalog);
     reply ? records_.send(reply->head, reply->data) : close();
-    shared_.call_bytes -= own.record.size();
+    --shared_.calls;
+    shared_.bytes -= own.record.size();
     --lane.in_flight;
     connection_.idle = --calls_ == 0;
   });
@@ -112,10 +120,13 @@ void Session::start_call(Message message, std::optional<CatalogId> catalog, Lane
 
 bool Session::connect(Fiber& fiber, CatalogId catalog, const services::Holder& holder) {
   if (!upstreams_.contains(holder.secret)) {
+    if (shared_.upstreams >= max_upstreams) return false;
+    ++shared_.upstreams;
     const auto made = upstreams_[holder.secret] = std::make_shared<Upstream>(thread_, catalog);
     start([this, holder, made](const Yield& yield) {
       if (made->run(holder, client_, yield)) close();
       upstreams_.erase(holder.secret);
+      --shared_.upstreams;
     });
   }
   return std::shared_ptr(upstreams_.at(holder.secret))->wait_until_open(fiber);

@@ -15,7 +15,9 @@ class Session final : public Peer {
     services::ServiceThread& thread;
     Router& router;
     Discovery& discovery;
-    std::size_t call_bytes = 0;  // in flight
+    std::size_t calls = 0, upstreams = 0;
+    std::size_t bytes = 0;  // of calls in flight and queued replies
+    bool is_overloaded() const;
   };
   Session(Shared& shared, services::Connection& connection, const Endpoint& from);
 
