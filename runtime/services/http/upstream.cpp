@@ -17,6 +17,8 @@ namespace {
 
 constexpr std::size_t head_read_size = 16u << 10, body_read_size = 256u << 10, max_reply_head = 1u << 20;
 constexpr std::uint64_t max_replayable_body = 64u << 10, max_discarded_body = 1u << 20;
+// While the holder works, as on a large copy, the client is not idle. The Relay notices a holder that has failed.
+constexpr std::chrono::hours reply_timeout{1};
 
 bool receive_into(beast::flat_buffer& input, Stream& from, std::size_t most, const Yield& yield) {
   const auto space = input.prepare(most);
@@ -92,6 +94,12 @@ Forwarded copy_reply(Stream& upstream, beast::flat_buffer& input, const std::opt
   return copied && reply->keep_alive ? Forwarded::keep : Forwarded::close;
 }
 
+// Whether a holder that got only the head has changed nothing.
+bool head_has_no_effect(const Request& request) {
+  return request.method == "PUT" && (request.chunked || request.length > 0u) &&
+         !request.headers.has("x-amz-copy-source") && !request.headers.has("x-copy-from");
+}
+
 // Most clients read no reply before they have sent their body.
 void discard_body(const Request& request, Connection& client, const Yield& yield) {
   if (request.length > max_discarded_body) return;
@@ -107,14 +115,19 @@ void discard_body(const Request& request, Connection& client, const Yield& yield
 Forwarded stream_body(asio::io_context& io, Stream& upstream, beast::flat_buffer& input, const Request& request,
                       Connection& client, const Yield& yield) {
   std::optional<Copied> sent;
+  bool replied = false;
   services::Signal finished;
   services::start_fiber(io, [&](const Yield& own) {
     sent = copy_message(client.stream, client.input, 0, {request.chunked, request.length.value_or(0)}, upstream, client,
                         own);
     if (sent == Copied::source_failed) upstream.close();
+    if (sent == Copied::all && !replied) client.deadline = Connection::Clock::now() + reply_timeout;
     finished.notify_all();
   });
-  const Forwarded result = copy_reply(upstream, input, read_reply_head(upstream, input, yield), request, client, yield);
+  const auto reply = read_reply_head(upstream, input, yield);
+  replied = true;
+  client.touch();
+  const Forwarded result = copy_reply(upstream, input, reply, request, client, yield);
   if (!sent && result == Forwarded::close) client.close();
   if (services::AsioFiber fiber(yield); !sent) finished.wait(fiber);
   client.input.shrink_to_fit();
@@ -167,8 +180,11 @@ Forwarded forward_request(services::Relay& relay, const services::Holder& holder
   beast::flat_buffer input;
   std::optional<ReplyHead> reply;
   if (whole || adds_expect || request.expects_continue()) {
+    client.deadline = Connection::Clock::now() + reply_timeout;
     reply = read_reply_head(*upstream, input, yield);
-    if (reply ? reply->moved : request.method == "GET" || request.method == "HEAD") return undelivered();
+    client.touch();
+    const bool reads = request.method == "GET" || request.method == "HEAD";
+    if (reply ? reply->moved : reads || (!whole && head_has_no_effect(request))) return undelivered();
     if (!reply) return Forwarded::close;
   }
   client.input.consume(first_size);
