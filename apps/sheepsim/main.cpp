@@ -252,7 +252,9 @@ bool try_data_plane(const SimBugInfo& bug) {
 // of the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {
-    SimBug::stale_holder_replies, SimBug::holder_skips_lease_wait, SimBug::extent_reused_under_reader, SimBug::extent_reused_before_trim_is_durable, SimBug::row_commits_before_data, SimBug::body_freed_after_unknown_commit, SimBug::stale_access_key, SimBug::nfs_verifier_kept,
+    SimBug::stale_holder_replies, SimBug::holder_skips_lease_wait, SimBug::extent_reused_under_reader,
+    SimBug::extent_reused_before_trim_is_durable, SimBug::row_commits_before_data,
+    SimBug::body_freed_after_unknown_commit, SimBug::stale_access_key, SimBug::nfs_verifier_kept,
     SimBug::sweep_skips_changed, SimBug::scan_ignores_versions, SimBug::scan_rewrites, SimBug::scan_skips_index,
     SimBug::scan_without_coverage, SimBug::keep_superseded, SimBug::keep_outranking, SimBug::stale_version_table,
     SimBug::ack_in_flight_below_floor, SimBug::admit_deaf_node, SimBug::ask_for_useless_leases,

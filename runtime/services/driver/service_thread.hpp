@@ -20,13 +20,12 @@ struct ServiceAddresses {
 class ServiceThread : public Environment, public http::Application {
  public:
   ServiceThread(ServiceKind kind, ServiceAddresses addresses, runtime::Log log, runtime::Inspector node);
-  ~ServiceThread() override { stop(); }
 
   // Once, before start(). The listener gets this object's tls_policy() and on_refused().
   Listener& make_listener(ListenerOptions options);
   void start();
-  // Closes all connections and waits until the loop has no work left. Call it before anything that fibers use is
-  // destroyed.
+  // Closes all connections and waits until the loop has no work left. Call it before this object, or anything else
+  // that fibers use, is destroyed.
   void stop();
 
   boost::asio::io_context& io() { return io_; }

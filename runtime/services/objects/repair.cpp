@@ -22,24 +22,6 @@ struct Losses {
   }
 };
 
-void recreate_buckets(Database& db, CatalogId catalog, Moment now, Losses& losses) {
-  std::map<std::int64_t, std::string> owners;
-  for (auto row =
-           db.query("SELECT bucket, min(owner) FROM objects WHERE bucket NOT IN (SELECT id FROM buckets) GROUP BY 1");
-       row.next();)
-    owners.emplace(row.integer(0), row.text(1));
-  for (const auto& [id, owner] : owners) {
-    const std::string name = "lost-" + std::to_string(catalog) + "-" + std::to_string(id);
-    const bool versions =
-        db.query("SELECT 1 FROM objects WHERE bucket = ? AND flags & ? = 0", id, store::flag_null).next();
-    db.run("INSERT INTO buckets VALUES (?, ?, ?, ?, ?, 0, 0, 0, 0, ?, '')", id, name, owner, now,
-           static_cast<int>(versions ? Versioning::on : Versioning::off),
-           s3::to_text(*s3::canned_acl("private", owner, owner)));
-    db.run("DELETE FROM settings WHERE bucket = ? AND name = 'policy'", id);  // it names the old bucket
-    losses.add(name, "this new bucket has the objects of a bucket whose name was lost");
-  }
-}
-
 void delete_incomplete_objects(Database& db, Losses& losses) {
   std::vector<std::tuple<std::int64_t, std::string, std::int64_t>> lost;
   for (auto row = db.query(
@@ -90,7 +72,9 @@ Json repair_catalog(Fiber& fiber, ObjectStore& store) {
   Losses losses;
   store::FreedList freed;
   std::vector<Bucket> buckets = store.run(fiber, [&](Database& db) {
-    recreate_buckets(db, store.id(), store.now(), losses);
+    for (const Bucket& lost : store::recreate_lost_buckets(db, "lost-" + store.env().random_text(8) + "-", store.now()))
+      losses.add(lost.name,
+                 "this new bucket of the account " + lost.owner + " has the objects of a bucket whose name was lost");
     delete_incomplete_objects(db, losses);
     recount(db, freed, losses);
     return store::list_buckets(db, "", "", "", SIZE_MAX);

@@ -53,6 +53,8 @@ std::optional<Bucket> find_bucket(Database& db, std::string_view name);
 std::vector<Bucket> list_buckets(Database& db, std::string_view owner, std::string_view prefix, std::string_view after,
                                  std::size_t most);
 void update_bucket(Database& db, const Bucket& bucket);  // what a client may change, save settings
+// For objects whose bucket's row was lost. If they have several owners, they go to an account named as the new bucket.
+std::vector<Bucket> recreate_lost_buckets(Database& db, const std::string& prefix, Moment now);
 // No value removes it.
 void set_setting(Database& db, std::int64_t bucket, const std::string& name, const std::optional<std::string>& value);
 struct AccountUsage {

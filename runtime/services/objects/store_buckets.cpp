@@ -1,4 +1,4 @@
-#include "runtime/services/objects/store.hpp"
+#include "runtime/services/objects/store_rows.hpp"
 
 namespace sd::http::store {
 
@@ -80,6 +80,30 @@ std::optional<Error> remove_bucket(Database& db, std::int64_t bucket, FreedList&
   db.run("DELETE FROM settings WHERE bucket = ?", bucket);
   if (db.run("DELETE FROM buckets WHERE id = ?", bucket) == 0) return Error{"NoSuchBucket", {}};
   return std::nullopt;
+}
+
+std::vector<Bucket> recreate_lost_buckets(Database& db, const std::string& prefix, Moment now) {
+  std::vector<Bucket> lost;
+  for (auto row = db.query("SELECT bucket, min(owner), max(owner), min(flags & ?) FROM objects"
+                           " WHERE bucket NOT IN (SELECT id FROM buckets) GROUP BY 1",
+                           flag_null);
+       row.next();) {
+    Bucket& bucket = lost.emplace_back();
+    bucket.id = row.integer(0);
+    bucket.name = prefix + std::to_string(bucket.id);
+    bucket.owner = row.text(1) == row.text(2) ? std::string(row.text(1)) : bucket.name;
+    bucket.versioning = row.integer(3) == 0 ? Versioning::on : Versioning::off;
+  }
+  for (const Bucket& b : lost) {
+    db.run("INSERT INTO buckets VALUES (?, ?, ?, ?, ?, 0, 0, 0, 0, ?, '')", b.id, b.name, b.owner, now,
+           static_cast<int>(b.versioning), s3::to_text(*s3::canned_acl("private", b.owner, b.owner)));
+    set_setting(db, b.id, "policy", std::nullopt);  // it names the old bucket
+    // Otherwise only its writer could read an object.
+    if (b.owner == b.name)
+      db.run("UPDATE objects SET owner = ?1, acl = (SELECT acl FROM buckets WHERE id = ?2) WHERE bucket = ?2", b.owner,
+             b.id);
+  }
+  return lost;
 }
 
 void update_bucket(Database& db, const Bucket& b) {

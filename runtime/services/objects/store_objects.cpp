@@ -104,6 +104,22 @@ bool insert_version(Database& db, std::int64_t bucket, const Object& o) {
                 o.size, bucket) > 0;
 }
 
+// These may have changed while the request's body arrived.
+struct VersionRules {
+  Versioning versioning = Versioning::off;
+  std::optional<s3::LockConfiguration> lock;
+};
+VersionRules current_rules(Database& db, const Bucket& bucket) {
+  VersionRules rules;
+  if (auto row = db.query("SELECT versioning FROM buckets WHERE id = ?", bucket.id); row.next())
+    rules.versioning = static_cast<Versioning>(row.integer(0));
+  if (rules.versioning == Versioning::off) return rules;
+  if (auto row = db.query("SELECT value FROM settings WHERE bucket = ? AND name = 'object-lock'", bucket.id);
+      row.next())
+    rules.lock = s3::parse_lock_configuration(row.text(0)).value_or(s3::LockConfiguration());
+  return rules;
+}
+
 // A version that is newer than what there is, also if the clock of a former holder was ahead of this one.
 std::int64_t next_version(const std::optional<Object>& newest, Moment now) {
   return std::max<std::int64_t>(now * 1000, newest ? newest->version + 1 : 0);
@@ -128,9 +144,10 @@ Result<Object> put_object(Database& db, const Bucket& bucket, Object object, con
   if (auto error = check(conditions, newest)) return std::unexpected(std::move(*error));
   object.version = next_version(newest, now);
   object.modified = now;
-  object.null_version = bucket.versioning != Versioning::on;
+  const VersionRules rules = current_rules(db, bucket);
+  object.null_version = rules.versioning != Versioning::on;
   object.latest = true;
-  if (bucket.lock && !object.lock.retention) object.lock.retention = bucket.lock->retention_from(now);
+  if (rules.lock && !object.lock.retention) object.lock.retention = rules.lock->retention_from(now);
   if (auto error = check_lockable(object, now)) return std::unexpected(std::move(*error));
   if (body) {
     object.content = add_content(db, *body);
@@ -170,22 +187,23 @@ Result<Deleted> delete_object(Database& db, const Bucket& bucket, std::string_vi
     return std::unexpected(Error{"PreconditionFailed", {}});
   Deleted result;
   result.found = is_object;
-  const auto removed = version || bucket.versioning == Versioning::off ? target
-                       : bucket.versioning == Versioning::suspended    ? find_object(db, bucket.id, key, null_version)
-                                                                       : std::nullopt;
+  const Versioning versioning = current_rules(db, bucket).versioning;
+  const auto removed = version || versioning == Versioning::off ? target
+                       : versioning == Versioning::suspended    ? find_object(db, bucket.id, key, null_version)
+                                                                : std::nullopt;
   if (auto error = removed ? remove_version(db, bucket.id, *removed, bypass, now, freed) : std::nullopt)
     return std::unexpected(std::move(*error));
   if (version) {
     result.version = version_text(*version);
     result.delete_marker = target && target->delete_marker;
   }
-  if (version || bucket.versioning == Versioning::off) return result;
+  if (version || versioning == Versioning::off) return result;
   Object marker;
   marker.key = key;
   marker.version = next_version(newest, now);
   marker.modified = now;
   marker.delete_marker = true;
-  marker.null_version = bucket.versioning == Versioning::suspended;
+  marker.null_version = versioning == Versioning::suspended;
   marker.owner = owner;
   if (!insert_version(db, bucket.id, marker)) {
     db.give_up(Status::not_found);

@@ -102,7 +102,7 @@ s3::ObjectLock S3::need_put(const Bucket& bucket, std::string_view tags) {
 }
 
 void S3::need_services_level(std::string_view feature) const {
-  if (store_->host().level() < services::services_level)
+  if (!store_->host().has_services_level(exchange_))
     throw Error{"NotImplemented",
                 std::string(feature) + " needs format level 4; an administrator must finalize the cluster's upgrade"};
 }
