@@ -218,7 +218,9 @@ sd_folder(runtime_os runtime/os core_base core_node Boost::headers Boost::contex
 sd_folder(runtime_net runtime/net core_base core_client core_datagram core_node runtime_os secure)
 sd_folder(runtime_client runtime/client core_base core_client core_nbd runtime_net runtime_os secure)
 sd_folder(runtime_node runtime/node core_base core_disk core_disks core_node core_peer core_store runtime_net runtime_os secure PkgConfig::URING)
-target_link_libraries(runtime_node_test PRIVATE runtime_client)
+if(have_tests)
+  target_link_libraries(runtime_node_test PRIVATE runtime_client)
+endif()
 target_compile_definitions(${library_of_runtime_os} PUBLIC BOOST_ASIO_DISABLE_BOOST_COROUTINE=1 BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_DISABLE_BOOST_DATE_TIME BOOST_ASIO_SEPARATE_COMPILATION)
 if(SD_SANITIZE)  # fibers then tell the sanitizer when they switch stacks
   target_compile_definitions(${library_of_runtime_os} PUBLIC BOOST_USE_UCONTEXT "BOOST_USE_$<IF:$<IN_LIST:SD_SANITIZES_THREAD,${sanitizers}>,TSAN,ASAN>")
