@@ -38,6 +38,7 @@ JournalWriter::Room JournalWriter::make_room(std::size_t records, std::size_t bl
     if (flight_.size() >= context_.options.max_batches_in_flight) return Room::later;
     submit();
   }
+  if (nothing_pending()) first_operation_records_ = records;
   const std::uint64_t header =
       journal::header_bytes_for(pending_.records.size() + records, pending_.crcs.size() + blocks);
   const std::uint64_t batch = header + pending_.payload_bytes + bytes;
@@ -293,7 +294,8 @@ std::string_view JournalWriter::check_state() const {
   for (const Flight& b : flight_)
     if (b.sequence != ++expected) return "batches in flight are a run that follows what is in the journal";
   if (expected + 1 != next_sequence_) return "the pending batch follows those in flight";
-  if (pending_.records.size() > options.max_batch_records) return "a batch holds only so many records";
+  if (pending_.records.size() > std::max<std::size_t>(options.max_batch_records, first_operation_records_))
+    return "a batch holds only so many records";
   if (pending_.records.empty() && !pending_acks_.empty()) return "nobody waits for a batch of nothing";
   if (syncing_ == Syncing::journal && sync_covers_ > completed_) return "a sync covers what is in the journal only";
   if (durable_ >= placed_.first_unsynced()) return "a batch is durable when the data that it names are";

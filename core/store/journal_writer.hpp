@@ -161,6 +161,7 @@ class JournalWriter {
   std::uint64_t relied_on_ = 0;
   std::uint64_t last_carry_ = 0;
   journal::Batch pending_;
+  std::size_t first_operation_records_ = 0;  // of `pending_`; one operation is never split over batches
   std::vector<Ack> pending_acks_;
   std::deque<Flight> flight_;  // oldest first
   std::vector<std::vector<Ack>> spare_acks_;
