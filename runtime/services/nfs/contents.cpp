@@ -53,14 +53,14 @@ Reply Service::read(Fiber& fiber, const Request& request) {
   std::uint32_t size = 0;
   bool end = true;
   if (error == Error::ok) {
-    const std::uint64_t length = asked->file->inode.size;
+    const std::uint64_t length = asked->file->visible().size;
     size = offset >= length ? 0 : static_cast<std::uint32_t>(std::min<std::uint64_t>(count, length - offset));
     end = offset + size >= length;
     if (size > 0) error = read_contents(fiber, *asked->file, offset, size, data);
   }
   Reply reply = begin(call, error);
   XdrWriter out(reply.head);
-  put_optional(out, asked ? std::optional(asked->file->inode) : std::nullopt);
+  put_optional(out, asked ? std::optional(asked->file->visible()) : std::nullopt);
   if (error != Error::ok) return reply;
   out.u32(size);
   out.boolean(end);
@@ -89,10 +89,11 @@ Reply Service::write(Fiber& fiber, const Request& request) {
     error = asked ? Error::ok : asked.error();
     if (!asked) break;
     const FilePtr file = asked->file;
-    before = before_of(file->inode);
+    before = before_of(file->visible());
     if (asked->caller.uid != file->inode.uid && !allowed(file->inode, asked->caller, may_write)) error = Error::acces;
     if (error == Error::ok && (offset > max_file_size || offset + data.size() > max_file_size)) error = Error::fbig;
     if (error == Error::ok && !data.empty() && asked->caller.uid != 0) error = take_powers(fiber, *file);
+    if (stable != Stable::unstable && file->stable_writes++ == 0) file->accepted_size = file->inode.size;
     if (error == Error::ok && !data.empty()) error = write_contents(fiber, file, offset, data);
     if (error == Error::ok && stable != Stable::unstable) {
       error = make_durable(fiber, file);
@@ -102,8 +103,11 @@ Reply Service::write(Fiber& fiber, const Request& request) {
         break;
       }
     }
+    if (stable != Stable::unstable) --file->stable_writes;
+    if (error == Error::ok && !data.empty())
+      file->accepted_size = std::max(file->accepted_size, std::min(file->inode.size, offset + data.size()));
     again = file->gone && error == Error::ok;  // removed or discarded meanwhile
-    after = file->inode;
+    after = file->visible();
   }
   Reply reply = begin(call, error);
   XdrWriter out(reply.head);
@@ -136,11 +140,11 @@ Reply Service::commit(Fiber& fiber, const Request& request) {
   in.u32();
   if (in.failed()) return garbage(call);
   const auto asked = ask(fiber, request, handle, true);
-  const auto before = asked ? std::optional(before_of(asked->file->inode)) : std::nullopt;
+  const auto before = asked ? std::optional(before_of(asked->file->visible())) : std::nullopt;
   const Error error = asked ? make_durable(fiber, asked->file) : asked.error();
   Reply reply = begin(call, error);
   XdrWriter out(reply.head);
-  put_changes(out, before, asked ? std::optional(asked->file->inode) : std::nullopt);
+  put_changes(out, before, asked ? std::optional(asked->file->visible()) : std::nullopt);
   if (error == Error::ok) out.u64(verifier_);
   return reply;
 }

@@ -103,6 +103,7 @@ std::expected<Service::Performed, Error> Service::resize(Fiber& fiber, const Req
   done->resize.reset();
   if (file->gone) return done;
   const bool shrinks = size < std::exchange(file->inode.size, size);
+  file->accepted_size = size;
   if (shrinks) file->truncate(size);
   file->count_space();
   if (shrinks && !file->small) {
@@ -166,7 +167,7 @@ std::optional<std::string> Service::attributes(const Request& request) {
   const std::uint32_t wanted = static_cast<Procedure>(call.procedure) == Procedure::access ? in.u32() : 0;
   const FilePtr file = handle ? loaded(handle->inode) : nullptr;
   if (in.failed() || !file || file->volume != request.volume) return std::nullopt;
-  const Inode& inode = file->inode;
+  const Inode inode = file->visible();
   const Export* exported = exports_->find(inode.filesystem);
   std::string reply;
   put_reply(reply, call.xid, Accepted::success);

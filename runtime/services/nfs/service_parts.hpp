@@ -34,6 +34,15 @@ struct Service::File : Contents {
   unsigned transfers = 0, saving = 0, flushing = 0;  // in flight
   services::Signal gate;
 
+  // A stable write can still be refused after it has raised `inode.size`. Clients see that size once it is durable.
+  unsigned stable_writes = 0;       // in flight
+  std::uint64_t accepted_size = 0;  // while there are some
+  Inode visible() const {
+    Inode result = inode;
+    if (stable_writes > 0) result.size = std::min(inode.size, accepted_size);
+    return result;
+  }
+
   void await_unlocked(Fiber& fiber) {
     while (busy) gate.wait(fiber);
   }
