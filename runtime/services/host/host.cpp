@@ -95,6 +95,10 @@ bool Host::count_catalogs(Fiber& fiber) {
 
 void Host::report(Fiber& fiber) {
   const bool here = count_catalogs(fiber);
+  // A request to create the next catalog may have taken effect although it failed.
+  if (const CatalogId next = catalogs_; here && next < max_catalogs)
+    if (env_.cluster().has_vdi(fiber, catalog_vdi(kind_.prefix, next)).value_or(false))
+      catalogs_ = std::max(catalogs_, next + 1);
   const Holder coordinator = holders_[first_catalog];
   if (!here && coordinator.address.empty()) return;
   Spread::Held held;
