@@ -93,6 +93,7 @@ void S3Workload::get(Fiber& fiber, const Key& key, const Style& style) {
     call.headers.add("range", fmt::format("bytes={}-{}", first, first + count - 1));
   }
   const HttpReply reply = client_.send(fiber, std::move(call));
+  for (const auto& update : copies_) update();
   const auto possible = history(key).values_since(reply.when.begin);
   if (reply.status == 416 && !possible.empty() && *possible.begin() <= first) return;
   expect(reply, {.catalog = key.bucket->catalog, .contents = &possible});
@@ -136,7 +137,9 @@ void S3Workload::copy(Fiber& fiber, const Key& from, const Key& to) {
     return bodies;
   };
   add_candidates();
+  const auto in_flight = copies_.insert(copies_.end(), add_candidates);
   const HttpReply reply = client_.send(fiber, {"PUT", to.path(), "", {{"x-amz-copy-source", from.path()}}});
+  copies_.erase(in_flight);
   const auto possible = add_candidates();
   expect(reply, {.space = true, .contents = &possible});
   const auto known = etags_.find(etag_digits(xml_first(reply.body, "ETag")));

@@ -2,6 +2,8 @@
 //
 // Not checked: that a listing shows one moment for all keys; policies, lifecycle rules, object lock and quotas.
 #pragma once
+#include <list>
+
 #include "proptests/services/history.hpp"
 #include "proptests/services/s3_client.hpp"
 
@@ -73,6 +75,7 @@ class S3Workload final : public Workload {
   std::vector<Version> versions_;
   std::set<std::uint32_t> bodies_;
   std::map<std::string, std::uint32_t> etags_;
+  std::list<std::function<void()>> copies_;  // in flight; each adds its source's new bodies to its target's history
   std::string swift_token_, swift_root_;
   std::optional<Interval> saved_;  // after a restore, reads count as made during the save
 };
