@@ -1,5 +1,5 @@
-// Datagrams between simulated nodes, and the sessions that make a data plane of them, as runtime/net/datagram_driver.cpp
-// does it.
+// Datagrams between simulated nodes, and the sessions that make a data plane of them, as
+// runtime/net/datagram_driver.cpp does it.
 //
 // While there is chaos they get lost, come twice, come late (so that others overtake them) and get damaged, each run at
 // rates of its own. What is under way over a blocked path is lost, and so is what reaches a process that is paused.

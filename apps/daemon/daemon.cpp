@@ -172,12 +172,14 @@ void share_memory(runtime::LoopOptions& o, std::size_t bytes) {
 // A thread takes 8 MB of address space for its stack unless told, and 64 MB for a heap of its own; the C library keeps
 // what large buffers were made of.
 static void take_little_address_space() {
+#ifndef SD_SANITIZES_THREAD  // its thread-local data alone are larger than this stack
   pthread_attr_t attributes;
   if (::pthread_attr_init(&attributes) == 0) {
     ::pthread_attr_setstacksize(&attributes, 256u << 10);
     ::pthread_setattr_default_np(&attributes);
     ::pthread_attr_destroy(&attributes);
   }
+#endif
   ::mallopt(M_ARENA_MAX, 1);
   ::mallopt(M_MMAP_THRESHOLD, 128 << 10);
 }

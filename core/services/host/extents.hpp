@@ -2,8 +2,8 @@
 //
 //   free -> take -> in use -> retire -> (waits for readers) -> next_trim -> on_trimmed -> free
 //
-// A free slot reads as zeros. Only the slots in use and a high-water mark are stored, in the catalog: a new holder trims
-// every other slot below the mark, so a crash at any step leaks nothing.
+// A free slot reads as zeros. Only the slots in use and a high-water mark are stored, in the catalog: a new holder
+// trims every other slot below the mark, so a crash at any step leaks nothing.
 #pragma once
 #include <cstdint>
 #include <map>

@@ -1,6 +1,7 @@
 // How nodes and `dog` begin a connection to the holder of a catalog. It is the port of all clients.
 //
-//   [keyed_greeting, then TLS with a key of the cluster]  "RELAY <secret> <client's address>[ <via>][ anonymous]\r\n"  requests
+//   [keyed_greeting, then TLS with a key of the cluster]
+//   "RELAY <secret> <client's address>[ <via>][ anonymous]\r\n"  requests
 #pragma once
 #include <cstddef>
 #include <cstdint>
