@@ -5,6 +5,9 @@
 
 namespace sd::services {
 
+// When to read damaged slot rows again. These scans take a small share of the catalog's time.
+inline Time next_rescan(Time began, Time ended) { return ended + std::min(10 * (ended - began), seconds(20)); }
+
 // Owned by a shared_ptr. Requests behave as those of Vdi.
 class DataVdi : public std::enable_shared_from_this<DataVdi> {
  public:

@@ -47,6 +47,9 @@ std::optional<Reply> Service::answer(Fiber& fiber, const Call& call, const Slice
       request.volume = volume(handle->filesystem);
   const auto procedure = static_cast<Procedure>(call.procedure);
   Volume* changed = procedure == Procedure::write || is_change(procedure) ? request.volume.get() : nullptr;
+  // After a stall, an old measurement must not refuse the call.
+  if (changed && changed->free.value_or(max_transfer) < max_transfer && env_.now() > changed->measured_at + seconds(2))
+    measure_space(fiber);
   while (changed && changed->frozen) changed->changed.wait(fiber);
   if (changed) ++changed->changing;
   Reply reply = dispatch(fiber, request);

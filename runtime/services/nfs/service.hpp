@@ -126,6 +126,7 @@ class Service final : public services::Service, public std::enable_shared_from_t
   VolumePtr volume(std::string_view name) const;
   Labels refresh(Fiber& fiber);
   bool load_volumes(Fiber& fiber);
+  void reattach_if_repaired(Fiber& fiber, const VolumePtr& on);
   void measure_space(Fiber& fiber);
   void keep_attached(const VolumePtr& on);
   bool await_attached(Fiber& fiber, const VolumePtr& on);

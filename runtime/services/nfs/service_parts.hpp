@@ -12,6 +12,8 @@ struct Service::Volume {
   std::uint64_t reserved = 0;               // bytes that writes in flight will add
   std::optional<std::uint64_t> free;        // bytes that the cluster can still take, once known
   std::shared_ptr<services::DataVdi> data;  // null while it is not attached
+  Time measured_at = 0;                     // of `free`
+  Time rescan_at = never;                   // set while damage hides which slots are in use
   bool attaching = false;
   std::string attach_problem;  // of the last attempt
   unsigned changing = 0;       // calls in flight that change it

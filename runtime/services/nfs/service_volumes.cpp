@@ -64,6 +64,7 @@ Labels Service::refresh(Fiber& fiber) {
   for (const auto& [name, blocks] : *labels) {
     const VolumePtr on = volume(name);
     if (!on || !blocks || lost() || blocks->label.id != on->filesystem.label.id) continue;
+    reattach_if_repaired(fiber, on);
     const Filesystem& now = on->filesystem;
     if (blocks->used != now.used || blocks->anchor != now.anchor)
       (void)env_.cluster().write(fiber, disk_of(name), used_offset, encode(now.used, now.anchor));
@@ -107,9 +108,11 @@ void Service::measure_space(Fiber& fiber) {
     vdis.push_back(data_disk_of(on->filesystem.name));
   }
   if (vdis.empty()) return;
+  const Time began = env_.now();
   const auto spaces = env_.cluster().space(fiber, vdis);
   for (std::size_t i = 0; spaces && i < measured.size(); ++i) {
     const auto [total, free] = (*spaces)[i];
+    measured[i]->measured_at = began;
     measured[i]->free = total == 0 ? std::nullopt : std::optional(free - std::min({free, headroom, total / 8}));
   }
 }
@@ -162,7 +165,23 @@ std::optional<services::Extents> Service::load_extents(Fiber& fiber, const Ancho
   if (used) return services::Extents({first_object, slots - first_object}, *mark, *used);
   if (used.error() != Error::io) return std::nullopt;
   // Damaged rows may name any slot below the mark.
+  if (const VolumePtr on = volume(anchor.number)) on->rescan_at = 0;
   return services::Extents({*mark, slots - std::min(slots, *mark)}, *mark, {});
+}
+
+// The next attachment reclaims the unused slots. It waits until no unstable write would be lost.
+void Service::reattach_if_repaired(Fiber& fiber, const VolumePtr& on) {
+  const Time began = env_.now();
+  if (began < on->rescan_at) return;
+  const auto used = run(fiber, When::stored,
+                        [anchor = on->filesystem.anchor](DatabaseStore& store) { return store.slots_in_use(anchor); });
+  on->rescan_at = services::next_rescan(began, env_.now());
+  const auto in_use = [&](const auto& entry) {
+    return entry.second->volume == on && (entry.second->unflushed || entry.second.use_count() > 1);
+  };
+  if (!used || on->changing > 0 || on->frozen || std::ranges::any_of(files_, in_use)) return;
+  on->rescan_at = never;
+  detach(*on);
 }
 
 void Service::detach(Volume& on) {

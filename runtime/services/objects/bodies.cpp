@@ -56,7 +56,7 @@ std::string data_vdi_of(const Bucket& bucket) { return data_vdi_name(bucket.cata
 
 std::expected<void, std::string> Bodies::start(Fiber& fiber) {
   std::map<std::uint64_t, std::string> settings;
-  store_.readable(fiber, [&](catalog::Database& db) { settings = store::data_disks(db); });
+  if (!store_.readable(fiber, [&](catalog::Database& db) { settings = store::data_disks(db); })) rescan_at_ = 0;
   settings.emplace(0, "");
   for (const auto& [number, setting] : settings) {
     auto vdi = attach(fiber, setting);
@@ -82,7 +82,11 @@ void Bodies::add(Fiber& fiber, std::uint64_t number, const std::string& setting,
   std::vector<Run> used;
   const bool has_mark = store_.readable(fiber, [&](catalog::Database& db) { mark = store::slots_mark(db, number); });
   // If rows are unreadable, any slot may be in use.
-  if (!store_.readable(fiber, [&](catalog::Database& db) { used = store::used_slots(db, number); })) used = {{0, mark}};
+  if (!store_.readable(fiber, [&](catalog::Database& db) { used = store::used_slots(db, number); })) {
+    used = {{0, mark}};
+    rescan_at_ = 0;
+  }
+  if (!has_mark) rescan_at_ = 0;
   if (stopped_) throw Unavailable(Status::unavailable);
   disks_.emplace(
       number, Disk{setting, services::DataVdi::make(store_.env(), std::move(vdi), {all_slots, mark, used}), has_mark});
@@ -107,6 +111,21 @@ bool Bodies::lost() const {
 void Bodies::stop() {
   stopped_ = true;
   for (const auto& [number, disk] : disks_) disk.vdi->detach();
+}
+
+void Bodies::restart_if_repaired(Fiber& fiber) {
+  const Time began = store_.env().now();
+  if (began < rescan_at_) return;
+  const bool repaired = store_.readable(fiber, [](catalog::Database& db) {
+    auto settings = store::data_disks(db);
+    settings.emplace(0, "");
+    for (const auto& [number, setting] : settings) {
+      store::slots_mark(db, number);
+      store::used_slots(db, number);
+    }
+  });
+  rescan_at_ = services::next_rescan(began, store_.env().now());
+  if (repaired) stop();
 }
 
 services::DataVdi* Bodies::vdi_of(std::uint64_t slot) const {

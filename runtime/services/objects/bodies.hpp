@@ -43,6 +43,8 @@ class Bodies {
   std::expected<void, std::string> start(Fiber& fiber);
   bool lost() const;
   void stop();
+  // If damage hid which slots are in use and has ended, stops; the next holder then reclaims the unused ones.
+  void restart_if_repaired(Fiber& fiber);
   // Prepares for buckets with this "disk" setting, which names a VDI of the wanted redundancy.
   bool use_disk(Fiber& fiber, const std::string& setting);
 
@@ -73,6 +75,7 @@ class Bodies {
   std::map<std::uint64_t, Disk> disks_;  // by number
   std::set<std::string> attaching_;
   bool stopped_ = false;
+  Time rescan_at_ = never;
 };
 
 // The VDI that has the bucket's bodies. Objects of buckets with the same one can share a body.

@@ -42,6 +42,7 @@ std::expected<void, std::string> ObjectStore::start(Fiber& fiber) {
 
 void ObjectStore::maintain(Fiber& fiber) {
   try {
+    bodies_.restart_if_repaired(fiber);
     expiry_.step(fiber);
   } catch (const Unavailable& failure) {  // the next round tries again
     if (failure.is_damage())
