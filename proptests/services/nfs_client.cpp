@@ -131,9 +131,11 @@ NfsReply NfsClient::call(Fiber& fiber, const NfsCall& what, std::initializer_lis
 
     const bool again = reply.error == nfs::Error::jukebox;
     const bool of_fault = again || reply.error == nfs::Error::io || reply.error == nfs::Error::nospc;
+    // The retry of a change gets the stored reply of its first attempt.
+    const bool may_be_cached = reply.error == nfs::Error::nospc && nfs::is_change(what.procedure);
     const bool handover = !bytes && world_.lock_changed >= sent;  // closes connections
     if (!reply.ok() && !handover && std::ranges::count(refusals, reply.error) == 0 &&
-        !(of_fault && world_.explains_error(sent, what.needs, again)))
+        !(of_fault && world_.explains_error(may_be_cached ? reply.when.begin : sent, what.needs, again)))
       sim_.fail("no fault explains that {} gets {}", reply.title, outcome);
     if (twice || again) {
       sim_.reach("retransmission");
