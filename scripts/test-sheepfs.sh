@@ -90,7 +90,7 @@ check "the file system is intact" dog_on 0 fs info home
 check "a temporary dot file works, as rsync needs it" eval '
   cp "$work/data" "$mnt/vdi/.over.tmp" && mv "$mnt/vdi/.over.tmp" "$mnt/vdi/over" && cmp "$work/data" "$mnt/vdi/over"'
 check "dog creates a hidden VDI" dog_on 0 vdi create .private 1M
-check_exit 1 'exists' "mv does not replace it" mv "$mnt/vdi/over" "$mnt/vdi/.private"
+check_exit 1 'not permitted' "mv does not replace it" mv "$mnt/vdi/over" "$mnt/vdi/.private"
 
 phase "Locked VDIs and invalid names"
 check "a VDI is locked" eval 'dog_on 0 vdi create held 1M && dog_on 0 vdi lock take held'

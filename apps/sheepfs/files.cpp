@@ -150,7 +150,8 @@ void Filesystem::Impl::rename(fuse_req_t req, const std::string& name, const std
         by_name[new_name] = file;
       }
     }
-    fuse_reply_err(req, error);
+    // After EEXIST for a name that stat(2) does not find, mv reports an arbitrary error.
+    fuse_reply_err(req, error == EEXIST && !shows(new_name) ? EPERM : error);
   });
 }
 
