@@ -214,6 +214,7 @@ builds_and_seeds() {
   step "sim $some seeds, only copies lost" $sim --seeds 1..$some --jobs "$jobs" break_plan=1 disks=2 disk_loss=1
   step "sim $lasting seeds, persisting faults" $sim --seeds 1..$lasting --jobs "$jobs" persists=1
   step "sim $some seeds, shared data" $sim --seeds 1..$some --jobs "$jobs" faults=tight,kill snapshots=1 chains=1 trims=1 moves=1
+  step "sim $lasting seeds, vhost-user" $sim --seeds 1..$lasting --jobs "$jobs" holders=0 upgrade=0 vhost=1
   step "sim $some seeds, upgrades" $sim --seeds 1..$some --jobs "$jobs" upgrade=1
   step "sim $some seeds, a node that lies" $sim --seeds 1..$some --jobs "$jobs" faults=evil
   local first new_seeds

@@ -154,6 +154,7 @@ struct Config {
   bool persists = false;         // a fault lasts, and guests must be served meanwhile (endurance.hpp)
   std::uint32_t min_copies = 0;  // the cluster's floor on redundancy
   bool moves = false;            // VDIs follow their guests within a second, and an operator pins them (vdi_mover.hpp)
+  bool vhost = false;            // guests use vhost-user instead of NBD
   bool trims = false;            // guests often empty whole objects, and owners remove those almost at once
   bool keys = false;             // nodes prove to each other who they are
   std::uint32_t disks = 1;       // of each node that stores anything

@@ -61,6 +61,7 @@ enum class Site : std::uint8_t {
   slow_node,
   chains,
   trims,
+  vhost,
   count
 };
 

@@ -217,6 +217,8 @@ std::vector<Feature> make_rows() { return {
   {.name = "chains", .odds = one_in(Site::chains, 2), .needs = [](const Config& c) { return c.snapshots; },
    .flag = &Config::chains},
   {.name = "trims", .odds = one_in(Site::trims, 3), .flag = &Config::trims},
+  {.name = "vhost", .odds = one_in(Site::vhost, 8),
+   .excludes = "upgrade break_plan evil holders persists lose_majority", .avoids = "AIMED", .flag = &Config::vhost},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

@@ -155,7 +155,8 @@ void Guest::far_end_told(StreamId stream) {
     if (left.stream == stream && left.owner_index == 0) left.owner_index = world_.checkers->owner_index(export_name_);
 }
 
-void Guest::node_died(MachineId node) {
+void Guest::node_died(MachineId node, bool power) {
+  if (power && vhost_ && vhost_->host() == node) host_lost_power_ = true;
   gateway_knows([&](const Vm::Lost& lost) { return lost.gateway == node; });
   for (Left& left : left_)
     if (left.gateway == node && left.owner_index == 0) left.owner_index = world_.checkers->owner_index(export_name_);
@@ -175,6 +176,7 @@ bool Guest::script_done() const {
 }
 
 void Guest::change_gateway() {
+  if (vhost_ && world_.nodes[vhost_->host()]->responds()) vhost_->disconnect();
   if (stream_ == 0) return;
   if (world_.config.workload.all_commands && client_->ready() && choose(2) == 0) {  // politely, whatever is in flight
     client_->disconnect();
@@ -184,6 +186,7 @@ void Guest::change_gateway() {
 }
 
 void Guest::change_gateway(MachineId to) {
+  if (vhost_) vhost_->migrate(to);
   if (stream_ == 0 || gateway_ == to) return;
   drop("told to change its gateway");
   gateway_ = to;
@@ -192,6 +195,7 @@ void Guest::change_gateway(MachineId to) {
 void Guest::on_timer() {
   if (world_.now < wake_at_) return;
   wake_at_ = never;
+  if (vhost_) return step_on_vhost();
   if (vm_.standing == Vm::Standing::off) return;
   if (stream_ == 0) {
     if (world_.now >= retry_at_)
@@ -266,7 +270,31 @@ Guest::Task Guest::draw_large_trim(const Region& region) {
   return task;
 }
 
+std::uint64_t Guest::send_by_nbd(const Task& task, Slice data) {
+  const std::uint64_t offset = task.first * sector_size;
+  const std::uint32_t length = task.count * sector_size;
+  switch (task.kind) {
+    case OpClass::read:
+      // DF: all in one chunk
+      return client_->read(offset, length,
+                           world_.config.workload.all_commands && client_->served().structured_replies && choose(4) == 0
+                               ? nbd::command_flag::df
+                               : 0);
+    case OpClass::write:
+    case OpClass::fua:
+      return client_->write(offset, std::move(data), task.kind == OpClass::fua ? nbd::command_flag::fua : 0);
+    case OpClass::flush: return client_->flush();
+    case OpClass::trim: return client_->submit(nbd::Command::trim, offset, length);
+    case OpClass::fua_trim: return client_->submit(nbd::Command::trim, offset, length, nbd::command_flag::fua);
+    case OpClass::status: return client_->submit(nbd::Command::block_status, offset, length);
+    case OpClass::cache: return client_->submit(nbd::Command::cache, offset, length);
+    default: return client_->submit(nbd::Command::write_zeroes, offset, length, zero_flags(task.kind));
+  }
+}
+
 void Guest::issue(Task task, bool scripted) {
+  if (vhost_) task.kind = vhost_->nearest(task.kind);
+  if (task.kind == OpClass::read) task.count = std::clamp(task.count, 1u, vhost_ ? read_back_piece : UINT32_MAX);
   if (task.kind == OpClass::status && !client_->served().block_status) task.kind = OpClass::read;
   Op op{0,          model_->begin(model_kind(task.kind), task.first, task.count, is_durable(task.kind)),
         task.kind,  task.first,
@@ -277,33 +305,13 @@ void Guest::issue(Task task, bool scripted) {
   if (world_.config.min_copies > 0) op.oldest_index = world_.checkers->oldest_index();
   if (AllocatedBlocks* blocks = allocated(); blocks && model_kind(task.kind) == DeviceModel::Kind::zeros)
     blocks->on_trim_sent(task.first, task.count);
-  const std::uint64_t offset = task.first * sector_size;
-  const std::uint32_t length = task.count * sector_size;
-  switch (task.kind) {
-    case OpClass::read:
-      // DF: all in one chunk
-      op.handle =
-          client_->read(offset, length,
-                        world_.config.workload.all_commands && client_->served().structured_replies && choose(4) == 0
-                            ? nbd::command_flag::df
-                            : 0);
-      break;
-    case OpClass::write:
-    case OpClass::fua: {
-      Slice data = world_.pool.allocate(length);
-      model_->fill(op.id, {data.mutable_data(), data.size()});
-      op.handle = client_->write(offset, std::move(data), task.kind == OpClass::fua ? nbd::command_flag::fua : 0);
-      break;
-    }
-    case OpClass::flush: op.handle = client_->flush(); break;
-    case OpClass::trim: op.handle = client_->submit(nbd::Command::trim, offset, length); break;
-    case OpClass::fua_trim:
-      op.handle = client_->submit(nbd::Command::trim, offset, length, nbd::command_flag::fua);
-      break;
-    case OpClass::status: op.handle = client_->submit(nbd::Command::block_status, offset, length); break;
-    case OpClass::cache: op.handle = client_->submit(nbd::Command::cache, offset, length); break;
-    default: op.handle = client_->submit(nbd::Command::write_zeroes, offset, length, zero_flags(task.kind)); break;
+  Slice data;
+  if (model_kind(task.kind) == DeviceModel::Kind::write) {
+    data = world_.pool.allocate(task.count * sector_size);
+    model_->fill(op.id, {data.mutable_data(), data.size()});
   }
+  op.handle =
+      vhost_ ? vhost_->submit(task.kind, task.first, task.count, data.bytes()) : send_by_nbd(task, std::move(data));
   if (world_.tracing())
     world_.trace(name_, "op " + std::to_string(op.id) + " " + std::string(op_names[static_cast<std::size_t>(op.kind)]) +
                             " " + std::to_string(op.first) + "+" + std::to_string(op.count) + " via node" +
@@ -312,9 +320,9 @@ void Guest::issue(Task task, bool scripted) {
 }
 
 void Guest::work() {
-  if (stream_ == 0 || !client_->ready()) return;
+  if (!vhost_ && !connected()) return;
   const Workload& load = world_.config.workload;
-  while (client_->can_submit() && open_.size() < load.depth) {
+  while (can_submit() && open_.size() < load.depth) {
     if (!vm_.resends.empty()) {
       issue(vm_.resends.front(), false);
       vm_.resends.pop_front();
@@ -343,11 +351,11 @@ void Guest::work() {
       break;
     }
   }
-  world_.network.send(id_, stream_);
-  const bool room = open_.size() < load.depth && client_->can_submit();  // otherwise the next answer wakes it
+  if (!vhost_) world_.network.send(id_, stream_);
+  const bool room = open_.size() < load.depth && can_submit();  // otherwise the next answer wakes it
   if (room && !script_.empty() && world_.now < retry_at_) wake(retry_at_);
   if (room && script_.empty() && working_ && issued_ < quota_) wake(std::max(next_issue_, world_.now + 1));
-  if (!open_.empty()) wake(open_.front().began + timeout_);
+  if (!vhost_ && !open_.empty()) wake(open_.front().began + timeout_);
 }
 
 void Guest::begin_read_back() {
@@ -477,7 +485,8 @@ void Guest::closed(StreamId stream) {
 }
 
 std::string Guest::waiting_for() const {
-  std::string text = name_ + (stream_ == 0       ? " is not connected"
+  std::string text = name_ + (vhost_             ? vhost_->describe()
+                              : stream_ == 0     ? " is not connected"
                               : client_->ready() ? " is connected to node"
                                                  : " is connecting to node");
   if (stream_ != 0) text += std::to_string(gateway_);

@@ -14,6 +14,7 @@
 #include "sim/config.hpp"
 #include "sim/device_model.hpp"
 #include "sim/network.hpp"
+#include "sim/vhost_vm.hpp"
 
 namespace sd::sim {
 
@@ -25,6 +26,7 @@ class Guest final : public Host {
         std::optional<Site> site = {});
 
   void start();
+  void boot_on_vhost();  // instead of `start` (guest_vhost.cpp)
   void on_timer();
   void stop_new_work() { working_ = false; }
   // Reads every region once, and again what failed, until all of it was answered.
@@ -40,7 +42,7 @@ class Guest final : public Host {
 
   // What its closed connections left unanswered can happen until the disk has another owner than their gateways knew:
   // a node's process is gone; and a node serves that owns the disk since that log index.
-  void node_died(MachineId node);
+  void node_died(MachineId node, bool power);
   void served(const std::string& disk, std::uint64_t owner_index);
   bool script_done() const;  // what it was told to do once more has been answered
 
@@ -142,6 +144,10 @@ class Guest final : public Host {
   void drop(const char* why);
   void work();
   void issue(Task task, bool scripted);
+  std::uint64_t send_by_nbd(const Task& task, Slice data);
+  bool can_submit() const { return vhost_ ? vhost_->can_submit() : client_->can_submit(); }
+  void step_on_vhost();
+
   void ask_for_less();
   Task draw_task();
   Task draw_large_trim(const Region& region);
@@ -162,6 +168,8 @@ class Guest final : public Host {
   DeviceModel* model_;
   Site site_;
   std::unique_ptr<nbd::Client> client_;
+  std::unique_ptr<VhostVm> vhost_;  // instead of client_
+  bool host_lost_power_ = false;
   nbd::ClientEffects effects_;
   StreamId stream_ = 0;  // 0: not connected
   StreamId last_stream_ = 0;

@@ -67,7 +67,7 @@ void Guest::succeeded_as_holder(const Op& op) {
     return world_.fail(Violation::Class::safety, name_ + " was replaced, and its request " + std::to_string(op.id) +
                                                      " succeeded as " + export_name_);
   std::erase_if(vm_.lost, [&](const Vm::Lost& lost) {
-    const bool over = lost.fenced_by != 0 && lost.fenced_by <= stream_;
+    const bool over = lost.fenced_by != 0 && lost.fenced_by <= last_stream_;
     if (over) model_->fence(lost.op);
     return over;
   });

@@ -36,7 +36,9 @@ NodeMachine::NodeMachine(World& world, MachineId id, NodeOptions options)
       world_(world),
       id_(id),
       options_(std::move(options)),
-      name_("node" + std::to_string(id)) {}
+      name_("node" + std::to_string(id)) {
+  options_.vhost_sockets = &sockets;
+}
 
 NodeMachine::~NodeMachine() = default;
 
@@ -99,6 +101,8 @@ void NodeMachine::die(bool power) {
     data_plane_.reset();
     liar_.reset();
     node_.reset();
+    guest_links_.clear();
+    sockets.names.clear();
     loops_.clear();
     effects_.clear();
     secured_.clear();
@@ -116,7 +120,7 @@ void NodeMachine::die(bool power) {
     world_.network.power_lost(id_);
   }
   world_.member_died();
-  for (const auto& guest : world_.guests) guest->node_died(id_);
+  for (const auto& guest : world_.guests) guest->node_died(id_, power);
 }
 
 void NodeMachine::arm_crash(std::uint32_t effects, bool power) {
@@ -367,7 +371,7 @@ void NodeMachine::perform() {
   std::vector<StreamId> ended;
   for (const StreamId stream : effects_.close) {
     if (doomed()) return;
-    if (world_.network.close(id_, stream)) ended.push_back(stream);
+    if (guest_links_.erase(stream) > 0 || world_.network.close(id_, stream)) ended.push_back(stream);
     if (data_plane_) data_plane_->to_close.push_back(stream);
     forget(stream);
     to_secure_.erase(stream);
@@ -404,10 +408,23 @@ void NodeMachine::schedule_tick() {
 }
 
 // By the kind of the call.
-static constexpr const char* step_names[] = {"",           "start",      "stop",     "a disk operation after a pause",
-                                             "tick",       "disk",       "accept",   "dialed",
-                                             "received",   "drained",    "closed",   "an operator's order",
-                                             "found anew", "disk delay", "datagram", "a store loop's report"};
+static constexpr const char* step_names[] = {"",
+                                             "start",
+                                             "stop",
+                                             "a disk operation after a pause",
+                                             "tick",
+                                             "disk",
+                                             "accept",
+                                             "dialed",
+                                             "received",
+                                             "drained",
+                                             "closed",
+                                             "an operator's order",
+                                             "found anew",
+                                             "disk delay",
+                                             "datagram",
+                                             "a store loop's report",
+                                             "guests' requests"};
 
 void NodeMachine::note_step(unsigned kind) {
   world_.hash.fold(now());
@@ -450,6 +467,7 @@ void NodeMachine::after_step(unsigned kind) {
     return;
   }
   schedule_tick();
+  serve_guests();
 }
 
 }  // namespace sd::sim

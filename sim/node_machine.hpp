@@ -13,6 +13,7 @@
 #include "core/disks/store_loop.hpp"
 #include "core/node/node.hpp"
 #include "core/node/node_invariants.hpp"
+#include "core/vhost/fake_system.hpp"
 #include "sim/disk.hpp"
 #include "sim/fake_channel.hpp"
 #include "sim/liar.hpp"
@@ -82,6 +83,14 @@ class NodeMachine final : public Host {
 
   SimDisk disk;
 
+  // --- node_machine_guests.cpp
+  bool responds() const { return running() && paused_until_ <= now(); }
+  StreamId accept_guest(const std::string& socket, const std::shared_ptr<vhost::FakeLink>& link);
+  bool has_guest(StreamId stream, const vhost::FakeLink& link) const;
+  void close_guest(StreamId stream);
+  void kick(StreamId stream, std::uint32_t queue);
+  vhost::FakeSocketDirectory sockets;
+
   // Host
   StreamId accept(Service service) override;
   void dialed(StreamId stream, DialResult result) override;
@@ -130,6 +139,7 @@ class NodeMachine final : public Host {
 
   bool start_all(std::vector<DiskOp>& ops);  // false: the process died meanwhile
   void perform();
+  void serve_guests();
   void check_durability();
   bool doomed();  // one more effect: does it die before this one?
   void schedule_tick();
@@ -142,6 +152,7 @@ class NodeMachine final : public Host {
   NodeOptions options_;
   std::string name_;
   std::vector<std::uint8_t> disks_used_last_;
+  std::map<StreamId, std::shared_ptr<vhost::FakeLink>> guest_links_;
   std::unique_ptr<Node> node_;
   NodeInvariants invariants_;  // of node_
   Effects effects_;

@@ -352,7 +352,7 @@ void World::on_phase() {
       if (ha)
         ha->begin();
       else
-        for (auto& guest : guests) guest->start();
+        for (auto& guest : guests) config.vhost ? guest->boot_on_vhost() : guest->start();
       if (op) op->begin();
       if (snapshots) snapshots->begin();
       faults->begin(now + config.chaos);

@@ -123,6 +123,12 @@ void check_port_conflicts(const ServiceOptions& s, const NodePorts& node) {
 
 void define(options::CommandLine& app, ServiceOptions& s) {
   define_nbd(app, s);
+  app.option("--vhost-socket-dir", s.vhost_socket_dir,
+             "Directory for the sockets of `dog vdi attach` (default: vhost in the data directory)")
+      .may_be_empty(options::Empty::anywhere);
+  app.option("--vhost-socket-group", s.vhost_socket_group,
+             "Group that may use those sockets, by name or number; the user that runs sheep must be a member")
+      .may_be_empty(options::Empty::anywhere);
   define_http(app, s);
   app.flag("--nfs", s.nfs, "Serve file systems (`dog fs`) over NFSv3");
   define_bind(app, "--nfs", s.nfs_bind, "NFS and MOUNT");
@@ -156,16 +162,16 @@ mode_t nbd_socket_mode(const ServiceOptions& s) {
   return parse_mode(s.nbd_socket_mode).value_or(s.nbd_socket_group.empty() ? 0600 : 0660);
 }
 
-std::expected<gid_t, std::string> nbd_socket_group(const std::string& name) {
+std::expected<gid_t, std::string> socket_group(const char* option, const std::string& name) {
   const group* entry = ::getgrnam(name.c_str());
   // To chown(2), the largest value means "no change".
   const auto id = entry ? entry->gr_gid : parse_unsigned(name, 10, std::numeric_limits<gid_t>::max() - 1);
-  if (!id) return std::unexpected(fmt::format("--nbd-socket-group: the group '{}' does not exist", name));
+  if (!id) return std::unexpected(fmt::format("{}: the group '{}' does not exist", option, name));
   if (::geteuid() != 0 && ::getegid() != *id && ::group_member(*id) == 0)
     return std::unexpected(
-        fmt::format("--nbd-socket-group: this process (user {}) is not in the group '{}'; add the user with `adduser "
+        fmt::format("{}: this process (user {}) is not in the group '{}'; add the user with `adduser "
                     "USER GROUP`, then restart the service or log in again",
-                    ::geteuid(), name));
+                    option, ::geteuid(), name));
   return *id;
 }
 

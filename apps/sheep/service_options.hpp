@@ -17,6 +17,7 @@ struct ServiceOptions {
   std::uint16_t nbd_port = 10809, nfs_port = 2049, nfs_mount_port = 2050;
   std::uint16_t http_port = 0, metrics_port = 0;  // 0: off
   std::string nbd_tls, nbd_socket, nbd_socket_mode, nbd_socket_group;
+  std::string vhost_socket_dir, vhost_socket_group;
   std::uint32_t nbd_timeout_s = 0;
   std::string http_domain, http_log, http_tls, http_certificate, http_key;
   bool http_anonymous = false;
@@ -38,6 +39,6 @@ void check(const options::CommandLine& app, const ServiceOptions& services, cons
 mode_t nbd_socket_mode(const ServiceOptions& services);
 // The group `name`, given by name or number, if this process may hand a file to it. The error is a message for the
 // user.
-std::expected<gid_t, std::string> nbd_socket_group(const std::string& name);
+std::expected<gid_t, std::string> socket_group(const char* option, const std::string& name);
 
 }  // namespace sd::daemon

@@ -1,7 +1,9 @@
 #include "apps/sheep/services.hpp"
 
 #include <fmt/format.h>
+
 #include <sys/prctl.h>
+#include <filesystem>
 
 #include <functional>
 #include <utility>
@@ -51,6 +53,7 @@ std::string nbd_host(const Endpoint& nbd, const LoopOptions& loop) {
 std::expected<void, std::string> Services::add_to(LoopOptions& loop) {
   if (auto ok = add_nbd_port(loop); !ok) return ok;
   if (auto ok = add_nbd_socket(loop); !ok) return ok;
+  if (auto ok = add_vhost(loop); !ok) return ok;
   if (auto ok = add_metrics(loop); !ok) return ok;
   if (auto ok = add_http(loop); !ok) return ok;
   return add_nfs(loop);
@@ -105,9 +108,22 @@ std::expected<void, std::string> Services::add_nbd_socket(LoopOptions& loop) con
   loop.nbd_socket = options_.nbd_socket;
   loop.nbd_socket_mode = nbd_socket_mode(options_);
   if (options_.nbd_socket_group.empty()) return {};
-  const auto group = nbd_socket_group(options_.nbd_socket_group);
+  const auto group = socket_group("--nbd-socket-group", options_.nbd_socket_group);
   if (!group) return std::unexpected(group.error());
   loop.nbd_socket_group = *group;
+  return {};
+}
+
+std::expected<void, std::string> Services::add_vhost(LoopOptions& loop) const {
+  std::error_code error;
+  const std::string& given = options_.vhost_socket_dir;
+  const auto directory = std::filesystem::absolute(given.empty() ? node_.directory + "/vhost" : given, error);
+  if (error) return std::unexpected("--vhost-socket-dir: " + error.message());
+  loop.vhost.directory = directory.has_filename() ? directory : directory.parent_path();
+  if (options_.vhost_socket_group.empty()) return {};
+  const auto group = socket_group("--vhost-socket-group", options_.vhost_socket_group);
+  if (!group) return std::unexpected(group.error());
+  loop.vhost.group = *group;
   return {};
 }
 

@@ -34,6 +34,7 @@ class Services {
   std::string internal_socket(runtime::LoopOptions& loop) const;
 
   std::expected<void, std::string> add_nbd_port(runtime::LoopOptions& loop) const;
+  std::expected<void, std::string> add_vhost(runtime::LoopOptions& loop) const;
   std::expected<void, std::string> add_nbd_socket(runtime::LoopOptions& loop) const;
   std::expected<void, std::string> add_http_tls(const Security& security, http::ObjectServerOptions& http) const;
   std::expected<void, std::string> add_http(runtime::LoopOptions& loop);

@@ -293,7 +293,8 @@ constexpr SimBug of_scenarios[] = {
     SimBug::release_trimmed, SimBug::entry_before_object, SimBug::keep_trimmed,
     SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address,
     SimBug::punch_seen, SimBug::punch_unflushed, SimBug::fill_every_child, SimBug::read_moved_blocks,
-    SimBug::shortcut_skips_blocks, SimBug::detach_early};
+    SimBug::shortcut_skips_blocks, SimBug::detach_early, SimBug::vhost_stop_before_replay,
+    SimBug::vhost_overlapping_writes};
 // clang-format on
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.

@@ -144,6 +144,13 @@
   X(adopt_at_leader, "the leader adopts all VDIs of a node that is down")                                             \
   X(forget_fenced_holder, "a holder whose lock was broken may attach again")                                          \
   X(reconnect_without_barrier, "a write of a holder's lost connection may land after the holder has reconnected")     \
+  X(vhost_untracked, "vhost-user requests in flight are not recorded")                                                \
+  X(vhost_skip_replay, "recorded vhost-user requests are not replayed")                                               \
+  X(vhost_replay_completed, "a vhost-user request that completed just before a crash is replayed")                    \
+  X(vhost_lost_interrupt, "no interrupt makes up for one that a crash has lost")                                      \
+  X(vhost_stop_before_replay, "a queue stops for a migration before its requests are replayed")                       \
+  X(vhost_overlapping_writes, "overlapping vhost-user writes run together, so a replay reorders them")                \
+  X(vhost_unlogged_read, "data read into guest memory is missing from the dirty log")                                 \
   X(write_after_hang_up, "a node starts the unread writes of a client that has hung up")                              \
   X(keep_clients_when_removed, "a node that was removed from the cluster keeps its clients' requests")                \
   X(lock_over_writes, "a client that attaches a disk exclusively is served while writes of others are under way")     \

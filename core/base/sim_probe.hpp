@@ -48,6 +48,7 @@
   X(request_waits_for_first, "a write waits behind a first write that is being looked into")                      \
   X(first_write_voids, "a first write finds what an earlier generation left")                                     \
   X(pull_repeated, "an owner repeats a pull that is under way")                                                   \
+  X(vhost_replay, "a vhost-user queue starts with requests to replay")                                            \
   X(lease_lost, "a node that serves stops, since its lease has ended")                                            \
   X(owner_evacuates, "a sidelined owner gives up its VDIs because its writes still wait")                         \
   X(lease_refused_removing, "no lease: the member's removal is on its way")                                       \

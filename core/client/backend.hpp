@@ -42,8 +42,11 @@ class Backend {
   // Whoever asked is gone, and may ask elsewhere: what was proposed is not repeated.
   virtual void forget_proposal(std::uint64_t) {}
   virtual std::uint64_t io(IoRequest request) = 0;                 // then Service::on_io
-  virtual std::vector<DiskUser> disk_users() const { return {}; }  // NBD connections of this node
+  virtual std::vector<DiskUser> disk_users() const { return {}; }  // NBD and vhost-user clients of this node
   virtual access::Principal principal_of(const DiskUser&) const { return {}; }
+  // Of a vhost-user socket: why it cannot be created, or nothing; and its status.
+  virtual std::string check_socket(const std::string&) { return {}; }
+  virtual SocketStatus socket_status(const std::string&) { return {}; }
   virtual UsageReport stored_objects() const { return {}; }
   virtual UsagePage usage(const SpaceUsage&) { return {}; }
   virtual TrafficReport traffic() const { return {}; }

@@ -3,14 +3,14 @@
 namespace sd::client {
 
 bool only_asks(const SdRequest& request) {
-  return request.is<GetVdiInfo, ReadVdis, VdiList, VdiTree, VdiAttributes, VdiHolders, VdiPins>();
+  return request.is<GetVdiInfo, ReadVdis, VdiList, VdiTree, VdiAttributes, VdiHolders, VdiPins, ListAttachments>();
 }
 
 bool names_disks(const SdRequest& request) {
   return request.is<NewVdi, DelVdi, LockVdi, ReleaseVdi, GetVdiInfo, ReadVdis, VdiList, VdiCreate, VdiDelete, VdiResize,
                     Snapshot, VdiSnapshot, VdiShrink, VdiClone, VdiRollback, VdiRename, VdiTree, VdiLock, VdiUnlock,
                     VdiGrant, VdiSetAttribute, VdiAttributes, VdiHolders, VdiTransferLock, VdiReadmitHolder, VdiPin,
-                    VdiPins, VdiForceRollback, VdiForceShrink, VdiFlatten>();
+                    VdiPins, VdiForceRollback, VdiForceShrink, VdiFlatten, VdiAttach, VdiDetach, ListAttachments>();
 }
 
 }  // namespace sd::client

@@ -21,6 +21,7 @@
 #include "core/base/one_of.hpp"
 #include "core/base/payload.hpp"
 #include "core/base/status.hpp"
+#include "core/client/attachment_protocol.hpp"
 #include "core/client/bincode.hpp"
 #include "core/client/usage_protocol.hpp"
 #include "core/volume/check.hpp"
@@ -642,7 +643,8 @@ using SdRequest =
           VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
           VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies, SpaceUsage,
-          DismissDrive, DegradedVdis, VdiPin, VdiPins, SlowNodes, ClusterSideline, NodeReadmit, VdiFlatten>;
+          DismissDrive, DegradedVdis, VdiPin, VdiPins, SlowNodes, ClusterSideline, NodeReadmit, VdiFlatten, VdiAttach,
+          VdiDetach, ListAttachments>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

@@ -2,6 +2,7 @@
 
 #include <type_traits>
 
+#include "core/client/attachment_requests.hpp"
 #include "core/client/cluster_requests.hpp"
 #include "core/client/data_requests.hpp"
 #include "core/client/disk_requests.hpp"
@@ -21,7 +22,8 @@ namespace sd::client {
 namespace {
 
 // A request that belongs to none of them, or to two, does not compile.
-struct Families : ClusterRequests,
+struct Families : AttachmentRequests,
+                  ClusterRequests,
                   DataRequests,
                   DiskRequests,
                   LockRequests,
@@ -35,7 +37,8 @@ struct Families : ClusterRequests,
                   SidelineRequests,
                   SnapshotRequests {
   explicit Families(Call& call)
-      : ClusterRequests(call),
+      : AttachmentRequests(call),
+        ClusterRequests(call),
         DataRequests(call),
         DiskRequests(call),
         LockRequests(call),
@@ -48,6 +51,7 @@ struct Families : ClusterRequests,
         SecurityRequests(call),
         SidelineRequests(call),
         SnapshotRequests(call) {}
+  using AttachmentRequests::on;
   using ClusterRequests::on;
   using DataRequests::on;
   using DiskRequests::on;

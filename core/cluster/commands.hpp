@@ -7,6 +7,7 @@
 #include "core/access/rules.hpp"
 #include "core/base/one_of.hpp"
 #include "core/base/status.hpp"
+#include "core/cluster/attachments.hpp"
 #include "core/cluster/holders.hpp"
 #include "core/cluster/ownership.hpp"
 #include "core/cluster/records.hpp"
@@ -282,7 +283,7 @@ using CommandBody =
           SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree, AttachHolder, DetachHolder,
           TransferLock, ReadmitHolder, ReserveLock, UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>,
           UnlessLocked<ShrinkVdi>, SetMinCopies, HandOver, PinVdi, Sideline, EndSideline, ReassignShare, EndProbation,
-          SwitchSidelining, UnshareVdi, Evacuate>;
+          SwitchSidelining, UnshareVdi, Evacuate, AddAttachment, RemoveAttachment>;
 
 struct Command {
   NodeId proposer = 0;

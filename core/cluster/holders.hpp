@@ -4,7 +4,8 @@
 // client. So the client names itself, and the log records who holds each VDI and who has lost it.
 //
 // - The lock is taken by the holder's first connection or by a transfer. It ends only when the last connection
-//   disconnects in order, or when an operator breaks or transfers it.
+//   disconnects in order and the holder has no attachment (attachments.hpp), or when
+//   an operator breaks or transfers it.
 // - A holder whose lock was broken or transferred is fenced: it cannot attach until an operator readmits it.
 // - Every attach and detach raises DiskLock::index. The VDI's owner then rejects writes that were forwarded earlier,
 //   and gateways resend only those of open connections. A lost connection's write therefore cannot land after the

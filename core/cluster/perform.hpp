@@ -78,8 +78,16 @@ Result perform(State& state, std::uint64_t index, const UnlessLocked<DeleteVdi>&
 Result perform(State& state, std::uint64_t index, const UnlessLocked<RollbackVdi>&);
 Result perform(State& state, std::uint64_t index, const UnlessLocked<ShrinkVdi>&);
 void set_lock(State& state, Vdi& vdi, const DiskLock& lock);
+void give_to_holder(State& state, std::uint64_t index, Vdi& vdi, const std::string& holder);
+void release_lock(State& state, std::uint64_t index, Vdi& vdi);
 // After a change of the members: drops the connections and unnamed locks of nodes that are gone.
 void end_locks_of_absent(State& state, std::uint64_t index);
+
+// --- attachments.cpp
+
+Result perform(State& state, std::uint64_t index, const AddAttachment&);
+Result perform(State& state, std::uint64_t index, const RemoveAttachment&);
+void remove_attachments_at(State& state, NodeId node);
 
 // --- perform_snapshots.cpp
 

@@ -53,6 +53,7 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   state.grants.clear();
   state.holders.clear();
   state.pins.clear();
+  state.attachments_version += std::exchange(state.attachments, {}).size();
   state.attributes.clear();
   return {};
 }

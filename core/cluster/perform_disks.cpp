@@ -76,6 +76,7 @@ Result perform(State& state, std::uint64_t index, const DeleteVdi& del) {
   if (!vdi || (!vdi->is_disk() && !vdi->is_snapshot())) return {Status::not_found};
   if (vdi->is_disk()) forget_notes(state, vdi->known_as);
   state.pins.erase(vdi->known_as);
+  state.attachments_version += state.attachments.erase(vdi->known_as);
   if (state.children(vdi->vid).empty()) {
     begin_deleting(state, *vdi);
     return {};

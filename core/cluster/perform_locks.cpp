@@ -17,22 +17,6 @@ std::expected<Vdi*, Status> lockable(State& state, Vid vid, std::uint64_t known_
   return &state.vdis.at(found->vid);
 }
 
-void give_to_holder(State& state, std::uint64_t index, Vdi& vdi, const std::string& holder) {
-  Holders& holders = state.holders[vdi.known_as];
-  holders.current = holder;
-  holders.connections.clear();
-  set_lock(state, vdi, {0, 0, 1, index});
-}
-
-void release_lock(State& state, std::uint64_t index, Vdi& vdi) {
-  if (const auto at = state.holders.find(vdi.known_as); at != state.holders.end()) {
-    at->second.current.clear();
-    at->second.connections.clear();
-    if (at->second.fenced.empty()) state.holders.erase(at);
-  }
-  set_lock(state, vdi, {0, 0, 0, index});
-}
-
 // The holder stays, and owners reject the writes that were forwarded before this index.
 void raise_lock_index(std::uint64_t index, DiskLock& lock) {
   if (SD_BUG(reconnect_without_barrier)) return;
@@ -92,6 +76,22 @@ void set_lock(State& state, Vdi& vdi, const DiskLock& lock) {
     state.lookup.locked.insert(vdi.vid);
   else
     state.lookup.locked.erase(vdi.vid);
+}
+
+void give_to_holder(State& state, std::uint64_t index, Vdi& vdi, const std::string& holder) {
+  Holders& holders = state.holders[vdi.known_as];
+  holders.current = holder;
+  holders.connections.clear();
+  set_lock(state, vdi, {0, 0, 1, index});
+}
+
+void release_lock(State& state, std::uint64_t index, Vdi& vdi) {
+  if (const auto at = state.holders.find(vdi.known_as); at != state.holders.end()) {
+    at->second.current.clear();
+    at->second.connections.clear();
+    if (at->second.fenced.empty()) state.holders.erase(at);
+  }
+  set_lock(state, vdi, {0, 0, 0, index});
 }
 
 void end_locks_of_absent(State& state, std::uint64_t index) {
@@ -172,7 +172,7 @@ Result perform(State& state, std::uint64_t index, const DetachHolder& detach) {
   auto& connections = state.holders.at(vdi.known_as).connections;
   std::erase(connections, detach.connection);
   const bool took_it = vdi.lock.index == vdi.lock.since();
-  if (connections.empty() &&
+  if (connections.empty() && !is_held_by_attachment(state, vdi) &&
       (detach.how == DetachHolder::How::orderly || (detach.how == DetachHolder::How::unused && took_it)))
     release_lock(state, index, vdi);
   else

@@ -154,6 +154,7 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   if (found == state.members.end()) return {Status::not_found};
   if (found->second.incarnation != forget.incarnation || !state.is_forgettable(found->second)) return {Status::stale};
   state.members.erase(found);
+  remove_attachments_at(state, forget.id);
   state.outcomes.forget(forget.id);
   end_locks_of_absent(state, index);
   return {};

@@ -123,6 +123,10 @@ Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {
   const Vdi& wanted = vdi->successor != 0 ? state.vdis.at(vdi->successor) : *vdi;
   begin_deleting(state, *vdi);
   Vdi& child = add_child(state, index, *snapshot, vdi->name);
+  if (auto attached = state.attachments.extract(vdi->known_as)) {
+    state.attachments[child.known_as] = {child.vid, std::move(attached.mapped().list)};
+    ++state.attachments_version;
+  }
   if (state.level >= heirs_level) {
     child.copies = wanted.copies;
     child.policy = wanted.policy;

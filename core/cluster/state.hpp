@@ -43,14 +43,16 @@ class State {
   std::map<NodeId, Member> members;
   std::vector<EpochRecord> epochs;  // from the last clean one to the current one; never empty once a member joined
   std::map<Vid, Vdi> vdis;
-  bool secure = false;                                 // nothing is taken without a key
-  std::map<std::uint64_t, access::DiskList> grants;    // by Vdi::known_as; of disks that have a list
-  std::uint64_t access_index = 0;                      // log index of the last change to the two before
-  std::map<AttributeName, AttributeValue> attributes;  // of all disks
-  std::map<std::uint64_t, Holders> holders;            // by Vdi::known_as; from holders_level on
-  std::map<std::uint64_t, Pin> pins;                   // by Vdi::known_as; from owners_level on
-  Level level = first_level;                           // of everything that the cluster's nodes say and store
-  std::uint64_t level_since = 0;                       // log index; known from next_level on
+  bool secure = false;                                  // nothing is taken without a key
+  std::map<std::uint64_t, access::DiskList> grants;     // by Vdi::known_as; of disks that have a list
+  std::uint64_t access_index = 0;                       // log index of the last change to the two before
+  std::map<AttributeName, AttributeValue> attributes;   // of all disks
+  std::map<std::uint64_t, Holders> holders;             // by Vdi::known_as; from holders_level on
+  std::map<std::uint64_t, Pin> pins;                    // by Vdi::known_as; from owners_level on
+  std::map<std::uint64_t, VdiAttachments> attachments;  // by Vdi::known_as; from attachments_level on
+  std::uint64_t attachments_version = 0;                // grows with each change to them
+  Level level = first_level;                            // of everything that the cluster's nodes say and store
+  std::uint64_t level_since = 0;                        // log index; known from next_level on
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
 
@@ -130,6 +132,10 @@ class State {
     if (f.level >= min_copies_level) f(s.min_copies);
     if (f.level >= owners_level) f.map(s.pins, limits::max_vdis);
     if (f.level >= sideline_level) f(s.sidelining_off);
+    if (f.level >= attachments_level) {
+      f.map(s.attachments, max_attachments_in_all);
+      f(s.attachments_version);
+    }
     if (f.level >= next_level) f(s.level_since);
   }
 };

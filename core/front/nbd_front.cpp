@@ -296,7 +296,6 @@ Introduction NbdFront::introduction(StreamId stream) const {
 }
 
 void NbdFront::stop(Time now, StreamEffects& fx) {
-  locks_.stop(now);
   for (auto& [stream, connection] : connections_) {
     nbd::Effects nfx;
     connection.session.shutdown(nfx);
@@ -497,7 +496,6 @@ void NbdFront::tick(Time now, StreamEffects& fx) {
     if (at->second.wanted_deadline != 0 && std::ranges::find(resolving_, stream) == resolving_.end())
       resolving_.push_back(stream);
   }
-  locks_.tick(now);
   judge_anew(fx);
   close_idlers(now, fx);
   if (patience_ > 0) give_up_requests(now, fx);

@@ -35,9 +35,9 @@ namespace sd::front {
 
 class NbdFront final : public Front {
  public:
-  NbdFront(Host& host, BufferPool& pool, const nbd::SessionOptions& options, std::size_t memory = 512u << 20,
-           Time patience = 0)
-      : host_(host), pool_(pool), options_(options), patience_(patience), budget_(memory) {}
+  NbdFront(Host& host, Locks& locks, BufferPool& pool, const nbd::SessionOptions& options,
+           std::size_t memory = 512u << 20, Time patience = 0)
+      : host_(host), locks_(locks), pool_(pool), options_(options), patience_(patience), budget_(memory) {}
 
   void open(StreamId stream, StreamEffects& fx) override;
   void on_secured(Time now, StreamId stream, const access::Principal& who, StreamEffects& fx) override;
@@ -56,9 +56,10 @@ class NbdFront final : public Front {
   // The node was removed from the cluster. Its clients may have been replaced, so their connections are closed and
   // their requests dropped; a client that still lives reconnects and resends.
   void on_removed(Time now, StreamEffects& fx);
-  bool locks_settled() const { return locks_.settled(); }
 
-  const access::Principal& principal_of(StreamId stream) const { return connections_.at(stream).who; }
+  access::Principal principal_of(StreamId stream) const {
+    return connections_.contains(stream) ? connections_.at(stream).who : access::Principal{};
+  }
   std::size_t connections() const { return connections_.size(); }
   struct Attachment {
     StreamId stream = 0;
@@ -163,6 +164,7 @@ class NbdFront final : public Front {
   void open_export(Connection& connection, const ExportName& name, nbd::Effects& nfx);
 
   Host& host_;
+  Locks& locks_;
   BufferPool& pool_;
   const nbd::SessionOptions options_;
   const Time patience_;  // with the cluster; 0: without end
@@ -178,7 +180,7 @@ class NbdFront final : public Front {
   Time last_look_ = 0;               // at those that keep it, while watching
   std::uint64_t judged_index_ = 0;   // State::access_index by which the connections are as they are
   std::vector<StreamId> resolving_;  // those whose export is being looked up
-  Locks locks_{host_};
+
   nbd::Effects scratch_;
 };
 

@@ -146,7 +146,8 @@ class NbdFrontTest : public ::testing::Test {
 
   BufferPool pool_;
   FakeHost host_;
-  NbdFront front_{host_, pool_, {}};
+  Locks locks_{host_};
+  NbdFront front_{host_, locks_, pool_, {}};
   StreamEffects fx_;
 };
 
@@ -456,7 +457,7 @@ TEST_F(NbdFrontTest, ZerosThatKeepSpaceEndWithTheFirstFailure) {
 // 31 of 32 MB each, and nothing more.
 TEST_F(NbdFrontTest, WritersThatStopInTheMiddleHoldNoMoreThanTheBudgetAndGo) {
   constexpr std::size_t mb = 1u << 20;
-  NbdFront front(host_, pool_, {}, 80 * mb);
+  NbdFront front(host_, locks_, pool_, {}, 80 * mb);
   std::vector<std::unique_ptr<Peer>> writers;
   for (StreamId stream = 1; stream <= 10; ++stream) {
     writers.push_back(std::make_unique<Peer>(front, pool_, stream, "a"));
@@ -495,7 +496,7 @@ TEST_F(NbdFrontTest, WritersThatStopInTheMiddleHoldNoMoreThanTheBudgetAndGo) {
 
 // For guests whose own patience is shorter than the cluster's.
 TEST_F(NbdFrontTest, RequestsThatNobodyServesFailIfThereIsALimit) {
-  NbdFront front(host_, pool_, {}, 80u << 20, seconds(30));
+  NbdFront front(host_, locks_, pool_, {}, 80u << 20, seconds(30));
   Peer peer(front, pool_, 1, "a");
   peer.client.write(0, pool_.zeros(4096));
   peer.carry(seconds(1));
@@ -630,7 +631,7 @@ TEST_F(NbdAccessTest, WhoIsTakenOffTheListLosesTheConnection) {
 TEST_F(NbdAccessTest, ASecureClusterDemandsTls) {
   nbd::SessionOptions options;
   options.offers_tls = true;
-  NbdFront front(host_, pool_, options);
+  NbdFront front(host_, locks_, pool_, options);
   EXPECT_EQ(refusal(front, {}, "a"), "");
   // A member that could not speak with a key would be cut off.
   host_.apply(cluster::Secure{true});

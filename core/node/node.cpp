@@ -166,6 +166,8 @@ void Node::Impl::tick(Time now, Effects& fx) {
   control.tick(now);
   take_control_effects(now, fx);
   fronts.nbd.tick(now, fx);
+  fronts.guests.tick(now, fx);
+  fronts.locks.tick(now);
   fronts.clients.tick(now, fx);
   peers.drop_stuck(now, fx);
   control.tell_refusals(now);
@@ -221,7 +223,9 @@ void Node::Impl::stop(Time now, Effects& fx) {
   log(fx, LogLine::Level::info, "stopping");
   phase = Phase::leaving;
   due.leave = now + seconds(2);
+  fronts.locks.stop(now);
   fronts.nbd.stop(now, fx);
+  fronts.guests.stop(now, fx);
   fronts.clients.stop(now, fx);
   advance_stop(now);
 }
@@ -240,7 +244,7 @@ void Node::Impl::advance_stop(Time now) {
   if (phase == Phase::running && now >= control.exit_at()) begin_flush(now);
   if (phase == Phase::leaving && due.leave != never) {
     // Leaving ends the unnamed locks that are not reserved by then, and hides which holders disconnected in order.
-    if (now < due.leave && control.is_member() && !fronts.nbd.locks_settled()) return;
+    if (now < due.leave && control.is_member() && !fronts.locks.settled()) return;
     due.leave = never;
     control.leave();
     due.next_phase = now + seconds(3);

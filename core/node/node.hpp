@@ -38,6 +38,7 @@
 #include "core/disk/disk.hpp"
 #include "core/disks/loop_messages.hpp"
 #include "core/peer/message.hpp"
+#include "core/vhost/system.hpp"
 
 namespace sd {
 
@@ -144,6 +145,7 @@ struct NodeOptions {
   std::size_t send_ahead = 128u << 10;
   std::uint16_t nbd_port = 0;  // where the driver takes NBD clients, for those who ask; 0: by no port
   std::string nbd_host;        // the address of that port; empty: the node address
+  vhost::SocketDirectory* vhost_sockets = nullptr;  // outlives the node; null: no vhost-user
   std::uint32_t nbd_preferred_block = 4096;
   Time nbd_patience = 0;                      // requests that take longer fail; 0: never
   std::uint64_t scrub_rate = 8u << 20;        // bytes per second; 0: no scrub
@@ -203,6 +205,17 @@ class Node {
   // An NBD client has stopped sending. `rest` is all that was not yet received; do not read the stream any more. Say it
   // before any of those bytes are delivered: the node drops them unless they end in order. It then closes the stream.
   void on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, Effects& effects);
+
+  // A vhost-user front end has connected to that socket. 0: refused. Otherwise it is a stream without output, and `link`
+  // must live until `on_closed`.
+  StreamId on_guest(Time now, const std::string& socket, vhost::Link& link, Effects& effects);
+  // Guests submit requests through shared memory, and do not kick while `polls_guests`. Call `poll_guests` whenever they
+  // have work, and sleep only after `let_guests_sleep` has returned true.
+  void on_kick(StreamId stream, std::uint32_t queue);
+  bool polls_guests() const;
+  bool guests_have_work() const;
+  void poll_guests(Time now, Effects& effects);
+  bool let_guests_sleep();
 
   // What an operator should know of this node's keys, in sentences; they are shown by `cluster check`.
   void set_key_findings(std::vector<std::string> findings);

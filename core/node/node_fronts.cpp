@@ -22,7 +22,8 @@ nbd::SessionOptions nbd_options(const NodeOptions& options) {
 
 Node::Impl::Fronts::Fronts(Impl& node)
     : node_(node),
-      nbd(*this, node.pool, nbd_options(node.options), node.options.nbd_memory, node.options.nbd_patience),
+      nbd(*this, locks, node.pool, nbd_options(node.options), node.options.nbd_memory, node.options.nbd_patience),
+      guests(*this, locks, node.pool, node.options.vhost_sockets, node.options.nbd_memory / 2),
       clients(*this, node.pool, node.options.client_memory) {}
 
 void Node::Impl::Fronts::on_done(Time now, IoDone&& done, Effects& fx) {
@@ -38,6 +39,7 @@ void Node::Impl::Fronts::on_done(Time now, IoDone&& done, Effects& fx) {
 void Node::Impl::Fronts::on_removed(Time now, Effects& fx) {
   if (SD_BUG(keep_clients_when_removed)) return;
   nbd.on_removed(now, fx);
+  guests.on_removed(fx);
   abandon(clients, 0);
 }
 
@@ -77,6 +79,7 @@ std::vector<client::DiskUser> Node::Impl::Fronts::disk_users() const {
     users.push_back({one.stream, one.disk, from ? address_text(*from) : "", one.exclusive,
                      static_cast<std::uint64_t>((node_.now_ - std::min(node_.now_, one.since)) / seconds(1))});
   }
+  guests.list_users(node_.now_, users);
   return users;
 }
 

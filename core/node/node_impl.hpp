@@ -3,6 +3,7 @@
 //   node_route.cpp  carries effects from machine to machine, and messages to whom they concern
 //   node_status.cpp what operators and checkers ask
 //   node_fronts.cpp the fronts, and what they ask
+//   node_guests.cpp vhost-user guests
 //   node_owners.cpp moves VDIs to other nodes
 //   node_slow.cpp   slow replicas
 #pragma once
@@ -15,6 +16,7 @@
 #include "core/control/control_plane.hpp"
 #include "core/front/client_front.hpp"
 #include "core/front/nbd_front.hpp"
+#include "core/front/vhost_front.hpp"
 #include "core/gateway/gateway.hpp"
 #include "core/gateway/owner_policy.hpp"
 #include "core/member/replica.hpp"
@@ -76,6 +78,8 @@ struct Node::Impl final : Peers::Sink {
     std::uint64_t io(client::IoRequest request) override;
     std::vector<client::DiskUser> disk_users() const override;
     access::Principal principal_of(const client::DiskUser& user) const override { return nbd.principal_of(user.id); }
+    std::string check_socket(const std::string& name) override;
+    client::SocketStatus socket_status(const std::string& name) override;
     client::UsageReport stored_objects() const override;
     client::UsagePage usage(const client::SpaceUsage& request) override;
     client::CacheHitList cache_hits() const override;
@@ -105,7 +109,9 @@ struct Node::Impl final : Peers::Sink {
     void suggest(cluster::CommandBody body) override { node_.control.propose_untracked(node_.now_, std::move(body)); }
     void abandon(const front::Front& front, StreamId stream) override;
 
+    front::Locks locks{*this};
     front::NbdFront nbd;
+    front::VhostFront guests;
     front::ClientFront clients;
     IoCounters counters;
   };

@@ -69,6 +69,7 @@ void NodeInvariants::check(const Node& node) {
   demand_none(n.places.check_state());
   n.fronts.clients.check_invariants();
   n.fronts.nbd.check_invariants();
+  n.fronts.guests.check_invariants();
 }
 
 }  // namespace sd

@@ -9,7 +9,7 @@ void Node::Impl::move_vdis(Time now, Effects& fx) {
   const cluster::State& state = control.state();
   if (!owner_policy->due(now) || !serving || state.level < owners_level) return;
   std::vector<Vid> attached = fronts.clients.open_vdis().age(state);
-  for (const front::NbdFront::Attachment& each : fronts.nbd.attachments())
+  for (const client::DiskUser& each : fronts.disk_users())
     if (const cluster::Vdi* vdi = state.find(std::string_view(each.disk))) attached.push_back(vdi->vid);
   const OwnerPolicy::Effects round = owner_policy->run_round(now, attached, [&](const OwnerPolicy::Move& move) {
     if (!gateway->hand_over(now, move.vdi.vid, move.to, move.pause_limit, gateway_fx)) return false;

@@ -49,6 +49,7 @@ void Node::Impl::settle_control(Time now, Effects& fx) {
   if (changed) state_changed(now, fx);
   if (std::exchange(control.effects().introduce_anew, false)) peers.introduce_anew(now, fx);
   if (fronts.nbd.waits()) fronts.nbd.tick(now, fx);
+  if (changed && phase == Phase::running) fronts.guests.tick(now, fx);
   if (fronts.clients.waits()) fronts.clients.tick(now, fx);
 }
 

@@ -21,6 +21,7 @@ namespace sd::runtime {
 namespace {
 
 constexpr std::size_t alignment = 4096;
+constexpr std::size_t least_read_batch = 3;  // fewer reads are cheaper one by one
 constexpr std::size_t max_idle_tasks = 256;
 constexpr std::size_t max_given_up = 16;  // files; a disk with more that cannot be written has failed
 // Writes up to this size are copied into the page cache in place; larger ones keep the loop free for others meanwhile.
@@ -114,17 +115,20 @@ void DiskDriver::start(DiskOp&& op) { noted_.push_back(std::move(op)); }
 void DiskDriver::poll(std::vector<DiskDone>& done, std::size_t budget) {
   std::size_t spent = 0;
   if (starved() && now_ns() >= starved_until_) {
-    noted_.insert(noted_.begin(), std::make_move_iterator(starved_.begin()), std::make_move_iterator(starved_.end()));
+    noted_.insert(noted_.begin() + static_cast<std::ptrdiff_t>(next_noted_), std::make_move_iterator(starved_.begin()),
+                  std::make_move_iterator(starved_.end()));
     starved_.clear();
   }
-  while (!noted_.empty() && spent < budget) {
-    DiskOp op = std::move(noted_.front());
-    noted_.pop_front();
+  batching_ = noted_.size() - next_noted_ >= least_read_batch && engine_->batches_reads();
+  while (next_noted_ < noted_.size() && spent < budget) {
+    DiskOp op = std::move(noted_[next_noted_++]);
     spent += 4096;
     if (op.kind == DiskOp::Kind::read) spent += op.length;
     for (const Slice& slice : op.slices) spent += slice.size();
     begin(std::move(op), done);
   }
+  if (2 * next_noted_ >= noted_.size())
+    noted_.erase(noted_.begin(), noted_.begin() + static_cast<std::ptrdiff_t>(std::exchange(next_noted_, 0)));
   begin_again(done);
   engine_->submit();
   if (in_flight_.empty()) return;
@@ -309,6 +313,7 @@ Slice DiskDriver::encrypted(const DiskOp& write) {
 // Tries the page cache. True if the operation is done or has failed; false if the engine must do (the rest of) it.
 bool DiskDriver::transfer_in_place(DiskTask& task) {
   if (task.call == DiskTask::Call::readv) {
+    if (batching_) return false;
     while (true) {
       const ssize_t n = ::preadv2(task.fd, task.iov_begin(), static_cast<int>(task.iov_count()),
                                   static_cast<off_t>(task.offset), RWF_NOWAIT);

@@ -17,7 +17,6 @@
 // (runtime/secure/data_cipher.hpp). Offsets, and lengths of writes, are multiples of 512 then.
 #pragma once
 #include <chrono>
-#include <deque>
 #include <expected>
 #include <functional>
 #include <memory>
@@ -111,8 +110,10 @@ class DiskDriver {
   FileCache files_;
   std::unique_ptr<DiskEngine> engine_;
   std::optional<secure::DataCipher> cipher_;
-  std::deque<DiskOp> noted_, starved_;
-  std::vector<DiskOp> again_;  // on a salvaged file, or after the sync that they waited for
+  std::vector<DiskOp> noted_, starved_;
+  std::size_t next_noted_ = 0;  // those before it have begun
+  bool batching_ = false;       // reads go to the engine together
+  std::vector<DiskOp> again_;   // on a salvaged file, or after the sync that they waited for
   std::vector<DiskOp> waiting_syncs_;
   std::set<FileId> given_up_;
   std::optional<std::set<FileId>> rescued_;  // at most the files that an opening reads

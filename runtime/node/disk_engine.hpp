@@ -38,6 +38,8 @@ class DiskEngine {
  public:
   virtual ~DiskEngine() = default;  // only when nothing is in flight
   virtual const char* name() const = 0;
+  // Whether `submit` itself serves reads from the page cache, all with one system call.
+  virtual bool batches_reads() const { return false; }
   // The task stays valid until `reap` returns it. Not started before `submit`.
   virtual void queue(DiskTask* task) = 0;
   virtual void submit() = 0;

@@ -47,6 +47,7 @@ class UringEngine final : public DiskEngine {
   }
 
   const char* name() const override { return "io_uring"; }
+  bool batches_reads() const override { return true; }
   int wait_fd() const override { return ring_.ring_fd; }
 
   void queue(DiskTask* task) override {
@@ -99,6 +100,9 @@ class UringEngine final : public DiskEngine {
   static void prepare(io_uring_sqe* sqe, const DiskTask& task) {
     switch (task.call) {
       case DiskTask::Call::readv:
+        if (const iovec& only = *task.iov_begin(); task.iov_count() == 1)
+          return ::io_uring_prep_read(sqe, task.fd, only.iov_base, static_cast<unsigned>(only.iov_len), task.offset);
+
         return ::io_uring_prep_readv(sqe, task.fd, task.iov_begin(), task.iov_count(), task.offset);
       case DiskTask::Call::writev:
         return ::io_uring_prep_writev(sqe, task.fd, task.iov_begin(), task.iov_count(), task.offset);

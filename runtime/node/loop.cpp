@@ -24,6 +24,7 @@
 #include "runtime/os/service_manager.hpp"
 #include "runtime/os/watchdog.hpp"
 #include "runtime/secure/key_watch.hpp"
+#include "runtime/vhost/vhost_driver.hpp"
 
 namespace sd::runtime {
 
@@ -31,6 +32,7 @@ namespace {
 
 constexpr std::size_t disk_budget = 256u << 10;  // bytes of disk operations started before replies are sent
 constexpr Time turn_limit = milliseconds(1);     // then other streams and timers have their turn
+constexpr Time socket_poll_interval = microseconds(3);
 constexpr auto stop_timeout = std::chrono::seconds(15);
 constexpr auto space_interval = std::chrono::seconds(1);
 constexpr auto look_interval = std::chrono::seconds(1);    // of the watchdog, no shorter than what wakes the loop
@@ -80,13 +82,18 @@ struct Loop::Impl {
   Impl(LoopOptions o, Log l)
       : options(std::move(o)),
         log(std::move(l)),
-        node(options.node, pool, options.random_seed),
+        node(node_options(), pool, options.random_seed),
         streams(io, node, effects, pool, log) {
+    guests.serve(node);
     if (options.keys) streams.use_keys(options.keys);
     if (options.data_port)
       datagrams.emplace(io, node, effects, pool, options.data_port, options.node.lease, ~options.random_seed);
   }
   ~Impl() { inspector.close(); }
+  NodeOptions node_options() {
+    if (!options.vhost.directory.empty()) options.node.vhost_sockets = &guests;
+    return options.node;
+  }
 
   std::expected<void, std::string> open();
   int run();
@@ -130,12 +137,14 @@ struct Loop::Impl {
   asio::io_context io{BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO};  // one thread runs it
   std::optional<Watchdog> watchdog;                            // until everything else is gone
   Polling polling{options.poll};
+  Time poll_sockets_at = 0;
   Effects effects, performing;
   std::unique_ptr<CacheDirectory> cache;
   std::map<std::uint8_t, std::shared_ptr<OpenDisk>> disks;  // by FileId::disk
   std::vector<std::shared_ptr<OpenDisk>> retired;           // not used any more, and something is still under way
   std::map<std::uint8_t, OtherLoop> loops;                  // each from its first store on
   std::vector<LoopReport> reports;
+  VhostDriver guests{io, effects, options.vhost};
   Node node;
   StreamDriver streams;
   std::optional<DatagramDriver> datagrams;  // the data plane, if there is one
@@ -236,12 +245,21 @@ int Loop::Impl::run() {
   return exit_code;
 }
 
-// Runs one handler.
+// Runs one handler, unless a guest has a request first.
 void Loop::Impl::wait_for_work() {
   const Time began = steady_now(), until = began + polling.window();
-  for (Time now = began; now < until; now = steady_now())
-    if (io.poll_one() > 0) return polling.waited(now - began);
-  io.run_one();
+  for (Time now = began; now < until; now = steady_now()) {
+    // Looking at the guests' queues needs no system call, so it is done more often.
+    if (!node.polls_guests() || now >= poll_sockets_at) {
+      poll_sockets_at = now + socket_poll_interval;
+      if (io.poll_one() > 0) return polling.waited(now - began);
+    }
+    if (node.guests_have_work()) return polling.waited(now - began);
+  }
+  if (node.let_guests_sleep())
+    io.run_one();
+  else
+    io.poll_one();
   polling.waited(steady_now() - began);
 }
 
@@ -252,6 +270,7 @@ void Loop::Impl::settle() {
   work_left = false;
   const Time began = steady_now();
   for (auto& [number, loop] : loops) loop.thread.reports().stay_awake();
+  if (node.guests_have_work()) node.poll_guests(began, effects);
   for (;;) {
     perform();
     const bool reported = exchange_with_loops();
@@ -436,6 +455,8 @@ void Loop::Impl::perform() {
   for (const StreamId id : performing.secure) streams.note_secure(id);
   for (const StreamId id : performing.close) streams.note_close(id);
   for (const StreamId id : performing.resume) streams.note_resume(id);
+  for (const StreamId id : performing.close) guests.close(id);
+  for (const StreamId id : performing.resume) guests.resume(id);
   if (datagrams) {
     for (const StreamId id : performing.output) datagrams->note_output(id);
     for (const StreamId id : performing.close) datagrams->note_close(id);
@@ -445,11 +466,13 @@ void Loop::Impl::perform() {
 }
 
 void Loop::Impl::send() {
+  guests.send_interrupts();
   streams.send();
   if (datagrams) datagrams->flush();
 }
 
 void Loop::Impl::flush() {
+  guests.send_interrupts();
   streams.flush();
   if (datagrams) datagrams->flush();
 }

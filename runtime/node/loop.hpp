@@ -18,6 +18,7 @@
 #include "runtime/node/inspector.hpp"
 #include "runtime/os/log.hpp"
 #include "runtime/secure/keys.hpp"
+#include "runtime/vhost/vhost_options.hpp"
 
 namespace sd::runtime {
 
@@ -36,6 +37,7 @@ struct LoopOptions {
   Endpoint client;                            // where to listen; the peer port is one above
   bool listen_peers = true;
   std::shared_ptr<PacketPort> data_port;  // of node.data_address; null: there is no data plane
+  VhostOptions vhost;
   std::optional<Endpoint> nbd;
   std::string nbd_socket;                    // path of a Unix socket; empty: none
   mode_t nbd_socket_mode = 0600;             // who may connect: whoever may write to it

@@ -19,6 +19,7 @@
 #include "core/peer/message.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/net/release_probe.hpp"
+#include "runtime/net/unix_listener.hpp"
 #include "runtime/node/file_cache.hpp"
 #include "runtime/secure/channel.hpp"
 
@@ -56,27 +57,6 @@ bool bind_soon(int fd, const sockaddr* address, socklen_t size) {
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
   return true;
-}
-
-// Removes a socket that a process left behind when it was killed. Anything else in its place is an error.
-std::expected<void, std::string> remove_stale(const sockaddr_un& address) {
-  const char* path = address.sun_path;
-  struct stat s;
-  if (::lstat(path, &s) != 0) return {};  // none there, or bind says what is wrong
-  if (!S_ISSOCK(s.st_mode))
-    return std::unexpected(
-        fmt::format("cannot listen on {}: the path exists and is not a socket: choose another path", path));
-  const int probe = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (probe < 0) return std::unexpected(fmt::format("cannot create a socket: {}", std::strerror(errno)));
-  const bool dead = ::connect(probe, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 &&
-                    (errno == ECONNREFUSED || errno == ENOENT);
-  ::close(probe);
-  if (!dead)
-    return std::unexpected(fmt::format(
-        "cannot listen on {}: the socket is in use by another process: stop that one or choose another path", path));
-  if (::unlink(path) != 0 && errno != ENOENT)
-    return std::unexpected(fmt::format("cannot replace the old socket {}: {}", path, std::strerror(errno)));
-  return {};
 }
 
 access::Principal user_of(int fd) {
@@ -176,26 +156,9 @@ std::expected<void, std::string> StreamDriver::listen(const Endpoint& endpoint, 
 
 std::expected<void, std::string> StreamDriver::listen_unix(const std::string& path, Service service, mode_t mode,
                                                            std::optional<gid_t> group) {
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  if (path.size() >= sizeof address.sun_path)
-    return std::unexpected(fmt::format("the socket path {} is longer than {} bytes: choose a shorter one", path,
-                                       sizeof address.sun_path - 1));
-  std::memcpy(address.sun_path, path.c_str(), path.size() + 1);
-  if (auto ok = remove_stale(address); !ok) return ok;
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return std::unexpected(fmt::format("cannot create a socket: {}", std::strerror(errno)));
-  const mode_t mask = ::umask(0777 & ~mode);
-  const int bound = ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
-  const int bind_error = errno;
-  ::umask(mask);
-  // Nobody can connect before listen, so the group of the process never has access.
-  if (bound != 0 || (group && ::lchown(path.c_str(), static_cast<uid_t>(-1), *group) != 0) || ::listen(fd, 512) != 0) {
-    const int error = bound != 0 ? bind_error : errno;
-    ::close(fd);
-    return std::unexpected(fmt::format("cannot listen on {}: {}", path, std::strerror(error)));
-  }
-  listeners_.push_back(std::make_unique<Listener>(io_, fd, service, AF_UNIX));
+  const auto fd = listen_on_path(path, mode, group);
+  if (!fd) return std::unexpected(fd.error());
+  listeners_.push_back(std::make_unique<Listener>(io_, *fd, service, AF_UNIX));
   listeners_.back()->path = path;
   return {};
 }

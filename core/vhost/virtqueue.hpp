@@ -1,0 +1,64 @@
+// The device's side of a started split virtqueue. Each value from the guest is read once, and checked before it is used.
+#pragma once
+#include <bitset>
+#include <string_view>
+
+#include "core/vhost/guest_memory.hpp"
+#include "core/vhost/inflight.hpp"
+
+namespace sd::vhost {
+
+// The buffers of one request.
+struct Chain {
+  std::uint16_t head = 0;
+  Buffer readable, writable;
+};
+
+// Where the rings are mapped.
+struct Rings {
+  static Result<Rings> locate(const GuestMemory& memory, const VringAddress& address, std::uint16_t size);
+
+  std::uint16_t size = 0;
+  std::byte *descriptors = nullptr, *available = nullptr, *used = nullptr;
+  std::uint64_t used_in_guest = 0;
+  bool log_used = false;
+};
+
+class Virtqueue {
+ public:
+  // Continues at `base` of the available ring, unless `inflight` has requests to replay.
+  Virtqueue(GuestMemory& memory, const Rings& rings, std::uint16_t base, InflightQueue inflight, bool event_index);
+  void move_to(const Rings& rings);  // of the same size
+
+  bool replays() const { return !replay_.empty(); }
+  bool has_request() const { return replays() || available_index() != next_available_; }
+  std::uint16_t base() const { return next_available_; }
+
+  // Reads the next request, which must exist, and leaves it in the queue. The error says what the guest did wrong.
+  std::expected<void, std::string_view> peek(Chain& chain) const;
+  void take(const Chain& chain);
+  // `written`: bytes of the writable buffer. True: the guest wants an interrupt.
+  bool complete(const Chain& chain, std::uint32_t written);
+
+  // After enabling kicks, check `has_request` again.
+  void want_kicks(bool on);
+
+ private:
+  std::uint16_t available_index() const;
+  std::size_t slot(std::uint16_t index) const { return index & (rings_.size - 1u); }
+  std::size_t kick_event_at() const { return ring_entries + sizeof(UsedElement) * rings_.size; }
+  std::expected<void, std::string_view> walk(Chain& chain) const;
+  template <typename T>
+  void set_used(std::size_t offset, T value);
+
+  GuestMemory& memory_;
+  Rings rings_;
+  InflightQueue inflight_;
+  const bool event_index_;
+  std::uint16_t next_used_;
+  std::vector<std::uint16_t> replay_;  // oldest last
+  std::uint16_t next_available_;
+  std::bitset<max_queue_size> taken_;  // heads in flight
+};
+
+}  // namespace sd::vhost
