@@ -108,7 +108,7 @@ migrate_attached() {  # from, to
 plug_snapshot() {
   in_guest 'echo old >/disk/note && fsfreeze --freeze /disk' && dog_on 1 vdi snapshot web1 -s old &&
     in_guest 'fsfreeze --unfreeze /disk && echo new >/disk/note && sync' &&
-    dog_on 1 vdi attach web1@old --serial archive --format libvirt | sed "s/'vda'/'vdb'/" >"$work/snapshot.xml" &&
+    dog_on 1 vdi attach web1@old --serial archive --format libvirt --target vdb >"$work/snapshot.xml" &&
     virsh_on 1 attach-device web1 "$work/snapshot.xml" && in_guest 'until [ -b /dev/vdb ]; do sleep 0.2; done'
 }
 sees_megabytes() { in_guest "until grep -qx $(( $1 * 2048 )) /sys/block/vda/size; do sleep 0.2; done"; }
@@ -160,16 +160,34 @@ test_vhost() {
   check "the file system is clean" is_clean web1
 }
 
-test_unshared() { :; }
+without_shared_memory() { sed '/<memoryBacking>/,/<\/memoryBacking>/d'; }
+asks_to_share() { grep '"error":.*share' <<<"$(dog_on 2 --json vdi attachments)"; }
+# explains_unshared QEMU_OPTIONS...: the firmware's attempt to boot from the disk is enough.
+explains_unshared() {
+  local arguments qemu code=0
+  read -ra arguments < <(dog_on 2 vdi attach plain) || return 1
+  qemu-system-x86_64 -accel tcg -M q35 -m 256 -nodefaults -display none "$@" "${arguments[@]}" &
+  qemu=$!
+  wait_until 60 "the attachment's error" asks_to_share || { code=1; dog_on 2 vdi attachments; }
+  kill -KILL "$qemu"
+  wait "$qemu"
+  dog_on 2 vdi detach plain --force && return $code
+}
+test_unshared() {
+  phase "Memory that is not shared"
+  check "a VDI is created" dog_on 0 vdi create plain 16M || return
+  check "the node explains it for QEMU's default memory" explains_unshared
+  check "and for share=off" explains_unshared -M memory-backend=m -object memory-backend-memfd,id=m,size=256M,share=off
+  domain_xml "$(dog_on 0 vdi attach plain --format libvirt)" | without_shared_memory >"$work/plain.xml"
+  check_exit 1 'shared memory' "libvirt refuses such a domain" virsh_on 0 create "$work/plain.xml"
+}
 
 # nbd_xml N: that block of the page, for the VDI `remote` on node 0.
 nbd_xml() {
   page_xml "$1" |
     sed "s/web1?/remote?/; s/10.0.0.1/$SD_BIND/; s/10809/$(node_nbd_port 0)/; s|/etc/pki/qemu/sheepdog|$work/tls|"
 }
-boot_nbd() {
-  domain_xml "$@" | sed '/<memoryBacking>/,/<\/memoryBacking>/d' >"$work/web1.xml" && start_domain 0 "$work/web1.xml"
-}
+boot_nbd() { domain_xml "$@" | without_shared_memory >"$work/web1.xml" && start_domain 0 "$work/web1.xml"; }
 # use_nbd RECONNECTS
 use_nbd() {
   check "discard frees space" discard_frees_space

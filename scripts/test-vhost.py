@@ -245,9 +245,6 @@ class Guest:
         self.cannot_write()
         self.verify()
 
-    def is_disconnected(self):
-        assert self.device.socket.recv(1) == b""
-
     def is_refused(self, path):
         faults.expect_refusal(v.Device, path)
 

@@ -99,9 +99,9 @@ def raw(data):
     return refused(action)
 
 
-def ring_at(position):
+def ring(**fields):
     def action(device):
-        device.queues[0].used_at = position
+        vars(device.queues[0]).update(fields)
         device.start().run(v.FLUSH)
     return refused(action)
 
@@ -132,15 +132,15 @@ MESSAGES = {
     "a short payload": message(v.SET_VRING_ADDR, bytes(8)),
     "features that were not offered": message(v.SET_FEATURES, pack("Q", TOP - 1)),
     "an unknown queue": message(v.SET_VRING_NUM, pack("II", 1 << 16, 128)),
-    **{f"a queue of {size}": message(v.SET_VRING_NUM, pack("II", 0, size)) for size in (0, 100, 65536)},
+    **{f"a queue of {size}": ring(declared_size=size) for size in (0, 100, 65536)},
     "a region without a file": message(v.SET_MEM_TABLE, v.memory_table(v.REGIONS), 1),
     "a wrong region count": message(v.SET_MEM_TABLE, pack("I", 1 << 31) + v.memory_table(v.REGIONS)[4:], 2),
     **{f"the region {region}": message(v.SET_MEM_TABLE, v.memory_table([region]), 1)
        for region in [(0, 0, USER_BASE, 0), (0, 1 << 62, USER_BASE, 0), (TOP - PAGE, MB, USER_BASE, 0),
                       (0, MB, USER_BASE, TOP - PAGE), (0, MB, USER_BASE, 2 * REGION)]},
-    "a ring outside memory": ring_at(-PAGE),
-    "a ring that leaves its region": ring_at(REGION - 16),
-    "a misaligned ring": ring_at(2 * PAGE + 1),
+    "a ring outside memory": ring(used_at=-PAGE),
+    "a ring that leaves its region": ring(used_at=REGION - 16),
+    "a misaligned ring": ring(used_at=2 * PAGE + 1),
     "memory without the running rings": refused(removes_rings),
     "a short dirty log": tolerated(short_log),
     "a short in-flight buffer": message(v.SET_INFLIGHT_FD, pack("QQHH4x", 64, 0, 1, 128), 1),

@@ -64,7 +64,7 @@ class Request:
 
 class Queue:
     def __init__(self, device: "Device", index: int, first: int) -> None:
-        self.device, self.index = device, index
+        self.device, self.index, self.declared_size = device, index, QUEUE_SIZE
         self.table, self.avail_at, self.used_at = ((3 * index + i) * PAGE for i in range(3))
         # Each is flags, index, ring, event index. Items of a view are stored whole, unlike with struct.pack_into.
         self.avail = memoryview(device.memory)[self.avail_at:][:6 + 2 * QUEUE_SIZE].cast("H")
@@ -80,7 +80,7 @@ class Queue:
         self.device.set(SET_VRING_ADDR, struct.pack("II4Q", self.index, log, *rings, GUEST_BASE + self.used_at))
 
     def start(self) -> None:
-        self.device.set(SET_VRING_NUM, struct.pack("II", self.index, QUEUE_SIZE))
+        self.device.set(SET_VRING_NUM, struct.pack("II", self.index, self.declared_size))
         self.device.set(SET_VRING_BASE, struct.pack("II", self.index, self.used[1]))
         self.set_addresses()
         for message, fd in (SET_VRING_ERR, self.error), (SET_VRING_KICK, self.kick), (SET_VRING_CALL, self.call):
