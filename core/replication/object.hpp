@@ -1,6 +1,6 @@
 // One object as its owner knows it. Its states and invariants: object_log.hpp.
 #pragma once
-#include <deque>
+#include <boost/container/devector.hpp>
 #include <memory>
 #include <vector>
 
@@ -10,6 +10,9 @@
 #include "core/replication/room.hpp"
 
 namespace sd::replication {
+
+// Unlike std::deque, it allocates nothing while it is unused or in steady use.
+using OpIds = boost::container::devector<std::uint64_t>;
 
 // What an object that is not ready remembers from one attempt at peering to the next; over when it is ready.
 struct Doubts {
@@ -46,13 +49,13 @@ struct Object {
   std::uint32_t round = 0;  // of peering in this generation ...
   // ... in which writes were sent: the next peering needs a new one, or a late write could slip in
   bool round_used = false;
-  bool fences = false;                // such a round has ended: replicas must reject its writes
-  std::deque<std::uint64_t> writes;   // sent, not yet acknowledged by all; in version order
-  std::deque<std::uint64_t> waiting;  // not yet sent, in order of arrival
-  std::deque<std::uint64_t> parked;   // left `waiting` while too few replicas take writes: write_floor.hpp
+  bool fences = false;  // such a round has ended: replicas must reject its writes
+  OpIds writes;         // sent, not yet acknowledged by all; in version order
+  OpIds waiting;        // not yet sent, in order of arrival
+  OpIds parked;         // left `waiting` while too few replicas take writes: write_floor.hpp
   // Of an erasure-coded object: writes that wait for what they must know of the strips, in order of arrival; and reads
   // of whole rows.
-  std::deque<std::uint64_t> preparing;
+  OpIds preparing;
   std::vector<std::uint64_t> row_reads;
   // Members have made all up to this version their own: they cannot go back behind it. What is newer is held by all for
   // good once a flush says so, and is settled then: never before, or after a loss of power too few strips of any one

@@ -365,9 +365,9 @@ void ObjectLog::ready(Object& object) {
   object.refused_since = never;
   object.ready = true;
   // Writes that were under way: the members hold them, or they are sent again as writes of this generation.
-  const std::deque<std::uint64_t> under_way = std::exchange(object.writes, {});
+  const OpIds under_way = std::exchange(object.writes, {});
   std::vector<std::uint64_t> done;
-  std::deque<std::uint64_t> again;
+  OpIds again;
   const bool too_few = write_floor::is_unmet(context_, object) && !SD_BUG(ack_in_flight_below_floor);
   for (const std::uint64_t id : under_way) {
     Op& op = *context_.ops.find(id);

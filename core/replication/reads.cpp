@@ -307,12 +307,12 @@ void Reads::unprepare(Object& object) {
   object.room.forget(context_);
   const std::vector<std::uint64_t> reads = std::exchange(object.row_reads, {});
   for (const std::uint64_t id : reads) put_back(id, *context_.ops.find(id));
-  const std::deque<std::uint64_t> unsent = std::exchange(object.preparing, {});
+  const OpIds unsent = std::exchange(object.preparing, {});
   put_in_front(object, unsent);
 }
 
 // In the same order, and under new numbers: answers that are late are none to what comes next.
-void Reads::put_in_front(Object& object, const std::deque<std::uint64_t>& ids) {
+void Reads::put_in_front(Object& object, const OpIds& ids) {
   for (auto at = ids.rbegin(); at != ids.rend(); ++at) {
     Op& op = *context_.ops.find(*at);
     op.waiting_for.clear();

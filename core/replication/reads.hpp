@@ -28,7 +28,7 @@ class Reads {
   void retry(std::uint64_t id);
   // These put operations in line again, in front.
   void put_back(std::uint64_t id, Op& op);
-  void put_in_front(Object& object, const std::deque<std::uint64_t>& ids);
+  void put_in_front(Object& object, const OpIds& ids);
   void unprepare(Object& object);
 
  private:
