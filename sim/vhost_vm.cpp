@@ -90,6 +90,7 @@ void VhostVm::reap(std::vector<nbd::Completion>& completions) {
 void VhostVm::step(std::vector<nbd::Completion>& completions) {
   NodeMachine& machine = *world_.nodes[host()];
   if (link_ && !machine.has_guest(stream_, *link_)) disconnect();
+  if (!world_.healed() && machine.responds() && choose(256) == 0) disconnect();
   if (machine.responds()) talk();
   if (link_) advance_migration();
   reap(completions);

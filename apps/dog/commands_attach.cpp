@@ -66,6 +66,10 @@ bool wait_for_node(const Options& options, const std::function<bool()>& done) {
 void attach_vdi(const Options& options, const AttachArguments& arguments) {
   Client node(options);
   const client::VdiAttach& request = arguments.request;
+  const auto or_default = [](const std::string& text) { return text.empty() ? "default" : text; };
+  const auto refusal =
+      cluster::check_settings({0, or_default(request.socket), request.holder, or_default(request.serial)});
+  if (refusal.status != Status::ok) throw CommandError(exit_code::usage, refusal.why);
   const bool read_only = find_vdi(node, request.name).snapshot || request.read_only;
   node.call(request);
   AttachmentEntry entry;

@@ -293,8 +293,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::release_trimmed, SimBug::entry_before_object, SimBug::keep_trimmed,
     SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address,
     SimBug::punch_seen, SimBug::punch_unflushed, SimBug::fill_every_child, SimBug::read_moved_blocks,
-    SimBug::shortcut_skips_blocks, SimBug::detach_early, SimBug::vhost_stop_before_replay,
-    SimBug::vhost_overlapping_writes};
+    SimBug::shortcut_skips_blocks, SimBug::detach_early};
 // clang-format on
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
@@ -307,6 +306,8 @@ const RareBug rare_bugs[] = {
     {SimBug::raft_learner_counts},
     {SimBug::ignore_generation},
     {SimBug::move_unflushed},
+    {SimBug::vhost_stop_before_replay, {"vhost=1"}},
+    {SimBug::vhost_overlapping_writes, {"vhost=1"}},
     {SimBug::stale_exports, {"operates=1"}},
     {SimBug::one_incarnation_for_all,
      {"nodes=5", "gateways=0", "witnesses=0", "ops=10", "faults=kill,power_all", "fault_gap=100000000",

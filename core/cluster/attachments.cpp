@@ -8,22 +8,6 @@ namespace sd::cluster {
 
 namespace {
 
-Refusal check_settings(const Attachment& attachment) {
-  const auto valid = [](const std::string& text, std::size_t longest) {
-    return text.size() <= longest && valid_holder_name(text);
-  };
-  if (!valid(attachment.socket, max_socket_name) || attachment.socket.starts_with('.'))
-    return {Status::invalid,
-            "the socket name is invalid or too long: use up to 100 letters, digits and . _ - : @ +, without a leading "
-            "dot; `sheep --vhost-socket-dir` sets the directory"};
-  if (!valid(attachment.serial, max_serial))
-    return {Status::invalid, "a serial number has 1 to 20 letters, digits and the characters . _ - : @ +"};
-  if (attachment.queues > max_attachment_queues) return {Status::invalid, "a device has at most 256 queues"};
-  if (!attachment.holder.empty() && !valid_holder_name(attachment.holder))
-    return {Status::invalid, std::string(holder_name_rule)};
-  return {};
-}
-
 Refusal check_holder(const State& state, const Vdi& vdi, const std::string& holder) {
   const Holders& holders = state.holders_of(vdi);
   if (!vdi.is_disk()) return {Status::read_only, "a snapshot is read-only and has no holder"};
@@ -48,6 +32,22 @@ const std::vector<Attachment>& attachments_of(const State& state, std::uint64_t 
 bool is_held_by_attachment(const State& state, const Vdi& vdi) {
   const std::string& holder = state.holders_of(vdi).current;
   return !holder.empty() && std::ranges::count(attachments_of(state, vdi.known_as), holder, &Attachment::holder) > 0;
+}
+
+Refusal check_settings(const Attachment& attachment) {
+  const auto valid = [](const std::string& text, std::size_t longest) {
+    return text.size() <= longest && valid_holder_name(text);
+  };
+  if (!valid(attachment.socket, max_socket_name) || attachment.socket.starts_with('.'))
+    return {Status::invalid,
+            "the socket name is invalid or too long: use up to 100 letters, digits and . _ - : @ +, without a leading "
+            "dot; `sheep --vhost-socket-dir` sets the directory"};
+  if (!valid(attachment.serial, max_serial))
+    return {Status::invalid, "a serial number has 1 to 20 letters, digits and the characters . _ - : @ +"};
+  if (attachment.queues > max_attachment_queues) return {Status::invalid, "a device has at most 256 queues"};
+  if (!attachment.holder.empty() && !valid_holder_name(attachment.holder))
+    return {Status::invalid, std::string(holder_name_rule)};
+  return {};
 }
 
 Refusal check_attachment(const State& state, const Vdi& vdi, const Attachment& attachment) {

@@ -61,7 +61,8 @@ struct Refusal {
   Status status = Status::ok;
   std::string why = {};  // for the user
 };
-// Why AddAttachment would fail.
+// Why AddAttachment would fail: in any state, and in this one.
+Refusal check_settings(const Attachment& attachment);
 Refusal check_attachment(const State& state, const Vdi& vdi, const Attachment& attachment);
 
 const std::vector<Attachment>& attachments_of(const State& state, std::uint64_t known_as);

@@ -41,13 +41,13 @@ Result<> Device::set_inflight(Inflight inflight) {
   return {};
 }
 
-void Device::update(Queue& queue) {
+void Device::update(Queue& queue, bool may_return) {
   if (!queue.kick) return;
   const auto rings = Rings::locate(memory_, queue.address, queue.size);
   queue.mapped = false;
   if (!rings) {
     // QEMU resizes a region by removing it and adding it again. A running queue pauses in between.
-    if (!queue.ring) fail(queue, rings.error());
+    if (!queue.ring || !may_return) fail(queue, rings.error());
     return;
   }
   if (inflight_ && !inflight_->fits(queue.index, queue.size))
@@ -66,8 +66,8 @@ void Device::update(Queue& queue) {
   begin_polling(queue);
 }
 
-void Device::update_all() {
-  for (auto& [index, each] : queues_) update(each);
+void Device::update_all(bool may_return) {
+  for (auto& [index, each] : queues_) update(each, may_return);
 }
 
 bool Device::drain() {

@@ -50,9 +50,9 @@ class Device {
   // Holds new requests back until it returns true. Then none is in flight or waits for its replay, so that queues may
   // stop and memory may be unmapped.
   bool drain();
-  // Call these after a change to a queue's configuration, or to the memory.
-  void update(Queue& queue);
-  void update_all();
+  // Call these after a change to a queue's configuration, or to the memory. `may_return`: removed memory.
+  void update(Queue& queue, bool may_return = false);
+  void update_all(bool may_return = false);
   void stop(Queue& queue);
 
  private:

@@ -141,7 +141,7 @@ Result<> Session::handle() {
     case Message::add_mem_reg:
     case Message::rem_mem_reg: {
       const Result<> result = set_memory();
-      device_.update_all();
+      device_.update_all(message() != Message::set_mem_table);
       return result;
     }
     case Message::set_log_base: return set_log();

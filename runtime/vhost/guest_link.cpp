@@ -5,6 +5,7 @@
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,34 +15,16 @@
 
 namespace sd::runtime {
 
-void PendingSignals::add(int fd) {
-  if (std::ranges::find(fds_, fd) == fds_.end()) fds_.push_back(fd);
-}
-
-void PendingSignals::send_to(int fd) {
-  if (std::erase(fds_, fd) > 0) ::eventfd_write(fd, 1);
-}
-
-void PendingSignals::send() {
-  for (const int fd : fds_) ::eventfd_write(fd, 1);
-  fds_.clear();
-}
-
 class GuestLink::Descriptor final : public vhost::File {
  public:
-  // Handlers keep it after the file is closed.
-  struct Watch {
-    explicit Watch(boost::asio::io_context& io) : stream(io) {}
-    boost::asio::posix::stream_descriptor stream;
-    std::uint64_t count = 0;
-  };
+  using Watch = boost::asio::posix::stream_descriptor;
 
   Descriptor(GuestLink& link, int fd) : link_(link), fd_(fd) {}
   Descriptor(const Descriptor&) = delete;
   Descriptor& operator=(const Descriptor&) = delete;
   ~Descriptor() override {
     link_.signals_.send_to(fd_);
-    if (watch_) watch_->stream.release();
+    if (watch_) watch_->release();
     ::close(fd_);
   }
 
@@ -52,7 +35,7 @@ class GuestLink::Descriptor final : public vhost::File {
     if (watch_) return watch_.get();
     auto made = std::make_shared<Watch>(link_.io_);
     boost::system::error_code error;
-    made->stream.assign(fd_, error);
+    made->assign(fd_, error);
     if (!error) watch_ = std::move(made);
     return watch_.get();
   }
@@ -91,17 +74,20 @@ class GuestLink::Descriptor final : public vhost::File {
 
  private:
   void read_kicks(std::uint32_t queue) {
-    watch_->stream.async_read_some(boost::asio::buffer(&watch_->count, sizeof watch_->count),
-                                   [this, kept = watch_, queue](boost::system::error_code error, std::size_t) {
-                                     if (error || !kept->stream.is_open()) return;
-                                     link_.on_kick(queue);
-                                     read_kicks(queue);
-                                   });
+    watch_->async_wait(Watch::wait_read, [this, kept = watch_, queue](boost::system::error_code error) {
+      if (error || !kept->is_open()) return;
+      // The other process can clear O_NONBLOCK, but old kernels have nothing else.
+      eventfd_t count = 0;
+      const iovec to{&count, sizeof count};
+      if (::preadv2(fd_, &to, 1, -1, RWF_NOWAIT) < 0 && errno == EOPNOTSUPP) ::eventfd_read(fd_, &count);
+      if (count > 0) link_.on_kick(queue);
+      read_kicks(queue);
+    });
   }
 
   GuestLink& link_;
   const int fd_;
-  std::shared_ptr<Watch> watch_;
+  std::shared_ptr<Watch> watch_;  // handlers keep it after the file is closed
 };
 
 GuestLink::GuestLink(boost::asio::io_context& io, int fd, PendingSignals& signals)
@@ -114,10 +100,10 @@ vhost::File& GuestLink::socket() { return *socket_; }
 bool GuestLink::wait(std::function<void()> ready) {
   Descriptor::Watch* watch = socket_->watched();
   if (!watch) return false;
-  watch->stream.async_wait(boost::asio::posix::stream_descriptor::wait_read,
-                           [ready = std::move(ready)](boost::system::error_code error) {
-                             if (!error) ready();
-                           });
+  watch->async_wait(boost::asio::posix::stream_descriptor::wait_read,
+                    [ready = std::move(ready)](boost::system::error_code error) {
+                      if (!error) ready();
+                    });
   return true;
 }
 

@@ -5,19 +5,9 @@
 #include <functional>
 
 #include "core/vhost/system.hpp"
+#include "runtime/vhost/pending_signals.hpp"
 
 namespace sd::runtime {
-
-// The eventfds to signal at the end of the turn, each once.
-class PendingSignals {
- public:
-  void add(int fd);
-  void send_to(int fd);  // now, if it is pending
-  void send();
-
- private:
-  std::vector<int> fds_;
-};
 
 class GuestLink final : public vhost::Link {
  public:
