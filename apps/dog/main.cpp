@@ -13,6 +13,7 @@
 #include "apps/dog/absent.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/commands_catalog.hpp"
+#include "apps/dog/commands_map.hpp"
 #include "apps/dog/commands_sideline.hpp"
 #include "apps/dog/complete.hpp"
 #include "apps/dog/terminal.hpp"
@@ -270,6 +271,7 @@ int run(int argc, char** argv) {
   add_archive_commands(app, options, client);
   add_inside_commands(app, options, client);
   add_lock_commands(app, options, client);
+  add_map_commands(app, options, client);
   add_attribute_commands(app, options, client);
   add_tuning_commands(app, options, client);
   add_security_commands(app, options, client);

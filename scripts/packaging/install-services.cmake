@@ -1,15 +1,7 @@
 # Installs the systemd units and the configuration files. It runs at install time because the units contain the prefix,
 # which `cmake --install --prefix` can still change. Only the prefix /usr installs files outside itself.
 cmake_policy(VERSION 3.25)
-
-# `path` as one word of a unit's command line.
-function(unit_word result path)
-  string(REPLACE "%" "%%" path "${path}")
-  if(path MATCHES " ")
-    set(path "\"${path}\"")
-  endif()
-  set(${result} "${path}" PARENT_SCOPE)
-endfunction()
+include(${CMAKE_CURRENT_LIST_DIR}/install-common.cmake)
 
 function(install_unit unit program configuration_file runtime description)
   unit_word(executable "${prefix}/bin/${program}")
@@ -24,19 +16,9 @@ function(install_unit unit program configuration_file runtime description)
   if(program STREQUAL "sheep")
     set(capabilities CAP_NET_BIND_SERVICE)  # for port 111, which NFS clients ask before they lock a file
   endif()
-  # Written in place: the build directory may belong to another user.
-  set(path "${root}/lib/systemd/system/${unit}.service")
-  message(STATUS "Installing: $ENV{DESTDIR}${path}")
-  configure_file(${CMAKE_CURRENT_FUNCTION_LIST_DIR}/service.in "$ENV{DESTDIR}${path}" @ONLY NO_SOURCE_PERMISSIONS)
-  set(CMAKE_INSTALL_MANIFEST_FILES ${CMAKE_INSTALL_MANIFEST_FILES} "${path}" PARENT_SCOPE)
+  install_template(service.in "${root}/lib/systemd/system/${unit}.service")
+  set(CMAKE_INSTALL_MANIFEST_FILES ${CMAKE_INSTALL_MANIFEST_FILES} PARENT_SCOPE)
 endfunction()
-
-get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/" ABSOLUTE)
-string(REGEX REPLACE "/$" "" prefix "${prefix}")
-set(root "${prefix}")
-if(prefix STREQUAL "/usr")
-  set(root "")
-endif()
 
 install_unit(sheep sheep sheep.conf sheepdog "Sheepdog storage node")
 install_unit(sheep@ sheep sheep-INSTANCE.conf sheepdog-%i "Sheepdog storage node %i")

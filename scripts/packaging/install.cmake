@@ -16,6 +16,7 @@ install(FILES ${packaging}/dpdk.conf DESTINATION share/doc/sheepdog/examples COM
 install(FILES ${packaging}/copyright ${documents}/changelog.gz DESTINATION share/doc/sheepdog COMPONENT node)
 
 install(TARGETS dog sheepfs storedump RUNTIME DESTINATION bin COMPONENT tools)
+install(SCRIPT ${packaging}/install-map.cmake COMPONENT tools)
 install(FILES ${documents}/dog.1.gz ${documents}/sheepfs.1.gz DESTINATION share/man/man1 COMPONENT tools)
 install(FILES ${documents}/storedump.8.gz DESTINATION share/man/man8 COMPONENT tools)
 install(FILES ${documents}/dog.bash DESTINATION share/bash-completion/completions RENAME dog COMPONENT tools)
