@@ -24,7 +24,7 @@ start() {
     [ "$node" != 1 ] || seed=
     mkdir -p "/run/$node"
     sheep -b 127.0.0.1 -p "70${node}0" --cluster-driver sdcluster ${seed:+"$seed"} --nbd --nbd-bind "10.0.0.$node" \
-      --nbd-socket "/run/$node.sock" --journal-size 32M ${SHEEPDOG_CLUSTER_KEY:+--cluster-key "$SHEEPDOG_CLUSTER_KEY"} \
+      --nbd-socket "/run/$node.sock" --journal-size 32 --poll-us 0 ${SHEEPDOG_CLUSTER_KEY:+--cluster-key "$SHEEPDOG_CLUSTER_KEY"} \
       "/run/$node" >>"/run/$node.log" 2>&1 &
     echo $! >"/run/$node.pid"
   done

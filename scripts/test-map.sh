@@ -114,12 +114,13 @@ holds "a read-only device rejects writes, and fails over" '! writes d && restart
 holds "a snapshot is read-only" 'dog vdi map d@s --holder h && reads d@s && ! writes d@s && dog vdi unmap d -s s'
 
 phase "Changes to a mapped VDI"
-holds "a forced shrink is followed" 'dog vdi map d && dog vdi resize d 32M --shrink --force --yes && eventually has_size d 32'
+holds "a forced shrink is followed" 'dog vdi map d && dog vdi resize d 32M --allow-shrink --force && eventually has_size d 32'
 holds "a forced rollback fails the device" \
-  '{ dog vdi rollback d -s s --force --yes && eventually is state failed && ! reads $(field device); } </dev/sheepdog/d'
+  '{ dog vdi rollback d -s s --force && eventually is state failed && ! reads $(field device); } </dev/sheepdog/d'
 refused 3 'has failed' "mapping a failed device" 'dog vdi map d'
 holds "unmap releases the lock that the rollback kept" 'dog vdi unmap d && unlocked d'
-holds "a fenced device cannot write" 'dog vdi map d --holder a && dog vdi lock transfer d b && eventually is state failed && ! writes d'
+holds "a fenced device cannot write" \
+  'dog vdi map d --holder a && { dog vdi lock transfer d b && eventually is state failed && ! writes $(field device); } </dev/sheepdog/d'
 holds "its unmap leaves the new holder alone" 'dog vdi unmap d && dog vdi lock show d | grep "holder .b"'
 holds "a new VDI of the same name is not used" \
   'dog vdi map d --holder b && dog vdi delete d --force && dog vdi create d 8M && eventually is state failed && unlocked d'
@@ -133,7 +134,7 @@ holds "and leaves nothing" 'eventually nothing_left'
 holds "as after a crash, map waits for the cluster and gets its lock back" \
   'start 1 2 3 && dog vdi map d --wait 120 && writes d && dog vdi unmap d && unlocked d'
 refused 2 'requires TLS.*--socket' "a cluster that requires TLS" \
-  'stop TERM 1 2 3 && dog cluster key new /run/key && export SHEEPDOG_CLUSTER_KEY=/run/key && start 1 2 3 && healthy && dog vdi map d'
+  'stop TERM 1 2 3 && dog security key /run/key && export SHEEPDOG_CLUSTER_KEY=/run/key && start 1 2 3 && healthy && dog vdi map d'
 holds "is mapped through the socket, and survives a restart" \
   'dog vdi map d --socket /run/1.sock && restart KILL 1 && writes d && dog vdi unmap d && unlocked d'
 summary
