@@ -15,7 +15,7 @@ SD_NODES=1
 private_cluster map
 
 phase "Bad input"
-{ start_cluster && format_cluster 1 && dog_on 0 vdi create test-map 8M; } >/dev/null || die "the cluster did not start"
+{ start_cluster --journal-size 32 && format_cluster 1 && dog_on 0 vdi create test-map 8M; } >/dev/null || die "the cluster did not start"
 as_user=("$dog")
 if (( EUID == 0 )); then
   install "$dog" "$SD_STATE/dog" && chmod 711 "$SD_STATE"
@@ -88,10 +88,11 @@ for round in 1 2 3 4 5; do survives "kill -9 and restart $round of its node" 're
 survives "a rolling restart" 'restart TERM 1 2 3'
 survives "kill -9 of all nodes" 'stop KILL 1 2 3 && start 1 2 3 && healthy'
 survives "the loss of its node" 'n=$(serving) && stop KILL $n && eventually left $n'
-survives "its node freezes" 'start $n && healthy && n=$(serving) && signal STOP $n && eventually left $n'
+guest 'start $n && healthy && rm /run/1.sock'  # the next connections use TCP
+survives "its node freezes" 'n=$(serving) && signal STOP $n && eventually left $n'
 survives "that node wakes up with old writes" 'signal CONT $n && healthy'
 survives "a black hole to a node that stays in the cluster" \
-  'n=$(serving) && rm /run/1.sock && ip addr del 10.0.0.$n/32 dev lo && eventually left $n && ip addr add 10.0.0.$n/32 dev lo'
+  'n=$(serving) && ip addr del 10.0.0.$n/32 dev lo && eventually left $n && ip addr add 10.0.0.$n/32 dev lo'
 survives "a resize" 'dog vdi resize d 96M && eventually has_size d 96 && resize2fs /dev/nbd0'
 holds "the new space works" 'dd if=/dev/nbd0 of=/dev/null bs=1M skip=95 iflag=direct'
 survives "a snapshot, a rename and a restart" \

@@ -10,6 +10,7 @@
 #include <cstring>
 
 #include "core/base/codec.hpp"
+#include "core/client/protocol.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/secure/keys.hpp"
 
