@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the Debian packages `sheepdog`, `sheepdog-tools` and `sheepdog-sim` in build/packages/, and prints their paths.
-# Missing build dependencies are installed first (as root, or with sudo).
+# Builds the Debian packages `sheepdog`, `sheepdog-tools`, `sheepdog-sim` and `sheepdog-proxmox` in build/packages/, and
+# prints their paths. Missing build dependencies are installed first (as root, or with sudo).
 #
 #   scripts/package.sh
 set -euo pipefail

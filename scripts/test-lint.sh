@@ -36,4 +36,6 @@ echo 'import os' >scripts/test-unused.py
 check_exit 1 F401 "flake8 reads tests" $lint 'flake8 scripts/test-'
 printf 'def untyped(x):\n    return x\n' >scripts/tool.py
 check_exit 1 no-untyped-def "mypy requires annotations" $lint 'mypy scripts/tool'
+echo 'print 1;' >scripts/loose.t
+check_exit 1 RequireUseStrict "perlcritic reads tests" $lint perlcritic
 summary

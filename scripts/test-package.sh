@@ -23,6 +23,9 @@ check "sheepdog has daemons, units, configuration and manual" has_files sheepdog
   lib/systemd/system/sheep@.service lib/systemd/system/shepherd.service etc/sheepdog/sheep.conf usr/share/man/man8/sheep.8.gz usr/share/doc/sheepdog/install.md
 check "sheepdog-tools has tools, manual and completion" has_files sheepdog-tools usr/bin/dog usr/bin/sheepfs usr/bin/storedump usr/share/man/man1/dog.1.gz \
   usr/share/bash-completion/completions/dog
+check "sheepdog-proxmox has the plugin and its manual" has_files sheepdog-proxmox usr/share/perl5/PVE/Storage/Custom/SheepdogPlugin.pm \
+  usr/share/doc/sheepdog-proxmox/proxmox.md
+check_exit 0 '^all$' "it is for all architectures" dpkg-deb -f "$SD_ROOT"/build/packages/sheepdog-proxmox_*.deb Architecture
 field() { dpkg-deb -f "$SD_ROOT"/build/packages/sheepdog_*.deb "$1"; }
 check_exit 0 'librte-eal' "sheep is built with DPDK" field Depends
 check_exit 0 'procps' "ExecReload's /bin/kill is a dependency" field Depends
@@ -47,6 +50,7 @@ phase "Installed"
 root=$SD_STATE/root
 mkdir -p "$SD_STATE"/{changes,work,root} && chmod 755 "$SD_STATE"
 cp "${packages[@]}" "$SD_ROOT/scripts/run-unit.py" "$SD_STATE/changes/"
+cp -r "$SD_ROOT/apps/proxmox/test/stand-in" "$SD_STATE/changes/"
 # A process that keeps the copy, which nobody else sees; `inside` runs a command there.
 unshare -m --propagation private bash -c '
   mount -t overlay overlay -o "lowerdir=/,upperdir=$2/changes,workdir=$2/work" "$1" &&
@@ -62,6 +66,7 @@ check "dpkg installs them" "${inside[@]}" sh -c 'dpkg -i --path-include="/*" /*.
 check "there is a user for the service" "${inside[@]}" id sheepdog
 check "dog knows its version" "${inside[@]}" dog --version
 check "sheepdog-sim has a simulator that runs" "${inside[@]}" sheepsim --seed 1
+check "the Proxmox plugin loads" "${inside[@]}" perl -T -I /stand-in -e 'use PVE::Storage::Custom::SheepdogPlugin'
 for page in sheep shepherd dog sheepfs storedump sheepsim; do
   check_exit 0 '' "the manual page of $page is well-formed" "${inside[@]}" sh -c "test -z \"\$(MANROFFSEQ= man --warnings -E UTF-8 -l -Tutf8 /usr/share/man/man?/$page.?.gz 2>&1 >/dev/null)\""
 done
@@ -138,7 +143,7 @@ check "it stops cleanly" wait $unit
 phase "Removal"
 enabled() { "${inside[@]}" find /etc/systemd/system -type l -name 'shep*' -o -type l -name 'sheep*' | wc -l; }
 check "three units are enabled" eval '"${inside[@]}" systemctl --root=/ enable sheep sheep@0 shepherd && (( $(enabled) == 3 ))'
-check "the packages can be removed" "${inside[@]}" dpkg -r sheepdog sheepdog-tools sheepdog-sim
+check "the packages can be removed" "${inside[@]}" dpkg -r sheepdog sheepdog-tools sheepdog-sim sheepdog-proxmox
 check "data and configuration stay" "${inside[@]}" test -e /var/lib/sheepdog/sheep/node -a -e /etc/sheepdog/sheep.conf
 check "a purge disables the units" eval '"${inside[@]}" dpkg -P sheepdog && (( $(enabled) == 0 ))'
 

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Lints every source file that is not listed in exempt.txt.
 
-C++ goes through clang-tidy, shell through shellcheck, Python through flake8, and Python that is not a test through
-mypy. clang-tidy takes its flags from the release build, so run `cmake --preset release` first.
+C++ goes through clang-tidy, shell through shellcheck, Perl through perlcritic, Python through flake8, and Python that
+is not a test through mypy. clang-tidy takes its flags from the release build, so run `cmake --preset release` first.
 """
 import argparse
 import hashlib
@@ -34,14 +34,15 @@ def run(*command: str | Path) -> Result:
 
 
 def language(path: Path) -> str | None:
-    by_suffix = {".cpp": "c++", ".hpp": "c++", ".h": "c++", ".sh": "shell", ".py": "python"}
+    by_suffix = {".cpp": "c++", ".hpp": "c++", ".h": "c++", ".sh": "shell", ".py": "python",
+                 ".pl": "perl", ".pm": "perl", ".t": "perl"}
     if path.suffix:
         return by_suffix.get(path.suffix)
     with path.open("rb") as file:
-        interpreter = re.match(rb"#!.*\b(python|(ba|da)?sh\b)", file.readline(200))
+        interpreter = re.match(rb"#!.*\b(python|perl|(ba|da)?sh\b)", file.readline(200))
     if not interpreter:
         return None
-    return "python" if interpreter[1] == b"python" else "shell"
+    return "shell" if interpreter[1].endswith(b"sh") else interpreter[1].decode()
 
 
 def new_files() -> dict[str, list[Path]]:
@@ -106,6 +107,8 @@ def checks(build: Path) -> dict[str, Callable[[], Result]]:
     found: dict[str, Callable[[], Result]] = {}
     for path in files["shell"]:
         found[f"shellcheck {path}"] = partial(run, "shellcheck", "--external-sources", path)
+    for path in files["perl"]:
+        found[f"perlcritic {path}"] = partial(run, "perlcritic", "--profile", HERE / "perlcritic.ini", path)
     for path in files["python"]:
         found[f"flake8 {path}"] = partial(run, sys.executable, "-m", "flake8", "--max-line-length=120", path)
         if not path.name.startswith(("test-", "test_")):

@@ -1,5 +1,5 @@
 # The Debian packages `sheepdog`, `sheepdog-tools` and `sheepdog-sim`: one for each component of install.cmake.
-# scripts/package.sh builds them.
+# proxmox/package.cmake adds `sheepdog-proxmox`. scripts/package.sh builds them.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "The Sheepdog project <maintainers@sheepdog.example>")
 set(CPACK_PACKAGE_HOMEPAGE_URL "")
@@ -33,4 +33,5 @@ network partitions and drive failures. A cluster does not need it.")
 set(scripts ${CMAKE_SOURCE_DIR}/scripts/packaging)
 set(CPACK_DEBIAN_NODE_PACKAGE_CONTROL_EXTRA ${scripts}/postinst ${scripts}/prerm ${scripts}/postrm ${scripts}/conffiles)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+include(${scripts}/proxmox/package.cmake)
 include(CPack)

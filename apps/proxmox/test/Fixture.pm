@@ -27,7 +27,9 @@ our $WORK = "$state/work";
 ($ENV{PATH}) = $ENV{PATH} =~ /(.*)/;
 $SIG{__WARN__} = sub { fail("unexpected warning: @_") };
 ## use critic
-$PVE::Storage::Custom::Sheepdog::Device::LINK_DIRECTORY = "$WORK/links";
+
+# The stand-in for `dog vdi map` keeps the first host's devices there.
+$PVE::Storage::Custom::Sheepdog::Device::LINK_DIRECTORY = "$WORK/dog0.conf.devices" if -e "$WORK/bin/dog";
 
 # The storage's configuration on a host.
 sub host {
@@ -72,7 +74,7 @@ sub refused {
 sub refused_in_use {
     my @call = @_;
     local $PVE::Storage::Custom::Sheepdog::Export::RELEASE_TIMEOUT_S = 0;
-    return refused('a volume in use', qr/in use|is mounted/, @call);
+    return refused('a volume in use', qr/in use/, @call);
 }
 
 # Runs qemu-io commands on the result of path(), and returns whether they succeeded. $volume is STORAGE:NAME[@SNAPSHOT].
@@ -118,7 +120,7 @@ sub start_vm {
     my $blockdev = { driver => 'raw', 'node-name' => 'disk', file => $file, 'read-only' => $snapname ? \1 : \0 };
     my @disk = $legacy ? ('-drive', "file=$path,if=none,id=disk,format=raw") : ('-blockdev', encode_json($blockdev));
     my %vm;
-    $vm{pid} = open2($vm{output}, $vm{input}, qw(stdbuf -oL qemu-system-x86_64 -M none -display none -qmp stdio), @disk);
+    $vm{pid} = open2(@vm{qw(output input)}, qw(stdbuf -oL qemu-system-x86_64 -M none -display none -qmp stdio), @disk);
     $running{ $vm{pid} } = 1;
     send_qmp(\%vm, 'qmp_capabilities');
     vm_result(\%vm) or die "QEMU did not start\n";

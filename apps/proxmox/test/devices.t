@@ -7,7 +7,7 @@ use IO::File;
 use Test::More;
 
 use Fixture qw(:all);
-use PVE::Storage::Custom::Sheepdog::Command qw(dog run);
+use PVE::Storage::Custom::Sheepdog::Command qw(dog poll run);
 
 my ($one, $two) = (host(0), host(1));
 my $disk = $PLUGIN->alloc_image('ct', $one, 100, 'raw', undef, 8192);
@@ -54,13 +54,17 @@ my $kernel = host(0, 'sheepdog-map' => 1);
 my $path = $PLUGIN->path($kernel, $clone, 'ct');
 is_deeply $PLUGIN->qemu_blockdev_options($kernel, 'ct', $clone, '10.0', {}),
     { driver => 'host_device', filename => $path }, 'sheepdog-map: QEMU gets a device';
-symlink "$WORK/stale", $path or die "cannot create $path: $!\n";
 $PLUGIN->activate_volume('ct', $kernel, $clone);
-ok device_io($path, 'read -P 1 0 1M'), 'activation makes the path valid, and replaces a stale link';
+ok device_io($path, 'read -P 1 0 1M'), 'activation makes the path valid';
+dog($one, [qw(vdi lock unlock), "ct.$clone"]);
+ok poll(60, sub { dog($one, [qw(vdi mapped)])->[0]{state} eq 'failed' }), 'fencing fails the device';
+dog($one, [qw(vdi lock readmit), "ct.$clone", 'proxmox']);
+$PLUGIN->activate_volume('ct', $kernel, $clone);
+ok device_io($path, 'write -P 2 0 1M'), 'the next activation replaces it';
 $PLUGIN->volume_resize($kernel, 'ct', $clone, 16 * $MIB, 1);
 ok device_io($path, 'write -P 3 15M 1M'), 'the disk of a running VM grows';
 $PLUGIN->deactivate_volume('ct', $kernel, $clone);
-ok !-l $path, 'deactivation removes the link';
+ok !-e $path, 'deactivation removes the path';
 ok io($two, "ct:$clone", 'read -P 3 15M 1M'), 'the data is in the cluster';
 
 done_testing;

@@ -19,9 +19,9 @@ sub imported {
     my ($file, $path) = tempfile(DIR => $WORK);
     $file->printflush($bytes);
     open my $pipe, '-|', 'cat', $path or die "cannot run cat: $!\n";
-    my $result = eval { $PLUGIN->volume_import($scfg, 'io', $pipe, $volname, 'raw+size', undef, undef, 0, $may_rename) };
+    my $volid = eval { $PLUGIN->volume_import($scfg, 'io', $pipe, $volname, 'raw+size', undef, undef, 0, $may_rename) };
     close $pipe;
-    return $result // $@;
+    return $volid // $@;
 }
 
 sub exported {

@@ -76,7 +76,7 @@ is_deeply listed('new', host(0, 'sheepdog-prefix' => 'sd2')), ["new:$disk"], 'a 
 
 $PLUGIN->volume_resize($one, 'sd', $disk, 12 * $MIB, 0);
 ok io($two, "sd:$disk", 'read -P 1 0 1M', 'read -P 0 11M 1M'), 'a volume grows';
-refused 'shrinking', qr/shrinking/, volume_resize => $one, 'sd', $disk, $MIB, 0;
+refused 'shrinking', qr/cannot shrink/, volume_resize => $one, 'sd', $disk, $MIB, 0;
 refused 'a running VM on NBD', qr/shut the VM down/, volume_resize => $one, 'sd', $disk, 16 * $MIB, 1;
 refused 'a snapshot', qr/snapshot/, volume_resize => $one, 'sd', $disk, 16 * $MIB, 0, 'a';
 is scalar $PLUGIN->volume_size_info($one, 'sd', $disk), 12 * $MIB, 'these leave the size unchanged';

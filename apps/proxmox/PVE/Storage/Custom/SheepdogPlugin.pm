@@ -9,7 +9,7 @@ use List::Util qw(any min);
 use POSIX qw(ceil);
 
 use PVE::Storage::Custom::Sheepdog::Command qw(dog);
-use PVE::Storage::Custom::Sheepdog::Device qw(await_size device_link map_device mapped_devices unmap_device);
+use PVE::Storage::Custom::Sheepdog::Device qw(device_link map_device mappings unmap_device);
 use PVE::Storage::Custom::Sheepdog::Export qw(expect_attachable nbd_blockdev nbd_path nbd_socket release_lock);
 use PVE::Storage::Custom::Sheepdog::Names qw($BASE_TAG contents_name parse_volume snapshot_tag vdi_name volumes);
 
@@ -165,7 +165,7 @@ sub unmap_volume {
 # Unmaps a VDI and its snapshots and releases a stale lock, or dies if the VDI is in use.
 sub detach {
     my ($scfg, $vdi) = @_;
-    unmap_device($scfg, $_) for grep { /\A\Q$vdi\E(?:@|\z)/ } sort keys mapped_devices($scfg)->%*;
+    unmap_device($scfg, $_) for grep { /\A\Q$vdi\E(?:@|\z)/ } sort keys mappings($scfg)->%*;
     release_lock($scfg, $vdi);
     return;
 }
@@ -236,11 +236,12 @@ sub volume_resize {
     die "a snapshot cannot be resized\n" if length $snapname;
     expect_not_template($volname);
     my $vdi = vdi_name($scfg, $storeid, $volname);
-    my $device = mapped_devices($scfg)->{$vdi};
+    my $mapped = mappings($scfg)->{$vdi};
     die "QEMU cannot grow an NBD disk; shut the VM down first, or start it with sheepdog-map set on the storage\n"
-        if $running && !$device;
+        if $running && !$mapped;
+    die "volume '$volname' cannot shrink\n" if $size < size_of($scfg, $vdi);
     dog($scfg, [qw(vdi resize), $vdi, whole_sectors($size)]);
-    await_size($device, $size) if $device;
+    map_device($scfg, $vdi) if $mapped;    # waits for the new size, which resize2fs and block_resize need at once
     return 1;
 }
 
