@@ -56,7 +56,7 @@ is_deeply $PLUGIN->qemu_blockdev_options($kernel, 'ct', $clone, '10.0', {}),
     { driver => 'host_device', filename => $path }, 'sheepdog-map: QEMU gets a device';
 $PLUGIN->activate_volume('ct', $kernel, $clone);
 ok device_io($path, 'read -P 1 0 1M'), 'activation makes the path valid';
-dog($one, [qw(vdi lock unlock), "ct.$clone"]);
+dog($one, [qw(vdi lock), @$_]) for ['transfer', "ct.$clone", 'proxmox'], ['unlock', "ct.$clone"];
 ok poll(60, sub { dog($one, [qw(vdi mapped)])->[0]{state} eq 'failed' }), 'fencing fails the device';
 dog($one, [qw(vdi lock readmit), "ct.$clone", 'proxmox']);
 $PLUGIN->activate_volume('ct', $kernel, $clone);

@@ -14,7 +14,7 @@ our @EXPORT_OK = qw($BASE_TAG contents_name parse_volume snapshot_tag vdi_name v
 # The snapshot that holds a template's contents. Proxmox snapshot names begin with a letter, so none collides with it.
 our $BASE_TAG = '__base__';
 
-my $VOLUME = qr/(?:vm|base)-\d+-[\w-]+/a;
+my $VOLUME = qr/(?:vm|base)-\d+-[\w-]{1,64}/a;
 
 sub prefix {
     my ($scfg, $storeid) = @_;
@@ -25,7 +25,7 @@ sub prefix {
 sub parse_volume {
     my ($volname) = @_;
     my ($name) = $volname =~ /\A($VOLUME)\z/
-        or die "invalid Sheepdog volume name '$volname': use vm-ID-NAME, with letters, digits, '-' and '_'\n";
+        or die "invalid Sheepdog volume name '$volname': use vm-ID-NAME, with up to 64 letters, digits, '-' and '_'\n";
     my ($kind, $vmid) = split /-/, $name;
     return { vmid => $vmid, is_base => $kind eq 'base' };
 }
