@@ -5,7 +5,7 @@
 #   scripts/setup.sh              everything that scripts/test.sh needs (as root, or with sudo)
 #   scripts/setup.sh --minimal    only what building the programs and scripts/quickstart.sh need: no tests, no DPDK
 #   scripts/setup.sh --packaging  only what scripts/package.sh needs
-#   scripts/setup.sh --vm         everything, and a virtual machine for test-vm.sh, test-restarts.sh --long and test-nfs.sh --long
+#   scripts/setup.sh --vm         everything, and the virtual machines of scripts/test.sh --long
 #   scripts/setup.sh --check      with any of these: only list what is missing; exit 1 if anything is
 set -euo pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
@@ -14,7 +14,7 @@ minimal=(
   g++-12 cmake ninja-build pkg-config ccache
   # libraries of the programs; boost-headers.sh provides Boost's headers
   libboost-context1.81.0 liburing-dev libisal-dev libxxhash-dev libzstd-dev libssl-dev libcli11-dev libspdlog-dev libfmt-dev
-  nlohmann-json3-dev libfuse3-dev libsqlite3-dev libpugixml-dev libtomlplusplus-dev
+  nlohmann-json3-dev libfuse3-dev libsqlite3-dev libpugixml-dev libtomlplusplus-dev libnl-genl-3-dev
   # what the quickstart calls
   qemu-utils e2fsprogs util-linux
 )
@@ -23,6 +23,7 @@ everything=(
   "${packaging[@]}"
   # a second compiler, which also fuzzes; a faster linker; linters
   clang-19 clang-format-19 libclang-rt-19-dev llvm-19 mold git ca-certificates clang-tidy-19 shellcheck flake8 mypy
+  perl libperl-critic-perl
   # libraries of the tests
   libgtest-dev libgmock-dev librapidcheck-dev
   # real clients to test with, servers to compare with, and what the scripts call
@@ -39,7 +40,7 @@ for option in "$@"; do
     --check) check=1 ;;
     --minimal) packages=("${minimal[@]}") unpack_boost=1 ;;
     --packaging) packages=("${packaging[@]}") ;;
-    --vm) packages=("${everything[@]}" seabios busybox-static cpio) ;;
+    --vm) packages=("${everything[@]}" seabios busybox-static cpio libvirt-{daemon,daemon-driver-qemu,clients}) ;;
     -h | --help) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"; exit 0 ;;
     *) echo "setup.sh: unknown option '$option' (see --help)" >&2; exit 64 ;;
   esac

@@ -178,16 +178,16 @@ real_programs() {
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
   if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
-  for name in recovery ec vdi dog fencing backup md failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
+  for name in recovery ec vdi dog fencing vhost backup md failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   step 'test-docs' scripts/test-docs.py
   for name in owners slow-node health usage reclaim trim reserve absence min-copies; do step "test-$name" "scripts/test-$name.sh"; done
   for name in fixtures migrate interface certificates advice listeners dog-defaults old-release build cluster lint; do step "test-$name" "scripts/test-$name.sh"; done
   step 'reference' scripts/reference.py --check
-  for name in nfs package; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
+  for name in nfs package map proxmox; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
   if (( long )); then
-    for name in vm release-upgrade quickstart; do step "test-$name" "scripts/test-$name.sh"; done
+    for name in vm libvirt release-upgrade quickstart; do step "test-$name" "scripts/test-$name.sh"; done
   fi
   # Only that it runs: its figures mean nothing beside other tests.
   step 'bench' scripts/bench.sh --servers sheep1 --against build/release/bin --rows randread-1,seqwrite-8,fill-8 \

@@ -7,7 +7,6 @@
 #include <nlohmann/json.hpp>
 
 #include "apps/dog/commands.hpp"
-#include "apps/dog/commands_attach.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/cluster/holders.hpp"
@@ -165,7 +164,6 @@ std::string user_text(const DiskUsers::User& user) {
 }
 
 void add_lock_commands(CLI::App& app, const Options& options, Client& client) {
-  add_attach_commands(*app.get_subcommand("vdi"), options);
   auto* lock = app.get_subcommand("vdi")->add_subcommand("lock", "Manage exclusive locks on VDIs");
   lock->require_subcommand(1);
   auto name = std::make_shared<std::string>();

@@ -12,6 +12,7 @@
 
 #include "apps/dog/absent.hpp"
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_attach.hpp"
 #include "apps/dog/commands_catalog.hpp"
 #include "apps/dog/commands_map.hpp"
 #include "apps/dog/commands_sideline.hpp"
@@ -270,6 +271,7 @@ int run(int argc, char** argv) {
   add_backup_commands(app, options, client);
   add_archive_commands(app, options, client);
   add_inside_commands(app, options, client);
+  add_attach_commands(*app.get_subcommand("vdi"), options);
   add_lock_commands(app, options, client);
   add_map_commands(app, options, client);
   add_attribute_commands(app, options, client);
