@@ -206,10 +206,10 @@ class Node {
   // before any of those bytes are delivered: the node drops them unless they end in order. It then closes the stream.
   void on_hung_up(Time now, StreamId stream, std::vector<std::byte> rest, Effects& effects);
 
-  // A vhost-user front end has connected to that socket. 0: refused. Otherwise it is a stream without output, and `link`
+  // A vhost-user front end connected to that socket. 0: refused. Otherwise it is a stream without output, and `link`
   // must live until `on_closed`.
   StreamId on_guest(Time now, const std::string& socket, vhost::Link& link, Effects& effects);
-  // Guests submit requests through shared memory, and do not kick while `polls_guests`. Call `poll_guests` whenever they
+  // Guests submit requests through shared memory, and do not kick while `polls_guests`. Call `poll_guests` when they
   // have work, and sleep only after `let_guests_sleep` has returned true.
   void on_kick(StreamId stream, std::uint32_t queue);
   bool polls_guests() const;

@@ -1,5 +1,6 @@
 // One object as its owner knows it. Its states and invariants: object_log.hpp.
 #pragma once
+#include <algorithm>
 #include <boost/container/devector.hpp>
 #include <memory>
 #include <vector>
@@ -13,6 +14,9 @@ namespace sd::replication {
 
 // Unlike std::deque, it allocates nothing while it is unused or in steady use.
 using OpIds = boost::container::devector<std::uint64_t>;
+inline void erase_id(OpIds& ids, std::uint64_t id) {
+  if (const auto at = std::find(ids.begin(), ids.end(), id); at != ids.end()) ids.erase(at);
+}
 
 // What an object that is not ready remembers from one attempt at peering to the next; over when it is ready.
 struct Doubts {

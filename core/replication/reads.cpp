@@ -259,7 +259,7 @@ void Reads::on_part(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
     queues_.pump(object);  // writes may have waited for it
     return;
   }
-  std::erase(object.preparing, id);
+  erase_id(object.preparing, id);
   if (op.failures.bad_copy)
     for (const NodeId member : op.failures.tried) ask_to_repair(object, member, op);
   if (op.kind == Op::Kind::verify && !coded::make_fit(context_, object, op)) {
@@ -278,7 +278,7 @@ void Reads::requeue_part(std::uint64_t id, Op& op, bool at_once) {
   if (op.kind == Op::Kind::read) {
     put_back(id, op);
   } else {
-    std::erase(object.preparing, id);
+    erase_id(object.preparing, id);
     op.waiting_for.clear();
     op.coded.reset();
     object.waiting.push_front(context_.ops.renumber(id));
@@ -290,7 +290,7 @@ void Reads::requeue_part(std::uint64_t id, Op& op, bool at_once) {
 void Reads::retry_parts(std::uint64_t id, Op& op) {
   if (op.kind == Op::Kind::verify) {
     Object& object = *op.object;
-    std::erase(object.preparing, id);
+    erase_id(object.preparing, id);
     context_.finish(id, Status::busy);
     queues_.pump(object);
     return;

@@ -168,7 +168,7 @@ void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, NodeId f
     queues_.demote(object);
     return;
   }
-  std::erase(object.writes, id);
+  erase_id(object.writes, id);
   context_.finish(id, status == Status::no_space ? Status::no_space : Status::io_error);
   queues_.demote(object);
 }

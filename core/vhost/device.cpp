@@ -55,7 +55,7 @@ void Device::update(Queue& queue, bool may_return) {
   if (queue.ring) {
     queue.ring->move_to(*rings);
   } else {
-    queue.ring.emplace(memory_, *rings, queue.base, inflight_ ? inflight_->queue(queue.index) : InflightQueue(),
+    queue.ring.emplace(memory_, *rings, inflight_ ? inflight_->queue(queue.index) : InflightQueue(),
                        (features_ & feature::event_index) != 0);
     // An earlier process may have died between a completion and its interrupt.
     if (!SD_BUG(vhost_lost_interrupt)) queue.interrupt();

@@ -182,6 +182,14 @@ TEST(VhostDevice, DoesNotServeAGuestOfAnotherVdi) {
   EXPECT_THAT(r.statuses(), ElementsAre(io_error, io_error));
 }
 
+TEST(VhostDevice, RepeatsNothingFromAStalePosition) {
+  Rig r;
+  r.write(0);
+  r.node->complete(0);
+  r.connect();
+  EXPECT_THAT(r.sectors(), IsEmpty());
+}
+
 TEST(VhostDevice, WritesNothingFromLostMemory) {
   Rig r;
   r.node->link.lost = true;

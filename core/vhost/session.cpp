@@ -33,7 +33,7 @@ Result<> Session::resume() {
   Result<> result = check_shape();
   if (result && needs_drain() && !device_.drain()) return {};
   if (result) result = handle();
-  const bool wants_ack = (header_.flags & Header::need_reply) && (protocol_features_ & protocol_feature::reply_ack);
+  const bool wants_ack = (header_.flags & Header::need_reply) != 0;
   // The configuration space is read-only. A guest that writes to it must not lose the connection.
   const std::uint64_t failed = !result || message() == Message::set_config;
   if (wants_ack && !replied_) reply(bytes_of(failed));
@@ -124,7 +124,11 @@ Result<> Session::handle() {
     case Message::get_features:
       return reply_number(feature::all &
                           ~(disk.read_only ? feature::discard | feature::write_zeroes : feature::read_only));
-    case Message::get_protocol_features: return reply_number(protocol_feature::all);
+    case Message::set_owner: owned_ = true; break;
+    case Message::get_protocol_features:
+      // With memory slots, QEMU 7.2 does not resend its regions after an overlooked reconnect. libblkio requires them,
+      // and unlike QEMU sends set_owner first.
+      return reply_number(protocol_feature::all & ~(owned_ ? 0 : protocol_feature::mem_slots));
     case Message::get_queue_num: return reply_number(disk.queues);
     case Message::get_max_mem_slots: return reply_number(max_regions);
     case Message::set_features:
@@ -156,7 +160,6 @@ Result<> Session::handle() {
     case Message::get_config: return get_config();
     case Message::get_inflight_fd: return create_inflight();
     case Message::set_inflight_fd: return set_inflight();
-    case Message::set_owner:
     case Message::reset_owner:
     case Message::set_log_fd:
     case Message::set_config: break;

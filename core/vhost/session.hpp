@@ -2,6 +2,9 @@
 //
 // Messages are handled one at a time. One that stops a queue or unmaps memory waits until the device has drained.
 // After an error, which says what the front end did wrong, the connection must be closed.
+//
+// QEMU 7.2 overlooks a reconnect while its guest is paused, and continues without a handshake. So a device can start
+// without negotiated protocol features.
 #pragma once
 #include <array>
 
@@ -48,7 +51,7 @@ class Session {
   std::size_t received_ = 0;
   std::vector<std::unique_ptr<File>> files_;  // of the current message
   bool replied_ = false;                      // likewise
-  bool send_failed_ = false, starting_ = false;
+  bool send_failed_ = false, starting_ = false, owned_ = false;
   std::uint64_t protocol_features_ = 0;
   std::unique_ptr<File> channel_;                   // for messages to the front end
   std::optional<std::uint64_t> known_, announced_;  // the size that the front end has read, and was told to read

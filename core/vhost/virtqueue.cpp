@@ -24,14 +24,13 @@ Result<Rings> Rings::locate(const GuestMemory& memory, const VringAddress& addre
   return rings;
 }
 
-Virtqueue::Virtqueue(GuestMemory& memory, const Rings& rings, std::uint16_t base, InflightQueue inflight,
-                     bool event_index)
+Virtqueue::Virtqueue(GuestMemory& memory, const Rings& rings, InflightQueue inflight, bool event_index)
     : memory_(memory),
       inflight_(inflight),
       event_index_(event_index),
       next_used_(load<std::uint16_t>(rings.used + ring_index)),
       replay_(inflight_.recover(next_used_)),
-      next_available_(replays() ? static_cast<std::uint16_t>(next_used_ + replay_.size()) : base) {
+      next_available_(static_cast<std::uint16_t>(next_used_ + replay_.size())) {
   SD_SOMETIMES(replays(), vhost_replay);
   if (SD_BUG(vhost_skip_replay)) replay_.clear();
   move_to(rings);

@@ -1,4 +1,4 @@
-// The device's side of a started split virtqueue. Each value from the guest is read once, and checked before it is used.
+// The device's side of a started split virtqueue. Each value from the guest is read once and then checked.
 #pragma once
 #include <bitset>
 #include <string_view>
@@ -26,8 +26,8 @@ struct Rings {
 
 class Virtqueue {
  public:
-  // Continues at `base` of the available ring, unless `inflight` has requests to replay.
-  Virtqueue(GuestMemory& memory, const Rings& rings, std::uint16_t base, InflightQueue inflight, bool event_index);
+  // Continues after the completed and the recorded requests. The position that QEMU names can be stale after a crash.
+  Virtqueue(GuestMemory& memory, const Rings& rings, InflightQueue inflight, bool event_index);
   void move_to(const Rings& rings);  // of the same size
 
   bool replays() const { return !replay_.empty(); }
