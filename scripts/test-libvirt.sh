@@ -73,7 +73,7 @@ in_guest() {
   return 1
 }
 writes_after() { "$@" && goes_on /disk 4 && ! grep -E 'FAILED|I/O error' "$work/console"; }
-files_are_right() { in_guest end && all_right /disk/{a,b,c}; }
+files_are_right() { in_guest 'end; verify /disk/?' && ! grep -E 'FAILED|WRONG' "$work/console"; }
 reboots() { : >"$work/console"; type_line reboot; saw "guest: up" 300; }
 shuts_down() {
   type_line poweroff
@@ -100,8 +100,8 @@ boot_attached() {  # host, holder
 page_shows_attachment() {
   diff -w <(attach 0 web1-a | sed "s|$SD_STATE/run0|/run/sheepdog|") <(page_xml 1 | sed -n '/<disk /,/<\/disk>/p')
 }
-migrate_attached() {  # from, to
-  attach "$2" web1-a || return 1
+migrate_attached() {  # from, to, holder
+  attach "$2" "$3" || return 1
   virsh_on "$1" dumpxml --migratable web1 | sed "s|/run$1/|/run$2/|" >"$work/moved.xml"
   migrate_domain "$1" "$2" --xml "$work/moved.xml" --persistent-xml "$work/moved.xml" && dog_on "$1" vdi detach web1
 }
@@ -111,6 +111,9 @@ plug_snapshot() {
     dog_on 1 vdi attach web1@old --serial archive --format libvirt --target vdb >"$work/snapshot.xml" &&
     virsh_on 1 attach-device web1 "$work/snapshot.xml" && in_guest 'until [ -b /dev/vdb ]; do sleep 0.2; done'
 }
+is_connected() { grep '"connected": true' <<<"$(dog_on "$1" --json vdi attachments)"; }
+crash_and_reconnect() { crash "$1" && wait_until 60 "QEMU to reconnect" is_connected "$1"; }
+while_paused() { virsh_on 0 suspend web1 && "$@" && virsh_on 0 resume web1; }
 sees_megabytes() { in_guest "until grep -qx $(( $1 * 2048 )) /sys/block/vda/size; do sleep 0.2; done"; }
 
 test_vhost() {
@@ -125,7 +128,7 @@ test_vhost() {
   check "it writes files" writes_after in_guest "begin /disk/a /disk/b /disk/c" || return
   for i in 1 2 3 4 5; do check "and continues after kill -9 of its node ($i)" writes_after crash 0 || return; done
   for i in $(all_nodes); do check "after a restart of node $i" writes_after restart "$i" || return; done
-  check "after a live migration to node 1" writes_after migrate_attached 0 1 || return
+  check "after a live migration to node 1" writes_after migrate_attached 0 1 web1-a || return
   check "the lock is still held" grep web1-a <(dog_on 2 vdi lock show web1)
   check "the serial number is the same" in_guest '[ "$(cat /sys/block/vda/serial)" = "$serial" ]'
   check "the VDI grows" writes_after dog_on 2 vdi resize web1 160M
@@ -156,7 +159,16 @@ test_vhost() {
   check "a second guest boots on another host" boot_attached 0 web1-b || return
   check "the first is removed" eval 'virsh_on 1 destroy web1 && virsh_on 1 undefine web1 && dog_on 1 vdi detach web1'
   check "every synced file is right" files_are_right
-  check "the second guest shuts down" shuts_down 0
+
+  phase "A paused guest"
+  check "the guest writes" writes_after in_guest "begin /disk/a"
+  check "and continues if its node crashed during a pause" writes_after while_paused crash_and_reconnect 0 || return
+  check "the node crashes again, which QEMU 7.2 now misses" crash_and_reconnect 0
+  check "suspend and resume revive the disk" writes_after while_paused true || return
+  check "the guest migrates" writes_after migrate_attached 0 1 web1-b || return
+  check "and survives a crash unaided again" writes_after crash 1 || return
+  check "every file is right" files_are_right
+  check "the guest shuts down" shuts_down 1
   check "the file system is clean" is_clean web1
 }
 
@@ -178,7 +190,7 @@ test_unshared() {
   check "a VDI is created" dog_on 0 vdi create plain 16M || return
   check "the node explains it for QEMU's default memory" explains_unshared
   check "and for share=off" explains_unshared -M memory-backend=m -object memory-backend-memfd,id=m,size=256M,share=off
-  domain_xml "$(dog_on 0 vdi attach plain --format libvirt)" | without_shared_memory >"$work/plain.xml"
+  domain_xml "$(dog_on 0 vdi attach plain --format libvirt 2>/dev/null)" | without_shared_memory >"$work/plain.xml"
   check_exit 1 'shared memory' "libvirt refuses such a domain" virsh_on 0 create "$work/plain.xml"
 }
 

@@ -57,6 +57,16 @@ class Guest:
         for queue in self.device.queues:
             queue.collect()  # the old process may have died before an interrupt
 
+    def resumes_without_handshake(self):
+        """QEMU 7.2 can miss a disconnect. It then stops rings that never ran, and restarts them at the reply."""
+        self.device.open_socket()
+        self.burst()
+        for queue in self.device.queues:
+            queue.stop()
+        self.device.start()
+        self.finish()
+        self.verify()
+
     def move(self, path):
         """Like a live migration, which does not carry the in-flight buffer."""
         self.burst()

@@ -121,6 +121,7 @@ check "the node starts" start_node 0 || exit 1
 check "each request completes once" reconnects
 check "the VDI grows" dog_on 2 vdi resize disk 16M
 check "the guest is told" guest sees_size 16
+check "it resumes on a new connection without a handshake" guest resumes_without_handshake
 
 phase "Bad input"
 echo precious >"$sockets/file"

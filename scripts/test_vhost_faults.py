@@ -114,9 +114,13 @@ def ignores_replies(device):
 
 
 def removes_rings(device):
+    """The queue may pause until its memory is back."""
     leaves_requests(device)
     device.set(v.SET_MEM_TABLE, v.memory_table(v.REGIONS[:1]), [device.memory_fd])
-    device.run(v.FLUSH)
+    request = device.queues[0].submit(v.FLUSH)
+    device.number(v.GET_FEATURES)
+    device.set_memory()
+    assert device.queues[0].wait(request).status == v.OK
 
 
 def short_log(device):
@@ -141,7 +145,7 @@ MESSAGES = {
     "a ring outside memory": ring(used_at=-PAGE),
     "a ring that leaves its region": ring(used_at=REGION - 16),
     "a misaligned ring": ring(used_at=2 * PAGE + 1),
-    "memory without the running rings": refused(removes_rings),
+    "memory without the running rings": tolerated(removes_rings),
     "a short dirty log": tolerated(short_log),
     "a short in-flight buffer": message(v.SET_INFLIGHT_FD, pack("QQHH4x", 64, 0, 1, 128), 1),
     "a huge in-flight buffer": refused(lambda device: device.get(v.GET_INFLIGHT_FD, bytes(16) + b"\xff" * 8)),

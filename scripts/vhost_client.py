@@ -71,6 +71,7 @@ class Queue:
         self.used = memoryview(device.memory)[self.used_at:][:6 + 8 * QUEUE_SIZE].cast("H")
         self.seen = self.avail[1] = self.avail[-1] = self.used[1] = self.used[-1] = first
         self.kick, self.call, self.error = (device.own(eventfd(0, os.O_NONBLOCK)) for _ in range(3))
+        self.base: int | None = None  # from the back end, while stopped
         self.free = list(range(QUEUE_SIZE))
         self.in_flight: dict[int, Request] = {}
 
@@ -81,7 +82,8 @@ class Queue:
 
     def start(self) -> None:
         self.device.set(SET_VRING_NUM, struct.pack("II", self.index, self.declared_size))
-        self.device.set(SET_VRING_BASE, struct.pack("II", self.index, self.used[1]))
+        self.device.set(SET_VRING_BASE, struct.pack("II", self.index, self.used[1] if self.base is None else self.base))
+        self.base = None
         self.set_addresses()
         for message, fd in (SET_VRING_ERR, self.error), (SET_VRING_KICK, self.kick), (SET_VRING_CALL, self.call):
             self.device.set(message, struct.pack("Q", self.index), [fd])
@@ -90,7 +92,8 @@ class Queue:
 
     def stop(self) -> int:
         """Returns the index of the first request that the back end has not taken."""
-        return int(struct.unpack("II", self.device.get(GET_VRING_BASE, struct.pack("II", self.index, 0)))[1])
+        self.base = int(struct.unpack("II", self.device.get(GET_VRING_BASE, struct.pack("II", self.index, 0)))[1])
+        return self.base
 
     def offer(self, head: int, request: Request) -> None:
         self.in_flight[head] = request
@@ -215,10 +218,13 @@ class Device:
             raise Refused("no such configuration field")
         return int.from_bytes(reply[12:], "little")
 
-    def connect(self) -> None:
+    def open_socket(self) -> None:
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.settimeout(TIMEOUT_S)
         self.socket.connect(self.path)
+
+    def connect(self) -> None:
+        self.open_socket()
         self.offered = self.number(GET_FEATURES)
         self.features &= self.offered
         assert self.number(GET_PROTOCOL_FEATURES) & PROTOCOL_FEATURES == PROTOCOL_FEATURES
