@@ -93,6 +93,8 @@ start_over() { stop_all; rm -rf ca hosts node[0-9]* ./*.dir; }
 phase "Issuing again renews"
 check "a CA with a node" dog security init ca --days 400
 check "the default validity ends with the root" issue node rack --address "$SD_BIND" --address rack.example --address ::1
+has_optional_key_usage() { openssl x509 -in "$1" -noout -ext keyUsage | grep -x "X509v3 Key Usage: *"; }
+check "the key usage is not critical, which QEMU 10.0 would reject" has_optional_key_usage ca/rack/server-cert.pem
 issue node rack --address "$SD_BIND" --address rack.example --address ::1 --days 0 >/dev/null
 names=$(names_in ca/rack/server-cert.pem)
 renews() { issue node rack "$@" && has_names ca/rack/server-cert.pem "$names" && starts_with ca/rack; }

@@ -393,7 +393,8 @@ std::expected<std::string, std::string> Authority::issue(const Request& request)
   const Owned<X509> made = new_certificate(one.serial, one.name, one.expires, key.get());
   if (!made || X509_set_issuer_name(made.get(), X509_get_subject_name(issuer.get())) != 1 ||
       !add_extension(made.get(), issuer.get(), NID_basic_constraints, "critical,CA:FALSE") ||
-      !add_extension(made.get(), issuer.get(), NID_key_usage, "critical,digitalSignature") ||
+      // If this is critical, QEMU 10.0 demands keyEncipherment, which an EC key must not have.
+      !add_extension(made.get(), issuer.get(), NID_key_usage, "digitalSignature") ||
       !add_extension(made.get(), issuer.get(), NID_ext_key_usage, serves ? "serverAuth,clientAuth" : "clientAuth") ||
       !add_extension(made.get(), issuer.get(), NID_authority_key_identifier, "keyid") ||
       !add_extension(made.get(), issuer.get(), NID_subject_alt_name, names) ||
