@@ -132,8 +132,8 @@ refuses 1 'socket' "a path that is taken by a file" attach spare --socket file
 check "the file is intact" grep -x precious "$sockets/file"
 refuses 1 'long' "a path that is too long" attach spare --socket "$(printf %0100d 0)"
 refuses '(1|64)' 'socket' "a path outside the directory" attach spare --socket ../outside
-refuses '(1|64)' 'serial' "a serial number of 21 bytes" attach spare --serial "$(printf %021d 0)"
-refuses '(1|64)' 'holder' "an invalid holder" attach spare --holder 'a b'
+refuses 64 'serial' "a serial number of 21 bytes" attach spare --serial "$(printf %021d 0)"
+refuses 64 'holder' "an invalid holder" attach spare --holder 'a b'
 for count in 0 100000; do refuses 64 'queues' "$count queues" attach spare --queues $count; done
 refuses 3 'detach' "other options for an attached VDI" attach disk --holder other
 refuses 5 'not attached' "detaching a VDI that is not attached" detach spare
