@@ -33,6 +33,9 @@ locks_setup() { start_site 3; }
 locks_before_fail_over_1() { dog --json vdi lock show db | grep -F '"vm7-a"'; }
 locks_verify() { unlocked; }
 
+vhost-user_setup() { start_site 3; }
+vhost-user_verify() { wait_until 30 'the attachment to release its lock' unlocked; }
+
 backups_setup() {
   start_site 3
   for address in 10.1.0.{1..3}; do start_remote "$address"; done
