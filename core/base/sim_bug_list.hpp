@@ -69,6 +69,13 @@
   X(cached_journal, "a store replays its journal from the page cache after a failed sync")                            \
   X(cached_slot, "a store loads metadata from the page cache after a failed sync")                                    \
   X(cached_placed, "a store verifies directly written data in the page cache after a failed sync")                    \
+  X(extent_early_reuse, "an extent is reused before its release is durable")                                          \
+  X(extent_early_commit, "a direct write is acknowledged before its data is written")                                 \
+  X(extent_leak, "the extents that a direct write replaces are not released")                                         \
+  X(extent_lost_delta, "a checkpoint leaves a metadata delta out of the log")                                         \
+  X(extent_unsynced_log, "a superblock names log blocks and data that are not synced")                                \
+  X(extent_unreserved, "replay allocates blocks that a later direct record names")                                    \
+  X(extent_stale_cache, "the read cache keeps a block that is overwritten")                                           \
   X(cached_log, "a node reads its cluster log from the page cache after a failed sync")                               \
   X(cached_identity, "a node reads its identity from the page cache after a failed sync")                             \
   X(ignore_failed_sync, "a flush succeeds although the sync of an object file failed")                                \

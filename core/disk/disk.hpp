@@ -36,6 +36,7 @@ enum class FileKind : std::uint8_t {
   cache,        // blocks that other nodes store; see cache_file
   versions,     // the object store's version table; id 0
   trial,        // scratch file beside the journal, to time a write and a sync; id 0
+  extents,      // data and metadata of an extent store; id 0. Its size is fixed, and a punch need not leave zeros
 };
 
 struct FileId {
@@ -44,6 +45,13 @@ struct FileId {
   std::uint64_t id = 0;
   std::uint8_t disk = 0;  // of the node's disks; 0 is that of its data directory
   friend constexpr auto operator<=>(const FileId&, const FileId&) = default;
+};
+
+// The sizes of the two files of a drive with an extent store, in multiples of 4096. On a new drive the first 1 MB of
+// both must read as zeros; the rest may hold anything. All zeros: the drive has a file store.
+struct ExtentDrive {
+  std::uint64_t journal_bytes = 0;
+  std::uint64_t extent_bytes = 0;
 };
 
 // On a disk of its own, and only read and written.

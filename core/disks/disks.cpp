@@ -40,8 +40,8 @@ Disks::~Disks() = default;
 
 // --- Which there are
 
-void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh,
-                const std::string& path) {
+void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh, const std::string& path,
+                ExtentDrive extents) {
   SD_ASSERT(id != 0 && (!disks_.all.empty() || number == 0) && !disks_.find(number),
             "each disk has a number of its own");
   const auto after = std::ranges::find_if(disks_.all, [&](const Disk& other) { return other.number > number; });
@@ -51,6 +51,10 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
   disk.fresh = fresh;
   StoreOptions options = options_;
   options.disk = number;
+  if (extents.extent_bytes > 0) {
+    options.journal_bytes = extents.journal_bytes;
+    options.extent_bytes = extents.extent_bytes;
+  }
   if (!path.empty()) options.notice_prefix = "drive " + path + ": ";
   if (store_loops_ == 0) {
     auto store = std::make_unique<Store>(options, pool_, random_.next());
@@ -182,6 +186,10 @@ void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64
   Disk* disk = disks_.find(number);
   if (!disk) return;
   disk->store->set_space(free_bytes, total_bytes, free_inodes);
+  if (const StoreStats own = disk->store->stats(); own.total_bytes > 0) {
+    free_bytes = std::min(free_bytes, own.free_bytes);
+    total_bytes = own.total_bytes;
+  }
   disk->free = free_bytes;
   disk->total = total_bytes;
   disk->keep_free = keep_free;
@@ -278,7 +286,7 @@ AllocationPage Disks::allocations(Oid from, Oid until, std::size_t most) const {
   }
   std::erase_if(all.objects, [&](const AllocatedObject& each) { return each.key.oid >= all.next.value_or(until); });
   std::ranges::sort(all.objects, {}, [](const AllocatedObject& each) {
-    return std::tuple(each.key, -each.allocation.blocks, each.allocation.meta_slots);
+    return std::tuple(each.key, -each.allocation.blocks, each.allocation.stored, each.allocation.meta_blocks);
   });
   const auto duplicates = std::ranges::unique(all.objects, {}, &AllocatedObject::key);
   all.objects.erase(duplicates.begin(), duplicates.end());

@@ -45,7 +45,7 @@ class Disks final : public StoreCalls {
   // Opens the store of a disk; it is used once it is ready. `id` is the disk's for life: its places on the ring hang on
   // it. `fresh`: it has never held an object. `path`: its name in the log.
   void add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh = false,
-           const std::string& path = {});
+           const std::string& path = {}, ExtentDrive extents = {});
   // Its objects go to the other disks, and new ones too; or no longer.
   void empty(std::uint8_t number, bool on);
   // It is not used any more. Whatever is still there is lost to this node; then it is named by `take_failed`.

@@ -34,6 +34,7 @@ void RemoteStore::give_up_sync(ObjectKey key) {
 
 void RemoteStore::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t free_inodes) {
   view_.space_left = free_bytes - std::min(free_bytes, view_.stats.dirty_bytes);
+  if (view_.stats.total_bytes > 0) view_.space_left = std::min(view_.space_left, view_.stats.free_bytes);
   if (!failed()) order(LoopOrder::Space{free_bytes, total_bytes, free_inodes});
 }
 

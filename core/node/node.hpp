@@ -136,6 +136,7 @@ struct NodeOptions {
   std::uint32_t min_placed_bytes = 128u << 10;   // see StoreOptions
   std::uint64_t reserve_bytes = 64u << 20;       // free space below which writes that allocate are refused
   std::size_t remembered_writes = max_recent;    // to each object, by whose they were
+  std::uint64_t store_memory = 192u << 20;       // of each extent store
   std::size_t meta_cache = 2048;                 // objects whose checksums stay in memory
   std::size_t max_streams = 4096;                // that others make: see Places for who has how many of them
   // Bounds of what requests of clients hold: from when they are read until their answers are sent.
@@ -179,6 +180,9 @@ class Node {
   Time next_deadline() const;
   void on_disk(Time now, DiskDone&& done, Effects& effects);
   void on_reports(Time now, std::span<LoopReport> reports, Effects& effects);
+  // This drive has an extent store. Say it before the start, or before on_attached. The store counts its own space, so
+  // pass the drive's size to set_space as both `free_bytes` and `total_bytes`.
+  void use_extents(std::uint8_t disk, ExtentDrive sizes);
   // of the file system that holds this disk; say it every second or so
   void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk = 0,
                  std::uint64_t free_inodes = UINT64_MAX);

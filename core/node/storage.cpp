@@ -19,6 +19,7 @@ StoreOptions store_options(const NodeOptions& options) {
   s.probe_bytes = 16 * options.replay_window_bytes;
   s.min_placed_bytes = options.min_placed_bytes;
   s.meta_cache = static_cast<std::uint32_t>(options.meta_cache);
+  s.memory_bytes = options.store_memory;
   s.version_table_objects = options.baseline_objects;
   s.reserve_bytes = options.reserve_bytes / 4;  // the owner stops at the whole of it; see Replica::set_full
   s.remembered_writes = options.remembered_writes;
@@ -72,7 +73,7 @@ Disks& Storage::open(Time now, Effects& fx) {
   const auto used = std::ranges::count(further_.entries(), FurtherDisks::State::used, &FurtherDisks::Entry::state);
   store_ = std::make_unique<Disks>(store_options(options_), 1 + static_cast<std::size_t>(used), pool_, random_.next(),
                                    static_cast<std::uint8_t>(options_.loops - 1));
-  store_->add(now, 0, identity_.id(), store_fx_, false, options_.directory);
+  store_->add(now, 0, identity_.id(), store_fx_, false, options_.directory, spaces_[0].extents);
   store_->empty(0, identity_.first_is_emptied());
   use_further_disks(now);
   if (further_.misses_some()) {
@@ -165,7 +166,7 @@ bool Storage::tells_of_loss(Time now) {
 
 void Storage::use_further_disks(Time now) {
   for (const FurtherDisks::Entry& disk : further_.take_ready()) {
-    store_->add(now, disk.number, disk.id, store_fx_, disk.fresh, disk.path);
+    store_->add(now, disk.number, disk.id, store_fx_, disk.fresh, disk.path, spaces_[disk.number].extents);
     store_->empty(disk.number, disk.use != DiskUse::filled);
     if (spaces_[disk.number].total > 0) pass_on_space(disk.number);
   }
@@ -363,6 +364,7 @@ std::vector<DiskStatus> Storage::list() const {
     const auto at = std::ranges::find(stores, number, &Disks::Info::number);
     if (at == stores.end()) return disk;
     disk.objects = at->objects;
+    if (at->total > 0) disk.free = at->free, disk.total = at->total;
     disk.state = at->opening ? State::starting : at->emptying ? State::emptying : State::used;
     if (at->stuck) disk.why = "the node's other drives have too little free space for its objects";
     return disk;
@@ -385,13 +387,14 @@ std::vector<DiskStatus> Storage::list() const {
 }
 
 void Storage::describe(NodeStatus& s) const {
+  s.disks = list();
   for (const auto& [number, space] : spaces_) {
     const FurtherDisks::Entry* disk = further_.find(number);
     if (space.total == 0 || (number != 0 && (!disk || disk->state != FurtherDisks::State::used))) continue;
-    s.space_free += space.free;
-    s.space_total += space.total;
+    const auto listed = std::ranges::find(s.disks, number, &DiskStatus::number);
+    s.space_free += listed == s.disks.end() ? space.free : listed->free;
+    s.space_total += listed == s.disks.end() ? space.total : listed->total;
   }
-  s.disks = list();
   s.recovery_paused = store_ && store_->space_left() < keep_free_;
   s.disk_silent_for = watch_.silent_for();
 }

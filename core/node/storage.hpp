@@ -34,6 +34,7 @@ class Storage {
   const std::string& fatal() const { return fatal_; }
 
   // What the driver says: see Node.
+  void use_extents(std::uint8_t disk, ExtentDrive sizes) { spaces_[disk].extents = sizes; }
   void set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t total, std::uint64_t inodes);
   bool set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx);  // true: a further disk was given up
   void on_attached(std::uint8_t disk, std::string trouble, Effects& fx);
@@ -59,6 +60,7 @@ class Storage {
   struct Space {
     std::uint64_t free = UINT64_MAX, total = 0, inodes = UINT64_MAX;
     Fullness told = Fullness::roomy;  // in the log
+    ExtentDrive extents;
   };
 
   FurtherDisks::Entry entry_of(std::uint8_t number, std::string path, std::string trouble);

@@ -114,13 +114,13 @@ class PageWriter {
   }
 
   void add(const AllocatedObject& object) {
-    if (object.allocation.meta_slots == 0) return;  // removed, or not created yet
+    if (!object.allocation.stored) return;
     const Oid oid = object.key.oid;
     if (oid.vid() != vid_ || page_.entries.empty()) begin_entry(oid.vid());
     client::EntryUsage& entry = page_.entries.back();
     const std::uint64_t bytes = std::uint64_t{object.allocation.blocks} * limits::block_size;
     const std::uint64_t metadata =
-        std::uint64_t{object.allocation.meta_slots} * meta_slot_bytes + (oid.is_data() ? 0 : bytes);
+        std::uint64_t{object.allocation.meta_blocks} * limits::block_size + (oid.is_data() ? 0 : bytes);
     entry.metadata += metadata;
     if (oid.is_data()) entry.stored += bytes;
     if (!vdi_ || vdi_->deleting) return;

@@ -10,10 +10,11 @@
 namespace sd {
 
 struct Allocation {
-  std::uint16_t blocks = 0;     // that hold data, also if only in the journal or in a pending update
-  std::uint8_t full_runs = 0;   // aligned runs of 8 blocks that all hold data
-  std::uint8_t meta_slots = 0;  // of the metadata file, once the next checkpoint has run
-  bool known = false;           // false until the object's metadata is first read after a start
+  std::uint16_t blocks = 0;      // that hold data, also if only in the journal or in a pending update
+  std::uint8_t full_runs = 0;    // aligned runs of 8 blocks that all hold data
+  std::uint8_t meta_blocks = 0;  // that its metadata takes
+  bool stored = false;           // false: removed, or not created yet
+  bool known = false;            // false until the object's metadata is first read after a start
 };
 
 struct AllocatedObject {

@@ -58,7 +58,9 @@ Allocation allocation_of(const Entry& entry) {
   allocation.blocks = static_cast<std::uint16_t>(count);
   allocation.full_runs = static_cast<std::uint8_t>(full_runs);
   const bool will_write_slot = o->dirty || o->checkpoint.pending || !o->pending.empty();
-  allocation.meta_slots = o->slots.newest.sequence + will_write_slot > 1 ? 2 : 1;
+  const bool two_slots = o->slots.newest.sequence + will_write_slot > 1;
+  allocation.meta_blocks = (two_slots ? meta_file_bytes : meta_slot_bytes) / limits::block_size;
+  allocation.stored = true;
   return allocation;
 }
 

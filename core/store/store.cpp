@@ -402,12 +402,14 @@ std::vector<Oid> Store::objects() const {
 }
 
 StoreStats& StoreStats::operator+=(const StoreStats& o) {
-  for (const auto field :
-       {&StoreStats::objects, &StoreStats::dirty_bytes, &StoreStats::pending_bytes, &StoreStats::pending_updates,
-        &StoreStats::journal_used, &StoreStats::journal_capacity, &StoreStats::batches, &StoreStats::records,
-        &StoreStats::journal_syncs, &StoreStats::applies, &StoreStats::checkpoints, &StoreStats::placed_chunks,
-        &StoreStats::placed_writes, &StoreStats::carried, &StoreStats::damaged_blocks, &StoreStats::unreadable,
-        &StoreStats::uncounted})
+  for (const auto field : {&StoreStats::objects,         &StoreStats::dirty_bytes,  &StoreStats::pending_bytes,
+                           &StoreStats::pending_updates, &StoreStats::journal_used, &StoreStats::journal_capacity,
+                           &StoreStats::batches,         &StoreStats::records,      &StoreStats::journal_syncs,
+                           &StoreStats::applies,         &StoreStats::checkpoints,  &StoreStats::placed_chunks,
+                           &StoreStats::placed_writes,   &StoreStats::carried,      &StoreStats::damaged_blocks,
+                           &StoreStats::unreadable,      &StoreStats::uncounted,    &StoreStats::total_bytes,
+                           &StoreStats::free_bytes,      &StoreStats::delta_bytes,  &StoreStats::bases_written,
+                           &StoreStats::cached_reads})
     this->*field += o.*field;
   for (const auto field :
        {&StoreStats::dirty_objects, &StoreStats::loaded_objects, &StoreStats::queued_ops, &StoreStats::disk_in_flight})

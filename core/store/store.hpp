@@ -97,7 +97,13 @@ struct StoreOptions {
   std::uint64_t probe_bytes = 16u << 20;  // behind the journal's end are searched for a sign that it ended by damage
   // write the whole journal at creation, so that it can hardly run out of space later
   bool preallocate_journal = true;
+  // Not 0: an extent store in a file of this size, at least min_extent_bytes. An existing store keeps its size.
+  std::uint64_t extent_bytes = 0;
+  // Of an extent store: 1/2 for loaded objects, in place of `meta_cache`; 1/3 for the read cache; 1/6 for deltas.
+  std::uint64_t memory_bytes = 192u << 20;
 };
+
+inline constexpr std::uint64_t min_extent_bytes = 2u << 20;
 
 // Updates larger than about a quarter of the journal are Status::invalid: for whole-object writes use at least 17 MB.
 inline constexpr std::uint64_t min_journal_bytes = 64u << 10;
@@ -205,6 +211,13 @@ struct StoreStats {
   std::uint64_t carried = 0;        // batches of pending updates that were written again before the tail moved on
   std::uint64_t damaged_blocks = 0;
   std::uint64_t unreadable = 0;  // reads of object files that the disk failed
+
+  // Of an extent store only.
+  std::uint64_t total_bytes = 0;  // that data and metadata may take
+  std::uint64_t free_bytes = 0;   // including what the next checkpoint frees
+  std::uint64_t delta_bytes = 0;  // in memory
+  std::uint64_t bases_written = 0;
+  std::uint64_t cached_reads = 0;
 
   // Of several stores together.
   StoreStats& operator+=(const StoreStats& o);
@@ -426,6 +439,7 @@ class Store final : public DiskStore {
  private:
   friend StoreObservation observe(const Store& store);
   friend std::string_view check_state(const Store& store);
+  friend std::string_view check_space(const Store& store);
   struct Impl;
   std::unique_ptr<Impl> impl_;
 };

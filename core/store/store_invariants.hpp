@@ -24,6 +24,8 @@ StoreObservation observe(const Store& store);
 
 // Empty if all is well, else the invariant that is broken, in words.
 std::string_view check_state(const Store& store);
+// Every block in use of an extent store has an owner. Visits all objects, so call it only now and then.
+std::string_view check_space(const Store& store);
 // Of two observations of one run of one process.
 std::string_view check_change(const StoreObservation& before, const StoreObservation& after);
 

@@ -43,6 +43,7 @@ std::string FileCache::directory(FileKind kind) const {
     case FileKind::versions:
     case FileKind::identity: return directory_;
     case FileKind::raft: return directory_ + "/raft";
+    case FileKind::extents: return directory_;
     case FileKind::trial:
     case FileKind::journal: return journal_directory_;
     case FileKind::object: return directory_ + "/obj";
@@ -58,6 +59,7 @@ std::string FileCache::path(const FileId& file) const {
     case FileKind::versions: return directory_ + "/versions";
     case FileKind::raft: return fmt::format("{}/raft/log.{}", directory_, file.id);
     case FileKind::journal: return journal_directory_ + "/journal";
+    case FileKind::extents: return directory_ + "/extents";
     case FileKind::trial: return journal_directory_ + "/trial";
     default: break;
   }
