@@ -44,7 +44,7 @@ bool changes(const client::SdRequest& request) {
   return !request
               .is<ClusterStatus, VdiList, VdiRead, NodeDetail, ClusterCheck, NodeRecovery, client::DiskUsers, VdiCheck,
                   VdiMap, VdiSources, VdiTree, VdiTrack, VdiAttributes, StoredObjects, DiskTraffic, DiskCacheHits,
-                  GetLogLevel, NodeDisks, EntryCheck, EntryTrack, DiskUserKeys, VdiHolders, DegradedVdis>();
+                  GetLogLevel, NodeDisks, NodeDrives, EntryCheck, EntryTrack, DiskUserKeys, VdiHolders, DegradedVdis>();
 }
 
 std::vector<runtime::HostPort> endpoints_of(const Options& options) {

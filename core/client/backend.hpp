@@ -56,7 +56,7 @@ class Backend {
   virtual std::uint16_t vnodes_by_size() const { return 0; }
   virtual void stop_node() {}
   // Begins with it. Empty, or why not.
-  virtual std::string change_disk(const std::string& path, DiskChange change) {
+  virtual std::string change_disk(const std::string& path, DiskChange change, const DriveSetup&) {
     return static_cast<void>(path), static_cast<void>(change), "not possible here";
   }
   virtual std::string dismiss_drive(const std::string&) { return "not possible here"; }  // likewise

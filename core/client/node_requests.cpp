@@ -189,22 +189,37 @@ void NodeRequests::on(MdInfo&) {
   call_.done(Data{bincode::to_bytes(list)});
 }
 
+static NodeDisk as_node_disk(const DiskStatus& disk) {
+  return {disk.path, static_cast<DiskState>(disk.state), disk.why, disk.objects, disk.free, disk.total};
+}
+
 void NodeRequests::on(NodeDisks&) {
   const NodeStatus status = call_.backend.status();
   NodeDiskList list;
   list.misses_disk = status.misses_disk;
-  for (const DiskStatus& disk : status.disks)
-    list.disks.push_back(
-        {disk.path, static_cast<DiskState>(disk.state), disk.why, disk.objects, disk.free, disk.total});
+  for (const DiskStatus& disk : status.disks) list.disks.push_back(as_node_disk(disk));
   call_.done(Data{bincode::to_bytes(list)});
 }
 
-void NodeRequests::on(NodeDiskChange& request) {
+void NodeRequests::on(NodeDrives&) {
+  const NodeStatus status = call_.backend.status();
+  NodeDriveList list;
+  for (const DiskStatus& disk : status.disks) list.drives.push_back({as_node_disk(disk), disk.store});
+  call_.done(Data{bincode::to_bytes(list)});
+}
+
+void NodeRequests::on(PlugDrive& request) {
+  NodeDiskChange plug{std::move(request.path), DiskChange::plug};
+  on(plug, request.setup);
+}
+
+void NodeRequests::on(NodeDiskChange& request, const DriveSetup& setup) {
   constexpr const char* names[] = {"plug", "unplug", "unplug immediately", "drain", "fill"};
   if (request.path.empty() || request.path.front() != '/')
     return call_.fail(SdError::invalid_parms, "name a drive by the absolute path of its directory on the node");
-  call_.audit(std::string(names[static_cast<std::size_t>(request.change)]) + " drive " + quoted(request.path));
-  const std::string why = call_.backend.change_disk(request.path, request.change);
+  call_.audit(std::string(setup.wipe ? "wipe and " : "") + names[static_cast<std::size_t>(request.change)] + " drive " +
+              quoted(request.path));
+  const std::string why = call_.backend.change_disk(request.path, request.change, setup);
   if (!why.empty()) return call_.fail(SdError::invalid_parms, quoted(request.path) + ": " + why);
   call_.done(Success{});
 }

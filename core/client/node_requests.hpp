@@ -28,7 +28,9 @@ class NodeRequests {
   void on(MdPlug&);
   void on(MdUnplug&);
   void on(NodeDisks&);
-  void on(NodeDiskChange&);
+  void on(NodeDrives&);
+  void on(NodeDiskChange&, const DriveSetup& setup = {});
+  void on(PlugDrive&);
   void on(DismissDrive& request);
   void on(Reweight&);
   void on(SetNodeWeights& request);

@@ -38,6 +38,7 @@ struct DiskStatus {
   static constexpr const char* has_failed = "it has failed";
   std::uint64_t objects = 0, free = 0, total = 0;
   bool needs_operator = false;  // failed, missing or refused, and neither replaced nor dismissed
+  std::string store = {};       // plain, tree or extent; empty: not known
 };
 
 // A replica's reply latency as one owner has measured it: see core/node/latency_watch.hpp.

@@ -10,7 +10,7 @@ inline constexpr bool only_observes =
           GetCacheInfo, MdInfo, GetLogLevel, Stat, ClusterStatus, VdiList, NodeDetail, ClusterCheck, NodeRecovery,
           SecurityStatus, VdiGrants, DiskUsers, StoredObjects, VdiTrack, EntryTrack, DiskTraffic, DiskCacheHits,
           VdiTree, VdiAttributes, NodeDisks, UpgradeStatus, VdiHolders, DiskUserKeys, WeakVdis, NbdHost, GetMinCopies,
-          SpaceUsage, DegradedVdis, VdiPins, SlowNodes, ListAttachments>;
+          SpaceUsage, DegradedVdis, VdiPins, SlowNodes, ListAttachments, NodeDrives>;
 
 }  // namespace
 

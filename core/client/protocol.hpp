@@ -23,6 +23,7 @@
 #include "core/base/status.hpp"
 #include "core/client/attachment_protocol.hpp"
 #include "core/client/bincode.hpp"
+#include "core/client/drive_setup.hpp"
 #include "core/client/usage_protocol.hpp"
 #include "core/volume/check.hpp"
 
@@ -540,6 +541,13 @@ struct NodeDiskChange {         // -> Success, when it has begun; NodeDisks tell
   DiskChange change{};
   static void fields(auto& s, auto&& f) { f(s.path, s.change); }
 };
+struct PlugDrive {  // -> as NodeDiskChange
+  static constexpr std::uint32_t number = 1102;
+  std::string path;
+  DriveSetup setup;
+  static void fields(auto& s, auto&& f) { f(s.path, s.setup); }
+};
+using NodeDrives = Plain<1103>;  // -> Data(NodeDriveList)
 
 // Ends the warning about a failed, missing or refused drive of the asked node.
 struct DismissDrive {  // -> Success
@@ -644,7 +652,7 @@ using SdRequest =
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
           VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies, SpaceUsage,
           DismissDrive, DegradedVdis, VdiPin, VdiPins, SlowNodes, ClusterSideline, NodeReadmit, VdiFlatten, VdiAttach,
-          VdiDetach, ListAttachments>;
+          VdiDetach, ListAttachments, PlugDrive, NodeDrives>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -1090,6 +1098,17 @@ struct NodeDiskList {
   std::vector<NodeDisk> disks;  // the first is that of the data directory
   bool misses_disk = false;     // one was lost, and not every object has been copied to the node again
   static void fields(auto& s, auto&& f) { f(s.disks, s.misses_disk); }
+};
+struct NodeDrive : NodeDisk {
+  std::string store = {};  // plain, tree or extent; empty: not known
+  static void fields(auto& s, auto&& f) {
+    NodeDisk::fields(s, f);
+    f(s.store);
+  }
+};
+struct NodeDriveList {
+  std::vector<NodeDrive> drives;
+  static void fields(auto& s, auto&& f) { f(s.drives); }
 };
 struct SecurityReport {
   bool secure = false;                    // the cluster takes nothing without a key

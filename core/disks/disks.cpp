@@ -80,6 +80,9 @@ std::uint8_t Disks::idlest_loop() const {
 
 void Disks::take_into_use(Disk& disk) {
   disk.used = true;
+  // Until now an extent store had only the driver's figures, by which it is empty.
+  if (disk.total > 0 && disk.store->stats().total_bytes > 0)
+    set_space(disk.number, disk.free, disk.total, disk.keep_free);
   mover_.on_opened(disk);
   lay_out();
 }
@@ -186,7 +189,7 @@ void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64
   Disk* disk = disks_.find(number);
   if (!disk) return;
   disk->store->set_space(free_bytes, total_bytes, free_inodes);
-  if (const StoreStats own = disk->store->stats(); own.total_bytes > 0) {
+  if (const StoreStats own = disk->store->stats(); disk->used && own.total_bytes > 0) {
     free_bytes = std::min(free_bytes, own.free_bytes);
     total_bytes = own.total_bytes;
   }

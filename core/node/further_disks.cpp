@@ -117,35 +117,36 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
   };
   if (std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; })) return make_new();
   const auto label = decode(bytes);
+  const std::string reuse = entry.has_extents ? "run `dog node md plug --wipe`" : "empty it and run `dog node md plug`";
   if (!label)
     return refuse(entry, "it has no valid drive label and may be a node's data directory: choose another directory");
   if (label->node != identity_.id())
-    return refuse(entry,
-                  "it belongs to node " + id_text(label->node) +
-                      ". To reuse it here, wait until `dog cluster check` reports no other problem, then empty it and "
-                      "run `dog node md plug`");
+    return refuse(entry, "it belongs to node " + id_text(label->node) +
+                             ". To reuse it here, wait until `dog cluster check` reports no other problem, then " +
+                             reuse);
   const auto same = [&](const Entry& other) {
     return &other != &entry && other.id == label->id && other.state < State::refused;
   };
   if (const auto other = std::ranges::find_if(entries_, same); other != entries_.end())
-    return refuse(entry, "it is a copy of " + other->path +
-                             "; to use it as a separate drive, empty the copy and run `dog node md plug`");
+    return refuse(entry, "it is a copy of " + other->path + "; to use it as a separate drive, " + reuse);
   const auto known = std::ranges::find(identity_.disks(), label->id, &control::DiskRecord::id);
   if (known == identity_.disks().end() && !label->used) return make_new();  // it was being added when the node died
   if (known == identity_.disks().end())
     return refuse(entry,
                   "its data is stale: the node has continued without it. To reuse it, wait until `dog cluster check` "
-                  "reports no other problem, then empty it and run `dog node md plug`");
+                  "reports no other problem, then " +
+                      reuse);
   if (known->lost && !(take_back_ && starting_))
     return refuse(entry,
                   "its data is stale: the node has continued without it. If objects wait for a complete copy, restart "
                   "the node once with --take-back-disks. Otherwise keep it until `dog cluster check` reports no other "
-                  "problem, then "
-                  "empty it and run `dog node md plug`");
+                  "problem, then " +
+                      reuse);
   if (known->stamp != label->stamp && known->stamp != label->previous)
     return refuse(entry,
                   "its data is stale, as if it had been restored from an image. To reuse it, wait until `dog cluster "
-                  "check` reports no other problem, then empty it and run `dog node md plug`");
+                  "check` reports no other problem, then " +
+                      reuse);
   entry.id = label->id;
   entry.previous = known->stamp;
   if (!known->lost) entry.use = known->use;

@@ -38,6 +38,7 @@ class FurtherDisks {
     std::uint64_t id = 0;
     control::DiskUse use = control::DiskUse::filled;
     bool too_small = false;     // to be taken as a new one
+    bool has_extents = false;   // an extent store
     bool expected = false;      // named at the start, or plugged in place of a failed drive
     bool has_replaced = false;  // a former drive
     // Of its label:

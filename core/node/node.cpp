@@ -289,6 +289,8 @@ void Node::on_reports(Time now, std::span<LoopReport> reports, Effects& effects)
 
 void Node::use_extents(std::uint8_t disk, ExtentDrive sizes) { impl_->storage.use_extents(disk, sizes); }
 
+void Node::set_store_name(std::uint8_t disk, std::string_view name) { impl_->storage.set_store_name(disk, name); }
+
 void Node::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk,
                      std::uint64_t free_inodes) {
   impl_->storage.set_space(disk, free_bytes, total_bytes, free_inodes);

@@ -32,6 +32,7 @@
 #include "core/base/level.hpp"
 #include "core/base/stream_handler.hpp"
 #include "core/base/time.hpp"
+#include "core/client/drive_setup.hpp"
 #include "core/client/node_status.hpp"
 #include "core/client/usage_protocol.hpp"
 #include "core/cluster/state.hpp"
@@ -53,6 +54,7 @@ struct Effects : StreamEffects {
   struct Attach {
     std::uint8_t number = 0;
     std::string path;
+    client::DriveSetup setup = {};
   };
   std::vector<Attach> attach;
   std::vector<std::uint8_t> detach;  // disks that are not used any more; what is under way there leads to nothing
@@ -105,6 +107,7 @@ struct OfferedDisk {
 struct NodeOptions {
   std::string directory;           // the data directory, as people call it
   std::vector<OfferedDisk> disks;  // FileId::disk counts them from 1
+  bool disks_only = false;         // the data directory is kept drained
   bool forget_disks = false;       // one that is missing may have held the only copy of something: so be it
   bool take_back_disks = false;    // those that the node has gone on without, if the cluster still misses them
   std::uint16_t loops = 1;         // 1 to 256: the node's own, and those that its stores are dealt out to
@@ -183,6 +186,7 @@ class Node {
   // This drive has an extent store. Say it before the start, or before on_attached. The store counts its own space, so
   // pass the drive's size to set_space as both `free_bytes` and `total_bytes`.
   void use_extents(std::uint8_t disk, ExtentDrive sizes);
+  void set_store_name(std::uint8_t disk, std::string_view name);  // for DiskStatus::store
   // of the file system that holds this disk; say it every second or so
   void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint8_t disk = 0,
                  std::uint64_t free_inodes = UINT64_MAX);

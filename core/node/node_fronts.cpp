@@ -128,8 +128,9 @@ std::string Node::Impl::Fronts::dismiss_drive(const std::string& name) {
   return node_.phase == Phase::running ? node_.storage.dismiss(name) : "the node is starting or stopping";
 }
 
-std::string Node::Impl::Fronts::change_disk(const std::string& path, client::DiskChange change) {
-  return node_.phase == Phase::running ? node_.storage.change(node_.now_, path, change)
+std::string Node::Impl::Fronts::change_disk(const std::string& path, client::DiskChange change,
+                                            const client::DriveSetup& setup) {
+  return node_.phase == Phase::running ? node_.storage.change(node_.now_, path, change, setup)
                                        : "the node is starting or stopping";
 }
 

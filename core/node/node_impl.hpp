@@ -87,7 +87,8 @@ struct Node::Impl final : Peers::Sink {
     void empty_cache() override;
     std::uint16_t vnodes_by_size() const override;
     void stop_node() override { node_.told_to_stop = true; }
-    std::string change_disk(const std::string& path, client::DiskChange change) override;
+    std::string change_disk(const std::string& path, client::DiskChange change,
+                            const client::DriveSetup& setup) override;
     std::string dismiss_drive(const std::string& name) override;
     LogLine::Level log_level() const override { return node_.options.log_level; }
     void set_log_level(LogLine::Level level) override { node_.options.log_level = level; }

@@ -74,7 +74,7 @@ Disks& Storage::open(Time now, Effects& fx) {
   store_ = std::make_unique<Disks>(store_options(options_), 1 + static_cast<std::size_t>(used), pool_, random_.next(),
                                    static_cast<std::uint8_t>(options_.loops - 1));
   store_->add(now, 0, identity_.id(), store_fx_, false, options_.directory, spaces_[0].extents);
-  store_->empty(0, identity_.first_is_emptied());
+  store_->empty(0, options_.disks_only || identity_.first_is_emptied());
   use_further_disks(now);
   if (further_.misses_some()) {
     store_->miss(0);
@@ -113,7 +113,8 @@ FurtherDisks::Entry Storage::entry_of(std::uint8_t number, std::string path, std
   entry.path = std::move(path);
   entry.why = std::move(trouble);
   const std::uint64_t size = spaces_[number].total;
-  entry.too_small = size > 0 && size < options_.journal_bytes + options_.reserve_bytes;
+  entry.has_extents = spaces_[number].has_extents();
+  entry.too_small = !entry.has_extents && size > 0 && size < options_.journal_bytes + options_.reserve_bytes;
   return entry;
 }
 
@@ -286,7 +287,8 @@ void Storage::tick(Time now, Effects& fx) {
   if (!store_->missing_since() && further_.misses_some()) further_.miss_nothing(fx.disk);
 }
 
-std::string Storage::change(Time now, const std::string& path, client::DiskChange change) {
+std::string Storage::change(Time now, const std::string& path, client::DiskChange change,
+                            const client::DriveSetup& setup) {
   using Change = client::DiskChange;
   if (options_.vnodes == 0) return "this node is a gateway and stores no data";
   const auto entry = std::ranges::find_if(further_.entries(), [&](const FurtherDisks::Entry& disk) {
@@ -298,13 +300,14 @@ std::string Storage::change(Time now, const std::string& path, client::DiskChang
       return "the node already uses this drive; if you have just replaced it, retry in a few seconds";
     if (last_disk_ + 1 >= cache_file.disk || further_.entries().size() >= control::max_disk_records)
       return "too many drives were plugged since the node started; restart it before adding another";
-    attach_wanted_.push_back({++last_disk_, path});
+    attach_wanted_.push_back({++last_disk_, path, setup});
     return {};
   }
   if (!first && entry == further_.entries().end()) return "the node uses no drive at this path; see `dog node md info`";
   if (first && (change == Change::unplug || change == Change::unplug_now))
     return "the node's data directory holds its identity and cluster log and cannot be unplugged; `dog node md drain` "
            "moves its objects to the other drives";
+  if (first && change == Change::fill && options_.disks_only) return "the node runs with --disks-only";
   const bool empties = change != Change::fill;
   const std::uint8_t number = first ? 0 : entry->number;
   if (change == Change::unplug_now && !store_->is_empty(number) && !can_do_without_a_disk(true))
@@ -340,7 +343,9 @@ bool Storage::fits_elsewhere(std::uint8_t number) const {
   for (const Disks::Info& disk : store_->infos()) {
     if (disk.total == 0) return true;
     const std::uint64_t used = disk.total - disk.free;
-    if (disk.number == number)
+    if (disk.number == number && spaces_.at(number).has_extents())
+      needed = disk.objects == 0 ? 0 : used;  // exact, and without the journal
+    else if (disk.number == number)
       needed = std::min(disk.objects * limits::object_size, used - std::min(used, options_.journal_bytes));
     else if (!disk.emptying && !disk.opening)
       room += disk.free - std::min(disk.free, kept_for_guests(disk.total, options_.reserve_bytes));
@@ -360,8 +365,14 @@ std::vector<DiskStatus> Storage::list() const {
     if (const auto space = spaces_.find(number); space != spaces_.end() && space->second.total > 0) {
       disk.free = space->second.free;
       disk.total = space->second.total;
+      disk.store = space->second.store_name;
     }
     const auto at = std::ranges::find(stores, number, &Disks::Info::number);
+    // Only an open extent store knows its free space.
+    if (disk.total > 0 && spaces_.at(number).has_extents() && (at == stores.end() || at->opening)) {
+      disk.free = disk.total = 0;
+      return disk;
+    }
     if (at == stores.end()) return disk;
     disk.objects = at->objects;
     if (at->total > 0) disk.free = at->free, disk.total = at->total;
@@ -388,9 +399,12 @@ std::vector<DiskStatus> Storage::list() const {
 
 void Storage::describe(NodeStatus& s) const {
   s.disks = list();
+  const bool without_first =
+      options_.disks_only && std::ranges::count(s.disks, DiskStatus::State::used, &DiskStatus::state) > 0;
   for (const auto& [number, space] : spaces_) {
     const FurtherDisks::Entry* disk = further_.find(number);
     if (space.total == 0 || (number != 0 && (!disk || disk->state != FurtherDisks::State::used))) continue;
+    if (number == 0 && without_first) continue;
     const auto listed = std::ranges::find(s.disks, number, &DiskStatus::number);
     s.space_free += listed == s.disks.end() ? space.free : listed->free;
     s.space_total += listed == s.disks.end() ? space.total : listed->total;

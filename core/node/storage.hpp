@@ -35,6 +35,7 @@ class Storage {
 
   // What the driver says: see Node.
   void use_extents(std::uint8_t disk, ExtentDrive sizes) { spaces_[disk].extents = sizes; }
+  void set_store_name(std::uint8_t disk, std::string_view name) { spaces_[disk].store_name = name; }
   void set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t total, std::uint64_t inodes);
   bool set_delay(Time now, std::uint8_t disk, Time oldest, Effects& fx);  // true: a further disk was given up
   void on_attached(std::uint8_t disk, std::string trouble, Effects& fx);
@@ -45,7 +46,7 @@ class Storage {
   // --- Once it is open
 
   // Empty, or why not.
-  std::string change(Time now, const std::string& path, client::DiskChange change);
+  std::string change(Time now, const std::string& path, client::DiskChange change, const client::DriveSetup& setup);
   // Ends the warning about a failed or refused drive. Empty, or why not.
   std::string dismiss(const std::string& name);
   // After each step of the node. `log_applied`: the cluster state can be believed. True: a disk was lost.
@@ -61,6 +62,8 @@ class Storage {
     std::uint64_t free = UINT64_MAX, total = 0, inodes = UINT64_MAX;
     Fullness told = Fullness::roomy;  // in the log
     ExtentDrive extents;
+    std::string store_name;
+    bool has_extents() const { return extents.extent_bytes > 0; }
   };
 
   FurtherDisks::Entry entry_of(std::uint8_t number, std::string path, std::string trouble);
