@@ -12,7 +12,8 @@ namespace sd::client {
 // The number that clients of the reference give to a disk that is not a snapshot; 0 means the same.
 inline constexpr std::uint32_t live_snap_id = 1;
 
-inline std::string quoted(std::string_view name) { return "'" + std::string(name) + "'"; }
+// An object, so that argument-dependent lookup cannot prefer std::quoted.
+inline constexpr auto quoted = [](std::string_view name) { return "'" + std::string(name) + "'"; };
 
 struct Call {
   Service& service;
