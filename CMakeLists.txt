@@ -175,7 +175,7 @@ set_source_files_properties(core/base/program_version.cpp PROPERTIES COMPILE_DEF
 
 # Folders that read much the same headers. The names in their anonymous namespaces must differ too.
 sd_compile_with(core_cluster core_access core_ring core_peer core_datagram core_raft)
-sd_compile_with(core_member core_store core_disks core_background)
+sd_compile_with(core_member core_extent core_store core_disks core_background)
 sd_compile_with(core_gateway core_replication core_volume)
 sd_compile_with(core_node core_control core_nbd core_vhost core_client core_front)
 sd_compile_with(core_monitor core_s3 core_swift)
@@ -194,7 +194,8 @@ sd_folder(core_peer core/peer core_access core_base)
 sd_folder(core_datagram core/datagram core_base)
 sd_folder(core_raft core/raft core_base core_disk)
 sd_folder(core_cluster core/cluster core_access core_base core_ring)
-sd_folder(core_store core/store core_base core_disk)
+sd_folder(core_extent core/extent core_base)
+sd_folder(core_store core/store core_base core_disk core_extent)
 sd_folder(core_replication core/replication core_base core_cluster core_ec core_peer core_ring)
 sd_folder(core_disks core/disks core_base core_ring core_store)
 sd_folder(core_member core/member core_base core_cluster core_disks core_ec core_peer core_store)

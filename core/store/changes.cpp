@@ -3,6 +3,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/store/layout.hpp"
 
 namespace sd::store_detail {
 
@@ -38,6 +39,7 @@ void Changes::keep(Object& o, const journal::Record& record, const journal::Poin
 // What the record leaves pending, once it has its effect.
 void Changes::forget_pending(Object& o, const journal::Record& record) {
   if (o.pending.empty()) return;
+  if (context_.has_extents()) note_unapplied(o);  // see put_direct
   if (record.kind == Kind::settle) pending_.forget(o, record.version);
   if (record.kind == Kind::drop) pending_.forget_above(o, record.version);
   if (record.kind == Kind::remove || record.kind == Kind::begin_sync ||
@@ -75,6 +77,7 @@ void Changes::note_unapplied(Object& o) {
 
 // The object as if never written. What its files hold is of no interest any more.
 void Changes::reset(Object& o) {
+  context_.layout->reset(o);
   o.meta = {};
   o.placing.forget();
   o.being_copied = false;
@@ -95,6 +98,20 @@ void Changes::put_blocks(Object& o, std::uint32_t first, std::span<const std::ui
   bytes_ += o.current.bytes() - before;
   current_bytes_ += o.current.bytes() - before;
   for (std::uint32_t i = 0; i < crcs.size(); ++i) o.meta.set_block(first + i, crcs[i]);
+  context_.layout->map(o, first, static_cast<std::uint32_t>(crcs.size()));
+  note_unapplied(o);
+}
+
+// The next round has nothing to write for this. But it waits for the reads of the old extents before they are reused.
+void Changes::put_direct(Object& o, const journal::Record& record, const Slice& payload) {
+  const std::uint64_t current = o.current.bytes(), frozen = o.frozen.overlay.bytes();
+  o.current.erase(record.first, record.count);
+  o.frozen.overlay.erase(record.first, record.count);
+  current_bytes_ -= current - o.current.bytes();
+  bytes_ -= current - o.current.bytes() + frozen - o.frozen.overlay.bytes();
+  const DirectData data(record, payload.bytes());
+  for (std::uint32_t i = 0; i < record.count; ++i) o.meta.set_block(record.first + i, data.checksum(i));
+  context_.layout->map_direct(o, record.first, data);
   note_unapplied(o);
 }
 
@@ -105,6 +122,7 @@ void Changes::drop_blocks(Object& o, std::uint32_t first, std::uint32_t count) {
   bytes_ -= before - o.current.bytes();
   current_bytes_ -= before - o.current.bytes();
   o.meta.clear_blocks(first, count);
+  context_.layout->unmap(o, first, count);
   note_unapplied(o);
 }
 
@@ -140,6 +158,7 @@ void Changes::absorb(Object& o, const journal::Record& record, std::uint64_t seq
     case Kind::drop:
     case Kind::remove: break;
   }
+  context_.layout->changed(o, record);
 }
 
 // Each pending update as if it came now.
@@ -152,6 +171,7 @@ void Changes::absorb_settle(Object& o, const journal::Record& record) {
         absorb_write(o, part.record, part.crcs, part.slices);
       else
         absorb_zero(o, part.record);
+      context_.layout->changed(o, part.record);
     }
   }
 }
@@ -168,17 +188,20 @@ void Changes::absorb_write(Object& o, const journal::Record& record, std::span<c
   o.meta.recent.remember(record.origin, context_.options.remembered_writes);
   set_version(o, record);
   if (record.loses_all()) lose_all(o, record.blocks_lost());
+  o.meta.touch_chunks(record.first, record.count, record.version);
+  if (record.direct) return put_direct(o, record, slices[0]);
   std::uint32_t at = 0;
   for (const Slice& slice : slices) {
     const auto count = static_cast<std::uint32_t>(slice.size() / block_size);
     if (count > 0) put_blocks(o, record.first + at, crcs.subspan(at, count), slice);
     at += count;
   }
-  o.meta.touch_chunks(record.first, record.count, record.version);
 }
 
 void Changes::absorb_chunk(Object& o, const journal::Record& record, std::span<const std::uint32_t> crcs,
                            std::span<const Slice> slices) {
+  o.meta.chunk_version[record.first / blocks_per_chunk] = record.version;
+  if (record.direct) return put_direct(o, record, slices[0]);
   std::uint32_t at = 0;
   for (std::uint32_t i = 0; i < blocks_per_chunk;) {
     const bool present = (record.mask >> i & 1) != 0;
@@ -193,7 +216,6 @@ void Changes::absorb_chunk(Object& o, const journal::Record& record, std::span<c
     }
     i += n;
   }
-  o.meta.chunk_version[record.first / blocks_per_chunk] = record.version;
 }
 
 void Changes::absorb_placed(Object& o, const journal::Record& record, const Slice& checksums) const {
@@ -209,6 +231,7 @@ void Changes::absorb_placed(Object& o, const journal::Record& record, const Slic
 void Changes::lose_all(Object& o, std::uint32_t blocks) {
   constexpr std::uint32_t unknown = 0;
   o.current.punch(0, limits::blocks_per_object);
+  context_.layout->unmap(o, 0, limits::blocks_per_object);
   note_unapplied(o);
   for (std::uint32_t block = 0; block < blocks; ++block) o.meta.set_block(block, unknown);
   o.meta.touch_chunks(0, blocks, o.meta.version);
@@ -246,6 +269,7 @@ void Changes::freeze(std::vector<Object*>& round) {
     o->frozen.removed = std::exchange(o->current_removed, false);
     o->frozen.uncached = std::exchange(o->current_uncached, false);
     o->reads.newest ^= 1;
+    context_.layout->freeze(*o);
     if (o->frozen.removed) {  // a new object of this name begins with new files
       o->slots = {};
       o->file_dirty = false;

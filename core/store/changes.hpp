@@ -25,6 +25,8 @@ class Changes {
   // A record of an update that is pending, in the batch behind `before`. Nothing but `pending` changes.
   void keep(Object& o, const journal::Record& record, const journal::Point& before, std::span<const std::uint32_t> crcs,
             std::span<const Slice> slices);
+  // The next checkpoint is to save it, although no record has changed it.
+  void mark_dirty(Object& o) { before_change(o); }
   // What the object's metadata say cannot be true, or is not all.
   void mark_lost(Object& o);
   // The object does not exist, but it may have files: they are to go.
@@ -61,6 +63,7 @@ class Changes {
   void reset(Object& o);
   void set_version(Object& o, const journal::Record& record) const;
   void put_blocks(Object& o, std::uint32_t first, std::span<const std::uint32_t> crcs, const Slice& data);
+  void put_direct(Object& o, const journal::Record& record, const Slice& payload);
   void drop_blocks(Object& o, std::uint32_t first, std::uint32_t count);
   void absorb_write(Object& o, const journal::Record& record, std::span<const std::uint32_t> crcs,
                     std::span<const Slice> slices);

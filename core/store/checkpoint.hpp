@@ -25,10 +25,7 @@ struct Directories {
 
 class Checkpoint {
  public:
-  // `objects`: those that changed, see Changes::list.
-  Checkpoint(Context& context, JournalWriter& journal, Directories& directories, const JournalPoint& tail,
-             std::vector<Object*> objects)
-      : context_(context), journal_(journal), directories_(directories), tail_(tail), objects_(std::move(objects)) {}
+  virtual ~Checkpoint() = default;
 
   // Starts what can be started.
   void advance();
@@ -40,23 +37,29 @@ class Checkpoint {
   bool quiet() const { return in_flight_ == 0; }
   const std::vector<Object*>& objects() const { return objects_; }
 
- private:
-  enum class Step : std::uint8_t { sync_files, write_slots, sync_slots, write_super, sync_super, done };
+ protected:
+  enum class Step : std::uint8_t { sync_data, write_metadata, sync_metadata, write_super, sync_super, done };
 
-  std::size_t jobs() const;
-  void issue(std::size_t index);
+  // `objects`: those that changed, see Changes::list. `superblocks`: how many of the two are written.
+  Checkpoint(Context& context, JournalWriter& journal, const JournalPoint& tail, std::vector<Object*> objects,
+             unsigned superblocks)
+      : context_(context), objects_(std::move(objects)), journal_(journal), tail_(tail), superblocks_(superblocks) {}
+  // The layout's part: the steps before write_super. A job starts one operation or none.
+  virtual std::size_t jobs(Step step) const = 0;
+  virtual void issue(Step step, std::size_t index) = 0;
   void start(std::size_t index, DiskOp&& op);
   void sync(std::size_t index, FileId file, DiskOp::Kind kind = DiskOp::Kind::sync);
-  void sync_file(std::size_t index);
-  void write_slot(std::size_t index);
-  void sync_slot(std::size_t index);
 
   Context& context_;
-  JournalWriter& journal_;
-  Directories& directories_;
-  JournalPoint tail_;
   std::vector<Object*> objects_;
-  Step step_ = Step::sync_files;
+
+ private:
+  void start_job(std::size_t index);
+
+  JournalWriter& journal_;
+  JournalPoint tail_;
+  unsigned superblocks_;
+  Step step_ = Step::sync_data;
   std::size_t cursor_ = 0;
   std::uint32_t in_flight_ = 0;
   std::vector<std::uint32_t> retry_;

@@ -32,8 +32,13 @@ enum class Tag : std::uint8_t {
   window,
   erase,
   check,
-  note
+  note,
+  direct,
+  log,
+  discard,
 };
+
+class Layout;
 
 inline std::uint64_t make_tag(Tag tag, std::uint64_t low, std::uint64_t middle = 0) {
   return store_disk_tag | std::uint64_t(tag) << 48 | (middle & 0xffff) << 32 | (low & 0xffffffff);
@@ -93,6 +98,7 @@ struct Context {
   [[gnu::cold]] void fail(std::string why) {
     if (failure.empty()) failure = std::move(why);
   }
+  bool has_extents() const { return options.extent_bytes > 0; }
   bool failed() const { return !failure.empty(); }
 
   StoreOptions options;
@@ -103,6 +109,7 @@ struct Context {
   StoreEffects* fx = nullptr;  // of the input being handled
   std::uint32_t disk_in_flight = 0;
   std::string failure;  // why the store failed; empty while it has not
+  Layout* layout = nullptr;
   Space space;
   StoreStats counts;
 };

@@ -27,6 +27,7 @@ bool FreshWrites::is_announced(ObjectKey key) const {
 }
 
 bool FreshWrites::may_write(const Object& o, const Op& op) const {
+  if (context_.has_extents()) return false;
   if (op.length < context_.options.min_placed_bytes || op.offset % block_size != 0 || op.length % block_size != 0)
     return false;
   if (o.meta.any_allocated(op.offset / block_size, op.length / block_size)) return false;
@@ -54,6 +55,7 @@ Slice FreshWrites::checksums(const Op& op) const {
 }
 
 std::uint16_t FreshWrites::announce(ObjectKey key) {
+  if (context_.has_extents()) return 0;
   const ObjectKey ahead{Oid{key.oid.value + enough_followers}, key.strip};
   if (std::ranges::any_of(announced_, [&](const Announced& a) { return a.objects.has(ahead); })) return 0;
   std::uint32_t count = 0;

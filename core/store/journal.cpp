@@ -13,16 +13,19 @@ namespace sd::journal {
 
 namespace {
 
-constexpr std::uint64_t super_magic = 0x3452505553534453ull;  // "SDSSUPR4"
-constexpr std::uint64_t older_magic = 0x3352505553534453ull;  // the same, without Kind::place
+constexpr std::uint64_t super_magic = 0x3452505553534453ull;   // "SDSSUPR4"
+constexpr std::uint64_t older_magic = 0x3352505553534453ull;   // the same, without Kind::place
+constexpr std::uint64_t extent_magic = 0x5852505553534453ull;  // "SDSSUPRX", with an ExtentRoot
 constexpr std::uint64_t batch_magic = 0x31484354414253ull << 8 | 0x44;
 constexpr std::size_t fixed_bytes = 8 + 4 + 4 * 4 + 6 * 8 + 4;
 constexpr std::size_t record_bytes = 4 * 2 + 4 + 4 + 8 + 3 * 16;
 constexpr std::size_t crc_offset = 8;
 constexpr std::uint8_t flag_creates = 1;
 constexpr std::uint8_t flag_pending = 2;
+constexpr std::uint8_t flag_direct = 4;
 constexpr std::size_t super_content = 8 + 4 + 4 + 6 * 8;
-static_assert(super_content <= limits::sector_size, "a superblock is written as a whole or not at all");
+constexpr std::size_t extent_super_content = super_content + 5 * 8 + 2 * 4 + 1;
+static_assert(extent_super_content <= limits::sector_size, "a superblock is written as a whole or not at all");
 
 void put_crc(std::span<std::byte> out) {
   std::string text;
@@ -41,6 +44,9 @@ bool shape_is_sane(const Record& r) {
   constexpr std::uint32_t per_chunk = limits::blocks_per_chunk;
   if (std::uint32_t{r.first} + r.count > limits::blocks_per_object) return false;
   if (r.pending && (r.creates || (r.kind != Kind::write && r.kind != Kind::zero))) return false;
+  if (r.direct)
+    return r.may_be_direct() && r.crc_count > 0 &&
+           (r.kind == Kind::write || (r.count == per_chunk && r.first % per_chunk == 0));
   switch (r.kind) {
     case Kind::write: return r.crc_count == r.count;
     case Kind::chunk:
@@ -65,7 +71,7 @@ void encode_super(const Super& super, std::span<std::byte, super_bytes> out) {
   std::string text;
   Writer w(text);
   const std::uint64_t before_tail = super.tail_sequence - 1;
-  w.u64(super_magic);
+  w.u64(super.extents ? extent_magic : super_magic);
   w.u32(0);
   w.u32(static_cast<std::uint32_t>(std::max(super.placed_sequence, before_tail) - before_tail));
   w.u64(super.sequence);
@@ -74,20 +80,28 @@ void encode_super(const Super& super, std::span<std::byte, super_bytes> out) {
   w.u64(super.tail_position);
   w.u64(super.tail_sequence);
   w.u64(super.tail_link);
+  if (const auto& root = super.extents) {
+    for (const auto field : {root->log_blocks, root->data_blocks, root->through, root->log_tail, root->log_head})
+      w.u64(field);
+    w.u32(root->tail_crc);
+    w.u32(root->head_crc);
+    w.boolean(root->audit);
+  }
   std::memset(out.data(), 0, out.size());
   std::memcpy(out.data(), text.data(), text.size());
-  put_crc(out.first(super_content));
+  put_crc(out.first(text.size()));
 }
 
 std::optional<Super> decode_super(std::span<const std::byte> bytes) {
   std::optional<Super> best;
   for (std::uint32_t place = 0; place < 2; ++place) {
     if (bytes.size() < place * std::size_t{super_bytes} + super_content) break;
-    const auto at = bytes.subspan(place * std::size_t{super_bytes}, super_content);
+    const auto at = bytes.subspan(place * std::size_t{super_bytes});
     Reader r(at);
     const std::uint64_t magic = r.u64();
-    if (magic != super_magic && magic != older_magic) continue;
-    if (r.u32() != crc32c(at.subspan(crc_offset + 4))) continue;
+    if (magic != super_magic && magic != older_magic && magic != extent_magic) continue;
+    const std::size_t content = magic == extent_magic ? extent_super_content : super_content;
+    if (at.size() < content || r.u32() != crc32c(at.first(content).subspan(crc_offset + 4))) continue;
     const std::uint32_t placed = r.u32();
     Super s;
     s.sequence = r.u64();
@@ -96,6 +110,8 @@ std::optional<Super> decode_super(std::span<const std::byte> bytes) {
     s.tail_position = r.u64();
     s.tail_sequence = r.u64();
     s.tail_link = r.u64();
+    if (magic == extent_magic)
+      s.extents = ExtentRoot{r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u32(), r.u32(), r.boolean()};
     s.placed_sequence = s.tail_sequence - 1 + placed;
     if (r.failed() || s.sequence % 2 != place) continue;
     if (s.capacity == 0 || s.capacity % limits::block_size != 0 || s.capacity > 1ull << 40) continue;
@@ -110,7 +126,8 @@ bool has_other_version(std::span<const std::byte> bytes) {
     if (bytes.size() < (place + 1) * super_bytes) break;
     Reader r(bytes.subspan(place * super_bytes, super_bytes));
     const std::uint64_t magic = r.u64();
-    if ((magic & name) == (super_magic & name) && magic != super_magic && magic != older_magic) return true;
+    if ((magic & name) == (super_magic & name) && magic != super_magic && magic != older_magic && magic != extent_magic)
+      return true;
   }
   return false;
 }
@@ -135,7 +152,8 @@ Slice encode_header(Header& header, const Batch& batch, BufferPool& pool, std::u
     f(static_cast<std::uint32_t>(std::min<std::uint64_t>(header.sequence - header.placed_sequence, UINT32_MAX)));
     for (const auto& r : batch.records) {
       f(static_cast<std::uint8_t>(r.kind),
-        static_cast<std::uint8_t>((r.creates ? flag_creates : 0) | (r.pending ? flag_pending : 0)));
+        static_cast<std::uint8_t>((r.creates ? flag_creates : 0) | (r.pending ? flag_pending : 0) |
+                                  (r.direct ? flag_direct : 0)));
       f(r.first, r.count, r.mask, r.crc_count, std::uint32_t{r.key.strip}, r.key.oid, r.version, r.prev, r.origin);
     }
   }
@@ -186,9 +204,10 @@ bool decode_header(std::span<const std::byte> bytes, const Header& header, Batch
     if (kind > static_cast<std::uint8_t>(Kind::place)) return false;
     record.kind = static_cast<Kind>(kind);
     const std::uint8_t flags = r.u8();
-    if (flags > (flag_creates | flag_pending)) return false;
+    if (flags > (flag_creates | flag_pending | flag_direct)) return false;
     record.creates = (flags & flag_creates) != 0;
     record.pending = (flags & flag_pending) != 0;
+    record.direct = (flags & flag_direct) != 0;
     record.first = r.u16();
     record.count = r.u16();
     record.mask = r.u16();

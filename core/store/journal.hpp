@@ -25,6 +25,18 @@ inline constexpr std::uint32_t super_bytes = 4096;
 inline constexpr std::uint64_t area_offset = 2 * super_bytes;
 inline constexpr std::uint32_t max_header_bytes = 1u << 20;
 
+// Where an extent store finds its metadata. Log positions count blocks and never wrap.
+struct ExtentRoot {
+  std::uint64_t log_blocks = 0;  // of each copy
+  std::uint64_t data_blocks = 0;
+  std::uint64_t through = 0;  // the metadata includes the batches up to this one
+  std::uint64_t log_tail = 0;
+  std::uint64_t log_head = 0;
+  std::uint32_t tail_crc = 0;  // of the block before the tail
+  std::uint32_t head_crc = 0;  // of the block before the head
+  bool audit = false;          // some blocks may have lost their owner
+};
+
 struct Super {
   std::uint64_t sequence = 0;  // of the superblock; sequence % 2 is its place
   std::uint64_t journal_id = 0;
@@ -34,6 +46,7 @@ struct Super {
   std::uint64_t tail_link = 0;      // ... whose predecessor has this link
   // what batches up to this one say is in object files was synced there; at least all before the tail
   std::uint64_t placed_sequence = 0;
+  std::optional<ExtentRoot> extents{};
 };
 
 void encode_super(const Super& super, std::span<std::byte, super_bytes> out);
@@ -84,7 +97,12 @@ struct Record {
   Origin origin;                // write, zero: whose it is
   std::uint32_t crc_at = 0;     // index in the batch's list of block checksums
   std::uint32_t crc_count = 0;  // the record's payload blocks
+  // The data is in extents, and the payload is a DirectData. Pending, with mask 1: repeats an earlier record.
+  bool direct = false;
 
+  bool may_be_direct() const { return kind == Kind::write ? count > 0 : kind == Kind::chunk && mask == 0xffff; }
+  // It counts only if data outside the journal has been written as well.
+  bool names_new_data() const { return kind == Kind::place || (direct && !(pending && mask != 0)); }
   bool is_part_of_copy() const { return kind == Kind::chunk || kind == Kind::lose; }
   bool loses_all() const { return kind == Kind::write && count == 0 && mask != 0; }
   // Of such a record: mask - 1 blocks at the end are no part of the object, which is a strip then.

@@ -62,6 +62,7 @@ std::span<const std::uint32_t> JournalWriter::append(journal::Record& record, st
 void JournalWriter::append_carried(const journal::Record& record, std::span<const std::uint32_t> crcs,
                                    std::span<const Slice> slices) {
   journal::Record copy = record;
+  if (copy.direct) copy.mask = 1;
   copy.crc_at = static_cast<std::uint32_t>(pending_.crcs.size());
   copy.crc_count = static_cast<std::uint32_t>(crcs.size());
   pending_.crcs.insert(pending_.crcs.end(), crcs.begin(), crcs.end());
@@ -117,6 +118,7 @@ void JournalWriter::send() {
 
   Flight& b = flight_.emplace_back();
   b.sequence = next_sequence_;
+  b.data_writes = std::exchange(pending_data_writes_, 0);
   if (!spare_acks_.empty()) {
     b.acks = std::move(spare_acks_.back());
     spare_acks_.pop_back();
@@ -138,9 +140,14 @@ Status JournalWriter::on_batch(std::uint64_t sequence, Status status) {
   return Status::ok;
 }
 
+void JournalWriter::on_data(std::uint64_t sequence) {
+  --(sequence == next_sequence_ ? pending_data_writes_ : flight_[sequence - completed_ - 1].data_writes);
+  acknowledge_batches();
+}
+
 // In order, also where the disk is not.
 void JournalWriter::acknowledge_batches() {
-  while (!flight_.empty() && flight_.front().complete) {
+  while (!flight_.empty() && flight_.front().complete && flight_.front().data_writes == 0) {
     Flight& b = flight_.front();
     completed_ = b.sequence;
     for (Ack& ack : b.acks) answer(std::move(ack));
@@ -202,7 +209,8 @@ void JournalWriter::sync() {
     return;
   }
   syncing_ = Syncing::files;
-  placed_.sync(next_sequence_ - 1);
+  const auto unwritten = std::ranges::find_if(flight_, [](const Flight& b) { return b.data_writes > 0; });
+  placed_.sync((unwritten == flight_.end() ? next_sequence_ : unwritten->sequence) - 1);
 }
 
 void JournalWriter::add_placed(FileId file, std::uint64_t bytes) {

@@ -99,6 +99,9 @@ class JournalWriter {
   void on_sync_placed(Status status);
   // A record of the pending batch names so many bytes that are in this object's file.
   void add_placed(FileId file, std::uint64_t bytes);
+  // The pending batch counts as written only after one more on_data with its sequence number.
+  void await_data() { ++pending_data_writes_; }
+  void on_data(std::uint64_t sequence);
   // With more in this file a sync would have too much to do: the journal is one file, and written in order.
   bool too_much_placed(FileId file) const { return !placed_.has_room(file); }
   // Begins a sync as soon as the pending batch is in the journal.
@@ -106,6 +109,7 @@ class JournalWriter {
 
   // The superblock that moves the tail to this point, and where it goes. It counts after a sync.
   DiskOp next_super(const JournalPoint& tail);
+  void set_extent_root(const journal::ExtentRoot& root) { super_.extents = root; }  // for the next superblock
   // The same tail; but what batches up to the last one name in object files was synced.
   DiskOp same_super() { return next_super({tail_sequence_ - 1, tail_, super_.tail_link}); }
   // That superblock is durable. `checkpointed`: so is in object files and slots all that the journal had then.
@@ -130,7 +134,8 @@ class JournalWriter {
   struct Flight {
     std::uint64_t sequence = 0;
     bool complete = false;
-    bool is_extra = false;  // beyond the number that may be in flight: a carry, or a note of what was synced
+    bool is_extra = false;          // beyond the number that may be in flight: a carry, or a note of what was synced
+    std::uint32_t data_writes = 0;  // in flight
     std::vector<Ack> acks;
   };
   struct FlushWaiter {
@@ -163,6 +168,7 @@ class JournalWriter {
   journal::Batch pending_;
   std::size_t first_operation_records_ = 0;  // of `pending_`; one operation is never split over batches
   std::vector<Ack> pending_acks_;
+  std::uint32_t pending_data_writes_ = 0;
   std::deque<Flight> flight_;  // oldest first
   std::vector<std::vector<Ack>> spare_acks_;
   PlacedFiles placed_;

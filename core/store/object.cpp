@@ -60,6 +60,7 @@ Allocation allocation_of(const Entry& entry) {
   const bool will_write_slot = o->dirty || o->checkpoint.pending || !o->pending.empty();
   const bool two_slots = o->slots.newest.sequence + will_write_slot > 1;
   allocation.meta_blocks = (two_slots ? meta_file_bytes : meta_slot_bytes) / limits::block_size;
+  if (o->extents.in_use) allocation.meta_blocks = entry.stored ? entry.stored->base_blocks : 0;
   allocation.stored = true;
   return allocation;
 }

@@ -5,6 +5,8 @@
 #include <memory>
 #include <vector>
 
+#include "core/store/direct_data.hpp"
+#include "core/store/extent_object.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/object_meta.hpp"
 #include "core/store/overlay.hpp"
@@ -27,10 +29,11 @@ struct Entry {
   Object* object = nullptr;  // if loaded
   bool object_file = false;  // the files exist
   bool meta_file = false;
-  bool version_noted = false;  // the version table has `version`, or gets it at the next checkpoint
-  bool empty = false;          // at `version` it has no blocks
-  Version version;             // while it is not loaded; {0, 0}: only its metadata can tell
-  Allocation allocation;       // when the object last left memory; see allocation_of
+  bool version_noted = false;          // the version table has `version`, or gets it at the next checkpoint
+  bool empty = false;                  // at `version` it has no blocks
+  Version version;                     // while it is not loaded; {0, 0}: only its metadata can tell
+  Allocation allocation;               // when the object last left memory; see allocation_of
+  std::unique_ptr<StoredMeta> stored;  // in an extent store
 };
 
 // Calls in the order in which they came.
@@ -66,6 +69,7 @@ struct PendingPart {
   std::vector<std::uint32_t> crcs;
   boost::container::small_vector<Slice, 3> slices;  // whole blocks
 
+  DirectData direct_data() const { return {record, slices[0].bytes()}; }
   bool has(std::uint32_t block) const {
     return block >= record.first && block < std::uint32_t{record.first} + record.count;
   }
@@ -167,6 +171,7 @@ struct Object {
   Frozen frozen;
   Slots slots;
   Checkpointed checkpoint;
+  ObjectExtents extents;
 
   ReadGenerations reads;
   OpQueue queue;

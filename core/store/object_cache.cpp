@@ -1,7 +1,7 @@
 #include "core/store/object_cache.hpp"
 
 #include "core/base/assert.hpp"
-#include "core/base/sim_bug.hpp"
+#include "core/store/layout.hpp"
 
 namespace sd::store_detail {
 
@@ -31,20 +31,8 @@ Object& ObjectCache::activate(ObjectKey key, Entry& entry, bool replaying) {
   o.key = key;
   o.entry = &entry;
   ++context_.counts.loaded_objects;
-  if (entry.meta_file && replaying) {
-    context_.evict(meta_file(key), make_tag(Tag::load, o.id), SD_BUG(cached_slot));
-  } else if (entry.meta_file) {
-    read_meta(o);
-  } else {
-    o.loaded = true;
-    // Data without metadata, and nothing in the journal: they were lost.
-    if (entry.object_file) o.exists = o.meta.torn = o.meta.incomplete = true;
-  }
+  context_.layout->load(o, replaying);
   return o;
-}
-
-void ObjectCache::read_meta(const Object& o) {
-  context_.disk(DiskOp::Kind::read, meta_file(o.key), make_tag(Tag::load, o.id), 0, meta_file_bytes);
 }
 
 std::uint64_t ObjectCache::files_to_create() const {
@@ -55,34 +43,15 @@ std::uint64_t ObjectCache::files_to_create() const {
 }
 
 bool ObjectCache::on_load(Object& o, DiskDone&& done, bool replaying) {
-  if (done.kind == DiskOp::Kind::sync) {
-    if (done.status == Status::ok || done.status == Status::not_found)
-      read_meta(o);
-    else
-      context_.fail("cannot sync the metadata of object " + to_string(o.key));
-    return false;
-  }
-  o.loaded = true;
-  if (done.status == Status::ok || done.status == Status::not_found) {
-    const auto slot = decode_meta_file(done.data.bytes(), o.key, o.meta);
-    o.exists = true;
-    if (SD_BUG(forget_origins)) o.meta.recent = {};
-    o.slots = {slot.value_or(MetaSlot{}), slot.has_value()};
-    // A slot torn by a crash belongs to an object that replay has already brought up to date; elsewhere it is damage.
-    if (!slot || (slot->other_lost && !replaying)) {
-      // Perhaps a first checkpoint that was cut short: then the journal still has the object from its creation on.
-      o.meta = {};
-      o.meta.torn = o.meta.incomplete = true;
-      if (!replaying)
-        context_.notice("object " + to_string(o.key) + " has lost its metadata; it must be recovered from other nodes");
-    }
-  } else if (!replaying) {
-    o.load_status = Status::io_error;
-    context_.notice("object " + to_string(o.key) + ": cannot read its metadata");
-  } else {
-    context_.fail("cannot read the metadata of object " + to_string(o.key));
-  }
-  return !replaying;
+  context_.layout->on_load(o, std::move(done), replaying);
+  return o.loaded && !replaying;
+}
+
+void ObjectCache::lose_metadata(Object& o, bool silently) {
+  o.meta = {};
+  o.meta.torn = o.meta.incomplete = true;
+  if (!silently)
+    context_.notice("object " + to_string(o.key) + " has lost its metadata; it must be recovered from other nodes");
 }
 
 void ObjectCache::settle(Object& o) {
@@ -92,7 +61,8 @@ void ObjectCache::settle(Object& o) {
     return;
   }
   lru_add(o);
-  while (idle_ > context_.options.meta_cache) release(*oldest_);
+  const std::uint32_t& counted = context_.has_extents() ? context_.counts.loaded_objects : idle_;
+  while (idle_ > 0 && counted > context_.options.meta_cache) release(*oldest_);
 }
 
 void ObjectCache::release(Object& o) {
@@ -102,7 +72,8 @@ void ObjectCache::release(Object& o) {
   Entry& entry = *o.entry;
   entry.allocation = allocation_of(entry);
   entry.object = nullptr;
-  if (!o.exists && o.load_status == Status::ok && !entry.object_file && !entry.meta_file) entries_.erase(o.key);
+  if (!o.exists && o.load_status == Status::ok && !entry.object_file && !entry.meta_file && !entry.stored)
+    entries_.erase(o.key);
   const std::uint32_t id = o.id;
   o = Object{};
   o.id = id;

@@ -21,6 +21,7 @@ class ObjectCache {
   const std::map<ObjectKey, Entry>& entries() const { return entries_; }
   Entry* find(ObjectKey key);
   Entry& entry(ObjectKey key) { return entries_[key]; }  // makes one
+  void erase(ObjectKey key) { entries_.erase(key); }     // only if it is not in memory
   VersionTable& versions() { return versions_; }
 
   // The object in memory; not `loaded` while its metadata are read. Whoever calls this ends with settle().
@@ -31,6 +32,8 @@ class ObjectCache {
   // What the disk said of the metadata. `replaying`: the journal has yet to say what happened since they were written.
   // False: nothing may go on with the object now.
   bool on_load(Object& o, DiskDone&& done, bool replaying);
+  // The object exists, but nothing is known about it.
+  void lose_metadata(Object& o, bool silently);
   // May forget the object: the last thing that is done with one.
   void settle(Object& o);
   // After settle: frees its place in the cache now instead of last.
@@ -42,7 +45,6 @@ class ObjectCache {
 
  private:
   Object& allocate();
-  void read_meta(const Object& o);
   void release(Object& o);
   void lru_add(Object& o);
   void lru_remove(Object& o);

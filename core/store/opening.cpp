@@ -5,10 +5,11 @@
 #include <utility>
 
 #include "core/base/assert.hpp"
-#include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
+#include "core/base/runs.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/store/layout.hpp"
 
 namespace sd::store_detail {
 
@@ -23,9 +24,12 @@ constexpr unsigned max_reads = 4;               // of one place of the journal
 
 void Opening::start() {
   SD_ASSERT(context_.disk_in_flight == 0, "nothing is under way when a store opens");
-  listing_.answers = 3;
-  context_.disk(DiskOp::Kind::list, {FileKind::object, 0, 0}, make_tag(Tag::list_objects, 0));
-  context_.disk(DiskOp::Kind::list, {FileKind::object_meta, 0, 0}, make_tag(Tag::list_metas, 0));
+  listing_.answers = 1;
+  if (!context_.has_extents()) {
+    listing_.answers += 2;
+    context_.disk(DiskOp::Kind::list, {FileKind::object, 0, 0}, make_tag(Tag::list_objects, 0));
+    context_.disk(DiskOp::Kind::list, {FileKind::object_meta, 0, 0}, make_tag(Tag::list_metas, 0));
+  }
   context_.evict(journal_file(), make_tag(Tag::evict_journal, 0), SD_BUG(cached_journal));
 }
 
@@ -55,6 +59,7 @@ void Opening::on_disk(Tag tag, DiskDone&& done) {
 }
 
 void Opening::advance() {
+  if (stage_ == Stage::loading && context_.layout->opened()) loaded();
   if (!scanning()) return;
   write_back_.advance();
   if (write_back_.idle() && write_back_.round_asked_for()) {
@@ -89,9 +94,19 @@ void Opening::listed() {
         "start that version");
     return;
   }
+  if (found && found->extents.has_value() != context_.has_extents())
+    return context_.fail("its journal belongs to another kind of store");
+  if (!found && context_.has_extents() && !is_zero(listing_.super_blocks.bytes()))
+    return context_.fail("cannot open the extent store: both superblocks are damaged");
   listing_ = {};
   if (found) super_ = *found;
-  if (!found || SD_BUG(journal_skip_replay)) {
+  is_new_ = !found || SD_BUG(journal_skip_replay);
+  stage_ = Stage::loading;  // advance() goes on from here
+  context_.layout->open(super_, is_new_);
+}
+
+void Opening::loaded() {
+  if (is_new_) {
     if (!cache_.entries().empty())
       context_.notice("there is no readable journal; updates that were not yet in object files are lost");
     begin_format();
@@ -100,7 +115,7 @@ void Opening::listed() {
   stage_ = Stage::syncing;
   syncs_left_ = 2;
   context_.disk(DiskOp::Kind::sync_directory, journal_file(), make_tag(Tag::open_sync, 0));
-  context_.disk(DiskOp::Kind::sync_directory, {FileKind::object, 0, 0}, make_tag(Tag::open_sync, 0));
+  context_.disk(DiskOp::Kind::sync_directory, context_.layout->data_file({}), make_tag(Tag::open_sync, 0));
 }
 
 // --- a new journal
@@ -190,6 +205,7 @@ void Opening::begin_scan() {
   scan_.sequence = super_.tail_sequence;
   scan_.link = super_.tail_link;
   placed_ = super_.placed_sequence;
+  if (context_.has_extents()) reserving_ = scan_;
 }
 
 // Whether the window holds these bytes of the area; if not it is being read.
@@ -226,6 +242,7 @@ void Opening::on_window(DiskDone&& done) {
 }
 
 void Opening::scan() {
+  if (!reserve_direct_data()) return;
   while (scanning()) {
     if (found_.any) {
       if (!check_placed() || !replay_batch()) return;
@@ -310,12 +327,39 @@ bool Opening::look_ahead() {
 
 // --- data that records name
 
+// Of the batch that was found. False as soon as `accept` returns false.
+bool Opening::each_direct_data(auto&& accept) const {
+  return std::ranges::all_of(found_.batch.records, [&](const journal::Record& record) {
+    if (!record.direct) return record.kind != journal::Kind::place || !super_.extents;
+    const auto payload = found_.payload.bytes().subspan(std::size_t{record.crc_at} * block_size,
+                                                        std::size_t{record.crc_count} * block_size);
+    return super_.extents && accept(DirectData(record, payload));
+  });
+}
+
+// Replay allocates blocks, and must not take any that a later record names. False while the journal is being read.
+bool Opening::reserve_direct_data() {
+  while (reserving_) {
+    const Look seen =
+        look(*reserving_, true, [this](const auto& header, auto bytes) { return take_batch(header, bytes); });
+    if (seen == Look::reading) return false;
+    reserving_.reset();
+    if (seen == Look::nothing) break;
+    each_direct_data([&](const DirectData& data) {
+      context_.layout->reserve(data);
+      return true;
+    });
+    reserving_ = Scan{found_.end, found_.header.sequence + 1, found_.link};
+  }
+  return true;
+}
+
 // True if the batch that was found may be replayed. False while its data are being looked at. If they are not there the
 // journal ends before it.
 bool Opening::check_placed() {
   for (; check_.record < found_.batch.records.size(); ++check_.record) {
     const journal::Record& record = found_.batch.records[check_.record];
-    if (record.kind == journal::Kind::place && found_.header.sequence > placed_ && !SD_BUG(believe_placed)) {
+    if (record.names_new_data() && found_.header.sequence > placed_ && !SD_BUG(believe_placed)) {
       if (!look_ahead()) return false;
       if (found_.header.sequence > placed_) {
         if (!check_.in_flight) check(record);
@@ -331,11 +375,15 @@ bool Opening::check_placed() {
 void Opening::check(const journal::Record& record) {
   check_.in_flight = true;
   const std::uint64_t tag = make_tag(Tag::check, 0);
-  if (check_.synced)
-    context_.disk(DiskOp::Kind::read, object_file(record.key), tag, std::uint64_t{record.first} * block_size,
-                  record.count * block_size);
-  else
-    context_.evict(object_file(record.key), tag, SD_BUG(cached_placed));
+  const FileId file = context_.layout->data_file(record.key);
+  if (!check_.synced && !context_.has_extents()) return context_.evict(file, tag, SD_BUG(cached_placed));
+  const extent::Range range = checked_data().find(check_.block, record.count);
+  context_.disk(DiskOp::Kind::read, file, tag, context_.layout->offset_of(range.first),
+                static_cast<std::uint32_t>(range.count * block_size));
+}
+
+DirectData Opening::checked_data() const {
+  return {found_.batch.records[check_.record], found_.payload.bytes().subspan(check_.payload_at)};
 }
 
 void Opening::on_check(DiskDone&& done) {
@@ -346,14 +394,19 @@ void Opening::on_check(DiskDone&& done) {
     return;
   }
   const journal::Record& record = found_.batch.records[check_.record];
-  Reader wanted(found_.payload.bytes().subspan(check_.payload_at, block_size));
+  const DirectData wanted = checked_data();
+  const auto count = static_cast<std::uint32_t>(wanted.find(check_.block, record.count).count);
   // What cannot be read is damage, and is found again by who reads it.
-  bool there = done.status == Status::io_error || done.data.size() == std::size_t{record.count} * block_size;
+  bool there = done.status == Status::io_error || done.data.size() == std::size_t{count} * block_size;
   for (std::size_t at = 0; there && at < done.data.size(); at += block_size)
-    there = crc32c(done.data.bytes().subspan(at, block_size)) == wanted.u32();
+    there = crc32c(done.data.bytes().subspan(at, block_size)) ==
+            wanted.checksum(check_.block + static_cast<std::uint32_t>(at / block_size));
   if (there) {
+    check_.block += count;
+    if (check_.block < record.count) return;
+    check_.block = 0;
     check_.any = true;
-    check_.payload_at += block_size;
+    check_.payload_at += std::size_t{record.crc_count} * block_size;
     check_.synced = false;
     ++check_.record;
     return;
@@ -366,7 +419,7 @@ void Opening::on_check(DiskDone&& done) {
 
 // True when the superblock says that all that was looked at was right. False while it is being written.
 bool Opening::note_checked() {
-  if (checked_ <= placed_ || SD_BUG(believe_placed)) return true;
+  if (!must_mirror_ && (checked_ <= placed_ || SD_BUG(believe_placed))) return true;
   if (!std::exchange(noting_, true)) {
     DiskOp super = journal_.same_super();
     super.tag = make_tag(Tag::note, 0);
@@ -384,7 +437,7 @@ void Opening::on_note(const DiskDone& done) {
     context_.disk(DiskOp::Kind::sync, journal_file(), make_tag(Tag::note, 0));
     return;
   }
-  noting_ = false;
+  noting_ = must_mirror_ = false;
   placed_ = std::max(placed_, journal_.super().placed_sequence);
   if (stage_ == Stage::noting) finish();
 }
@@ -399,7 +452,7 @@ bool Opening::take_batch(const journal::Header& header, std::span<const std::byt
   found_.header = header;
   found_.end = header.position + header.total_bytes();
   found_.payload = window_.data.part(header.position - window_.position + header.header_bytes, header.payload_bytes);
-  return true;
+  return each_direct_data([&](const DirectData& data) { return data.is_valid(super_.extents->data_blocks); });
 }
 
 // False while metadata that the batch needs are being read.
@@ -434,15 +487,11 @@ void Opening::replay_record(const journal::Record& record, const Slice& data) {
     replay_pending(o, record, data);
     return;
   }
+  if (context_.layout->covers(o, sequence)) return changes_.touch(o, record, sequence);
   // An object that was there when the tail was last moved, and now has no files.
   const bool begins = record.creates || record.kind == journal::Kind::drop ||
                       (record.kind == journal::Kind::settle && record.version == Version{});
   if (!o.exists && !begins && record.kind != journal::Kind::remove) o.exists = o.meta.torn = o.meta.incomplete = true;
-  const MetaSlot& slot = o.slots.newest;
-  if (o.slots.valid && slot.journal_id == super_.journal_id && slot.through >= sequence) {
-    changes_.touch(o, record, sequence);  // the slot has it already
-    return;
-  }
   note_lost_changes(o, record);
   changes_.absorb(o, record, sequence, std::span(found_.batch.crcs).subspan(record.crc_at, record.crc_count),
                   {&data, data.empty() ? 0u : 1u});
@@ -572,6 +621,7 @@ void Opening::finish() {
   if (!note_checked()) return;
   stage_ = Stage::done;
   check_pending();
+  context_.layout->end_replay();
   for (const auto& [key, entry] : cache_.entries())
     if (entry.object_file && !entry.meta_file) drop_or_report(key, entry);
 }

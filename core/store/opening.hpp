@@ -1,7 +1,7 @@
 // Opening: find the objects, make a journal or replay the one that is there.
 //
-//   listing -> formatting -----------------------------------------> done
-//           -> syncing -> scanning -> erasing -> probing -> noting -> done
+//   listing -> loading -> formatting -------------------------------> noting -> done
+//                      -> syncing -> scanning -> erasing -> probing -> noting -> done
 //
 // The journal, and each file that replay reads, is first synced and dropped from the page cache (sync_and_evict), so
 // replay sees only durable data, even after a failed sync. Object data that an earlier incarnation did not sync are
@@ -44,7 +44,7 @@ class Opening {
   bool done() const { return stage_ == Stage::done; }
 
  private:
-  enum class Stage : std::uint8_t { listing, formatting, syncing, scanning, erasing, probing, noting, done };
+  enum class Stage : std::uint8_t { listing, loading, formatting, syncing, scanning, erasing, probing, noting, done };
   static constexpr std::uint64_t nowhere = UINT64_MAX;
   struct Listing {
     std::uint32_t answers = 0;  // still to come
@@ -80,6 +80,7 @@ class Opening {
     std::size_t record = 0;  // looked at now
     std::size_t payload_at = 0;
     bool in_flight = false;
+    std::uint32_t block = 0;  // of the record
     bool synced = false;
     bool any = false;  // the data of some record were checked
   };
@@ -103,6 +104,10 @@ class Opening {
 
   void on_listing(DiskDone&& done, Tag tag);
   void listed();
+  void loaded();
+  bool reserve_direct_data();
+  bool each_direct_data(auto&& accept) const;
+  DirectData checked_data() const;
   void begin_format();
   void format_step();
   void format_next(DiskOp&& op);
@@ -155,6 +160,9 @@ class Opening {
   Window window_;
   Scan scan_;
   Found found_;
+  bool is_new_ = false;
+  bool must_mirror_ = context_.has_extents();  // the other superblock may be older, or damaged
+  std::optional<Scan> reserving_;
   Scan ahead_;
   bool looked_ahead_ = false;
   std::uint64_t placed_ = 0;  // what batches up to this one name is known to be durable

@@ -188,8 +188,8 @@ Executed Operations::acknowledge(const Object& o, const Op& op) {
   return Executed::done;
 }
 
-bool Operations::admit(const Object& o, std::size_t records, std::size_t blocks) {
-  if (others_came_first() || !admit_bytes(blocks)) return false;
+bool Operations::admit(const Object& o, const Op& op, std::size_t records, std::size_t blocks) {
+  if (others_came_first() || !admit_bytes(blocks) || !admit_to_layout(o, op, blocks)) return false;
   if (!o.dirty && changes_.dirty_objects() >= context_.options.max_dirty_objects) {
     write_back_.want_checkpoint();
     return false;
@@ -198,12 +198,18 @@ bool Operations::admit(const Object& o, std::size_t records, std::size_t blocks)
 }
 
 // An update that will be pending changes nothing that a checkpoint would have to write.
-bool Operations::admit_pending(std::size_t records, std::size_t blocks) {
-  return !others_came_first() && admit_bytes(blocks) &&
+bool Operations::admit_pending(const Object& o, const Op& op, std::size_t records, std::size_t blocks) {
+  return !others_came_first() && admit_bytes(blocks) && admit_to_layout(o, op, blocks) &&
          admit_to_journal(records, blocks, pending_.carry_bytes(records, blocks));
 }
 
 bool Operations::others_came_first() const { return !blocked_.empty() && !running_blocked_; }
+
+bool Operations::admit_to_layout(const Object& o, const Op& op, std::size_t blocks) {
+  admission_ = context_.layout->admit(o, op, blocks);
+  if (admission_ == Admission::after_checkpoint) write_back_.want_checkpoint();
+  return admission_ == Admission::ok;
+}
 
 // A round frees memory, but for what is pending.
 bool Operations::admit_bytes(std::size_t blocks) {
@@ -223,13 +229,13 @@ bool Operations::admit_to_journal(std::size_t records, std::size_t blocks, std::
 }
 
 bool Operations::is_short_of_space() const {
-  return write_back_.disk_full() || context_.space.left() < context_.options.reserve_bytes;
+  return write_back_.disk_full() || space_left() < context_.options.reserve_bytes;
 }
 
 // A trim frees space in the end, but may need an index block or a copy of the data beside it first.
 bool Operations::has_space_for_trim(const Op& op) const {
   const std::uint64_t kept = context_.options.reserve_bytes / (op.key.oid.is_data() ? 2 : 16);
-  return op.trims && !write_back_.disk_full() && context_.space.left() >= kept;
+  return op.trims && !write_back_.disk_full() && space_left() >= kept;
 }
 
 bool Operations::refuse_for_space(const Object& o, std::uint32_t first, std::uint32_t count) const {
@@ -237,14 +243,19 @@ bool Operations::refuse_for_space(const Object& o, std::uint32_t first, std::uin
 }
 
 void Operations::emit(Object& o, journal::Record record, std::span<const Slice> slices) {
+  const Slice direct = context_.layout->write_direct(o, record, slices);
+  record.direct = !direct.empty();
+  if (record.direct) slices = {&direct, 1};
   const auto crcs = journal_.append(record, slices);
-  changes_.absorb(o, record, journal_.next_sequence(), crcs, slices);
+  if (record.pending)
+    changes_.keep(o, record, journal_.end(), crcs, slices);
+  else
+    changes_.absorb(o, record, journal_.next_sequence(), crcs, slices);
 }
 
 void Operations::emit_pending(Object& o, journal::Record record, std::span<const Slice> slices) {
   record.pending = true;
-  const auto crcs = journal_.append(record, slices);
-  changes_.keep(o, record, journal_.end(), crcs, slices);
+  emit(o, record, slices);
 }
 
 Executed Operations::execute(Object& o, Op& op) {
@@ -275,13 +286,15 @@ Executed Operations::execute(Object& o, Op& op) {
     case OpKind::chunks_since: answer_chunks_since(o, op); return Executed::done;
     default: break;
   }
+  admission_ = Admission::ok;
   const Executed result = execute_update(o, op);
+  const bool full = write_back_.disk_full() || admission_ >= Admission::no_space;
   // What is settled has been promised its space.
-  if (result == Executed::parked && write_back_.disk_full() && op.kind != OpKind::settle) {
+  if (result == Executed::parked && full && op.kind != OpKind::settle) {
     o.edges.blocks.clear();
     o.placing.step = Placing::Step::no;
     refuse(o, op, Status::no_space);
-    context_.fx->done.back().journal_full = true;
+    context_.fx->done.back().journal_full = admission_ != Admission::no_space;
     return Executed::done;
   }
   if (result == Executed::done) {
@@ -391,7 +404,7 @@ Executed Operations::execute_write(Object& o, Op& op) {
   }
   if (!range.edges.empty() && !reads_.fetch_edges(o, range.edges)) return Executed::waiting;
   if (o.edges.status != Status::ok) return refuse_for_edges(o, op);
-  if (!admit(o, 1, count)) return Executed::parked;
+  if (!admit(o, op, 1, count)) return Executed::parked;
 
   journal::Record record = record_of(journal::Kind::write, op);
   record.creates = !o.exists;
@@ -411,7 +424,7 @@ Executed Operations::finish_fresh_write(Object& o, const Op& op) {
   o.placing.step = Placing::Step::no;
   if (const Status status = std::exchange(o.placing.status, Status::ok); status != Status::ok)
     return refuse(o, op, status);
-  if (!admit(o, 1, 1)) {
+  if (!admit(o, op, 1, 1)) {
     // A checkpoint must come first, and a new object's file may not be there before it.
     if (o.exists)
       o.placing.step = Placing::Step::written;
@@ -437,7 +450,7 @@ Executed Operations::execute_zero(Object& o, Op& op) {
   drop_edges(range, [&](std::uint32_t block) { return o.meta.is_allocated(block); });
   if (!range.edges.empty() && !reads_.fetch_edges(o, range.edges)) return Executed::waiting;
   if (o.edges.status != Status::ok) return refuse_for_edges(o, op);
-  if (!admit(o, 1 + range.edges.size(), range.edges.size())) return Executed::parked;
+  if (!admit(o, op, 1 + range.edges.size(), range.edges.size())) return Executed::parked;
 
   // One batch holds all the records, so they happen together.
   journal::Record record = record_of(journal::Kind::zero, op);
@@ -465,7 +478,7 @@ bool Operations::fetch_newest(Object& o, std::span<const std::uint32_t> blocks) 
   boost::container::small_vector<std::uint32_t, 4> settled;
   for (const auto block : blocks) {
     const PendingPart* part = newest_part(o, block);
-    if (!part)
+    if (!part || part->record.direct)
       settled.push_back(block);
     else if (!o.edges.has(block))
       o.edges.blocks.push_back({block, part->record.kind == journal::Kind::zero ? context_.zeros.part(0, block_size)
@@ -516,7 +529,7 @@ Executed Operations::execute_prepare(Object& o, Op& op) {
   }
   if (!fetch_newest(o, needed)) return Executed::waiting;
   if (o.edges.status != Status::ok) return refuse_for_edges(o, op);
-  if (!admit_pending(1, count)) return Executed::parked;
+  if (!admit_pending(o, op, 1, count)) return Executed::parked;
 
   journal::Record record = record_of(journal::Kind::write, op);
   record.first = static_cast<std::uint16_t>(range.first);
@@ -541,7 +554,7 @@ Executed Operations::execute_prepare_zero(Object& o, Op& op) {
     return refuse_prepare(o, op, status);
   if (!fetch_newest(o, range.edges)) return Executed::waiting;
   if (o.edges.status != Status::ok) return refuse_for_edges(o, op);
-  if (!admit_pending(1 + edges, edges)) return Executed::parked;
+  if (!admit_pending(o, op, 1 + edges, edges)) return Executed::parked;
 
   journal::Record record = record_of(journal::Kind::zero, op);
   record.first = static_cast<std::uint16_t>(range.first);
@@ -593,7 +606,7 @@ Executed Operations::execute_prepare_sparse(Object& o, Op& op) {
   if (status == Status::ok && new_blocks > 0 && is_short_of_space() && !has_space_for_trim(op))
     status = Status::no_space;
   if (status != Status::ok) return refuse_prepare(o, op, status);
-  if (!admit_pending(parts.size(), blocks)) return Executed::parked;
+  if (!admit_pending(o, op, parts.size(), blocks)) return Executed::parked;
 
   context_.space.spent += std::uint64_t{new_blocks} * block_size;
   for (const Part& part : parts) {
@@ -613,7 +626,7 @@ Executed Operations::execute_settle(Object& o, const Op& op) {
   const bool settles = op.version > o.meta.version;
   const bool drops = op.mask != 0 && newest_version(o) > std::max(op.version, o.meta.version);
   if (!settles && !drops) return acknowledge(o, op);
-  if (!admit(o, 1, 0)) return Executed::parked;
+  if (!admit(o, op, 1, 0)) return Executed::parked;
   journal::Record record = record_of(journal::Kind::settle, op);
   record.creates = settles && !o.exists;
   record.version = std::max(op.version, o.meta.version);
@@ -630,7 +643,7 @@ Executed Operations::execute_drop(Object& o, const Op& op) {
   if (op.version != o.meta.version && !is_pending(o, op.version)) return refuse(o, op, Status::behind);
   const Version newest = newest_version(o);
   if (newest <= op.version || newest.generation >= op.prev.generation) return acknowledge(o, op);
-  if (!admit(o, 1, 0)) return Executed::parked;
+  if (!admit(o, op, 1, 0)) return Executed::parked;
   journal::Record record = record_of(journal::Kind::drop, op);
   record.prev = {};
   emit(o, record, {});
@@ -642,7 +655,7 @@ Executed Operations::execute_drop(Object& o, const Op& op) {
 Executed Operations::execute_remove(Object& o, const Op& op) {
   if (!o.exists && o.pending.empty()) return acknowledge(o, op);
   if (op.mask != 0 && newest_version(o) > op.version && !o.meta.incomplete) return refuse(o, op, Status::behind);
-  if (!admit(o, 1, 0)) return Executed::parked;
+  if (!admit(o, op, 1, 0)) return Executed::parked;
   emit(o, record_of(journal::Kind::remove, op), {});
   return acknowledge(o, op);
 }
@@ -650,7 +663,7 @@ Executed Operations::execute_remove(Object& o, const Op& op) {
 Executed Operations::execute_begin_sync(Object& o, const Op& op) {
   const bool gets_version = o.meta.version == Version{} && op.version != Version{};
   if (!o.exists || !o.meta.incomplete || o.meta.torn || gets_version) {
-    if (!admit(o, 1, 0)) return Executed::parked;
+    if (!admit(o, op, 1, 0)) return Executed::parked;
     journal::Record record = record_of(journal::Kind::begin_sync, op);
     record.prev = o.meta.version;
     record.creates = !o.exists;
@@ -671,7 +684,7 @@ Executed Operations::execute_put_chunk(Object& o, Op& op) {
     if ((op.mask >> i & 1) != 0 && !o.meta.is_allocated(first + i)) ++new_blocks;
   if (new_blocks > 0 && is_short_of_space()) return refuse(o, op, Status::no_space);
   if (placer_.may_place(o, op)) return placer_.place(o, op);
-  if (!admit(o, 2, blocks + (op.lost != 0))) return Executed::parked;
+  if (!admit(o, op, 2, blocks + (op.lost != 0))) return Executed::parked;
   o.placing.chunks &= ~(1ull << op.offset);
   journal::Record record = record_of(journal::Kind::chunk, op);
   record.first = static_cast<std::uint16_t>(first);
@@ -696,7 +709,7 @@ Executed Operations::execute_put_chunk(Object& o, Op& op) {
 Executed Operations::execute_end_sync(Object& o, Op& op) {
   if (!o.being_copied) return refuse(o, op, o.exists && o.meta.incomplete ? Status::unavailable : Status::invalid);
   if (!placer_.sync(o)) return Executed::waiting;
-  if (!admit(o, 1, meta_slot_bytes / block_size)) return Executed::parked;
+  if (!admit(o, op, 1, meta_slot_bytes / block_size)) return Executed::parked;
   journal::Record record;
   record.kind = journal::Kind::end_sync;
   record.key = op.key;
@@ -713,7 +726,7 @@ Executed Operations::execute_repair(Object& o, Op& op) {
   if (!o.exists || !o.meta.is_allocated(block) ||
       (o.meta.block_crc[block] != crc32c(op.data.bytes()) && !SD_BUG(repair_unchecked)))
     return refuse(o, op, Status::behind);
-  if (!admit(o, 1, 1)) return Executed::parked;
+  if (!admit(o, op, 1, 1)) return Executed::parked;
   journal::Record record = record_of(journal::Kind::repair, op);
   record.version = o.meta.version;
   record.first = static_cast<std::uint16_t>(block);

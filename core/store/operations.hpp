@@ -10,6 +10,7 @@
 #include "core/store/changes.hpp"
 #include "core/store/fresh_writes.hpp"
 #include "core/store/journal_writer.hpp"
+#include "core/store/layout.hpp"
 #include "core/store/object_cache.hpp"
 #include "core/store/placer.hpp"
 #include "core/store/reads.hpp"
@@ -37,6 +38,7 @@ class Operations {
   // Executes what has room now.
   void run_blocked();
   std::uint32_t queued() const { return queued_; }
+  std::uint64_t space_left() const { return std::min(context_.space.left(), context_.layout->space_left()); }
   // Answers everything that waits: updates with `update`, the rest with `other`.
   void drop(Status update, Status other);
   // Names an invariant that does not hold; empty if all do.
@@ -65,9 +67,10 @@ class Operations {
   Executed refuse(const Object& o, const Op& op, Status status);
   Executed refuse_for_edges(Object& o, const Op& op);
   Executed acknowledge(const Object& o, const Op& op);
-  bool admit(const Object& o, std::size_t records, std::size_t blocks);
-  bool admit_pending(std::size_t records, std::size_t blocks);
+  bool admit(const Object& o, const Op& op, std::size_t records, std::size_t blocks);
+  bool admit_pending(const Object& o, const Op& op, std::size_t records, std::size_t blocks);
   bool others_came_first() const;
+  bool admit_to_layout(const Object& o, const Op& op, std::size_t blocks);
   bool admit_bytes(std::size_t blocks);
   bool admit_to_journal(std::size_t records, std::size_t blocks, std::uint64_t carry_bytes);
   Executed refuse_prepare(const Object& o, const Op& op, Status status);
@@ -96,6 +99,7 @@ class Operations {
   std::uint32_t queued_ = 0;
   std::deque<Object*> blocked_;
   bool running_blocked_ = false;
+  Admission admission_ = Admission::ok;  // of the update that is being executed
 };
 
 }  // namespace sd::store_detail

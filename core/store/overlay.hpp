@@ -23,6 +23,8 @@ class Overlay {
   // `data` is a whole number of blocks.
   void put(std::uint32_t first, Slice data);
   void punch(std::uint32_t first, std::uint32_t count);
+  // The overlay no longer has these blocks.
+  void erase(std::uint32_t first, std::uint32_t count) { carve(first, first + count); }
   // The extent that holds the block, a hole too, or null.
   const Extent* find(std::uint32_t block) const;
   // The bytes of one block; empty if the overlay does not have it.

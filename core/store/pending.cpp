@@ -5,6 +5,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/store/layout.hpp"
 
 namespace sd::store_detail {
 
@@ -47,7 +48,10 @@ journal::Point PendingUpdates::oldest() const {
 
 void PendingUpdates::discount_parts(const PendingUpdate& update) {
   total_.records -= update.parts.size();
-  for (const PendingPart& part : update.parts) total_.blocks -= part.crcs.size();
+  for (const PendingPart& part : update.parts) {
+    total_.blocks -= part.crcs.size();
+    if (part.record.direct) context_.layout->forget_pending(part.direct_data());
+  }
 }
 
 void PendingUpdates::leave(Object& o) {

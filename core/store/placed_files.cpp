@@ -50,6 +50,10 @@ void PlacedFiles::sync(std::uint64_t through) {
 void PlacedFiles::go_on() {
   while (cursor_ <= syncing_.size() && in_flight_ < context_.options.max_apply_ops) {
     const bool last = cursor_ == syncing_.size();
+    if (last && context_.has_extents() && !SD_BUG(placed_unsynced)) {
+      ++cursor_;
+      return;
+    }
     ++in_flight_;
     context_.disk(last ? DiskOp::Kind::sync_directory : DiskOp::Kind::sync,
                   last ? FileId{FileKind::object, 0, 0} : syncing_[cursor_].file, make_tag(Tag::sync_placed, 0));

@@ -12,6 +12,7 @@ using limits::block_size;
 using Step = Placing::Step;
 
 bool Placer::may_place(const Object& o, const Op& op) const {
+  if (context_.has_extents()) return false;
   const bool known_incomplete = o.last_sequence <= journal_.durable();
   const bool nothing_to_replay = o.data_sequence < journal_.tail_sequence() || SD_BUG(place_under_replay);
   return known_incomplete && nothing_to_replay && op.lost == 0 && !o.meta.torn && !o.frozen.in_round &&

@@ -7,6 +7,7 @@
 #include "core/base/crc32c.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/store/layout.hpp"
 #include "core/store/pending.hpp"
 
 namespace sd::store_detail {
@@ -40,7 +41,7 @@ void Reads::add_pieces(Read& r, std::uint32_t first, std::uint32_t count) {
 
 // Reads show the newest contents; what is copied to others is what is settled.
 bool Reads::shows_pending(const Read& r) {
-  return !r.object->pending.empty() && (r.purpose == Purpose::read || SD_BUG(pending_shown));
+  return !r.object->pending.empty() && (r.purpose != Purpose::read_chunk || SD_BUG(pending_shown));
 }
 
 // The longest run of blocks from `first` on that come from one place.
@@ -59,7 +60,10 @@ Reads::Piece Reads::next_piece(Read& r, std::uint32_t first, std::uint32_t end) 
   piece.count = 1;
   if (shows_pending(r)) {
     if (const PendingPart* part = newest_part(o, first)) {
-      if (part->record.kind == journal::Kind::write) piece.data = block_of(*part, first);
+      if (part->record.direct)
+        locate_pending(r, piece, *part, end);
+      else if (part->record.kind == journal::Kind::write)
+        piece.data = block_of(*part, first);
       return piece;
     }
     const std::uint32_t last = end;
@@ -79,12 +83,34 @@ Reads::Piece Reads::next_piece(Read& r, std::uint32_t first, std::uint32_t end) 
     take_lost_block(r, piece);
   } else {
     while (first + n < end && o.meta.is_allocated(first + n) && on_disk(first + n)) ++n;
-    piece.from_disk = true;
-    piece.crc_at = static_cast<std::uint32_t>(r.crcs.size());
+    const extent::Range range = context_.layout->find(o, first, n);
+    if (range.first == extent::no_address) {
+      take_lost_block(r, piece);
+      return piece;
+    }
+    locate(r, piece, range);
+    n = piece.count;
     r.crcs.insert(r.crcs.end(), o.meta.block_crc.begin() + first, o.meta.block_crc.begin() + first + n);
   }
   piece.count = n;
   return piece;
+}
+
+// The piece is the start of `range`. The caller adds its checksums. The scrub reads chunks, and must see the drive.
+void Reads::locate(Read& r, Piece& piece, extent::Range range) {
+  piece.data = context_.layout->peek(*r.object, range, r.purpose != Purpose::read_chunk);
+  piece.from_disk = piece.data.empty();
+  piece.address = range.first;
+  piece.count = static_cast<std::uint32_t>(range.count);
+  piece.crc_at = static_cast<std::uint32_t>(r.crcs.size());
+}
+
+void Reads::locate_pending(Read& r, Piece& piece, const PendingPart& part, std::uint32_t end) {
+  while (piece.first + piece.count < end && newest_part(*r.object, piece.first + piece.count) == &part) ++piece.count;
+  const DirectData data = part.direct_data();
+  const std::uint32_t index = piece.first - part.record.first;
+  locate(r, piece, data.find(index, piece.count));
+  for (std::uint32_t i = 0; i < piece.count; ++i) r.crcs.push_back(data.checksum(index + i));
 }
 
 // An allocated block in a hole of the newest overlay that has it is lost: see LostBlocks. The file is not asked, since
@@ -124,8 +150,8 @@ void Reads::start_piece(Read& r, std::size_t index) {
   const Piece& piece = r.pieces[index];
   ++r.outstanding;
   ++r.object->reads.in_flight[r.generation];
-  context_.disk(DiskOp::Kind::read, object_file(r.object->key), make_tag(Tag::read, r.id, index),
-                std::uint64_t{piece.first} * block_size, piece.count * block_size);
+  context_.disk(DiskOp::Kind::read, context_.layout->data_file(r.object->key), make_tag(Tag::read, r.id, index),
+                context_.layout->offset_of(piece.address), piece.count * block_size);
 }
 
 void Reads::read(Object& o, std::uint64_t ticket, std::uint32_t offset, std::uint32_t length) {
@@ -159,7 +185,7 @@ void Reads::read_chunk(Object& o, std::uint64_t ticket, std::uint32_t chunk) {
 
 bool Reads::fetch_edges(Object& o, std::span<const std::uint32_t> blocks) {
   for (const auto b : blocks)
-    if (o.meta.is_allocated(b) && is_in_hole(o, b) && !should_hold_zeros(o, b)) {
+    if (o.meta.is_allocated(b) && is_in_hole(o, b) && !should_hold_zeros(o, b) && !newest_part(o, b)) {
       o.edges.status = Status::damaged;
       return true;
     }
@@ -167,6 +193,10 @@ bool Reads::fetch_edges(Object& o, std::span<const std::uint32_t> blocks) {
   boost::container::small_vector<std::uint32_t, 4> wanted;  // from the file, in ascending order
   for (const auto b : blocks) {
     if (o.edges.has(b)) continue;
+    if (newest_part(o, b)) {
+      wanted.push_back(b);
+      continue;
+    }
     if (!o.meta.is_allocated(b) || is_in_hole(o, b)) {
       o.edges.blocks.push_back({b, context_.zeros.part(0, block_size)});
       continue;
@@ -189,7 +219,8 @@ bool Reads::fetch_edges(Object& o, std::span<const std::uint32_t> blocks) {
   if (!r) return true;
   o.queue.busy = true;
   start(*r);
-  return false;
+  if (r->outstanding == 0) complete(*r);
+  return !o.queue.busy;
 }
 
 // What cannot be read together may be readable in part.
@@ -204,6 +235,7 @@ void Reads::read_one_by_one(Read& r, std::uint32_t index) {
       piece.first = whole.first + i;
       piece.count = 1;
       piece.from_disk = true;
+      piece.address = whole.address + i;
       piece.crc_at = whole.crc_at + i;
     }
     start_piece(r, at);
@@ -262,6 +294,7 @@ void Reads::check(Read& r, Piece& piece, Slice&& data) {
   piece.data = std::move(data);
   if (piece.data.size() > std::size_t{piece.count} * block_size)
     piece.data.shrink(std::size_t{piece.count} * block_size);
+  if (bad == 0 && r.purpose != Purpose::read_chunk) context_.layout->cache(piece.address, piece.data);
 }
 
 // Of a chunk with damaged blocks: what is good, and what the others should be.

@@ -39,6 +39,7 @@ class Reads {
     std::uint32_t count = 0;
     Slice data;  // empty: zeros, or not yet read
     bool from_disk = false;
+    std::uint64_t address = 0;
     std::uint32_t crc_at = 0;  // the expected checksums in `crcs`
   };
   struct Chunk {
@@ -67,6 +68,8 @@ class Reads {
   Read& begin(Object& o, Purpose purpose);
   void add_pieces(Read& r, std::uint32_t first, std::uint32_t count);
   Piece next_piece(Read& r, std::uint32_t first, std::uint32_t end);
+  void locate(Read& r, Piece& piece, extent::Range range);
+  void locate_pending(Read& r, Piece& piece, const PendingPart& part, std::uint32_t end);
   static bool shows_pending(const Read& r);
   static bool is_in_hole(const Object& o, std::uint32_t block);
   bool should_hold_zeros(const Object& o, std::uint32_t block) const;

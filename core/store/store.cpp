@@ -8,6 +8,8 @@
 
 #include "core/base/assert.hpp"
 #include "core/store/census.hpp"
+#include "core/store/extent_layout.hpp"
+#include "core/store/file_layout.hpp"
 #include "core/store/opening.hpp"
 #include "core/store/operations.hpp"
 #include "core/store/store_invariants.hpp"
@@ -35,7 +37,13 @@ struct Parts {
         placer(context, journal, write_back.directories()),
         fresh_writes(context, cache, journal, placer),
         operations(context, cache, journal, pending, changes, write_back, reads, placer, fresh_writes),
-        census(context, cache) {}
+        census(context, cache) {
+    if (context.has_extents())
+      layout = std::make_unique<store_detail::ExtentLayout>(context, cache, journal, pending, changes);
+    else
+      layout = std::make_unique<store_detail::FileLayout>(context, cache, journal, write_back.directories());
+    context.layout = layout.get();
+  }
 
   store_detail::ObjectCache cache;
   store_detail::JournalWriter journal;
@@ -47,6 +55,7 @@ struct Parts {
   store_detail::FreshWrites fresh_writes;
   store_detail::Operations operations;
   store_detail::Census census;
+  std::unique_ptr<store_detail::Layout> layout;
 };
 
 bool in_object(std::uint64_t offset, std::uint64_t length) {
@@ -76,6 +85,7 @@ struct Store::Impl {
     context.fx = &effects;
     work();
     pump();
+    note_failure();
     context.fx = nullptr;
   }
 
@@ -156,7 +166,8 @@ void Store::Impl::pump() {
 }
 
 void Store::Impl::run_rounds() {
-  auto& [cache, journal, pending, changes, write_back, reads, placer, fresh_writes, operations, census] = *parts;
+  auto& [cache, journal, pending, changes, write_back, reads, placer, fresh_writes, operations, census, layout] =
+      *parts;
   while (running()) {
     write_back.advance();
     operations.run_blocked();
@@ -240,6 +251,9 @@ void Store::Impl::on_disk(Tag tag, std::uint32_t low, std::uint32_t middle, Disk
       return;
     case Tag::job: parts->write_back.on_job(low, done); return;
     case Tag::versions: parts->cache.versions().on_disk(done); return;
+    case Tag::direct:
+    case Tag::log:
+    case Tag::discard: parts->layout->on_disk(tag, low, std::move(done)); return;
     default: break;
   }
   SD_ASSERT(opening, "only an opening asks for these");
@@ -258,6 +272,9 @@ Store::Store(StoreOptions options, BufferPool& pool, std::uint64_t seed) {
             "a metadata slot has room for what is remembered");
   SD_ASSERT(options.max_pending > 0 && options.max_pending_bytes <= max_pending_bytes_limit,
             "a batch has room for all that is pending");
+  SD_ASSERT(options.extent_bytes == 0 || options.extent_bytes >= min_extent_bytes,
+            "an extent store has room for its log");
+  if (options.extent_bytes > 0) store_detail::ExtentLayout::divide_memory(options);
   impl_ = std::make_unique<Impl>(options, pool, seed);
 }
 Store::~Store() = default;
@@ -270,7 +287,7 @@ void Store::set_space(std::uint64_t free_bytes, std::uint64_t, std::uint64_t fre
   impl_->context.space = {free_bytes, parts.changes.bytes() + parts.pending.bytes(), free_inodes,
                           parts.cache.files_to_create()};
 }
-std::uint64_t Store::space_left() const { return impl_->context.space.left(); }
+std::uint64_t Store::space_left() const { return impl_->parts->operations.space_left(); }
 
 void Store::open(Time now, StoreEffects& effects) {
   SD_ASSERT(impl_->state == Impl::State::fresh, "a store is opened once");
@@ -355,13 +372,16 @@ void Store::checkpoint(Time now, StoreEffects& effects) {
 void Store::tick(Time now, StoreEffects& effects) {
   impl_->enter(now, effects, [&] {
     if (impl_->running() || impl_->opening) impl_->parts->write_back.tick();
-    if (impl_->running()) impl_->parts->census.tick();
+    if (!impl_->running()) return;
+    impl_->parts->census.tick();
+    impl_->parts->layout->tick();
   });
 }
 
 Time Store::next_deadline() const {
   const Parts& parts = *impl_->parts;
-  if (impl_->running()) return std::min(parts.write_back.next_deadline(), parts.census.next_deadline());
+  if (impl_->running())
+    return std::min({parts.write_back.next_deadline(), parts.census.next_deadline(), parts.layout->next_deadline()});
   return impl_->opening && impl_->opening->scanning() ? parts.write_back.next_deadline() : never;
 }
 
@@ -430,6 +450,7 @@ StoreStats Store::stats() const {
   s.dirty_objects = static_cast<std::uint32_t>(parts.changes.dirty_objects() + parts.write_back.checkpointed_objects());
   s.queued_ops = parts.operations.queued();
   s.disk_in_flight = impl_->context.disk_in_flight;
+  parts.layout->describe(s);
   return s;
 }
 
@@ -440,6 +461,10 @@ StoreObservation observe(const Store& store) {
   const auto& journal = impl.parts->journal;
   return {store.failed(),          impl.opened,        journal.completed(), journal.durable(), journal.next_sequence(),
           journal.tail_sequence(), journal.relied_on()};
+}
+
+std::string_view check_space(const Store& store) {
+  return store.ready() ? store.impl_->parts->layout->check_space() : "";
 }
 
 std::string_view check_state(const Store& store) {

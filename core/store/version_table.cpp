@@ -112,6 +112,7 @@ void VersionTable::discard() {
 
 bool VersionTable::load(const JournalWriter& journal) {
   if (in_flight_) return false;
+  if (context_.has_extents()) discard();  // its log has the versions
   if (step_ == Step::evict && large()) {
     crc_ = first_version_crc(journal.super().journal_id);
     replayed_ = journal.next_sequence() - 1;

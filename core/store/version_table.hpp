@@ -37,7 +37,7 @@ class VersionTable {
   void list(const StoreCall& call, std::uint64_t completed);
   // The object leaves memory.
   void note(Object& o);
-  void allow() { allowed_ = true; }
+  void allow() { allowed_ = !context_.has_extents(); }
 
   // After replay. Call it again after each on_disk until it returns true.
   bool load(const JournalWriter& journal);

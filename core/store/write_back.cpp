@@ -4,17 +4,12 @@
 
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/store/layout.hpp"
 
 namespace sd::store_detail {
 
-using limits::block_size;
-
 namespace {
 
-constexpr std::size_t max_slices_per_op = 256;
-// Neighbours are joined until a write is this large. More gains little, and page caches keep what was written at once
-// as one large folio, of which ext4 then visits every block for each small write.
-constexpr std::uint32_t max_blocks_per_op = 16;
 constexpr Time retry_delay = seconds(1);
 constexpr std::uint32_t max_removals = 256;  // files, before each retry
 
@@ -22,7 +17,7 @@ constexpr std::uint32_t max_removals = 256;  // files, before each retry
 
 bool WriteBack::checkpoint_wanted() const {
   return wants_.checkpoint || journal_.more_than_half_full() ||
-         changes_.dirty_objects() * 2 >= context_.options.max_dirty_objects;
+         changes_.dirty_objects() * 2 >= context_.options.max_dirty_objects || context_.layout->wants_checkpoint();
 }
 
 bool WriteBack::round_wanted() const {
@@ -32,7 +27,8 @@ bool WriteBack::round_wanted() const {
 void WriteBack::begin(bool replaying) {
   SD_ASSERT(idle() && journal_.nothing_pending(), "a round begins between batches");
   bool with_checkpoint = !replaying && checkpoint_wanted();
-  if (changes_.nothing_dirty() && changes_.nothing_unapplied() && journal_.used() == 0 && !cache_.versions().due())
+  if (changes_.nothing_dirty() && changes_.nothing_unapplied() && journal_.used() == 0 && !cache_.versions().due() &&
+      !context_.layout->wants_checkpoint())
     with_checkpoint = false;
   wants_.round = false;
   if (!replaying) wants_.checkpoint = false;
@@ -48,7 +44,7 @@ void WriteBack::begin(bool replaying) {
   std::vector<Object*> changed;
   changes_.list(changed, journal_.super().journal_id, round_->point.through);
   cache_.versions().begin_save(journal_.super().journal_id, round_->point.through);
-  checkpoint_.emplace(context_, journal_, directories_, round_->tail, std::move(changed));
+  checkpoint_ = context_.layout->begin_checkpoint(round_->point.through, round_->tail, std::move(changed));
 }
 
 // Writes what is pending at the journal's end once more. Where the tail may go then.
@@ -100,6 +96,7 @@ void WriteBack::end_round() {
     cache_.settle(*o);
   }
   checkpoint_.reset();
+  context_.layout->end_checkpoint();
 }
 
 void WriteBack::tick() {
@@ -172,43 +169,8 @@ void WriteBack::on_remove_files(Object& o, Status status) {
   if (o.frozen.ops == 0) write_frozen(o);
 }
 
-// One write of neighbours, from extent `next` on; moves `next` behind them.
-DiskOp WriteBack::take_extents(Object& o, std::size_t& next) const {
-  const auto& extents = o.frozen.overlay.extents();
-  const std::uint32_t first = extents[next].first;
-  DiskOp op{
-      DiskOp::Kind::write, object_file(o.key), make_tag(Tag::apply, o.id), std::uint64_t{first} * block_size, 0, {}};
-  op.uncached = o.frozen.uncached;
-  std::uint32_t end = first;
-  while (next < extents.size() && extents[next].first == end && !extents[next].is_hole() &&
-         op.slices.size() < max_slices_per_op && end - first < max_blocks_per_op) {
-    op.length += extents[next].count * block_size;
-    op.slices.push_back(extents[next].data);
-    end = extents[next].end();
-    ++next;
-  }
-  return op;
-}
-
 void WriteBack::write_frozen(Object& o) {
-  const bool had_file = o.entry->object_file;
-  const auto& extents = o.frozen.overlay.extents();
-  for (std::size_t i = 0; i < extents.size();) {
-    const auto& e = extents[i];
-    if (!e.is_hole()) {
-      DiskOp op = take_extents(o, i);
-      if (!std::exchange(o.entry->object_file, true)) directories_.objects_dirty = true;
-      ++o.frozen.ops;
-      context_.disk(std::move(op));
-      continue;
-    }
-    if (had_file) {
-      ++o.frozen.ops;
-      context_.disk(DiskOp::Kind::punch, object_file(o.key), make_tag(Tag::apply, o.id),
-                    std::uint64_t{e.first} * block_size, e.count * block_size);
-    }
-    ++i;
-  }
+  context_.layout->write_back(o);
   round_->ops += o.frozen.ops;
   if (o.frozen.ops > 0)
     o.file_dirty = true;
@@ -219,7 +181,7 @@ void WriteBack::write_frozen(Object& o) {
 void WriteBack::on_apply(Object& o, const DiskDone& done) {
   --round_->ops;
   --o.frozen.ops;
-  if (done.status == Status::no_space) {
+  if (done.status == Status::no_space && !context_.has_extents()) {
     o.frozen.failed = true;
   } else if (done.status != Status::ok && !(done.kind == DiskOp::Kind::punch && done.status == Status::not_found)) {
     context_.fail("cannot write object " + to_string(o.key));
@@ -296,7 +258,7 @@ void WriteBack::retry() {
 std::string_view WriteBack::check_state() const {
   if (!round_) return checkpoint_ ? "a checkpoint belongs to a round" : "";
   const Round& round = *round_;
-  if (round.with_checkpoint != checkpoint_.has_value()) return "a round ends with the checkpoint that it began with";
+  if (round.with_checkpoint != (checkpoint_ != nullptr)) return "a round ends with the checkpoint that it began with";
   if (round.point.through >= journal_.next_sequence()) return "a round begins between batches";
   if (round.applying && round.point.through > journal_.durable()) return "only what is durable is applied";
   if (round.left > round.objects.size() || round.objects.size() - round.left > round.cursor)

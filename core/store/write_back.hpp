@@ -78,7 +78,6 @@ class WriteBack {
   void start_applies();
   void start_apply(Object& o);
   void write_frozen(Object& o);
-  DiskOp take_extents(Object& o, std::size_t& next) const;
   void apply_finished(Object& o);
   void note_disk_full();
   void note_space();
@@ -97,7 +96,7 @@ class WriteBack {
   bool disk_full_ = false;
   Time retry_deadline_ = never;
   std::optional<Round> round_;
-  std::optional<Checkpoint> checkpoint_;
+  std::unique_ptr<Checkpoint> checkpoint_;
 };
 
 }  // namespace sd::store_detail
