@@ -5,14 +5,19 @@
 #
 #   scripts/bench.sh [options]
 #     --servers LIST   of nbdkit,qemu-nbd,sheep1,sheep3 (default: all four; sheep1 is one node with one copy, sheep3 three with three)
+#                      and extent1,extent3 (the same on the extent store) and qemu-direct (qemu-nbd with cache=none)
 #     --against DIR    also the sheep and dog in that directory, as old1 and old3, each right before or after its like: prints the ratio
 #                      of the pairs and how sure it is. `--servers sheep1,sheep3 --against DIR` tells what a change has done;
 #                      an even number of rounds is fair to both. In rows of reads the two take turns every 100 ms
-#     --rows LIST      of the row names below (default: all); fill-8 writes a new disk from its beginning to its end, with a flush
-#                      at the end, and takes as long as that takes
+#     --rows LIST      of the row names below (default: all without flushes); fill-8 writes a new disk from its beginning to its end, with a flush
+#                      at the end, and takes as long as that takes. Rows with a flush per 32 writes: flushed100-32 is 4 KB random
+#                      writes over 100 GB (or any other number) at depth 32, overwrite-8 is 1 MB overwrites at depth 8.
+#                      They count all writes to the drive, so nothing else may use it; see docs/performance.md
+#     --stores         other defaults, to compare the stores: the rows with flushes, one round of 10 s, on qemu-direct,
+#                      sheep1, extent1, sheep3 and extent3
 #     --rounds N       measurements per cell, of which the median counts (default 3)
 #     --seconds S      length of one measurement (default 5)
-#     --size MB        of the disk, filled before (default 1024)
+#     --size MB        of the disk, filled before (default 1024); the VDI of a flushed row is thin if it is larger
 #     --tcp            over TCP on the loopback interface instead of Unix sockets
 #     --dir DIR        where all servers keep their data (default: a new directory in $TMPDIR or /tmp)
 #     --json FILE      also write every measurement and the medians there
@@ -23,39 +28,51 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 servers=nbdkit,qemu-nbd,sheep1,sheep3
 rows=randread-1,randread-32,randwrite-1,randwrite-32,seqread-8,seqwrite-8,fill-8
 rounds=3 seconds=5 size=1024 tcp=0 json='' against=''
-read_options "--servers=servers --against=against --rows=rows --rounds=rounds --seconds=seconds --size=size --tcp!=tcp --dir=SD_TEST_DIR --json=json --sheep-args=SD_SHEEP_ARGS" "$@"
+if [[ " $* " == *" --stores "* ]]; then
+  servers=qemu-direct,sheep1,extent1,sheep3,extent3 rows=flushed1-32,flushed10-32,flushed100-32,overwrite-8 rounds=1 seconds=10
+fi
+read_options "--stores!=stores --servers=servers --against=against --rows=rows --rounds=rounds --seconds=seconds --size=size --tcp!=tcp --dir=SD_TEST_DIR --json=json --sheep-args=SD_SHEEP_ARGS" "$@"
 if [[ -n $against ]]; then
   [[ -x $against/sheep && -x $against/dog ]] || die "--against wants a directory with sheep and dog in it"
   servers=$(sed -E 's/sheep([13])/&,old\1/g' <<<"$servers")
 fi
 IFS=, read -ra server_list <<<"$servers"
-IFS=, read -ra row_list <<<"$rows"
+for server in "${server_list[@]}"; do
+  [[ $server =~ ^(nbdkit|qemu-nbd|qemu-direct|(sheep|old|extent)[13])$ ]] || die "unknown server $server"
+done
+row_list=() flushed_rows=()
+for row in ${rows//,/ }; do
+  if [[ $row =~ ^(flushed[1-9][0-9]*|overwrite)-[1-9][0-9]*$ ]]; then flushed_rows+=("$row"); else row_list+=("$row"); fi
+done
 for program in fio nbdkit qemu-nbd; do command -v $program >/dev/null || die "$program is missing; run scripts/setup.sh"; done
-[[ $servers != *sheep* ]] || need_binaries
+[[ $servers != *sheep* && $servers != *extent* ]] || need_binaries
 
 private_cluster bench
 top=$SD_STATE
-declare -A uri=() idle_kb=() peak_kb=()
-file_servers=0
+declare -A uri=() idle_kb=() peak_kb=() file_server_pid=()
 measurements=$top/measurements.tsv
-: >"$measurements"
+flushed_measurements=$top/flushed.jsonl
+touch "$measurements" "$flushed_measurements"
 
+node_reports() { [[ $(dog_on "$1" --json node info) =~ $2 ]]; }
 status_kb() { awk -v key="$2:" '$1 == key { print $2 }' "/proc/$1/status"; }
 
+# start_file_server NAME MB
 start_file_server() {
-  local name=$1 file=$top/$1.raw socket=$top/$1.sock port=$(( SD_BASE_PORT + 40 + file_servers ))
-  truncate -s "${size}M" "$file"
+  local name=$1 file=$top/$1.raw socket=$top/$1.sock port=$(( bench_base + first_port[$1] )) cache=()
+  truncate -s "$2M" "$file"
+  [[ $name != qemu-direct ]] || cache=(--cache=none --aio=native)
   case $name in
     nbdkit)
       if (( tcp )); then nbdkit -f -i "$SD_BIND" -p "$port" file "$file" >"$top/$name.log" 2>&1 &
       else nbdkit -f -U "$socket" file "$file" >"$top/$name.log" 2>&1 &
       fi ;;
-    qemu-nbd)
-      if (( tcp )); then qemu-nbd -t -f raw -b "$SD_BIND" -p "$port" -e 8 --discard=unmap "$file" >"$top/$name.log" 2>&1 &
-      else qemu-nbd -t -f raw -k "$socket" -e 8 --discard=unmap "$file" >"$top/$name.log" 2>&1 &
+    qemu-*)
+      if (( tcp )); then qemu-nbd -t -f raw "${cache[@]}" -b "$SD_BIND" -p "$port" -e 8 --discard=unmap "$file" >"$top/$name.log" 2>&1 &
+      else qemu-nbd -t -f raw "${cache[@]}" -k "$socket" -e 8 --discard=unmap "$file" >"$top/$name.log" 2>&1 &
       fi ;;
   esac
-  file_servers=$(( file_servers + 1 ))
+  file_server_pid[$name]=$!
   if (( tcp )); then
     uri[$name]=nbd://$SD_BIND:$port/
     wait_until 10 "$name to listen" port_open "$port" || die "$name: $(cat "$top/$name.log")"
@@ -66,20 +83,24 @@ start_file_server() {
 }
 
 # Each sheep cluster has its directory and its ports; the functions of lib.sh follow SD_STATE and SD_NODES.
-is_cluster() { [[ $1 == sheep* || $1 == old* ]]; }
-declare -A first_port=([sheep1]=0 [sheep3]=2 [old1]=8 [old3]=10)
+is_cluster() { [[ $1 == sheep* || $1 == old* || $1 == extent* ]]; }
+declare -A first_port=([sheep1]=0 [sheep3]=2 [old1]=8 [old3]=10 [extent1]=16 [extent3]=18 [nbdkit]=50 [qemu-nbd]=51 [qemu-direct]=52)
 own_binaries=$SD_BIN
 enter_cluster() {
   SD_STATE=$top/$1 SD_NODES=${1: -1}
   SD_BASE_PORT=$(( bench_base + first_port[$1] )) SD_NBD_BASE_PORT=$(( bench_base + 30 + first_port[$1] / 2 ))
   if [[ $1 == old* ]]; then use_binaries "$against"; else use_binaries "$own_binaries"; fi
+  store_args=()
+  # Room for a filled VDI, or for 75,000 new blocks per second in a thin one.
+  [[ $1 != extent* ]] || store_args=(--store extent --store-size "$(( 1024 + (size > 300 * seconds ? size : 300 * seconds) * 9 / 8 ))M")
 }
+# start_sheep NAME MB
 start_sheep() {
   local name=$1 i
   enter_cluster "$name"
-  start_cluster || die "$name does not start"
+  start_cluster "${store_args[@]}" || die "$name does not start"
   format_cluster "$SD_NODES" >/dev/null || die "$name cannot be formatted"
-  dog_on 0 vdi create bench "${size}M" >/dev/null || die "$name has no disk"
+  dog_on 0 vdi create bench "$2M" >/dev/null || die "$name has no disk"
   if (( tcp )); then uri[$name]=$(nbd_uri 0 bench); else uri[$name]=$(nbd_unix_uri 0 bench); fi
   idle_kb[$name]=0
   for i in $(all_nodes); do
@@ -87,6 +108,7 @@ start_sheep() {
     (( kb > idle_kb[$name] )) && idle_kb[$name]=$kb
   done
 }
+start_server() { if is_cluster "$1"; then start_sheep "$@"; else start_file_server "$@"; fi; }
 bench_base=$SD_BASE_PORT
 before_end() {
   local server
@@ -108,15 +130,6 @@ job() {
 }
 for row in "${row_list[@]}"; do job "$row" >/dev/null || die "unknown row $row"; done
 
-phase "Starting ${server_list[*]} in $top, disks of $size MB"
-for server in "${server_list[@]}"; do
-  case $server in
-    nbdkit | qemu-nbd) start_file_server "$server" ;;
-    sheep1 | sheep3 | old1 | old3) start_sheep "$server" ;;
-    *) die "unknown server $server" ;;
-  esac
-done
-
 # fio writes its JSON to a file; errors go to the terminal.
 # run_fio "SERVER..." OPTION...: a job for each name, one after the other.
 run_fio() {
@@ -125,15 +138,33 @@ run_fio() {
   fio --output-format=json --output="$top/fio.json" --ioengine=nbd --size="${size}M" --randrepeat=0 --norandommap --thread \
     "${@:2}" "${jobs[@]}" || { cat "$top/fio.json" >&2; die "fio failed on $*"; }
 }
+
+print_tables() {
+  BENCH_MEMORY=${memory-} BENCH_SOCKETS=$( (( tcp )) && echo TCP || echo Unix ) BENCH_SIZE=$size BENCH_SECONDS=$seconds \
+    "$SD_PYTHON" "$SD_ROOT/scripts/bench-table.py" "$measurements" "$json" "$flushed_measurements"
+}
+
+source "$SD_ROOT/scripts/bench-flushed.sh"
+(( ${#flushed_rows[@]} == 0 )) || measure_flushed_rows
+(( ${#row_list[@]} )) || { print_tables; exit; }
+
+phase "Starting ${server_list[*]} in $top, disks of $size MB"
+for server in "${server_list[@]}"; do start_server "$server" "$size"; done
 for server in "${server_list[@]}"; do
   step "filling $server"
   run_fio "$server" --rw=write --bs=1M --iodepth=8 --end_fsync=1
 done
 
-files_of() { if is_cluster "$1"; then printf '%s\n' "$top/$1"/node*/{obj,journal}/*; else echo "$top/$1.raw"; fi; }
+# The files that a server reads through the page cache.
+files_of() {
+  case $1 in
+    sheep* | old*) printf '%s\n' "$top/$1"/node*/{obj,journal}/* ;;
+    nbdkit | qemu-nbd) echo "$top/$1.raw" ;;
+  esac
+}
 
 # Every server begins with its data in the page cache: a machine that gives idle pages back would else decide who has to read the disk.
-warm() { files_of "$1" | xargs -d '\n' cat >/dev/null; }
+warm() { files_of "$1" | xargs -r -d '\n' cat >/dev/null; }
 
 # Some machines take such pages within seconds, unless they are mapped. Not for writes, which a mapping would slow.
 hold() {
@@ -164,7 +195,10 @@ empty() {
   wait_until 60 "the space of $server's old disk" holds_little
   SD_STATE=$top
 }
-holds_little() { (( $(du -sm "$SD_STATE"/node*/obj | awk '{ sum += $1 } END { print sum }') < 16 )); }
+holds_little() {
+  local i
+  for i in $(all_nodes); do node_reports "$i" '"objects": [0-3],' || return 1; done
+}
 
 # measure ROW SERVER...: one server, or a pair that takes turns. A machine's speed changes from second to second, and so both
 # meet the same. Only for reads: writes leave work behind, which would fall into the other's turn.
@@ -203,7 +237,7 @@ for (( round = 1; round <= rounds; round++ )); do
   for row in "${row_list[@]}"; do
     for (( at = 0; at < ${#order[@]}; at += together )); do
       together=1
-      if [[ -n $against && $row == *read* ]] && is_cluster "${order[at]}"; then together=2; fi
+      if [[ -n $against && $row == *read* && ${order[at]} =~ ^(sheep|old) ]]; then together=2; fi
       measure "$row" "${order[@]:at:together}"
     done
     tail -n ${#server_list[@]} "$measurements" | awk -F'\t' -v row="$row" -v round="$round" 'BEGIN { printf "round %d %-13s", round, row }
@@ -224,5 +258,4 @@ SD_STATE=$top
 
 memory=''
 for server in "${!idle_kb[@]}"; do memory+="$server ${idle_kb[$server]} ${peak_kb[$server]}"$'\n'; done
-BENCH_MEMORY=$memory BENCH_SOCKETS=$( (( tcp )) && echo TCP || echo Unix ) BENCH_SIZE=$size BENCH_SECONDS=$seconds \
-  "$SD_PYTHON" "$SD_ROOT/scripts/bench-table.py" "$measurements" "$json"
+print_tables
