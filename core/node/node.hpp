@@ -65,7 +65,7 @@ struct Effects : StreamEffects {
 
 // Bounds of tables and queues. The simulator draws them small: then what happens at a bound happens all the time.
 struct NodeLimits {
-  std::size_t known_objects = 16384;           // of each disk, at its owner
+  std::size_t known_objects = 1024;            // of each VDI, kept in full by its owner; its square in compact form
   std::size_t writes_per_object = max_recent;  // under way; more could not be remembered
   std::uint32_t batch_records = 256;           // of the journal, at least 4
   std::uint32_t batches_in_flight = 2;

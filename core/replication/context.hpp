@@ -119,7 +119,7 @@ class OpOwner {
 inline constexpr Time absence_patience = seconds(30);
 
 struct Limits {
-  std::size_t objects = 16384;                 // remembered; beyond it idle ones are forgotten
+  std::size_t objects = 1024;                  // kept in full; beyond it idle ones go to IdleObjects
   std::size_t writes_per_object = max_recent;  // sent and not yet acknowledged; others wait
   std::uint64_t baseline_objects = 4096;       // see NodeOptions
   Time baseline_every = seconds(600);

@@ -18,6 +18,11 @@ Done look_up(const HeldWrites& held, const Origin& origin) {
 
 }  // namespace
 
+bool EarlierWrites::needs_held(Time now, Oid oid, const Origin& origin, Attempt attempt) const {
+  if (origin != Origin{} && attempt != Attempt::first) return true;
+  return now < until_ && at_first_.size() < max_objects && !at_first_.contains(oid);
+}
+
 Done EarlierWrites::judge(Time now, Oid oid, const HeldWrites& held, const Origin& origin, Attempt attempt) {
   if (until_ == never) until_ = now + kept_for;
   if (now >= until_)

@@ -29,6 +29,8 @@ class EarlierWrites {
 
   // Of each write, before it is sent. `held`: as of the object's last peering.
   Done judge(Time now, Oid oid, const HeldWrites& held, const Origin& origin, Attempt attempt);
+  // Whether judge() would depend on `held`, or keep it for later.
+  bool needs_held(Time now, Oid oid, const Origin& origin, Attempt attempt) const;
 
  private:
   Time until_ = never;

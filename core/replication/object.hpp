@@ -70,6 +70,7 @@ struct Object {
   Time resent_at = 0;          // writes, to a member that lacked some
   Time refused_since = never;  // a member has had no room for its writes, and none has ended
   HeldWrites held;             // as of the last peering
+  bool held_dropped = false;   // by IdleObjects: only another peering can tell
 
   bool unpeered() const { return !ready && !peering; }
   // Nothing keeps it from being peered now.

@@ -34,12 +34,15 @@ bool has_row_work(const Object& object) {
 }  // namespace
 
 Object* ObjectLog::find(Oid oid) {
-  const auto at = objects_.find(oid);
-  return at == objects_.end() ? nullptr : at->second.get();
+  const auto at = objects_.lower_bound(oid);
+  if (at != objects_.end() && at->first == oid) return at->second.get();
+  auto idle = idle_.take(oid, context_.data_redundancy);
+  return idle ? objects_.emplace_hint(at, oid, std::move(idle))->second.get() : nullptr;
 }
 
 Object& ObjectLog::get(Oid oid) {
   auto& slot = objects_[oid];
+  if (!slot) slot = idle_.take(oid, context_.data_redundancy);
   if (!slot) {
     slot = std::make_unique<Object>();
     slot->oid = oid;
@@ -62,12 +65,13 @@ void ObjectLog::trim() {
       continue;
     }
     forgotten_round_ = std::max(forgotten_round_, object.round);
+    idle_.put(object);
     at = objects_.erase(at);
   }
 }
 
 void ObjectLog::begin(Oid oid) {
-  if (objects_.contains(oid)) return;
+  if (find(oid)) return;
   Object& object = get(oid);
   object.acting = context_.acting(oid);
   object.ready = object.acting.size() >= object.redundancy.data;
@@ -76,25 +80,29 @@ void ObjectLog::begin(Oid oid) {
 
 // The next one's versions are above all that were given out.
 bool ObjectLog::forget(Oid oid) {
-  const auto at = objects_.find(oid);
-  if (at == objects_.end()) {
+  Object* known = find(oid);
+  if (!known) {
     context_.shortfall.set(context_.now, oid, {});
     return true;
   }
-  Object& object = *at->second;
+  Object& object = *known;
   if (object.has_operations()) return false;
   context_.shortfall.set(context_.now, oid, {});
   end_peering(object);
   reads_.unprepare(object);
   forgotten_round_ = std::max(forgotten_round_, std::min(object.round + 1, (1u << Version::round_bits) - 1));
-  objects_.erase(at);
+  objects_.erase(oid);
   return true;
 }
 
 // --- The queue
 
 void ObjectLog::enqueue(Object& object, std::uint64_t id) {
-  context_.ops.find(id)->object = &object;
+  Op& op = *context_.ops.find(id);
+  op.object = &object;
+  if (object.ready && object.held_dropped && op.kind != Op::Kind::read && op.kind != Op::Kind::verify &&
+      earlier_.needs_held(context_.now, object.oid, op.origin, op.attempt))
+    peer_again(object);
   object.waiting.push_back(id);
   if (object.peering) object.peering->hurry();
   pump(object);
@@ -239,6 +247,7 @@ bool ObjectLog::conflicts(Object& object, Op& op) {
 
 void ObjectLog::clear() {
   objects_.clear();
+  idle_.clear();
   context_.shortfall.on_generation(context_);
   writes_.settling() = {};
 }
@@ -283,11 +292,14 @@ void ObjectLog::retry_shortfall() {
   };
   for (const Oid oid : context_.shortfall.advance(context_, peering)) {
     Object& object = get(oid);
-    if (object.peering) continue;
-    // As if it had been forgotten: no write is in flight, and every new round costs the replicas a fence.
-    if (object.ready && object.forgettable()) object.round_used = false;
-    demote(object);
+    if (!object.peering) peer_again(object);
   }
+}
+
+void ObjectLog::peer_again(Object& object) {
+  // As if it had been forgotten: no write is in flight, and every new round costs the replicas a fence.
+  if (object.ready && object.forgettable()) object.round_used = false;
+  demote(object);
 }
 
 void ObjectLog::postpone(Object& object) {
@@ -357,6 +369,7 @@ void ObjectLog::ready(Object& object) {
     if (object.settled < winner) writes_.settling().add(object.oid);
   }
   object.held = object.peering->held_writes();
+  object.held_dropped = false;
   object.has_surplus = object.peering->leaves_surplus();
   if (object.peering->may_be_empty()) context_.owner.found_empty(object.oid);
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
@@ -406,6 +419,7 @@ void ObjectLog::on_generation() {
   });
   for (const std::uint64_t id : reads) reads_.put_back(id, *context_.ops.find(id));
   forgotten_round_ = 0;
+  idle_.clear();
   context_.shortfall.on_generation(context_);
   writes_.settling() = {};
   std::vector<Object*> busy;

@@ -21,6 +21,7 @@
 #include <memory>
 #include <string_view>
 
+#include "core/replication/idle_objects.hpp"
 #include "core/replication/reads.hpp"
 
 namespace sd::replication {
@@ -32,8 +33,8 @@ class ObjectLog final : private Queues {
   Object* find(Oid oid) override;
   // Makes one that is unpeered, if there is none. It stays until trim() or the next generation.
   Object& get(Oid oid);
-  // Forgets some that are idle, if there are too many; they are peered again when touched. Between inputs only: whoever
-  // handles one holds references.
+  // If there are too many objects, moves idle ones to IdleObjects, from where find() and get() bring them back.
+  // Between inputs only: whoever handles one holds references.
   void trim();
   // An object whose entry was set just now: it never was, so nobody has to be asked for it.
   void begin(Oid oid);
@@ -81,6 +82,7 @@ class ObjectLog final : private Queues {
   bool answered_without_members(Object& object, std::uint64_t id, const Op& op);
   bool conflicts(Object& object, Op& op);
   void peer(Object& object);
+  void peer_again(Object& object);
   void act(Object& object, Peering::Next next);
   void end_peering(Object& object);
   void postpone(Object& object);
@@ -90,7 +92,8 @@ class ObjectLog final : private Queues {
 
   Context& context_;
   std::map<Oid, std::unique_ptr<Object>> objects_;
-  Oid trimmed_to_;  // the last one that trim() looked at
+  IdleObjects idle_{context_.limits.objects, context_.limits.objects};  // none of `objects_`; by default up to 4 TB
+  Oid trimmed_to_;                                                      // the last one that trim() looked at
   // The newest round of an object that was forgotten in this generation: members refuse writes of earlier rounds, so
   // one that is met again begins there.
   std::uint32_t forgotten_round_ = 0;
