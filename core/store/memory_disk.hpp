@@ -25,10 +25,28 @@ class MemoryDisk {
 
   // Asked at each completion of an operation; anything but ok is its result, and it changes no data.
   std::function<Status(const DiskOp&)> inject;
+  // Called before a write is performed, which still reports ok. Change its offset to misdirect it, or clear its slices
+  // to lose it.
+  std::function<void(DiskOp&)> misdirect;
+  bool allow_overlap = false;  // for planted bugs and forged metadata
   StoreDurability durability;
 
+  // Creates the two files of a new extent store. They hold garbage wherever ExtentDrive allows it.
+  void create(ExtentDrive sizes, std::uint8_t disk = 0) {
+    for (const FileKind kind : {FileKind::journal, FileKind::extents}) {
+      const FileId id{kind, 0, 0, disk};
+      Inode& inode = *(durable_[id] = inode_for_write(id));
+      inode.fixed_size = true;
+      inode.live.resize(kind == FileKind::journal ? sizes.journal_bytes : sizes.extent_bytes);
+      if (constexpr std::size_t zeroed = 1u << 20; inode.live.size() > zeroed)
+        std::memset(inode.live.data() + zeroed, garbage(), inode.live.size() - zeroed);
+      inode.synced = inode.live;
+    }
+  }
+
   void submit(DiskOp op) {
-    for (const auto& other : in_flight_) SD_ASSERT(!overlap(op, other.op), "operations in flight do not overlap");
+    for (const auto& other : in_flight_)
+      SD_ASSERT(allow_overlap || !overlap(op, other.op), "operations in flight do not overlap");
     if (op.kind == DiskOp::Kind::write) {
       std::size_t size = 0;
       for (const auto& s : op.slices) size += s.size();
@@ -38,6 +56,11 @@ class MemoryDisk {
     for (const auto& s : op.slices)
       SD_ASSERT(reinterpret_cast<std::uintptr_t>(s.data()) % 512 == 0 && s.size() % 512 == 0,
                 "slices are made of sectors");
+    if (const auto at = live_.find(op.file); at != live_.end() && at->second->fixed_size)
+      SD_ASSERT(op.kind != DiskOp::Kind::truncate && op.kind != DiskOp::Kind::remove &&
+                    op.offset + op.length <= at->second->live.size() &&
+                    (op.offset | op.length) % limits::block_size == 0,
+                "an extent store uses whole blocks within its drive");
     const WriteLedger::Stamp checked = durability.start(op);
     in_flight_.push_back({std::move(op), clock_, checked});
   }
@@ -52,6 +75,7 @@ class MemoryDisk {
     done.kind = f.op.kind;
     done.disk = f.op.file.disk;
     done.status = inject ? inject(f.op) : Status::ok;
+    if (misdirect && f.op.kind == DiskOp::Kind::write) misdirect(f.op);
     if (done.status == Status::ok) perform(f, done);
     if (done.status != Status::ok && f.op.kind == DiskOp::Kind::sync) strand(f);
     durability.finish(f.checked, done);
@@ -106,6 +130,21 @@ class MemoryDisk {
     const auto at = live_.find(id);
     return at == live_.end() ? nullptr : &at->second->live;
   }
+  const std::vector<std::byte>& view(FileId id) const { return live_.at(id)->live; }
+  // The offset of the first block of the file that holds these bytes.
+  std::uint64_t find_block(FileId id, const Slice& block) const {
+    const std::vector<std::byte>& bytes = view(id);
+    for (std::uint64_t at = 0;; at += limits::block_size) {
+      SD_ASSERT(at + block.size() <= bytes.size(), "the block is in the file");
+      if (std::memcmp(bytes.data() + at, block.data(), block.size()) == 0) return at;
+    }
+  }
+  // Unlike a change of contents(), this survives a loss of power.
+  void flip_bit(FileId id, std::uint64_t offset) {
+    Inode& inode = *live_.at(id);
+    inode.live.at(offset) ^= std::byte{1};
+    if (offset < inode.synced.size()) inode.synced[offset] ^= std::byte{1};
+  }
   void erase(FileId id) {
     durability.disable();
     live_.erase(id);
@@ -130,6 +169,7 @@ class MemoryDisk {
     std::vector<std::byte> synced;
     std::map<std::uint64_t, std::vector<Value>> unsynced;
     std::set<std::uint64_t> stranded;  // sectors whose sync failed
+    bool fixed_size = false;
     void grow(std::uint64_t size) {
       if (synced.size() < size) synced.resize(size);
     }
@@ -154,6 +194,7 @@ class MemoryDisk {
     return a.offset < b.offset + b.length && b.offset < a.offset + a.length;
   }
 
+  std::uint8_t garbage() { return static_cast<std::uint8_t>(1 + random_.below(255)); }
   std::shared_ptr<Inode>& inode_for_write(FileId id) {
     auto& inode = live_[id];
     if (!inode) inode = std::make_shared<Inode>();
@@ -221,10 +262,11 @@ class MemoryDisk {
                     [&](std::uint64_t sector, const std::byte* bytes) { put_sector(*live_[op.file], sector, bytes); });
         return;
       case K::punch: {
-        const Sector zero{};
+        Sector left{};
+        if (op.file.kind == FileKind::extents) left.fill(std::byte{garbage()});
         for (std::uint64_t s = op.offset / 512; s < (op.offset + op.length) / 512 && s * 512 < at->second->live.size();
              ++s)
-          put_sector(*at->second, s, zero.data());
+          put_sector(*at->second, s, left.data());
         return;
       }
       case K::sync: {

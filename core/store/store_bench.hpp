@@ -22,6 +22,7 @@ class StoreBench {
  public:
   explicit StoreBench(StoreOptions options, std::uint64_t seed = 1)
       : options_(options), disk(pool, seed), random(seed * 77 + 5) {
+    if (options.extent_bytes > 0) disk.create({options.journal_bytes, options.extent_bytes});
     start();
   }
   ~StoreBench() {
@@ -29,11 +30,13 @@ class StoreBench {
     done.clear();
   }
 
-  void start() {
+  // Opens the store, or stops after `max_steps` disk operations.
+  void start(std::uint64_t max_steps = UINT64_MAX) {
     store = std::make_unique<Store>(options_, pool, ++incarnations_ * 1000003 + random.next());
     store->open(now, fx);
     collect();
-    for (unsigned steps = 0; !store->ready() && !store->failed() && disk.in_flight() > 0; ++steps) {
+    for (unsigned steps = 0; steps < max_steps && !store->ready() && !store->failed() && disk.in_flight() > 0;
+         ++steps) {
       SD_ASSERT(steps < 1'000'000, "a store opens in a bounded number of steps");
       if (opening_latency > 0) store->tick(now += opening_latency, fx);
       step();
@@ -111,6 +114,15 @@ class StoreBench {
     return out;
   }
 
+  FileId data_file(ObjectKey key) const {
+    return options_.extent_bytes > 0 ? FileId{FileKind::extents} : FileId{FileKind::object, key.strip, key.oid.value};
+  }
+  // Damages the stored copy of block `index` of `data`, which was written to this object.
+  void rot(ObjectKey key, const Slice& data, std::size_t index = 0) {
+    const Slice block = data.part(index * limits::block_size, limits::block_size);
+    disk.flip_bit(data_file(key), disk.find_block(data_file(key), block) + 77);
+  }
+
   StoreDone write(Oid oid, Version version, Version prev, std::uint32_t offset, Slice data) {
     store->write(now, ++ticket, oid, version, prev, offset, std::move(data), fx);
     return wait(ticket);
@@ -137,6 +149,14 @@ class StoreBench {
     store->read(now, ++ticket, oid, offset, length, fx);
     return wait(ticket);
   }
+  StoreDone read_chunk(ObjectKey key, std::uint32_t chunk) {
+    store->read_chunk(now, ++ticket, key, chunk, fx);
+    return wait(ticket);
+  }
+  StoreDone remove(ObjectKey key, std::optional<Version> up_to = {}) {
+    store->remove(now, ++ticket, key, fx, up_to);
+    return wait(ticket);
+  }
   StoreDone flush() {
     store->flush(now, ++ticket, fx);
     return wait(ticket);
@@ -155,6 +175,8 @@ class StoreBench {
     while (store->stats().checkpoints == before && step()) {
     }
   }
+
+  StoreOptions& options() { return options_; }  // of the next start
 
  private:
   StoreOptions options_;

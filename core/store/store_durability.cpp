@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/store/context.hpp"
+#include "core/store/direct_data.hpp"
 #include "core/store/object_meta.hpp"
 
 namespace sd {
@@ -45,7 +46,9 @@ WriteLedger::Stamp StoreDurability::start(const DiskOp& op) {
   using store_detail::Tag;
   const WriteLedger::Stamp started = ledger_.start(op);
   const bool is_label = op.file.kind == FileKind::identity && op.file.disk != 0;
-  if (op.kind == DiskOp::Kind::read && op.file.kind != FileKind::object && !is_label)
+  const Tag tag = store_detail::kind_of_tag(op.tag);
+  const bool is_data = op.file.kind == FileKind::object || (op.file.kind == FileKind::extents && tag == Tag::read);
+  if (op.kind == DiskOp::Kind::read && !is_data && !is_label)
     for (const WriteLedger::Change& change : ledger_.file(op.file).changes)
       require(!change.stranded || !change.range.overlaps(WriteLedger::range_of(op)),
               "data whose sync failed are read from the page cache");
@@ -53,11 +56,12 @@ WriteLedger::Stamp StoreDurability::start(const DiskOp& op) {
 
   Drive& drive = drives_[op.file.disk];
   drive.number = op.file.disk;
-  const Tag tag = store_detail::kind_of_tag(op.tag);
-  if (tag == Tag::list_objects) {  // the store opens: copies and moves start again
+  if (tag == Tag::evict_journal) {  // the store opens: copies and moves start again
     drive.unnamed.clear();
     drive.copies.clear();
+    drive.in_use = {};
   }
+  if (op.file.kind == FileKind::extents) on_extents(drive, op);
   if (op.kind != DiskOp::Kind::write) return started;
   if (tag == Tag::batch)
     on_batch(drive, op, started);
@@ -71,6 +75,8 @@ WriteLedger::Stamp StoreDurability::start(const DiskOp& op) {
 }
 
 bool StoreDurability::data_durable(const Drive& drive, const Batch& batch) const {
+  for (const ByteRange& range : batch.direct)
+    if (ledger_.unsynced(drive.file(FileKind::extents), range, batch.started)) return false;
   return std::ranges::none_of(batch.records, [&](const journal::Record& record) {
     if (record.kind != journal::Kind::place) return false;
     const FileId file = drive.file(FileKind::object, record.key);
@@ -130,12 +136,19 @@ void StoreDurability::on_batch(Drive& drive, const DiskOp& op, WriteLedger::Stam
   require(header->durable_sequence <= durable_through(drive), "a batch header calls an unsynced batch synced");
   require_placed(drive, header->placed_sequence);
 
+  std::vector<ByteRange> direct;
   for (const journal::Record& record : batch.records) {
     const std::size_t at = header->header_bytes + std::size_t{record.crc_at} * limits::block_size;
     on_record(drive, record, header->sequence,
               record.kind == journal::Kind::end_sync ? written_from(op, at) : std::span<const std::byte>{});
+    if (!record.direct || !record.names_new_data()) continue;
+    const store_detail::DirectData data(record, written_from(op, at));
+    const std::uint64_t area = 2 * drive.log_blocks();
+    for (const extent::Range range : data.ranges())
+      direct.push_back({(area + range.first) * limits::block_size, (area + range.end()) * limits::block_size});
   }
-  drive.batches.push_back({header->sequence, WriteLedger::range_of(op), started, std::move(batch.records)});
+  drive.batches.push_back(
+      {header->sequence, WriteLedger::range_of(op), started, std::move(batch.records), std::move(direct)});
 }
 
 void StoreDurability::on_record(Drive& drive, const journal::Record& record, std::uint64_t sequence,
@@ -161,6 +174,25 @@ void StoreDurability::on_record(Drive& drive, const journal::Record& record, std
   std::erase_if(unnamed->second, [&](const ByteRange& range) { return range.overlaps(bytes_of_record(record)); });
   if (unnamed->second.empty() || record.kind == journal::Kind::end_sync || record.kind == journal::Kind::remove)
     drive.unnamed.erase(unnamed);
+}
+
+void StoreDurability::on_extents(Drive& drive, const DiskOp& op) {
+  using store_detail::Tag;
+  const Tag tag = store_detail::kind_of_tag(op.tag);
+  if (op.length == 0 || tag == Tag::log || tag == Tag::check) return;  // a sync, or the store is opening
+  const extent::Range range{op.offset / limits::block_size, op.length / limits::block_size};
+  if (const std::uint64_t size = drive.log_blocks(); range.first < 2 * size) {
+    for (const journal::ExtentRoot& root : drive.roots) {
+      const std::uint64_t from_tail = (range.first + size - root.log_tail % size) % size;
+      require(root.log_head == root.log_tail ||
+                  (from_tail >= root.log_head - root.log_tail && from_tail + range.count <= size),
+              "the log is overwritten while a superblock needs it");
+    }
+    return;
+  }
+  require(op.kind == DiskOp::Kind::read || tag == Tag::apply || drive.in_use.within(range).empty(),
+          "an extent is reused before a checkpoint covers its release");
+  if (op.kind != DiskOp::Kind::punch) drive.in_use.add(range);
 }
 
 void StoreDurability::on_direct_write(Drive& drive, const DiskOp& op) {
@@ -206,13 +238,21 @@ void StoreDurability::on_super(Drive& drive, const DiskOp& op, WriteLedger::Stam
     drive.number = number;
     drive.journal_id = super->journal_id;
     drive.tail = drive.last_tail = super->tail_sequence;
+    if (super->extents) drive.roots.fill(*super->extents);
     return;
   }
+  if (super->extents) drive.roots[super->sequence % 2] = *super->extents;
   require(super->tail_sequence - 1 <= durable_through(drive), "the journal's tail moves over an unsynced batch");
   require_placed(drive, super->placed_sequence);
   drive.last_tail = std::exchange(drive.tail, super->tail_sequence);
   if (store_detail::kind_of_tag(op.tag) != store_detail::Tag::job) return;  // not of a checkpoint
 
+  drive.in_use = {};
+  for (const WriteLedger::Change& change : ledger_.file(drive.file(FileKind::extents)).changes) {
+    const store_detail::Tag tag = store_detail::kind_of_tag(change.tag);
+    require(tag != store_detail::Tag::job && tag != store_detail::Tag::apply,
+            "the journal's tail moves before the log and the data are synced");
+  }
   for (const auto& [id, file] : ledger_.files()) {
     if (id.disk != drive.number || (id.kind != FileKind::object && id.kind != FileKind::object_meta)) continue;
     require(id.kind == FileKind::object || !ledger_.unsynced(id),

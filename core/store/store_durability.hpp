@@ -12,14 +12,22 @@
 //   a read                             it does not see data whose sync failed; object data have checksums instead, and
 //                                      a data drive's label is written again before it is used
 //
+// And for an extent store:
+//
+//   a superblock                       the log, the bases and the blocks written in place are durable
+//   a write to the log                 neither superblock needs the blocks that it replaces
+//   a write to new space, a discard    no object has used these blocks since the last checkpoint
+//
 // Not checked: that the drive does what it reports. Lying syncs and lost writes are left to the model checkers.
 #pragma once
+#include <array>
 #include <deque>
 #include <map>
 #include <string>
 #include <string_view>
 
 #include "core/disk/write_ledger.hpp"
+#include "core/extent/range_set.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/store_invariants.hpp"
 
@@ -51,6 +59,7 @@ class StoreDurability {
     WriteLedger::Range range;
     WriteLedger::Stamp started = 0;
     std::vector<journal::Record> records;
+    std::vector<WriteLedger::Range> direct;  // the data that they name in an extent store
   };
   struct Drive {
     std::uint8_t number = 0;
@@ -60,8 +69,11 @@ class StoreDurability {
     std::uint64_t tail = 0;                                        // in the last superblock that was written ...
     std::uint64_t last_tail = 0;                                   // ... and in the one before
     std::map<ObjectKey, std::vector<WriteLedger::Range>> unnamed;  // direct writes that no record has covered yet
-    std::map<ObjectKey, std::uint64_t> copies;  // batch of the end_sync, if it is the node's last record of the object
+    std::map<ObjectKey, std::uint64_t> copies;   // batch of the end_sync, if it is the node's last record of the object
+    std::array<journal::ExtentRoot, 2> roots{};  // as last written to each superblock
+    extent::RangeSet in_use;  // blocks of the extent file that were read or written since the last checkpoint
 
+    std::uint64_t log_blocks() const { return roots[0].log_blocks; }
     FileId file(FileKind kind, ObjectKey key = {}) const { return {kind, key.strip, key.oid.value, number}; }
   };
 
@@ -72,6 +84,7 @@ class StoreDurability {
   void on_record(Drive& drive, const journal::Record& record, std::uint64_t sequence, std::span<const std::byte> data);
   void on_super(Drive& drive, const DiskOp& op, WriteLedger::Stamp started);
   void on_slot(Drive& drive, const DiskOp& op, WriteLedger::Stamp started);
+  void on_extents(Drive& drive, const DiskOp& op);
   void on_direct_write(Drive& drive, const DiskOp& op);
 
   WriteLedger ledger_;

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "core/store/changes.hpp"
+#include "core/store/file_layout.hpp"
 #include "core/store/journal_writer.hpp"
 #include "core/store/object_cache.hpp"
 #include "core/store/write_back.hpp"
@@ -40,6 +41,7 @@ class StoreParts : public ::testing::Test {
  protected:
   StoreParts() {
     context.fx = &fx;
+    context.layout = &layout;
     journal::Super super;
     super.capacity = 1u << 20;
     super.tail_sequence = 1;
@@ -66,6 +68,7 @@ class StoreParts : public ::testing::Test {
   PendingUpdates pending{context};
   Changes changes{context, pending};
   WriteBack write_back{context, cache, journal, pending, changes};
+  FileLayout layout{context, cache, journal, write_back.directories()};
 };
 
 TEST_F(StoreParts, TheJournalKnowsItsOrderAndItsRoom) {
