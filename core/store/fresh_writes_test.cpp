@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/store/store_bench.hpp"
+#include "core/store/both_stores.hpp"
 
 namespace sd {
 namespace fresh_writes_test {
@@ -12,21 +12,22 @@ using testing::StoreBench;
 constexpr std::uint32_t block = limits::block_size;
 constexpr std::uint32_t large = 256u << 10;
 
-StoreOptions options() {
-  StoreOptions o;
-  o.journal_bytes = 16u << 20;
-  o.preallocate_journal = false;
-  return o;
-}
-
-class FreshWrites : public ::testing::Test {
+class FreshWrites : public testing::BothStores {
  protected:
+  static StoreOptions options(std::uint64_t extent_bytes = 4u << 20) {
+    StoreOptions o;
+    o.journal_bytes = on_extents() ? 2u << 20 : 16u << 20;
+    o.preallocate_journal = false;
+    return with_layout(o, extent_bytes);
+  }
   FreshWrites() {
     t.disk.inject = [this](const DiskOp& op) {
       if (op.kind == DiskOp::Kind::write) written += op.length;
       return Status::ok;
     };
   }
+  // A file store journals its first write, which announces the files of the next objects.
+  static std::uint64_t first_placed() { return on_extents() ? 1 : 0; }
   static Oid object(std::uint32_t i) { return Oid::data(3, i); }
   // Writes an object from its beginning, in order; the first version is {1, 1}.
   void fill(std::uint32_t i, std::uint32_t pieces) {
@@ -39,24 +40,28 @@ class FreshWrites : public ::testing::Test {
     return StoreBench::text(t.read(object(i), p * large, large)) == piece(i, p).text();
   }
 
-  StoreBench t{options()};
+  StoreBench t{options(12u << 20)};
   std::uint64_t written = 0;
 };
+SD_TEST_BOTH_STORES(FreshWrites);
 
-TEST_F(FreshWrites, WhoWritesADiskInOrderWritesEveryByteOnce) {
+using FreshFiles = FreshWrites;
+SD_TEST_FILE_STORE(FreshFiles);
+
+TEST_P(FreshWrites, WhoWritesADiskInOrderWritesEveryByteOnce) {
   fill(0, 1);  // nothing was said of new objects yet
   t.flush();
   written = 0;
   for (std::uint32_t i = 1; i <= 8; ++i) fill(i, 4);
   t.flush();
   t.checkpoint();
-  EXPECT_EQ(t.store->stats().placed_writes, 32u);
+  EXPECT_EQ(t.store->stats().placed_writes, 32 + first_placed());
   EXPECT_LT(written, 8 * 4 * large * 108 / 100) << "the data, and little besides";
   t.restart(true);
   for (std::uint32_t i = 0; i <= 8; ++i) EXPECT_TRUE(holds(i, 0));
 }
 
-TEST_F(FreshWrites, PassThePageCacheOnlyWhileOthersWait) {
+TEST_P(FreshFiles, PassThePageCacheOnlyWhileOthersWait) {
   constexpr std::uint32_t size = 1u << 20;
   fill(0, 1);
   t.flush();
@@ -75,14 +80,14 @@ TEST_F(FreshWrites, PassThePageCacheOnlyWhileOthersWait) {
   EXPECT_EQ(uncached(4, size, true), 2 * size) << "the first is alone when it begins, and so is the last";
 }
 
-TEST_F(FreshWrites, WhatWasFlushedOutlivesAPowerFailure) {
+TEST_P(FreshWrites, WhatWasFlushedOutlivesAPowerFailure) {
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     StoreBench s(options(), seed);
     const Slice data = s.pattern(large, seed);
     s.write(object(0), {1, 1}, {}, 0, data);
     s.flush();
     s.write(object(1), {1, 1}, {}, 0, data);
-    EXPECT_EQ(s.store->stats().placed_writes, 1u);
+    EXPECT_EQ(s.store->stats().placed_writes, 1 + first_placed());
     s.flush();
     s.restart(true);
     EXPECT_EQ(StoreBench::text(s.read(object(1), 0, large)), data.text());
@@ -90,7 +95,7 @@ TEST_F(FreshWrites, WhatWasFlushedOutlivesAPowerFailure) {
   }
 }
 
-TEST_F(FreshWrites, WhatWasNotFlushedIsThereWholeOrNotAtAll) {
+TEST_P(FreshWrites, WhatWasNotFlushedIsThereWholeOrNotAtAll) {
   int there = 0;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     StoreBench s(options(), seed);
@@ -107,7 +112,7 @@ TEST_F(FreshWrites, WhatWasNotFlushedIsThereWholeOrNotAtAll) {
   EXPECT_LT(there, 60);
 }
 
-TEST_F(FreshWrites, AnAcknowledgedWriteOutlivesTheProcess) {
+TEST_P(FreshWrites, AnAcknowledgedWriteOutlivesTheProcess) {
   fill(0, 1);
   t.flush();
   fill(1, 4);
@@ -123,7 +128,7 @@ TEST_F(FreshWrites, AnAcknowledgedWriteOutlivesTheProcess) {
   EXPECT_TRUE(holds(1, 3));
 }
 
-TEST_F(FreshWrites, ASlowReplayEnds) {
+TEST_P(FreshWrites, ASlowReplayEnds) {
   for (Time latency = milliseconds(20); latency <= milliseconds(400); latency += milliseconds(20)) {
     StoreBench s(options());
     const Slice data = s.pattern(large, 1);
@@ -137,25 +142,26 @@ TEST_F(FreshWrites, ASlowReplayEnds) {
   }
 }
 
-TEST_F(FreshWrites, ReplayEndsAtABatchThatLostOnlyOneOfItsWrites) {
+TEST_P(FreshWrites, ReplayEndsAtABatchThatLostOnlyOneOfItsWrites) {
   for (const std::uint32_t lost : {1u, 2u}) {
     StoreBench s(options());
     const Slice data = s.pattern(large, 1);
     s.write(object(0), {1, 1}, {}, 0, data);
     s.flush();
-    for (const std::uint32_t i : {1u, 2u}) s.store->write(s.now, ++s.ticket, object(i), {1, 1}, {}, 0, data, s.fx);
+    for (const std::uint32_t i : {1u, 2u})
+      s.store->write(s.now, ++s.ticket, object(i), {1, 1}, {}, 0, s.pattern(large, 1 + i), s.fx);
     for (s.collect(); s.disk.in_flight() > 0; s.collect()) s.store->on_disk(s.now, s.disk.complete_any(), s.fx);
     s.wait(s.ticket);
-    ASSERT_EQ(s.store->stats().placed_writes, 2u);
+    ASSERT_EQ(s.store->stats().placed_writes, 2 + first_placed());
     s.crash(false);
-    s.disk.contents({FileKind::object, 0, object(lost).value})->front() ^= std::byte{1};
+    s.rot(object(lost), s.pattern(large, 1 + lost));
     s.start();
     EXPECT_EQ(StoreBench::text(s.read(object(0), 0, large)), data.text());
     for (const std::uint32_t i : {1u, 2u}) EXPECT_FALSE(s.query(object(i)).info.exists);
   }
 }
 
-TEST_F(FreshWrites, WhatWasWrittenBeforeGoesThroughTheJournal) {
+TEST_P(FreshFiles, WhatWasWrittenBeforeGoesThroughTheJournal) {
   fill(0, 1);
   t.flush();
   fill(1, 2);
@@ -165,7 +171,7 @@ TEST_F(FreshWrites, WhatWasWrittenBeforeGoesThroughTheJournal) {
   EXPECT_EQ(StoreBench::text(t.read(object(1), 0, large)), piece(1, 3).text());
 }
 
-TEST_F(FreshWrites, SmallWritesElsewhereInTheObjectAreNotInTheWay) {
+TEST_P(FreshWrites, SmallWritesElsewhereInTheObjectAreNotInTheWay) {
   fill(0, 1);
   t.flush();
   const auto before = t.store->stats().placed_writes;
@@ -176,7 +182,7 @@ TEST_F(FreshWrites, SmallWritesElsewhereInTheObjectAreNotInTheWay) {
   for (std::uint32_t p = 0; p < 3; ++p) EXPECT_TRUE(holds(1, p));
 }
 
-TEST_F(FreshWrites, WithoutSpaceNothingIsLeftOfANewObject) {
+TEST_P(FreshFiles, WithoutSpaceNothingIsLeftOfANewObject) {
   fill(0, 1);
   t.flush();
   bool full = true;

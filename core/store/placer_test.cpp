@@ -1,8 +1,8 @@
 // Copies from another member that are written once. That no crash at any moment hurts them is in store_crash_test.cpp.
 #include <gtest/gtest.h>
 
+#include "core/store/both_stores.hpp"
 #include "core/store/object_meta.hpp"
-#include "core/store/store_bench.hpp"
 
 namespace sd {
 namespace placer_test {
@@ -12,7 +12,7 @@ using testing::StoreBench;
 constexpr Version seen{3, 7};
 constexpr std::uint32_t chunk = limits::chunk_size;
 
-class Placing : public ::testing::Test {
+class Placing : public testing::BothStores {
  protected:
   Status begin(bool flushed = true) {
     bench.store->begin_sync(bench.now, ++bench.ticket, oid, bench.fx);
@@ -32,16 +32,20 @@ class Placing : public ::testing::Test {
   std::string content(std::uint64_t stamp) { return std::string(bench.pattern(chunk, stamp).text()); }
   std::uint64_t placed() const { return bench.store->stats().placed_chunks; }
 
-  StoreBench bench{testing::small_journal()};
+  StoreBench bench{small_journal()};
   const Oid oid = Oid::data(9, 4);
 };
+SD_TEST_BOTH_STORES(Placing);
 
-TEST_F(Placing, ACopyOfAnObjectThatWasNotHereIsWrittenOnceAndOutlivesAPowerFailure) {
+using PlacingInFiles = Placing;
+SD_TEST_FILE_STORE(PlacingInFiles);
+
+TEST_P(Placing, ACopyOfAnObjectThatWasNotHereIsWrittenOnceAndOutlivesAPowerFailure) {
   ASSERT_EQ(begin(), Status::ok);
   for (std::uint32_t c = 0; c < limits::chunks_per_object; ++c) ASSERT_EQ(put(c, c == 5 ? 0 : 0xffff, c), Status::ok);
-  EXPECT_EQ(placed(), limits::chunks_per_object);
+  EXPECT_EQ(placed(), limits::chunks_per_object - on_extents()) << "an empty chunk needs no extent";
   EXPECT_EQ(bench.store->stats().dirty_bytes, 0u) << "nothing waits in memory to be written again";
-  EXPECT_LT(bench.store->stats().journal_used, chunk) << "the journal has none of the data";
+  EXPECT_LT(bench.store->stats().journal_used, on_extents() ? 9 * chunk : chunk) << "the journal has none of the data";
   EXPECT_EQ(bench.read(oid, 0, chunk).status, Status::behind) << "not before it is complete";
   ASSERT_EQ(end(), Status::ok);
   ASSERT_EQ(bench.flush().status, Status::ok);
@@ -55,7 +59,7 @@ TEST_F(Placing, ACopyOfAnObjectThatWasNotHereIsWrittenOnceAndOutlivesAPowerFailu
   EXPECT_EQ(StoreBench::text(bench.read(oid, 5 * chunk, chunk)), std::string(chunk, '\0'));
 }
 
-TEST_F(Placing, WhatIsHereAlreadyIsReplacedThroughTheJournal) {
+TEST_P(PlacingInFiles, WhatIsHereAlreadyIsReplacedThroughTheJournal) {
   ASSERT_EQ(bench.write(oid, {1, 1}, {}, 0, bench.pattern(chunk, 1)).status, Status::ok);
   bench.checkpoint();
   ASSERT_EQ(begin(), Status::ok);
@@ -67,7 +71,7 @@ TEST_F(Placing, WhatIsHereAlreadyIsReplacedThroughTheJournal) {
   EXPECT_EQ(StoreBench::text(bench.read(oid, chunk, chunk / 2)), content(3).substr(0, chunk / 2));
 }
 
-TEST_F(Placing, NothingIsPlacedBeforeItIsDurableThatTheObjectIsIncomplete) {
+TEST_P(PlacingInFiles, NothingIsPlacedBeforeItIsDurableThatTheObjectIsIncomplete) {
   ASSERT_EQ(begin(false), Status::ok);
   ASSERT_EQ(put(0, 0xffff, 1), Status::ok);
   EXPECT_EQ(placed(), 0u);
@@ -75,7 +79,7 @@ TEST_F(Placing, NothingIsPlacedBeforeItIsDurableThatTheObjectIsIncomplete) {
   EXPECT_EQ(StoreBench::text(bench.read(oid, 0, chunk)), content(1));
 }
 
-TEST_F(Placing, ACopyThatACrashCutOffHasToBeBegunAgain) {
+TEST_P(Placing, ACopyThatACrashCutOffHasToBeBegunAgain) {
   ASSERT_EQ(begin(), Status::ok);
   ASSERT_EQ(put(0, 0xffff, 1), Status::ok);
   bench.restart(false);
@@ -89,9 +93,9 @@ TEST_F(Placing, ACopyThatACrashCutOffHasToBeBegunAgain) {
     EXPECT_EQ(StoreBench::text(bench.read(oid, c * chunk, chunk)), content(c + 10));
 }
 
-TEST_F(Placing, ACopyThatIsGivenUpTakesNoMemory) {
-  StoreOptions options = testing::small_journal();
-  options.meta_cache = 0;
+TEST_P(Placing, ACopyThatIsGivenUpTakesNoMemory) {
+  StoreOptions options = small_journal();
+  options.memory_bytes = options.meta_cache = 0;
   StoreBench t(options);
   t.store->begin_sync(t.now, ++t.ticket, oid, t.fx);
   ASSERT_EQ(t.wait(t.ticket).status, Status::ok);
@@ -107,7 +111,7 @@ TEST_F(Placing, ACopyThatIsGivenUpTakesNoMemory) {
   EXPECT_TRUE(t.query(oid).info.incomplete);
 }
 
-TEST_F(Placing, AnObjectThatWasRemovedAndComesBackIsNotHurtByReplay) {
+TEST_P(PlacingInFiles, AnObjectThatWasRemovedAndComesBackIsNotHurtByReplay) {
   ASSERT_EQ(bench.write(oid, {1, 1}, {}, 0, bench.pattern(chunk, 1)).status, Status::ok);
   bench.checkpoint();
   bench.store->remove(bench.now, ++bench.ticket, oid, bench.fx);
@@ -126,7 +130,7 @@ TEST_F(Placing, AnObjectThatWasRemovedAndComesBackIsNotHurtByReplay) {
   EXPECT_EQ(StoreBench::text(bench.read(oid, 0, chunk)), content(2));
 }
 
-TEST_F(Placing, AFileThatCouldNotBeMadeIsNotMissed) {
+TEST_P(PlacingInFiles, AFileThatCouldNotBeMadeIsNotMissed) {
   ASSERT_EQ(begin(), Status::ok);
   bench.disk.inject = [](const DiskOp& op) {
     return op.kind == DiskOp::Kind::write && op.file.kind == FileKind::object ? Status::no_space : Status::ok;
@@ -141,9 +145,9 @@ TEST_F(Placing, AFileThatCouldNotBeMadeIsNotMissed) {
 }
 
 // The newest slot of the metadata rots after a checkpoint in the middle of a copy that goes through the journal.
-TEST_F(Placing, ACopyIsNotCompletedByReplayWithoutItsFirstPart) {
+TEST_P(PlacingInFiles, ACopyIsNotCompletedByReplayWithoutItsFirstPart) {
   for (const bool ended : {false, true}) {
-    StoreBench t(testing::small_journal());
+    StoreBench t(small_journal());
     const auto put_there = [&](std::uint32_t number) {
       t.store->put_chunk(t.now, ++t.ticket, oid, number, seen, 0xffff, t.pattern(chunk, number), t.fx);
       return t.wait(t.ticket).status;
@@ -176,7 +180,7 @@ TEST_F(Placing, ACopyIsNotCompletedByReplayWithoutItsFirstPart) {
   }
 }
 
-TEST_F(Placing, WithoutSpaceTheCopyFailsAndTheStoreGoesOn) {
+TEST_P(PlacingInFiles, WithoutSpaceTheCopyFailsAndTheStoreGoesOn) {
   ASSERT_EQ(begin(), Status::ok);
   bool full = true;
   bench.disk.inject = [&](const DiskOp& op) {

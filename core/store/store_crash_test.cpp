@@ -9,6 +9,9 @@
 // In a third of the runs a sync fails now and then. The store must stop, and what it shows after the restart must
 // survive the next loss of power. StoreDurability checks every step.
 //
+// Some crashes interrupt the opening after an earlier one. An extent store also holds cold objects, which must stay
+// intact, and all its space must be free once every object is removed.
+//
 // An update that is pending is known by the state that it leads to, so that what it holds is seen when it is settled.
 #include <gtest/gtest.h>
 
@@ -16,15 +19,18 @@
 #include <cstdlib>
 #include <optional>
 
+#include "core/base/crc32c.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/store/both_stores.hpp"
+#include "core/store/extent_area.hpp"
 #include "core/store/journal.hpp"
-#include "core/store/store_bench.hpp"
 #include "core/store/store_invariants.hpp"
 
 namespace sd {
 namespace store_crash_test {
 
 using testing::StoreBench;
+using testing::StoreKind;
 
 constexpr std::uint32_t block = limits::block_size;
 constexpr std::uint32_t blocks_per_chunk = limits::chunk_size / block;
@@ -71,6 +77,7 @@ struct ObjectModel {
   std::size_t acknowledged = 0;      // index into history
   std::size_t durable = 0;
   bool being_copied = false;  // begin_sync was called in this incarnation
+  bool lost = false;          // the store reported its metadata as lost, so the history no longer applies
 };
 
 struct Expected {
@@ -85,12 +92,21 @@ struct Expected {
   bool promised = true;              // update: the state outlives the process once it is acknowledged
   std::size_t records = 0;           // prepare: at most
   std::size_t blocks = 0;
+  bool may_need_space = false;
+};
+
+enum class Hazard : std::uint8_t {
+  none,
+  full,  // cold objects nearly fill an extent store, so updates may be refused
+  // One write of each incarnation is lost or misdirected. The store may report damage, but never return wrong data.
+  stray_writes,
 };
 
 class CrashRun {
  public:
-  CrashRun(std::uint64_t seed, StoreOptions options)
-      : random_(seed),
+  CrashRun(std::uint64_t seed, StoreOptions options, Hazard hazard = Hazard::none)
+      : hazard_(hazard),
+        random_(seed),
         options_(options),
         bench_(options, seed),
         objects_(object_count),
@@ -107,9 +123,11 @@ class CrashRun {
 
   // The first thing that was wrong.
   std::optional<std::string> run(int incarnations, int steps) {
+    if (on_extents()) write_cold_objects();
     for (int incarnation = 0; incarnation < incarnations && !error_; ++incarnation) {
       const std::uint64_t length = 1 + random_.below(static_cast<std::uint64_t>(steps));
       if (failing_syncs_) fail_a_sync();
+      if (hazard_ == Hazard::stray_writes) misdirect_a_write();
       for (std::uint64_t i = 0; i < length && !error_ && !bench_.store->failed(); ++i) {
         if (random_.below(3) == 0 && waiting_.size() < 24)
           operation();
@@ -120,6 +138,7 @@ class CrashRun {
       }
       if (error_) break;
       bench_.disk.inject = nullptr;
+      bench_.disk.misdirect = nullptr;
       if (sync_failed_ && !bench_.store->failed() && !is_bug_planted()) fail("the store goes on after a failed sync");
       if (!sync_failed_ && random_.below(4) == 0) drain();
       crash(!sync_failed_ && random_.below(3) != 0);
@@ -131,10 +150,13 @@ class CrashRun {
         settle(i, objects_[i].history.back().pending.back()->version, false);
     if (!error_) drain();
     if (!error_) verify_all(true);
+    if (!error_ && on_extents()) verify_cold_objects();
+    if (!error_ && on_extents()) verify_nothing_leaked();
     return error_;
   }
+  testing::MemoryDisk& disk() { return bench_.disk; }
   StoreStats totals;
-  std::uint64_t failed_syncs = 0;
+  std::uint64_t failed_syncs = 0, refusals = 0, stray_writes = 0, lost_objects = 0;
 
  private:
   static constexpr std::size_t object_count = 5;
@@ -142,8 +164,75 @@ class CrashRun {
   void fail(std::string why) {
     if (!error_) error_ = std::move(why);
   }
+  bool on_extents() const { return options_.extent_bytes > 0; }
+
+  static Oid cold_oid(std::uint32_t i) { return Oid::data(6 + i % 2 * 2, i); }
+  void write_cold_objects() {
+    const std::uint64_t left = random_.below(80) * block;
+    const std::uint64_t count = hazard_ == Hazard::full ? UINT64_MAX : random_.below(12);
+    for (std::uint32_t i = 0; i < count && bench_.store->stats().free_bytes > left; ++i) {
+      const auto size =
+          static_cast<std::uint32_t>(1 + random_.below(std::min<std::uint64_t>(capacity_ / 4 / block, 24))) * block;
+      if (bench_.write(cold_oid(i), {1, 1}, {}, 0, bench_.pattern(size, ~i)).status != Status::ok) break;
+      cold_sizes_.push_back(size);
+    }
+    bench_.drain();
+  }
+  void verify_cold_objects() {
+    for (std::uint32_t i = 0; i < cold_sizes_.size(); ++i) {
+      const StoreDone d = bench_.read(cold_oid(i), 0, cold_sizes_[i]);
+      if (stray_writes > 0 && (d.status == Status::damaged || d.status == Status::behind)) continue;
+      if (StoreBench::text(d) != bench_.pattern(cold_sizes_[i], ~i).text()) fail("a cold object changed");
+    }
+  }
+  void verify_nothing_leaked() {
+    for (const ObjectKey key : bench_.store->keys())
+      if (bench_.remove(key).status != Status::ok) fail("a removal failed");
+    bench_.drain();
+    for (int i = 0; i < 2; ++i) {
+      if (i == 1) bench_.restart(true);
+      if (const StoreStats s = bench_.store->stats(); s.free_bytes != s.total_bytes) fail("an empty store uses space");
+    }
+  }
+
+  void misdirect_a_write() {
+    bench_.disk.durability.disable();
+    bench_.disk.misdirect = [this, skip = random_.below(30)](DiskOp& op) mutable {
+      // A file store cannot detect the loss of a metadata slot or superblock: the older one is still valid.
+      const bool batch = op.file.kind == FileKind::journal && op.offset >= journal::area_offset;
+      if ((!on_extents() && !batch && op.file.kind != FileKind::object) || skip-- != 0) return;
+      ++stray_writes;
+      batch_lost_ = batch;
+      // The writes of an extent store stray within its data area, so that one copy of the log stays intact.
+      if (random_.below(3) == 0 || (batch && !on_extents())) return op.slices.clear();
+      op.offset = random_.below(on_extents() ? 256 : 32) * block;
+      if (!on_extents()) return;
+      op.file.kind = FileKind::extents;
+      op.offset += 2 * store_detail::extent_geometry(options_.extent_bytes).log_blocks * block;
+    };
+  }
+  void note_lost_objects() {
+    if (stray_writes == 0 || bench_.store->failed()) return;
+    for (const std::string& notice : std::exchange(bench_.notices, {}))
+      for (std::size_t i = 0; i < object_count; ++i)
+        if (notice.contains("must be recovered") && notice.contains(to_string(oid(i)))) objects_[i].lost = true;
+  }
+  // The model can undo only an object's last update, so nothing follows one that may yet be refused.
+  bool must_wait(std::size_t i) const {
+    return hazard_ != Hazard::none && bench_.store->stats().queued_ops > 0 &&
+           std::ranges::any_of(waiting_, [&](const auto& each) {
+             return each.second.kind == Expected::Kind::update && each.second.object == i;
+           });
+  }
+  bool may_refuse(const Expected& e, Status status) const {
+    if (e.status != Status::ok) return false;
+    return status == Status::damaged ? stray_writes > 0
+                                     : status == Status::no_space && hazard_ == Hazard::full && e.may_need_space;
+  }
+
   void fail_a_sync() {
-    const auto kind = static_cast<FileKind>(static_cast<std::uint64_t>(FileKind::journal) + random_.below(3));
+    auto kind = static_cast<FileKind>(static_cast<std::uint64_t>(FileKind::journal) + random_.below(3));
+    if (on_extents() && kind != FileKind::journal) kind = FileKind::extents;
     bench_.disk.inject = [this, kind](const DiskOp& op) {
       if (op.kind != DiskOp::Kind::sync || op.file.kind != kind || random_.below(4) != 0) return Status::ok;
       sync_failed_ = true;
@@ -281,9 +370,11 @@ class CrashRun {
       touch(s, offset / block, (offset + length - 1) / block + 1, v);
     }
     next_state(i).pending.push_back(std::make_shared<const ObjectState>(std::move(s)));
+    e.may_need_space = true;
     ask(v, mode, data, e);
     e.records = e.blocks = 0;
-    if (random_.below(6) == 0) ask(v, mode, data, e);  // the same again: no effect, the same answer
+    // the same again: no effect, the same answer
+    if (random_.below(6) == 0 && hazard_ == Hazard::none) ask(v, mode, data, e);
     after();
   }
 
@@ -339,9 +430,11 @@ class CrashRun {
   void operation() {
     if (preparing_ && random_.below(2) == 0) {
       const std::size_t object = random_.below(many_copies_ ? 2 : object_count);
+      if (must_wait(object)) return;
       return random_.below(10) < settles_in_ten_ ? settle(object) : prepare(object);
     }
     const std::size_t i = random_.below(many_copies_ ? 2 : object_count);
+    if (must_wait(i)) return;
     auto& model = objects_[i];
     const ObjectState current = model.history.back();
     const Version prev = current.exists ? current.version : Version{};
@@ -355,6 +448,7 @@ class CrashRun {
     constexpr std::uint64_t often[] = {remove_it, flush_it, copy_it, copy_it, copy_it, copy_it};
     const auto what =
         many_copies_ && random_.below(4) != 0 ? often[random_.below(std::size(often))] : random_.below(100);
+    e.may_need_space = what < 35 || what >= 86 || (what < 45 && !current.exists);
     if (what < 35) {
       if (current.incomplete || !current.pending.empty()) {
         store.write(bench_.now, ticket, oid(i), {generation_, sequence_ + 1000000}, prev, offset,
@@ -368,7 +462,7 @@ class CrashRun {
         put(s, offset, data.text());
         if (length > 0) touch(s, offset / block, (offset + length - 1) / block + 1, v);
         store.write(bench_.now, ticket, oid(i), v, prev, offset, std::move(data), bench_.fx);
-        if (random_.below(8) == 0) {  // the same again: no effect, the same answer
+        if (random_.below(8) == 0 && hazard_ == Hazard::none) {  // the same again: no effect, the same answer
           waiting_[ticket] = e;
           const std::uint64_t again = ++bench_.ticket;
           store.write(bench_.now, again, oid(i), v, prev, offset, bench_.pattern(length, 99), bench_.fx);
@@ -436,6 +530,7 @@ class CrashRun {
         e.promised = false;
         const std::size_t c = random_.below(3);
         std::uint16_t mask = static_cast<std::uint16_t>(random_.next());
+        if (on_extents() && mask % 2 == 0) mask = 0xffff;  // only whole chunks are written directly
         while (static_cast<std::uint64_t>(std::popcount(mask)) * block > capacity_ / 4)
           mask &= static_cast<std::uint16_t>(mask - 1);
         Slice data = bench_.pattern(static_cast<std::size_t>(std::popcount(mask)) * block, random_.next());
@@ -477,6 +572,8 @@ class CrashRun {
     answers();
     if (is_bug_planted()) return;  // the model has to find it
     if (const std::string_view broken = check_state(*bench_.store); !broken.empty()) fail(std::string(broken));
+    if (++checks_ % 8 != 0) return;
+    if (const std::string_view broken = check_space(*bench_.store); !broken.empty()) fail(std::string(broken));
   }
   static bool is_bug_planted() {
 #ifdef SD_SIM_BUGS
@@ -504,6 +601,7 @@ class CrashRun {
   }
 
   void answers() {
+    note_lost_objects();
     for (auto& [ticket, d] : bench_.done) {
       const auto at = waiting_.find(ticket);
       if (at == waiting_.end()) return fail("an answer to nothing, or a second one");
@@ -514,9 +612,18 @@ class CrashRun {
     if (bench_.store->failed() && !sync_failed_) fail("the store failed without a cause: " + bench_.notices.back());
   }
   void answer(const Expected& e, const StoreDone& d) {
+    auto& model = objects_[e.object];
+    if (model.lost) return;
+    if (may_refuse(e, d.status)) {
+      ++refusals;
+      if (e.kind != Expected::Kind::update) return;
+      if (e.index + 1 != model.history.size()) return fail("an update was refused after it was accepted");
+      model.history.pop_back();
+      model.being_copied = false;
+      return;
+    }
     if (d.status != e.status)
       return fail("status " + std::string(to_string(d.status)) + " instead of " + std::string(to_string(e.status)));
-    auto& model = objects_[e.object];
     switch (e.kind) {
       case Expected::Kind::update:
         if (e.status != Status::ok || !e.promised) return;
@@ -551,28 +658,33 @@ class CrashRun {
   }
 
   void crash(bool power) {
-    const StoreStats s = bench_.store->stats();
-    totals.checkpoints += s.checkpoints;
-    totals.batches += s.batches;
-    totals.applies += s.applies;
-    totals.placed_chunks += s.placed_chunks;
-    totals.placed_writes += s.placed_writes;
-    totals.carried += s.carried;
+    totals += bench_.store->stats();
     waiting_.clear();
-    const bool may_lose = std::exchange(sync_failed_, false) || power;
+    // Replay ends at a direct write whose data went astray, unless a flush covered it.
+    bool may_lose = std::exchange(sync_failed_, false) || power || stray_writes > 0;
     if (bench_.store->failed()) bench_.notices.clear();
     bench_.opening_latency = bench_.ticket % 3 * milliseconds(100);
-    bench_.restart(power);
+    bench_.crash(power);
+    while (random_.below(4) == 0) {
+      bench_.start(random_.below(40));
+      power = random_.below(2) == 0;
+      may_lose = may_lose || power;
+      bench_.crash(power);
+    }
+    bench_.start();
     bench_.done.clear();
     check_durability();
     if (!bench_.store->ready())
       return fail("the store did not open: " + (bench_.notices.empty() ? "" : bench_.notices.back()));
+    note_lost_objects();
     if (!bench_.notices.empty()) return fail("a notice: " + bench_.notices.back());
     for (auto& o : objects_) {
       if (!may_lose) o.durable = std::max(o.durable, o.acknowledged);
+      if (batch_lost_) o.durable = 0;
       o.being_copied = false;
     }
     verify_all(false);
+    batch_lost_ = false;
   }
 
   // Finds the state each object is in; with `newest`, it must be the last one.
@@ -582,14 +694,26 @@ class CrashRun {
       auto& model = objects_[i];
       const StoreDone told = bench_.query(oid(i));
       const ObjectInfo& info = told.info;
+      note_lost_objects();
+      if (model.lost) {
+        ++lost_objects;
+        bench_.remove(oid(i));
+        bench_.flush();
+        model = {};
+        model.history.resize(1);
+        continue;
+      }
       ObjectState found;
+      std::map<std::size_t, std::uint32_t> damaged;  // the checksums that these blocks should have
       found.exists = info.exists;
       if ((info.exists || !told.pending.empty()) != (std::find(listed.begin(), listed.end(), oid(i)) != listed.end()))
         return fail("the list of objects is wrong");
       for (std::size_t c = 0; info.exists && c < 3; ++c) {
-        bench_.store->read_chunk(bench_.now, ++bench_.ticket, oid(i), chunk_numbers[c], bench_.fx);
-        const StoreDone d = bench_.wait(bench_.ticket);
-        if (d.status != Status::ok)
+        StoreDone d = bench_.read_chunk(oid(i), chunk_numbers[c]);
+        for (std::size_t b = 0, k = 0; b < blocks_per_chunk; ++b)
+          if (d.damaged_blocks >> b & 1) damaged[c * blocks_per_chunk + b] = d.damaged_crcs[k++];
+        d.chunks &= ~std::uint64_t{d.damaged_blocks};
+        if (d.status != Status::ok && (d.status != Status::damaged || stray_writes == 0))
           return fail("a chunk cannot be read after a crash: " + std::string(to_string(d.status)));
         const std::string text = StoreBench::text(d);
         if (text.size() != static_cast<std::size_t>(std::popcount(d.chunks)) * block)
@@ -601,6 +725,10 @@ class CrashRun {
                 std::make_shared<const std::string>(text.substr(std::exchange(at, at + block), block));
         found.chunks[c] = d.chunk_version;
       }
+      for (const auto& [slot, crc] : damaged)
+        for (const ObjectState& s : model.history)
+          if (s.blocks[slot] && crc32c(std::as_bytes(std::span(*s.blocks[slot]))) == crc)
+            found.blocks[slot] = s.blocks[slot];
       found.incomplete = info.incomplete;
       found.version = info.version;
       found.base = info.base;
@@ -647,6 +775,7 @@ class CrashRun {
     bench_.done.clear();
   }
 
+  Hazard hazard_;
   Random random_;
   StoreOptions options_;
   StoreBench bench_;
@@ -656,6 +785,9 @@ class CrashRun {
   std::uint64_t settles_in_ten_;
   bool failing_syncs_;
   bool sync_failed_ = false;  // in this incarnation
+  bool batch_lost_ = false;   // in this incarnation: even flushed updates may be gone
+  std::vector<std::uint32_t> cold_sizes_;
+  std::uint64_t checks_ = 0;
   std::map<std::uint64_t, Expected> waiting_;
   std::uint64_t capacity_ = 0;
   std::uint64_t generation_ = 1;
@@ -663,7 +795,7 @@ class CrashRun {
   std::optional<std::string> error_;
 };
 
-StoreOptions options_for(std::uint64_t seed) {
+StoreOptions options_for(std::uint64_t seed, StoreKind kind = StoreKind::file) {
   Random r(seed ^ 0xabcdef);
   StoreOptions o;
   o.journal_bytes = (16 + r.below(64)) * block;
@@ -681,6 +813,11 @@ StoreOptions options_for(std::uint64_t seed) {
   o.max_pending = 1 + static_cast<std::uint32_t>(r.below(6));
   o.min_placed_bytes = (1 + static_cast<std::uint32_t>(r.below(4))) * block;
   o.max_placed_bytes = (1 + r.below(20)) * block;
+  if (kind == StoreKind::file) return o;
+  o.journal_bytes += r.below(2) * 64 * block;  // room for whole chunks
+  o.extent_bytes = min_extent_bytes + r.below(256) * block;
+  o.memory_bytes = std::uint64_t{1} << (8 + r.below(16));
+  o.replay_window_bytes = (1 + r.below(32)) * block;
   return o;
 }
 
@@ -696,26 +833,53 @@ std::uint64_t number_of_seeds() {
   return asked ? std::strtoull(asked, nullptr, 10) : default_seeds;
 }
 
-TEST(StoreCrash, EveryObjectIsInAStateItWasPromised) {
-  std::uint64_t checkpoints = 0, applies = 0, placed_chunks = 0, placed_writes = 0, carried = 0, failed_syncs = 0;
-  const std::uint64_t seeds = number_of_seeds();
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
-    CrashRun run(seed, options_for(seed));
-    const auto error = run.run(5, 500);
-    ASSERT_FALSE(error) << "seed " << seed << ": " << *error;
-    checkpoints += run.totals.checkpoints;
-    applies += run.totals.applies;
-    placed_chunks += run.totals.placed_chunks;
-    placed_writes += run.totals.placed_writes;
-    carried += run.totals.carried;
-    failed_syncs += run.failed_syncs;
+struct Coverage {
+  StoreStats store;
+  std::uint64_t failed_syncs = 0, refusals = 0, stray_writes = 0, lost_objects = 0;
+};
+
+Coverage run_seeds(std::uint64_t seeds, StoreKind kind, Hazard hazard) {
+  Coverage all;
+  for (std::uint64_t seed = 1; seed <= seeds && !::testing::Test::HasFailure(); ++seed) {
+    CrashRun run(seed, options_for(seed, kind), hazard);
+    EXPECT_EQ(run.run(5, 500).value_or(""), "") << "seed " << seed;
+    all.store += run.totals;
+    all.failed_syncs += run.failed_syncs;
+    all.refusals += run.refusals;
+    all.stray_writes += run.stray_writes;
+    all.lost_objects += run.lost_objects;
   }
-  EXPECT_GT(checkpoints, 3 * seeds);
-  EXPECT_GT(applies, 3 * seeds);
-  EXPECT_GT(placed_chunks, 3 * seeds);
-  EXPECT_GT(placed_writes, seeds);
-  EXPECT_GT(carried, 3 * seeds);
-  EXPECT_GT(failed_syncs, seeds / 3);
+  return all;
+}
+
+using AnyStoreCrash = testing::BothStores;
+SD_TEST_BOTH_STORES(AnyStoreCrash);
+
+TEST_P(AnyStoreCrash, EveryObjectIsInAStateItWasPromised) {
+  const std::uint64_t seeds = number_of_seeds();
+  const Coverage seen = run_seeds(seeds, GetParam(), Hazard::none);
+  EXPECT_GT(seen.store.checkpoints, 3 * seeds);
+  EXPECT_GT(seen.store.applies, 3 * seeds);
+  EXPECT_GT(seen.store.placed_chunks, 3 * seeds);
+  EXPECT_GT(seen.store.placed_writes, seeds);
+  EXPECT_GT(seen.store.carried, 3 * seeds);
+  EXPECT_GT(seen.failed_syncs, seeds / 3);
+  if (!on_extents()) return;
+  EXPECT_GT(seen.store.bases_written, seeds);
+  EXPECT_GT(seen.store.cached_reads, 0u);
+}
+
+TEST_P(AnyStoreCrash, LostAndMisdirectedWritesNeverYieldWrongData) {
+  const std::uint64_t seeds = number_of_seeds() / 2;
+  const Coverage seen = run_seeds(seeds, GetParam(), Hazard::stray_writes);
+  EXPECT_GT(seen.stray_writes, 2 * seeds);
+  EXPECT_GT(seen.store.damaged_blocks, seeds / 2);
+  EXPECT_LT(seen.lost_objects, seeds) << "the model checks nearly all objects";
+}
+
+TEST(StoreCrash, ANearlyFullExtentStoreKeepsItsPromises) {
+  const std::uint64_t seeds = number_of_seeds() / 2;
+  EXPECT_GT(run_seeds(seeds, StoreKind::extent, Hazard::full).refusals, seeds);
 }
 
 #ifdef SD_SIM_BUGS
@@ -733,6 +897,26 @@ TEST(StoreCrash, PlantedBugsAreFound) {
     }
     EXPECT_TRUE(found) << sim_bugs[static_cast<std::size_t>(bug)].name;
   }
+}
+
+// With `checker` off, only wrong replies and leaked space count.
+TEST(StoreCrash, PlantedBugsOfTheExtentStoreAreFound) {
+  for (const auto bug : {SimBug::extent_early_reuse, SimBug::extent_early_commit, SimBug::extent_leak,
+                         SimBug::extent_lost_delta, SimBug::extent_unsynced_log, SimBug::extent_unreserved,
+                         SimBug::extent_stale_cache, SimBug::placed_unsynced, SimBug::believe_placed})
+    for (const bool checker : {false, true}) {
+      std::optional<std::string> error;
+      planted_bug = bug;
+      std::uint64_t seed = 0;
+      while (!error && ++seed <= 400) {
+        CrashRun run(seed, options_for(seed, StoreKind::extent));
+        run.disk().allow_overlap = true;
+        if (!checker) run.disk().durability.disable();
+        error = run.run(5, 500);
+      }
+      planted_bug = SimBug::count;
+      EXPECT_TRUE(error) << sim_bugs[static_cast<std::size_t>(bug)].name << (checker ? "" : ", by the model alone");
+    }
 }
 
 // These need no well-timed loss of power: the checker names them.

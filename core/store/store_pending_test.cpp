@@ -4,15 +4,14 @@
 #include <algorithm>
 #include <cstring>
 
+#include "core/store/both_stores.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/object_meta.hpp"
-#include "core/store/store_bench.hpp"
 #include "core/store/store_invariants.hpp"
 
 namespace sd {
 namespace store_pending_test {
 
-using testing::small_journal;
 using testing::StoreBench;
 constexpr std::uint32_t block = limits::block_size;
 const ObjectKey a{Oid::data(1, 1), 1}, b{Oid::data(1, 2), 3};
@@ -24,7 +23,7 @@ std::string sum(std::string one, std::string_view other) {
   return one;
 }
 
-class StorePending : public testing::StoreBench, public ::testing::Test {
+class StorePending : public testing::StoreBench, public testing::BothStores {
  protected:
   StorePending() : StoreBench(small_journal()) {}
   explicit StorePending(const StoreOptions& options) : StoreBench(options) {}
@@ -63,10 +62,6 @@ class StorePending : public testing::StoreBench, public ::testing::Test {
     flush();
     restart(true);
   }
-  StoreDone remove(ObjectKey key, std::optional<Version> up_to = {}) {
-    store->remove(now, ++ticket, key, fx, up_to);
-    return wait(ticket);
-  }
   std::vector<Version> pending(ObjectKey key) {
     std::vector<Version> out;
     for (const auto& each : query(key).pending) out.push_back(each.version);
@@ -74,8 +69,12 @@ class StorePending : public testing::StoreBench, public ::testing::Test {
   }
   std::string some(std::size_t size, std::uint64_t stamp) { return std::string(pattern(size, stamp).text()); }
 };
+SD_TEST_BOTH_STORES(StorePending);
 
-TEST_F(StorePending, WhatIsPreparedIsToldByQueryAndShownByReadsOnly) {
+using FileStorePending = StorePending;
+SD_TEST_FILE_STORE(FileStorePending);
+
+TEST_P(StorePending, WhatIsPreparedIsToldByQueryAndShownByReadsOnly) {
   write(a, v(1), {}, 0, pattern(2 * block, 1));
   store->chunks_since(now, ++ticket, a, v(1), fx);
   EXPECT_EQ(wait(ticket).chunks, 0u);
@@ -111,7 +110,7 @@ TEST_F(StorePending, WhatIsPreparedIsToldByQueryAndShownByReadsOnly) {
   }
 }
 
-TEST_F(StorePending, AddGoesOnTopOfWhatTheStripHoldsPendingOrNot) {
+TEST_P(StorePending, AddGoesOnTopOfWhatTheStripHoldsPendingOrNot) {
   write(a, v(1), {}, 0, pattern(block, 1));
   const std::string first = some(block, 1) + std::string(2 * block, '\0');
   checkpoint();
@@ -129,7 +128,7 @@ TEST_F(StorePending, AddGoesOnTopOfWhatTheStripHoldsPendingOrNot) {
   EXPECT_TRUE(reads(a, 0, third));
 }
 
-TEST_F(StorePending, AddOfManyBlocksReadsTheFileInRuns) {
+TEST_P(StorePending, AddOfManyBlocksReadsTheFileInRuns) {
   write(a, v(1), {}, 0, pattern(16 * block, 1));
   checkpoint();
   store->prepare(now, ++ticket, a, v(2), v(1), Prepare::add, 0, 16 * block, pattern(16 * block, 2), fx);
@@ -139,7 +138,7 @@ TEST_F(StorePending, AddOfManyBlocksReadsTheFileInRuns) {
   EXPECT_TRUE(reads(a, 0, sum(some(16 * block, 1), some(16 * block, 2))));
 }
 
-TEST_F(StorePending, PartsOfBlocksAreMergedWithTheNewestView) {
+TEST_P(StorePending, PartsOfBlocksAreMergedWithTheNewestView) {
   prepare(a, v(1), {}, Prepare::put, 0, pattern(block, 1));
   prepare(a, v(2), v(1), Prepare::put, 10, pattern(20, 2));
   prepare_zero(a, v(3), v(2), 20, block + 50);
@@ -158,7 +157,7 @@ TEST_F(StorePending, PartsOfBlocksAreMergedWithTheNewestView) {
   EXPECT_TRUE(holds(a, 0, want));
 }
 
-TEST_F(StorePending, WholeBlocksThatBecomeZerosGiveTheirSpaceBackOnceSettled) {
+TEST_P(StorePending, WholeBlocksThatBecomeZerosGiveTheirSpaceBackOnceSettled) {
   write(a, v(1), {}, 0, pattern(3 * block, 1));
   checkpoint();
   prepare_zero(a, v(2), v(1), block / 2, 2 * block);
@@ -173,7 +172,7 @@ TEST_F(StorePending, WholeBlocksThatBecomeZerosGiveTheirSpaceBackOnceSettled) {
   EXPECT_EQ(settle(a, v(3)).info.allocated_blocks, 2u) << "where there is nothing, nothing is allocated";
 }
 
-TEST_F(StorePending, DroppingTheNewestRestoresWhatWasBefore) {
+TEST_P(StorePending, DroppingTheNewestRestoresWhatWasBefore) {
   write(a, v(1), {}, 0, pattern(block, 1));
   for (std::uint64_t i = 2; i <= 4; ++i) prepare(a, v(i), v(i - 1), Prepare::add, 0, pattern(block, i));
   EXPECT_EQ(settle(a, v(2), true).info.version, v(2));
@@ -191,7 +190,7 @@ TEST_F(StorePending, DroppingTheNewestRestoresWhatWasBefore) {
   EXPECT_EQ(query(a).info.base, Version{});
 }
 
-TEST_F(StorePending, VersionsMustFollowEachOther) {
+TEST_P(StorePending, VersionsMustFollowEachOther) {
   EXPECT_EQ(prepare(a, v(2), v(1), Prepare::put, 0, pattern(block, 1)).status, Status::behind);
   EXPECT_FALSE(query(a).info.exists);
   EXPECT_TRUE(store->keys().empty());
@@ -218,7 +217,7 @@ TEST_F(StorePending, VersionsMustFollowEachOther) {
   EXPECT_EQ(store->keys(), std::vector<ObjectKey>{a});
 }
 
-TEST_F(StorePending, AVersionWithoutDataCanBePendingToo) {
+TEST_P(StorePending, AVersionWithoutDataCanBePendingToo) {
   write(a, v(1), {}, 0, pattern(block, 1));
   EXPECT_EQ(prepare(a, {2, 1}, v(1), Prepare::put, 0, {}).status, Status::ok);
   EXPECT_EQ(prepare(a, {2, 2}, {2, 1}, Prepare::add, 0, {}).status, Status::ok);
@@ -230,7 +229,7 @@ TEST_F(StorePending, AVersionWithoutDataCanBePendingToo) {
   EXPECT_EQ(query(a).info, (ObjectInfo{true, false, {2, 3}, v(1), 1}));
 }
 
-TEST_F(StorePending, ArgumentsThatCannotBeAreRefused) {
+TEST_P(StorePending, ArgumentsThatCannotBeAreRefused) {
   EXPECT_EQ(prepare(a, v(1), {}, Prepare::put, limits::object_size - 1, pattern(2, 1)).status, Status::invalid);
   store->prepare(now, ++ticket, a, v(1), {}, Prepare::add, 0, 2, pattern(3, 1), fx);
   EXPECT_EQ(wait(ticket).status, Status::invalid);
@@ -241,7 +240,7 @@ TEST_F(StorePending, ArgumentsThatCannotBeAreRefused) {
   EXPECT_EQ(prepare(a, v(1), {}, Prepare::put, 0, pattern(64 << 10, 1)).status, Status::ok);
 }
 
-TEST_F(StorePending, CopiesBeginWithoutIt) {
+TEST_P(StorePending, CopiesBeginWithoutIt) {
   write(a, v(1), {}, 0, pattern(block, 1));
   prepare(a, v(2), v(1), Prepare::put, 0, pattern(block, 2));
   store->begin_sync(now, ++ticket, a, fx);
@@ -261,7 +260,7 @@ TEST_F(StorePending, CopiesBeginWithoutIt) {
   EXPECT_TRUE(pending(b).empty());
 }
 
-TEST_F(StorePending, WhatIsNewerIsDroppedAndNothingSettled) {
+TEST_P(StorePending, WhatIsNewerIsDroppedAndNothingSettled) {
   write(a, {1, 1}, {}, 0, pattern(block, 1));
   prepare(a, {1, 2}, {1, 1}, Prepare::put, 0, pattern(block, 2));
   prepare(a, {1, 3}, {1, 2}, Prepare::put, 0, pattern(block, 3));
@@ -287,7 +286,7 @@ TEST_F(StorePending, WhatIsNewerIsDroppedAndNothingSettled) {
   EXPECT_FALSE(query(b).info.exists);
 }
 
-TEST_F(StorePending, RemovingForgetsItToo) {
+TEST_P(StorePending, RemovingForgetsItToo) {
   write(a, v(1), {}, 0, pattern(block, 1));
   prepare(a, v(2), v(1), Prepare::put, 0, pattern(block, 2));
   EXPECT_EQ(remove(a, v(1)).status, Status::behind) << "the newest version counts";
@@ -303,7 +302,7 @@ TEST_F(StorePending, RemovingForgetsItToo) {
   EXPECT_EQ(store->stats().pending_updates, 0u);
 }
 
-TEST_F(StorePending, WhatNeverWasIsForgottenWhenItIsDropped) {
+TEST_P(StorePending, WhatNeverWasIsForgottenWhenItIsDropped) {
   prepare(a, v(1), {}, Prepare::put, 0, pattern(block, 2));
   EXPECT_EQ(settle(a, {}, true).status, Status::ok);
   EXPECT_TRUE(store->keys().empty());
@@ -313,10 +312,10 @@ TEST_F(StorePending, WhatNeverWasIsForgottenWhenItIsDropped) {
   EXPECT_EQ(store->stats().loaded_objects, 0u);
 }
 
-TEST_F(StorePending, DamageIsFoundWhenItsBytesAreNeeded) {
+TEST_P(StorePending, DamageIsFoundWhenItsBytesAreNeeded) {
   write(a, v(1), {}, 0, pattern(2 * block, 1));
   checkpoint();
-  (*disk.contents({FileKind::object, a.strip, a.oid.value}))[block + 5] ^= std::byte{1};
+  rot(a, pattern(2 * block, 1), 1);
   EXPECT_EQ(prepare(a, v(2), v(1), Prepare::add, 0, pattern(2 * block, 2)).status, Status::damaged);
   EXPECT_EQ(prepare(a, v(2), v(1), Prepare::put, block + 1, pattern(10, 2)).status, Status::damaged);
   EXPECT_EQ(prepare_zero(a, v(2), v(1), block + 1, 10).status, Status::damaged);
@@ -329,11 +328,11 @@ TEST_F(StorePending, DamageIsFoundWhenItsBytesAreNeeded) {
   EXPECT_TRUE(reads(a, block, sum(some(block, 3), some(block, 4))));
 }
 
-TEST_F(StorePending, ARepairIsOfWhatIsSettled) {
+TEST_P(StorePending, ARepairIsOfWhatIsSettled) {
   write(a, v(1), {}, 0, pattern(block, 1));
   checkpoint();
   prepare(a, v(2), v(1), Prepare::put, 0, pattern(block, 2));
-  (*disk.contents({FileKind::object, a.strip, a.oid.value}))[5] ^= std::byte{1};
+  rot(a, pattern(block, 1));
   EXPECT_TRUE(reads(a, 0, some(block, 2))) << "what is pending there is good";
   store->read_chunk(now, ++ticket, a, 0, fx);
   EXPECT_EQ(wait(ticket).status, Status::damaged);
@@ -346,7 +345,7 @@ TEST_F(StorePending, ARepairIsOfWhatIsSettled) {
   EXPECT_TRUE(holds(a, 0, some(block, 2)));
 }
 
-TEST_F(StorePending, SpaceIsAskedForWhenPreparingAndNotWhenSettling) {
+TEST_P(FileStorePending, SpaceIsAskedForWhenPreparingAndNotWhenSettling) {
   write(a, v(1), {}, 0, pattern(block, 1));
   prepare(a, v(2), v(1), Prepare::put, block, pattern(block, 2));
   store->set_space(100 * block, 1u << 30);
@@ -377,8 +376,9 @@ class StorePendingBounds : public StorePending {
   }
   StorePendingBounds() : StorePending(options()) {}
 };
+SD_TEST_BOTH_STORES(StorePendingBounds);
 
-TEST_F(StorePendingBounds, OfOneObject) {
+TEST_P(StorePendingBounds, OfOneObject) {
   for (std::uint64_t i = 1; i <= 3; ++i)
     EXPECT_EQ(prepare(a, v(i), i > 1 ? v(i - 1) : Version{}, Prepare::put, 0, {}).status, Status::ok);
   EXPECT_EQ(prepare(a, v(4), v(3), Prepare::put, 0, {}).status, Status::busy);
@@ -387,7 +387,7 @@ TEST_F(StorePendingBounds, OfOneObject) {
   EXPECT_EQ(prepare(a, v(4), v(3), Prepare::put, 0, {}).status, Status::ok);
 }
 
-TEST_F(StorePendingBounds, OfAllObjects) {
+TEST_P(StorePendingBounds, OfAllObjects) {
   EXPECT_EQ(prepare(a, v(1), {}, Prepare::put, 0, pattern(9 * block, 1)).status, Status::ok);
   EXPECT_EQ(prepare(b, v(1), {}, Prepare::put, 0, {}).status, Status::busy);
   EXPECT_EQ(prepare(b, v(1), {}, Prepare::put, 0, pattern(10 * block, 1)).status, Status::invalid) << "it never can be";
@@ -400,7 +400,7 @@ TEST_F(StorePendingBounds, OfAllObjects) {
   EXPECT_EQ(prepare(b, v(1), {}, Prepare::put, 0, pattern(9 * block, 1)).status, Status::ok);
 }
 
-TEST_F(StorePending, ItDoesNotPinTheJournalsTail) {
+TEST_P(StorePending, ItDoesNotPinTheJournalsTail) {
   write(a, v(1), {}, 0, pattern(block, 1));
   prepare(a, v(2), v(1), Prepare::add, 100, pattern(2 * block, 2));
   prepare_zero(a, v(3), v(2), 50, block);
@@ -439,15 +439,16 @@ TEST_F(StorePending, ItDoesNotPinTheJournalsTail) {
 class StorePendingSmallJournal : public StorePending {
  protected:
   static StoreOptions options() {
-    StoreOptions o;
+    StoreOptions o = with_layout({});
     o.journal_bytes = min_journal_bytes * 4;
     return o;
   }
   StorePendingSmallJournal() : StorePending(options()) {}
 };
+SD_TEST_BOTH_STORES(StorePendingSmallJournal);
 
 // A checkpoint that is cut short has written what is pending once more, and has not moved the tail.
-TEST_F(StorePendingSmallJournal, CutShortAgainAndAgainACheckpointStillFindsRoom) {
+TEST_P(StorePendingSmallJournal, CutShortAgainAndAgainACheckpointStillFindsRoom) {
   write(a, v(1), {}, 0, pattern(block, 1));
   ASSERT_EQ(prepare(a, v(2), v(1), Prepare::put, 0, pattern(5 * block, 2)).status, Status::ok);
   ASSERT_EQ(prepare(b, v(1), {}, Prepare::put, 0, pattern(2 * block, 3)).status, Status::busy);
@@ -473,7 +474,7 @@ TEST_F(StorePendingSmallJournal, CutShortAgainAndAgainACheckpointStillFindsRoom)
   EXPECT_TRUE(reads(a, 0, some(5 * block, 2)));
 }
 
-TEST_F(StorePending, WhoLosesTheMetadataUnderWhatIsPendingIsIncomplete) {
+TEST_P(FileStorePending, WhoLosesTheMetadataUnderWhatIsPendingIsIncomplete) {
   write(a, v(1), {}, 0, pattern(block, 1));
   checkpoint();
   write(a, v(2), v(1), 0, pattern(block, 2));
@@ -491,7 +492,7 @@ TEST_F(StorePending, WhoLosesTheMetadataUnderWhatIsPendingIsIncomplete) {
   EXPECT_EQ(read(a, 0, block), to_string(Status::behind));
 }
 
-TEST_F(StorePending, AJournalOfAnotherVersionIsRefusedWithASentence) {
+TEST_P(StorePending, AJournalOfAnotherVersionIsRefusedWithASentence) {
   write(a, v(1), {}, 0, pattern(block, 1));
   crash(false);
   auto& journal = *disk.contents({FileKind::journal, 0, 0});

@@ -3,36 +3,31 @@
 #include <gtest/gtest.h>
 
 #include "core/base/crc32c.hpp"
-#include "core/store/store_bench.hpp"
+#include "core/store/both_stores.hpp"
 
 namespace sd {
 namespace store_repair_test {
 
-using testing::small_journal;
 using testing::StoreBench;
 constexpr std::uint32_t block = limits::block_size;
 const Oid a = Oid::data(1, 1), b = Oid::data(1, 2);
 
-StoreDone read_chunk(StoreBench& t, Oid oid, std::uint32_t chunk) {
-  t.store->read_chunk(t.now, ++t.ticket, oid, chunk, t.fx);
-  return t.wait(t.ticket);
-}
 Status repair(StoreBench& t, Oid oid, std::uint32_t at, Slice data) {
   t.store->repair(t.now, ++t.ticket, oid, at, std::move(data), t.fx);
   return t.wait(t.ticket).status;
 }
-void rot(StoreBench& t, Oid oid, std::uint32_t at) {
-  (*t.disk.contents({FileKind::object, 0, oid.value}))[at * block + 9] ^= std::byte{4};
-}
 
-TEST(StoreRepair, ADamagedChunkStillGivesItsGoodBlocks) {
+using StoreRepair = testing::BothStores;
+SD_TEST_BOTH_STORES(StoreRepair);
+
+TEST_P(StoreRepair, ADamagedChunkStillGivesItsGoodBlocks) {
   StoreBench t(small_journal());
   const Slice data = t.pattern(4 * block, 1);
   t.write(a, {1, 1}, {}, 0, data);
   t.checkpoint();
-  rot(t, a, 1);
-  rot(t, a, 3);
-  const auto d = read_chunk(t, a, 0);
+  t.rot(a, data, 1);
+  t.rot(a, data, 3);
+  const auto d = t.read_chunk(a, 0);
   EXPECT_EQ(d.status, Status::damaged);
   EXPECT_EQ(d.chunks, 0b1111u);
   EXPECT_EQ(d.damaged_blocks, 0b1010u);
@@ -42,12 +37,12 @@ TEST(StoreRepair, ADamagedChunkStillGivesItsGoodBlocks) {
             std::string(data.part(0, block).text()) + std::string(data.part(2 * block, block).text()));
 }
 
-TEST(StoreRepair, ABlockIsRepairedByWhatMatchesItsChecksumAndByNothingElse) {
+TEST_P(StoreRepair, ABlockIsRepairedByWhatMatchesItsChecksumAndByNothingElse) {
   StoreBench t(small_journal());
   const Slice data = t.pattern(4 * block, 1);
   t.write(a, {1, 1}, {}, 0, data);
   t.checkpoint();
-  rot(t, a, 1);
+  t.rot(a, data, 1);
   EXPECT_EQ(repair(t, a, 1, t.pattern(block, 7)), Status::behind);
   EXPECT_EQ(repair(t, a, 9, t.pattern(block, 7)), Status::behind) << "not allocated";
   EXPECT_EQ(repair(t, b, 1, t.pattern(block, 7)), Status::behind) << "no such object";
@@ -62,7 +57,7 @@ TEST(StoreRepair, ABlockIsRepairedByWhatMatchesItsChecksumAndByNothingElse) {
   EXPECT_EQ(StoreBench::text(t.read(a, 0, 4 * block)), data.text());
 }
 
-TEST(StoreRepair, LostBlocksAreDamagedUntilTheyAreOverwrittenOrRepaired) {
+TEST_P(StoreRepair, LostBlocksAreDamagedUntilTheyAreOverwrittenOrRepaired) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(4 * block, 1));
   const Slice data = t.pattern(4 * block, 2);
@@ -98,7 +93,7 @@ TEST(StoreRepair, LostBlocksAreDamagedUntilTheyAreOverwrittenOrRepaired) {
   EXPECT_EQ(StoreBench::text(t.read(a, 2 * block, 2 * block)), data.part(2 * block, 2 * block).text());
 }
 
-TEST(StoreRepair, OfALostObjectOnlyWhatIsWrittenAgainIsThere) {
+TEST_P(StoreRepair, OfALostObjectOnlyWhatIsWrittenAgainIsThere) {
   StoreBench t(small_journal());
   t.write(b, {1, 1}, {}, 0, t.pattern(block, 1));
   for (const Oid oid : {a, b}) {
@@ -119,7 +114,7 @@ TEST(StoreRepair, OfALostObjectOnlyWhatIsWrittenAgainIsThere) {
 }
 
 // The file is punched where a block is lost. Nobody may read there meanwhile: the disk stops the test if somebody does.
-TEST(StoreRepair, ALostBlockIsNotReadWhileItsFileIsPunched) {
+TEST_P(StoreRepair, ALostBlockIsNotReadWhileItsFileIsPunched) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(2 * block, 1));
   t.checkpoint();

@@ -5,9 +5,9 @@
 
 #include "core/base/crc32c.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/store/both_stores.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/object_meta.hpp"
-#include "core/store/store_bench.hpp"
 
 namespace sd {
 namespace store_test {
@@ -21,7 +21,10 @@ FileId data_file(Oid oid) { return {FileKind::object, 0, oid.value}; }
 FileId meta_file(Oid oid) { return {FileKind::object_meta, 0, oid.value}; }
 constexpr FileId journal_file{FileKind::journal, 0, 0};
 
-TEST(Store, AWriteIsReadBackAndUnwrittenRangesAreZeros) {
+using AnyStore = testing::BothStores;
+SD_TEST_BOTH_STORES(AnyStore);
+
+TEST_P(AnyStore, AWriteIsReadBackAndUnwrittenRangesAreZeros) {
   StoreBench t(small_journal());
   ASSERT_TRUE(t.store->ready());
   EXPECT_EQ(t.read(a, 0, 10).status, Status::not_found);
@@ -40,7 +43,7 @@ TEST(Store, AWriteIsReadBackAndUnwrittenRangesAreZeros) {
   EXPECT_EQ(t.store->stats().journal_used, 0u);
 }
 
-TEST(Store, AlignedPayloadGoesToTheJournalAndBackUncopiedInOneWrite) {
+TEST_P(AnyStore, AlignedPayloadGoesToTheJournalAndBackUncopiedInOneWrite) {
   StoreBench t(small_journal());
   const Slice data = t.pattern(4 * block, 1);
   t.store->write(t.now, 1, a, {1, 1}, {}, 8 * block, data, t.fx);
@@ -60,7 +63,7 @@ TEST(Store, AlignedPayloadGoesToTheJournalAndBackUncopiedInOneWrite) {
   EXPECT_EQ(u.read(a, block, block).data[0].data(), again.data() + block);
 }
 
-TEST(Store, VersionsMustFollowEachOther) {
+TEST_P(AnyStore, VersionsMustFollowEachOther) {
   StoreBench t(small_journal());
   EXPECT_EQ(t.write(a, {1, 2}, {1, 1}, 0, t.pattern(block, 1)).status, Status::behind)
       << "the object was never written";
@@ -75,7 +78,7 @@ TEST(Store, VersionsMustFollowEachOther) {
   EXPECT_TRUE(StoreBench::text(t.read(a, 0, block)) == t.pattern(block, 3).text());
 }
 
-TEST(Store, RangesOutsideTheObjectAndTooLargeForTheJournalAreRefused) {
+TEST_P(AnyStore, RangesOutsideTheObjectAndTooLargeForTheJournalAreRefused) {
   StoreBench t(small_journal());
   EXPECT_EQ(t.write(a, {1, 1}, {}, limits::object_size - 1, t.pattern(2, 1)).status, Status::invalid);
   EXPECT_EQ(t.write(a, {1, 1}, {}, 0, t.pattern(512u << 10, 1)).status, Status::invalid);
@@ -83,8 +86,8 @@ TEST(Store, RangesOutsideTheObjectAndTooLargeForTheJournalAreRefused) {
   EXPECT_EQ(t.zero(a, {1, 1}, {}, limits::object_size, 1).status, Status::invalid);
 }
 
-TEST(Store, WholeObjectsGoThroughALargeEnoughJournal) {
-  StoreOptions o;
+TEST_P(AnyStore, WholeObjectsGoThroughALargeEnoughJournal) {
+  StoreOptions o = with_layout({}, 16u << 20);
   o.journal_bytes = 18u << 20;
   o.preallocate_journal = false;
   StoreBench t(o);
@@ -98,7 +101,7 @@ TEST(Store, WholeObjectsGoThroughALargeEnoughJournal) {
   EXPECT_TRUE(StoreBench::text(t.read(a, 0, limits::object_size)) == t.pattern(limits::object_size, 12).text());
 }
 
-TEST(Store, OneSyncServesManyFlushesAndNoneWhenNothingIsNew) {
+TEST_P(AnyStore, OneSyncServesManyFlushesAndNoneWhenNothingIsNew) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(block, 1));
   const auto before = t.store->stats().journal_syncs;
@@ -110,11 +113,11 @@ TEST(Store, OneSyncServesManyFlushesAndNoneWhenNothingIsNew) {
   EXPECT_EQ(t.store->stats().journal_syncs, before + 1);
 }
 
-TEST(Store, RottenDataAreDamagedAndTheRestIsNot) {
+TEST_P(AnyStore, RottenDataAreDamagedAndTheRestIsNot) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(8 * block, 1));
   t.checkpoint();
-  (*t.disk.contents(data_file(a)))[3 * block + 77] ^= std::byte{1};
+  t.rot(a, t.pattern(8 * block, 1), 3);
   EXPECT_EQ(t.read(a, 0, 8 * block).status, Status::damaged);
   EXPECT_TRUE(t.read(a, 3 * block, 1).data.empty());
   EXPECT_EQ(t.read(a, 0, 3 * block).status, Status::ok);
@@ -124,13 +127,14 @@ TEST(Store, RottenDataAreDamagedAndTheRestIsNot) {
   EXPECT_EQ(t.query(a).info.version, (Version{1, 1}));
   EXPECT_EQ(t.write(a, {1, 2}, {1, 1}, 3 * block, t.pattern(block, 2)).status, Status::ok);
   EXPECT_EQ(t.read(a, 0, 8 * block).status, Status::ok);
+  EXPECT_FALSE(t.notices.empty());
+  if (on_extents()) return;
   t.checkpoint();
   t.disk.contents(data_file(a))->resize(5 * block);
   EXPECT_EQ(t.read(a, 0, 8 * block).status, Status::damaged) << "a file that lost its end";
-  EXPECT_FALSE(t.notices.empty());
 }
 
-TEST(Store, RandomRotInObjectFilesIsNeverReturned) {
+TEST(FileStore, RandomRotInObjectFilesIsNeverReturned) {
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     StoreBench t(small_journal(), seed);
     std::string expected;
@@ -156,7 +160,7 @@ TEST(Store, RandomRotInObjectFilesIsNeverReturned) {
   }
 }
 
-TEST(Store, LostMetadataMakeAnObjectIncompleteUntilItIsSynchronised) {
+TEST(FileStore, LostMetadataMakeAnObjectIncompleteUntilItIsSynchronised) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(block, 1));
   t.write(b, {1, 1}, {}, 0, t.pattern(block, 1));
@@ -189,7 +193,7 @@ TEST(Store, LostMetadataMakeAnObjectIncompleteUntilItIsSynchronised) {
   }
 }
 
-TEST(Store, AnInterruptedSynchronisationKeepsTheOldVersion) {
+TEST_P(AnyStore, AnInterruptedSynchronisationKeepsTheOldVersion) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(block, 1));
   t.write(a, {1, 2}, {1, 1}, limits::chunk_size, t.pattern(block, 2));
@@ -208,7 +212,7 @@ TEST(Store, AnInterruptedSynchronisationKeepsTheOldVersion) {
   EXPECT_EQ(t.wait(t.ticket).status, Status::invalid) << "not begun";
 }
 
-TEST(Store, TrimGivesTheBlocksBack) {
+TEST_P(AnyStore, TrimGivesTheBlocksBack) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(8 * block, 1));
   t.checkpoint();
@@ -221,11 +225,12 @@ TEST(Store, TrimGivesTheBlocksBack) {
     EXPECT_EQ(t.query(a).info.allocated_blocks, 5u);
     t.checkpoint();
   }
+  if (on_extents()) return;
   const auto& bytes = *t.disk.contents(data_file(a));
   for (std::size_t at = 2 * block; at < 5 * block; ++at) ASSERT_EQ(bytes[at], std::byte{0}) << "the file has a hole";
 }
 
-TEST(Store, RemoveDeletesTheFilesAndTheNameCanBeUsedAgain) {
+TEST_P(AnyStore, RemoveDeletesTheFilesAndTheNameCanBeUsedAgain) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(8 * block, 1));
   t.checkpoint();
@@ -246,7 +251,7 @@ TEST(Store, RemoveDeletesTheFilesAndTheNameCanBeUsedAgain) {
   EXPECT_EQ(t.store->stats().loaded_objects, 0u);
 }
 
-TEST(Store, WritesThatNeedSpaceAreRefusedBelowTheReserve) {
+TEST_P(AnyStore, WritesThatNeedSpaceAreRefusedBelowTheReserve) {
   StoreOptions o = small_journal();
   o.reserve_bytes = 1u << 20;
   StoreBench t(o);
@@ -262,7 +267,7 @@ TEST(Store, WritesThatNeedSpaceAreRefusedBelowTheReserve) {
   EXPECT_EQ(t.write(a, {1, 4}, {1, 3}, block, t.pattern(block, 2)).status, Status::ok);
 }
 
-TEST(Store, TheReserveIsKeptBetweenTwoLooksAtTheDisk) {
+TEST_P(AnyStore, TheReserveIsKeptBetweenTwoLooksAtTheDisk) {
   StoreOptions o = small_journal();
   o.reserve_bytes = 64 * block;
   StoreBench t(o);
@@ -276,7 +281,7 @@ TEST(Store, TheReserveIsKeptBetweenTwoLooksAtTheDisk) {
   EXPECT_LT(t.store->space_left(), 80 * block) << "what waits in memory will need its space";
 }
 
-TEST(Store, AJournalWithoutSpaceFailsItsWritesAndGoesOn) {
+TEST_P(AnyStore, AJournalWithoutSpaceFailsItsWritesAndGoesOn) {
   // Two batches in flight, the first of three blocks and the second of two; one of them finds no space, in either order
   // of completion.
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
@@ -313,7 +318,7 @@ TEST(Store, AJournalWithoutSpaceFailsItsWritesAndGoesOn) {
   }
 }
 
-TEST(Store, ObjectFilesWithoutSpaceWaitAndLoseNothing) {
+TEST(FileStore, ObjectFilesWithoutSpaceWaitAndLoseNothing) {
   StoreBench t(small_journal());
   bool full = true;
   t.disk.inject = [&](const DiskOp& op) {
@@ -334,7 +339,7 @@ TEST(Store, ObjectFilesWithoutSpaceWaitAndLoseNothing) {
               std::string(t.pattern(block, 3).text()) + std::string(t.pattern(block, 2).text()));
 }
 
-TEST(Store, AFailedJournalWriteOrSyncStopsTheStore) {
+TEST_P(AnyStore, AFailedJournalWriteOrSyncStopsTheStore) {
   for (const auto kind : {DiskOp::Kind::write, DiskOp::Kind::sync}) {
     StoreBench t(small_journal());
     t.write(a, {1, 1}, {}, 0, t.pattern(block, 1));
@@ -353,13 +358,14 @@ TEST(Store, AFailedJournalWriteOrSyncStopsTheStore) {
   }
 }
 
-TEST(Store, WhatTheDiskCannotReadIsDamagedAndCanBeWrittenAgain) {
+TEST_P(AnyStore, WhatTheDiskCannotReadIsDamagedAndCanBeWrittenAgain) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(2 * block, 1));
   t.checkpoint();
+  const std::uint64_t first = t.disk.find_block(t.data_file(a), t.pattern(block, 1));
   bool bad = true;  // a sector of the first block, until it is written
   t.disk.inject = [&](const DiskOp& op) {
-    if (op.file != data_file(a) || op.offset > 0) return Status::ok;
+    if (op.file != t.data_file(a) || op.offset != first) return Status::ok;
     if (op.kind == DiskOp::Kind::write) bad = false;
     return op.kind == DiskOp::Kind::read && bad ? Status::io_error : Status::ok;
   };
@@ -374,7 +380,7 @@ TEST(Store, WhatTheDiskCannotReadIsDamagedAndCanBeWrittenAgain) {
   EXPECT_EQ(t.read(a, 0, 2 * block).status, Status::ok);
 }
 
-TEST(Store, DamageInTheMiddleOfTheJournalIsReportedAndNothingBehindItIsTaken) {
+TEST_P(AnyStore, DamageInTheMiddleOfTheJournalIsReportedAndNothingBehindItIsTaken) {
   StoreBench t(small_journal());
   Version last{};
   for (std::uint64_t i = 1; i <= 6; ++i) {
@@ -398,7 +404,7 @@ TEST(Store, DamageInTheMiddleOfTheJournalIsReportedAndNothingBehindItIsTaken) {
   EXPECT_EQ(t.query(a).info.version, (Version{1, 7}));
 }
 
-TEST(Store, ABatchLeftOverFromBeforeACrashIsNotTakenAsTheSuccessorOfANewOne) {
+TEST_P(AnyStore, ABatchLeftOverFromBeforeACrashIsNotTakenAsTheSuccessorOfANewOne) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(block, 1));
   t.write(a, {1, 2}, {1, 1}, 0, t.pattern(block, 2));
@@ -419,7 +425,7 @@ TEST(Store, ABatchLeftOverFromBeforeACrashIsNotTakenAsTheSuccessorOfANewOne) {
   EXPECT_TRUE(StoreBench::text(t.read(a, 0, block)) == t.pattern(block, 5).text());
 }
 
-TEST(Store, ABatchThatWasNotTakenNeverBecomesWholeLater) {
+TEST_P(AnyStore, ABatchThatWasNotTakenNeverBecomesWholeLater) {
   // A batch's payload was lost with the power, its header was not. The owner writes the same data again, under another
   // version, and now the power takes that batch's header: the payload fits the old one.
   StoreBench t(small_journal());
@@ -445,7 +451,7 @@ TEST(Store, ABatchThatWasNotTakenNeverBecomesWholeLater) {
 }
 
 // An owner that asks after a crash has to know whose writes the data contain, however they came here.
-TEST(Store, WhoseWritesItHoldsIsKnownAfterACrash) {
+TEST_P(AnyStore, WhoseWritesItHoldsIsKnownAfterACrash) {
   for (const bool checkpointed : {false, true})
     for (const bool power : {false, true}) {
       StoreOptions options = small_journal();
@@ -479,7 +485,7 @@ TEST(Store, WhoseWritesItHoldsIsKnownAfterACrash) {
 }
 
 // Strips of one object are as separate as objects are, on disk and in the journal.
-TEST(Store, StripsOfAnObjectAreKeptApart) {
+TEST_P(AnyStore, StripsOfAnObjectAreKeptApart) {
   for (const bool checkpointed : {false, true}) {
     StoreBench t(small_journal());
     const auto write = [&](ObjectKey key, std::uint64_t stamp) {
@@ -509,7 +515,7 @@ TEST(Store, StripsOfAnObjectAreKeptApart) {
 }
 
 // Taken for no journal at all, it would be overwritten.
-TEST(Store, AJournalOfAnotherVersionIsLeftAlone) {
+TEST_P(AnyStore, AJournalOfAnotherVersionIsLeftAlone) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(block, 1));
   EXPECT_EQ(t.flush().status, Status::ok);
@@ -523,7 +529,7 @@ TEST(Store, AJournalOfAnotherVersionIsLeftAlone) {
   EXPECT_EQ(*t.disk.contents({FileKind::journal, 0, 0}), before);
 }
 
-TEST(Store, QueuesAndMemoryAreBounded) {
+TEST_P(AnyStore, QueuesAndMemoryAreBounded) {
   StoreOptions o = small_journal();
   o.max_dirty_bytes = 16 * block;
   o.max_queued_ops = 8;
@@ -546,7 +552,7 @@ TEST(Store, QueuesAndMemoryAreBounded) {
   EXPECT_EQ(t.store->stats().objects, ok) << "an operation that was refused leaves no trace";
 }
 
-TEST(Store, EveryBufferIsReturned) {
+TEST_P(AnyStore, EveryBufferIsReturned) {
   BufferPool pool;
   {
     testing::MemoryDisk disk(pool, 1);
@@ -559,14 +565,15 @@ TEST(Store, EveryBufferIsReturned) {
 }
 
 #ifdef SD_SIM_BUGS
-TEST(Store, PlantedSkipChecksumIsSeen) {
+TEST_P(AnyStore, PlantedSkipChecksumIsSeen) {
   StoreBench t(small_journal());
   t.write(a, {1, 1}, {}, 0, t.pattern(block, 1));
   t.checkpoint();
-  (*t.disk.contents(data_file(a)))[77] ^= std::byte{1};
+  t.rot(a, t.pattern(block, 1));
   planted_bug = SimBug::skip_checksum;
   EXPECT_EQ(t.read(a, 0, block).status, Status::ok);
   planted_bug = SimBug::count;
+  t.restart(false);  // empties the read cache
   EXPECT_EQ(t.read(a, 0, block).status, Status::damaged);
 }
 #endif

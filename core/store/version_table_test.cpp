@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "core/store/store_bench.hpp"
+#include "core/store/both_stores.hpp"
 
 namespace sd {
 namespace version_table_test {
@@ -38,8 +38,11 @@ Versions fill(StoreBench& t, std::uint32_t objects) {
   return versions;
 }
 
-TEST(VersionTable, ListsOneVdiInPages) {
-  StoreBench t(with_table());
+using ListedVersions = testing::BothStores;
+SD_TEST_BOTH_STORES(ListedVersions);
+
+TEST_P(ListedVersions, ListsOneVdiInPages) {
+  StoreBench t(with_layout(with_table(), min_extent_bytes));
   for (const Oid oid : {Oid::data(1, 5), Oid::data(1, UINT32_MAX), Oid::data(2, 0), Oid::index_object(1, 3)})
     t.write(oid, {1, 1}, {}, 0, {});
   EXPECT_EQ(list(t, Oid::data(1, 0), 1), (Versions{{Oid::data(1, 5), {1, 1}}}));
@@ -49,8 +52,8 @@ TEST(VersionTable, ListsOneVdiInPages) {
   EXPECT_EQ(list(t).at(Oid::data(1, 5)), Version{}) << "a write is pending";
 }
 
-TEST(VersionTable, SurvivesAPowerLoss) {
-  StoreBench t(with_table());
+TEST_P(ListedVersions, SurvivesAPowerLoss) {
+  StoreBench t(with_layout(with_table(), min_extent_bytes));
   list(t);
   Versions versions = fill(t, 200);
   t.checkpoint();
@@ -106,10 +109,10 @@ TEST(VersionTable, AFullDriveDoesNotStopCheckpoints) {
 }
 
 // Writes, removals and checkpoints, with crashes at any step.
-TEST(VersionTable, AgreesWithTheMetadataAfterCrashes) {
+TEST_P(ListedVersions, AgreesWithTheMetadataAfterCrashes) {
   std::size_t known = 0, unknown = 0;
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
-    StoreBench t(with_table(), seed);
+    StoreBench t(with_layout(with_table(), min_extent_bytes), seed);
     for (std::uint64_t round = 1; round <= 150; ++round) {
       list(t);
       for (std::uint64_t i = t.random.below(6); i > 0; --i) {
