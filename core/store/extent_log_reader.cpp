@@ -78,6 +78,11 @@ void ExtentLogReader::read_more() {
 }
 
 void ExtentLogReader::on_read(const DiskDone& done) {
+  if (!expected_.empty()) {
+    found_damage_ = done.data.text() != std::exchange(expected_, {}).text();
+    return read_more();
+  }
+  const std::uint64_t first = position_;
   auto bytes = done.data.bytes();
   while (done.status == Status::ok && bytes.size() >= block_size && take_block(bytes.first(block_size)))
     bytes = bytes.subspan(block_size);
@@ -87,7 +92,10 @@ void ExtentLogReader::on_read(const DiskDone& done) {
     found_damage_ = true;
     copy_ ^= 1;
   }
-  read_more();
+  if (found_damage_) return read_more();
+  expected_ = done.data;
+  context_.disk(DiskOp::Kind::read, extent_file, make_tag(Tag::log, 0), area_.log_offset(copy_ ^ 1, first),
+                static_cast<std::uint32_t>(expected_.size()));
 }
 
 bool ExtentLogReader::take_block(std::span<const std::byte> block) {

@@ -39,6 +39,7 @@ class ExtentLogReader {
   std::uint64_t position_ = 0, read_end_ = 0;
   std::uint32_t crc_ = 0;
   std::string items_;  // not yet complete
+  Slice expected_;     // while the same blocks are read from the other copy
   extent::Bitmap owned_;
 };
 

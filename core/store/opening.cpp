@@ -38,8 +38,12 @@ void Opening::on_journal_evicted(Status status) {
   read_super_blocks();
 }
 
+// The superblocks of an extent store replace each other, so it may do with the one that is readable.
 void Opening::read_super_blocks() {
-  context_.disk(DiskOp::Kind::read, journal_file(), make_tag(Tag::read_super, 0), 0, journal::area_offset);
+  const bool both = listing_.failed_reads < max_reads;
+  const std::uint64_t offset = both ? 0 : listing_.failed_reads % 2 * journal::super_bytes;
+  const std::uint32_t length = both ? journal::area_offset : journal::super_bytes;
+  context_.disk(DiskOp::Kind::read, journal_file(), make_tag(Tag::read_super, 0), offset, length);
 }
 
 void Opening::on_disk(Tag tag, DiskDone&& done) {
@@ -71,7 +75,14 @@ void Opening::advance() {
 }
 
 void Opening::on_listing(DiskDone&& done, Tag tag) {
-  if (tag == Tag::read_super && done.status == Status::io_error && ++listing_.failed_reads < max_reads)
+  if (tag == Tag::read_super && listing_.failed_reads >= max_reads) {
+    Slice both = context_.pool.zeros(journal::area_offset);
+    std::ranges::copy(done.data.bytes(), both.mutable_data() + listing_.failed_reads % 2 * journal::super_bytes);
+    if (!journal::decode_super(both.bytes())) done.status = Status::io_error;
+    done.data = std::move(both);
+  }
+  const unsigned attempts = context_.has_extents() ? 2 * max_reads : max_reads;
+  if (tag == Tag::read_super && done.status == Status::io_error && ++listing_.failed_reads < attempts)
     return read_super_blocks();
   if (done.status != Status::ok && done.status != Status::not_found) {
     context_.fail(tag == Tag::read_super ? "cannot read the journal" : "cannot list the objects");
@@ -420,12 +431,17 @@ void Opening::on_check(DiskDone&& done) {
 // True when the superblock says that all that was looked at was right. False while it is being written.
 bool Opening::note_checked() {
   if (!must_mirror_ && (checked_ <= placed_ || SD_BUG(believe_placed))) return true;
-  if (!std::exchange(noting_, true)) {
-    DiskOp super = journal_.same_super();
-    super.tag = make_tag(Tag::note, 0);
-    context_.disk(std::move(super));
+  if (notes_left_ == 0) {
+    notes_left_ = context_.has_extents() ? 2 : 1;
+    write_note();
   }
   return false;
+}
+
+void Opening::write_note() {
+  DiskOp super = journal_.same_super();
+  super.tag = make_tag(Tag::note, 0);
+  context_.disk(std::move(super));
 }
 
 void Opening::on_note(const DiskDone& done) {
@@ -437,7 +453,8 @@ void Opening::on_note(const DiskDone& done) {
     context_.disk(DiskOp::Kind::sync, journal_file(), make_tag(Tag::note, 0));
     return;
   }
-  noting_ = must_mirror_ = false;
+  if (--notes_left_ > 0) return write_note();
+  must_mirror_ = false;
   placed_ = std::max(placed_, journal_.super().placed_sequence);
   if (stage_ == Stage::noting) finish();
 }

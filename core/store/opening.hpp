@@ -125,6 +125,7 @@ class Opening {
   void check(const journal::Record& record);
   void on_check(DiskDone&& done);
   bool note_checked();
+  void write_note();
   void on_note(const DiskDone& done);
   bool follows(const Scan& scan, const journal::Header& header, std::uint64_t at, std::uint64_t room) const;
   bool need_window(std::uint64_t position, std::uint64_t bytes);
@@ -167,8 +168,8 @@ class Opening {
   bool looked_ahead_ = false;
   std::uint64_t placed_ = 0;  // what batches up to this one name is known to be durable
   Check check_;
-  std::uint64_t checked_ = 0;  // the last replayed batch whose data were looked at
-  bool noting_ = false;
+  std::uint64_t checked_ = 0;                  // the last replayed batch whose data were looked at
+  unsigned notes_left_ = 0;                    // superblocks to write
   std::vector<journal::Followers> announced_;  // may have files without any record
   std::uint32_t syncs_left_ = 0;
   Erase erase_;
