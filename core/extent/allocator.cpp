@@ -54,17 +54,18 @@ std::uint64_t Allocator::find_empty_frames(std::uint64_t count) {
 }
 
 Ranges Allocator::take_frames(std::uint64_t goal, std::uint32_t offset, std::uint32_t count) {
+  Ranges taken;
   if (goal % blocks_per_frame != offset || !used_.is_clear({goal, count})) {
     const std::uint64_t frames = (offset + count + blocks_per_frame - 1) / blocks_per_frame;
-    if (used_.empty_frames() < frames) return {};
+    if (used_.empty_frames() < frames) return taken;
     goal = find_empty_frames(frames);
     if (goal != no_address) goal += offset;
   }
   if (goal != no_address) {
     take({goal, count});
-    return {Range{goal, count}};
+    append(taken, {goal, count});
+    return taken;
   }
-  Ranges taken;
   for (; count > 0; offset = 0) {
     const std::uint32_t some = std::min(count, blocks_per_frame - offset);
     const Range range{first_empty_frame() + offset, some};
@@ -86,10 +87,10 @@ std::uint64_t Allocator::take_block(std::uint64_t goal, std::uint32_t offset, bo
 }
 
 Ranges Allocator::take_packed(std::uint32_t count) {
-  if (free_blocks() < count) return {};
+  Ranges taken;
+  if (free_blocks() < count) return taken;
   const std::uint64_t offset = packed_end_ % blocks_per_frame;
   const bool fits = offset > 0 && offset + count <= blocks_per_frame && used_.is_clear({packed_end_, count});
-  Ranges taken;
   for (std::uint32_t i = 0; i < count; ++i) {
     const bool starts_frame = i == 0 && !fits;
     const std::uint64_t address = take_block(starts_frame ? no_address : packed_end_, 0, starts_frame);

@@ -25,6 +25,7 @@ struct ExtentArea {
   extent::Ledger ledger;
   std::uint64_t delta_bytes = 0;
   std::uint64_t objects_with_deltas = 0;
+  std::uint64_t objects_with_base = 0;
 
   std::uint64_t log_offset(unsigned copy, std::uint64_t position) const {
     return (copy * root.log_blocks + position % root.log_blocks) * limits::block_size;

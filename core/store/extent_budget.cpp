@@ -40,13 +40,13 @@ Admission ExtentBudget::admit(const Object& o, const Op& op, std::size_t blocks)
   if (op.kind == OpKind::remove || op.kind == OpKind::settle || op.kind == OpKind::drop) return Admission::ok;
   const bool creates = !o.exists && o.pending.empty();
   if (creates && cache_.entries().size() > log_.max_objects()) return Admission::no_space;
-  if (can_spare(blocks)) return Admission::ok;
+  if (can_spare(blocks + first_base_blocks())) return Admission::ok;
 
   const std::uint64_t unmapped = std::min<std::uint64_t>(blocks, unmapped_blocks(o.extents.map, op));
   const bool grows = unmapped > 0 || creates;
   std::uint64_t needed = max_base_blocks + (op.kind == OpKind::prepare ? blocks : unmapped);
   if (creates || (op.kind != OpKind::zero && op.mode != Prepare::zero))
-    needed += area_.margin() / (op.trims ? 4 : grows ? 1 : 2);
+    needed += area_.margin() / (op.trims ? 4 : grows ? 1 : 2) + (grows ? first_base_blocks() : 0);
   if (!has_now(needed)) ledger.skip_discards();
   if (has_now(needed)) return Admission::ok;
   if (ledger.free_blocks() + ledger.soon_free_blocks() >= needed + pending_blocks()) return Admission::after_checkpoint;
@@ -64,7 +64,7 @@ bool ExtentBudget::wants_checkpoint() const {
 
 std::uint64_t ExtentBudget::free_bytes() const {
   const std::uint64_t blocks = area_.ledger.free_blocks() + area_.ledger.soon_free_blocks();
-  return (blocks - std::min(blocks, area_.margin() + pending_blocks())) * block_size;
+  return (blocks - std::min(blocks, area_.margin() + first_base_blocks() + pending_blocks())) * block_size;
 }
 
 std::uint64_t ExtentBudget::free_objects() const {

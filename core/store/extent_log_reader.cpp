@@ -155,7 +155,7 @@ void ExtentLogReader::take_object(LogItem kind, Reader& in) {
     for (std::size_t i = 0; i < stored.base_blocks; ++i) stored.base[i] = get_varint(in, owned_.blocks() - 1);
     if (stored.base_blocks > 0) stored.base_crc = in.u32();
   }
-  entry.allocation.meta_blocks = stored.base_blocks;
+  entry.allocation.meta_blocks = std::max<std::uint8_t>(stored.base_blocks, 1);
   entry.version_noted = entry.allocation.known = entry.allocation.stored = true;
   const auto deltas = in.bytes(in.remaining());
   stored.add_deltas({reinterpret_cast<const char*>(deltas.data()), deltas.size()});
@@ -177,6 +177,7 @@ void ExtentLogReader::finish() {
   for (const auto& [key, entry] : cache_.entries()) {
     area_.delta_bytes += entry.stored->deltas.size();
     area_.objects_with_deltas += !entry.stored->deltas.empty();
+    area_.objects_with_base += entry.stored->base_blocks > 0;
   }
   std::string().swap(items_);
   if (found_damage_) context_.notice("one copy of the metadata log is damaged; the log is rewritten from the other");

@@ -66,6 +66,7 @@ void ExtentMetadata::clear(StoredMeta& stored, bool discard) {
   for (const extent::Range range : stored.base_ranges()) area_.ledger.release(range, discard);
   area_.delta_bytes -= stored.deltas.size();
   area_.objects_with_deltas -= !stored.deltas.empty();
+  area_.objects_with_base -= stored.base_blocks > 0;
   stored = {};
 }
 
@@ -95,6 +96,7 @@ bool ExtentMetadata::write_base(Object& o, std::vector<DiskOp>& writes) {
     for (std::uint64_t address = range.first; address < range.end(); ++address)
       stored.base[stored.base_blocks++] = address;
   }
+  ++area_.objects_with_base;
   ++context_.counts.bases_written;
   return true;
 }

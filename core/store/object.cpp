@@ -60,7 +60,8 @@ Allocation allocation_of(const Entry& entry) {
   const bool will_write_slot = o->dirty || o->checkpoint.pending || !o->pending.empty();
   const bool two_slots = o->slots.newest.sequence + will_write_slot > 1;
   allocation.meta_blocks = (two_slots ? meta_file_bytes : meta_slot_bytes) / limits::block_size;
-  if (o->extents.in_use) allocation.meta_blocks = entry.stored ? entry.stored->base_blocks : 0;
+  if (o->extents.in_use)
+    allocation.meta_blocks = std::max<std::uint8_t>(entry.stored ? entry.stored->base_blocks : 0, 1);
   allocation.stored = true;
   return allocation;
 }
