@@ -20,6 +20,8 @@
 #     --size MB        of the disk, filled before (default 1024); the VDI of a flushed row is thin if it is larger
 #     --tcp            over TCP on the loopback interface instead of Unix sockets
 #     --dir DIR        where all servers keep their data (default: a new directory in $TMPDIR or /tmp)
+#     --loop GB        keep the data on a new ext4 of that size, on a loop device with direct I/O whose file is in DIR.
+#                      Its counters show no writes of other programs. Needs root; data and logs are never kept
 #     --json FILE      also write every measurement and the medians there
 #     --sheep-args S   more options for every sheep, such as --directio
 #     --keep           leave data and logs
@@ -27,11 +29,11 @@ set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 servers=nbdkit,qemu-nbd,sheep1,sheep3
 rows=randread-1,randread-32,randwrite-1,randwrite-32,seqread-8,seqwrite-8,fill-8
-rounds=3 seconds=5 size=1024 tcp=0 json='' against=''
+rounds=3 seconds=5 size=1024 tcp=0 json='' against='' loop_gb=''
 if [[ " $* " == *" --stores "* ]]; then
   servers=qemu-direct,sheep1,extent1,sheep3,extent3 rows=flushed1-32,flushed10-32,flushed100-32,overwrite-8 rounds=1 seconds=10
 fi
-read_options "--stores!=stores --servers=servers --against=against --rows=rows --rounds=rounds --seconds=seconds --size=size --tcp!=tcp --dir=SD_TEST_DIR --json=json --sheep-args=SD_SHEEP_ARGS" "$@"
+read_options "--stores!=stores --loop=loop_gb --servers=servers --against=against --rows=rows --rounds=rounds --seconds=seconds --size=size --tcp!=tcp --dir=SD_TEST_DIR --json=json --sheep-args=SD_SHEEP_ARGS" "$@"
 if [[ -n $against ]]; then
   [[ -x $against/sheep && -x $against/dog ]] || die "--against wants a directory with sheep and dog in it"
   servers=$(sed -E 's/sheep([13])/&,old\1/g' <<<"$servers")
@@ -46,6 +48,20 @@ for row in ${rows//,/ }; do
 done
 for program in fio nbdkit qemu-nbd; do command -v $program >/dev/null || die "$program is missing; run scripts/setup.sh"; done
 [[ $servers != *sheep* && $servers != *extent* ]] || need_binaries
+
+# Runs this script again in a mount namespace. The kernel releases the mount and the loop device when that ends.
+if [[ -n $loop_gb && -z ${BENCH_LOOP_DIR-} ]]; then
+  [[ $loop_gb =~ ^[1-9][0-9]*$ ]] || die "--loop needs a size in GB"
+  unshare --mount true 2>/dev/null && [[ -w /dev/loop-control ]] || not_here "--loop needs root and loop devices"
+  loop_dir=$(mktemp -d "${SD_TEST_DIR:-${TMPDIR:-/tmp}}/sheepdog-XXXXXX") || exit 1
+  trap 'rm -rf "$loop_dir"' EXIT
+  BENCH_LOOP_DIR=$loop_dir unshare --mount "$0" "$@"
+  exit
+elif [[ -n $loop_gb ]]; then
+  SD_TEST_DIR=$BENCH_LOOP_DIR image=$BENCH_LOOP_DIR/image
+  truncate -s "${loop_gb}G" "$image" && mkfs.ext4 -q -b 4096 "$image" && mount -o loop,noinit_itable "$image" "$SD_TEST_DIR" &&
+    losetup --direct-io=on "$(findmnt -no SOURCE "$SD_TEST_DIR")" || die "cannot set up a loop device in $SD_TEST_DIR"
+fi
 
 private_cluster bench
 top=$SD_STATE
