@@ -59,7 +59,10 @@ if [[ -n $loop_gb && -z ${BENCH_LOOP_DIR-} ]]; then
   exit
 elif [[ -n $loop_gb ]]; then
   SD_TEST_DIR=$BENCH_LOOP_DIR image=$BENCH_LOOP_DIR/image
-  truncate -s "${loop_gb}G" "$image" && mkfs.ext4 -q -b 4096 "$image" && mount -o loop,noinit_itable "$image" "$SD_TEST_DIR" &&
+  step "writing $loop_gb GB for the loop device"  # with holes, first writes would also wait for the outer file system
+  dd if=/dev/zero of="$image" bs=16M count=$(( loop_gb * 64 )) oflag=direct status=none &&
+    mkfs.ext4 -q -b 4096 -E nodiscard,lazy_itable_init=1,lazy_journal_init=1 "$image" &&
+    mount -o loop,noinit_itable "$image" "$SD_TEST_DIR" &&
     losetup --direct-io=on "$(findmnt -no SOURCE "$SD_TEST_DIR")" || die "cannot set up a loop device in $SD_TEST_DIR"
 fi
 
