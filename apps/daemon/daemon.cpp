@@ -145,6 +145,12 @@ std::expected<void, std::string> use_keys(const Arguments& a, const std::string&
   s.nbd_tls = nbd_tls != "off";
   s.nbd_plain = nbd_tls.empty() ? a.allow_plain : nbd_tls != "require";
   ::prctl(PR_SET_DUMPABLE, 0);  // keys are in this process's memory, and must not be in a core dump
+  if (auto ok = runtime::check_identity(directory->path(), directory->journal_path()); !ok)
+    return cannot_start(ok.error());
+  options->drives.disk_key = a.disk_key;
+  if (!runtime::has_identity(directory->path()))
+    options->drives.occasion = runtime::DriveOptions::Occasion::first_start;
+  if (auto ok = open_disks(a.disks, directory->path(), *log, *options); !ok) return cannot_start(ok.error());
   return {};
 }
 
@@ -192,8 +198,9 @@ std::uint64_t fresh_seed() {
 }
 
 // One that cannot be used is no reason not to start: the node has the others, and its data are elsewhere too.
-static void open_disks(const std::vector<std::string>& paths, const std::string& first, const runtime::Log& log,
-                       runtime::LoopOptions& o) {
+// A new node has nothing to serve yet, so it does not start without a device that it was given.
+static std::expected<void, std::string> open_disks(const std::vector<std::string>& paths, const std::string& first,
+                                                   const runtime::Log& log, runtime::LoopOptions& o) {
   std::vector<std::string> others{first};
   for (const std::string& path : paths) {
     OfferedDisk& disk = o.node.disks.emplace_back();
@@ -201,15 +208,18 @@ static void open_disks(const std::vector<std::string>& paths, const std::string&
     for (const std::string& other : others)
       if (disk.trouble.empty()) disk.trouble = runtime::overlap_of(path, other);
     if (!disk.trouble.empty()) continue;
-    auto found = runtime::open_further(path, o.disk_key, o.layout, log, std::chrono::seconds(5));
+    auto found = runtime::open_data_drive(path, o.drives, log);
     if (found) {
-      disk.path = found->directory->path();
+      disk.path = found->path();
       others.push_back(disk.path);
       o.further_disks.emplace_back(static_cast<std::uint8_t>(o.node.disks.size()), std::move(*found));
+    } else if (o.drives.occasion == runtime::DriveOptions::Occasion::first_start && runtime::names_device(path)) {
+      return std::unexpected(std::move(found.error()));
     } else {
       disk.trouble = std::move(found.error());
     }
   }
+  return {};
 }
 
 std::expected<runtime::Log, std::string> open_log(const Arguments& a) {
@@ -269,8 +279,6 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
   options->disk.directory = directory->path();
   options->disk.journal_directory = directory->journal_path();
   options->node.directory = directory->path();
-  options->disk_key = a.disk_key;
-  open_disks(a.disks, directory->path(), *log, *options);
   auto data_key = runtime::open_data_key(directory->path(), directory->journal_path(), a.disk_key);
   if (!data_key) return cannot_start(data_key.error());
   options->disk.key = std::move(*data_key);

@@ -34,10 +34,12 @@ struct Arguments : sd::daemon::Arguments {
   std::uint32_t disk_timeout_s = 20;
   std::uint32_t copies = 0, loops = 0, poll_us = 100;
   std::uint64_t journal_mb = 256, random_seed = 0, cache_mb = 256, memory_mb = sd::daemon::default_memory() >> 20;
+  std::uint64_t store_mb = 0, store_memory_mb = sd::NodeOptions().store_memory >> 20;
+  std::vector<std::string> wipe_ids;
   sd::daemon::ServiceOptions services;
   sd::daemon::DataPlane data_plane;
   bool gateway = false, direct = false, cache = false, has_seed = false, existing = false, forget_disks = false,
-       take_back_disks = false, next_release = false;
+       take_back_disks = false, next_release = false, disks_only = false;
 };
 
 // See sd::NodeOptions::boot. Linux draws one; where there is none, each start counts as one of the machine.
@@ -64,10 +66,21 @@ void define(sd::options::CommandLine& app, Arguments& a) {
              "does")
       .required();
   app.option("--disk", a.disks,
-             "Directory on a data drive, which holds only objects; may be repeated. `dog node md` adds and removes "
-             "drives while the node runs")
+             "Data drive, which holds only objects: a directory, or a block device, which gets an extent store; may be "
+             "repeated. `dog node md` adds and removes drives while the node runs")
       .one_at_a_time()
       .may_be_empty(Empty::nowhere);
+  app.flag("--disks-only", a.disks_only, "Keep all objects on the data drives and none in DIR");
+  app.option("--wipe", a.wipe_ids,
+             "Destroy the contents of a refused device; the refusal gives the ID, which matches only those contents; "
+             "may be repeated")
+      .value_name("ID")
+      .one_at_a_time()
+      .check([](const std::string& id) {
+        return id.size() == 16 && id.find_first_not_of("0123456789abcdef") == id.npos
+                   ? ""
+                   : "start without --wipe first: the refusal of the device gives the ID";
+      });
   app.flag("--forget-missing-disks", a.forget_disks,
            "Start even if a missing drive may hold the only copy of some data; that data is then lost");
   app.flag("--take-back-disks", a.take_back_disks,
@@ -87,7 +100,7 @@ void define(sd::options::CommandLine& app, Arguments& a) {
              "Weight of this node, which sets its share of the data; auto: 128 per TB of drive capacity")
       .show_default()
       .range_or(1, 65535, "auto");
-  app.option("-j,--journal", a.journal, "Directory for the journal (default: inside DIR)")
+  app.option("-j,--journal", a.journal, "Directory for the journal of a plain or tree store (default: inside DIR)")
       .may_be_empty(Empty::if_quoted);
   app.option("--journal-size", a.journal_mb, "Journal size in MiB")
       .show_default()
@@ -120,9 +133,19 @@ void define(sd::options::CommandLine& app, Arguments& a) {
       .show_default()
       .one_of({"debug", "info", "warning", "error"});
   app.option("--store", a.store,
-             "Layout of object files: plain (obj/OID) or tree (obj/VID/OID); drives are converted at startup (default: "
-             "keep each drive's layout; new drives use the cluster's)")
-      .one_of({"plain", "tree"});
+             "Store of the directories: plain (obj/OID), tree (obj/VID/OID) or extent (one preallocated file). plain "
+             "and tree are converted into each other at startup; extent is for new drives (default: keep each drive's "
+             "store; new drives use the cluster's)")
+      .one_of({"plain", "tree", "extent"});
+  app.option("--store-size", a.store_mb,
+             "Size of a new extent store in a directory, in MiB (default: a quarter of the free space, at most 32 GiB)")
+      .range(int{sd::runtime::min_image_bytes >> 20}, int{sd::runtime::max_image_bytes >> 20})
+      .unit(Unit::mebibytes);
+  app.option("--store-memory", a.store_memory_mb,
+             "Memory for the metadata and read caches of each extent store, in MiB")
+      .show_default()
+      .range(8, 1 << 20)
+      .unit(Unit::mebibytes);
   app.flag("--directio", a.direct, "Bypass the page cache for objects and journal");
   app.option("--poll-us", a.poll_us, "Busy-poll while requests arrive at most this many microseconds apart; 0: never")
       .show_default()
@@ -147,6 +170,14 @@ void check(const sd::options::CommandLine& app, const Arguments& a) {
   sd::daemon::check(app, a.services, {a.bind_address, a.port, a.cluster_driver != "local"});
   if (app.given("--cache-size") && !a.cache && a.cache_directory.empty())
     throw sd::options::Misuse("--cache-size", "cannot be used without --cache or --cache-dir");
+  if (sd::runtime::is_block_device(a.directory))
+    throw sd::options::Misuse(
+        fmt::format("{0} is a device, and a node also needs a directory for its identity and cluster log. Run: sheep "
+                    "--disks-only --disk {0} /var/lib/sheepdog/sheep",
+                    a.directory));
+  if (a.disks_only && a.disks.empty()) throw sd::options::Misuse("--disks-only", "cannot be used without --disk");
+  if (a.store_mb != 0 && a.store != "extent" && sd::runtime::layout_of(a.directory) != sd::runtime::StoreLayout::extent)
+    throw sd::options::Misuse("--store-size", "cannot be used without --store extent");
   if (a.gateway && !a.disks.empty())
     throw sd::options::Misuse("--disk", "cannot be used with --gateway, which stores no data");
   if (a.cluster_driver == "local" && !a.seeds.empty())
@@ -211,18 +242,25 @@ std::uint64_t space_of(const std::vector<std::string>& directories) {
   return sum;
 }
 
-std::uint16_t vnodes_of(const Arguments& a) {
+std::uint16_t vnodes_of(const Arguments& a, const sd::runtime::DriveOptions& options) {
   if (a.vnodes != "auto") return static_cast<std::uint16_t>(std::stoul(a.vnodes, nullptr, 0));
   std::vector<std::string> directories = a.disks;
-  directories.push_back(a.directory);
-  return sd::vnodes_for(space_of(directories));
+  if (!a.disks_only) directories.push_back(a.directory);
+  std::uint64_t in_images = 0;
+  std::erase_if(directories, [&](const std::string& path) {
+    const auto size = sd::runtime::image_size_of(path, options);
+    in_images += size.value_or(0);
+    return size.has_value();
+  });
+  return sd::vnodes_for(in_images + space_of(directories));
 }
 
 // With one disk a second loop costs each single request more than it gives (docs/performance.md).
 std::uint16_t loops_of(const Arguments& a) {
   if (a.loops != 0) return static_cast<std::uint16_t>(a.loops);
   cpu_set_t cores;
-  if (a.disks.empty() || ::sched_getaffinity(0, sizeof cores, &cores) != 0) return 1;
+  const int drives = static_cast<int>(a.disks.size()) + (a.disks_only ? 0 : 1);
+  if (drives == 1 || ::sched_getaffinity(0, sizeof cores, &cores) != 0) return 1;
   return static_cast<std::uint16_t>(std::min({static_cast<int>(a.disks.size()) + 2, CPU_COUNT(&cores), 256}));
 }
 
@@ -244,7 +282,13 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   if (o->node.seeds.empty() && !o->unresolved_seeds.empty()) o->node.seeds.push_back(o->node.address);
   o->node.local_only = a.cluster_driver == "local";
   o->listen_peers = !o->node.local_only;
-  o->node.vnodes = a.gateway ? 0 : vnodes_of(a);
+  o->drives = {.layout = sd::runtime::parse_layout(a.store),
+               .image_bytes = a.store_mb << 20,
+               .journal_bytes = a.journal_mb << 20,
+               .wipe_ids = a.wipe_ids};
+  o->node.store_memory = a.store_memory_mb << 20;
+  o->node.disks_only = a.disks_only;
+  o->node.vnodes = a.gateway ? 0 : vnodes_of(a, o->drives);
   o->node.vnodes_by_size = !a.gateway && a.vnodes == "auto";
   o->node.forget_disks = a.forget_disks;
   o->node.take_back_disks = a.take_back_disks;
@@ -261,8 +305,6 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   if (a.next_release) o->node.levels.newest = sd::next_level;
   o->poll = sd::microseconds(a.poll_us);
   o->disk.direct = a.direct;
-  using sd::runtime::StoreLayout;
-  if (!a.store.empty()) o->layout = a.store == "tree" ? StoreLayout::tree : StoreLayout::plain;
   using sd::runtime::DiskEngineKind;
   o->disk.engine = a.io_engine == "uring"     ? DiskEngineKind::uring
                    : a.io_engine == "threads" ? DiskEngineKind::threads

@@ -19,7 +19,7 @@
 #include <thread>
 #include <utility>
 
-#include "runtime/node/file_system.hpp"
+#include "runtime/node/extent_image.hpp"
 #include "runtime/node/old_directory.hpp"
 #include "runtime/secure/disk_key.hpp"
 
@@ -131,8 +131,9 @@ bool opened_by_this_process(const std::string& path) {
 std::optional<std::string> first_foreign(const std::string& directory, const std::string& journal_directory) {
   std::optional<std::string> first;
   each_name(directory, [&](const std::string& name) {
-    for (const char* own : {"node", "lock", "key", "key.new", "raft", "journal", "obj", "meta", "versions", "tree",
-                            "history.db", "history.db-wal", "history.db-shm", "history.db-journal", "lost+found"})
+    for (const char* own :
+         {"node", "lock", "key", "key.new", "raft", "journal", "obj", "meta", "versions", "tree", "extents",
+          "extents.new", "history.db", "history.db-wal", "history.db-shm", "history.db-journal", "lost+found"})
       if (name == own) return false;
     if ((journal_directory + "/").starts_with(directory + "/" + name + "/")) return false;
     if (!name.starts_with('.') && (!first || name < *first) && !opened_by_this_process(directory + "/" + name))
@@ -147,8 +148,10 @@ bool has_bytes(const std::string& path) {
   return ::stat(path.c_str(), &s) == 0 && s.st_size > 0;
 }
 
-bool has_cluster_log(const std::string& directory) {
-  return has_bytes(directory + "/raft/log.0") || has_bytes(directory + "/raft/log.1");
+bool has_used_image(const std::string& directory) {
+  if (!has_bytes(image_path(directory))) return false;
+  const auto image = ExtentImage::open(image_path(directory), ExtentImage::Access::read);
+  return !image || !(*image)->is_blank(FileKind::journal);
 }
 
 // In words, what a node left there besides its identity; empty if nothing.
@@ -159,6 +162,7 @@ std::string_view left_behind(const std::string& directory, const std::string& jo
   if (objects) return "objects";
   if (has_cluster_log(directory)) return "a cluster log";
   if (has_bytes(journal_directory + "/journal")) return "a journal";
+  if (has_used_image(directory)) return "an extent store";
   return {};
 }
 
@@ -181,6 +185,10 @@ bool has_identity(const std::string& directory) {
   const ssize_t n = ::read(fd, bytes.data(), bytes.size());
   ::close(fd);
   return n < 0 || std::ranges::any_of(bytes, [](char c) { return c != 0; });
+}
+
+bool has_cluster_log(const std::string& directory) {
+  return has_bytes(directory + "/raft/log.0") || has_bytes(directory + "/raft/log.1");
 }
 
 bool knows_cluster(const std::string& directory) { return has_identity(directory) && has_cluster_log(directory); }
@@ -219,7 +227,7 @@ std::expected<std::shared_ptr<const secure::DataKey>, std::string> open_data_key
 std::expected<void, std::string> check_existing(const std::string& path, const std::string& journal_path) {
   const std::string journal = journal_path.empty() ? path + "/journal" : journal_path;
   const bool identity = has_identity(path);
-  if (identity && has_bytes(journal + "/journal")) return {};
+  if (identity && (has_bytes(journal + "/journal") || has_extent_mark(path))) return {};
   return std::unexpected(
       fmt::format("{} holds no {}, and --existing forbids creating one: mount its drive, or start once without "
                   "--existing to create it",
@@ -245,8 +253,10 @@ std::expected<DataDirectory, std::string> DataDirectory::open(const std::string&
   if (!lock) return std::unexpected(std::move(lock.error()));
   directory.lock_ = *lock;
   for (const std::string& name :
-       {directory.path_ + "/raft", directory.path_ + "/obj", directory.path_ + "/meta", directory.journal_path_})
+       {directory.path_ + "/raft", directory.path_ + "/obj", directory.path_ + "/meta", directory.journal_path_}) {
+    if (name == directory.path_ + "/meta" && has_extent_mark(directory.path_)) continue;
     if (auto made = make_directory(name); !made) return std::unexpected(std::move(made.error()));
+  }
   directory.objects_ = ::open((directory.path_ + "/obj").c_str(), O_PATH | O_CLOEXEC);
   if (!journal_path.empty()) {
     auto journal_lock = lock_directory(directory.journal_path_, log, patience);
@@ -254,21 +264,6 @@ std::expected<DataDirectory, std::string> DataDirectory::open(const std::string&
     directory.journal_lock_ = *journal_lock;
   }
   return directory;
-}
-
-std::expected<FurtherDirectory, std::string> open_further(const std::string& path, const std::string& disk_key,
-                                                          std::optional<StoreLayout> layout, const Log& log,
-                                                          std::chrono::milliseconds patience) {
-  auto directory = DataDirectory::open(path, "", log, patience);
-  if (!directory) return std::unexpected(std::move(directory.error()));
-  if (auto ok = check_identity(directory->path(), directory->journal_path()); !ok)
-    return std::unexpected(std::move(ok.error()));
-  auto key = open_data_key(directory->path(), directory->journal_path(), disk_key);
-  if (!key) return std::unexpected(std::move(key.error()));
-  if (auto ok = prepare_file_systems(directory->path(), directory->journal_path(), log); !ok)
-    return std::unexpected(std::move(ok.error()));
-  if (auto ok = arrange(directory->path(), layout); !ok) return std::unexpected(std::move(ok.error()));
-  return FurtherDirectory{std::make_shared<DataDirectory>(std::move(*directory)), std::move(*key)};
 }
 
 DataDirectory::DataDirectory(DataDirectory&& other) noexcept

@@ -51,6 +51,7 @@ std::string overlap_of(const std::string& path, const std::string& other);
 // The identity file is there and was written: a node has lived in this directory.
 bool has_identity(const std::string& directory);
 
+bool has_cluster_log(const std::string& directory);
 // The node that lives there has a cluster log, which names the other members.
 bool knows_cluster(const std::string& directory);
 
@@ -68,16 +69,6 @@ std::expected<void, std::string> check_existing(const std::string& path, const s
 std::expected<std::shared_ptr<const secure::DataKey>, std::string> open_data_key(const std::string& directory,
                                                                                  const std::string& journal_directory,
                                                                                  const std::string& disk_key);
-
-// A disk of a node besides that of its data directory.
-struct FurtherDirectory {
-  std::shared_ptr<DataDirectory> directory;
-  std::shared_ptr<const secure::DataKey> key;
-};
-// Takes it, as DataDirectory::open, check_identity, open_data_key and arrange do for the first.
-std::expected<FurtherDirectory, std::string> open_further(const std::string& path, const std::string& disk_key,
-                                                          std::optional<StoreLayout> layout, const Log& log,
-                                                          std::chrono::milliseconds patience);
 
 // With fewer open files no node can work: see raise_open_file_limit.
 inline constexpr std::size_t least_open_files = 128;

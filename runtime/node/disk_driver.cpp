@@ -22,6 +22,7 @@ namespace {
 
 constexpr std::size_t alignment = 4096;
 constexpr std::size_t least_read_batch = 3;  // fewer reads are cheaper one by one
+constexpr unsigned image_threads = 8;        // without io_uring and a page cache, this is the queue depth
 constexpr std::size_t max_idle_tasks = 256;
 constexpr std::size_t max_given_up = 16;  // files; a disk with more that cannot be written has failed
 // Writes up to this size are copied into the page cache in place; larger ones keep the loop free for others meanwhile.
@@ -80,7 +81,8 @@ std::expected<std::unique_ptr<DiskDriver>, std::string> DiskDriver::create(DiskD
     else
       log.info(uring.error());
   }
-  if (!engine) engine = make_thread_engine(2);
+  if (!engine) engine = make_thread_engine(options.image ? image_threads : 2);
+  if (options.image) engine = make_image_engine(std::move(engine));
   return std::make_unique<DiskDriver>(std::move(options), pool, std::move(log), std::move(engine));
 }
 
@@ -166,6 +168,7 @@ void DiskDriver::recycle(DiskTask* task) {
   std::unique_ptr<DiskTask> owned(task);
   owned->op.slices.clear();
   owned->file.reset();
+  owned->image = nullptr;
   owned->data = {};
   if (idle_.size() < max_idle_tasks) idle_.push_back(std::move(owned));
 }
@@ -174,6 +177,7 @@ void DiskDriver::begin(DiskOp&& op, std::vector<DiskDone>& done) {
   using Kind = DiskOp::Kind;
   DiskTask* task = new_task(std::move(op));
   const FileId& id = task->op.file;
+  if (is_in_image(id.kind)) return begin_in_image(task, done);
   if (task->op.kind == Kind::list) {
     auto files = files_.list(id.kind);
     if (!files && is_out_of_descriptors(files.error())) return starve(task, files.error());
@@ -281,6 +285,10 @@ void DiskDriver::begin_transfer(DiskTask* task, std::vector<DiskDone>& done) {
     }
   }
   if (task->remaining == 0) return finish(task, 0, done);
+  if (task->image) {
+    align_buffers(*task);
+    return to_engine(task);
+  }
   const bool uncached = goes_past_cache(task->op);
   if (uncached) files_.open_direct(task->op.file, *task->file);
   if ((options_.direct || uncached) && task->file->direct_fd >= 0 && aligned(*task))
@@ -356,7 +364,8 @@ bool DiskDriver::advance(DiskTask& task) {
     n -= v.iov_len;
     ++task.first_iov;
   }
-  if (task.fd != task.file->fd && !aligned(task)) task.fd = task.file->fd;  // the tail of a file need not be aligned
+  if (task.file && task.fd != task.file->fd && !aligned(task))
+    task.fd = task.file->fd;  // the tail of a file need not be aligned
   return true;
 }
 
@@ -384,7 +393,7 @@ void DiskDriver::on_ended(DiskTask* task, std::vector<DiskDone>& done) {
   left_engine(task);
   if (task->op.kind == DiskOp::Kind::sync) syncs_.add((now_ns() - task->began) / microseconds(1));
   if (task->result == -EINTR || task->result == -EAGAIN) return to_engine(task);
-  if (task->call == DiskTask::Call::fdatasync) return end_sync(task, done);
+  if (task->call == DiskTask::Call::fdatasync || task->call == DiskTask::Call::sync_image) return end_sync(task, done);
   if (task->call == DiskTask::Call::punch && (task->result == -EOPNOTSUPP || task->result == -ENOSYS))
     return write_zeros(task, done);
   if (task->result == -EINVAL && task->file && task->fd == task->file->direct_fd && task->fd >= 0) {
@@ -402,7 +411,8 @@ void DiskDriver::on_ended(DiskTask* task, std::vector<DiskDone>& done) {
   }
   const bool transfer = task->call == DiskTask::Call::readv || task->call == DiskTask::Call::writev;
   if (transfer && advance(*task)) return to_engine(task);
-  finish(task, transfer && task->call == DiskTask::Call::writev && task->remaining > 0 ? EIO : 0, done);
+  finish(task, transfer && (task->image || task->call == DiskTask::Call::writev) && task->remaining > 0 ? EIO : 0,
+         done);
 }
 
 void DiskDriver::finish(DiskTask* task, int error, std::vector<DiskDone>& done) {
@@ -480,11 +490,10 @@ Status DiskDriver::status_of(const DiskOp& op, int error) {
   if (error == ENOENT && (op.kind == Kind::read || op.kind == Kind::sync || op.kind == Kind::punch))
     return Status::not_found;
   if (error == ENOSPC || error == EDQUOT) {
-    log_.debug(fmt::format("{} {}: {}", name_of(op.kind), files_.path(op.file), std::strerror(error)));
+    log_.debug(fmt::format("{} {}: {}", name_of(op.kind), path_of(op.file), std::strerror(error)));
     return Status::no_space;
   }
-  log_.error(
-      fmt::format("{} {} (offset {}): {}", name_of(op.kind), files_.path(op.file), op.offset, std::strerror(error)));
+  log_.error(fmt::format("{} {} (offset {}): {}", name_of(op.kind), path_of(op.file), op.offset, std::strerror(error)));
   return Status::io_error;
 }
 

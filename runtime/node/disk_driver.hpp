@@ -12,6 +12,9 @@
 // Linux reports a write-back error to one sync only, so the syncs of a file run one at a time. A failed sync is never
 // retried. Where the file system cannot punch holes, zeros are written.
 //
+// With `image`, the store's files are regions of it. Offsets and lengths are multiples of 4096 then, and slices of any
+// alignment bypass the page cache. A punch is a discard on a device, and does nothing in a file.
+//
 // With `key`, files hold nothing in plain. What is written is encrypted into a buffer of its own, since the caller's
 // may be shared; what is read is decrypted in place. Holes and torn writes look as they do without a key
 // (runtime/secure/data_cipher.hpp). Offsets, and lengths of writes, are multiples of 512 then.
@@ -45,6 +48,7 @@ struct DiskDriverOptions {
   bool in_place = true;                                      // off: everything goes to the engine (for tests)
   std::shared_ptr<const secure::DataKey> key = nullptr;      // null: nothing is encrypted
   std::shared_ptr<std::atomic<bool>> tree_wanted = nullptr;  // see FileCache::follow
+  std::shared_ptr<ExtentImage> image = nullptr;              // null: a file store
 };
 
 class DiskDriver {
@@ -85,6 +89,10 @@ class DiskDriver {
   DiskTask* new_task(DiskOp&& op);
   void recycle(DiskTask* task);
   void begin(DiskOp&& op, std::vector<DiskDone>& done);
+  bool is_in_image(FileKind kind) const;
+  std::string path_of(const FileId& file) const;
+  void begin_in_image(DiskTask* task, std::vector<DiskDone>& done);
+  void align_buffers(DiskTask& task);
   void sync_next_directory(DiskTask* task, std::vector<DiskDone>& done);
   void begin_transfer(DiskTask* task, std::vector<DiskDone>& done);
   bool goes_past_cache(const DiskOp& op) const;

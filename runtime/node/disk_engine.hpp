@@ -13,11 +13,14 @@
 
 namespace sd::runtime {
 
+class ExtentImage;
+
 // One DiskOp on its way. The iovecs point into op.slices or data.
 struct DiskTask {
-  enum class Call : std::uint8_t { readv, writev, fdatasync, fsync, punch, unlink } call{};
+  enum class Call : std::uint8_t { readv, writev, fdatasync, fsync, punch, unlink, sync_image, discard } call{};
   DiskOp op;
   std::shared_ptr<OpenFile> file;
+  ExtentImage* image = nullptr;         // in place of `file`
   std::string path;                     // unlink only
   std::vector<ChangedBranch> branches;  // fsync only: left to do, from the back; then the directory above them
   int fd = -1;
@@ -25,7 +28,7 @@ struct DiskTask {
   std::size_t remaining = 0, transferred = 0;
   boost::container::small_vector<iovec, 16> iov;
   std::size_t first_iov = 0;  // those before it are done with
-  Slice data;                 // of a read; of a write, if it is encrypted
+  Slice data;                 // of a read; of a write, if it is encrypted or was not aligned
   int result = 0;             // of the system call: what it returned, or -errno
   std::uint64_t began = 0;    // nanoseconds, of the monotonic clock
   std::size_t place = 0;      // among those in the engine
@@ -52,5 +55,7 @@ class DiskEngine {
 // The error names the missing kernel feature.
 std::expected<std::unique_ptr<DiskEngine>, std::string> make_uring_engine();
 std::unique_ptr<DiskEngine> make_thread_engine(unsigned threads);
+// Adds the calls sync_image and discard to an engine.
+std::unique_ptr<DiskEngine> make_image_engine(std::unique_ptr<DiskEngine> transfers);
 
 }  // namespace sd::runtime

@@ -12,6 +12,7 @@
 
 #include "core/base/assert.hpp"
 #include "runtime/node/disk_engine.hpp"
+#include "runtime/node/extent_image.hpp"
 
 namespace sd::runtime {
 
@@ -33,6 +34,8 @@ int perform(const DiskTask& task) {
                       static_cast<off_t>(task.remaining));
       break;
     case DiskTask::Call::unlink: n = ::unlink(task.path.c_str()); break;
+    case DiskTask::Call::sync_image: return -task.image->sync();
+    case DiskTask::Call::discard: return -task.image->discard({task.offset, task.remaining});
   }
   return n < 0 ? -errno : static_cast<int>(n);
 }

@@ -112,6 +112,8 @@ class UringEngine final : public DiskEngine {
         return ::io_uring_prep_fallocate(sqe, task.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                                          static_cast<off_t>(task.offset), static_cast<off_t>(task.remaining));
       case DiskTask::Call::unlink: return ::io_uring_prep_unlinkat(sqe, AT_FDCWD, task.path.c_str(), 0);
+      case DiskTask::Call::sync_image:
+      case DiskTask::Call::discard: SD_ASSERT(false, "the image engine gives these to threads");
     }
   }
 

@@ -41,9 +41,9 @@ std::string FileCache::directory(FileKind kind) const {
   switch (kind) {
     case FileKind::cache:
     case FileKind::versions:
+    case FileKind::extents:
     case FileKind::identity: return directory_;
     case FileKind::raft: return directory_ + "/raft";
-    case FileKind::extents: return directory_;
     case FileKind::trial:
     case FileKind::journal: return journal_directory_;
     case FileKind::object: return directory_ + "/obj";
@@ -59,7 +59,7 @@ std::string FileCache::path(const FileId& file) const {
     case FileKind::versions: return directory_ + "/versions";
     case FileKind::raft: return fmt::format("{}/raft/log.{}", directory_, file.id);
     case FileKind::journal: return journal_directory_ + "/journal";
-    case FileKind::extents: return directory_ + "/extents";
+    case FileKind::extents: return image_path(directory_);
     case FileKind::trial: return journal_directory_ + "/trial";
     default: break;
   }

@@ -113,6 +113,7 @@ std::expected<void, std::string> prepare_file_systems(const std::string& directo
     struct stat status;
     if (::statfs(path.c_str(), &file_system) != 0 || ::stat(path.c_str(), &status) != 0)
       return std::unexpected(fmt::format("cannot examine the file system of {}: {}", path, std::strerror(errno)));
+    if (!S_ISDIR(status.st_mode)) continue;  // the mark of an extent store
     const FileSystemType type = type_of(file_system);
     if (type.magic == BTRFS_SUPER_MAGIC) turn_off_copy_on_write(path, log);
     if (std::exchange(probed, status.st_dev) == status.st_dev) continue;

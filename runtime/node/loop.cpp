@@ -16,6 +16,7 @@
 #include "runtime/node/boot_mark.hpp"
 #include "runtime/node/cache_directory.hpp"
 #include "runtime/node/data_directory.hpp"
+#include "runtime/node/extent_directory.hpp"
 #include "runtime/node/file_system.hpp"
 #include "runtime/node/store_thread.hpp"
 #include "runtime/node/stream_driver.hpp"
@@ -54,8 +55,15 @@ struct OpenDisk {
       : path(std::move(at)), directory(std::move(holds)), driver(std::move(d)), event(io) {
     event.assign(::dup(driver->wait_fd()));
   }
+  // Nothing if the drive is gone. An extent store counts its free space itself.
+  std::optional<UsableSpace> space() const {
+    if (!image) return usable_space(path);
+    if (image->is_gone()) return std::nullopt;
+    return UsableSpace{image->label().sizes.extent_bytes, image->label().sizes.extent_bytes};
+  }
   std::string path;
   std::shared_ptr<DataDirectory> directory;  // of the first it is kept elsewhere
+  std::shared_ptr<ExtentImage> image;
   std::unique_ptr<DiskDriver> driver;
   asio::posix::stream_descriptor event;
   bool armed = false;
@@ -104,7 +112,7 @@ struct Loop::Impl {
   void flush();
   void arm_deadline();
   void arm_disks();
-  std::expected<void, std::string> open_disk(std::uint8_t number, FurtherDirectory&& found);
+  std::expected<void, std::string> open_disk(std::uint8_t number, Drive&& found, bool follows_cluster = true);
   std::expected<void, std::string> add_disk(std::uint8_t number, const DiskDriverOptions& driver,
                                             std::shared_ptr<DataDirectory> directory);
   std::expected<void, std::string> open_cache();
@@ -112,6 +120,7 @@ struct Loop::Impl {
   bool exchange_with_loops();
   void arm_loops();
   void watch_disks();
+  std::expected<void, std::string> plug(const Effects::Attach& wanted);
   void attach(const Effects::Attach& wanted);
   void detach(std::uint8_t number);
   void drop_retired();
@@ -176,8 +185,13 @@ std::expected<void, std::string> Loop::Impl::open() {
         fmt::format("this process may open only {} files, and a node needs {}: raise the limit (LimitNOFILE= in a "
                     "systemd unit, ulimit -Hn in a shell)",
                     files, least_open_files));
-  if (auto ok = arrange(options.disk.directory, options.layout); !ok) return ok;
-  if (!options.layout) options.disk.tree_wanted = std::make_shared<std::atomic<bool>>();
+  const bool holds_objects = options.node.vnodes != 0 && !options.node.disks_only;
+  DriveOptions first = options.drives;
+  if (!holds_objects && first.layout == StoreLayout::extent) first.layout.reset();
+  auto image = open_store(options.disk.directory, journal, first, log);
+  if (!image) return std::unexpected(std::move(image.error()));
+  options.disk.image = std::move(*image);
+  if (!options.drives.layout) options.disk.tree_wanted = std::make_shared<std::atomic<bool>>();
   if (auto ok = add_disk(0, options.disk, {}); !ok) return ok;
   if (auto ok = open_cache(); !ok) return ok;
   for (auto& [number, found] : options.further_disks)
@@ -354,10 +368,12 @@ bool Loop::Impl::disks_pending() const {
   return std::ranges::any_of(disks, [](const auto& each) { return each.second->driver->pending(); });
 }
 
-std::expected<void, std::string> Loop::Impl::open_disk(std::uint8_t number, FurtherDirectory&& found) {
+std::expected<void, std::string> Loop::Impl::open_disk(std::uint8_t number, Drive&& found, bool follows_cluster) {
   DiskDriverOptions driver = options.disk;
-  driver.directory = found.directory->path();
-  driver.journal_directory = found.directory->journal_path();
+  driver.directory = found.path();
+  driver.journal_directory.clear();
+  driver.image = std::move(found.image);
+  if (!follows_cluster) driver.tree_wanted.reset();
   driver.key = std::move(found.key);
   if (auto ok = add_disk(number, driver, std::move(found.directory)); !ok) return ok;
   update_space();
@@ -377,6 +393,8 @@ std::expected<void, std::string> Loop::Impl::add_disk(std::uint8_t number, const
   }
   for (DiskDriver* each : {disk->driver.get(), disk->for_store.get()})
     if (each && after_error) each->rescue_cached_pages();
+  disk->image = driver.image;
+  if (driver.image) node.use_extents(number, driver.image->label().sizes);
   disks[number] = std::move(disk);
   return {};
 }
@@ -388,26 +406,27 @@ std::expected<void, std::string> Loop::Impl::open_cache() {
   cache = std::move(*opened);
   DiskDriverOptions driver = options.disk;
   driver.directory = options.cache_directory;
+  driver.image.reset();
   driver.in_place = false;  // the node goes on when that disk hangs
   return add_disk(cache_file.disk, driver, {});
 }
 
-void Loop::Impl::attach(const Effects::Attach& wanted) {
-  std::string trouble;
+std::expected<void, std::string> Loop::Impl::plug(const Effects::Attach& wanted) {
   for (const auto& [number, each] : disks)
-    if (trouble.empty()) trouble = overlap_of(wanted.path, each->path);
+    if (std::string overlap = overlap_of(wanted.path, each->path); !overlap.empty()) return std::unexpected(overlap);
   // Made here it would be on another disk than is meant, if that one is not mounted.
-  struct stat there{};
-  if (trouble.empty() && ::stat(wanted.path.c_str(), &there) != 0)
-    trouble = wanted.path + " does not exist: mount the drive, and create the directory on it";
-  if (trouble.empty()) {
-    auto found = open_further(wanted.path, options.disk_key, options.layout, log, std::chrono::milliseconds(0));
-    if (!found)
-      trouble = std::move(found.error());
-    else if (auto ok = open_disk(wanted.number, std::move(*found)); !ok)
-      trouble = std::move(ok.error());
-  }
-  node.on_attached(steady_now(), wanted.number, std::move(trouble), effects);
+  if (struct stat there{}; !names_device(wanted.path) && ::stat(wanted.path.c_str(), &there) != 0)
+    return std::unexpected(wanted.path + " does not exist: mount the drive, and create the directory on it");
+  const auto drive_options = plug_options(wanted.path, wanted.setup, options.drives);
+  if (!drive_options) return std::unexpected(drive_options.error());
+  auto found = open_data_drive(wanted.path, *drive_options, log);
+  if (!found) return std::unexpected(std::move(found.error()));
+  return open_disk(wanted.number, std::move(*found), !drive_options->layout);
+}
+
+void Loop::Impl::attach(const Effects::Attach& wanted) {
+  const auto plugged = plug(wanted);
+  node.on_attached(steady_now(), wanted.number, plugged ? "" : plugged.error(), effects);
 }
 
 void Loop::Impl::detach(std::uint8_t number) {
@@ -424,6 +443,10 @@ void Loop::Impl::drop_retired() {
     each->driver->poll(dropped, 0);
     if (each->driver->in_flight() > 0) return false;
     each->event.close();
+    // The node has refused a new drive, perhaps an empty mount point: give the space back.
+    if (each->directory && each->image && !each->image->is_gone() && !has_identity(each->path) &&
+        each->image->is_blank(FileKind::journal))
+      (void)wipe_extent_directory(each->path);
     each->directory.reset();
     return true;
   });
@@ -509,11 +532,12 @@ void Loop::Impl::update_space() {
   std::vector<std::uint8_t> dead;  // nobody may write there for hours, so nothing else would tell
   for (const auto& [number, each] : disks) {
     if (number == cache_file.disk) continue;
-    const auto space = usable_space(each->path);
+    const auto space = each->space();
     if (!space || (each->directory && each->directory->was_replaced())) {
       dead.push_back(number);
       continue;
     }
+    node.set_store_name(number, layout_name(each->image ? StoreLayout::extent : layout_of(each->path)));
     node.set_space(space->free, space->total, number, space->free_inodes);
     const bool short_of_inodes =
         space->limited_by_inodes && space->free < std::max(space->total / 10, 2 * options.node.reserve_bytes);
@@ -522,7 +546,8 @@ void Loop::Impl::update_space() {
                               each->path, space->free_inodes / inodes_per_object));
   }
   for (const std::uint8_t number : dead)
-    if (number != 0) node.set_disk_delay(steady_now(), options.node.disk_patience, effects, number);
+    if (number != 0 || options.disk.image)
+      node.set_disk_delay(steady_now(), options.node.disk_patience, effects, number);
 }
 
 void Loop::Impl::watch_disks() {

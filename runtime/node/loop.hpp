@@ -13,8 +13,8 @@
 
 #include "core/node/node.hpp"
 #include "runtime/net/packet_port.hpp"
-#include "runtime/node/data_directory.hpp"
 #include "runtime/node/disk_driver.hpp"
+#include "runtime/node/drive.hpp"
 #include "runtime/node/inspector.hpp"
 #include "runtime/os/log.hpp"
 #include "runtime/secure/keys.hpp"
@@ -28,11 +28,10 @@ struct LoopOptions {
   std::size_t memory = 1u << 30;  // of payload, all in all
   Time poll = 0;                  // the longest look for work before the loop sleeps (polling.hpp)
   DiskDriverOptions disk;
-  std::string cache_directory;        // if node.cache_in_file
-  std::optional<StoreLayout> layout;  // that all disks are given; nothing: its own, or the cluster's
+  std::string cache_directory;  // if node.cache_in_file
+  DriveOptions drives;
   // Of the node's further disks, by FileId::disk; those that could not be opened are in node.disks only.
-  std::vector<std::pair<std::uint8_t, FurtherDirectory>> further_disks;
-  std::string disk_key;                       // file with the key for those that are added later; empty: none
+  std::vector<std::pair<std::uint8_t, Drive>> further_disks;
   std::vector<std::string> unresolved_seeds;  // sentences; they are logged
   Endpoint client;                            // where to listen; the peer port is one above
   bool listen_peers = true;

@@ -64,6 +64,21 @@ void arrange_objects(const fs::path& top, StoreLayout layout) {
 
 }  // namespace
 
+std::string_view layout_name(StoreLayout layout) {
+  return layout == StoreLayout::plain ? "plain" : layout == StoreLayout::tree ? "tree" : "extent";
+}
+
+std::optional<StoreLayout> parse_layout(std::string_view name) {
+  for (const StoreLayout layout : {StoreLayout::plain, StoreLayout::tree, StoreLayout::extent})
+    if (name == layout_name(layout)) return layout;
+  return std::nullopt;
+}
+
+bool has_extent_mark(const std::string& directory) {
+  std::error_code error;
+  return fs::is_regular_file(directory + "/meta", error);
+}
+
 std::string branch_name(Vid vid) { return fmt::format("{:06x}", vid); }
 
 bool is_branch_name(std::string_view name) {
@@ -95,6 +110,7 @@ bool begin_tree(const std::string& directory) {
 }
 
 StoreLayout layout_of(const std::string& directory) {
+  if (has_extent_mark(directory) || ::access(image_path(directory).c_str(), F_OK) == 0) return StoreLayout::extent;
   return ::access((directory + "/tree").c_str(), F_OK) == 0 ? StoreLayout::tree : StoreLayout::plain;
 }
 

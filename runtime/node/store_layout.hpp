@@ -16,7 +16,13 @@
 
 namespace sd::runtime {
 
-enum class StoreLayout : std::uint8_t { plain, tree };
+enum class StoreLayout : std::uint8_t { plain, tree, extent };  // extent: see extent_directory.hpp
+
+std::string_view layout_name(StoreLayout layout);
+std::optional<StoreLayout> parse_layout(std::string_view name);
+
+inline std::string image_path(const std::string& directory) { return directory + "/extents"; }
+bool has_extent_mark(const std::string& directory);
 
 // Below `obj/` or `meta/`.
 std::string object_path(StoreLayout layout, const FileId& file);
@@ -28,7 +34,7 @@ std::optional<FileId> parse_object_name(FileKind kind, std::string_view name);
 // Makes a tree of a disk that holds no object. False if it holds one, or cannot be written.
 bool begin_tree(const std::string& directory);
 StoreLayout layout_of(const std::string& directory);
-// Gives the disk at `directory` that layout, or keeps its own. Then every object is in its place, and
+// Gives the file store at `directory` that layout, or keeps its own. Then every object is in its place, and
 // the directories of a tree are durable. Only for who holds the lock. The error is a sentence for the user.
 std::expected<void, std::string> arrange(const std::string& directory, std::optional<StoreLayout> wanted);
 

@@ -55,11 +55,11 @@ bool wrap(const Secret& with, std::span<const unsigned char> in, std::span<unsig
   return good;
 }
 
-std::expected<void, std::string> write_header(const std::string& directory, const DataKey& key, const Secret& secret,
-                                              bool replace) {
-  Wrapped wrapped;
-  if (!wrap(secret, key.bytes, wrapped, true)) return std::unexpected("the data key cannot be wrapped with AES-256");
-  return write_file(header_path(directory), std::string(first_line) + hex(wrapped) + "\n", 0600, replace);
+std::expected<void, std::string> write_header(const std::string& directory, const DataKey& key,
+                                              const std::string& disk_key) {
+  const auto text = wrap_data_key(key, disk_key);
+  if (!text) return std::unexpected(text.error());
+  return write_file(header_path(directory), *text, 0600, true);
 }
 
 }  // namespace
@@ -78,36 +78,55 @@ bool has_data_key(const std::string& directory) {
   return ::access(header_path(directory).c_str(), F_OK) == 0 || errno != ENOENT;
 }
 
-std::expected<std::shared_ptr<const DataKey>, std::string> make_data_key(const std::string& directory,
-                                                                         const std::string& disk_key) {
-  const auto secret = read_disk_key(disk_key);
-  if (!secret) return std::unexpected(secret.error());
+std::expected<std::shared_ptr<const DataKey>, std::string> draw_data_key() {
   auto key = std::make_shared<DataKey>();
   if (RAND_priv_bytes(key->bytes.data(), static_cast<int>(DataKey::size)) != 1)
     return std::unexpected("the system's random number generator failed");
-  if (auto written = write_header(directory, *key, *secret, true); !written) return std::unexpected(written.error());
+  return key;
+}
+
+std::expected<std::shared_ptr<const DataKey>, std::string> make_data_key(const std::string& directory,
+                                                                         const std::string& disk_key) {
+  auto key = draw_data_key();
+  if (!key) return key;
+  if (auto written = write_header(directory, **key, disk_key); !written) return std::unexpected(written.error());
   return key;
 }
 
 std::expected<std::shared_ptr<const DataKey>, std::string> read_data_key(const std::string& directory,
                                                                          const std::string& disk_key) {
-  const auto secret = read_disk_key(disk_key);
-  if (!secret) return std::unexpected(secret.error());
   const std::string path = header_path(directory);
   const auto text = read_private_file(path);
   if (!text) return std::unexpected(text.error());
+  return unwrap_data_key(*text, disk_key, directory, path);
+}
+
+std::expected<std::string, std::string> wrap_data_key(const DataKey& key, const std::string& disk_key) {
+  const auto secret = read_disk_key(disk_key);
+  if (!secret) return std::unexpected(secret.error());
   Wrapped wrapped;
-  if (!text->starts_with(first_line) || !parse_hex(trimmed(std::string_view(*text).substr(first_line.size())), wrapped))
+  if (!wrap(*secret, key.bytes, wrapped, true)) return std::unexpected("the data key cannot be wrapped with AES-256");
+  return std::string(first_line) + hex(wrapped) + "\n";
+}
+
+std::expected<std::shared_ptr<const DataKey>, std::string> unwrap_data_key(std::string_view text,
+                                                                           const std::string& disk_key,
+                                                                           const std::string& drive,
+                                                                           const std::string& source) {
+  const auto secret = read_disk_key(disk_key);
+  if (!secret) return std::unexpected(secret.error());
+  Wrapped wrapped;
+  if (!text.starts_with(first_line) || !parse_hex(trimmed(text.substr(first_line.size())), wrapped))
     return std::unexpected(fmt::format(
         "{} is damaged or was written by a newer release, so {} cannot be decrypted. Restore the file from a backup. "
         "Without one, keep the directory until `dog cluster check` reports no missing data, and start the node with a "
         "new, empty one",
-        path, directory));
+        source, drive));
   auto key = std::make_shared<DataKey>();
   if (!wrap(*secret, wrapped, key->bytes, false))
     return std::unexpected(fmt::format(
         "the key in {} does not open {}: pass the drive key that the directory was created with or last changed to",
-        disk_key, directory));
+        disk_key, drive));
   return key;
 }
 
@@ -115,9 +134,7 @@ std::expected<void, std::string> change_disk_key(const std::string& directory, c
                                                  const std::string& new_key) {
   const auto key = read_data_key(directory, old_key);
   if (!key) return std::unexpected(key.error());
-  const auto secret = read_disk_key(new_key);
-  if (!secret) return std::unexpected(secret.error());
-  if (auto written = write_header(directory, **key, *secret, true); !written) return written;
+  if (auto written = write_header(directory, **key, new_key); !written) return written;
   const int fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   const bool durable = fd >= 0 && ::fsync(fd) == 0;
   const int error = errno;

@@ -9,6 +9,7 @@
 #include <expected>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "runtime/secure/data_cipher.hpp"
 
@@ -16,6 +17,15 @@ namespace sd::secure {
 
 // A new disk key, in a new file.
 std::expected<void, std::string> make_disk_key(const std::string& path);
+
+std::expected<std::shared_ptr<const DataKey>, std::string> draw_data_key();
+// The text of the file `key`. A device has it in its label.
+std::expected<std::string, std::string> wrap_data_key(const DataKey& key, const std::string& disk_key);
+// `drive` and `source`, where the text came from, are for the error.
+std::expected<std::shared_ptr<const DataKey>, std::string> unwrap_data_key(std::string_view text,
+                                                                           const std::string& disk_key,
+                                                                           const std::string& drive,
+                                                                           const std::string& source);
 
 // There is a data key in the directory, or what should be one.
 bool has_data_key(const std::string& directory);

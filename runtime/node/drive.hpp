@@ -1,0 +1,53 @@
+// Opens a drive of a node, which is a directory or a block device, and creates its store if it has none. A drive with
+// a file store never becomes an extent store or the reverse. Every error is a sentence for the user.
+#pragma once
+#include <chrono>
+#include <expected>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/client/drive_setup.hpp"
+#include "runtime/node/data_directory.hpp"
+#include "runtime/node/extent_image.hpp"
+
+namespace sd::runtime {
+
+struct DriveOptions {
+  std::optional<StoreLayout> layout = {};    // of a directory; nothing: its own, or the cluster's
+  std::uint64_t image_bytes = 0;             // of a new extent store in a directory; 0: by the free space
+  std::uint64_t journal_bytes = 256u << 20;  // of a new extent store
+  std::string disk_key = {};                 // the key file; empty: no encryption
+  enum class Occasion : std::uint8_t { first_start, restart, plug } occasion = Occasion::restart;
+  bool wipe = false;                                            // whatever the drive holds
+  std::vector<std::string> wipe_ids = {};                       // only the contents that a refusal has named so
+  std::chrono::milliseconds timeout = std::chrono::seconds(5);  // for another process to release the drive
+};
+
+struct Drive {
+  std::shared_ptr<DataDirectory> directory;  // null: a device
+  std::shared_ptr<const secure::DataKey> key;
+  std::shared_ptr<ExtentImage> image;  // null: a file store
+
+  const std::string& path() const { return directory ? directory->path() : image->path(); }
+};
+
+// A block device, or the name of one that is missing.
+bool names_device(const std::string& path);
+
+// The node's options, changed as a request to plug `path` asks.
+std::expected<DriveOptions, std::string> plug_options(const std::string& path, const client::DriveSetup& setup,
+                                                      DriveOptions options);
+
+std::expected<Drive, std::string> open_data_drive(const std::string& path, const DriveOptions& options, const Log& log);
+
+// Prepares the store in a locked directory. Returns its image, or null for a file store.
+std::expected<std::shared_ptr<ExtentImage>, std::string> open_store(const std::string& directory,
+                                                                    const std::string& journal_directory,
+                                                                    const DriveOptions& options, const Log& log);
+
+// The size of the extent image that the drive has or would get. Nothing for a file store.
+std::optional<std::uint64_t> image_size_of(const std::string& path, const DriveOptions& options);
+
+}  // namespace sd::runtime

@@ -1,0 +1,192 @@
+#include "runtime/node/extent_image.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <linux/fs.h>
+#include <sys/file.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <random>
+#include <thread>
+
+#include "core/base/limits.hpp"
+
+namespace sd::runtime {
+
+namespace {
+
+constexpr std::uint64_t zeroed_start_bytes = 1u << 20;  // see ExtentDrive
+
+std::size_t direct_alignment(int fd, bool device) {
+  if (int sector = 0; device && ::ioctl(fd, BLKSSZGET, &sector) == 0) return static_cast<std::size_t>(sector);
+#ifdef STATX_DIOALIGN
+  struct statx status{};
+  if (::statx(fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &status) == 0 && status.stx_dio_offset_align != 0)
+    return std::max(status.stx_dio_offset_align, status.stx_dio_mem_align);
+#endif
+  return limits::block_size;
+}
+
+}  // namespace
+
+bool is_block_device(const std::string& path) {
+  struct stat status{};
+  return ::stat(path.c_str(), &status) == 0 && S_ISBLK(status.st_mode);
+}
+
+// Returns 0 or an errno value.
+int ExtentImage::claim(Access access) {
+  const int flags = (access == Access::read ? O_RDONLY : O_RDWR) | (device_ ? O_EXCL : O_NOFOLLOW | O_NONBLOCK);
+  if (file_.fd < 0) file_.fd = ::open(path_.c_str(), flags | O_CLOEXEC);
+  if (file_.fd < 0) return errno;
+  return !device_ && ::flock(fd(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK ? EBUSY : 0;
+}
+
+std::expected<std::shared_ptr<ExtentImage>, std::string> ExtentImage::open(const std::string& path, Access access,
+                                                                           std::chrono::milliseconds timeout) {
+  auto image = std::make_shared<ExtentImage>();
+  image->path_ = path;
+  image->discards_ = image->device_ = is_block_device(path);
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  int error = image->claim(access);
+  for (; error == EBUSY && std::chrono::steady_clock::now() < deadline; error = image->claim(access))
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  if (error == EBUSY)
+    return std::unexpected(path + " is in use: it is mounted, part of another device, or open in a running node");
+  if (error != 0)
+    return std::unexpected(fmt::format("cannot open {}: {}{}", path, std::strerror(error),
+                                       error == EACCES ? "; the node's user must own it (docs/stores.md)" : ""));
+  const std::size_t unit = direct_alignment(image->fd(), image->device_);
+  if (image->device_ && unit > limits::block_size)
+    return std::unexpected(fmt::format("{} has sectors of {} bytes; at most 4096 are supported", path, unit));
+  image->direct_ = unit <= limits::block_size && ::fcntl(image->fd(), F_SETFL, O_DIRECT) == 0;
+  if (image->direct_) image->alignment_ = unit;
+  // Only the owner may ask for O_NOATIME.
+  const int mode = image->direct_ ? O_DIRECT : 0;
+  if (::fcntl(image->fd(), F_SETFL, mode | O_NOATIME) != 0) ::fcntl(image->fd(), F_SETFL, mode);
+  return image;
+}
+
+std::uint64_t ExtentImage::size() const {
+  if (std::uint64_t bytes = 0; device_) return ::ioctl(fd(), BLKGETSIZE64, &bytes) == 0 ? bytes : 0;
+  struct stat status{};
+  return ::fstat(fd(), &status) == 0 ? static_cast<std::uint64_t>(status.st_size) : 0;
+}
+
+bool ExtentImage::is_gone() const {
+  if (size() < label_.image_bytes()) return true;
+  struct stat opened{}, named{};
+  if (device_ || ::fstat(fd(), &opened) != 0) return false;
+  if (::stat(path_.c_str(), &named) != 0) return errno == ENOENT;
+  return named.st_dev != opened.st_dev || named.st_ino != opened.st_ino;
+}
+
+std::optional<std::string> ExtentImage::read(Region range) const {
+  BufferPool pool;
+  Slice buffer = pool.allocate(range.size);
+  const ssize_t n = ::pread(fd(), buffer.mutable_data(), buffer.size(), static_cast<off_t>(range.offset));
+  if (n < 0) return std::nullopt;
+  return std::string(buffer.text().substr(0, static_cast<std::size_t>(n)));
+}
+
+// `start`, followed by zeros.
+std::expected<void, std::string> ExtentImage::write(Region range, std::string_view start) {
+  BufferPool pool;
+  Slice buffer = pool.zeros(range.size);
+  std::ranges::copy(start, reinterpret_cast<char*>(buffer.mutable_data()));
+  const ssize_t n = ::pwrite(fd(), buffer.data(), buffer.size(), static_cast<off_t>(range.offset));
+  if (n == static_cast<ssize_t>(buffer.size())) return {};
+  return std::unexpected(fmt::format("cannot write {}: {}", path_, std::strerror(n < 0 ? errno : ENOSPC)));
+}
+
+std::expected<void, std::string> ExtentImage::commit() {
+  if (const int error = sync()) return std::unexpected(fmt::format("cannot sync {}: {}", path_, std::strerror(error)));
+  return {};
+}
+
+bool ExtentImage::is_blank(FileKind kind) const {
+  const auto bytes = read({label_.region(kind)->offset, std::uint64_t{2} * limits::block_size});
+  return bytes && bytes->find_first_not_of('\0') == std::string::npos;
+}
+
+std::expected<ExtentLabel, NoLabel> ExtentImage::find_label() const {
+  NoLabel why = NoLabel::absent;
+  for (const std::uint64_t offset : extent_label_offsets) {
+    const auto bytes = read({offset, extent_label_bytes});
+    auto found = bytes ? decode_label(*bytes) : std::unexpected(NoLabel::damaged);
+    if (found || found.error() == NoLabel::newer) return found;
+    why = std::max(why, found.error());
+  }
+  return std::unexpected(why);
+}
+
+std::expected<void, std::string> ExtentImage::load() {
+  auto found = find_label();
+  if (!found)
+    return std::unexpected(path_ + (found.error() == NoLabel::absent  ? " has no label of an extent store"
+                                    : found.error() == NoLabel::newer ? " holds an extent store of a newer release"
+                                                                      : " has a damaged or unreadable store label"));
+  if (size() < found->image_bytes())
+    return std::unexpected(
+        fmt::format("{} has shrunk to {} bytes, and its extent store needs {}", path_, size(), found->image_bytes()));
+  label_ = std::move(*found);
+  return {};
+}
+
+std::expected<unsigned, std::string> ExtentImage::write_label(const ExtentLabel& label) {
+  const std::string bytes = encode_label(label);
+  unsigned written = 0;
+  for (const std::uint64_t offset : extent_label_offsets) {
+    if (read({offset, bytes.size()}) == bytes) continue;
+    if (auto ok = write({offset, bytes.size()}, bytes); !ok) return std::unexpected(ok.error());
+    if (auto ok = commit(); !ok) return std::unexpected(ok.error());
+    ++written;
+  }
+  label_ = label;
+  return written;
+}
+
+std::expected<void, std::string> ExtentImage::format(std::uint64_t journal_bytes, std::string wrapped_key) {
+  const std::uint64_t bytes = size();
+  if (bytes < min_image_bytes || bytes > max_image_bytes)
+    return std::unexpected(
+        fmt::format("{} has {} MiB, and an extent store needs between 128 MiB and 1 PiB", path_, bytes >> 20));
+  std::random_device random;
+  const ExtentLabel label{std::uniform_int_distribution<std::uint64_t>()(random), divide_image(bytes, journal_bytes),
+                          std::move(wrapped_key)};
+  // An old label must not outlast a part of its store.
+  for (const std::uint64_t offset : extent_label_offsets)
+    if (auto ok = write({offset, extent_label_bytes}); !ok) return ok;
+  if (auto ok = commit(); !ok) return ok;
+  const std::uint64_t tail = label.image_bytes() - image_tail_bytes;
+  for (const Region range : {Region{0, label.region(FileKind::journal)->offset + zeroed_start_bytes},
+                             Region{label.region(FileKind::extents)->offset, zeroed_start_bytes},
+                             Region{tail, (bytes - tail) / alignment_ * alignment_}})
+    if (auto ok = write(range); !ok) return ok;
+  if (auto ok = commit(); !ok) return ok;
+  if (auto ok = write_label(label); !ok) return std::unexpected(ok.error());
+  if (device_) ::ioctl(fd(), BLKRRPART);  // drops old partitions, if this user may
+  return {};
+}
+
+int ExtentImage::sync() {
+  const std::lock_guard lock(sync_mutex_);
+  while (sync_error_ == 0 && ::fdatasync(fd()) != 0)
+    if (errno != EINTR) sync_error_ = errno == EAGAIN ? EIO : errno;  // callers would retry EAGAIN
+  return sync_error_;
+}
+
+int ExtentImage::discard(Region range) {
+  const std::uint64_t arguments[] = {range.offset, range.size};
+  if (::ioctl(fd(), BLKDISCARD, arguments) == 0) return 0;
+  if (errno != EOPNOTSUPP && errno != ENOTTY) return errno;
+  discards_ = false;
+  return 0;
+}
+
+}  // namespace sd::runtime
