@@ -286,7 +286,7 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
 
   // Open files are shared out between objects (two descriptors each with O_DIRECT) and connections.
   const std::size_t files = runtime::raise_open_file_limit();
-  options->disk.max_open_files = std::min<std::size_t>(512, files / 8 / (1 + options->further_disks.size()));
+  options->disk.max_open_files = std::min<std::size_t>(16384, files / 8 / (1 + options->further_disks.size()));
   options->node.max_streams = std::min<std::size_t>(options->node.max_streams, files / 2);
 
   const std::string first_line = describe(options->node, directory->path());

@@ -534,6 +534,7 @@ void Loop::Impl::update_space() {
     if (number == cache_file.disk) continue;
     const auto space = each->space();
     if (!space || (each->directory && each->directory->was_replaced())) {
+      if (number == 0 && each->image) log.error(each->image->path() + " was deleted, replaced or truncated");
       dead.push_back(number);
       continue;
     }
