@@ -145,12 +145,6 @@ std::expected<void, std::string> use_keys(const Arguments& a, const std::string&
   s.nbd_tls = nbd_tls != "off";
   s.nbd_plain = nbd_tls.empty() ? a.allow_plain : nbd_tls != "require";
   ::prctl(PR_SET_DUMPABLE, 0);  // keys are in this process's memory, and must not be in a core dump
-  if (auto ok = runtime::check_identity(directory->path(), directory->journal_path()); !ok)
-    return cannot_start(ok.error());
-  options->drives.disk_key = a.disk_key;
-  if (!runtime::has_identity(directory->path()))
-    options->drives.occasion = runtime::DriveOptions::Occasion::first_start;
-  if (auto ok = open_disks(a.disks, directory->path(), *log, *options); !ok) return cannot_start(ok.error());
   return {};
 }
 
@@ -283,6 +277,12 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
   if (!data_key) return cannot_start(data_key.error());
   options->disk.key = std::move(*data_key);
   if (options->disk.key) ::prctl(PR_SET_DUMPABLE, 0);  // it must not be in a core dump
+  if (auto ok = runtime::check_identity(directory->path(), directory->journal_path()); !ok)
+    return cannot_start(ok.error());
+  options->drives.disk_key = a.disk_key;
+  if (!runtime::has_identity(directory->path()))
+    options->drives.occasion = runtime::DriveOptions::Occasion::first_start;
+  if (auto ok = open_disks(a.disks, directory->path(), *log, *options); !ok) return cannot_start(ok.error());
 
   // Open files are shared out between objects (two descriptors each with O_DIRECT) and connections.
   const std::size_t files = runtime::raise_open_file_limit();

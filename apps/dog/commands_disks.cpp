@@ -31,28 +31,40 @@ Table::Cell state_cell(DiskState state) {
   return {std::string(name_of(state)), tone};
 }
 
+std::vector<client::NodeDrive> drives_of(Client& node) {
+  try {
+    return node.report<client::NodeDriveList>(client::NodeDrives{}).drives;
+  } catch (const NotSupported&) {
+    const auto list = node.report<client::NodeDiskList>(client::NodeDisks{});
+    std::vector<client::NodeDrive> drives;
+    drives.reserve(list.disks.size());
+    for (const client::NodeDisk& disk : list.disks) drives.push_back({disk});
+    return drives;
+  }
+}
+
 // Of the node that `name` is, or of the one that `dog` talks to.
 struct Target {
   std::string address;
-  client::NodeDiskList list;
+  std::vector<client::NodeDrive> drives;
 };
 
 std::vector<Target> disks_of(const Options& options, Client& client, const std::string& name, bool all) {
   std::vector<Target> targets;
   if (name.empty() && !all) {
-    auto list = client.report<client::NodeDiskList>(client::NodeDisks{});
+    auto list = drives_of(client);
     return {{client.where(), std::move(list)}};
   }
   const auto report = cluster_report(client);
   for (const client::NodeEntry& node : report.nodes) {
     if (!name.empty() || !node.up || node.vnodes == 0) continue;
     Client other = client_of(options, node);
-    targets.push_back({node.address, other.report<client::NodeDiskList>(client::NodeDisks{})});
+    targets.push_back({node.address, drives_of(other)});
   }
   if (!name.empty()) {
     const client::NodeEntry& node = find_node(options, report, name);
     Client other = client_of(options, node);
-    targets.push_back({node.address, other.report<client::NodeDiskList>(client::NodeDisks{})});
+    targets.push_back({node.address, drives_of(other)});
   }
   return targets;
 }
@@ -70,8 +82,9 @@ void info(const Options& options, Client& client, const std::string& name, bool 
   if (options.json) {
     json out = json::array();
     for (const Target& target : targets)
-      for (const client::NodeDisk& disk : target.list.disks) {
+      for (const client::NodeDrive& disk : target.drives) {
         json one = as_json(disk);
+        one["store"] = disk.store.empty() ? json(nullptr) : json(client::printable(disk.store));
         one["node"] = client::printable(target.address);
         out.push_back(std::move(one));
       }
@@ -85,16 +98,18 @@ void info(const Options& options, Client& client, const std::string& name, bool 
                {"OBJECTS", Align::right},
                {"FREE", Align::right},
                {"SIZE", Align::right},
-               {"REASON"}});
+               {"REASON"},
+               {"STORE"}});
   for (const Target& target : targets)
-    for (const client::NodeDisk& disk : target.list.disks)
+    for (const client::NodeDrive& disk : target.drives)
       table.add({{target.address},
                  {disk.path},
                  state_cell(disk.state),
                  {std::to_string(disk.objects)},
                  disk.total > 0 ? size_cell(disk.free) : Table::Cell{"-"},
                  disk.total > 0 ? size_cell(disk.total) : Table::Cell{"-"},
-                 {disk.why}});
+                 {disk.why},
+                 {disk.store}});
   print(options, table);
 }
 
@@ -124,12 +139,15 @@ client::NodeDisk outcome(Client& node, const std::string& path,
 }
 
 void change(const Options& options, Client& client, const std::string& path, const std::string& name, DiskChange change,
-            bool wait) {
+            bool wait, const client::DriveSetup& setup = {}) {
   const std::string whole = whole_path(path);
   std::optional<Client> other;
   if (!name.empty()) other.emplace(client_of(options, find_node(options, cluster_report(client), name)));
   Client& node = other ? *other : client;
-  node.call(client::NodeDiskChange{whole, change});
+  if (setup == client::DriveSetup{})  // older nodes know only this request
+    node.call(client::NodeDiskChange{whole, change});
+  else
+    node.call(client::PlugDrive{whole, setup});
 
   const bool adds = change == DiskChange::plug || change == DiskChange::fill;
   const auto done = [&](const client::NodeDisk& disk) {
@@ -187,21 +205,33 @@ void add_disk_commands(CLI::App& app, const Options& options, Client& client) {
   const auto path = std::make_shared<std::string>(), name = std::make_shared<std::string>();
   const auto add = [&](const char* word, const char* what) {
     auto* sub = md->add_subcommand(word, what);
-    sub->add_option("DRIVE", *path, "Absolute path of the drive's directory on the node")->required();
+    sub->add_option("DRIVE", *path, "Absolute path of the drive's directory or device on the node")->required();
     sub->add_option("NODE", *name, "Node ID or address; default: the contacted node");
     return sub;
   };
 
-  auto* sub = md->add_subcommand("info", "List drives with their state and free space");
+  auto* sub = md->add_subcommand("info", "List drives with their state, free space and store");
   const auto all = std::make_shared<bool>(false);
   sub->add_flag("-A,--all", *all, "Show all nodes that are up");
   sub->add_option("NODE", *name, "Node ID or address; default: the contacted node");
   sub->footer(examples({{"dog node md info", "the contacted node"}, {"dog node md info --all", "all nodes"}}));
   sub->callback([&options, &client, name, all] { info(options, client, *name, *all); });
 
-  sub = add("plug", "Add a data drive, given as an empty directory on it");
-  sub->footer(examples({{"dog node md plug /mnt/disk2/sheep", "objects are rebalanced onto the drive"}}));
-  sub->callback([&options, &client, path, name] { change(options, client, *path, *name, DiskChange::plug, false); });
+  const auto setup = std::make_shared<client::DriveSetup>();
+  const auto size = std::make_shared<std::string>();
+  sub = add("plug", "Add a data drive, given as an empty directory on it or as a block device");
+  sub->add_option("--store", setup->store, "Store for a directory; default: the node's. A device gets an extent store")
+      ->check(CLI::IsMember({"plain", "tree", "extent"}));
+  sub->add_option("--store-size", *size, "Size of an extent store in a directory, such as 500G; default: the node's");
+  sub->add_flag("--wipe", setup->wipe,
+                "First destroy the contents of the device, or the extent store in the directory");
+  sub->footer(examples({{"dog node md plug /mnt/disk2/sheep", "objects are rebalanced onto the drive"},
+                        {"dog node md plug /dev/vg0/sheep1", "an extent store on a whole device"}}));
+  sub->callback([&options, &client, path, name, setup, size] {
+    // 0 would select the default; the node refuses 1.
+    if (!size->empty()) setup->size = std::max<std::uint64_t>(size_argument(*size, "size"), 1);
+    change(options, client, *path, *name, DiskChange::plug, false, *setup);
+  });
 
   const auto at_once = std::make_shared<bool>(false), wait = std::make_shared<bool>(false);
   sub = add("unplug", "Move a drive's objects to the node's other drives, then remove it");

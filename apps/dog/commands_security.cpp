@@ -16,6 +16,7 @@
 #include "core/access/rules.hpp"
 #include "core/client/printable_text.hpp"
 #include "runtime/node/data_directory.hpp"
+#include "runtime/node/extent_device.hpp"
 #include "runtime/secure/authority.hpp"
 #include "runtime/secure/certificate.hpp"
 #include "runtime/secure/disk_key.hpp"
@@ -70,10 +71,15 @@ void make_disk_key(const Options& options, const std::string& path) {
 }
 
 void change_disk_key(const Options& options, const SecurityArguments& a) {
-  if (!secure::has_data_key(a.path))
-    throw CommandError(exit_code::missing, a.path + " is not an encrypted data directory: it has no file named `key`");
-  const auto directory = must(runtime::DataDirectory::open(a.path, ""));
-  must(secure::change_disk_key(directory.path(), a.old_key, a.new_key));
+  if (runtime::is_block_device(a.path)) {
+    must(runtime::change_device_key(a.path, a.old_key, a.new_key));
+  } else {
+    if (!secure::has_data_key(a.path))
+      throw CommandError(exit_code::missing,
+                         a.path + " is not an encrypted data directory: it has no file named `key`");
+    const auto directory = must(runtime::DataDirectory::open(a.path, ""));
+    must(secure::change_disk_key(directory.path(), a.old_key, a.new_key));
+  }
   say(options, {{"directory", a.path}, {"file", a.new_key}},
       fmt::format("The drive key of {} is now {} instead of {}. Start its node with --disk-key {}.", a.path, a.new_key,
                   a.old_key, a.new_key));
@@ -354,7 +360,7 @@ void add_security_commands(CLI::App& app, const Options& options, Client& client
                                  "Change the drive key of a data directory without rewriting its data");
   sub->footer(
       examples({{"dog security change-disk-key /var/lib/sheep disk.key new.key", "while its node is stopped"}}));
-  sub->add_option("DIR", a->path, "Data directory; its node must be stopped")->required();
+  sub->add_option("DIR", a->path, "Data directory, data drive or device; its node must be stopped")->required();
   sub->add_option("OLD", a->old_key, "File with the current drive key")->required();
   sub->add_option("NEW", a->new_key, "File with the new drive key")->required();
   sub->callback([&options, a] { change_disk_key(options, *a); });

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "apps/ecstrip/bench.hpp"
+#include "apps/ecstrip/drive_strips.hpp"
 #include "apps/options/command_line.hpp"
 #include "core/base/ids.hpp"
 #include "core/base/program_version.hpp"
@@ -86,22 +87,41 @@ void analyse_pattern(const Bytes& bytes) {
                                                      : "no fill pattern");
 }
 
-// A store makes no file for a strip that has only a version.
-std::uintmax_t stored_size(const fs::path& path) { return fs::exists(path) ? fs::file_size(path) : 0; }
+struct Strip {
+  fs::path path;  // in an extent store, only for display
+  std::shared_ptr<runtime::StoreReader> store = nullptr;
+  ObjectKey key = {};
+
+  // Nothing if it is damaged. A store makes no file for a strip that has only a version.
+  std::optional<Bytes> read() const {
+    if (store) return ecstrip::read_strip(*store, key);
+    return fs::exists(path) ? read_file(path) : Bytes{};
+  }
+};
 
 // Objects by number, their strip files by index. Names that are none are left out. A strip that is named in the `meta`
 // beside a folder counts as one of that folder.
-using Found = std::map<Oid, std::map<unsigned, fs::path>>;
-Found find_strips(const std::vector<std::string>& folders, const std::string& pattern) {
+using Found = std::map<Oid, std::map<unsigned, Strip>>;
+Found find_strips(const std::vector<std::string>& folders, const std::string& pattern, const std::string& disk_key) {
   Found found;
   std::size_t files = 0;
   for (const std::string& folder : folders) {
     std::error_code error, no_meta;
     std::set<std::string> names;
-    for (const auto& [place, failure] : {std::pair(fs::path(folder), &error), {fs::path(folder) / "../meta", &no_meta}})
-      for (fs::directory_iterator at(place, *failure), end; !*failure && at != end; at.increment(*failure))
-        if (names.size() <= max_files && at->path().filename().string().contains(pattern))
-          names.insert(at->path().filename());
+    std::shared_ptr<runtime::StoreReader> store;
+    if (runtime::is_extent_drive(folder)) {
+      auto opened = runtime::StoreReader::open(folder, "", disk_key);
+      if (!opened) die(opened.error());
+      store = std::move(*opened);
+      for (const ObjectKey key : store->objects())
+        if (to_string(key).contains(pattern)) names.insert(to_string(key));
+    } else {
+      for (const auto& [place, failure] :
+           {std::pair(fs::path(folder), &error), {fs::path(folder) / "../meta", &no_meta}})
+        for (fs::directory_iterator at(place, *failure), end; !*failure && at != end; at.increment(*failure))
+          if (names.size() <= max_files && at->path().filename().string().contains(pattern))
+            names.insert(at->path().filename());
+    }
     for (const std::string& name : names) {
       const fs::path path = fs::path(folder) / name;
       if (name.size() != 19 || name[16] != '_') continue;
@@ -109,7 +129,7 @@ Found find_strips(const std::vector<std::string>& folders, const std::string& pa
       const auto index = hex_number(std::string_view(name).substr(17));
       if (!oid || !index || *index < 1 || *index > ec::max_strips) continue;
       if (++files > max_files) die("too many strip files; name an object with --oid");
-      if (!found[{*oid}].emplace(*index, path).second)
+      if (!found[{*oid}].emplace(*index, Strip{path, store, {{*oid}, static_cast<std::uint8_t>(*index)}}).second)
         fmt::print(stderr, "ecstrip: ignoring {}, a duplicate of a strip\n", path.string());
     }
     if (error) die("cannot list " + folder + ": " + error.message());
@@ -119,9 +139,9 @@ Found find_strips(const std::vector<std::string>& folders, const std::string& pa
 
 // D is the one with strips of this size. P is at least what the highest index shows; more would change nothing, since
 // the factors of a parity strip depend only on D and its own number.
-std::optional<ec::EcPolicy> infer(const std::map<unsigned, fs::path>& files) {
-  std::uintmax_t largest = 0;
-  for (const auto& [index, path] : files) largest = std::max(largest, stored_size(path));
+std::optional<ec::EcPolicy> infer(const std::map<unsigned, Strip>& files) {
+  std::size_t largest = 0;
+  for (const auto& [index, strip] : files) largest = std::max(largest, strip.read().value_or(Bytes{}).size());
   for (std::uint8_t data = 1; data <= ec::max_data; ++data) {
     if (ec::Layout({data, 1}).strip_size() != largest) continue;
     const unsigned highest = files.rbegin()->first;
@@ -159,7 +179,7 @@ bool restore(const ec::Codec& codec, std::map<unsigned, Bytes>& strips, std::siz
 }
 
 struct Options {
-  std::string layout, oid, encode, decode, out = ".";
+  std::string layout, oid, encode, decode, disk_key, out = ".";
   std::vector<unsigned> lost;
   std::vector<std::string> folders;
   std::size_t hex_bytes = 64;
@@ -194,7 +214,7 @@ void encode(const Options& options) {
 }
 
 // Returns false if the object cannot be restored, or not as its strips say.
-bool show(const Options& options, Oid oid, const std::map<unsigned, fs::path>& files) {
+bool show(const Options& options, Oid oid, const std::map<unsigned, Strip>& files) {
   fmt::print("object {}  {}\n", to_string(oid), describe(oid));
   auto policy = policy_of(options);
   if (!policy) {
@@ -214,13 +234,14 @@ bool show(const Options& options, Oid oid, const std::map<unsigned, fs::path>& f
     const bool drop = std::ranges::find(options.lost, index) != options.lost.end();
     const auto file = files.find(index);
     const std::string_view role = index <= policy->data ? "data" : "parity";
-    if (file == files.end()) {
-      fmt::print("  strip {:>2} {:<6} missing\n", index, role);
+    auto read = file == files.end() ? std::nullopt : file->second.read();
+    if (!read) {
+      fmt::print("  strip {:>2} {:<6} {}\n", index, role, file == files.end() ? "missing" : "damaged or incomplete");
       continue;
     }
-    Bytes bytes = stored_size(file->second) > 0 ? read_file(file->second) : Bytes{};
+    Bytes bytes = std::move(*read);
     const bool too_long = bytes.size() > layout.strip_size(), is_short = bytes.size() < layout.strip_size();
-    fmt::print("  strip {:>2} {:<6} {:>8} bytes  {}{}\n", index, role, bytes.size(), file->second.string(),
+    fmt::print("  strip {:>2} {:<6} {:>8} bytes  {}{}\n", index, role, bytes.size(), file->second.path.string(),
                too_long   ? "  WRONG SIZE: not used"
                : drop     ? "  lost (simulated)"
                : is_short ? "  short: zeros follow"
@@ -264,7 +285,8 @@ int main(int argc, char** argv) {
   Options options;
   sd::options::CommandLine app("ecstrip: inspects, encodes and decodes the strip files of erasure-coded objects");
   app.version(sd::version_line("ecstrip"));
-  app.option("folders", options.folders, "Directories with strip files");
+  app.option("folders", options.folders, "Directories with strip files, or extent drives of stopped nodes");
+  app.option("--disk-key", options.disk_key, "Drive key file, if the extent drives are encrypted");
   app.option("--layout", options.layout, "Erasure code D:P; default: inferred from the strips");
   app.option("--oid", options.oid, "Only objects whose hexadecimal ID contains this text");
   app.option("--encode", options.encode, "Encode this file, of at most 4 MiB, into strips");
@@ -280,7 +302,7 @@ int main(int argc, char** argv) {
   if (options.bench) return ecstrip::bench(), 0;
   if (!options.encode.empty()) return encode(options), 0;
   if (options.folders.empty()) die("give a directory with strip files, or see --help");
-  const Found found = find_strips(options.folders, options.oid);
+  const Found found = find_strips(options.folders, options.oid, options.disk_key);
   if (found.empty()) die("no strip files found");
   bool good = true;
   for (const auto& [oid, files] : found) good = show(options, oid, files) && good;

@@ -45,6 +45,14 @@ class Node {
     for (std::uint8_t number = 0; number < count; ++number) disks_->add(now_, number, number + 1u, fx_);
     run(*disks_);
   }
+  // The driver reports the size of the drive once, while the store opens.
+  void start_on(ExtentDrive sizes) {
+    disk_.create(sizes);
+    disks_ = std::make_unique<Disks>(testing::small_journal(), 1, pool_, 7);
+    disks_->add(now_, 0, 1, fx_, false, {}, sizes);
+    disks_->set_space(0, sizes.extent_bytes, sizes.extent_bytes);
+    run(*disks_);
+  }
   void stop() {
     disks_.reset();
     fx_ = {};
@@ -121,6 +129,15 @@ Version version_after_a_crash(int writes_here, int writes_there) {
   EXPECT_FALSE(node.disks().holds_back(oid));
   EXPECT_EQ(node.holders(), 1u);
   return node.version_of(oid);
+}
+
+TEST(Disks, AnExtentStoreReportsItsOwnSpaceAsSoonAsItIsOpen) {
+  Node node;
+  node.start_on({1u << 20, 8u << 20});
+  const StoreStats own = node.disks().stats();
+  EXPECT_LT(own.total_bytes, 8u << 20);
+  EXPECT_EQ(node.disks().infos().at(0).total, own.total_bytes);
+  EXPECT_EQ(node.disks().infos().at(0).free, own.free_bytes);
 }
 
 TEST(Disks, OfAnObjectThatIsOnTwoTheNewerCounts) {

@@ -74,7 +74,9 @@ std::expected<bool, std::string> examine_device(ExtentImage& image, Occasion occ
     if (image.is_blank(FileKind::journal)) return false;
     return std::unexpected(image.path() + " holds an extent store that has lost its identity");
   }
-  if (occasion == Occasion::first_start) return std::unexpected(image.path() + " holds the store of another node");
+  if (occasion == Occasion::first_start)
+    return std::unexpected(image.path() +
+                           " holds the store of another node, unless this node's data directory is not mounted");
   return true;
 }
 

@@ -196,6 +196,8 @@ std::expected<void, std::string> Loop::Impl::open() {
   if (auto ok = open_cache(); !ok) return ok;
   for (auto& [number, found] : options.further_disks)
     if (auto ok = open_disk(number, std::move(found)); !ok) return ok;
+  // These drives have shared out the open files, so one that is plugged later gets only a few.
+  options.disk.max_open_files = std::min(options.disk.max_open_files, DiskDriverOptions().max_open_files);
   if (auto ok = streams.listen(options.client, Service::client); !ok) return ok;
   if (options.listen_peers) {
     Endpoint peer = options.client;

@@ -13,7 +13,9 @@ function(install_unit unit program configuration_file runtime description)
   if(prefix MATCHES "^/(home|root)(/|$)")
     set(protect_home read-only)  # `yes` would hide the programs
   endif()
+  set(devices "/dev/null rw")
   if(program STREQUAL "sheep")
+    set(devices "block-* rw")
     set(capabilities CAP_NET_BIND_SERVICE)  # for port 111, which NFS clients ask before they lock a file
   endif()
   install_template(service.in "${root}/lib/systemd/system/${unit}.service")
