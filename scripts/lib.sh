@@ -154,6 +154,27 @@ node_dead() { ! node_alive "$1"; }
 # Of a process just forked, which may not have become sheep yet.
 answers_or_ended() { ! pid_runs "$1" || port_open "$2" "$3"; }
 
+# loop_device FILE SIZE [SECTOR]: prints the loop device of a file *.device below $SD_STATE, and creates both if they are missing.
+loop_device() {
+  [[ -e $1 ]] || truncate -s "$2" "$1" || return 1
+  losetup -nO NAME -j "$1" | grep . || losetup --find --show --sector-size "${3:-4096}" "$1"
+}
+detach_loop_devices() {
+  local device file
+  while read -r device file; do
+    [[ $file != "$SD_STATE"/*.device* ]] || losetup -d "$device"
+  done < <(losetup -nlO NAME,BACK-FILE 2>/dev/null)
+}
+# The drive with the node's objects, and its extent image.
+node_drive() { if [[ $SD_STORE == device ]]; then loop_device "$(node_dir "$1")/.device" "$SD_STORE_SIZE"; else node_dir "$1"; fi; }
+node_image() { if [[ $SD_STORE == device ]]; then node_drive "$1"; else echo "$(node_dir "$1")/extents"; fi; }
+# extent_bytes_used NODE: in the extent stores of a running node.
+extent_bytes_used() {
+  dog_on "$1" --json node md info |
+    "$SD_PYTHON" -c 'import json, sys; print(sum(e["size"] - e["free"] for e in json.load(sys.stdin) if e["store"] == "extent"))'
+}
+rot_extent() { "$SD_PYTHON" "$SD_ROOT/scripts/rot-extent.py" "$@"; }
+
 # start_node I [OPTIONS...]: returns when the node accepts connections. More options also from $SD_SHEEP_ARGS.
 start_node() {
   local i=$1 j enter address; shift
@@ -164,6 +185,12 @@ start_node() {
     --nbd --nbd-port "$(node_nbd_port "$i")" --nbd-socket "$(node_socket "$i")")
   for (( j = 0; j < i; j++ )); do args+=(--seed "$(node_address "$j"):$(node_port "$j")"); done
   [[ -z $SD_DISK_KEY ]] || args+=(--disk-key "$SD_DISK_KEY")
+  case $SD_STORE in
+    '') ;;
+    extent) [[ " $SD_SHEEP_ARGS $* " == *' --store '* ]] || args+=(--store extent --store-size "$SD_STORE_SIZE") ;;
+    device) args+=(--disks-only --disk "$(node_drive "$i")") ;;
+    *) die "SD_STORE must be extent, device or empty" ;;
+  esac
   # shellcheck disable=SC2206
   args+=($SD_SHEEP_ARGS "$@" "$(node_dir "$i")")
   echo "--- $(date -u +%FT%TZ) $sheep ${args[*]}" >>"$(node_log "$i")"
@@ -267,7 +294,7 @@ healthy_without() {
 compare_copies() {
   local copies=$1 options=$2 node files=(); shift 2
   for node in "$@"; do
-    "$SD_BIN/storedump" ${SD_DISK_KEY:+--disk-key "$SD_DISK_KEY"} "$(node_dir "$node")" >"$SD_STATE/objects$node" 2>"$SD_STATE/storedump$node.log" || { cat "$SD_STATE/storedump$node.log"; return 1; }
+    "$SD_BIN/storedump" ${SD_DISK_KEY:+--disk-key "$SD_DISK_KEY"} "$(node_drive "$node")" >"$SD_STATE/objects$node" 2>"$SD_STATE/storedump$node.log" || { cat "$SD_STATE/storedump$node.log"; return 1; }
     files+=("$SD_STATE/objects$node")
   done
   # shellcheck disable=SC2086
@@ -347,6 +374,7 @@ end_private_cluster() {
   local code=$? children
   before_end
   kill_all
+  detach_loop_devices
   mapfile -t children < <(jobs -p)
   (( ${#children[@]} )) && kill "${children[@]}" 2>/dev/null
   if (( code == 0 && ! KEEP )); then

@@ -29,7 +29,6 @@ all_is_there() {
     [[ $(nbdcopy "$(nbd_uri "$node" once)" - | sha256sum) == "$once" ]] || { echo "the disk 'once' is another one through node $node"; return 1; }
   done
 }
-used_bytes() { local node sum=0; for node in $(all_nodes); do sum=$(( sum + $(du -sB1 "$(node_dir "$node")/obj" | cut -f1) )); done; echo "$sum"; }
 address_of() { echo "$(node_address "$1"):$(node_port "$1")"; }
 whole_without() { wait_until "$SD_HEALTH_TIMEOUT" "all strips, by node $1" healthy_without "$@" || { healthy_without "$@"; return 1; }; }
 policy_of() { dog_on 0 --json vdi info "$1" | "$SD_PYTHON" -c 'import json, sys; print(json.load(sys.stdin)["policy"])'; }
@@ -59,7 +58,7 @@ check "its policy is the cluster's" test "$(policy_of once)" == 2:1
 check "it is filled" fill_once 2
 check "some writes" write_some 0 1 2
 check "all of it is there through every node" all_is_there 0 1 2
-check "strips are called by object and number" test -n "$(strip_of 0)"
+[[ -n $SD_STORE ]] || check "strips are called by object and number" test -n "$(strip_of 0)"
 # Each node owns a disk, whose guest has more under way than a member keeps pending.
 stream_to_three_disks() {
   local node pids=() pid code=0
@@ -102,10 +101,16 @@ check "all of it is there" all_is_there 0 1 2
 
 phase "5. Damage on disk"
 check "all nodes stop" stop_all
-strip=$(find "$(node_dir 1)/obj" -name '*_*' | sort | tail -n 1)
-dumped_strip() { "$SD_BIN/storedump" ${SD_DISK_KEY:+--disk-key "$SD_DISK_KEY"} "$(node_dir 1)" | grep "^${strip##*/} "; }
+dumped_strip() { "$SD_BIN/storedump" ${SD_DISK_KEY:+--disk-key "$SD_DISK_KEY"} "$(node_drive 1)" | grep "^${strip##*/} "; }
+if [[ -n $SD_STORE ]]; then strip='[0-9a-f]*_0[1-3]'; else strip=$(find "$(node_dir 1)/obj" -name '*_*' | sort | tail -n 1); fi
 check_exit 0 ' whole [0-9a-f]{8}$' "storedump lists an intact strip with its checksum" dumped_strip
-check "a strip of node 1 rots" dd if=/dev/urandom of="$strip" bs=1k count=1 seek=1 conv=notrunc status=none
+if [[ -n $SD_STORE ]]; then
+  # The start of every object, since node 1 has the parity of some.
+  for object in {0..5}; do dd if="$work/once" bs=128k count=1 skip=$(( object * 32 )) status=none; done >"$work/rotting"
+  check "strips of node 1 rot" rot_extent "$(node_image 1)" "$work/rotting"
+else
+  check "a strip of node 1 rots" dd if=/dev/urandom of="$strip" bs=1k count=1 seek=1 conv=notrunc status=none
+fi
 check "all start" start_cluster
 check "the cluster is healthy" wait_healthy 0
 check "all of it is there" all_is_there 0 1 2

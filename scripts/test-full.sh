@@ -3,24 +3,26 @@
 # the node starts while it is full, and trims and deletes empty it. Needs root, for the small file system.
 #
 #   scripts/test-full.sh [--keep] [--size MB] [--loop] [--preset NAME]
-#     --size MB   of the file system (default 400)
+#     --size MB   of the file system, or with SD_STORE of the extent store (default 400)
 #     --loop      ext4 in a file, through a loop device, instead of tmpfs
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 size=400 loop=0
 read_options "--size=size --loop!=loop" "$@"
 need_binaries
-if (( $(id -u) != 0 )); then warn "not root: nothing is tested"; exit 77; fi
+if [[ $SD_STORE != extent ]] && (( $(id -u) != 0 )); then warn "not root: nothing is tested"; exit 77; fi
 SD_NODES=1
 private_cluster full
 mounted=$(node_dir 0)
 mkdir -p "$mounted"
-if (( loop )); then
+if [[ -n $SD_STORE ]]; then
+  SD_STORE_SIZE=${size}M
+elif (( loop )); then
   truncate -s "${size}M" "$SD_STATE/fs.img" && mkfs.ext4 -q -m 0 "$SD_STATE/fs.img" && mount -o loop "$SD_STATE/fs.img" "$mounted" || die "cannot make a small file system"
 else
   mount -t tmpfs -o "size=${size}M" sheepdog-full "$mounted" || die "cannot mount a small file system"
 fi
-before_end() { kill_all; umount "$mounted" 2>/dev/null || umount -l "$mounted"; }
+[[ -n $SD_STORE ]] || before_end() { kill_all; umount "$mounted" 2>/dev/null || umount -l "$mounted"; }
 
 # guest COMMAND...: what a guest does with the disk; blocks of 1 MB that say their number and their round.
 guest() {
@@ -74,7 +76,9 @@ pickle.dump(known, open(state, "wb"))
 if what == "again" and refused: sys.exit("blocks %s are still refused" % refused)
 PY
 }
-used_mb() { df -BM --output=used "$mounted" | tail -n 1 | tr -dc 0-9; }
+used_mb() {
+  if [[ -n $SD_STORE ]]; then echo $(( $(extent_bytes_used 0) >> 20 )); else df -BM --output=used "$mounted" | tail -n 1 | tr -dc 0-9; fi
+}
 uses_less_than() { (( $(used_mb) < $1 )); }
 wait_says_full() { wait_until 20 "the check" says_full; dog_on 0 cluster check; }
 says_full() { [[ $(dog_on 0 cluster check) == *"is full"* ]]; }
@@ -90,7 +94,7 @@ step "$(used_mb) MB of $size are in use"
 check "all of it can be read" guest verify
 check_exit 4 'no space.*add a node or free some space' "dog is refused too, and told what to do" eval "head -c 64M /dev/urandom | dog_on 0 vdi write disk 1500M"
 check_exit 6 'error: the drive of node .* is full' "dog cluster check says that the disk is full" wait_says_full
-check "so does the log, and names it" grep -q "drive $mounted has .* it is full" "$(node_log 0)"
+check "so does the log, and names it" grep -q "drive $(node_drive 0) has .* it is full" "$(node_log 0)"
 check "what is there can be written over, more of it than the journal holds" guest overwrite
 
 phase "The node starts while it is full"

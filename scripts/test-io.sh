@@ -17,7 +17,14 @@ io() {
   if grep -Eq 'verification failed|error|failed' <<<"$output"; then echo "$output"; return 1; fi
 }
 object=$(( 4 << 20 ))
-bytes_kept() { du -s --block-size=1 "$(node_dir "$1")/obj" 2>/dev/null | cut -f1; }
+bytes_kept() {
+  if [[ -z $SD_STORE ]]; then
+    du -s --block-size=1 "$(node_dir "$1")/obj" 2>/dev/null | cut -f1
+  else
+    sleep 1.1  # a node updates the figure once a second
+    extent_bytes_used "$1"
+  fi
+}
 keeps_less_than() { (( $(bytes_kept "$1") < $2 )); }
 create() { check "a disk '$1' of $2 is created" dog_on 0 vdi create "$1" "$2"; }
 

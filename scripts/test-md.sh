@@ -8,7 +8,11 @@ set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 read_options '' "$@"
 need_binaries
+[[ $SD_STORE != device ]] || not_here "its drives are directories: use SD_STORE=extent, with SD_TEST_DIR on the device"
 private_cluster md
+# With SD_STORE, every drive has an extent store.
+as_plain=() as_tree=()
+[[ -n $SD_STORE ]] || as_plain=(--store plain) as_tree=(--store tree)
 head -c 24M /dev/urandom >"$work/data"
 
 # The further disks of a node lie beside its data directory.
@@ -26,8 +30,13 @@ sys.exit(not ($2))"
 }
 objects_in() { find "$1/obj" -type f 2>/dev/null | wc -l; }
 depths() { find "$(node_dir "$1")/obj" -type f -printf '%d\n' | sort -u | xargs; }
-holds_some() { (( $(objects_in "$1") > 0 )); }
-holds_none() { (( $(objects_in "$1") == 0 )); }
+if [[ -n $SD_STORE ]]; then
+  holds_some() { local name=${1#"$SD_STATE"/node}; disks "${name:0:1}" "any(e['path'] == '$1' and e['objects'] for e in d)"; }
+  holds_none() { local objects; objects=$("$SD_BIN/storedump" ${SD_DISK_KEY:+--disk-key "$SD_DISK_KEY"} "$1") && [[ -z $objects ]]; }
+else
+  holds_some() { (( $(objects_in "$1") > 0 )); }
+  holds_none() { (( $(objects_in "$1") == 0 )); }
+fi
 reads_back() { dog_on "$1" vdi read disk 0 24M | cmp - "$work/data"; }
 check_disk() { dog_on "$1" vdi check disk; }
 
@@ -35,8 +44,8 @@ phase "Three nodes with two disks each"
 SD_NODES=3
 cache=$SD_STATE/cache
 for loops in 0 257; do check_exit 64 '1 to 256' "$loops loops are refused" "$sheep" --loops $loops "$work/none"; done
-check "node 0 starts, with one loop, its objects in one directory" start_with_disks 0 --loops 1 --store plain
-check "node 1 with two, its objects in a tree, and a cache in a file" start_with_disks 1 --loops 2 --store tree --cache-dir "$cache"
+check "node 0 starts, with one loop, its objects in one directory" start_with_disks 0 --loops 1 "${as_plain[@]}"
+check "node 1 with two, its objects in a tree, and a cache in a file" start_with_disks 1 --loops 2 "${as_tree[@]}" --cache-dir "$cache"
 check "node 2 with a loop for each disk" start_with_disks 2 --loops 8 --disk-timeout 15
 check "all three join" wait_until 30 "three members" sees_nodes 0 3
 check "the cluster is formatted, with trees for who says nothing else" dog_on 0 cluster format -c 2 --store tree
@@ -110,7 +119,7 @@ fcntl.ioctl(os.open('$(disk_of 2 2)', os.O_RDONLY), 0x8004587d, struct.pack('I',
   check_exit 0 'up, [0-9] drives? failed' "the list of nodes says so" dog_on 0 node list
   check_exit 6 "drive $fails of node .* has failed" "and the check names the disk" dog_on 0 cluster check
   mkdir "$SD_STATE/tiny" && mount -t tmpfs -o size=8m tmpfs "$SD_STATE/tiny"
-  check_exit 1 'too small' "a disk that is too small is refused" md 2 plug "$SD_STATE/tiny"
+  check_exit 1 'too small|too little for an extent store' "a disk that is too small is refused" md 2 plug "$SD_STATE/tiny"
   umount -l "$SD_STATE/tiny"
 else
   echo "this machine lets nobody mount a file system: the disk is taken out by force instead"
@@ -157,12 +166,14 @@ check "their first disks take objects again" on_all 'md $i undrain $(node_dir $i
 check "node 0 gives up its further disk" md 0 unplug "${further[0]}" --wait
 check "and node 2 fills its first again" wait_until 60 "objects there" holds_some "$(node_dir 2)"
 
-phase "Another layout"
-check "a node that is told so has one directory" eval 'stop_node 0 && start_node 0 --store plain && wait_healthy 0 && [[ $(depths 0) == 1 ]]'
-check "a disk keeps its layout unless it is told" eval 'stop_node 0 && start_node 0 && wait_healthy 0 && [[ $(depths 0) == 1 && $(depths 2) == 2 ]]'
-check "a node that was killed starts as a tree" eval 'kill_node 0 && start_node 0 --store tree && wait_healthy 0 && [[ $(depths 0) == 2 ]]'
-check "and a tree becomes plain" eval 'stop_node 2 && start_with_disks 2 --store plain && wait_healthy 0 && [[ $(depths 2) == 1 ]]'
-check "what was written is still there" reads_back 0
+if [[ -z $SD_STORE ]]; then
+  phase "Another layout"
+  check "a node that is told so has one directory" eval 'stop_node 0 && start_node 0 --store plain && wait_healthy 0 && [[ $(depths 0) == 1 ]]'
+  check "a disk keeps its layout unless it is told" eval 'stop_node 0 && start_node 0 && wait_healthy 0 && [[ $(depths 0) == 1 && $(depths 2) == 2 ]]'
+  check "a node that was killed starts as a tree" eval 'kill_node 0 && start_node 0 --store tree && wait_healthy 0 && [[ $(depths 0) == 2 ]]'
+  check "and a tree becomes plain" eval 'stop_node 2 && start_with_disks 2 --store plain && wait_healthy 0 && [[ $(depths 2) == 1 ]]'
+  check "what was written is still there" reads_back 0
+fi
 
 phase "The only new copy is on a disk that is missing"
 pattern() { timeout "$1" qemu-io -f raw "${@:2}" "$(nbd_uri 2 lone)"; }
@@ -177,6 +188,7 @@ check "nothing is lost" pattern 60 -c 'read -P 2 0 128M'
 
 phase "A weight by size"
 by_size=$(df -B1 --output=size "$(node_dir 2)" | awk 'NR == 2 { n = int($1 / 2 ^ 33 + 0.5); print n < 1 ? 1 : n }')
+[[ -z $SD_STORE ]] || by_size=$(awk -v size="$(stat -c %s "$(node_image 2)")" 'BEGIN { n = int(2 * size / 2 ^ 33 + 0.5); print n < 1 ? 1 : n }')
 check "a node starts with --vnodes auto" eval 'stop_node 2 && start_with_disks 2 --vnodes auto && wait_healthy 2'
 check_exit 0 "\"vnodes\": $by_size\\b" "it has one for 8 GB, and a file system counts once" dog_on 2 --json node info
 

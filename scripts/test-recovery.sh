@@ -188,11 +188,19 @@ sys.exit(not ($1))"
 }
 # The file of the first object of 'once', at each node that has it.
 rotting=$(first_object once)
-holders() { local node; for node in 0 1 2 3; do [[ -f $(node_dir "$node")/$rotting ]] && echo "$node"; done; }
+if [[ -n $SD_STORE ]]; then
+  head -c 4k "$work/once" >"$work/rotting"
+  holds() { dog_on 0 vdi track once 0 | grep -w "$(node_address "$1"):$(node_port "$1")" >/dev/null; }
+  rot() { rot_extent "$(node_image "$1")" "$work/rotting"; }
+else
+  holds() { [[ -f $(node_dir "$1")/$rotting ]]; }
+  rot() { printf 'rotten' | dd of="$(node_dir "$1")/$rotting" conv=notrunc status=none; }
+fi
+holders() { local node; for node in 0 1 2 3; do holds "$node" && echo "$node"; done; }
 # rots COUNT EXPRESSION: at so many of them. A node that has the block in memory still may write it again, so this is done until it is noticed.
 rots() {
   local node
-  for node in $(holders | head -n "$1"); do printf 'rotten' | dd of="$(node_dir "$node")/$rotting" conv=notrunc status=none || return 1; done
+  for node in $(holders | head -n "$1"); do rot "$node" || return 1; done
   checked "$2"
 }
 check "all objects have three copies" wait_healthy 0
