@@ -33,7 +33,7 @@ Endurance::Endurance(World& world)
                    world.decisions.chance(Site::persist, 1, 4)) {}
 
 void Endurance::make_room(Config& config) {
-  config.break_plan = config.holders = false;
+  config.break_plan = config.holders = config.vhost = false;
   config.upgrade = Config::Upgrade::none;
   config.min_copies = 0;
   config.copies = std::max(config.copies, 2u);
