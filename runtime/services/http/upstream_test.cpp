@@ -17,8 +17,9 @@ struct Outcome {
   Connection::Clock::duration allowed_wait{};  // left to the client's connection while the holder works
 };
 
-// The holder reads the head, sends `reply` and closes.
-Outcome forward(const std::string& method, std::uint64_t length, const Headers& headers, const std::string& reply) {
+// The holder reads the head, sends `reply` and closes. With `replaced`, it first waits until the relay knows that.
+Outcome forward(const std::string& method, std::uint64_t length, const Headers& headers, const std::string& reply,
+                bool replaced = false) {
   BufferPool pool(1u << 20);
   asio::io_context io;
   tcp::acceptor acceptor(io, {asio::ip::address_v4::loopback(), 0});
@@ -35,12 +36,19 @@ Outcome forward(const std::string& method, std::uint64_t length, const Headers& 
   request.headers = headers;
 
   Outcome outcome;
-  services::Relay relay(io, pool, [] { return services::TlsPolicy(); }, [](std::string_view) { return true; });
+  services::Signal checked;
+  services::Relay relay(
+      io, pool, [] { return services::TlsPolicy(); },
+      [&](std::string_view) {
+        checked.notify_all();
+        return !replaced;
+      });
   services::start_fiber(io, [&](const services::Yield& yield) {
     tcp::socket holder = acceptor.async_accept(yield);
     std::string received;
     asio::async_read_until(holder, asio::dynamic_buffer(received), "\r\n\r\n", yield);
     outcome.allowed_wait = client.deadline - Connection::Clock::now();
+    if (services::AsioFiber fiber(yield); replaced) checked.wait(fiber);
     asio::write(holder, asio::buffer(reply));
   });
   services::start_fiber(io, [&](const services::Yield& yield) {
@@ -60,6 +68,10 @@ TEST(Forwarding, RetriesWhatTheHolderCannotHaveCarriedOut) {
     EXPECT_EQ(outcome.result, Forwarded::not_delivered);
     EXPECT_TRUE(outcome.still_buffered);
   }
+}
+
+TEST(Forwarding, WaitsForTheReplyOfAHolderThatHasJustHandedOver) {
+  EXPECT_EQ(forward("PUT", 0, {}, "HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n", true).result, Forwarded::keep);
 }
 
 TEST(Forwarding, NeverRetriesWhatMayHaveTakenEffect) {

@@ -11,7 +11,9 @@ namespace asio = boost::asio;
 
 namespace {
 constexpr std::chrono::milliseconds dial_timeout{2000}, link_check_interval{200};
-}
+// After a planned handover, the former holder still replies to the requests that it held back.
+constexpr unsigned grace_checks = 5;
+}  // namespace
 
 asio::ip::tcp::endpoint tcp_endpoint(const Endpoint& address) {
   sockaddr_storage raw{};
@@ -48,11 +50,12 @@ std::shared_ptr<Stream> Relay::dial(const Holder& holder, std::string_view greet
 
 // A stream on which nothing waits may still buffer the end of a reply for a slow client, so it stays open.
 void Relay::watch() {
-  std::erase_if(links_, [this](const Link& link) {
+  std::erase_if(links_, [](const Link& link) { return link.stream.expired(); });
+  for (Link& link : links_) {
     const auto stream = link.stream.lock();
-    if (stream && (stopped_ || (stream->is_waiting() && !is_current_(link.secret)))) stream->close();
-    return !stream;
-  });
+    if (stream && (stopped_ || (stream->is_waiting() && !is_current_(link.secret) && ++link.overdue > grace_checks)))
+      stream->close();
+  }
   if (stopped_) return;
   timer_.expires_after(link_check_interval);
   timer_.async_wait([this](const boost::system::error_code&) { watch(); });

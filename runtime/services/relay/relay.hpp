@@ -29,7 +29,7 @@ class Relay {
 
   enum class Transport : std::uint8_t { by_policy, plain };
   // Connects and sends `greeting`, usually a RelayLine. Null if that fails within two seconds. A holder that hangs or
-  // loses power closes nothing, so once it is replaced, every read or write that waits on the stream fails.
+  // loses power closes nothing, so a second after it is replaced, every read or write that waits on the stream fails.
   std::shared_ptr<Stream> dial(const Holder& holder, std::string_view greeting, const Yield& yield,
                                Transport transport = Transport::by_policy);
   // Whether a stream with no request in flight can carry another.
@@ -41,6 +41,7 @@ class Relay {
   struct Link {
     std::weak_ptr<Stream> stream;
     std::string secret;
+    unsigned overdue = 0;  // checks at which it waited for a replaced holder
   };
   void watch();
 
