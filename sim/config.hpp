@@ -68,6 +68,7 @@ enum class FaultClass : std::uint8_t {
   relay,      // a member is away, another takes its place; when the first is just back, and behind, a third one dies
   slow_node,  // the drives or the links of a node are slow for long enough that it is sidelined
   tight,      // a drive has only the space left that copies must leave to guests' writes
+  plug,       // an operator plugs a drive into a node that has several, and drains an older one
   count
 };
 inline constexpr std::string_view fault_names[] = {
@@ -77,7 +78,7 @@ inline constexpr std::string_view fault_names[] = {
     "lose_majority", "zone_loss",    "clock_jump", "wipe",        "sync_error",  "lying_sync",    "lost_write",
     "slow_reader",   "old_image",    "narrow",     "hang",        "leader_pair", "dark_takeover", "disk_loss",
     "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay",         "slow_node",
-    "tight"};
+    "tight",         "plug"};
 static_assert(std::size(fault_names) == static_cast<std::size_t>(FaultClass::count));
 using FaultSet = std::uint64_t;
 constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<unsigned>(fault); }
@@ -161,6 +162,10 @@ struct Config {
   std::uint32_t loops = 1;       // of each node
   bool cache_file = false;       // every node has a cache, in a file; else some have one in memory
   bool baselines = false;        // small stores keep version tables, and small VDIs baselines, as large ones do
+  bool extents = false;          // drives may have extent stores
+  std::uint32_t extent_percent = 100;            // the chance that a drive has one
+  std::uint64_t extent_spare_bytes = 64u << 20;  // its size beyond what the workload can store
+  std::uint64_t store_memory = 1u << 20;
   // Nodes that start anew may be the next release, and somebody raises the cluster's level as soon as that is possible,
   // or before; or (back) they may be the release before again, and nobody does.
   enum class Upgrade : std::uint8_t { none, ahead, back } upgrade = Upgrade::none;

@@ -25,14 +25,21 @@ class CopyReader {
  public:
   CopyReader(World& world, NodeMachine& machine)
       : world_(world), machine_(machine), store_(options_of(machine), 1, world.pool, 1) {
-    store_.add(world_.now, 0, 1, effects_);
+    store_.add(world_.now, 0, 1, effects_, false, {}, machine.disk.extents(0));
     for (const std::uint8_t number : machine.disks_in_use())
-      if (number != 0) store_.add(world_.now, number, 1u + number, effects_);
+      if (number != 0) store_.add(world_.now, number, 1u + number, effects_, false, {}, machine.disk.extents(number));
     run();
     end_moves();
   }
 
   bool ready() const { return store_.ready() && !store_.failed(); }
+  std::string_view space_error() const {
+    std::string_view broken;
+    store_.each([&](std::uint8_t, const Store& store) {
+      if (broken.empty()) broken = check_space(store);
+    });
+    return broken;
+  }
   std::vector<Oid> objects() const { return store_.objects(); }
   std::vector<std::uint8_t> strips(Oid oid) const { return store_.strips(oid); }
   StoreDone query(ObjectKey key) {
@@ -51,6 +58,7 @@ class CopyReader {
     options.apply_bytes = machine.options().apply_bytes;
     options.max_dirty_bytes = machine.options().max_dirty_bytes;
     options.meta_cache = static_cast<std::uint32_t>(machine.options().meta_cache);
+    options.memory_bytes = machine.options().store_memory;
     options.replay_window_bytes = 32u << 10;
     options.probe_bytes = 0;  // nobody reads its notices
     return options;
@@ -231,6 +239,8 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
   std::set<Oid> objects;
   for (const auto& machine : world.nodes) {
     readers.push_back(std::make_unique<CopyReader>(world, *machine));
+    if (const std::string_view broken = readers.back()->space_error(); !broken.empty())
+      return machine->name() + ", reopened at the end: " + std::string(broken);
     if (machine->id() == left_out) continue;
     if (!readers.back()->ready()) return "the store of " + machine->name() + " cannot be opened at the end";
     for (const Oid oid : readers.back()->objects()) objects.insert(oid);

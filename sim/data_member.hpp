@@ -62,6 +62,7 @@ class StoredMember final : public DataMember {
   struct Options {
     StoreOptions store;
     std::uint8_t disks = 1;
+    std::uint8_t extent_drives = 0;  // a bit for each drive with an extent store
   };
   // The state is the node's; it outlives this.
   StoredMember(NodeId id, BufferPool& pool, const cluster::State& state, const cluster::Placement& placement,

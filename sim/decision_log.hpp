@@ -62,6 +62,8 @@ enum class Site : std::uint8_t {
   chains,
   trims,
   vhost,
+  extents,
+  plug,
   count
 };
 

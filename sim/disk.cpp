@@ -175,6 +175,7 @@ void SimDisk::write_range(File& file, const DiskOp& op, Range range) {
 Status SimDisk::write_elsewhere(DiskOp& op) {
   if (op.file.kind == FileKind::object_meta) durability.disable();
   ++stats_.injected_errors;
+  if (op.file.kind == FileKind::extents) return misdirect(op);
   std::vector<FileId> others;
   for (const auto& [id, file] : files_)
     if (id.kind == op.file.kind && id != op.file) others.push_back(id);
@@ -185,7 +186,7 @@ Status SimDisk::write_elsewhere(DiskOp& op) {
 
 Status SimDisk::perform_write(const DiskOp& op, Range range) {
   const std::uint64_t length = end_of(op) - op.offset;
-  if (used() + length > config.capacity) {
+  if (pages_ * page_size + length > config.capacity && fixed_size(op.file) == 0 && used() + length > config.capacity) {
     // Rewriting pages that exist needs no space.
     const auto file = files_.find(op.file);
     std::uint64_t missing = 0;
@@ -432,6 +433,7 @@ Slice SimDisk::mixed_read(const Slot& slot, const File& file, std::uint64_t offs
 }
 
 SimDisk::Started SimDisk::start(Time now, DiskOp&& op) {
+  check_bounds(op);
   std::uint32_t number = 0;
   if (free_slots_.empty()) {
     number = static_cast<std::uint32_t>(slots_.size());
@@ -520,6 +522,7 @@ DiskDone SimDisk::perform(std::uint32_t number) {
       if (end > op.offset)
         done.data = slot.early.empty() ? read_slice(file, op.offset, end - op.offset)
                                        : mixed_read(slot, file, op.offset, end - op.offset);
+      if (op.file.kind == FileKind::extents) done.data = with_garbage_in_holes(file, op.offset, std::move(done.data));
       break;
     }
     case DiskOp::Kind::write:
@@ -566,7 +569,7 @@ DiskDone SimDisk::perform(std::uint32_t number) {
       before_change(op.file, {op.offset, op.offset + op.length});
       if (at == files_.end())
         done.status = Status::not_found;
-      else
+      else if (op.file.kind != FileKind::extents || decisions_.chance(Site::extents, 3, 4))
         zero_range(at->second, op.offset, std::min<std::uint64_t>(op.offset + op.length, at->second.size));
       break;
     case DiskOp::Kind::truncate: {
@@ -656,6 +659,7 @@ void SimDisk::wipe() {
   for (auto& [id, file] : files_) free_file(file);
   for (auto& [id, grave] : graves_) free_file(grave.file);
   files_.clear();
+  drives_.clear();
   graves_.clear();
 }
 
@@ -689,12 +693,13 @@ void SimDisk::power_lost() {
 }
 
 // Number 0 of no file if there is none.
-std::pair<FileId, std::uint64_t> SimDisk::any_stored_page(FileKind kind) {
+SimDisk::PageId SimDisk::any_stored_page(FileKind kind, bool any_extent) {
   std::vector<std::pair<FileId, std::uint64_t>> candidates;
   for (const auto& [id, file] : files_) {
-    if (id.kind != kind) continue;
+    if (id.kind != kind && id.kind != FileKind::extents) continue;
     file.pages.each([&](std::uint64_t number, const Page& page) {
-      if (page.current && !page.dirty && number * page_size < file.size) candidates.emplace_back(id, number);
+      if (!page.current || page.dirty || number * page_size >= file.size) return;
+      if (any_extent || content_kind(id, page) == kind) candidates.emplace_back(id, number);
     });
   }
   if (candidates.empty()) return {};
@@ -738,7 +743,7 @@ bool SimDisk::overwrite(FileId id, std::uint64_t offset, std::span<const std::by
 }
 
 bool SimDisk::flip_bit_held_by(const SimDisk& other, const std::function<bool(Oid)>& eligible) {
-  std::vector<std::pair<FileId, std::uint64_t>> candidates;
+  std::vector<PageId> candidates = twins_in_extents(other);
   for (const auto& [id, file] : files_) {
     const auto theirs = other.files_.find(id);
     if (id.kind != FileKind::object || theirs == other.files_.end() || !eligible(Oid{id.id})) continue;
@@ -758,6 +763,7 @@ bool SimDisk::flip_bit_held_by(const SimDisk& other, const std::function<bool(Oi
 
 std::shared_ptr<const SimDisk::Image> SimDisk::image() const {
   auto image = std::make_shared<Image>();
+  image->drives = drives_;
   for (const auto& [id, file] : files_) {
     Image::Content& content = image->files[id];
     content.size = file.size;
@@ -779,6 +785,7 @@ void SimDisk::lose_last_page(FileId id, bool zeros) {
 
 void SimDisk::restore(const Image& image) {
   wipe();
+  drives_ = image.drives;
   durability.disable();
   ++stats_.injected_errors;
   for (const auto& [id, content] : image.files) {
@@ -791,7 +798,7 @@ void SimDisk::restore(const Image& image) {
 }
 
 bool SimDisk::spoil_page(FileKind kind) {
-  const auto [id, number] = any_stored_page(kind);
+  const auto [id, number] = any_stored_page(kind, true);
   if (id == FileId{}) return false;
   files_[id].spoilt = files_[id].pages[number].unreadable = true;
   return true;

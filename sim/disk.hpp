@@ -12,6 +12,8 @@
 // - A sync that fails behaves as on Linux. Some or none of its sectors reach the medium, its pages count as clean, and
 //   the next sync succeeds without writing them. Usually (ext4, XFS) they keep the new contents in the page cache, also
 //   for the next process, until they are evicted or the power fails; sometimes (btrfs) they revert at once.
+// - The files of an extent drive are preallocated, so their writes never lack space. Unwritten and punched extents read
+//   as garbage, and a punch may also do nothing.
 // - All operations pass through the durability checkers.
 //
 // - Bad disks, if asked for: reads and syncs that fail, syncs that lie, writes that do not happen or hit another file
@@ -74,6 +76,11 @@ class SimDisk {
   void process_died();
   void power_lost();  // the process died with it
 
+  // Chooses the store of a new drive, and creates the files of an extent store.
+  void format(std::uint8_t disk, ExtentDrive sizes);
+  bool is_formatted(std::uint8_t disk) const { return drives_.contains(disk); }
+  ExtentDrive extents(std::uint8_t disk) const;
+
   // Everything that was on it is gone. The machine must be off.
   void wipe();
   // One of the machine's disks (FileId::disk) is gone for good; whatever is asked of it fails.
@@ -81,7 +88,7 @@ class SimDisk {
   bool has_failed(std::uint8_t disk) const { return failed_disks_.contains(disk); }
 
   // Flips one stored bit of a file of this kind; the copy on the medium, so that it stays. False if there is nothing to
-  // damage.
+  // damage. In an extents file, guests' data counts as `object` and all else as `object_meta`.
   bool flip_bit(FileKind kind);
   // A bit of the stored page at this place. False if there is none.
   bool flip_bit_at(FileId file, std::uint64_t offset);
@@ -104,7 +111,7 @@ class SimDisk {
   std::shared_ptr<const Image> image() const;
   void restore(const Image& image);
 
-  std::uint64_t used() const { return pages_ * page_size; }
+  std::uint64_t used() const;  // of `config.capacity`, which extents are no part of
   std::uint64_t used(FileKind kind) const;
   std::size_t in_flight() const { return in_flight_; }
   Time oldest(Time now) const;  // how long the oldest operation in flight has been; 0: there is none
@@ -169,6 +176,7 @@ class SimDisk {
       std::uint64_t size = 0;
     };
     std::map<FileId, Content> files;
+    std::map<std::uint8_t, ExtentDrive> drives;
   };
 
  private:
@@ -186,6 +194,16 @@ class SimDisk {
     std::uint64_t begin, end;
   };
   static constexpr Range everything{0, UINT64_MAX};
+
+  using PageId = std::pair<FileId, std::uint64_t>;
+
+  // --- disk_extents.cpp
+  std::uint64_t fixed_size(FileId file) const;  // 0: it is not preallocated
+  void check_bounds(const DiskOp& op) const;
+  Slice with_garbage_in_holes(const File& file, std::uint64_t offset, Slice data);
+  Status misdirect(DiskOp& op);
+  static FileKind content_kind(FileId file, const Page& page);
+  std::vector<PageId> twins_in_extents(const SimDisk& other) const;
 
   Time latency(DiskOp::Kind kind);
   void before_change(FileId id, Range range);
@@ -207,7 +225,7 @@ class SimDisk {
   std::uint64_t append_zeros(File& file, std::uint64_t at, std::uint64_t end);
   void write_range(File& file, const DiskOp& op, Range range);
   File& file_for_write(FileId id);
-  std::pair<FileId, std::uint64_t> any_stored_page(FileKind kind);
+  PageId any_stored_page(FileKind kind, bool any_extent = false);
   Status write_elsewhere(DiskOp& op);
   Status perform_write(const DiskOp& op, Range range = everything);
   void perform_remove(FileId id);
@@ -240,6 +258,7 @@ class SimDisk {
   std::size_t in_flight_ = 0;
   DiskStats stats_;
   std::set<std::uint8_t> failed_disks_;
+  std::map<std::uint8_t, ExtentDrive> drives_;
 };
 
 }  // namespace sd::sim

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "sim/admin.hpp"
 #include "sim/guest.hpp"
 #include "sim/node_machine.hpp"
 #include "sim/world.hpp"
@@ -480,6 +481,24 @@ void Faults::lose_disk() {
   keep(FaultClass::disk_loss, 1u << node, 0, seconds(2) + any_length());
 }
 
+// A node with one drive numbers a plugged drive differently after a restart, which SimDisk cannot follow.
+bool Faults::plug_drive() {
+  const std::uint32_t node = any_node();
+  const std::uint8_t drives = world_.nodes[node]->drives();
+  if (drives < 2 || drives > 4 || !world_.admin->done()) return false;
+  world_.trace("faults", "a drive is plugged into node " + std::to_string(node));
+  world_.admin->order(client::NodeDiskChange{NodeMachine::drive_path(drives), client::DiskChange::plug}, node);
+  keep(FaultClass::plug, node, 0, any_length());
+  return true;
+}
+
+void Faults::drain_drive(std::uint32_t node) {
+  if (!world_.admin->done()) return;
+  const auto drive = static_cast<std::uint32_t>(choose(world_.nodes[node]->drives() - 1u));
+  world_.trace("faults", "drive " + std::to_string(drive) + " of node " + std::to_string(node) + " is to be drained");
+  world_.admin->order(client::NodeDiskChange{NodeMachine::drive_path(drive), client::DiskChange::drain}, node);
+}
+
 void Faults::save_image() {
   const std::uint32_t node = any_node();
   world_.trace("faults", "node " + std::to_string(node) + " loses power, and an image of its disk is kept");
@@ -763,6 +782,7 @@ bool Faults::apply(FaultClass kind) {
     case FaultClass::lone_rot: return leave_behind();
     case FaultClass::relay: return relay();
     case FaultClass::slow_node: return slow_node();
+    case FaultClass::plug: return plug_drive();
     case FaultClass::drift:
     case FaultClass::evil:  // see evil.hpp
     case FaultClass::count: break;
@@ -793,6 +813,7 @@ void Faults::undo(Active& fault) {
           world_.nodes[i]->start();
         }
       break;
+    case FaultClass::plug: drain_drive(fault.targets); break;
     case FaultClass::drain: undrain(fault); break;
     case FaultClass::replace: go_on_replacing(fault); break;
     case FaultClass::old_image: go_on_with_image(fault); break;

@@ -51,6 +51,8 @@ class Faults {
   void lose_zone();
   void wipe_one();
   void lose_disk();
+  bool plug_drive();
+  void drain_drive(std::uint32_t node);
   void save_image();
   void go_on_with_image(Active& fault);
   void keep(FaultClass kind, std::uint32_t targets, std::uint32_t other, Time length);

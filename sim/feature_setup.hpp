@@ -31,6 +31,7 @@ void small_send_ahead(FeatureDraw& d);
 void small_limits(FeatureDraw& d);
 void erasure_code(FeatureDraw& d);
 void upgrade(FeatureDraw& d);
+void extent_sizes(FeatureDraw& d);
 
 // These replace the faults that were drawn so far, and shape the cluster and the workload for their own.
 void aimed_plan(FeatureDraw& d);

@@ -219,6 +219,11 @@ std::vector<Feature> make_rows() { return {
   {.name = "trims", .odds = one_in(Site::trims, 3), .flag = &Config::trims},
   {.name = "vhost", .odds = one_in(Site::vhost, 8),
    .excludes = "upgrade break_plan evil holders persists lose_majority", .avoids = "AIMED", .flag = &Config::vhost},
+  {.odds = every_seed, .setup = setup::extent_sizes},
+  {.name = "extents", .odds = one_in(Site::extents, 2), .flag = &Config::extents},
+  // With `checks` the operator is busy.
+  {.name = "plug", .odds = one_in(Site::plug, 2), .needs = [](const Config& c) { return c.disks > 1 && has_faults(c); },
+   .avoids = "OWN_PLAN checks"},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

@@ -13,8 +13,8 @@ namespace sd::sim {
 
 namespace {
 
-std::string check_drive_findings(const World& world, const NodeMachine& machine, const client::CheckReport& report) {
-  const std::size_t installed = machine.options().vnodes > 0 ? world.config.disks : 0;
+std::string check_drive_findings(const NodeMachine& machine, const client::CheckReport& report) {
+  const std::size_t installed = machine.options().vnodes > 0 ? machine.drives() : 0;
   const std::size_t unused = installed - machine.disks_in_use().size();
   const auto warnings = std::ranges::count_if(report.findings, [](const client::Finding& finding) {
     return client::is_failed_drive(finding) && finding.severity == client::Severity::warning;
@@ -55,7 +55,7 @@ std::string check_findings(const World& world) {
   for (const auto& machine : world.nodes) {
     const cluster::State& state = machine->node()->state();
     const client::CheckReport report = client::check_cluster(state, machine->node()->status(machine->local_time()));
-    if (std::string wrong = check_drive_findings(world, *machine, report); !wrong.empty()) return wrong;
+    if (std::string wrong = check_drive_findings(*machine, report); !wrong.empty()) return wrong;
     if (std::string wrong = check_redundancy_findings(world, state, report); !wrong.empty()) return wrong;
   }
   return {};

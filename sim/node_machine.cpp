@@ -15,19 +15,20 @@ constexpr std::uint32_t crash_marker = UINT32_MAX;  // of an event that ends an 
 constexpr Time timer_resolution = microseconds(20);
 constexpr Time restart_after = milliseconds(500);
 constexpr std::uint32_t most_steps_at_once = 100'000;
+constexpr std::uint32_t check_extents_every = 256;  // steps
 
 std::string describe(const DiskOp& op) {
   static constexpr std::string_view kinds[] = {"read",   "write", "sync",     "sync_directory",
                                                "remove", "punch", "truncate", "list"};
-  static constexpr std::string_view files[] = {"identity",    "raft",  "journal", "object",
-                                               "object_meta", "cache", "versions"};
+  static constexpr std::string_view files[] = {"identity", "raft",     "journal", "object", "object_meta",
+                                               "cache",    "versions", "trial",   "extents"};
   std::uint64_t length = op.length;
   for (const Slice& slice : op.slices) length += slice.size();
   char text[120];
   std::snprintf(text, sizeof text, "%s %s/%llx at %llu+%llu", kinds[static_cast<std::size_t>(op.kind)].data(),
                 files[static_cast<std::size_t>(op.file.kind)].data(), static_cast<unsigned long long>(op.file.id),
                 static_cast<unsigned long long>(op.offset), static_cast<unsigned long long>(length));
-  return text;
+  return text + (op.file.disk == 0 ? "" : " on drive " + std::to_string(op.file.disk));
 }
 }  // namespace
 
@@ -89,6 +90,7 @@ void NodeMachine::start() {
   if (world_.evil && world_.evil->node() == id_)
     liar_ = std::make_unique<Liar>(*world_.evil, world_.decisions, world_.pool, *node_);
   start_data_plane();
+  for (std::uint8_t number = 0; number < drives(); ++number) open_drive(number);
   tell_space();
   node_->start(local(now()), effects_);
   after_step(1);
@@ -97,6 +99,7 @@ void NodeMachine::start() {
 void NodeMachine::die(bool power) {
   if (node_) {
     world_.trace(name_, power ? "loses power" : "is killed");
+    check_extents();
     disks_used_last_ = disks_in_use();
     data_plane_.reset();
     liar_.reset();
@@ -187,23 +190,6 @@ bool NodeMachine::order(cluster::CommandBody body) {
   const bool taken = node_->order(local(now()), std::move(body), effects_);
   after_step(11);
   return taken;
-}
-
-void NodeMachine::tell_space() {
-  if (!node_) return;
-  const std::uint64_t used = disk.used();
-  const std::uint64_t free = used < disk.config.capacity ? disk.config.capacity - used : 0;
-  std::uint32_t roomy = world_.config.disks;
-  for (std::uint32_t number = 0; number < world_.config.disks; ++number) {
-    // One that is nearly full gives objects to the others. In the end all stay where they are.
-    const bool crowded = world_.config.disks > 1 && !world_.healed() && world_.decisions.choose(Site::disks, 4) == 0 &&
-                         roomy > 1;  // if all were, the node would go without copies
-    roomy -= crowded;
-    node_->set_space(crowded ? std::min(free, disk.config.capacity / 100) : free, disk.config.capacity,
-                     static_cast<std::uint8_t>(number));
-  }
-  node_->set_disk_delay(local(now()), disk.oldest(now()), effects_);
-  after_step(13);
 }
 
 void NodeMachine::on_tick(const Event& event) {
@@ -383,8 +369,10 @@ void NodeMachine::perform() {
   }
   if (world_.tracing())
     for (const LogLine& line : effects_.log) world_.trace(name_, "log: " + line.text);
+  const std::vector<Effects::Attach> plugged = std::exchange(effects_.attach, {});
   effects_.clear();
-  if (ended.empty()) return;
+  if (ended.empty() && plugged.empty()) return;
+  for (const Effects::Attach& drive : plugged) attach(drive);
   for (const StreamId stream : ended) node_->on_closed(local(now()), stream, effects_);
   after_step(10);
 }
@@ -453,6 +441,7 @@ void NodeMachine::after_step(unsigned kind) {
   if (!node_) return;
   if (++steps_ % world_.config.check_every == 0) invariants_.check(*node_);
   check_durability();
+  if (steps_ % check_extents_every == 0) check_extents();
   world_.checkers->after_step(*this, steps_);
   if (!node_->fatal().empty()) {
     world_.checkers->on_fatal(*this);

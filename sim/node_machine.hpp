@@ -44,6 +44,8 @@ class NodeMachine final : public Host {
   void lose_disk(std::uint8_t disk);
   // FileId::disk of those that its process uses, or did last.
   std::vector<std::uint8_t> disks_in_use() const;
+  std::uint8_t drives() const { return static_cast<std::uint8_t>(1 + options_.disks.size()); }
+  static std::string drive_path(std::uint32_t number) { return number == 0 ? "" : "/disk" + std::to_string(number); }
   void forget_seeds() { options_.seeds.clear(); }
   // Another address and other seeds. The process must not run, and have no UDP transport.
   void renumber(const Endpoint& address, std::vector<Endpoint> seeds) {
@@ -115,6 +117,13 @@ class NodeMachine final : public Host {
   // What the node says on a stream; of the run's liar, what is said in its place.
   OutQueue* said(StreamId stream);
   void forget(StreamId stream);
+
+  // --- node_machine_drives.cpp
+  ExtentDrive draw_store(std::uint8_t number);
+  void open_drive(std::uint8_t number);
+  void attach(const Effects::Attach& drive);
+  void report_space(std::uint8_t number, bool crowded);
+  void check_extents();
 
   // --- node_machine_data.cpp
   struct DataPlane;  // node_data_plane.hpp

@@ -26,6 +26,8 @@ Config config_of(const Shape& shape) {
   config.witnesses = shape.witnesses;
   config.zones = shape.zones == 0 ? shape.nodes : shape.zones;
   config.disks = shape.disks;
+  config.extents = shape.extent_bytes > 0;
+  config.extent_spare_bytes = shape.extent_bytes;
   config.vdis = shape.vdis;
   config.guests_per_vdi = shape.nodes;
   config.lease = shape.lease;

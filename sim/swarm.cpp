@@ -155,6 +155,9 @@ void each_number(Config& config, F field) {
   field("sync_max", config.disk.sync_max);
   field("takes_time", config.disk.takes_time);
   field("disks", config.disks);
+  field("extent_percent", config.extent_percent);
+  field("extent_spare_bytes", config.extent_spare_bytes);
+  field("store_memory", config.store_memory);
   field("latency_min", config.network.path.latency_min);
   field("latency_max", config.network.path.latency_max);
   field("ns_per_kilobyte", config.network.path.ns_per_kilobyte);
@@ -311,7 +314,7 @@ bool apply_override(Config& config, std::string_view word) {
     config.persists = true;
   } else if (key == "disks" && n == 1) {
     config.disks = 1;
-    config.faults &= ~bit(FaultClass::disk_loss);
+    config.faults &= ~(bit(FaultClass::disk_loss) | bit(FaultClass::plug));
   } else if (key == "disk_loss" && n == 1) {
     if (is_allowed(*find_feature(key), config) || (config.break_plan && config.disks > 1))
       config.faults |= bit(FaultClass::disk_loss);
@@ -408,6 +411,10 @@ std::string to_text(const Config& config) {
           std::to_string(config.network.window) + ", ahead " + std::to_string(config.send_ahead) + ", grace " +
           std::to_string(config.grace_ms) + " ms, drift " + std::to_string(config.drift_ppm) +
           " ppm, request timeout " + std::to_string(config.workload.op_timeout / 1'000'000) + " ms";
+  if (config.extents)
+    text += ", extents on " + std::to_string(config.extent_percent) + "% of the drives with " +
+            std::to_string(config.extent_spare_bytes >> 20) + " MB spare and " +
+            std::to_string(config.store_memory >> 10) + " KB of memory";
   return text;
 }
 

@@ -105,6 +105,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.min_placed_bytes = std::max<std::uint32_t>(static_cast<std::uint32_t>(config.apply_bytes / 64), 4096);
   options.reserve_bytes = 1u << 20;
   options.meta_cache = config.meta_cache;
+  options.store_memory = config.store_memory;
   // With a small cache the census runs among the faults. Otherwise it waits until somebody asks.
   options.census_delay = config.meta_cache < 64 ? milliseconds(300) : seconds(100'000);
   options.remembered_writes = std::min<std::size_t>(config.remembered_writes, max_recent);
@@ -115,7 +116,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.max_streams = std::max(256u, 8 * config.nodes);
   if (config.faults & bit(FaultClass::hang)) options.disk_patience = seconds(6);
   for (std::uint32_t number = 1; number < config.disks && options.vnodes > 0; ++number)
-    options.disks.push_back({"/disk" + std::to_string(number), {}});
+    options.disks.push_back({NodeMachine::drive_path(number), {}});
   options.forget_disks = loses_only_copies(config);
   if (config.upgrade != Config::Upgrade::none) options.levels = {first_level, first_level};
   options.follow_delay = config.moves ? seconds(1) : config.persists ? seconds(5) : config.follow_delay;

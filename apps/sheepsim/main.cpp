@@ -477,7 +477,7 @@ int main(int argc, char** argv) {
       "overrides", options.overrides,
       "key=value: nodes, gateways, copies, zones, vdis, guests, ops, depth, regions, chaos_ms, gap_ms, length_ms, "
       "final_power, check_every, data_strips, disks, loops, disk_loss, cache_file, baselines, snapshots, datagrams, "
-      "upgrade; faults=a,b or none; mix=a,b");
+      "extents, upgrade; faults=a,b or none; mix=a,b");
   if (const auto code = app.parse(argc, argv, 1)) return *code;
   if (epochs) return measure_epochs();
   if (packets) return measure_packets();

@@ -1,0 +1,91 @@
+// The drives of a simulated node: which store each has, their free space, and drives that are plugged or replaced.
+#include <algorithm>
+
+#include "core/base/assert.hpp"
+#include "sim/node_machine.hpp"
+#include "sim/world.hpp"
+
+namespace sd::sim {
+
+namespace {
+
+// More than the VDIs of a run can store on one drive.
+std::uint64_t most_stored_bytes(const Config& config) {
+  std::uint64_t bytes = 0;
+  for (const Region& region : config.workload.regions)
+    bytes += std::uint64_t{region.sectors} * 512 + limits::chunk_size;
+  const std::uint64_t entries = config.vdis + (config.snapshots ? 16 : 0) + (config.operates ? 4 : 0);
+  // Below level 4, a large trim writes whole strips. A liar writes anywhere.
+  const bool whole_objects = config.upgrade != Config::Upgrade::none || (config.faults & bit(FaultClass::evil)) != 0;
+  return entries * (whole_objects ? 2 * config.workload.regions.size() * limits::object_size : bytes);
+}
+
+}  // namespace
+
+ExtentDrive NodeMachine::draw_store(std::uint8_t number) {
+  const Config& config = world_.config;
+  const bool old_release = options_.levels.newest == first_level || config.upgrade == Config::Upgrade::back;
+  if (!config.extents || old_release || options_.vnodes == 0) return {};
+  const bool first_of_cluster = id_ == 0 && number == 0;
+  if (!first_of_cluster && !world_.decisions.chance(Site::extents, config.extent_percent, 100)) return {};
+  const std::uint64_t bytes = std::max(most_stored_bytes(config) + config.extent_spare_bytes, min_extent_bytes);
+  return {options_.journal_bytes, bytes - bytes % limits::block_size};
+}
+
+void NodeMachine::open_drive(std::uint8_t number) {
+  if (!disk.is_formatted(number)) disk.format(number, draw_store(number));
+  const ExtentDrive sizes = disk.extents(number);
+  if (sizes.extent_bytes == 0) return;
+  world_.trace(
+      name_, "drive " + std::to_string(number) + " has " + std::to_string(sizes.extent_bytes >> 10) + " KB of extents");
+  node_->use_extents(number, sizes);
+}
+
+// The operator also adds it to the command line.
+void NodeMachine::attach(const Effects::Attach& drive) {
+  SD_ASSERT(drive.number == drives(), "a plugged drive keeps its number at the next start");
+  options_.disks.push_back({drive_path(drive.number), {}});
+  open_drive(drive.number);
+  report_space(drive.number, false);
+  node_->on_attached(local(now()), drive.number, {}, effects_);
+}
+
+void NodeMachine::report_space(std::uint8_t number, bool crowded) {
+  // Drives are weighted by size, so a file store beside an extent store must not be far larger.
+  std::uint64_t total = disk.extents(number).extent_bytes;
+  for (std::uint8_t other = 0; other < drives() && total == 0; ++other) total = disk.extents(other).extent_bytes;
+  // On a small drive, 1% would be too little for the guests' writes.
+  crowded = crowded && (total == 0 || total >= 1u << 30);
+  if (total == 0)
+    total = disk.config.capacity;
+  else if (disk.extents(number).extent_bytes == 0)
+    total += options_.journal_bytes;
+  const std::uint64_t free = disk.config.capacity - std::min(disk.used(), disk.config.capacity);
+  node_->set_space(std::min(free, crowded ? total / 100 : total), total, number);
+}
+
+void NodeMachine::tell_space() {
+  if (!node_) return;
+  const std::uint32_t count = std::max<std::uint32_t>(world_.config.disks, drives());
+  std::uint32_t roomy = count;
+  for (std::uint32_t number = 0; number < count; ++number) {
+    // One that is nearly full gives objects to the others. In the end all stay where they are.
+    const bool crowded = count > 1 && !world_.healed() && world_.decisions.choose(Site::disks, 4) == 0 &&
+                         roomy > 1;  // if all were, the node would go without copies
+    roomy -= crowded;
+    report_space(static_cast<std::uint8_t>(number), crowded);
+  }
+  node_->set_disk_delay(local(now()), disk.oldest(now()), effects_);
+  after_step(13);
+}
+
+void NodeMachine::check_extents() {
+  const auto check = [this](std::uint8_t number, const Store& store) {
+    if (const std::string_view broken = check_space(store); !broken.empty())
+      world_.fail(Violation::Class::leak, name_ + ", drive " + std::to_string(number) + ": " + std::string(broken));
+  };
+  NodeInvariants::each_store(*node_, check);
+  for (const auto& [number, loop] : loops_) loop.machine.each(check);
+}
+
+}  // namespace sd::sim
