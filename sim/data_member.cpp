@@ -1,6 +1,7 @@
 #include "sim/data_member.hpp"
 
 #include "core/base/assert.hpp"
+#include "sim/device_model.hpp"
 
 namespace sd::sim {
 
@@ -17,14 +18,23 @@ StoredMember::StoredMember(NodeId id, BufferPool& pool, const cluster::State& st
       options_(options),
       random_(seed),
       disk_(pool, seed ^ 0xd15c) {
-  for (std::uint8_t number = 0; number < options.disks; ++number) numbers_.push_back(number);
+  for (std::uint8_t number = 0; number < options.disks; ++number) {
+    numbers_.push_back(number);
+    if (extents(number).extent_bytes > 0) disk_.create(extents(number), number);
+  }
+}
+
+ExtentDrive StoredMember::extents(std::uint8_t number) const {
+  if ((options_.extent_drives >> number & 1) == 0) return {};
+  return {options_.store.journal_bytes, 4u << 20};
 }
 
 StoredMember::~StoredMember() { StoredMember::stop(false); }
 
 void StoredMember::start(Time now) {
   disks_ = std::make_unique<Disks>(options_.store, 1, pool_, random_.next());
-  for (const std::uint8_t number : numbers_) disks_->add(now, number, number + 1u, fx_.store);
+  for (const std::uint8_t number : numbers_)
+    disks_->add(now, number, number + 1u, fx_.store, false, {}, extents(number));
   submit();
   while (!disks_->ready()) {
     SD_ASSERT(!disks_->failed() && disk_.in_flight() > 0, "a store opens on a disk that keeps its contract");
@@ -75,6 +85,7 @@ std::string_view StoredMember::check_state() {
     disk_.durability.check(number, now);
     if (broken.empty()) broken = disk_.durability.violation();
     if (broken.empty()) broken = sd::check_state(store);
+    if (broken.empty()) broken = check_space(store);
   });
   return broken.empty() ? replica_->check_state() : broken;
 }
@@ -132,6 +143,14 @@ bool StoredMember::may_lack_copies() const {
   return tight_ || (replica_ && (disks_->space_left() == 0 || replica_->reserve().missing() > 0));
 }
 
+void StoredMember::damage_extents(Random& random, std::uint8_t number) {
+  const std::span<std::byte> bytes = *disk_.contents({FileKind::extents, 0, 0, number});
+  std::vector<std::size_t> blocks;
+  for (std::size_t at = 0; at < bytes.size(); at += limits::block_size)
+    if (DeviceModel::has_payload(bytes.subspan(at, limits::block_size))) blocks.push_back(at);
+  if (!blocks.empty()) bytes[blocks[random.below(blocks.size())]] ^= std::byte{0x10};
+}
+
 void StoredMember::damage(Random& random, const std::vector<std::pair<Oid, std::uint32_t>>& blocks) {
   const auto& [oid, block] = blocks[random.below(blocks.size())];
   const auto strips = disks_->strips(oid);
@@ -139,6 +158,8 @@ void StoredMember::damage(Random& random, const std::vector<std::pair<Oid, std::
   for (const std::uint8_t number : numbers_)
     if (!bytes)
       bytes = disk_.contents({FileKind::object, strips.empty() ? std::uint8_t{0} : strips.front(), oid.value, number});
+  for (const std::uint8_t number : numbers_)
+    if (!bytes && extents(number).extent_bytes > 0) return damage_extents(random, number);
   std::size_t at = std::size_t{block} * limits::block_size + random.below(limits::block_size);
   // Guests use the beginnings of objects, which are those of strips.
   if (bytes && !bytes->empty() && at >= bytes->size()) at %= bytes->size();

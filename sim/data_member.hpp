@@ -90,6 +90,8 @@ class StoredMember final : public DataMember {
 
  private:
   void submit();
+  ExtentDrive extents(std::uint8_t number) const;
+  void damage_extents(Random& random, std::uint8_t number);
 
   NodeId id_;
   BufferPool& pool_;

@@ -301,6 +301,10 @@ DataPlane::DataPlane(const DataPlaneOptions& options)
     auto made = std::make_unique<DataNode>();
     made->id = id;
     made->stores = id <= plan_.members;
+    if (options.extents) {
+      member.extent_drives = static_cast<std::uint8_t>(random_.next());
+      member.store.memory_bytes = std::uint64_t{1024} << random_.below(12);
+    }
     made->member = std::make_unique<StoredMember>(id, pool_, made->state, made->placement, random_.next(), member);
     nodes_.push_back(std::move(made));
   }

@@ -27,6 +27,7 @@ struct DataPlaneOptions {
   std::uint64_t seed = 1;
   unsigned steps = 1000;                           // before everything is healed
   bool coded = false;                              // an erasure-coded disk
+  bool extents = false;                            // half of the drives have extent stores
   std::function<void(const std::string&)> follow;  // told of every step, if set
 };
 

@@ -31,7 +31,7 @@ std::uint64_t runs() {
 std::uint64_t running = 0;
 void tell_seed(int) { std::fprintf(stderr, "data plane: seed %llu\n", static_cast<unsigned long long>(running)); }
 
-DataPlaneOutcome run_seed(std::uint64_t seed, bool coded = false) {
+DataPlaneOutcome run_seed(std::uint64_t seed, bool coded = false, bool extents = false) {
   // The disks are blocks of memory that come and go. Getting each from the system takes longer than the rest of a run.
   static const bool kept = mallopt(M_MMAP_THRESHOLD, 64 << 20) == 1 && mallopt(M_TRIM_THRESHOLD, 256 << 20) == 1;
   static_cast<void>(kept);
@@ -40,6 +40,7 @@ DataPlaneOutcome run_seed(std::uint64_t seed, bool coded = false) {
   DataPlaneOptions options;
   options.seed = seed;
   options.coded = coded;
+  options.extents = extents;
   return run_data_plane(options);
 }
 
@@ -64,6 +65,11 @@ void run_many(bool coded) {
 TEST(DataPlaneChaos, WhatGuestsWereToldStaysTrue) { run_many(false); }
 TEST(DataPlaneChaos, AlsoOfErasureCodedDisks) { run_many(true); }
 
+TEST(DataPlaneChaos, AlsoOnExtentStores) {
+  for (std::uint64_t seed = first(); seed < first() + runs() / 2; ++seed)
+    ASSERT_EQ(run_seed(seed, seed % 2 == 0, true).error, "") << "seed " << seed;
+}
+
 // Runs that failed once. Each follows the same path only until the code draws differently; they cost nothing.
 TEST(DataPlaneChaos, RunsThatFailedOnce) {
   for (const std::uint64_t seed : {4404u, 5759u, 7926u, 10461u, 19368u, 20489u})
@@ -78,6 +84,7 @@ TEST(DataPlaneChaos, OneRunInWords) {
   DataPlaneOptions options;
   options.seed = std::strtoull(seed, nullptr, 10);
   options.coded = std::getenv("SD_DATA_PLANE_CODED") != nullptr;
+  options.extents = std::getenv("SD_DATA_PLANE_EXTENTS") != nullptr;
   options.follow = [](const std::string& line) { std::puts(line.c_str()); };
   EXPECT_EQ(run_data_plane(options).error, "");
 }

@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include "sim/device_model.hpp"
+
 namespace sd::sim {
 namespace disk_test {
 
@@ -300,6 +302,37 @@ TEST(SimDisk, EveryPageIsGivenBack) {
     f.sync_directory(object);
   }
   EXPECT_EQ(f.disk.used(), 0u);
+}
+
+constexpr FileId extents{FileKind::extents, 0, 0};
+constexpr ExtentDrive small_drive{64u << 10, 2u << 20};
+
+TEST(SimDisk, AnExtentDriveIsPreallocatedAndHoldsGarbage) {
+  Fixture f;
+  f.disk.format(0, small_drive);
+  f.disk.power_lost();
+  EXPECT_EQ(f.read(extents, (1u << 20) - 512, 1024), std::string(512, '\0') + std::string(512, '\xa5'));
+  f.disk.config.capacity = 0;
+  EXPECT_EQ(f.write(extents, 1u << 20, 4096, 'a'), Status::ok);
+  EXPECT_EQ(f.read(extents, 1u << 20, 4096), std::string(4096, 'a'));
+  EXPECT_EQ(f.disk.used(), small_drive.journal_bytes);
+}
+
+TEST(SimDisk, DamageInExtentsTellsDataFromMetadata) {
+  DeviceModel model(1, 8);
+  std::string payload(4096, '\0');
+  model.fill(model.begin(DeviceModel::Kind::write, 0, 8, false), std::as_writable_bytes(std::span(payload)));
+  for (const FileKind kind : {FileKind::object, FileKind::object_meta}) {
+    Fixture f;
+    f.disk.format(0, small_drive);
+    DiskOp op = f.write_op(extents, 0, 4096, 'm');
+    op.slices.push_back(f.pool.copy_of(payload));
+    f.run(std::move(op));
+    f.sync(extents);
+    ASSERT_TRUE(f.disk.flip_bit(kind));
+    EXPECT_EQ(f.read(extents, 0, 4096) != std::string(4096, 'm'), kind == FileKind::object_meta);
+    EXPECT_EQ(f.read(extents, 4096, 4096) != payload, kind == FileKind::object);
+  }
 }
 
 }  // namespace disk_test
