@@ -173,7 +173,7 @@ void SimDisk::write_range(File& file, const DiskOp& op, Range range) {
 
 // Says ok, and the write is nowhere, or where another file's bytes should be.
 Status SimDisk::write_elsewhere(DiskOp& op) {
-  if (op.file.kind == FileKind::object_meta) durability.disable();
+  if (op.file.kind == FileKind::object_meta || op.file.kind == FileKind::extents) durability.disable();
   ++stats_.injected_errors;
   if (op.file.kind == FileKind::extents) return misdirect(op);
   std::vector<FileId> others;

@@ -75,7 +75,7 @@ void NodeMachine::jump_clock(Time ahead) {
 void NodeMachine::start() {
   if (node_) return;
   ++incarnation_;
-  crash_armed_ = stopping_ = false;
+  crash_armed_ = stopping_ = store_is_lost_ = false;
   tick_at_ = never;
   paused_until_ = 0;
   clock_offset_ = world_.decisions.choose(Site::clock, seconds(1'000'000));
@@ -367,8 +367,7 @@ void NodeMachine::perform() {
     world_.network.resume(id_, stream);
     if (data_plane_) data_plane_->to_resume.push_back(stream);
   }
-  if (world_.tracing())
-    for (const LogLine& line : effects_.log) world_.trace(name_, "log: " + line.text);
+  for (const LogLine& line : effects_.log) on_log(line.text);
   const std::vector<Effects::Attach> plugged = std::exchange(effects_.attach, {});
   effects_.clear();
   if (ended.empty() && plugged.empty()) return;
@@ -447,6 +446,7 @@ void NodeMachine::after_step(unsigned kind) {
     world_.checkers->on_fatal(*this);
     ++options_.boot;  // see runtime/node/boot_mark.hpp
     die(false);
+    if (store_is_lost_) wipe();
     world_.events.push({now() + restart_after, id_, 1, 0, EventKind::fault, 0});  // as a service manager would
     return;
   }

@@ -124,6 +124,7 @@ class NodeMachine final : public Host {
   void attach(const Effects::Attach& drive);
   void report_space(std::uint8_t number, bool crowded);
   void check_extents();
+  void on_log(std::string_view line);
 
   // --- node_machine_data.cpp
   struct DataPlane;  // node_data_plane.hpp
@@ -184,6 +185,7 @@ class NodeMachine final : public Host {
   Time tick_at_ = never;
   Time paused_until_ = 0;
   bool stopping_ = false;
+  bool store_is_lost_ = false;  // this process found an extent store damaged beyond repair
   bool crash_armed_ = false;
   bool crash_power_ = false;
   std::uint32_t crash_in_ = 0;

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/base/assert.hpp"
+#include "sim/faults.hpp"
 #include "sim/node_machine.hpp"
 #include "sim/world.hpp"
 
@@ -77,6 +78,16 @@ void NodeMachine::tell_space() {
   }
   node_->set_disk_delay(local(now()), disk.oldest(now()), effects_);
   after_step(13);
+}
+
+// Only a drive that loses durable data may cost a whole store. If the node then stops, the operator replaces its drives.
+void NodeMachine::on_log(std::string_view line) {
+  if (world_.tracing()) world_.trace(name_, "log: " + std::string(line));
+  if (!line.contains("cannot open the extent store:")) return;
+  store_is_lost_ = true;
+  constexpr FaultSet causes = bit(FaultClass::lying_sync) | bit(FaultClass::lost_write) | bit(FaultClass::rot);
+  if ((world_.config.faults & causes) == 0 || id_ != world_.faults->bad_disk())
+    world_.fail(Violation::Class::durability, name_ + " has lost a store on a sound drive: " + std::string(line));
 }
 
 void NodeMachine::check_extents() {
