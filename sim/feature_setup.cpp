@@ -103,7 +103,7 @@ void upgrade(FeatureDraw& d) {
 
 // Small stores reuse their space soon, and little memory turns deltas into bases.
 void extent_sizes(FeatureDraw& d) {
-  static constexpr std::uint64_t spare_mb[] = {3, 3, 8, 64, 1024};
+  static constexpr std::uint64_t spare_mb[] = {7, 7, 16, 64, 1024};  // a copy needs 4 MB beyond the reserve
   d.config.extent_percent = d.below(Site::extents, 2) == 0 ? 100 : 50;
   d.config.extent_spare_bytes = spare_mb[d.below(Site::extents, std::size(spare_mb))] << 20;
   d.config.store_memory = std::uint64_t{1024} << 2 * d.below(Site::extents, 8);
