@@ -45,7 +45,7 @@ class NodeMachine final : public Host {
   // FileId::disk of those that its process uses, or did last.
   std::vector<std::uint8_t> disks_in_use() const;
   std::uint8_t drives() const { return static_cast<std::uint8_t>(1 + options_.disks.size()); }
-  static std::string drive_path(std::uint32_t number) { return number == 0 ? "" : "/disk" + std::to_string(number); }
+  static std::string drive_path(std::uint32_t number) { return "/disk" + std::to_string(number); }
   void forget_seeds() { options_.seeds.clear(); }
   // Another address and other seeds. The process must not run, and have no UDP transport.
   void renumber(const Endpoint& address, std::vector<Endpoint> seeds) {

@@ -65,7 +65,7 @@ TEST(ExtentDrives, AreReplacedByFileStoresOnline) {
 // Returns the sectors that were written before the first error.
 std::uint64_t fill(Scenario& s) {
   std::uint64_t sectors = 0;
-  while (sectors < 8 * object && s.write(0, sectors, 128) == Answer::ok) sectors += 128;
+  while (sectors < 8 * object && s.write(0, sectors, 128) == Answer::ok && s.flush(0) == Answer::ok) sectors += 128;
   return sectors;
 }
 

@@ -69,6 +69,7 @@ bool scrubs_often(const Config& config) {
 
 NodeOptions options_of(const Config& config, MachineId id) {
   NodeOptions options;
+  options.directory = NodeMachine::drive_path(0);
   options.address = NodeMachine::address_of(id);
   if (config.datagrams) options.data_address = {options.address.address, NodeMachine::data_port};
   // The first node starts the cluster; the others find it, or each other.
