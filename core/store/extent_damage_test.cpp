@@ -13,7 +13,7 @@ using testing::ExtentBench;
 class ExtentDamage : public ExtentBench, public ::testing::TestWithParam<bool> {
  protected:
   // With so little memory every object has a base, and none stays loaded.
-  ExtentDamage() : ExtentBench(min_extent_bytes, 1) {
+  ExtentDamage() : ExtentBench(3u << 20, 1) {
     disk.inject = [this](const DiskOp& op) {
       const auto first = unreadable.lower_bound({op.file, op.offset}),
                  end = unreadable.lower_bound({op.file, op.offset + op.length});
@@ -181,6 +181,9 @@ TEST(ExtentOpening, ASmallerDriveAndTheOtherKindOfStoreAreRefused) {
     EXPECT_EQ(t.store->failed(), bytes != 4u << 20);
   }
   EXPECT_EQ(t.verify(), "");
+  t.options().journal_bytes /= 2;
+  t.restart(false);
+  EXPECT_TRUE(t.store->failed());
 }
 
 TEST(ExtentOpening, CreationSurvivesAPowerLossAtAnyStep) {

@@ -45,6 +45,13 @@ bool fits(const journal::ExtentRoot& root, std::uint64_t file_bytes) {
          root.log_head - root.log_tail <= root.log_blocks && root.log_head < UINT64_MAX / 2;
 }
 
+bool journal_fits(const journal::Super& super, std::uint64_t file_bytes) {
+  const std::uint64_t bytes = journal::area_offset + super.capacity;
+  return bytes >= min_journal_bytes && bytes <= file_bytes && super.tail_position % block_size == 0 &&
+         super.tail_sequence > 0 &&
+         std::max({super.sequence, super.tail_position, super.tail_sequence}) < UINT64_MAX / 2;
+}
+
 }  // namespace
 
 ExtentLayout::ExtentLayout(Context& context, ObjectCache& cache, JournalWriter& journal, const PendingUpdates& pending,
@@ -70,7 +77,8 @@ void ExtentLayout::open(journal::Super& super, bool is_new) {
     super.extents = extent_geometry(context_.options.extent_bytes);
     super.extents->tail_crc = super.extents->head_crc = static_cast<std::uint32_t>(context_.random.next());
   }
-  if (!fits(*super.extents, context_.options.extent_bytes))
+  if (!fits(*super.extents, context_.options.extent_bytes) ||
+      (!is_new && !journal_fits(super, context_.options.journal_bytes)))
     return context_.fail("cannot open the extent store: its superblock does not match the size of the drive");
   area_.root = *super.extents;
   reader_.start(is_new);
