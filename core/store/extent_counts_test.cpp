@@ -114,6 +114,7 @@ TEST(ExtentCounts, SmallWritesOver100GB) {
   t.counts = {};
   t.start();
   EXPECT_LE(figure("MB read at start-up", t.counts.read_bytes, mb), 256);
+  EXPECT_EQ(check_space(t.store()), "");
 }
 
 TEST(ExtentCounts, SmallWritesOverAThin100GBTakeTheirOwnSize) {
@@ -123,7 +124,7 @@ TEST(ExtentCounts, SmallWritesOverAThin100GBTakeTheirOwnSize) {
   t.checkpoint();
   const StoreStats stats = t.store().stats();
   EXPECT_LE(figure("drive bytes per byte", t.counts.written_bytes, writes * block), 3);
-  EXPECT_LE(figure("space per byte", stats.total_bytes - stats.free_bytes, writes * block), 1.05);
+  EXPECT_LE(stats.total_bytes - stats.free_bytes, (writes + stats.objects) * block) << "and a block per object";
 }
 
 TEST(ExtentCounts, TheSyncsOfACheckpointDoNotDependOnItsObjects) {

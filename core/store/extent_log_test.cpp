@@ -15,7 +15,7 @@ void populate(ExtentBench& t) {
 }
 
 TEST(ExtentLog, WrapsAroundWhileObjectsChangeOnBothSidesOfTheSweep) {
-  ExtentBench t;
+  ExtentBench t(4u << 20);
   populate(t);
   std::uint32_t partial_sweeps = 0;
   for (std::uint32_t round = 1; t.root().log_tail < 4 * t.root().log_blocks; ++round) {
@@ -33,7 +33,7 @@ TEST(ExtentLog, WrapsAroundWhileObjectsChangeOnBothSidesOfTheSweep) {
 }
 
 TEST(ExtentLog, WritesTheWholeStateIfRestartsKeepInterruptingTheSweep) {
-  ExtentBench t;
+  ExtentBench t(4u << 20);
   populate(t);
   std::uint32_t whole_states = 0;
   for (std::uint32_t round = 0; round < 40; ++round) {

@@ -62,8 +62,9 @@ TEST(ExtentSpace, ADroppedUpdateReturnsItsBlocks) {
   EXPECT_EQ(t.verify_after_power_loss(), "");
   EXPECT_GE(t.used_blocks(), 20u);
   t.settle(t.oid(0), {}, true);
-  EXPECT_EQ(t.used_blocks(), 0u);
+  EXPECT_EQ(t.used_blocks(), 1u) << "for metadata, until the next checkpoint";
   t.restart(false);
+  t.drain();
   EXPECT_EQ(t.used_blocks(), 0u);
 }
 
@@ -85,7 +86,7 @@ TEST(ExtentSpace, TrimsAndDeletesAreDiscardedAfterTheirCheckpoint) {
     t.erase(1);
     t.drain();
     EXPECT_EQ(discards, (std::vector{20u, 48u})) << "neither the short trim nor the overwrite";
-    EXPECT_EQ(t.used_blocks(), 25u);
+    EXPECT_EQ(t.used_blocks(), 25 + 1u);
     EXPECT_EQ(t.verify_after_power_loss(), "");
   }
 }
@@ -105,22 +106,23 @@ TEST(ExtentSpace, AFullStoreOverwritesSettlesTrimsDeletesAndRestarts) {
   EXPECT_EQ(t.verify_after_power_loss(), "");
   for (std::uint32_t i = 0; i < objects; ++i) ASSERT_EQ(t.erase(i), Status::ok);
   t.drain();
-  EXPECT_EQ(t.used_blocks(), 18u);
+  EXPECT_EQ(t.used_blocks(), 18 + 2u);
 }
 
-// There are more objects than the store keeps blocks free, so they cannot all get a base.
+// Each object needs its first base in time, and there are more objects than blocks in the margin.
 TEST(ExtentSpace, OverwritesOfAFullStoreDoNotRunOutOfSpaceForMetadata) {
   ExtentBench t;
   fill(t, 8);
   for (std::uint32_t round = 0; round < 130; ++round) {
-    for (std::uint32_t i = 0; i < 40; ++i) ASSERT_EQ(t.put(i, round % 8, 1), Status::ok) << "round " << round;
+    for (std::uint32_t i = 0; i < 36; ++i) ASSERT_EQ(t.put(i, round % 8, 1), Status::ok) << "round " << round;
     t.checkpoint();
   }
+  EXPECT_GE(t.store->stats().bases_written, 30u);
   EXPECT_EQ(t.verify_after_power_loss(), "");
 }
 
 TEST(ExtentSpace, TheObjectLimitRefusesOnlyNewObjects) {
-  ExtentBench t;
+  ExtentBench t(8u << 20);
   std::uint32_t objects = 0;
   while (t.put(objects, 0, 0) == Status::ok) ++objects;
   EXPECT_GT(objects, 1000u);

@@ -22,7 +22,6 @@
 #include "core/base/crc32c.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/store/both_stores.hpp"
-#include "core/store/extent_area.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/store_invariants.hpp"
 
@@ -168,21 +167,30 @@ class CrashRun {
 
   static Oid cold_oid(std::uint32_t i) { return Oid::data(6 + i % 2 * 2, i); }
   void write_cold_objects() {
+    // Many empty objects make a sweep of the log take several checkpoints.
+    const bool many = options_.memory_bytes >= 1u << 20 && hazard_ != Hazard::full && random_.below(2) == 0;
+    cold_sizes_.resize(many ? 280 : 0);
+    for (std::uint32_t i = 0; i < cold_sizes_.size(); ++i)
+      bench_.store->write(bench_.now, ++bench_.ticket, cold_oid(i), {1, 1}, {}, 0, {}, bench_.fx);
+    if (many) bench_.wait(bench_.ticket);
     const std::uint64_t left = random_.below(80) * block;
-    const std::uint64_t count = hazard_ == Hazard::full ? UINT64_MAX : random_.below(12);
-    for (std::uint32_t i = 0; i < count && bench_.store->stats().free_bytes > left; ++i) {
+    const std::uint64_t count = hazard_ == Hazard::full ? UINT64_MAX : cold_sizes_.size() + random_.below(12);
+    for (auto i = static_cast<std::uint32_t>(cold_sizes_.size()); i < count && bench_.store->stats().free_bytes > left;
+         ++i) {
       const auto size =
           static_cast<std::uint32_t>(1 + random_.below(std::min<std::uint64_t>(capacity_ / 4 / block, 24))) * block;
       if (bench_.write(cold_oid(i), {1, 1}, {}, 0, bench_.pattern(size, ~i)).status != Status::ok) break;
       cold_sizes_.push_back(size);
     }
     bench_.drain();
+    bench_.done.clear();
   }
   void verify_cold_objects() {
     for (std::uint32_t i = 0; i < cold_sizes_.size(); ++i) {
       const StoreDone d = bench_.read(cold_oid(i), 0, cold_sizes_[i]);
       if (stray_writes > 0 && (d.status == Status::damaged || d.status == Status::behind)) continue;
-      if (StoreBench::text(d) != bench_.pattern(cold_sizes_[i], ~i).text()) fail("a cold object changed");
+      if (d.status != Status::ok || StoreBench::text(d) != bench_.pattern(cold_sizes_[i], ~i).text())
+        fail("a cold object changed");
     }
   }
   void verify_nothing_leaked() {
@@ -197,19 +205,25 @@ class CrashRun {
 
   void misdirect_a_write() {
     bench_.disk.durability.disable();
-    bench_.disk.misdirect = [this, skip = random_.below(30)](DiskOp& op) mutable {
-      // A file store cannot detect the loss of a metadata slot or superblock: the older one is still valid.
-      const bool batch = op.file.kind == FileKind::journal && op.offset >= journal::area_offset;
-      if ((!on_extents() && !batch && op.file.kind != FileKind::object) || skip-- != 0) return;
+    bench_.disk.misdirect = [this, skip = random_.below(on_extents() ? 30 : 10)](DiskOp& op) mutable {
+      // A file store checks only object data against lost writes. An older metadata slot is still valid, and a slot that
+      // is newer than a truncated journal hides later records from replay.
+      if ((!on_extents() && op.file.kind != FileKind::object) || skip-- != 0) return;
       ++stray_writes;
-      batch_lost_ = batch;
-      // The writes of an extent store stray within its data area, so that one copy of the log stays intact.
-      if (random_.below(3) == 0 || (batch && !on_extents())) return op.slices.clear();
-      op.offset = random_.below(on_extents() ? 256 : 32) * block;
-      if (!on_extents()) return;
-      op.file.kind = FileKind::extents;
-      op.offset += 2 * store_detail::extent_geometry(options_.extent_bytes).log_blocks * block;
+      batch_lost_ = op.file.kind == FileKind::journal && op.offset >= journal::area_offset;
+      if (random_.below(3) == 0) return op.slices.clear();
+      if (on_extents()) return misdirect_in_extents(op);
+      op.offset = random_.below(2 * blocks_per_chunk) * block;
     };
+  }
+  // Into the data area, or onto the part of the log that is in use. One copy of the log stays intact.
+  void misdirect_in_extents(DiskOp& op) {
+    const journal::ExtentRoot root = *journal::decode_super(bench_.disk.view({FileKind::journal}))->extents;
+    const bool from_log =
+        std::exchange(op.file.kind, FileKind::extents) == FileKind::extents && op.offset < 2 * root.log_blocks * block;
+    op.offset = (2 * root.log_blocks + random_.below(256)) * block;
+    if (from_log || random_.below(3) != 0) return;
+    op.offset = (random_.below(2) * root.log_blocks + root.log_tail % root.log_blocks) * block;
   }
   void note_lost_objects() {
     if (stray_writes == 0 || bench_.store->failed()) return;
@@ -741,8 +755,10 @@ class CrashRun {
         }
         return s.chunks[c] == found.chunks[c];
       };
+      // The lost batch may be the one in which a checkpoint carried the pending updates forward.
+      const bool pending_lost = batch_lost_ && told.pending.empty();
       const auto same = [&](const ObjectState& s) {
-        if (s.exists != info.exists || !same_pending(s, told)) return false;
+        if (s.exists != info.exists || (!same_pending(s, told) && !pending_lost)) return false;
         if (!s.exists) return true;
         if (s.incomplete != info.incomplete || s.version != info.version || s.base != info.base) return false;
         for (std::size_t c = 0; c < 3; ++c) {
@@ -767,7 +783,7 @@ class CrashRun {
         return fail(why);
       }
       if (!newest) {
-        found.pending = model.history[match].pending;
+        if (!pending_lost) found.pending = model.history[match].pending;
         model.history = {found};
         model.acknowledged = model.durable = 0;
       }
@@ -817,6 +833,7 @@ StoreOptions options_for(std::uint64_t seed, StoreKind kind = StoreKind::file) {
   o.journal_bytes += r.below(2) * 64 * block;  // room for whole chunks
   o.extent_bytes = min_extent_bytes + r.below(256) * block;
   o.memory_bytes = std::uint64_t{1} << (8 + r.below(16));
+  if (o.memory_bytes >= 1u << 20) o.extent_bytes += 1u << 20;
   o.replay_window_bytes = (1 + r.below(32)) * block;
   return o;
 }
