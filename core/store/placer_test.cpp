@@ -102,7 +102,7 @@ TEST_P(Placing, ACopyThatIsGivenUpTakesNoMemory) {
   t.flush();
   t.store->put_chunk(t.now, ++t.ticket, oid, 0, seen, 0xffff, t.pattern(chunk, 1), t.fx);
   ASSERT_EQ(t.wait(t.ticket).status, Status::ok);
-  t.checkpoint();
+  t.drain();
   EXPECT_EQ(t.store->stats().loaded_objects, 1u);
   t.store->give_up_sync(oid);
   EXPECT_EQ(t.store->stats().loaded_objects, 0u);
