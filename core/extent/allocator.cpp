@@ -86,16 +86,17 @@ std::uint64_t Allocator::take_block(std::uint64_t goal, std::uint32_t offset, bo
   return goal;
 }
 
-Ranges Allocator::take_packed(std::uint32_t count) {
+Ranges Allocator::take_packed(std::uint32_t count, Packed kind) {
+  std::uint64_t& end = packed_ends_[kind];
   Ranges taken;
   if (free_blocks() < count) return taken;
-  const std::uint64_t offset = packed_end_ % blocks_per_frame;
-  const bool fits = offset > 0 && offset + count <= blocks_per_frame && used_.is_clear({packed_end_, count});
+  const std::uint64_t offset = end % blocks_per_frame;
+  const bool fits = offset > 0 && offset + count <= blocks_per_frame && used_.is_clear({end, count});
   for (std::uint32_t i = 0; i < count; ++i) {
     const bool starts_frame = i == 0 && !fits;
-    const std::uint64_t address = take_block(starts_frame ? no_address : packed_end_, 0, starts_frame);
+    const std::uint64_t address = take_block(starts_frame ? no_address : end, 0, starts_frame);
     append(taken, {address, 1});
-    packed_end_ = address + 1;
+    end = address + 1;
   }
   return taken;
 }

@@ -14,8 +14,9 @@ class Allocator {
   // For a small write: at `goal` if that is free. The first block of a chunk prefers `offset` in an empty frame.
   // Returns no_address if the drive is full.
   std::uint64_t take_block(std::uint64_t goal, std::uint32_t offset, bool first_of_chunk);
-  // For metadata, which shares frames and leaves the gaps in data frames alone. Returns nothing if the drive is full.
-  Ranges take_packed(std::uint32_t count);
+  // Behind the previous blocks of this kind, in frames of their own. Returns nothing if the drive is full.
+  enum Packed : std::uint8_t { metadata, isolated_data };
+  Ranges take_packed(std::uint32_t count, Packed kind = metadata);
   void take(Range range);
   void give_back(Range range);
 
@@ -31,7 +32,7 @@ class Allocator {
   Bitmap used_;
   // Frames at which the searches resume.
   std::uint64_t empty_cursor_ = 0, gap_cursor_ = 0, run_cursor_ = 0;
-  std::uint64_t packed_end_ = 0;  // the block after the last metadata
+  std::array<std::uint64_t, 2> packed_ends_{};  // by Packed
 };
 
 }  // namespace sd::extent

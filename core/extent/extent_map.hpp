@@ -16,6 +16,7 @@ class ExtentMap {
   // The address that would put `block` in line with a neighbor in [from, until); no_address if it has none.
   std::uint64_t goal(std::uint32_t block, std::uint32_t from, std::uint32_t until) const;
   Ranges all() const;
+  std::size_t runs() const { return extents_.size(); }
 
   // The blocks must have no address yet.
   void insert(std::uint32_t first, Range range);

@@ -10,6 +10,7 @@ namespace sd::store_detail {
 
 inline constexpr FileId extent_file{FileKind::extents, 0, 0};
 inline constexpr std::uint64_t min_log_blocks = 64;
+inline constexpr std::size_t max_write_slices = 64;
 
 // The sizes of the areas in a new file.
 inline journal::ExtentRoot extent_geometry(std::uint64_t file_bytes) {
@@ -45,9 +46,8 @@ inline DiskOp extent_write(std::uint64_t tag, std::uint64_t offset, Slice data) 
 
 // Joins the last write if the data continues it.
 inline void append_write(std::vector<DiskOp>& writes, std::uint64_t tag, std::uint64_t offset, Slice data) {
-  constexpr std::size_t max_slices = 64;
   if (writes.empty() || writes.back().offset + writes.back().length != offset ||
-      writes.back().slices.size() == max_slices)
+      writes.back().slices.size() == max_write_slices)
     return writes.push_back(extent_write(tag, offset, std::move(data)));
   writes.back().length += static_cast<std::uint32_t>(data.size());
   writes.back().slices.push_back(std::move(data));

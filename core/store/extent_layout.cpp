@@ -13,6 +13,8 @@ static_assert(extent::blocks_per_frame == blocks_per_chunk);
 namespace {
 
 constexpr std::uint64_t loaded_object_bytes = 12u << 10;  // with its extent map and recent writes
+constexpr std::uint32_t max_isolated_blocks = 2;
+constexpr std::size_t max_sparse_runs = 32;
 
 // Everything was encoded when it began. Both superblocks get the new root before any space is reused, so either can
 // replace the other.
@@ -161,19 +163,40 @@ Slice ExtentLayout::write_direct(Object& o, const journal::Record& record, std::
   return DirectData::encode(ranges, data, context_.pool);
 }
 
+// In the frame of the block's chunk, if it has one.
+std::uint64_t ExtentLayout::take_block(const extent::ExtentMap& extents, std::uint32_t block) {
+  const std::uint32_t offset = block % blocks_per_chunk, chunk = block - offset;
+  extent::Allocator& allocator = area_.ledger.allocator();
+  for (std::uint32_t at = 0; at < blocks_per_chunk;) {
+    const extent::Range run = extents.find(chunk + at, blocks_per_chunk - at);
+    const bool in_frame = run.first != extent::no_address && run.first % blocks_per_chunk == at;
+    if (const std::uint64_t goal = run.first - at + offset; in_frame && allocator.used().is_clear({goal, 1}))
+      return allocator.take_block(goal, offset, false);
+    at += static_cast<std::uint32_t>(run.count);
+  }
+  const std::uint64_t goal = extents.goal(block, chunk - std::min(chunk, blocks_per_chunk), chunk);
+  return allocator.take_block(goal % blocks_per_chunk == offset ? goal : extent::no_address, offset, true);
+}
+
 // Admission has set the space aside. If damage made replay need more, the blocks without an address count as lost.
 void ExtentLayout::map(Object& o, std::uint32_t first, std::uint32_t count) {
   extent::ExtentMap& extents = o.extents.map;
-  for (std::uint32_t block = first; block < first + count; ++block) {
-    if (extents.find(block, 1).first != extent::no_address) continue;
-    const std::uint32_t offset = block % blocks_per_chunk, chunk = block - offset;
-    std::uint64_t goal = extents.goal(block, chunk, chunk + blocks_per_chunk);
-    const bool first_of_chunk = goal == extent::no_address;
-    if (first_of_chunk && chunk > 0) goal = extents.goal(block, chunk - blocks_per_chunk, chunk);
-    const extent::Range range{area_.ledger.allocator().take_block(goal, offset, first_of_chunk), 1};
-    if (range.first == extent::no_address) return;
+  if (extents.mapped(first, count) == count) return;
+  const auto add = [&](extent::Range range) {
     area_.ledger.own(range);
-    extents.insert(block, range);
+    extents.insert(first, range);
+    first += static_cast<std::uint32_t>(range.count);
+  };
+  const std::uint32_t end = first + count, nearby = first - std::min(first, std::max(first % blocks_per_chunk, 1u));
+  if (count <= max_isolated_blocks && extents.runs() < max_sparse_runs &&
+      extents.mapped(nearby, blocks_per_chunk + 1) == 0)
+    std::ranges::for_each(area_.ledger.allocator().take_packed(count, extent::Allocator::isolated_data), add);
+  while (first < end) {
+    const std::uint64_t address = extents.mapped(first, 1) > 0 ? extent::no_address : take_block(extents, first);
+    if (address == extent::no_address)
+      ++first;
+    else
+      add({address, 1});
   }
 }
 
@@ -232,8 +255,23 @@ void ExtentLayout::write_back(Object& o) {
       address += slice.size() / block_size;
     }
     ++o.frozen.ops;
-    context_.disk(std::move(op));
+    if (!join_last_write(o, op)) context_.disk(std::move(op));
+    last_written_ = &o;
   }
+}
+
+// Appends `op` to the write-back of the previous object, if the driver has not taken that yet.
+bool ExtentLayout::join_last_write(Object& o, DiskOp& op) {
+  if (context_.fx->disk.empty() || !last_written_ || last_written_ == &o) return false;
+  DiskOp& last = context_.fx->disk.back();
+  if (last.file.disk != context_.options.disk || last.tag >> 48 != op.tag >> 48 ||
+      last.offset + last.length != op.offset || last.slices.size() >= max_write_slices)
+    return false;
+  last.tag += make_tag(Tag::apply, 0, 1) - make_tag(Tag::apply, 0);
+  last.length += op.length;
+  std::ranges::move(op.slices, std::back_inserter(last.slices));
+  last_written_->frozen.next_in_write = &o;
+  return true;
 }
 
 std::unique_ptr<Checkpoint> ExtentLayout::begin_checkpoint(std::uint64_t through, const journal::Point& tail,

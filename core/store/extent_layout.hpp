@@ -59,6 +59,8 @@ class ExtentLayout final : public Layout {
 
  private:
   extent::Ranges pending_ranges() const;
+  std::uint64_t take_block(const extent::ExtentMap& extents, std::uint32_t block);
+  bool join_last_write(Object& o, DiskOp& op);
   void start_discards();
 
   Context& context_;
@@ -73,6 +75,7 @@ class ExtentLayout final : public Layout {
   ExtentUpkeep upkeep_;
   DirectWrites direct_{context_, area_, journal_};
   extent::ReadCache read_cache_;
+  Object* last_written_ = nullptr;
   std::array<std::optional<extent::Range>, 2> discards_;  // in flight
   bool checkpoint_due_ = false;                           // even if no object has changed
 };

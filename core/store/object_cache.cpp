@@ -1,13 +1,31 @@
 #include "core/store/object_cache.hpp"
 
+#include <bit>
+
 #include "core/base/assert.hpp"
 #include "core/store/layout.hpp"
 
 namespace sd::store_detail {
 
+// The objects of one VDI take consecutive hints, so they do not collide.
+ObjectCache::Item*& ObjectCache::hint_of(ObjectKey key) {
+  if (hints_.size() < entries_.size()) hints_.assign(std::bit_ceil(entries_.size()), nullptr);
+  return hints_[(key.oid.value + (key.oid.value >> 32) * 0x9e3779b1) & (hints_.size() - 1)];
+}
+
 Entry* ObjectCache::find(ObjectKey key) {
-  const auto at = entries_.find(key);
-  return at == entries_.end() ? nullptr : &at->second;
+  Item*& hint = hint_of(key);
+  if (!hint || hint->first != key) {
+    const auto at = entries_.find(key);
+    if (at == entries_.end()) return nullptr;
+    hint = &*at;
+  }
+  return &hint->second;
+}
+
+void ObjectCache::erase(ObjectKey key) {
+  hint_of(key) = nullptr;
+  entries_.erase(key);
 }
 
 Object& ObjectCache::allocate() {
@@ -72,8 +90,7 @@ void ObjectCache::release(Object& o) {
   Entry& entry = *o.entry;
   entry.allocation = allocation_of(entry);
   entry.object = nullptr;
-  if (!o.exists && o.load_status == Status::ok && !entry.object_file && !entry.meta_file && !entry.stored)
-    entries_.erase(o.key);
+  if (!o.exists && o.load_status == Status::ok && !entry.object_file && !entry.meta_file && !entry.stored) erase(o.key);
   const std::uint32_t id = o.id;
   o = Object{};
   o.id = id;

@@ -21,7 +21,7 @@ class ObjectCache {
   const std::map<ObjectKey, Entry>& entries() const { return entries_; }
   Entry* find(ObjectKey key);
   Entry& entry(ObjectKey key) { return entries_[key]; }  // makes one
-  void erase(ObjectKey key) { entries_.erase(key); }     // only if it is not in memory
+  void erase(ObjectKey key);                             // only if it is not in memory
   VersionTable& versions() { return versions_; }
 
   // The object in memory; not `loaded` while its metadata are read. Whoever calls this ends with settle().
@@ -44,6 +44,8 @@ class ObjectCache {
   std::string_view check_state() const;
 
  private:
+  using Item = std::pair<const ObjectKey, Entry>;
+  Item*& hint_of(ObjectKey key);
   Object& allocate();
   void release(Object& o);
   void lru_add(Object& o);
@@ -53,6 +55,7 @@ class ObjectCache {
   std::map<ObjectKey, Entry> entries_;
   std::vector<std::unique_ptr<Object>> objects_;  // by id
   VersionTable versions_{context_, entries_, objects_};
+  std::vector<Item*> hints_{nullptr};  // by hash: saves the walk through a tree that is not in the CPU's cache
   std::vector<Object*> spare_;
   Object* oldest_ = nullptr;
   Object* newest_ = nullptr;
