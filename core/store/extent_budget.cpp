@@ -49,7 +49,9 @@ Admission ExtentBudget::admit(const Object& o, const Op& op, std::size_t blocks)
     needed += area_.margin() / (op.trims ? 4 : grows ? 1 : 2) + (grows ? first_base_blocks() : 0);
   if (!has_now(needed)) ledger.skip_discards();
   if (has_now(needed)) return Admission::ok;
-  if (ledger.free_blocks() + ledger.soon_free_blocks() >= needed + pending_blocks()) return Admission::after_checkpoint;
+  const std::uint64_t available = ledger.free_blocks() + ledger.soon_free_blocks();
+  if (available >= needed + pending_blocks()) return Admission::after_checkpoint;
+  if (available >= needed && op.kind == OpKind::prepare) return Admission::after_settling;
   return grows ? Admission::no_space : Admission::no_space_at_all;
 }
 

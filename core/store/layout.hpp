@@ -18,6 +18,7 @@ enum class Admission : std::uint8_t {
   ok,
   later,  // a drive operation in flight will make room
   after_checkpoint,
+  after_settling,   // pending updates hold the space that this one needs
   no_space,         // for new blocks or objects
   no_space_at_all,  // although the update needs neither
 };

@@ -288,11 +288,12 @@ Executed Operations::execute(Object& o, Op& op) {
   }
   admission_ = Admission::ok;
   const Executed result = execute_update(o, op);
-  const bool full = write_back_.disk_full() || admission_ >= Admission::no_space;
+  const bool full = write_back_.disk_full() || admission_ >= Admission::after_settling;
   // What is settled has been promised its space.
   if (result == Executed::parked && full && op.kind != OpKind::settle) {
     o.edges.blocks.clear();
     o.placing.step = Placing::Step::no;
+    if (admission_ == Admission::after_settling) return refuse_prepare(o, op, Status::busy);
     refuse(o, op, Status::no_space);
     context_.fx->done.back().journal_full = admission_ != Admission::no_space;
     return Executed::done;
