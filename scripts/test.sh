@@ -178,8 +178,13 @@ real_programs() {
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
   if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
-  for name in recovery ec vdi dog fencing vhost backup md failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
+  for name in recovery ec vdi dog fencing vhost backup md extent failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
+  done
+  local store stores=(extent) on_extents=(ec full)
+  (( ! long )) || stores+=(device) on_extents+=(io recovery md)
+  for store in "${stores[@]}"; do
+    for name in "${on_extents[@]}"; do step "test-$name, $store" env SD_STORE="$store" "scripts/test-$name.sh"; done
   done
   step 'test-docs' scripts/test-docs.py
   for name in owners slow-node health usage reclaim trim reserve absence min-copies; do step "test-$name" "scripts/test-$name.sh"; done
@@ -190,7 +195,7 @@ real_programs() {
     for name in vm libvirt release-upgrade quickstart; do step "test-$name" "scripts/test-$name.sh"; done
   fi
   # Only that it runs: its figures mean nothing beside other tests.
-  step 'bench' scripts/bench.sh --servers sheep1 --against build/release/bin --rows randread-1,seqwrite-8,fill-8 \
+  step 'bench' scripts/bench.sh --servers sheep1 --against build/release/bin --rows randread-1,seqwrite-8,fill-8,flushed1-32 \
     --rounds 1 --seconds 1 --size 32 --sheep-args --poll-us=0
 }
 
@@ -198,7 +203,7 @@ real_programs() {
 slow='.*DailySnapshots|Scale\.|ColdStart\.|Evil\.|Datagrams\.|World\.(EveryRegression|TheFirstSeeds)|AlteredDisk\.Outlives'
 slow+='|DataPlaneChaos\.PlantedBugsAreFound|PlantedBugs\.(ShowInSnapshots|MetadataThatRot|AnObjectThatNoIndex|AFirstWriteThat)'
 slow+='|Owners\.(AVdiFollowsItsOnlyClient|AfterARollingRestart)'
-slow="^sim/($slow)|^core_store/StoreCrash\.PlantedBugs|^core_raft/Raft(Chaos|BugDeathTest)\."
+slow="^sim/($slow)|^core_store/(StoreCrash\.PlantedBugs|ExtentCounts\.)|^core_raft/Raft(Chaos|BugDeathTest)\."
 # These have sockets, threads and clocks.
 timed='^(runtime|secure)'
 

@@ -26,8 +26,23 @@ TEST(ExtentSpace, ScatteredWritesCanFillTheWholeStore) {
   EXPECT_EQ(t.verify_after_power_loss(), "");
 }
 
-TEST(ExtentSpace, SmallWritesInAnyOrderLeaveAChunkContiguous) {
+TEST(ExtentSpace, IsolatedBlocksOfSparseObjectsAreWrittenBackTogether) {
   ExtentBench t;
+  for (std::uint32_t object = 0; object < 16; ++object) t.put(object, object * 37, 1);
+  unsigned writes = 0;
+  t.disk.inject = [&](const DiskOp& op) {
+    writes += store_detail::kind_of_tag(op.tag) == store_detail::Tag::apply;
+    return Status::ok;
+  };
+  t.drain();
+  EXPECT_EQ(writes, 1u);
+  EXPECT_EQ(t.verify_after_power_loss(), "");
+}
+
+TEST(ExtentSpace, SmallWritesInAnyOrderLeaveAChunkOfADenseObjectContiguous) {
+  ExtentBench t;
+  for (std::uint32_t chunk = 32; chunk < 64; ++chunk)
+    for (const std::uint32_t object : {0, 1}) t.put(object, chunk * 16 + 3, 1);
   for (std::uint32_t i = 0; i < 16; ++i)
     for (const std::uint32_t object : {0, 1}) t.put(object, (5 + i * 7) % 16, 1);
   t.drain();
