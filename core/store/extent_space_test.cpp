@@ -1,6 +1,7 @@
 // The space of an extent store: what writes take, how it is counted and discarded, and what works when it is full.
 #include <gtest/gtest.h>
 
+#include "core/store/context.hpp"
 #include "core/store/extent_bench.hpp"
 
 namespace sd::extent_space_test {
