@@ -33,6 +33,9 @@ locks_setup() { start_site 3; }
 locks_before_fail_over_1() { dog --json vdi lock show db | grep -F '"vm7-a"'; }
 locks_verify() { unlocked; }
 
+stores_setup() { start_site 3; }
+stores_verify() { json_holds 'map([.store, .state]) == [["plain", "used"], ["extent", "gone"]]' node md info; }
+
 vhost-user_setup() { start_site 3; }
 vhost-user_verify() { wait_until 30 'the attachment to release its lock' unlocked; }
 

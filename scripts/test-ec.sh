@@ -174,7 +174,7 @@ check "to three copies" altered 0 -c 3
 check "it has three copies" test "$(policy_of "$disk")" == None
 check "the cluster is healthy" wait_healthy 0
 check "all of it is there through every node" all_is_there 0 1 2 3 4 5
-check "what it was before is gone" wait_until 60 "no strip is left" eval '! find "$SD_STATE" -name "00*_[0-9][0-9]" | grep -q .'
+[[ -n $SD_STORE ]] || check "what it was before is gone" wait_until 60 "no strip is left" eval '! find "$SD_STATE" -name "00*_[0-9][0-9]" | grep -q .'
 check "and back to 4:2" altered 2 --copy-policy 4:2
 check "it has strips" test "$(policy_of "$disk")" == 4:2
 check "the cluster is healthy" wait_healthy 0

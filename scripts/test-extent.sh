@@ -4,7 +4,9 @@
 #
 #   scripts/test-extent.sh [--old DIR] [--keep] [--preset NAME]
 #     --old DIR   programs of a release without the extent store, which must refuse it
+# shellcheck disable=SC2016  # checks are quoted for eval
 set -uo pipefail
+# shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 old=''
 read_options '--old=old' "$@"
@@ -69,8 +71,8 @@ phase "kill -9, and the tools"
 check "writes before" write_some
 kill_all
 before=$(cksum "$(node_image 0)" "$(node_image 1)")
-"$SD_BIN/storedump" "$(node_dir 2)" 2>/dev/null | grep -v _ >"$work/listed"
-check "storedump finds the same copies in both stores" eval 'test -s "$work/listed" && "$SD_BIN/storedump" "$(node_dir 0)" | grep -v _ | diff - "$work/listed"'
+"$SD_BIN/storedump" "$(node_dir 2)" 2>/dev/null | grep -E "^00\w{14} " >"$work/listed"
+check "storedump finds the same copies in both stores" eval 'test -s "$work/listed" && "$SD_BIN/storedump" "$(node_dir 0)" | grep -E "^00\w{14} " | diff - "$work/listed"'
 mkdir "$work/decoded"
 check "ecstrip decodes from two extent stores" "$SD_BIN/ecstrip" --layout 2:1 --decode "$work/decoded" "$(node_dir 0)" "$(node_image 1)"
 check "the object is right" cmp "$work"/decoded/00*.bin "$work/coded"

@@ -343,10 +343,9 @@ bool Storage::fits_elsewhere(std::uint8_t number) const {
   for (const Disks::Info& disk : store_->infos()) {
     if (disk.total == 0) return true;
     const std::uint64_t used = disk.total - disk.free;
-    if (disk.number == number && spaces_.at(number).has_extents())
-      needed = disk.objects == 0 ? 0 : used;  // exact, and without the journal
-    else if (disk.number == number)
-      needed = std::min(disk.objects * limits::object_size, used - std::min(used, options_.journal_bytes));
+    const std::uint64_t journal = spaces_.at(disk.number).has_extents() ? 0 : options_.journal_bytes;  // within `used`
+    if (disk.number == number)
+      needed = std::min(disk.objects * limits::object_size, used - std::min(used, journal));
     else if (!disk.emptying && !disk.opening)
       room += disk.free - std::min(disk.free, kept_for_guests(disk.total, options_.reserve_bytes));
   }
