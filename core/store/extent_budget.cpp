@@ -45,8 +45,10 @@ Admission ExtentBudget::admit(const Object& o, const Op& op, std::size_t blocks)
   const std::uint64_t unmapped = std::min<std::uint64_t>(blocks, unmapped_blocks(o.extents.map, op));
   const bool grows = unmapped > 0 || creates;
   std::uint64_t needed = max_base_blocks + (op.kind == OpKind::prepare ? blocks : unmapped);
+  // Pending overwrites stop earlier than others, because only their owner can free what they hold.
+  const std::uint64_t kept = area_.margin() / (op.trims ? 4 : grows ? 1 : op.kind == OpKind::prepare ? 2 : 3);
   if (creates || (op.kind != OpKind::zero && op.mode != Prepare::zero))
-    needed += area_.margin() / (op.trims ? 4 : grows ? 1 : 2) + (grows ? first_base_blocks() : 0);
+    needed += kept + (grows ? first_base_blocks() : 0);
   if (!has_now(needed)) ledger.skip_discards();
   if (has_now(needed)) return Admission::ok;
   const std::uint64_t available = ledger.free_blocks() + ledger.soon_free_blocks();

@@ -151,7 +151,7 @@ std::uint64_t stop_and_measure_heap(CountingBench& t) {
 // rest grows with the option. Each object lacks a block, so that no part of the bitmap is elided.
 TEST(ExtentCounts, MemoryAndStartUpReadsPerStoredTB) {
   constexpr std::uint64_t scale = 32, step_gb = 8;
-  std::uint64_t heap[2], read[2];
+  std::uint64_t heap[2]{}, read[2]{};
   for (const std::uint64_t i : {0, 1}) {
     const std::uint64_t objects = (i + 1) * step_gb * objects_per_gb;
     StoreOptions options = drive_of(objects * limits::object_size * 9 / 8);

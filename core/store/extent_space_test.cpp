@@ -125,6 +125,16 @@ TEST(ExtentSpace, AFullStoreOverwritesSettlesTrimsDeletesAndRestarts) {
   EXPECT_EQ(t.used_blocks(), 18 + 2u);
 }
 
+TEST(ExtentSpace, PendingOverwritesOfAFullStoreWaitForEachOtherButDoNotBlockWrites) {
+  ExtentBench t;
+  fill(t, 40);
+  while (t.put(0, 0, 1, true) == Status::ok) EXPECT_EQ(t.put(1, 0, 40), Status::ok);
+  EXPECT_EQ(t.put(0, 0, 1, true), Status::busy);
+  EXPECT_EQ(t.commit(0), Status::ok);
+  EXPECT_EQ(t.put(0, 0, 1, true), Status::ok);
+  EXPECT_EQ(t.verify_after_power_loss(), "");
+}
+
 // Each object needs its first base in time, and there are more objects than blocks in the margin.
 TEST(ExtentSpace, OverwritesOfAFullStoreDoNotRunOutOfSpaceForMetadata) {
   ExtentBench t;
