@@ -15,11 +15,15 @@ namespace {
 
 std::string check_drive_findings(const NodeMachine& machine, const client::CheckReport& report) {
   const std::size_t installed = machine.options().vnodes > 0 ? machine.drives() : 0;
-  const std::size_t unused = installed - machine.disks_in_use().size();
+  const std::vector<std::uint8_t> used = machine.disks_in_use();
+  const std::size_t unused = installed - used.size();
+  // A plug that fails loses no drive. It leaves a warning only if the node had already recorded the drive.
+  const auto failed_plugs = std::ranges::count_if(
+      machine.unconfirmed_plugs(), [&](std::uint8_t number) { return std::ranges::count(used, number) == 0; });
   const auto warnings = std::ranges::count_if(report.findings, [](const client::Finding& finding) {
     return client::is_failed_drive(finding) && finding.severity == client::Severity::warning;
   });
-  if (std::cmp_equal(warnings, unused)) return {};
+  if (std::cmp_less_equal(warnings, unused) && std::cmp_greater_equal(warnings + failed_plugs, unused)) return {};
   return machine.name() + " has lost " + std::to_string(unused) + " drives and warns of " + std::to_string(warnings);
 }
 

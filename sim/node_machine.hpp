@@ -45,6 +45,8 @@ class NodeMachine final : public Host {
   // FileId::disk of those that its process uses, or did last.
   std::vector<std::uint8_t> disks_in_use() const;
   std::uint8_t drives() const { return static_cast<std::uint8_t>(1 + options_.disks.size()); }
+  // Plugged drives that the node has not been seen to use.
+  const std::set<std::uint8_t>& unconfirmed_plugs() const { return unconfirmed_plugs_; }
   static std::string drive_path(std::uint32_t number) { return "/disk" + std::to_string(number); }
   void forget_seeds() { options_.seeds.clear(); }
   // Another address and other seeds. The process must not run, and have no UDP transport.
@@ -162,6 +164,7 @@ class NodeMachine final : public Host {
   NodeOptions options_;
   std::string name_;
   std::vector<std::uint8_t> disks_used_last_;
+  std::set<std::uint8_t> unconfirmed_plugs_;
   std::map<StreamId, std::shared_ptr<vhost::FakeLink>> guest_links_;
   std::unique_ptr<Node> node_;
   NodeInvariants invariants_;  // of node_

@@ -46,6 +46,7 @@ void NodeMachine::open_drive(std::uint8_t number) {
 void NodeMachine::attach(const Effects::Attach& drive) {
   SD_ASSERT(drive.number == drives(), "a plugged drive keeps its number at the next start");
   options_.disks.push_back({drive_path(drive.number), {}});
+  unconfirmed_plugs_.insert(drive.number);
   open_drive(drive.number);
   report_space(drive.number, false);
   node_->on_attached(local(now()), drive.number, {}, effects_);
@@ -67,6 +68,9 @@ void NodeMachine::report_space(std::uint8_t number, bool crowded) {
 
 void NodeMachine::tell_space() {
   if (!node_) return;
+  if (!unconfirmed_plugs_.empty())
+    for (const DiskStatus& drive : node_->status(local_time()).disks)
+      if (drive.state == DiskStatus::State::used) unconfirmed_plugs_.erase(drive.number);
   const std::uint32_t count = std::max<std::uint32_t>(world_.config.disks, drives());
   std::uint32_t roomy = count;
   for (std::uint32_t number = 0; number < count; ++number) {
