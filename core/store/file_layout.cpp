@@ -51,6 +51,8 @@ void FileCheckpoint::write_slot(std::size_t index) {
   if (o.checkpoint.pending) {
     if (o.checkpoint.snapshot.empty()) o.checkpoint.snapshot = encode_checkpointed(o, context_.pool);
     o.checkpoint.pending = false;
+    o.slots.ahead =
+        o.slots.newest.journal_id == o.checkpoint.slot.journal_id && o.slots.newest.through > o.checkpoint.slot.through;
     o.slots.newest = o.checkpoint.slot;
     o.slots.valid = true;
   }

@@ -101,6 +101,7 @@ struct Frozen {
 struct Slots {
   MetaSlot newest;
   bool valid = false;
+  bool ahead = false;  // of the journal; see Operations::waits_for_new_slot
 };
 
 // The object's part in the checkpoint that is under way.

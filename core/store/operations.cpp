@@ -323,7 +323,19 @@ Executed Operations::execute_read(Object& o, const Op& op) {
   return Executed::done;
 }
 
+// If damage has shortened the journal, a slot may claim batch numbers that are about to be used again. Replay would skip
+// the object's records in them, so a checkpoint must replace the slot first.
+bool Operations::waits_for_new_slot(Object& o) {
+  const bool claims_next = context_.layout->covers(o, journal_.next_sequence());
+  if (claims_next && !o.checkpoint.listed) {
+    changes_.mark_dirty(o);
+    write_back_.want_checkpoint();
+  }
+  return o.slots.ahead = claims_next || (o.slots.ahead && o.checkpoint.listed);
+}
+
 Executed Operations::execute_update(Object& o, Op& op) {
+  if (waits_for_new_slot(o)) return Executed::parked;
   switch (op.kind) {
     case OpKind::write:
     case OpKind::zero: return execute_change(o, op);

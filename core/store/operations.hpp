@@ -70,6 +70,7 @@ class Operations {
   bool admit(const Object& o, const Op& op, std::size_t records, std::size_t blocks);
   bool admit_pending(const Object& o, const Op& op, std::size_t records, std::size_t blocks);
   bool others_came_first() const;
+  bool waits_for_new_slot(Object& o);
   bool admit_to_layout(const Object& o, const Op& op, std::size_t blocks);
   bool admit_bytes(std::size_t blocks);
   bool admit_to_journal(std::size_t records, std::size_t blocks, std::uint64_t carry_bytes);

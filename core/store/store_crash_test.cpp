@@ -206,8 +206,7 @@ class CrashRun {
   void misdirect_a_write() {
     bench_.disk.durability.disable();
     bench_.disk.misdirect = [this, skip = random_.below(on_extents() ? 30 : 10)](DiskOp& op) mutable {
-      // A file store checks only object data against lost writes. An older metadata slot is still valid, and a slot
-      // that is newer than a truncated journal hides later records from replay.
+      // A file store checks only object data against lost writes. An older metadata slot is still valid.
       if ((!on_extents() && op.file.kind != FileKind::object) || skip-- != 0) return;
       ++stray_writes;
       batch_lost_ = op.file.kind == FileKind::journal && op.offset >= journal::area_offset;
