@@ -6,6 +6,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/runs.hpp"
+#include "core/store/extent_area.hpp"
 
 namespace sd::sim {
 
@@ -18,6 +19,12 @@ constexpr Time hang = seconds(100'000);
 constexpr std::size_t longest_early_read = 64 << 10;
 
 bool same_directory(const FileId& a, const FileId& b) { return a.kind == b.kind && a.disk == b.disk; }
+
+// Rot stays within the redundancy of an extent store's log: it spares one copy of each block.
+bool is_spared_log_page(std::uint64_t file_bytes, std::uint64_t number) {
+  const std::uint64_t log_blocks = store_detail::extent_geometry(file_bytes).log_blocks;
+  return number < 2 * log_blocks && number / log_blocks != number % log_blocks / 2 % 2;
+}
 
 // Of a write.
 std::uint64_t end_of(const DiskOp& op) {
@@ -699,6 +706,7 @@ SimDisk::PageId SimDisk::any_stored_page(FileKind kind, bool any_extent) {
     if (id.kind != kind && id.kind != FileKind::extents) continue;
     file.pages.each([&](std::uint64_t number, const Page& page) {
       if (!page.current || page.dirty || number * page_size >= file.size) return;
+      if (id.kind == FileKind::extents && is_spared_log_page(file.size, number)) return;
       if (any_extent || content_kind(id, page) == kind) candidates.emplace_back(id, number);
     });
   }

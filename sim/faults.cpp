@@ -519,7 +519,9 @@ void Faults::go_on_with_image(Active& fault) {
       return keep(FaultClass::old_image, targets, image_kept, milliseconds(200) + any_length());
     case image_kept: {
       if (world_.healed()) return;
-      if (!may_forget()) return keep(FaultClass::old_image, targets, image_kept, milliseconds(200));
+      // A slow link may already be evicting the other replica. An epoch with only this one would then never be covered.
+      if (any_active(bit(FaultClass::slow_node)) || !may_forget())
+        return keep(FaultClass::old_image, targets, image_kept, milliseconds(200));
       world_.trace("faults",
                    "node " + std::to_string(machine.id()) + " loses power, and its disk is put back to the image");
       const bool aimed = !any_active(network_cuts) && choose(2) == 0;

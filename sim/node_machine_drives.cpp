@@ -89,7 +89,7 @@ void NodeMachine::on_log(std::string_view line) {
   if (world_.tracing()) world_.trace(name_, "log: " + std::string(line));
   if (!line.contains("cannot open the extent store:")) return;
   store_is_lost_ = true;
-  constexpr FaultSet causes = bit(FaultClass::lying_sync) | bit(FaultClass::lost_write) | bit(FaultClass::rot);
+  constexpr FaultSet causes = bit(FaultClass::lying_sync) | bit(FaultClass::lost_write);
   if ((world_.config.faults & causes) == 0 || id_ != world_.faults->bad_disk())
     world_.fail(Violation::Class::durability, name_ + " has lost a store on a sound drive: " + std::string(line));
 }
