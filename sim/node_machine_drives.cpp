@@ -84,7 +84,7 @@ void NodeMachine::tell_space() {
   after_step(13);
 }
 
-// Only a drive that loses durable data may cost a whole store. If the node then stops, the operator replaces its drives.
+// Only a drive that loses durable data may cost a whole store. If the node then stops, it gets new drives.
 void NodeMachine::on_log(std::string_view line) {
   if (world_.tracing()) world_.trace(name_, "log: " + std::string(line));
   if (!line.contains("cannot open the extent store:")) return;
