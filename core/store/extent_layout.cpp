@@ -236,44 +236,6 @@ void ExtentLayout::forget_pending(const DirectData& data) {
 
 // --- Write-back
 
-void ExtentLayout::freeze(Object& o) {
-  for (const Overlay::Extent& part : o.frozen.overlay.extents())
-    for (std::uint32_t at = 0; !part.is_hole() && at < part.count;) {
-      const extent::Range range = find(o, part.first + at, part.count - at);
-      if (range.first != extent::no_address)
-        append_write(o.extents.frozen_writes, make_tag(Tag::apply, o.id), offset_of(range.first),
-                     part.data.part(std::size_t{at} * block_size, range.count * block_size));
-      at += static_cast<std::uint32_t>(range.count);
-    }
-}
-
-void ExtentLayout::write_back(Object& o) {
-  for (DiskOp& op : std::exchange(o.extents.frozen_writes, {})) {
-    std::uint64_t address = (op.offset - offset_of(0)) / block_size;
-    for (const Slice& slice : op.slices) {
-      if (!SD_BUG(extent_stale_cache)) read_cache_.update(address, slice.bytes());
-      address += slice.size() / block_size;
-    }
-    ++o.frozen.ops;
-    if (!join_last_write(o, op)) context_.disk(std::move(op));
-    last_written_ = &o;
-  }
-}
-
-// Appends `op` to the write-back of the previous object, if the driver has not taken that yet.
-bool ExtentLayout::join_last_write(Object& o, DiskOp& op) {
-  if (context_.fx->disk.empty() || !last_written_ || last_written_ == &o) return false;
-  DiskOp& last = context_.fx->disk.back();
-  if (last.file.disk != context_.options.disk || last.tag >> 48 != op.tag >> 48 ||
-      last.offset + last.length != op.offset || last.slices.size() >= max_write_slices)
-    return false;
-  last.tag += make_tag(Tag::apply, 0, 1) - make_tag(Tag::apply, 0);
-  last.length += op.length;
-  std::ranges::move(op.slices, std::back_inserter(last.slices));
-  last_written_->frozen.next_in_write = &o;
-  return true;
-}
-
 std::unique_ptr<Checkpoint> ExtentLayout::begin_checkpoint(std::uint64_t through, const journal::Point& tail,
                                                            std::vector<Object*> changed) {
   std::vector<DiskOp> writes;

@@ -6,6 +6,7 @@
 #include "core/store/direct_writes.hpp"
 #include "core/store/extent_log_reader.hpp"
 #include "core/store/extent_upkeep.hpp"
+#include "core/store/extent_write_back.hpp"
 #include "core/store/layout.hpp"
 
 namespace sd::store_detail {
@@ -43,8 +44,11 @@ class ExtentLayout final : public Layout {
   void changed(Object& o, const journal::Record& record) override;
   void forget_pending(const DirectData& data) override;
 
-  void freeze(Object& o) override;
-  void write_back(Object& o) override;
+  void freeze(Object& o) override { write_back_.add(o); }
+  void write_back(Object&) override { write_back_.ready(); }
+  void on_written(std::uint32_t low, std::uint32_t middle, const DiskDone& done, WriteBack& round) override {
+    write_back_.on_written(low, middle, done, round);
+  }
   bool wants_checkpoint() const override { return checkpoint_due_ || budget_.wants_checkpoint(); }
   std::unique_ptr<Checkpoint> begin_checkpoint(std::uint64_t through, const journal::Point& tail,
                                                std::vector<Object*> changed) override;
@@ -60,7 +64,6 @@ class ExtentLayout final : public Layout {
  private:
   extent::Ranges pending_ranges() const;
   std::uint64_t take_block(const extent::ExtentMap& extents, std::uint32_t block);
-  bool join_last_write(Object& o, DiskOp& op);
   void start_discards();
 
   Context& context_;
@@ -75,7 +78,7 @@ class ExtentLayout final : public Layout {
   ExtentUpkeep upkeep_;
   DirectWrites direct_{context_, area_, journal_};
   extent::ReadCache read_cache_;
-  Object* last_written_ = nullptr;
+  ExtentWriteBack write_back_{context_, area_, read_cache_};
   std::array<std::optional<extent::Range>, 2> discards_;  // in flight
   bool checkpoint_due_ = false;                           // even if no object has changed
 };

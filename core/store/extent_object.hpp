@@ -4,7 +4,6 @@
 #include <string_view>
 #include <vector>
 
-#include "core/disk/disk.hpp"
 #include "core/store/meta_delta.hpp"
 
 namespace sd::store_detail {
@@ -35,8 +34,7 @@ struct ObjectExtents {
   bool base_lost = false;  // it owns blocks that `map` lacks
   bool wants_base = false;
   extent::ExtentMap map;
-  MetaChanges changes;                // since the last checkpoint began
-  std::vector<DiskOp> frozen_writes;  // to the addresses that the blocks had when the round began
+  MetaChanges changes;  // since the last checkpoint began
   // While its base is read:
   std::string base;
   std::uint8_t ranges_read = 0, failed_reads = 0;

@@ -2,7 +2,7 @@
 #pragma once
 #include "core/store/checkpoint.hpp"
 #include "core/store/layout.hpp"
-#include "core/store/object_cache.hpp"
+#include "core/store/write_back.hpp"
 
 namespace sd::store_detail {
 
@@ -16,6 +16,9 @@ class FileLayout final : public Layout {
   void on_load(Object& o, DiskDone&& done, bool replaying) override;
   FileId data_file(ObjectKey key) const override { return object_file(key); }
   void write_back(Object& o) override;
+  void on_written(std::uint32_t id, std::uint32_t, const DiskDone& done, WriteBack& round) override {
+    round.on_apply(cache_.by_id(id), done);
+  }
   std::unique_ptr<Checkpoint> begin_checkpoint(std::uint64_t through, const journal::Point& tail,
                                                std::vector<Object*> changed) override;
 

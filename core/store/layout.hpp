@@ -13,6 +13,7 @@
 namespace sd::store_detail {
 
 class Checkpoint;
+class WriteBack;
 
 enum class Admission : std::uint8_t {
   ok,
@@ -70,8 +71,9 @@ class Layout {
   // --- Write-back
 
   virtual void freeze(Object&) {}
-  // Starts to write the frozen overlay, with Tag::apply and the object's id. Counts the operations in `o.frozen.ops`.
+  // The frozen overlay may be written now, with Tag::apply. `o.frozen.ops` counts the WriteBack::on_apply to come.
   virtual void write_back(Object& o) = 0;
+  virtual void on_written(std::uint32_t low, std::uint32_t middle, const DiskDone& done, WriteBack& round) = 0;
   virtual bool wants_checkpoint() const { return false; }
   // `changed` are as the batches up to `through` left them.
   virtual std::unique_ptr<Checkpoint> begin_checkpoint(std::uint64_t through, const journal::Point& tail,

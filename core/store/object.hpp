@@ -93,8 +93,6 @@ struct Frozen {
   bool waits = false;     // for reads of the older generation
   bool failed = false;    // for lack of space; tried again
   std::uint32_t ops = 0;  // in flight
-  // Its last write continues with data of this object. The middle of a Tag::apply counts such objects.
-  Object* next_in_write = nullptr;
 };
 
 // The metadata slots of the object's file.

@@ -92,7 +92,8 @@ void ObjectCache::release(Object& o) {
   entry.object = nullptr;
   if (!o.exists && o.load_status == Status::ok && !entry.object_file && !entry.meta_file && !entry.stored) erase(o.key);
   const std::uint32_t id = o.id;
-  o = Object{};
+  std::destroy_at(&o);
+  new (&o) Object;  // an assignment would write its 6 KB twice
   o.id = id;
   --context_.counts.loaded_objects;
   spare_.push_back(&o);

@@ -243,12 +243,7 @@ void Store::Impl::on_disk(Tag tag, std::uint32_t low, std::uint32_t middle, Disk
       if (parts->cache.on_load(object(), std::move(done), !running())) go_on_with(object());
       parts->census.on_load(object());
       return;
-    case Tag::apply: {
-      store_detail::Object* o = &object();
-      for (std::uint32_t i = 0; i <= middle; ++i)
-        parts->write_back.on_apply(*std::exchange(o, o->frozen.next_in_write), done);
-      return;
-    }
+    case Tag::apply: parts->layout->on_written(low, middle, done, parts->write_back); return;
     case Tag::remove_files: parts->write_back.on_remove_files(object(), done.status); return;
     case Tag::remove_ahead: parts->write_back.on_remove_ahead(object(), done.status); return;
     case Tag::place:

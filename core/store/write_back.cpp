@@ -125,7 +125,9 @@ Time WriteBack::next_deadline() const {
 
 void WriteBack::start_applies() {
   Round& round = *round_;
-  while (round.cursor < round.objects.size() && round.ops < context_.options.max_apply_ops) {
+  // The extent layout takes the whole round, and limits the writes in flight itself.
+  const std::uint32_t most = context_.has_extents() ? UINT32_MAX : context_.options.max_apply_ops;
+  while (round.cursor < round.objects.size() && round.ops < most) {
     Object& o = *round.objects[round.cursor++];
     if (o.reads.older() > 0)
       o.frozen.waits = true;
