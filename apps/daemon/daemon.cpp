@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <malloc.h>
 #include <pthread.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/resource.h>
@@ -184,6 +185,21 @@ static void take_little_address_space() {
   ::mallopt(M_MMAP_THRESHOLD, 128 << 10);
 }
 
+// Random I/O over a large extent store touches metadata all over the heap, and page walks then take a tenth of the CPU.
+// This only reserves addresses; memory is taken as the heap grows into them.
+static void grow_heap_in_huge_pages([[maybe_unused]] std::uint64_t bytes) {
+#if !defined(SD_SANITIZES_ADDRESS) && !defined(SD_SANITIZES_THREAD)  // they have heaps of their own
+  constexpr int default_mmap_max = 65536;
+  const std::size_t size = std::min<std::uint64_t>(bytes >> 20, 1024) << 20;
+  ::mallopt(M_TRIM_THRESHOLD, static_cast<int>(size + size / 2));
+  ::mallopt(M_MMAP_MAX, 0);
+  void* const heap = std::aligned_alloc(4096, size);
+  ::mallopt(M_MMAP_MAX, default_mmap_max);
+  if (heap) ::madvise(heap, size, MADV_HUGEPAGE);
+  std::free(heap);
+#endif
+}
+
 std::uint64_t fresh_seed() {
   std::uint64_t seed = 0;
   if (::getrandom(&seed, sizeof seed, 0) != sizeof seed)
@@ -288,6 +304,10 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
   const std::size_t files = runtime::raise_open_file_limit();
   options->disk.max_open_files = std::min<std::size_t>(16384, files / 8 / (1 + options->further_disks.size()));
   options->node.max_streams = std::min<std::size_t>(options->node.max_streams, files / 2);
+
+  std::uint64_t extent_stores = options->disk.image != nullptr;
+  for (const auto& [number, further] : options->further_disks) extent_stores += further.image != nullptr;
+  if (extent_stores > 0) grow_heap_in_huge_pages(extent_stores * options->node.store_memory);
 
   const std::string first_line = describe(options->node, directory->path());
   auto loop = runtime::Loop::create(std::move(*options), *log);
