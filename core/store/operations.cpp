@@ -323,7 +323,7 @@ Executed Operations::execute_read(Object& o, const Op& op) {
   return Executed::done;
 }
 
-// If damage has shortened the journal, a slot may claim batch numbers that are about to be used again. Replay would skip
+// If damage has shortened the journal, a slot may claim batch numbers that are about to be reused. Replay would skip
 // the object's records in them, so a checkpoint must replace the slot first.
 bool Operations::waits_for_new_slot(Object& o) {
   const bool claims_next = context_.layout->covers(o, journal_.next_sequence());
