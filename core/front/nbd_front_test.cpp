@@ -302,8 +302,11 @@ TEST_F(NbdFrontTest, ALockEndsWithItsConnection) {
   EXPECT_EQ(lock.attachment, 1u);
   front_.on_closed(seconds(1), 1, fx_);
   front_.tick(seconds(1), fx_);
+  locks_.tick(seconds(1));
   front_.tick(seconds(2), fx_);
+  locks_.tick(seconds(2));
   front_.tick(seconds(2) + 1, fx_);
+  locks_.tick(seconds(2) + 1);
   next.carry(0);
   EXPECT_TRUE(next.client.ready());
   EXPECT_EQ(lock.attachment, 2u);
@@ -314,6 +317,7 @@ TEST_F(NbdFrontTest, ALockEndsWithItsConnection) {
                                 host_.state().find(std::string_view("a"))->known_as,
                                 {9, 1, 2, 0}});
   front_.tick(seconds(3), fx_);
+  locks_.tick(seconds(3));
   EXPECT_FALSE(lock.held());
 }
 
