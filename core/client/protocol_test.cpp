@@ -57,6 +57,9 @@ struct Fill {
     v = static_cast<T>(1);
   }
   void operator()(std::string& v) { v = "näme" + std::to_string(next += 1); }
+  void operator()(DriveSetup& v) {
+    DriveSetup::fields(v, [&](auto&... field) { ((*this)(field), ...); });
+  }
   template <typename T>
   void operator()(std::vector<T>& v) {
     if constexpr (WireInteger<T>)
