@@ -221,6 +221,7 @@ TEST_P(ExtentRegions, AFailedSyncFailsLaterOnesOfEveryRegionAndDriver) {
   OpenFile real, unsyncable;
   real.fd = ::fcntl(drive_.image->fd(), F_DUPFD_CLOEXEC, 0);
   unsyncable.fd = ::open("/dev/null", O_RDWR | O_CLOEXEC);
+  if (real.fd < 0 || unsyncable.fd < 0) FAIL() << "cannot open a descriptor";
   ::dup2(unsyncable.fd, drive_.image->fd());
   EXPECT_EQ(run(Kind::sync, FileKind::trial).status, Status::io_error);
   ::dup2(real.fd, drive_.image->fd());
