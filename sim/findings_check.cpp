@@ -13,8 +13,9 @@ namespace sd::sim {
 
 namespace {
 
-std::string check_drive_findings(const NodeMachine& machine, const client::CheckReport& report) {
-  const std::size_t installed = machine.options().vnodes > 0 ? machine.drives() : 0;
+std::string check_drive_findings(const World& world, const NodeMachine& machine, const client::CheckReport& report) {
+  const std::size_t installed =
+      machine.options().vnodes > 0 ? std::max<std::size_t>(world.config.disks, machine.drives()) : 0;
   const std::vector<std::uint8_t> used = machine.disks_in_use();
   const std::size_t unused = installed - used.size();
   // A plug that fails loses no drive. It leaves a warning only if the node had already recorded the drive.
@@ -59,7 +60,7 @@ std::string check_findings(const World& world) {
   for (const auto& machine : world.nodes) {
     const cluster::State& state = machine->node()->state();
     const client::CheckReport report = client::check_cluster(state, machine->node()->status(machine->local_time()));
-    if (std::string wrong = check_drive_findings(*machine, report); !wrong.empty()) return wrong;
+    if (std::string wrong = check_drive_findings(world, *machine, report); !wrong.empty()) return wrong;
     if (std::string wrong = check_redundancy_findings(world, state, report); !wrong.empty()) return wrong;
   }
   return {};
