@@ -31,6 +31,7 @@ bool is_converted(const Scenario& s, std::uint32_t node) {
 
 // Converts one node after the other while a guest overwrites data that a snapshot shares.
 void convert_cluster(const Shape& shape, ExtentDrive to) {
+  if (shape.objects == 0) FAIL() << "the guest needs objects to write";
   Scenario s(shape);
   for (std::uint64_t i = 0; i < shape.objects; ++i) ASSERT_EQ(s.write(0, i * object, 256), Answer::ok);
   ASSERT_EQ(s.snapshot_disk(0, "before", 1), "");
