@@ -13,7 +13,10 @@
 namespace sd::replication {
 
 // Unlike std::deque, it allocates nothing while it is unused or in steady use.
-using OpIds = boost::container::devector<std::uint64_t>;
+struct OpIds : boost::container::devector<std::uint64_t> {
+  // Boost 1.81 fails an assertion if an empty devector has no room at its back.
+  void push_back(std::uint64_t id) { empty() && back_free_capacity() == 0 ? push_front(id) : devector::push_back(id); }
+};
 inline void erase_id(OpIds& ids, std::uint64_t id) {
   if (const auto at = std::find(ids.begin(), ids.end(), id); at != ids.end()) ids.erase(at);
 }
