@@ -14,6 +14,7 @@ namespace sd::replication {
 
 // Unlike std::deque, it allocates nothing while it is unused or in steady use.
 struct OpIds : boost::container::devector<std::uint64_t> {
+  using devector::devector;
   // Boost 1.81 fails an assertion if an empty devector has no room at its back.
   void push_back(std::uint64_t id) { empty() && back_free_capacity() == 0 ? push_front(id) : devector::push_back(id); }
 };
