@@ -34,7 +34,7 @@ class ObjectLog final : private Queues {
   // Makes one that is unpeered, if there is none. It stays until trim() or the next generation.
   Object& get(Oid oid);
   // If there are too many objects, moves idle ones to IdleObjects, from where find() and get() bring them back.
-  // Between inputs only: whoever handles one holds references.
+  // Call it only between inputs, because input handlers hold references to objects.
   void trim();
   // An object whose entry was set just now: it never was, so nobody has to be asked for it.
   void begin(Oid oid);
