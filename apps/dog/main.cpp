@@ -15,6 +15,7 @@
 #include "apps/dog/commands_attach.hpp"
 #include "apps/dog/commands_catalog.hpp"
 #include "apps/dog/commands_map.hpp"
+#include "apps/dog/commands_mirror.hpp"
 #include "apps/dog/commands_sideline.hpp"
 #include "apps/dog/complete.hpp"
 #include "apps/dog/terminal.hpp"
@@ -270,6 +271,7 @@ int run(int argc, char** argv) {
   add_data_commands(app, options, client);
   add_backup_commands(app, options, client);
   add_archive_commands(app, options, client);
+  add_mirror_commands(app, options, client);
   add_inside_commands(app, options, client);
   add_attach_commands(*app.get_subcommand("vdi"), options);
   add_lock_commands(app, options, client);

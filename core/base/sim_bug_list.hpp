@@ -223,6 +223,24 @@
   X(body_freed_after_unknown_commit, "an S3 body is freed although its row may have committed")                       \
   X(stale_access_key, "a change of users is confirmed while other holders still cache them")                          \
   X(nfs_verifier_kept, "the NFS write verifier survives the loss of unstable writes")                                 \
+  X(group_without_barrier, "an owner accepts writes after a group cut that other owners have not applied")            \
+  X(group_partial_rollback, "a group rollback stops after its first VDI")                                             \
+  X(time_not_stamped, "a snapshot has the creation time of its VDI")                                                  \
+  X(schedule_runs_twice, "a schedule runs again when a new leader has an earlier clock")                              \
+  X(schedule_prunes_by_wall_clock, "retention measures age by the wall clock")                                        \
+  X(schedule_deletes_foreign, "pruning also deletes the preceding snapshot")                                          \
+  X(schedule_hides_missed_run, "missed runs are not reported")                                                        \
+  X(trash_by_wall_clock, "the trash expires by the wall clock")                                                       \
+  X(trash_drops_attributes, "a VDI loses its attributes in the trash")                                                \
+  X(trash_ignores_protection, "a protected VDI can be deleted")                                                       \
+  X(backup_counts_unsaved, "retention counts a backup that is not yet saved")                                         \
+  X(mirror_target_writable, "a read-only VDI accepts writes")                                                         \
+  X(mirror_commits_early, "the target switches to a snapshot that it has not received in full")                       \
+  X(mirror_skips_digest, "transferred data are not verified")                                                         \
+  X(mirror_unflushed_progress, "the progress of a transfer is recorded before a flush")                               \
+  X(mirror_loses_last_writes, "a planned switch-over skips the final snapshot")                                       \
+  X(mirror_merges_primaries, "a promoted side accepts a transfer")                                                    \
+  X(mirror_sends_everything, "unchanged blocks are sent")                                                             \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

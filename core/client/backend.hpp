@@ -62,6 +62,8 @@ class Backend {
   virtual std::string dismiss_drive(const std::string&) { return "not possible here"; }  // likewise
   virtual LogLine::Level log_level() const { return LogLine::Level::info; }              // of this node
   virtual void set_log_level(LogLine::Level) {}
+  virtual bool runs_jobs() const { return true; }                        // see Node::runs_jobs
+  virtual std::uint64_t wall_s() const { return state().clock.wall_s; }  // by the clock of this node
   virtual Random& random() = 0;
   // For an operator who has lost the majority of the voters for good: this node goes on alone. Empty, or why not.
   virtual std::string force_new_configuration() { return "not possible here"; }

@@ -5,11 +5,17 @@
 #include "core/base/assert.hpp"
 #include "core/client/bound_name.hpp"
 #include "core/client/printable_text.hpp"
+#include "core/cluster/lineage.hpp"
 
 namespace sd::client {
 
 void Call::unsupported(const char* what) {
   fail(SdError::no_support, std::string(what) + ": not supported by this version");
+}
+
+bool Call::refuses(const cluster::Objection& objection) {
+  if (objection) fail(to_error(objection.status), objection.text);
+  return static_cast<bool>(objection);
 }
 
 bool Call::usable() {
@@ -54,6 +60,10 @@ const cluster::Vdi* Call::live(const std::string& name) {
 
 const cluster::Vdi* Call::changeable(const std::string& name) {
   const cluster::Vdi* vdi = live(name);
+  if (vdi && cluster::is_in_trash(vdi->name)) {
+    refuses(cluster::change_objection(backend.state(), *vdi, cluster::Change::rename));
+    return nullptr;
+  }
   if (!vdi || vdi->frozen == 0) return vdi;
   fail(SdError::read_only,
        quoted(name) + " is a snapshot and is read-only; `dog vdi clone` makes a writable VDI from it");

@@ -10,6 +10,8 @@
 #include "core/client/drive_findings.hpp"
 #include "core/client/fullness.hpp"
 #include "core/client/internal_vdis.hpp"
+#include "core/client/mirror_findings.hpp"
+#include "core/client/schedule_status.hpp"
 #include "core/client/slow_findings.hpp"
 #include "core/cluster/drain.hpp"
 #include "core/cluster/min_copies.hpp"
@@ -54,6 +56,7 @@ class Check {
   void missing_copies();
   void access();
   void orphans();
+  void protection();
   void advice();
   CheckReport sorted() const;
 
@@ -128,6 +131,11 @@ void Check::down(const cluster::Member& member) {
                                                        : "; its data is not reassigned until the grace time ends";
   add(Severity::error, "NODE_DOWN",
       "node " + address + " is down" + share + ". Start it again; " + how_to_remove(member), address);
+}
+
+void Check::protection() {
+  add_schedule_findings(state_, report_.findings);
+  add_mirror_findings(state_, report_.findings);
 }
 
 void Check::members() {
@@ -347,6 +355,7 @@ CheckReport check_cluster(const cluster::State& state, const NodeStatus& status,
   check.missing_copies();
   check.access();
   check.orphans();
+  check.protection();
   check.advice();
   return check.sorted();
 }

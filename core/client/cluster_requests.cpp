@@ -21,6 +21,7 @@ void ClusterRequests::on(MakeFs& request) {
   if (state.formatted && !force)
     return call_.fail(SdError::invalid_parms,
                       "the cluster is already formatted; --force formats it again and deletes every VDI");
+  if (call_.refuses(cluster::format_objection(state))) return;
   if ((request.flags & static_cast<std::uint16_t>(~format_force)) != 0 || (request.flags != 0 && !call_.own()))
     return call_.unsupported("format flags");
   if (std::ranges::find(store_names, request.store) == std::end(store_names))

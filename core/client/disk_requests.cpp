@@ -6,6 +6,8 @@
 #include "core/client/cluster_view.hpp"
 #include "core/client/lock_requests.hpp"
 #include "core/client/snapshot_requests.hpp"
+#include "core/client/trash_requests.hpp"
+#include "core/cluster/lineage.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/cluster/redundancy.hpp"
 #include "core/cluster/vdi_name.hpp"
@@ -59,6 +61,7 @@ void DiskRequests::on(VdiDelete& request) { remove(request.name, request.force);
 void DiskRequests::on(VdiResize& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || !sized_well(request.size)) return;
+  if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::resize))) return;
   if (request.size < vdi->size)
     return call_.fail(SdError::invalid_parms,
                       "VDI " + quoted(request.name) + " has " + std::to_string(vdi->size) +
@@ -193,6 +196,20 @@ void DiskRequests::on(VdiList& request) {
   call_.done(Data{bincode::to_bytes(page)});
 }
 
+void DiskRequests::on(VdiDetails& request) {
+  const cluster::State& state = call_.backend.state();
+  VdiDetailsPage page;
+  const auto add = [&](const cluster::Vdi& vdi) {
+    page.entries.push_back({vdi.known_as, vdi.vid, vdi.created_s, vdi.is_protected, vdi.read_only});
+  };
+  if (const cluster::Vdi* vdi = state.find(request.name)) add(*vdi);
+  auto at = request.name.empty() ? state.vdis.lower_bound(request.first_vid) : state.vdis.end();
+  for (; at != state.vdis.end() && page.entries.size() < max_listed_vdis; ++at)
+    if (at->second.is_disk() || at->second.is_snapshot()) add(at->second);
+  if (at != state.vdis.end()) page.next_vid = at->first;
+  call_.done(Data{bincode::to_bytes(page)});
+}
+
 void DiskRequests::on(VdiSetAttribute& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi) return;
@@ -247,12 +264,7 @@ void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint
 }
 
 void DiskRequests::remove(const std::string& name, bool force) {
-  const cluster::Vdi* vdi = call_.live(name);
-  if (!vdi) return;
-  if (force || !vdi->lock.held()) call_.locks().release(vdi->vid);
-  Waiting waiting;
-  waiting.what = "delete VDI " + quoted(name);
-  propose_destructive(call_, *vdi, force, cluster::DeleteVdi{call_.target(*vdi)}, std::move(waiting));
+  TrashRequests(call_).on(VdiRemove{name, force, usual_keep_s});
 }
 
 bool DiskRequests::named_well(const std::string& name) {

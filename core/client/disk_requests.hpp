@@ -22,6 +22,7 @@ class DiskRequests {
   void on(GetVdiInfo& request);
   void on(ReadVdis&);
   void on(VdiList& request);
+  void on(VdiDetails& request);
   void on(VdiSetAttribute& request);
   void on(VdiAttributes& request);
 

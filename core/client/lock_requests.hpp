@@ -1,6 +1,7 @@
 // Requests about VDI locks and their holders (docs/locks.md).
 #pragma once
 #include "core/client/call.hpp"
+#include "core/cluster/lineage.hpp"
 
 namespace sd::client {
 
@@ -27,9 +28,7 @@ class LockRequests {
 // holders_level on also when it is applied.
 template <typename Destructive>
 void propose_destructive(Call& call, const cluster::Vdi& vdi, bool force, Destructive command, Waiting waiting) {
-  if (!force && vdi.lock.held())
-    return call.fail(SdError::vdi_locked,
-                     "VDI " + quoted(vdi.name) + " is attached exclusively; see `dog vdi lock list`");
+  if (!force && call.refuses(cluster::lock_objection(vdi))) return;
   if (force || call.backend.state().level < holders_level) return call.propose(std::move(command), std::move(waiting));
   call.propose(cluster::UnlessLocked<Destructive>{std::move(command)}, std::move(waiting));
 }

@@ -17,7 +17,7 @@ inline constexpr bool only_observes =
 Need need_of(const SdRequest& request) {
   return request.visit([]<typename T>(const T& body) {
     Need need;
-    if constexpr (only_observes<T>) need.operation = access::Operation::observe;
+    if constexpr (only_observes<T> || requires { T::observes; }) need.operation = access::Operation::observe;
     if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList>) need.use = access::Use::read;
     if constexpr (among<T, VdiWrite, VdiDiscard>) need.use = access::Use::write;
     if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiWrite, VdiDiscard>)

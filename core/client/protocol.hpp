@@ -24,6 +24,8 @@
 #include "core/client/attachment_protocol.hpp"
 #include "core/client/bincode.hpp"
 #include "core/client/drive_setup.hpp"
+#include "core/client/mirror_protocol.hpp"
+#include "core/client/protection_protocol.hpp"
 #include "core/client/usage_protocol.hpp"
 #include "core/volume/check.hpp"
 
@@ -638,21 +640,22 @@ struct NodeReadmit {  // -> Success
   static void fields(auto& s, auto&& f) { f(s.id); }
 };
 
-using SdRequest =
-    OneOf<Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi,
-          GetVdiInfo, ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster,
-          GetStoreList, Snapshot, Cleanup, KillNode, GetClusterInfo, AlterClusterCopy, AlterVdiCopy, EnableRecover,
-          DisableRecover, CompleteRecovery, GetRecovery, SetRecovery, FlushDelCache, DeleteCache, GetCacheInfo,
-          CachePurge, MdInfo, MdPlug, MdUnplug, Reweight, GetLogLevel, SetLogLevel, Stat, ClusterStatus, VdiList,
-          VdiRead, VdiWrite, VdiFlush, NodeDetail, ClusterCheck, VdiCreate, VdiDelete, VdiDiscard, VdiResize, NodeDrain,
-          GraceTime, RecoverForce, NodeRecovery, SetThrottle, VdiCheck, VdiAlterCopy, ClusterAlterCopy, VdiLock,
-          VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack, DiskTraffic, NodeStop, VdiSnapshot, VdiClone,
-          VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure, SecurityStatus, VdiGrant, VdiGrants,
-          VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks, NodeDiskChange, UpgradeStatus,
-          UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
-          VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies, SpaceUsage,
-          DismissDrive, DegradedVdis, VdiPin, VdiPins, SlowNodes, ClusterSideline, NodeReadmit, VdiFlatten, VdiAttach,
-          VdiDetach, ListAttachments, PlugDrive, NodeDrives>;
+using SdRequest = WithMirrorRequests<
+    Unsupported, CreateAndWriteObj, ReadObj, WriteObj, RemoveObj, DiscardObj, NewVdi, LockVdi, ReleaseVdi, GetVdiInfo,
+    ReadVdis, FlushVdi, DelVdi, GetNodeList, MakeFs, ShutdownCluster, StatSheep, StatCluster, GetStoreList, Snapshot,
+    Cleanup, KillNode, GetClusterInfo, AlterClusterCopy, AlterVdiCopy, EnableRecover, DisableRecover, CompleteRecovery,
+    GetRecovery, SetRecovery, FlushDelCache, DeleteCache, GetCacheInfo, CachePurge, MdInfo, MdPlug, MdUnplug, Reweight,
+    GetLogLevel, SetLogLevel, Stat, ClusterStatus, VdiList, VdiRead, VdiWrite, VdiFlush, NodeDetail, ClusterCheck,
+    VdiCreate, VdiDelete, VdiDiscard, VdiResize, NodeDrain, GraceTime, RecoverForce, NodeRecovery, SetThrottle,
+    VdiCheck, VdiAlterCopy, ClusterAlterCopy, VdiLock, VdiUnlock, DiskUsers, VdiMap, StoredObjects, VdiTrack,
+    DiskTraffic, NodeStop, VdiSnapshot, VdiClone, VdiRollback, VdiRename, VdiTree, VdiShrink, ClusterSecure,
+    SecurityStatus, VdiGrant, VdiGrants, VdiSetAttribute, VdiAttributes, VdiSources, SetNodeWeights, NodeDisks,
+    NodeDiskChange, UpgradeStatus, UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock,
+    VdiReadmitHolder, VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies,
+    SpaceUsage, DismissDrive, DegradedVdis, VdiPin, VdiPins, SlowNodes, ClusterSideline, NodeReadmit, VdiFlatten,
+    VdiAttach, VdiDetach, ListAttachments, PlugDrive, NodeDrives, VdiDetails, VdiProtect, VdiRemove, GroupEdit,
+    GroupList, GroupSnapshot, GroupRollback, GroupClone, TrashRetention, TrashList, TrashRestore, TrashPurge,
+    ScheduleSet, ScheduleDelete, ScheduleRunNow, ScheduleList, NextBackupJobs, ReportBackup>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };
@@ -854,7 +857,7 @@ struct VdiEntry {
   std::uint64_t lock = 0;         // log index since which it is attached exclusively; 0: it is not
   std::string lock_address = {};  // of the node whose client holds it; empty: an operator or a named holder does
   std::uint64_t lock_client = 0;  // DiskUser::id there
-  // The log index at which a snapshot was taken, or a disk was made or rolled back. It tells the entry from all others
+  // A growing number, drawn when a snapshot is taken or a VDI is made or rolled back. It tells the entry from all
   // that have had its name. Older nodes say 0 of a disk.
   std::uint64_t taken = 0;
   static void fields(auto& s, auto&& f) {

@@ -57,15 +57,14 @@ struct Fill {
     v = static_cast<T>(1);
   }
   void operator()(std::string& v) { v = "näme" + std::to_string(next += 1); }
-  void operator()(DriveSetup& v) {
-    DriveSetup::fields(v, [&](auto&... field) { ((*this)(field), ...); });
+  void operator()(bincode::Bytes& v) { (*this)(v.value); }
+  template <bincode::Record T>
+  void operator()(T& v) {
+    T::fields(v, [&](auto&... field) { ((*this)(field), ...); });
   }
   template <typename T>
   void operator()(std::vector<T>& v) {
-    if constexpr (WireInteger<T>)
-      (*this)(v.emplace_back());
-    else
-      T::fields(v.emplace_back(), [&](auto&... field) { ((*this)(field), ...); });
+    (*this)(v.emplace_back());
   }
 };
 

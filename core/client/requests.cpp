@@ -6,16 +6,20 @@
 #include "core/client/cluster_requests.hpp"
 #include "core/client/data_requests.hpp"
 #include "core/client/disk_requests.hpp"
+#include "core/client/group_requests.hpp"
 #include "core/client/lock_requests.hpp"
 #include "core/client/min_copies_requests.hpp"
+#include "core/client/mirror_requests.hpp"
 #include "core/client/node_requests.hpp"
 #include "core/client/object_requests.hpp"
 #include "core/client/owner_requests.hpp"
 #include "core/client/recovery_requests.hpp"
 #include "core/client/refused_requests.hpp"
+#include "core/client/schedule_requests.hpp"
 #include "core/client/security_requests.hpp"
 #include "core/client/sideline_requests.hpp"
 #include "core/client/snapshot_requests.hpp"
+#include "core/client/trash_requests.hpp"
 
 namespace sd::client {
 
@@ -26,45 +30,57 @@ struct Families : AttachmentRequests,
                   ClusterRequests,
                   DataRequests,
                   DiskRequests,
+                  GroupRequests,
                   LockRequests,
                   MinCopiesRequests,
+                  MirrorRequests,
                   NodeRequests,
                   ObjectRequests,
                   OwnerRequests,
                   RecoveryRequests,
                   RefusedRequests,
+                  ScheduleRequests,
                   SecurityRequests,
                   SidelineRequests,
-                  SnapshotRequests {
+                  SnapshotRequests,
+                  TrashRequests {
   explicit Families(Call& call)
       : AttachmentRequests(call),
         ClusterRequests(call),
         DataRequests(call),
         DiskRequests(call),
+        GroupRequests(call),
         LockRequests(call),
         MinCopiesRequests(call),
+        MirrorRequests(call),
         NodeRequests(call),
         ObjectRequests(call),
         OwnerRequests(call),
         RecoveryRequests(call),
         RefusedRequests(call),
+        ScheduleRequests(call),
         SecurityRequests(call),
         SidelineRequests(call),
-        SnapshotRequests(call) {}
+        SnapshotRequests(call),
+        TrashRequests(call) {}
   using AttachmentRequests::on;
   using ClusterRequests::on;
   using DataRequests::on;
   using DiskRequests::on;
+  using GroupRequests::on;
   using LockRequests::on;
   using MinCopiesRequests::on;
+  using MirrorRequests::on;
   using NodeRequests::on;
   using ObjectRequests::on;
   using OwnerRequests::on;
   using RecoveryRequests::on;
   using RefusedRequests::on;
+  using ScheduleRequests::on;
   using SecurityRequests::on;
   using SidelineRequests::on;
   using SnapshotRequests::on;
+  using TrashRequests::on;
 };
 
 }  // namespace

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/client/group_requests.hpp"
 #include "core/client/lock_requests.hpp"
+#include "core/cluster/lineage.hpp"
 #include "core/cluster/redundancy.hpp"
 #include "core/cluster/vdi_name.hpp"
 
@@ -26,22 +28,10 @@ void SnapshotRequests::take(const std::string& name, const std::string& tag, Wai
   call_.propose(cluster::SnapshotVdi{call_.target(*vdi), tag}, std::move(waiting));
 }
 
-bool SnapshotRequests::is_changing(const cluster::Vdi& vdi) {
-  if (vdi.successor == 0) return false;
-  call_.fail(SdError::again, "VDI " + quoted(vdi.name) +
-                                 " is being converted to another redundancy; wait until that has finished (`dog vdi "
-                                 "list` shows the progress)");
-  return true;
-}
+bool SnapshotRequests::is_changing(const cluster::Vdi& vdi) { return call_.refuses(cluster::freeze_objection(vdi)); }
 
 bool SnapshotRequests::name_is_free(const std::string& name) {
-  if (const std::string problem = cluster::name_problem(name); !problem.empty()) {
-    call_.fail(SdError::invalid_parms, problem);
-    return false;
-  }
-  if (!call_.backend.state().find(std::string_view(name))) return true;
-  call_.fail(SdError::vdi_exist, "a VDI named " + quoted(name) + " already exists");
-  return false;
+  return !call_.refuses(cluster::new_name_objection(call_.backend.state(), name));
 }
 
 void SnapshotRequests::on(VdiClone& request) {
@@ -54,19 +44,13 @@ void SnapshotRequests::on(VdiClone& request) {
 }
 
 void SnapshotRequests::roll_back(const VdiRollback& request, bool force) {
-  const cluster::Vdi* vdi = call_.changeable(request.name);
-  const cluster::Vdi* snapshot = vdi ? call_.live(request.name + "@" + request.tag) : nullptr;
-  if (!snapshot) return;
-  Waiting waiting;
-  waiting.answer = Waiting::Answer::vdi;
-  waiting.what = "roll VDI " + quoted(request.name) + " back";
-  propose_destructive(call_, *vdi, force, cluster::RollbackVdi{call_.target(*vdi), snapshot->disk()},
-                      std::move(waiting));
+  GroupRequests(call_).roll_back({{request.name}, request.tag, force, usual_keep_s}, Waiting::Answer::vdi);
 }
 
 void SnapshotRequests::on(VdiRename& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || (request.new_name != request.name && !name_is_free(request.new_name))) return;
+  if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::rename))) return;
   Waiting waiting;
   waiting.what = "rename VDI " + quoted(request.name);
   call_.propose(cluster::RenameVdi{call_.target(*vdi), request.new_name}, std::move(waiting));
@@ -75,6 +59,7 @@ void SnapshotRequests::on(VdiRename& request) {
 void SnapshotRequests::shrink(const VdiShrink& request, bool force) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || is_changing(*vdi)) return;
+  if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::resize))) return;
   if (request.size == 0 || request.size % limits::sector_size != 0 || request.size > vdi->size)
     return call_.fail(SdError::invalid_parms, "the size must be a multiple of 512, above 0 and at most the current " +
                                                   std::to_string(vdi->size) + " bytes");
@@ -118,8 +103,10 @@ void SnapshotRequests::on(VdiTree& request) {
       break;
     }
     if (vdi.deleting || vdi.predecessor != 0) continue;
-    page.nodes.push_back({vdi.vid, vdi.parent, vdi.hidden ? std::string() : vdi.full_name(), vdi.size,
-                          vdi.frozen != 0 ? vdi.frozen : vdi.created_index, vdi.frozen != 0});
+    const cluster::Vdi* parent = state.find(vdi.parent);
+    const std::uint64_t order = std::max({vdi.known_as, vdi.created_index, parent ? parent->known_as : 0});
+    page.nodes.push_back(
+        {vdi.vid, vdi.parent, vdi.hidden ? std::string() : vdi.full_name(), vdi.size, order, vdi.frozen != 0});
     if (vdi.hidden) page.hidden.push_back({vdi.vid, vdi.copies, vdi.policy});
   }
   call_.done(Data{bincode::to_bytes(page)});

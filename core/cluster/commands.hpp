@@ -8,10 +8,15 @@
 #include "core/base/one_of.hpp"
 #include "core/base/status.hpp"
 #include "core/cluster/attachments.hpp"
+#include "core/cluster/clock.hpp"
+#include "core/cluster/groups.hpp"
 #include "core/cluster/holders.hpp"
+#include "core/cluster/mirrors.hpp"
 #include "core/cluster/ownership.hpp"
 #include "core/cluster/records.hpp"
+#include "core/cluster/schedules.hpp"
 #include "core/cluster/sidelining.hpp"
+#include "core/cluster/trash.hpp"
 
 namespace sd::cluster {
 
@@ -276,14 +281,15 @@ struct SetMinCopies {
 };
 
 // The index is the value in the log, so alternatives are only ever appended.
-using CommandBody =
-    OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
-          SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
-          SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk, Secure,
-          SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree, AttachHolder, DetachHolder,
-          TransferLock, ReadmitHolder, ReserveLock, UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>,
-          UnlessLocked<ShrinkVdi>, SetMinCopies, HandOver, PinVdi, Sideline, EndSideline, ReassignShare, EndProbation,
-          SwitchSidelining, UnshareVdi, Evacuate, AddAttachment, RemoveAttachment>;
+using CommandBody = WithMirrorCommands<
+    Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown, SetThrottle,
+    SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault, SnapshotVdi, SealVdi,
+    CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk, Secure, SetGrant, SetAttribute,
+    SetWeights, LoseDisk, RaiseLevel, FormatTree, AttachHolder, DetachHolder, TransferLock, ReadmitHolder, ReserveLock,
+    UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>, UnlessLocked<ShrinkVdi>, SetMinCopies, HandOver, PinVdi,
+    Sideline, EndSideline, ReassignShare, EndProbation, SwitchSidelining, UnshareVdi, Evacuate, AddAttachment,
+    RemoveAttachment, Tick, EditGroup, SnapshotGroup, PassBarrier, RollbackGroup, CloneGroup, SetTrashRetention,
+    TrashVdi, RestoreFromTrash, PurgeFromTrash, ProtectVdi, SetSchedule, DeleteSchedule, RunSchedule, FinishBackup>;
 
 struct Command {
   NodeId proposer = 0;

@@ -3,6 +3,7 @@
 #pragma once
 #include <expected>
 
+#include "core/cluster/lineage.hpp"
 #include "core/cluster/state.hpp"
 
 namespace sd::cluster {
@@ -88,6 +89,26 @@ void end_locks_of_absent(State& state, std::uint64_t index);
 Result perform(State& state, std::uint64_t index, const AddAttachment&);
 Result perform(State& state, std::uint64_t index, const RemoveAttachment&);
 void remove_attachments_at(State& state, NodeId node);
+
+// --- clock.cpp, groups.cpp, trash.cpp, schedules.cpp
+
+Result perform(State& state, std::uint64_t index, const Tick&);
+Result perform(State& state, std::uint64_t index, const EditGroup&);
+Result perform(State& state, std::uint64_t index, const SnapshotGroup&);
+Result perform(State& state, std::uint64_t index, const PassBarrier&);
+Result perform(State& state, std::uint64_t index, const RollbackGroup&);
+Result perform(State& state, std::uint64_t index, const CloneGroup&);
+Result perform(State& state, std::uint64_t index, const SetTrashRetention&);
+Result perform(State& state, std::uint64_t index, const TrashVdi&);
+Result perform(State& state, std::uint64_t index, const RestoreFromTrash&);
+Result perform(State& state, std::uint64_t index, const PurgeFromTrash&);
+Result perform(State& state, std::uint64_t index, const ProtectVdi&);
+Result perform(State& state, std::uint64_t index, const SetSchedule&);
+Result perform(State& state, std::uint64_t index, const DeleteSchedule&);
+Result perform(State& state, std::uint64_t index, const RunSchedule&);
+Result perform(State& state, std::uint64_t index, const FinishBackup&);
+// After any command: ends the barriers that wait for no running node.
+void lift_barriers(State& state);
 
 // --- perform_snapshots.cpp
 

@@ -31,6 +31,7 @@ std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t wante
 
 Result perform(State& state, std::uint64_t index, const Format& format) {
   if (state.formatted && !format.force) return {Status::exists};
+  if (const Objection no = format_objection(state)) return {no.status};
   const std::size_t zones = zones_that_store(state, Counting::up);
   if (format.policy != 0 && !is_coded_policy(format.policy)) return {Status::invalid};
   const std::size_t wanted = format.policy != 0   ? Redundancy::of_policy(format.policy).size()
@@ -55,6 +56,11 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   state.pins.clear();
   state.attachments_version += std::exchange(state.attachments, {}).size();
   state.attributes.clear();
+  state.groups.clear();
+  state.barriers.clear();
+  state.schedules.clear();
+  state.trash = {0, state.trash.last_id, {}};
+  state.mirrors = {};
   return {};
 }
 

@@ -19,6 +19,7 @@ bool size_is_valid(std::uint64_t size) {
 void forget_notes(State& state, std::uint64_t known_as) {
   state.grants.erase(known_as);
   state.holders.erase(known_as);
+  state.barriers.erase(known_as);
   state.attributes.erase(state.attributes.lower_bound({known_as, {}}),
                          state.attributes.lower_bound({known_as + 1, {}}));
 }
@@ -63,7 +64,9 @@ Result perform(State& state, std::uint64_t index, const CreateVdi& create) {
   vdi.vid = free_vid(state, create.name);
   vdi.name = create.name;
   vdi.size = create.size;
-  vdi.created_index = vdi.known_as = index;
+  vdi.created_index = index;
+  vdi.known_as = state.identity(index);
+  vdi.created_s = state.clock.wall_s;
   const Vid vid = vdi.vid;
   state.lookup.add(vdi);
   state.vdis.emplace(vid, std::move(vdi));
@@ -71,21 +74,27 @@ Result perform(State& state, std::uint64_t index, const CreateVdi& create) {
 }
 
 // A snapshot stays for as long as it has children, without its name.
+void discard(State& state, std::uint64_t index, Vdi& vdi) {
+  if (vdi.is_disk()) {
+    forget_notes(state, vdi.known_as);
+    rename_references(state, vdi.name, {});
+  }
+  state.pins.erase(vdi.known_as);
+  state.attachments_version += state.attachments.erase(vdi.known_as);
+  if (state.children(vdi.vid).empty()) return begin_deleting(state, vdi);
+  state.lookup.remove(vdi);
+  vdi.hidden = true;
+  vdi.tag.clear();
+  state.lookup.add(vdi);
+  if (vdi.owner == 0) perform(state, index, ReleaseVdi{vdi.disk()});  // nothing was ever written to it
+}
+
 Result perform(State& state, std::uint64_t index, const DeleteVdi& del) {
   Vdi* vdi = entry_of(state, del.disk);
   if (!vdi || (!vdi->is_disk() && !vdi->is_snapshot())) return {Status::not_found};
-  if (vdi->is_disk()) forget_notes(state, vdi->known_as);
-  state.pins.erase(vdi->known_as);
-  state.attachments_version += state.attachments.erase(vdi->known_as);
-  if (state.children(vdi->vid).empty()) {
-    begin_deleting(state, *vdi);
-    return {};
-  }
-  state.lookup.remove(*vdi);
-  vdi->hidden = true;
-  vdi->tag.clear();
-  state.lookup.add(*vdi);
-  return vdi->owner == 0 ? perform(state, index, ReleaseVdi{del.disk}) : Result{};  // nothing was ever written to it
+  if (const Objection no = change_objection(state, *vdi, Change::remove)) return {no.status};
+  discard(state, index, *vdi);
+  return {};
 }
 
 Result perform(State& state, std::uint64_t, const PurgeVdi& purge) {
@@ -100,6 +109,7 @@ Result perform(State& state, std::uint64_t, const ResizeVdi& resize) {
   Vdi* vdi = entry_of(state, resize.disk);
   if (!vdi || !vdi->is_disk()) return {Status::not_found};
   if (!size_is_valid(resize.size) || resize.size < vdi->size) return {Status::invalid};
+  if (const Objection no = change_objection(state, *vdi, Change::resize)) return {no.status};
   vdi->size = resize.size;
   if (vdi->successor != 0) state.vdis.at(vdi->successor).size = resize.size;
   return {};
@@ -183,6 +193,9 @@ Result perform(State& state, std::uint64_t index, const MoveOn& move) {
   vdi->successor = 0;
   begin_deleting(state, *vdi);
   successor.lock = vdi->lock;
+  successor.created_s = vdi->created_s;
+  successor.is_protected = vdi->is_protected;
+  successor.read_only = vdi->read_only;
   state.lookup.add(successor);
   return {Status::ok, vid};
 }

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/sim_bug.hpp"
 #include "core/cluster/perform.hpp"
 #include "core/cluster/vdi_name.hpp"
 
@@ -15,27 +16,6 @@ Status freezable(const State& state, const Vdi& vdi, std::size_t entries) {
   return state.vdis.size() + entries > limits::max_vdis ? Status::no_space : Status::ok;
 }
 
-// The disk goes on as a new entry, which is returned, and its clients with it. Nobody ever wrote to a disk that had no
-// owner.
-Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag) {
-  state.lookup.remove(vdi);
-  Vdi next = vdi;
-  next.vid = free_vid(state, vdi.name);
-  next.created_index = index;
-  next.owner_index = vdi.owner == 0 ? 0 : index;
-  next.parent = vdi.vid;
-  next.inherited = vdi.size;
-  vdi.known_as = vdi.frozen = index;
-  vdi.lock = {};
-  vdi.tag = tag;
-  vdi.hidden = tag.empty();
-  vdi.sealed = vdi.owner == 0;
-  state.lookup.add(vdi);
-  state.lookup.add(next);
-  const Vid vid = next.vid;
-  return state.vdis.emplace(vid, std::move(next)).first->second;
-}
-
 Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::string& name) {
   Vdi child;
   child.vid = free_vid(state, name);
@@ -44,7 +24,9 @@ Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::
   child.copies = parent.copies;
   child.policy = parent.policy;
   child.min_copies = parent.min_copies;
-  child.created_index = child.known_as = index;
+  child.created_index = index;
+  child.known_as = state.identity(index);
+  child.created_s = state.clock.wall_s;
   child.parent = parent.vid;
   state.lookup.add(child);
   const Vid vid = child.vid;
@@ -73,6 +55,63 @@ void hand_on_notes(State& state, std::uint64_t from, std::uint64_t to) {
 
 }  // namespace
 
+// The disk goes on as a new entry, which is returned, and its clients with it. Nobody ever wrote to a disk that had no
+// owner.
+Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag) {
+  state.lookup.remove(vdi);
+  Vdi next = vdi;
+  next.vid = free_vid(state, vdi.name);
+  next.created_index = index;
+  next.owner_index = vdi.owner == 0 ? 0 : index;
+  next.parent = vdi.vid;
+  next.inherited = vdi.size;
+  vdi.frozen = index;
+  vdi.known_as = state.identity(index);
+  if (!SD_BUG(time_not_stamped)) vdi.created_s = state.clock.wall_s;
+  vdi.is_protected = vdi.read_only = false;
+  vdi.lock = {};
+  vdi.tag = tag;
+  vdi.hidden = tag.empty();
+  vdi.sealed = vdi.owner == 0;
+  state.lookup.add(vdi);
+  state.lookup.add(next);
+  const Vid vid = next.vid;
+  return state.vdis.emplace(vid, std::move(next)).first->second;
+}
+
+Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string& name) {
+  // Whoever may not use the source does not see its data through a clone.
+  const access::DiskList* list = state.list_of(source);
+  if (source.is_disk()) freeze(state, index, source, {});
+  Vdi& clone = add_child(state, index, source, name);
+  if (list) state.grants.emplace(clone.known_as, *list);
+  if (source.hidden && source.owner == 0)
+    perform(state, index, ReleaseVdi{source.disk()});  // it holds nothing to share
+  return clone;
+}
+
+Vdi& roll_back(State& state, std::uint64_t index, Vdi& vdi, const Vdi& snapshot) {
+  hand_on_notes(state, vdi.known_as, state.identity(index));  // who may use the disk stays so
+  const Vdi& wanted = vdi.successor != 0 ? state.vdis.at(vdi.successor) : vdi;
+  begin_deleting(state, vdi);
+  Vdi& child = add_child(state, index, snapshot, vdi.name);
+  if (auto attached = state.attachments.extract(vdi.known_as)) {
+    state.attachments[child.known_as] = {child.vid, std::move(attached.mapped().list)};
+    ++state.attachments_version;
+  }
+  if (state.level >= heirs_level) {
+    child.copies = wanted.copies;
+    child.policy = wanted.policy;
+    child.min_copies = wanted.min_copies;
+    if (vdi.lock.held() && vdi.lock.node == 0) set_lock(state, child, {0, 0, vdi.lock.attachment, index});
+  }
+  child.created_s = vdi.created_s;
+  child.is_protected = vdi.is_protected;
+  child.read_only = vdi.read_only;
+  state.barriers.erase(vdi.known_as);
+  return child;
+}
+
 Result perform(State& state, std::uint64_t index, const SnapshotVdi& snapshot) {
   Vdi* vdi = entry_of(state, snapshot.disk);
   if (!vdi || !vdi->is_disk()) return {Status::not_found};
@@ -96,21 +135,9 @@ Result perform(State& state, std::uint64_t index, const CloneVdi& clone) {
   if (!source || (!source->is_disk() && !source->is_snapshot())) return {Status::not_found};
   if (!valid_name(clone.name)) return {Status::invalid};
   if (const Vdi* taken = state.find(clone.name)) return {Status::exists, taken->vid};
-  // Whoever may not use the source does not see its data through a clone.
-  const access::DiskList* known = state.list_of(*source);
-  if (known && state.grants.size() >= limits::max_disk_lists) return {Status::no_space};
-  const auto list = known ? std::optional(*known) : std::nullopt;
-  if (source->is_disk()) {
-    if (const Status status = freezable(state, *source, 2); status != Status::ok) return {status};
-    freeze(state, index, *source, {});
-  } else if (state.vdis.size() >= limits::max_vdis) {
-    return {Status::no_space};
-  }
-  const Vid vid = add_child(state, index, *source, clone.name).vid;
-  if (list) state.grants.emplace(index, *list);
-  if (source->hidden && source->owner == 0)
-    perform(state, index, ReleaseVdi{source->disk()});  // it holds nothing to share
-  return {Status::ok, vid};
+  if (state.list_of(*source) && state.grants.size() >= limits::max_disk_lists) return {Status::no_space};
+  if (const Status status = freezable(state, *source, source->is_disk() ? 2 : 1); status != Status::ok) return {status};
+  return {Status::ok, add_clone(state, index, *source, clone.name).vid};
 }
 
 Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {
@@ -119,21 +146,8 @@ Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {
   if (!vdi || !vdi->is_disk() || !snapshot || !snapshot->is_snapshot()) return {Status::not_found};
   if (snapshot->name != vdi->name) return {Status::invalid};
   if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
-  hand_on_notes(state, vdi->known_as, index);  // who may use the disk stays so
-  const Vdi& wanted = vdi->successor != 0 ? state.vdis.at(vdi->successor) : *vdi;
-  begin_deleting(state, *vdi);
-  Vdi& child = add_child(state, index, *snapshot, vdi->name);
-  if (auto attached = state.attachments.extract(vdi->known_as)) {
-    state.attachments[child.known_as] = {child.vid, std::move(attached.mapped().list)};
-    ++state.attachments_version;
-  }
-  if (state.level >= heirs_level) {
-    child.copies = wanted.copies;
-    child.policy = wanted.policy;
-    child.min_copies = wanted.min_copies;
-    if (vdi->lock.held() && vdi->lock.node == 0) set_lock(state, child, {0, 0, vdi->lock.attachment, index});
-  }
-  return {Status::ok, child.vid};
+  if (const Objection no = change_objection(state, *vdi, Change::roll_back)) return {no.status};
+  return {Status::ok, roll_back(state, index, *vdi, *snapshot).vid};
 }
 
 Result perform(State& state, std::uint64_t, const RenameVdi& rename) {
@@ -142,22 +156,11 @@ Result perform(State& state, std::uint64_t, const RenameVdi& rename) {
   if (!valid_name(rename.name)) return {Status::invalid};
   if (rename.name == vdi->name) return {};
   if (const Vdi* taken = state.find(rename.name)) return {Status::exists, taken->vid};
-  std::vector<Vid> renamed{vdi->vid};
-  const std::string before = vdi->name + "@";
-  for (auto at = state.lookup.snapshots.lower_bound(before);
-       at != state.lookup.snapshots.end() && at->first.starts_with(before); ++at) {
-    // Of a disk of that name which is gone.
-    if (const Vdi* taken = state.find(rename.name + at->first.substr(before.size() - 1)))
-      return {Status::exists, taken->vid};
-    renamed.push_back(at->second);
-  }
-  if (vdi->successor != 0) renamed.push_back(vdi->successor);
-  for (const Vid vid : renamed) {
-    Vdi& each = state.vdis.at(vid);
-    state.lookup.remove(each);
-    each.name = rename.name;
-    state.lookup.add(each);
-  }
+  if (const Objection no = change_objection(state, *vdi, Change::rename)) return {no.status};
+  // Of a disk of that name which is gone.
+  for (const Vid vid : snapshots_of(state, vdi->name))
+    if (const Vdi* taken = state.find(rename.name + "@" + state.find(vid)->tag)) return {Status::exists, taken->vid};
+  rename_vdi(state, *vdi, rename.name);
   return {};
 }
 
@@ -167,6 +170,7 @@ Result perform(State& state, std::uint64_t index, const ShrinkVdi& shrink) {
   if (!vdi || !vdi->is_disk()) return {Status::not_found};
   if (shrink.size == 0 || shrink.size % limits::sector_size != 0 || shrink.size > vdi->size) return {Status::invalid};
   if (shrink.size == vdi->size) return {};
+  if (const Objection no = change_objection(state, *vdi, Change::resize)) return {no.status};
   if (const Status status = freezable(state, *vdi, 1); status != Status::ok) return {status};
   Vdi& smaller = vdi->owner == 0 ? *vdi : freeze(state, index, *vdi, {});  // nothing was ever written to it
   smaller.size = shrink.size;

@@ -78,6 +78,12 @@ struct EpochRecord {
   }
 };
 
+struct VdiName {
+  std::string text;
+  friend bool operator==(const VdiName&, const VdiName&) = default;
+  static void fields(auto& n, auto& f) { f.text(n.text, limits::max_vdi_name); }
+};
+
 // Which disk, not which number: a number is used again once its disk is gone for good.
 struct DiskId {
   Vid vid = 0;
@@ -132,7 +138,7 @@ struct Vdi {
   Vid predecessor = 0;          // of the successor, until it is the disk
   std::uint64_t moved = 0;      // of the disk: data objects before this one are the successor's
   std::uint64_t moved_all = 0;  // of a disk that was a successor: log index since which it holds all data
-  // created_index of the entry that was the disk first: what clients that are connected know it by.
+  // State::identity when the VDI or snapshot was made. Connected clients know it by this number.
   std::uint64_t known_as = 0;
   DiskLock lock;
   // log index since which its owner owns the disk, whichever entry was the disk then
@@ -147,6 +153,10 @@ struct Vdi {
   bool hidden = false;            // of a frozen one: it is there for its children alone
   std::uint8_t min_copies = 0;    // see min_copies.hpp; 0: the cluster's
   std::uint64_t handed_over = 0;  // log index of the last HandOver
+  std::uint64_t created_s = 0;    // since 1970; of a snapshot, when it was taken; 0: unknown
+  bool is_protected = false;      // from deletion
+  bool read_only = false;         // a VDI in the trash, or the target of a mirror
+  bool takes_writes() const { return frozen == 0 && !read_only; }
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
   // "disk", or "disk@tag".
@@ -172,6 +182,7 @@ struct Vdi {
     f(v.frozen, v.sealed, v.hidden);
     if (f.level >= min_copies_level) f(v.min_copies);
     if (f.level >= owners_level) f(v.handed_over);
+    if (f.level >= protection_level) f(v.created_s, v.is_protected, v.read_only);
   }
 };
 

@@ -14,6 +14,7 @@ Result State::apply(std::uint64_t index, const Command& command) {
   if (const auto answer = outcomes.admit(command)) return *answer;
   const Result result = command.body.visit([&](const auto& body) { return perform(*this, index, body); });
   recall_needed_members(*this, index);
+  lift_barriers(*this);
   outcomes.note(command, result);
   return result;
 }

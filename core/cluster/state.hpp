@@ -9,7 +9,7 @@
 //   members, and no data moves.
 // - A command carries its proposer and a number; it takes effect at most once however often it is proposed.
 //
-// Nothing here knows of Raft, networks or time.
+// Nothing here knows of Raft or networks. Time enters as a command: see clock.hpp.
 #pragma once
 #include <map>
 #include <optional>
@@ -53,6 +53,15 @@ class State {
   std::uint64_t attachments_version = 0;                // grows with each change to them
   Level level = first_level;                            // of everything that the cluster's nodes say and store
   std::uint64_t level_since = 0;                        // log index; known from next_level on
+  // From protection_level on:
+  Clock clock;
+  std::uint64_t identity_offset = 0;  // see next_identity
+  std::map<std::string, Group> groups;
+  std::map<std::uint64_t, Barrier> barriers;  // by Vdi::known_as
+  std::map<std::string, Schedule> schedules;
+  Trash trash;
+  Mirrors mirrors;
+
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
 
@@ -70,6 +79,8 @@ class State {
     return outcomes.find(proposer, incarnation, number);
   }
 
+  // The Vdi::known_as of what is made now, at this log index. Identities grow, and are never used again.
+  std::uint64_t identity(std::uint64_t index) const { return index + identity_offset; }
   Epoch epoch() const { return epochs.empty() ? 0 : epochs.back().epoch; }
   // The fencing number of a VDI: the log index from which its current owner and acting sets are in force. 0 if nobody
   // owns it.
@@ -135,6 +146,12 @@ class State {
     if (f.level >= attachments_level) {
       f.map(s.attachments, max_attachments_in_all);
       f(s.attachments_version);
+    }
+    if (f.level >= protection_level) {
+      f(s.clock, s.identity_offset, s.trash, s.mirrors);
+      f.values(s.groups, max_groups, &Group::name);
+      f.map(s.barriers, limits::max_vdis);
+      f.values(s.schedules, max_schedules, &Schedule::name);
     }
     if (f.level >= next_level) f(s.level_since);
   }

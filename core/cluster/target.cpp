@@ -7,7 +7,7 @@ namespace {
 // A rollback makes the VDI the child of an older snapshot of the same name. A VDI that was created empty has none.
 bool was_rolled_back(const State& state, const Vdi& vdi) {
   for (const Vdi* each = state.find(vdi.parent); each; each = state.find(each->parent))
-    if (each->frozen < vdi.known_as) return each->name == vdi.name;
+    if (each->known_as < vdi.known_as) return each->name == vdi.name;
   return false;
 }
 

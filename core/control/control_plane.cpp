@@ -160,6 +160,7 @@ void ControlPlane::tick(Time now) {
   if (const auto wanted = joining_.ask(now)) on_join_request(now, *wanted);
   joining_.ask_to_leave(now);
   leader_.lead(now);
+  ticker_.tick(now);
   send_proposals(now);
 }
 
@@ -278,7 +279,10 @@ std::uint64_t ControlPlane::propose(Time now, cluster::CommandBody body) {
 
 void ControlPlane::send_proposals(Time now) {
   const bool reachable = context_.raft->is_leader() || context_.raft->leader() != 0;
-  proposals_.send(now, reachable, [&](const std::string& command) { context_.propose(now, command); });
+  proposals_.send(now, reachable, [&](const std::string& command) {
+    ticker_.before_command(now);
+    context_.propose(now, command);
+  });
 }
 
 void ControlPlane::on_propose(Time now, NodeId from, peer::Propose&& proposal) {
@@ -288,6 +292,7 @@ void ControlPlane::on_propose(Time now, NodeId from, peer::Propose&& proposal) {
   if (const auto* remove = command->body.get_if<cluster::Remove>();
       remove && remove->leave && !leader_.may_leave(*remove))
     return;
+  if (command->number != 0) ticker_.before_command(now);
   context_.raft->propose(now, std::move(proposal.command), context_.fx.raft);
 }
 

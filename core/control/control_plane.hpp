@@ -16,6 +16,7 @@
 #include "core/control/leader.hpp"
 #include "core/control/lease.hpp"
 #include "core/control/proposals.hpp"
+#include "core/control/ticker.hpp"
 
 namespace sd::control {
 
@@ -81,6 +82,7 @@ class ControlPlane {
 
   const cluster::State& state() const { return context_.state; }
   const raft::Raft& raft() const { return *context_.raft; }
+  Ticker& ticker() { return ticker_; }
   AddressBook& book() { return context_.book; }
   const AddressBook& book() const { return context_.book; }
   std::optional<Endpoint> address_of(NodeId node) const { return context_.book.address_of(context_.state, node); }
@@ -111,6 +113,7 @@ class ControlPlane {
   Context context_;
   Leader leader_{context_};
   Joining joining_{context_};
+  Ticker ticker_{context_};
   Proposals proposals_;
   Lease lease_{context_.options.lease};
   std::uint64_t clean_ = 0;  // log index as of which all own disks were redundant

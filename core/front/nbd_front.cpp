@@ -415,7 +415,7 @@ std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& w
   if (use == access::Use::none) return std::unexpected(Status::forbidden);
   nbd::ExportInfo info;
   info.name = vdi->full_name();
-  info.read_only = use == access::Use::read || vdi->frozen != 0;
+  info.read_only = use == access::Use::read || !vdi->takes_writes();
   info.multi_conn = info.read_only || !name.exclusive || !name.holder.empty();
   info.size = vdi->size;
   info.description = to_string(cluster::effective_redundancy(host_.state(), *vdi));

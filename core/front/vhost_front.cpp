@@ -22,7 +22,7 @@ bool VhostFront::accept(Time now, StreamId stream, const std::string& name, vhos
   Guest& guest = guests_.try_emplace(stream, *this, stream, *socket, link, now).first->second;
   vhost::Disk disk{.size = vdi->size,
                    .identity = host_.state().uuid ^ vdi->known_as,
-                   .read_only = guest.attachment.holder.empty(),
+                   .read_only = guest.attachment.holder.empty() || vdi->read_only,
                    .serial = guest.attachment.serial};
   if (guest.attachment.queues != 0) disk.queues = guest.attachment.queues;
   guest.device = std::make_unique<vhost::Device>(std::move(disk), link, guest, pool_);

@@ -17,7 +17,7 @@ namespace sd {
 
 // The disk is what its clients know as the disk that this snapshot was taken of; a clone of it is not.
 inline bool goes_on_from(const cluster::Vdi& disk, const cluster::Vdi& snapshot) {
-  return disk.parent == snapshot.vid && disk.created_index == snapshot.frozen && disk.known_as < snapshot.frozen;
+  return disk.parent == snapshot.vid && disk.created_index == snapshot.frozen && disk.known_as < snapshot.known_as;
 }
 
 class Cuts {

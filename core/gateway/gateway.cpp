@@ -28,6 +28,10 @@ bool counts_objects(IoRequest::Kind kind) {
 }
 bool changes(IoRequest::Kind kind) { return kind == IoRequest::Kind::write || kind == IoRequest::Kind::zero; }
 
+bool is_refused_write(const cluster::Vdi& vdi, const IoRequest& request) {
+  return vdi.read_only && changes(request.kind) && !SD_BUG(mirror_target_writable);
+}
+
 // Such an entry stays for its heirs, and loses whatever they do not share. It can still be checked.
 bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& request) {
   return request.kind != IoRequest::Kind::check && state.hidden().contains(request.vid) &&
@@ -204,6 +208,11 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
     finish(now, id, Status::read_only, {}, out);
     return;
   }
+  if (is_refused_write(*vdi, r)) {
+    // The gateway may already know of a promotion. If not, it refuses the write by itself.
+    finish(now, id, p.from == 0 ? Status::read_only : Status::stale, {}, out);
+    return;
+  }
   p.where = Pending::Where::waiting;
   if (p.from != 0 && (!serving_ || vdi->owner != self_ ||
                       (vdi->owner_since != p.owner_index && !SD_BUG(carry_out_late) && !SD_BUG(number_is_disk)))) {
@@ -306,6 +315,7 @@ void Gateway::flush_for(Time now, Errand errand, GatewayEffects& out) {
 // A snapshot is complete when the writes are over that began before it, and durable: until then the disk that goes on
 // takes no others, and nobody else sees the snapshot.
 bool Gateway::held_by_cut(Time now, const Pending& p, const cluster::Vdi& vdi, GatewayEffects& out) {
+  if (!state_.barriers.empty() && changes(p.request.kind) && cluster::waits_at_barrier(state_, vdi)) return true;
   if (vdi.frozen != 0 && !vdi.sealed) {
     // The disk that goes on may read it, but not ask whose its objects are, which writes under way may change.
     const cluster::Vdi* asker = state_.find(p.asker);
@@ -317,6 +327,14 @@ bool Gateway::held_by_cut(Time now, const Pending& p, const cluster::Vdi& vdi, G
   if (parent->owner == self_ && goes_on_from(vdi, *parent)) return cuts_.holds(parent->vid, p.request.kind);
   if (const auto* owner = state_.member(parent->owner); !owner || !owner->up) ask_for_ownership(now, *parent, out);
   return true;
+}
+
+// Tells the other owners of a group cut that writes which begin here no longer enter it.
+void Gateway::pass_barriers(bool again, GatewayEffects& out) {
+  const std::uint64_t index = cluster::barrier_to_pass(state_, self_);
+  if (index == 0 || (index == passed_barrier_ && !again)) return;
+  passed_barrier_ = index;
+  out.proposals.push_back(cluster::PassBarrier{self_, index});
 }
 
 // True if something that was asked of a volume may be answered by now.
@@ -643,6 +661,7 @@ void Gateway::route_waiting(Time now, GatewayEffects& out) {
 
 void Gateway::on_state(Time now, GatewayEffects& out) {
   if (const auto* me = state_.member(self_); !me || !me->up) member_since_ = 0;
+  pass_barriers(false, out);
   for (auto& [vid, volume] : volumes_) volume->on_state(now, out.volume);
   collect(now, out);
   convert(now, out);
@@ -698,7 +717,7 @@ void Gateway::set_serving(Time now, bool serving, GatewayEffects& out) {
 
 Time Gateway::next_deadline() const {
   Time next = waiting_.empty() && forwarded_.empty() && state_.hidden().empty() ? never : next_tick_;
-  if (!unowned_conversions(state_).empty()) next = next_tick_;
+  if (!unowned_conversions(state_).empty() || !state_.barriers.empty()) next = next_tick_;
   for (const auto& [vid, volume] : volumes_) next = std::min(next, volume->next_deadline());
   if (serving_)
     for (const auto& [entry, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
@@ -718,6 +737,7 @@ void Gateway::tick(Time now, GatewayEffects& out) {
   collect(now, out);
   if (now < next_tick_) return;
   next_tick_ = now + retry_interval;
+  pass_barriers(true, out);
   reclaim(now, out);
   for (const Vid vid : unowned_conversions(state_))
     if (serving_ && is_adopter(vid)) ask_for_ownership(now, *state_.find(vid), out);
@@ -728,7 +748,7 @@ void Gateway::tick(Time now, GatewayEffects& out) {
     Pending& p = *pending_.find(id);
     // The disk may have gone on as another entry since, and its lock with it.
     const cluster::Vdi* vdi = state_.disk(p.request.vid, p.request.created_index);
-    if (!vdi)  // it was deleted or rolled back, and the entry is a snapshot's now
+    if (!vdi || is_refused_write(*vdi, p.request))  // it was deleted, rolled back or made read-only
       route(now, id, out);
     else if (const Status judged = judge_lock(p, *vdi); judged != Status::ok)
       finish(now, id, judged, {}, out);

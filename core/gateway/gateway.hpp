@@ -153,6 +153,7 @@ class Gateway {
   bool is_adopter(Vid vid) const;
   void flush_for(Time now, Errand errand, GatewayEffects& out);
   bool held_by_cut(Time now, const Pending& pending, const cluster::Vdi& vdi, GatewayEffects& out);
+  void pass_barriers(bool again, GatewayEffects& out);
   bool advance_cuts(Time now, GatewayEffects& out);
   void reclaim(Time now, GatewayEffects& out);
   void carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out);
@@ -177,6 +178,7 @@ class Gateway {
   std::map<Vid, std::uint64_t> volume_numbers_;
   std::uint64_t last_volume_ = 0;
   Cuts cuts_;
+  std::uint64_t passed_barrier_ = 0;
   std::map<Vid, Handover> handovers_;
   std::uint64_t last_handover_ = 0;
   Epoch recovered_epoch_ = 0;  // of the last call of `recover` ...

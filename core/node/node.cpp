@@ -287,6 +287,10 @@ void Node::on_reports(Time now, std::span<LoopReport> reports, Effects& effects)
   impl_->settle(now, effects);
 }
 
+void Node::set_wall_clock(Time now, Time since_1970) { impl_->control.ticker().set_wall_clock(now, since_1970); }
+
+bool Node::runs_jobs() const { return impl_->fronts.runs_jobs(); }
+
 void Node::use_extents(std::uint8_t disk, ExtentDrive sizes) { impl_->storage.use_extents(disk, sizes); }
 
 void Node::set_store_name(std::uint8_t disk, std::string_view name) { impl_->storage.set_store_name(disk, name); }

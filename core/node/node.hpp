@@ -181,6 +181,10 @@ class Node {
   void start(Time now, Effects& effects);  // once, first
   void tick(Time now, Effects& effects);
   Time next_deadline() const;
+  // Call it before the start and about once a second. Without it no times are recorded, and nothing runs on a schedule.
+  void set_wall_clock(Time now, Time since_1970);
+  // This node runs mirror transfers and backups. Two nodes may briefly both believe so.
+  bool runs_jobs() const;
   void on_disk(Time now, DiskDone&& done, Effects& effects);
   void on_reports(Time now, std::span<LoopReport> reports, Effects& effects);
   // This drive has an extent store. Say it before the start, or before on_attached. The store counts its own space, so

@@ -93,6 +93,8 @@ struct Node::Impl final : Peers::Sink {
     LogLine::Level log_level() const override { return node_.options.log_level; }
     void set_log_level(LogLine::Level level) override { node_.options.log_level = level; }
     Random& random() override { return node_.rng; }
+    bool runs_jobs() const override { return node_.serving && node_.control.adopts(); }
+    std::uint64_t wall_s() const override { return node_.control.ticker().wall_s(node_.now_); }
     std::vector<NodeId> voters() const override;
     std::vector<NodeId> unreachable_voters() const override { return node_.control.unreachable_voters(); }
     std::vector<NodeId> gone_members() const override { return node_.control.gone_members(); }

@@ -232,6 +232,7 @@ int Loop::Impl::run() {
         "this node accepts connections without a key: anyone who can reach its ports can read, change and delete all "
         "data. Give it a key (--cluster-key; docs/security.md), or isolate the network");
   streams.watch_seeds(options.node.seeds);
+  node.set_wall_clock(steady_now(), wall_clock_now());
   node.start(steady_now(), effects);
   streams.on_handshake = [this](const auto& chain) { key_watch.on_handshake(std::time(nullptr), chain); };
   streams.accept_all();
@@ -568,6 +569,7 @@ void Loop::Impl::watch_disks() {
 }
 
 void Loop::Impl::watch_space() {
+  node.set_wall_clock(steady_now(), wall_clock_now());
   update_space();
   watch_disks();
   drop_retired();

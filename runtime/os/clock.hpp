@@ -13,4 +13,11 @@ inline Time steady_now() {
   return seconds(static_cast<std::uint64_t>(t.tv_sec)) + static_cast<std::uint64_t>(t.tv_nsec);
 }
 
+// Since 1970. It may jump.
+inline Time wall_clock_now() {
+  timespec t;
+  ::clock_gettime(CLOCK_REALTIME, &t);
+  return seconds(static_cast<std::uint64_t>(t.tv_sec)) + static_cast<std::uint64_t>(t.tv_nsec);
+}
+
 }  // namespace sd::runtime

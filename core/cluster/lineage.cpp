@@ -1,0 +1,107 @@
+#include "core/cluster/lineage.hpp"
+
+#include <algorithm>
+
+#include "core/base/sim_bug.hpp"
+#include "core/cluster/vdi_name.hpp"
+
+namespace sd::cluster {
+
+Objection table_objection(const State& state, const TableSpace& needed) {
+  if (state.vdis.size() + needed.entries > limits::max_vdis) return {Status::no_space, "the table of VDIs is full"};
+  if (state.grants.size() + needed.access_lists > limits::max_disk_lists)
+    return {Status::no_space, "the table of access lists is full"};
+  if (state.attributes.size() + needed.attributes > limits::max_attributes)
+    return {Status::no_space, "the table of attributes is full"};
+  if (state.trash.items.size() + needed.trash_items > max_trash_items)
+    return {Status::no_space, "the trash is full; see `dog trash purge`"};
+  return {};
+}
+
+Objection level_objection(const State& state) {
+  if (!state.formatted) return {Status::not_formatted, "the cluster is not formatted; run `dog cluster format`"};
+  if (state.level >= protection_level) return {};
+  return {Status::not_supported,
+          "this needs format level " + std::to_string(protection_level) + ": run `dog upgrade finalize` first"};
+}
+
+Objection new_name_objection(const State& state, const std::string& name) {
+  if (!valid_name(name)) return {Status::invalid, name_problem(name)};
+  if (state.find(name)) return {Status::exists, "a VDI named " + in_quotes(name) + " already exists"};
+  return {};
+}
+
+Objection freeze_objection(const Vdi& vdi) {
+  if (vdi.successor == 0) return {};
+  return {Status::busy, "VDI " + in_quotes(vdi.name) +
+                            " is being converted to another redundancy; wait until that has finished (`dog vdi list` "
+                            "shows the progress)"};
+}
+
+Objection lock_objection(const Vdi& vdi) {
+  if (!vdi.lock.held()) return {};
+  return {Status::locked, "VDI " + in_quotes(vdi.name) + " is attached exclusively; see `dog vdi lock list`"};
+}
+
+Objection change_objection(const State& state, const Vdi& vdi, Change change) {
+  const std::string name = in_quotes(vdi.full_name());
+  if (is_in_trash(vdi.name)) return {Status::read_only, name + " is in the trash; see `dog trash list`"};
+  if (change == Change::remove && vdi.is_protected && !SD_BUG(trash_ignores_protection))
+    return {Status::read_only, name + " is protected; `dog vdi unprotect` allows its deletion"};
+  if (Objection no = mirror_objection(state, vdi, change)) return no;
+  if (vdi.read_only) return {Status::read_only, name + " is read-only; see `dog mirror list`"};
+  return {};
+}
+
+Objection no_such_vdi(const std::string& name) {
+  return {Status::not_found, "no VDI is named " + in_quotes(name) + "; see `dog vdi list`"};
+}
+
+Objection no_such_group(const std::string& name) {
+  return {Status::not_found, "no group is named " + in_quotes(name) + "; see `dog group list`"};
+}
+
+std::vector<Vid> snapshots_of(const State& state, const std::string& name) {
+  const std::string prefix = name + "@";
+  const auto& all = state.snapshots();
+  std::vector<Vid> found;
+  for (auto at = all.lower_bound(prefix); at != all.end() && at->first.starts_with(prefix); ++at)
+    found.push_back(at->second);
+  return found;
+}
+
+Vdi& entry_named(State& state, const std::string& name) { return state.vdis.at(state.find(name)->vid); }
+
+// The gap keeps such identities apart from the log index of any later entry of the same VDI, which DiskLookup relies
+// on. It leaves them within the 40 bits of an NBD export's id.
+void next_identity(State& state) {
+  state.identity_offset = std::max(state.identity_offset + 1, std::uint64_t{1} << 38);
+}
+
+void rename_entry(State& state, Vdi& entry, const std::string& name) {
+  state.lookup.remove(entry);
+  entry.name = name;
+  state.lookup.add(entry);
+}
+
+void rename_vdi(State& state, Vdi& vdi, const std::string& name) {
+  rename_references(state, vdi.name, name);
+  for (const Vid vid : snapshots_of(state, vdi.name)) rename_entry(state, state.vdis.at(vid), name);
+  if (vdi.successor != 0) rename_entry(state, state.vdis.at(vdi.successor), name);
+  rename_entry(state, vdi, name);
+}
+
+void rename_references(State& state, const std::string& from, const std::string& to) {
+  for (auto& [name, group] : state.groups) {
+    const auto at = std::ranges::find(group.members, from, &VdiName::text);
+    if (at == group.members.end()) continue;
+    at->text = to;
+    if (to.empty()) group.members.erase(at);
+  }
+  if (to.empty()) std::erase_if(state.schedules, [&](const auto& each) { return each.second.policy.vdi == from; });
+  for (auto& [name, schedule] : state.schedules)
+    if (schedule.policy.vdi == from) schedule.policy.vdi = to;
+  rename_in_mirrors(state, from, to);
+}
+
+}  // namespace sd::cluster
