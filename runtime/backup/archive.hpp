@@ -1,19 +1,19 @@
-// A directory of contents. Each is there once, however often it was put there; saves of disks are made of them.
+// A store of contents. Each is there once, however often it was put there; saves of disks are made of them.
 //
 //   archive        "sheepdog archive 1", and the archive's own id
 //   contents/ab/   contents by their SHA-256, in hexadecimal. Each file is a zstd frame with a checksum (RFC 8878), so
 //                  `zstd -t` can test it. A skippable frame before it has the hash of other contents: then the rest is
 //                  the exclusive or with those, since disks change in place, and little of an object at a time.
 //   saves/NAME     the hash of the contents that say what was saved
-//   new/           what an unfinished save has put there. Whoever writes next throws it away
+//   new/, locks/   temporary files of the storage (archive_storage.hpp)
 //
 // A save is there when its file is; all that it needs was durable before. One process writes at a time, while others
 // read.
 #pragma once
 #include <array>
+#include <atomic>
 #include <cstdint>
-#include <deque>
-#include <filesystem>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -21,13 +21,14 @@
 #include <vector>
 
 #include "core/base/limits.hpp"
+#include "runtime/backup/archive_storage.hpp"
 #include "runtime/backup/file_io.hpp"
 
 namespace sd::backup {
 
 // Where bytes are. Zeros alone are nowhere, and have no hash.
 struct Content {
-  using Hash = std::array<char, 32>;
+  using Hash = ContentHash;
   Hash hash{};
   Hash base{};  // those from which the stored ones differ; zeros: they are stored as they are
   bool exists() const { return hash != Hash{}; }
@@ -36,20 +37,19 @@ struct Content {
 std::string to_text(const Content& content);
 std::optional<Content> content_from(std::string_view text);
 
-// Each function throws a CommandError if the archive is damaged or the file system refuses.
+// Each function throws a CommandError if the archive is damaged or its storage fails.
 class Archive {
  public:
-  // `removing`: nobody else may read meanwhile.
-  enum class Purpose : std::uint8_t { reading, saving, removing };
-  // To save, it is made if there is nothing at that path, or an empty directory. `level`: of zstd.
-  Archive(const std::string& path, Purpose purpose, int level = 1);
-  ~Archive();  // throws away what was put there, unless it was kept
-  Archive(const Archive&) = delete;
-  Archive& operator=(const Archive&) = delete;
+  using Purpose = ArchivePurpose;
+  // `level`: of zstd.
+  explicit Archive(std::unique_ptr<ArchiveStorage> storage, int level = 1)
+      : storage_(std::move(storage)), level_(level) {}
+  Archive(const std::string& path, Purpose purpose, int level = 1);  // in a directory
 
-  const std::string& id() const { return id_; }  // eight digits
-  std::vector<std::string> saves() const;        // the latest is the last one, unless somebody has touched the files
-  bool has(const std::string& save) const;
+  const std::string& id() const { return storage_->id(); }  // eight digits
+  // The latest is the last one, unless somebody has touched the files.
+  std::vector<std::string> saves() const { return storage_->saves(); }
+  bool has(const std::string& save) const { return storage_->read_save(save).has_value(); }
   Content description(const std::string& save) const;
 
   static constexpr std::size_t max_content_bytes = 256u << 20;
@@ -61,25 +61,21 @@ class Archive {
   // All that was put stays, and `save` is described by `description`.
   void keep(const std::string& save, const Content& description);
 
-  void remove(const std::string& save);
+  void remove(const std::string& save) { storage_->remove_save(save); }
   // All contents but those whose hashes are in `needed`, which is in order. Returns how many bytes that gives back.
-  std::uint64_t remove_others(const std::vector<Content::Hash>& needed);
+  std::uint64_t remove_others(const std::vector<Content::Hash>& needed) {
+    return storage_->remove_contents_except(needed);
+  }
 
  private:
-  void make(const std::filesystem::path& head) const;
-  std::filesystem::path place(const Content::Hash& hash) const;
   std::string load(const Content::Hash& hash, std::size_t max_bytes, bool may_have_base) const;
-  std::optional<Content> find(const Content::Hash& hash) const;
+  std::optional<Content> find(const Content::Hash& hash, bool may_have_base = true) const;
   std::string compressed(std::string_view bytes, const Content::Hash& base) const;
-  void lock(const std::filesystem::path& path, int how);
 
-  const std::filesystem::path path_;
-  const Purpose purpose_;
+  const std::unique_ptr<ArchiveStorage> storage_;
   const int level_;
-  std::string id_;
-  std::deque<FileDescriptor> locks_;
-  std::mutex mutex_;  // between threads that put the same
-  std::uint64_t added_ = 0;
+  std::array<std::mutex, 256> putting_;  // by the first byte of the hash, so that equal contents are written once
+  std::atomic<std::uint64_t> added_ = 0;
 };
 
 // As wide as an offset.
