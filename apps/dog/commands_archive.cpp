@@ -1,7 +1,8 @@
-// dog cluster snapshot: the state of all disks in a directory, again and again.
+// dog cluster snapshot: the state of all disks in a directory or bucket, again and again.
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <csignal>
 #include <ctime>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -13,19 +14,35 @@
 #include "core/client/size_text.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "runtime/backup/archive_tasks.hpp"
+#include "runtime/backup/interruption.hpp"
+#include "runtime/bucket/archive_bucket.hpp"
 
 namespace sd::dog {
 
 namespace {
 
 struct ArchiveArguments {
-  std::string directory, save;
+  std::string directory, save, credentials;
   std::vector<std::string> names;
   int level = 1;
   std::string prefix, policy;
   unsigned copies = 0;
   bool force = false, yes = false, check = false;
 };
+
+Archive open_archive(const Options& options, const ArchiveArguments& arguments, Archive::Purpose purpose) {
+  if (!is_url(arguments.directory)) {
+    if (!arguments.credentials.empty())
+      throw CommandError(exit_code::usage,
+                         "--credentials needs a URL such as s3+https://HOST/BUCKET/PREFIX, not a directory");
+    return {arguments.directory, purpose, arguments.level};
+  }
+  std::signal(SIGPIPE, SIG_IGN);
+  const S3Url url = parse_s3_url(arguments.directory);
+  const S3Credentials keys = user_s3_credentials(arguments.credentials);
+  return Archive(open_archive_bucket({url, keys, stop_if_interrupted, context_of(options).warn}, purpose),
+                 arguments.level);
+}
 
 std::string time_text(std::int64_t seconds, const char* form) {
   const std::time_t time = seconds;
@@ -69,7 +86,7 @@ void save(const Options& options, Client& client, const ArchiveArguments& argume
     throw CommandError(exit_code::usage, fmt::format("invalid save name '{}'", name));
   const auto vdis = all_vdis(client);
   chosen(vdis, arguments.names);  // before a directory is made
-  Archive archive(arguments.directory, Archive::Purpose::saving, arguments.level);
+  Archive archive = open_archive(options, arguments, Archive::Purpose::saving);
   if (archive.has(name)) throw CommandError(exit_code::exists, fmt::format("the save '{}' already exists", name));
   const Save made = save_disks(context_of(options), client, archive, name, arguments.names);
   const Sums sums = sums_of(made);
@@ -90,7 +107,7 @@ std::pair<std::string, Save> wanted_save(const Archive& archive, const ArchiveAr
 }
 
 void list(const Options& options, const ArchiveArguments& arguments) {
-  const Archive archive(arguments.directory, Archive::Purpose::reading);
+  const Archive archive = open_archive(options, arguments, Archive::Purpose::reading);
   json out = json::array();
   Table table({{"SAVE"},
                {"TIME"},
@@ -119,7 +136,7 @@ void list(const Options& options, const ArchiveArguments& arguments) {
 }
 
 void show(const Options& options, const ArchiveArguments& arguments) {
-  const Archive archive(arguments.directory, Archive::Purpose::reading);
+  const Archive archive = open_archive(options, arguments, Archive::Purpose::reading);
   const auto [name, save] = wanted_save(archive, arguments);
   const auto disks = chosen(save.disks, arguments.names);
   if (arguments.check) check_disks(context_of(options), archive, disks);
@@ -156,7 +173,7 @@ void show(const Options& options, const ArchiveArguments& arguments) {
 }
 
 void load(const Options& options, Client& client, const ArchiveArguments& arguments) {
-  const Archive archive(arguments.directory, Archive::Purpose::reading);
+  const Archive archive = open_archive(options, arguments, Archive::Purpose::reading);
   const auto [name, save] = wanted_save(archive, arguments);
   const auto confirm = [&](std::size_t count) {
     confirm_loss(fmt::format("{} replaced, and {} snapshots with {}.", counted(count, "VDI is", "VDIs are"),
@@ -173,7 +190,9 @@ void load(const Options& options, Client& client, const ArchiveArguments& argume
 }
 
 void remove(const Options& options, const ArchiveArguments& arguments) {
-  Archive archive(arguments.directory, Archive::Purpose::removing);
+  Archive archive = open_archive(options, arguments, Archive::Purpose::removing);
+  std::optional<Interruptible> interruptible;  // a lock in a bucket outlives the process
+  if (is_url(arguments.directory)) interruptible.emplace();
   const std::uint64_t bytes = delete_saves(archive, arguments.names);
   if (options.json)
     fmt::print("{}\n", json({{"deleted", arguments.names}, {"freed", bytes}}).dump(2));
@@ -185,12 +204,17 @@ void remove(const Options& options, const ArchiveArguments& arguments) {
 
 void add_archive_commands(CLI::App& app, const Options& options, Client& client) {
   auto* group = app.get_subcommand("cluster")
-                    ->add_subcommand("snapshot", "Save VDIs to an archive directory, and load them from it")
+                    ->add_subcommand("snapshot", "Save VDIs to a directory or S3 bucket, and load them from it")
                     ->require_subcommand(1);
   auto arguments = std::make_shared<ArchiveArguments>();
   const auto command = [&](const char* name, const char* what) {
     auto* sub = group->add_subcommand(name, what);
-    sub->add_option("directory", arguments->directory, "Archive directory")->required()->type_name("DIR");
+    sub->add_option("directory", arguments->directory, "Archive directory, or s3+https://HOST/BUCKET/PREFIX")
+        ->required()
+        ->type_name("DIR");
+    sub->add_option("--credentials", arguments->credentials,
+                    "File with the S3 keys; default: the AWS_* variables, then ~/.aws/credentials")
+        ->type_name("FILE");
     return sub;
   };
   const auto names = [&](CLI::App* sub) {
@@ -202,9 +226,9 @@ void add_archive_commands(CLI::App& app, const Options& options, Client& client)
   };
 
   auto* sub = command("save", "Save VDIs to an archive while they are in use");
-  sub->footer(
-      examples({{"dog cluster snapshot save /backup", "all VDIs; later saves store only new data"},
-                {"dog cluster snapshot save /backup web1 web2 -s before-upgrade", "two VDIs, as a named save"}}));
+  sub->footer(examples({{"dog cluster snapshot save /backup", "all VDIs; later saves store only new data"},
+                        {"dog cluster snapshot save /backup web1 web2 -s before-upgrade", "two VDIs, as a named save"},
+                        {"dog cluster snapshot save s3+https://s3.example/backup", "all VDIs, to a bucket"}}));
   names(sub);
   which(sub, "Name of the save; default: the current time");
   sub->add_option("--level", arguments->level, "zstd compression level: 1 is fastest, 19 smallest")

@@ -232,7 +232,15 @@ void Loading::name(const std::string& disk, const std::string& name, bool in_the
     if (in_the_way) client_.call(client::VdiRename{old, name});
     throw;
   }
-  if (only_snapshots) client_.call(client::VdiDelete{name, true});
+  if (only_snapshots) delete_permanently(client_, name);
+}
+
+// Throws if one of the VDIs or their snapshots is protected or mirrored.
+void expect_removable(VdiClient& client, const std::set<std::string>& disks) try {
+  for (const auto& vdi : all_vdis(client))
+    if (disks.contains(vdi.name.substr(0, vdi.name.find('@')))) client.call(client::VdiRemove{vdi.name, true, 0, true});
+} catch (const NotSupported&) {
+  return;  // that release protects nothing
 }
 
 // Names that are taken, and what to do about them.
@@ -281,6 +289,7 @@ std::vector<std::string> load_disks(const Context& context, VdiClient& client, c
     if (const std::string problem = cluster::name_problem(name); !problem.empty())
       throw CommandError(exit_code::usage, fmt::format("invalid VDI name '{}': {}", name, problem));
   const auto in_the_way = disks_in_the_way(context, client, names, wish.replace);
+  if (!in_the_way.empty()) expect_removable(client, in_the_way);
   if (!in_the_way.empty() && wish.confirm) wish.confirm(in_the_way.size());
   const auto redundancy = redundancies(disks, wish.redundancy);
   const auto steps = plan(save, disks, redundancy);

@@ -10,63 +10,19 @@
 #include <map>
 #include <ranges>
 #include <thread>
+#include <utility>
 
 #include "core/base/limits.hpp"
 #include "core/cluster/sources.hpp"
 #include "runtime/backup/archive_tasks.hpp"
 #include "runtime/backup/changes.hpp"
 #include "runtime/backup/interruption.hpp"
+#include "runtime/backup/save_cuts.hpp"
 #include "runtime/backup/transfer.hpp"
 
 namespace sd::backup {
 
 namespace {
-
-// One of each disk, for as long as it is needed. They have a tag of the archive's own. So those that a killed `dog` has
-// left behind are known, and go away when the next one saves there.
-class Cuts {
- public:
-  Cuts(const Context& context, VdiClient& client, const Archive& archive)
-      : context_(context), client_(client), tag_(".save-" + archive.id()) {}
-  ~Cuts() {
-    try {
-      while (!disks_.empty()) remove(disks_.back());
-    } catch (const CommandError& error) {
-      context_.warn(fmt::format("{}; {} {} named ...@{} remain. The next save to this directory deletes them",
-                                error.what(), disks_.size(), disks_.size() == 1 ? "snapshot" : "snapshots", tag_));
-    }
-  }
-  Cuts(const Cuts&) = delete;
-  Cuts& operator=(const Cuts&) = delete;
-
-  std::string of(const std::string& disk) const { return disk + "@" + tag_; }
-  // False: the disk is gone.
-  bool take(const std::string& disk) {
-    disks_.push_back(disk);
-    try {
-      client_.call_until_done(client::VdiSnapshot{disk, tag_});
-    } catch (const CommandError& error) {
-      if (error.code == exit_code::missing) disks_.pop_back();
-      if (error.code != exit_code::missing && error.code != exit_code::exists) throw;  // it exists if this was repeated
-      return error.code == exit_code::exists;
-    }
-    return true;
-  }
-  void remove(const std::string& disk) {
-    try {
-      client_.call_until_done(client::VdiDelete{of(disk), true});
-    } catch (const CommandError& error) {
-      if (error.code != exit_code::missing) throw;
-    }
-    std::erase(disks_, disk);
-  }
-
- private:
-  const Context& context_;
-  VdiClient& client_;
-  const std::string tag_;
-  std::vector<std::string> disks_;
-};
 
 // A disk in an earlier save.
 struct EarlierDisk {
@@ -100,7 +56,7 @@ class Saving {
   Saving(const Context& context, VdiClient& client, Archive& archive, std::map<Vid, std::uint64_t> frozen)
       : context_(context), client_(client), archive_(archive), frozen_(std::move(frozen)), workers_(context) {}
 
-  void run(std::vector<Subject>& subjects, Cuts& cuts);
+  void run(std::vector<Subject>& subjects, Cuts* cuts);
 
  private:
   struct Found {
@@ -249,7 +205,7 @@ void Saving::save(Subject& subject, const ProgressMeter& progress) {
     subject.gone = !is_still_there(client_, subject.entry);
 }
 
-void Saving::run(std::vector<Subject>& subjects, Cuts& cuts) {
+void Saving::run(std::vector<Subject>& subjects, Cuts* cuts) {
   // People delete their snapshots while this goes on.
   const auto unless_gone = [](Subject& subject, auto&& work) {
     try {
@@ -268,7 +224,7 @@ void Saving::run(std::vector<Subject>& subjects, Cuts& cuts) {
   const ProgressMeter progress = context_.progress("Saving", objects * object_size);
   for (Subject& subject : subjects) {
     unless_gone(subject, [&] { save(subject, progress); });
-    if (subject.saved.tag().empty()) cuts.remove(subject.saved.name);
+    if (cuts && subject.saved.tag().empty()) cuts->remove(subject.saved.name);
   }
 }
 
@@ -280,6 +236,21 @@ std::map<std::string, EarlierDisk> saved_before(const Archive& archive, const st
     Save save = read_save(archive, name);
     if (save.cluster != cluster) continue;
     for (const SavedDisk& disk : save.disks) disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources});
+  }
+  return disks;
+}
+
+// The latest save of each of these VDIs. Other schedules may have added many saves since.
+std::map<std::string, EarlierDisk> latest_of(const Archive& archive, const std::string& cluster,
+                                             const std::vector<std::string>& vdis) {
+  constexpr std::size_t enough = 1000;
+  std::map<std::string, EarlierDisk> disks;
+  for (const std::string& name : archive.saves() | std::views::reverse | std::views::take(enough)) {
+    const Save save = read_save(archive, name);
+    for (const SavedDisk& disk : save.disks)
+      if (save.cluster == cluster && std::ranges::count(vdis, disk.name) > 0)
+        disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources});
+    if (disks.size() == vdis.size()) break;
   }
   return disks;
 }
@@ -328,44 +299,22 @@ bool describe(VdiClient& client, Subject& subject) try {
   return false;
 }
 
-}  // namespace
+Subject subject_of(const client::VdiEntry& vdi, const std::string& snapshot,
+                   const std::map<std::string, EarlierDisk>& before) {
+  Subject subject;
+  subject.saved.name = vdi.name;
+  subject.saved.copies = vdi.copies;
+  subject.saved.policy = vdi.policy;
+  subject.snapshot = snapshot;
+  auto known = before.find(vdi.name);
+  if (known == before.end()) known = before.find(subject.saved.disk());
+  if (known != before.end()) subject.before = &known->second;
+  return subject;
+}
 
-Save save_disks(const Context& context, VdiClient& client, Archive& archive, const std::string& name,
-                const std::vector<std::string>& names) {
-  Save save;
-  save.time = std::time(nullptr);
-  save.cluster = cluster_id(client);
-  const auto before = saved_before(archive, save.cluster);
-
-  const Interruptible interruptible;
-  Cuts cuts(context, client, archive);
-  std::vector<client::VdiEntry> disks = all_vdis(client, true);
-  std::erase_if(disks, [&](const client::VdiEntry& vdi) {
-    const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
-    if (vdi.name == cuts.of(disk)) cuts.remove(disk);
-    return vdi.name.contains("@.") || (names.empty() && vdi.name.starts_with('.'));
-  });
-  std::vector<Subject> subjects;
-  for (const client::VdiEntry* vdi : chosen(disks, names)) {
-    Subject subject;
-    subject.saved.name = vdi->name;
-    subject.saved.copies = vdi->copies;
-    subject.saved.policy = vdi->policy;
-    subject.snapshot = vdi->snapshot ? vdi->name : cuts.of(vdi->name);
-    auto known = before.find(vdi->name);
-    if (known == before.end()) known = before.find(subject.saved.disk());
-    if (known != before.end()) subject.before = &known->second;
-    subjects.push_back(std::move(subject));
-  }
-  // All at once, so that the disks are saved as they were at almost the same moment.
-  for (Subject& subject : subjects) {
-    stop_if_interrupted();
-    if (subject.saved.tag().empty()) subject.gone = !cuts.take(subject.saved.name);
-  }
-  for (Subject& subject : subjects) subject.gone = subject.gone || !describe(client, subject);
-  std::erase_if(subjects, std::mem_fn(&Subject::gone));
-  if (subjects.empty()) throw CommandError(exit_code::missing, "there are no VDIs to save");
-
+// Adds them to `save`. Each of the `cuts`, if there are any, is deleted once it has been read.
+void store_subjects(const Context& context, VdiClient& client, Archive& archive, std::vector<Subject>& subjects,
+                    Cuts* cuts, Save& save) {
   const auto tree = vdi_tree(client);
   relate(subjects, tree);
   std::map<Vid, std::uint64_t> frozen;
@@ -380,7 +329,56 @@ Save save_disks(const Context& context, VdiClient& client, Archive& archive, con
     save.disks.push_back(subject.saved);
   }
   save.added = archive.added();
+}
+
+}  // namespace
+
+Save save_disks(const Context& context, VdiClient& client, Archive& archive, const std::string& name,
+                const std::vector<std::string>& names) {
+  Save save;
+  save.time = std::time(nullptr);
+  save.cluster = cluster_id(client);
+  const Interruptible interruptible;
+  const auto before = saved_before(archive, save.cluster);
+
+  Cuts cuts(context, client, archive.id());
+  std::vector<client::VdiEntry> disks = all_vdis(client, true);
+  std::erase_if(disks, [&](const client::VdiEntry& vdi) {
+    const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
+    if (vdi.name == cuts.of(disk)) cuts.remove(disk);
+    return vdi.name.contains("@.") || (names.empty() && vdi.name.starts_with('.'));
+  });
+  std::vector<Subject> subjects;
+  std::vector<std::string> live;
+  for (const client::VdiEntry* vdi : chosen(disks, names)) {
+    subjects.push_back(subject_of(*vdi, vdi->snapshot ? vdi->name : cuts.of(vdi->name), before));
+    if (!vdi->snapshot) live.push_back(vdi->name);
+  }
+  cuts.take(live);
+  for (Subject& subject : subjects) subject.gone = !describe(client, subject);
+  std::erase_if(subjects, std::mem_fn(&Subject::gone));
+  if (subjects.empty()) throw CommandError(exit_code::missing, "there are no VDIs to save");
+
+  store_subjects(context, client, archive, subjects, &cuts, save);
   archive.keep(name, write_save(archive, save));
+  return save;
+}
+
+Save store_snapshots(const Context& context, VdiClient& client, Archive& archive, Save save,
+                     const std::vector<std::string>& vdis, const std::string& tag) {
+  const auto before = latest_of(archive, save.cluster, vdis);
+  std::vector<Subject> subjects;
+  for (const std::string& vdi : vdis) {
+    client::VdiEntry entry = find_vdi(client, vdi + "@" + tag);
+    const std::string snapshot = std::exchange(entry.name, vdi);
+    Subject& subject = subjects.emplace_back(subject_of(entry, snapshot, before));
+    if (describe(client, subject)) continue;
+    // A snapshot can outlive its VDI. Without its access list, no client gets access.
+    subject.entry = find_vdi(client, snapshot);
+    subject.saved.size = subject.entry.size;
+    subject.saved.clients.emplace();
+  }
+  store_subjects(context, client, archive, subjects, nullptr, save);
   return save;
 }
 

@@ -8,7 +8,12 @@ namespace sd::backup {
 
 std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive) {
   std::vector<std::pair<std::string, Save>> saves;
-  for (const std::string& name : archive.saves()) saves.emplace_back(name, read_save(archive, name));
+  for (const std::string& name : archive.saves()) try {
+      saves.emplace_back(name, read_save(archive, name));
+    } catch (const CommandError& error) {
+      // A reader of a bucket does not keep others from deleting a save.
+      if (error.code == exit_code::system || archive.has(name)) throw;
+    }
   std::ranges::stable_sort(saves, {}, [](const auto& each) { return each.second.time; });
   return saves;
 }
@@ -30,17 +35,24 @@ void check_disks(const Context& context, const Archive& archive, const std::vect
 
 std::uint64_t delete_saves(Archive& archive, const std::vector<std::string>& names) {
   for (const std::string& name : names) archive.description(name);  // it is there
+  const std::vector<std::string> listed = archive.saves();
+  for (const std::string& name : names)
+    if (std::ranges::count(listed, name) == 0)
+      throw CommandError(exit_code::failed,
+                         fmt::format("the listing of the archive lacks the save '{}'; nothing was deleted", name));
+  std::set<Content::Hash> pages_read;  // saves share most pages
   std::vector<Content::Hash> needed;
   const auto need = [&](const Content& content) {
     for (const Content::Hash& hash : {content.hash, content.base})
       if (hash != Content::Hash()) needed.push_back(hash);
   };
-  for (const std::string& name : archive.saves()) {
+  for (const std::string& name : listed) {
     if (std::ranges::find(names, name) != names.end()) continue;
     need(archive.description(name));
     for (const SavedDisk& disk : read_save(archive, name).disks)
       for (const auto& [number, page] : disk.pages) {
         need(page);
+        if (!pages_read.insert(page.hash).second) continue;
         for (const SavedObject& object : read_page(archive, disk, number)) need(object.content);
       }
     std::ranges::sort(needed);

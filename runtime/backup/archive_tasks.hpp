@@ -31,6 +31,9 @@ std::vector<const Disk*> chosen(const std::vector<Disk>& disks, const std::vecto
 // the archive has all of it, or nothing.
 Save save_disks(const Context& context, VdiClient& client, Archive& archive, const std::string& name,
                 const std::vector<std::string>& disks);
+// Stores the existing snapshot VDI@`tag` of each VDI as that VDI, and returns `save` with them. The caller keeps it.
+Save store_snapshots(const Context& context, VdiClient& client, Archive& archive, Save save,
+                     const std::vector<std::string>& vdis, const std::string& tag);
 
 struct LoadWish {
   std::vector<std::string> disks;  // as for `chosen`

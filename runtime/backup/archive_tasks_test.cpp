@@ -78,6 +78,35 @@ TEST_F(ArchiveTasks, ALaterSaveReadsOnlyChanges) {
   EXPECT_EQ(count_requests<client::VdiRead>([&] { EXPECT_EQ(save("2"), 0); }), 1);
 }
 
+TEST_F(ArchiveTasks, VdisAreCutTogetherIfTheClusterCan) {
+  for (int i = 0; i < 65; ++i) create(std::to_string(i), 4096);
+  EXPECT_EQ((count_requests<client::GroupSnapshot, client::VdiSnapshot>([&] { EXPECT_EQ(save("1"), 0); })), 2);
+  cluster.old_release = true;
+  EXPECT_EQ(count_requests<client::VdiSnapshot>([&] { EXPECT_EQ(save("2"), 0); }), 65);
+  EXPECT_EQ(cluster.images().size(), 65u);
+}
+
+TEST_F(ArchiveTasks, AVdiDeletedBeforeTheCutIsLeftOut) {
+  make_two_vdis();
+  at_request<client::GroupSnapshot>(1, [&] { vdis.call(client::VdiDelete{"v"}); });
+  ASSERT_EQ(save("1"), 0);
+  const auto saved = cluster.images();
+  delete_all_vdis();
+  ASSERT_EQ(load("1"), 0);
+  EXPECT_EQ(cluster.images(), saved);
+}
+
+TEST_F(ArchiveTasks, ADifferenceWithoutItsBaseIsNotReused) {
+  const std::string old(8192, 'a'), changed = old + "b";
+  Archive archive(path("archive"), Archive::Purpose::saving);
+  const Content base = archive.put(old), difference = archive.put(changed, base);
+  ASSERT_EQ(difference.base, base.hash);
+  archive.keep("1", difference);
+  std::filesystem::remove(path("archive/" + content_path(base.hash)));  // as by an interrupted deletion
+  archive.keep("2", archive.put(changed));
+  EXPECT_EQ(archive.get(difference), changed);
+}
+
 TEST_F(ArchiveTasks, DamageToAnyFileIsFoundAndLoadsNothing) {
   make_two_vdis();
   ASSERT_EQ(save("1"), 0);

@@ -41,6 +41,7 @@ class MemoryCluster {
   }
 
   std::function<void(const client::SdRequest&)> before_request;  // may throw, or send requests itself
+  bool old_release = false;
   client::ClusterReport status;
   client::UsagePage usage;  // apart from its entries
 
@@ -158,6 +159,23 @@ class MemoryCluster {
     old.name.clear();
     add_child(snapshot, request.name).attributes = old.attributes;
     return client::Success{};
+  }
+  void expect_supported() const {
+    if (old_release) throw NotSupported(exit_code::failed, "not supported");
+  }
+  Reply on(const client::VdiRemove& request) {
+    expect_supported();
+    return request.dry_run ? client::Success{} : on(client::VdiDelete{request.name});
+  }
+  Reply on(const client::GroupSnapshot& request) {
+    expect_supported();
+    for (const std::string& vdi : request.vdis) named(vdi);
+    for (const std::string& vdi : request.vdis) on(client::VdiSnapshot{vdi, request.tag});
+    return client::Success{};
+  }
+  Reply on(const client::GroupRollback& request) {
+    expect_supported();
+    return on(client::VdiRollback{request.vdis.at(0), request.tag});
   }
   Reply on(const client::VdiResize& request) {
     named(request.name).image.size = request.size;

@@ -80,6 +80,7 @@ Content write_save(Archive& archive, const Save& save) {
   json out = {{"time", save.time}, {"cluster", save.cluster}, {"added", save.added}, {"disks", json::array()}};
   for (const SavedDisk& disk : save.disks) out["disks"].push_back(as_json(disk));
   out["exact_sources"] = save.exact_sources;
+  if (!save.run.empty()) out["run"] = save.run;
   const std::string text = out.dump();
   if (!http::parse_json(text, save_limits))
     throw CommandError(exit_code::failed, "too many VDIs for one save; save them in several parts");
@@ -100,6 +101,7 @@ Save parse_save(std::string_view text, const std::string& name) {
     in.at("cluster").get_to(save.cluster);
     save.added = number_from(in, "added", UINT64_MAX);
     save.exact_sources = in.value("exact_sources", false);
+    save.run = in.value("run", "");
     std::set<std::string> names;
     for (const auto& disk : in.at("disks")) {
       save.disks.push_back(disk_from(disk));

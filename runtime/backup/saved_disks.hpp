@@ -45,6 +45,7 @@ struct Save {
   std::vector<SavedDisk> disks;  // each one after its base
   // False for saves by versions that compared sources without sizes: their contents may not be what the sources say.
   bool exact_sources = true;
+  std::string run;  // identifies the schedule and its run within the cluster; empty: saved by hand
 };
 
 // Those that read throw a CommandError if it makes no sense.

@@ -8,6 +8,34 @@
 
 namespace sd::backup {
 
+static int exit_code_for(client::SdError error) {
+  using client::SdError;
+  switch (error) {
+    case SdError::vdi_exist:
+    case SdError::oid_exist: return exit_code::exists;
+    case SdError::no_space:
+    case SdError::full_vdi: return exit_code::full;
+    case SdError::no_vdi:
+    case SdError::no_obj:
+    case SdError::no_tag:
+    case SdError::no_base_vdi:
+    case SdError::not_found: return exit_code::missing;
+    case SdError::wait_for_format: return exit_code::unformatted;
+    case SdError::again: return exit_code::not_now;
+    case SdError::vdi_locked: return exit_code::in_use;
+    case SdError::network_error:
+    case SdError::ver_mismatch:
+    case SdError::system_error: return exit_code::system;
+    default: return exit_code::failed;
+  }
+}
+
+void throw_rejection(client::SdError error, const std::string& message) {
+  if (error == client::SdError::eio) throw IoError(exit_code::failed, message);
+  if (error == client::SdError::no_support) throw NotSupported(exit_code::failed, message);
+  throw CommandError(exit_code_for(error), message);
+}
+
 std::string VdiClient::bytes(client::ResponseResult result) {
   if (auto* data = std::get_if<client::Data>(&result)) return std::move(data->bytes);
   throw invalid_reply();
@@ -73,6 +101,18 @@ client::VdiEntry take_snapshot(VdiClient& client, const std::string& vdi, const 
     if (snapshot.ready) return snapshot;
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
+}
+
+void delete_permanently(VdiClient& client, const std::string& vdi) try {
+  client.call(client::VdiRemove{vdi, true, 0});
+} catch (const NotSupported&) {
+  client.call(client::VdiDelete{vdi, true});
+}
+
+void roll_back_permanently(VdiClient& client, const std::string& vdi, const std::string& tag) try {
+  client.call_until_done(client::GroupRollback{{vdi}, tag, false, 0});
+} catch (const NotSupported&) {
+  client.call_until_done(client::VdiRollback{vdi, tag});
 }
 
 client::VdiTreePage whole_tree(VdiClient& client) {

@@ -56,6 +56,9 @@ class VdiClient {
   }
 };
 
+// For implementations of VdiClient: the exception for an error reply.
+[[noreturn]] void throw_rejection(client::SdError error, const std::string& message);
+
 std::string cluster_id(VdiClient& client);
 
 // Throws if there is none.
@@ -76,6 +79,9 @@ client::VdiTreePage whole_tree(VdiClient& client);  // the same, with what else 
 // Returns when the snapshot would survive a loss of power.
 client::VdiEntry take_snapshot(VdiClient& client, const std::string& vdi, const std::string& tag);
 std::map<std::string, std::string> attributes_of(VdiClient& client, const std::string& vdi);
+// These bypass the trash, as VdiDelete and VdiRollback do only for snapshots and hidden names.
+void delete_permanently(VdiClient& client, const std::string& vdi);
+void roll_back_permanently(VdiClient& client, const std::string& vdi, const std::string& tag);
 
 // As requests carry it; 0 and 0: not specified.
 struct RedundancyWish {

@@ -123,7 +123,7 @@ std::uint64_t restore_whole(const Context& context, VdiClient& client, BackupRea
     if (about.snapshot) keep_as_snapshot(client, name, *about.snapshot, reader);
     return bytes;
   } catch (const CommandError& error) {
-    if (is_still_there(client, vdi)) client.call(client::VdiDelete{name, true});
+    if (is_still_there(client, vdi)) delete_permanently(client, name);
     throw CommandError(error.code, fmt::format("{}; nothing was restored", error.what()));
   }
 }
@@ -212,7 +212,7 @@ std::uint64_t restore_rest(const Context& context, VdiClient& client, BackupRead
   try {
     if (reader.has_digest()) expect_digest(reader, digest);
   } catch (const CommandError& error) {
-    client.call(client::VdiDelete{unfinished.disk, true});  // resuming again would keep the wrong data
+    delete_permanently(client, unfinished.disk);  // resuming again would keep the wrong data
     throw CommandError(error.code, fmt::format("{}; nothing was restored", error.what()));
   }
   client.call(client::VdiRename{unfinished.disk, name});
@@ -263,7 +263,7 @@ std::uint64_t restore_changes(const Context& context, VdiClient& client, BackupR
     return bytes;
   } catch (const CommandError& error) {
     if (!is_still_there(client, vdi)) throw;  // another disk is not ours to roll back
-    client.call_until_done(client::VdiRollback{name, about.since->tag});
+    roll_back_permanently(client, name, about.since->tag);
     throw CommandError(error.code, fmt::format("{}; VDI '{}' is unchanged", error.what(), name));
   }
 }

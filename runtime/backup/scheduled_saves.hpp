@@ -1,0 +1,15 @@
+// The saves of schedules. Each records the cluster, schedule and run that made it, and only that run removes it. Both
+// functions may be repeated after a crash at any point. They install no signal handlers.
+#pragma once
+#include "core/client/protection_protocol.hpp"
+#include "runtime/backup/archive.hpp"
+#include "runtime/backup/context.hpp"
+
+namespace sd::backup {
+
+// The save is named as the run's tag, with a suffix if another save has that name.
+void save_run(const Context& context, VdiClient& client, Archive& archive, const client::BackupJob& job);
+// Also removes all contents that no save uses.
+void remove_run(VdiClient& client, Archive& archive, const client::BackupJob& job);
+
+}  // namespace sd::backup

@@ -1,0 +1,162 @@
+#include "runtime/backup_job/backup_runner.hpp"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+
+#include "core/backup/job_queue.hpp"
+#include "core/client/printable_text.hpp"
+#include "core/client/size_text.hpp"
+#include "runtime/backup/scheduled_saves.hpp"
+#include "runtime/bucket/archive_bucket.hpp"
+
+namespace sd::backup {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr const char* default_credentials = "s3";
+
+Time runner_time() { return static_cast<Time>(std::chrono::steady_clock::now().time_since_epoch() / 1ns); }
+
+void throw_if_stopped(const std::stop_token& stop) {
+  if (stop.stop_requested()) throw CommandError(exit_code::system, "stopped");
+}
+
+void sleep_unless_stopped(const std::stop_token& stop, std::chrono::milliseconds duration) {
+  std::mutex mutex;
+  std::unique_lock guard(mutex);
+  std::condition_variable_any().wait_for(guard, stop, duration, [] { return false; });
+}
+
+class JobClient final : public VdiClient {
+ public:
+  JobClient(runtime::ClusterClientOptions options, std::stop_token stop)
+      : cluster_(std::move(options)), stop_(std::move(stop)) {}
+  CommandError invalid_reply() const override { return {exit_code::system, cluster_.invalid_reply().message}; }
+
+ private:
+  // A job only reads and reports, so every request may be retried.
+  client::ResponseResult send(const client::SdRequest& request, std::string_view data, bool) override {
+    for (const Time deadline = runner_time() + seconds(30);; sleep_unless_stopped(stop_, 200ms)) {
+      throw_if_stopped(stop_);
+      auto reply = cluster_.call(request, data);
+      if (reply) return std::move(*reply);
+      const runtime::ClusterError& error = reply.error();
+      if (error.code && error.code != client::SdError::again) throw_rejection(*error.code, error.message);
+      if (runner_time() >= deadline) throw CommandError(exit_code::system, error.message);
+    }
+  }
+
+  runtime::ClusterClient cluster_;
+  const std::stop_token stop_;
+};
+
+class JobLoop {
+ public:
+  JobLoop(const BackupRunnerOptions& options, std::stop_token stop) : options_(options), stop_(std::move(stop)) {}
+
+  void run() {
+    while (!stop_.stop_requested())
+      if (!run_next()) sleep_unless_stopped(stop_, 500ms);
+  }
+
+ private:
+  bool run_next();
+  std::vector<client::BackupJob> offered_jobs();
+  JobOutcome attempt(const client::BackupJob& job);
+  void perform(const client::BackupJob& job);
+  Context job_context() const;
+
+  const BackupRunnerOptions& options_;
+  const std::stop_token stop_;
+  std::unique_ptr<JobClient> client_;  // null while there are no jobs
+  JobQueue queue_;
+};
+
+Context JobLoop::job_context() const {
+  Context context;
+  context.connect = [this] { return std::make_unique<JobClient>(options_.cluster, stop_); };
+  context.connect_to = [this](const client::NodeEntry& node) {
+    runtime::ClusterClientOptions other = options_.cluster;
+    other.nodes = {runtime::split_address(node.address, {}).value()};
+    other.reply_timeout_ms = other.connect_timeout_ms;
+    return std::make_unique<JobClient>(other, stop_);
+  };
+  context.progress = [](const char*, std::uint64_t) { return [](std::uint64_t) {}; };
+  context.warn = [this](const std::string& text) { options_.log.info(text); };
+  return context;
+}
+
+std::vector<client::BackupJob> JobLoop::offered_jobs() {
+  std::vector<client::BackupJob> jobs;
+  if (!options_.has_jobs()) {
+    client_.reset();
+    return jobs;
+  }
+  if (!client_) client_ = std::make_unique<JobClient>(options_.cluster, stop_);
+  for (client::NextBackupJobs request;;) {
+    const auto page = client_->report<client::BackupJobPage>(request);
+    jobs.insert(jobs.end(), page.entries.begin(), page.entries.end());
+    if (page.next <= request.first) return jobs;
+    request.first = page.next;
+  }
+}
+
+void JobLoop::perform(const client::BackupJob& job) {
+  const Context context = job_context();
+  const S3Url url = parse_s3_url(job.destination);
+  const S3Credentials keys =
+      read_s3_credentials(options_.remote_keys / (job.credentials.empty() ? default_credentials : job.credentials));
+  // A removal also creates the archive if need be: its run may never have been saved.
+  Archive archive(
+      open_archive_bucket({url, keys, [this] { throw_if_stopped(stop_); }, context.warn}, ArchivePurpose::saving));
+  if (job.removal) {
+    remove_run(*client_, archive, job);
+    options_.log.info(fmt::format("removed backup '{}' from {}", job.tag, url.text()));
+  } else {
+    save_run(context, *client_, archive, job);
+    options_.log.info(
+        fmt::format("saved backup '{}' to {}: {} uploaded", job.tag, url.text(), client::format_size(archive.added())));
+  }
+}
+
+JobOutcome JobLoop::attempt(const client::BackupJob& job) try {
+  perform(job);
+  return {};
+} catch (const CommandError& error) {
+  // An empty text would report success.
+  return {*error.what() != 0 ? client::printable(error.what()) : "failed", error.code == exit_code::not_now};
+} catch (const std::exception& error) {
+  return {"internal error: " + client::printable(error.what())};
+}
+
+// False: there is nothing to do now.
+bool JobLoop::run_next() try {
+  const std::vector<client::BackupJob> offered = offered_jobs();
+  const auto job = queue_.next(offered, runner_time());
+  if (!job) return false;
+  const JobOutcome outcome = attempt(*job);
+  throw_if_stopped(stop_);
+  const auto report = queue_.on_finished(*job, outcome, runner_time());
+  if (!report) return true;
+  if (!outcome.error.empty())
+    options_.log.warning(fmt::format("backup '{}' could not be {}, and will be retried: {}", job->tag,
+                                     job->removal ? "removed" : "saved", outcome.error));
+  client_->call(*report);
+  return true;
+} catch (const std::exception& error) {
+  // A job whose report was lost is offered again.
+  options_.log.debug(fmt::format("backup jobs are delayed: {}", error.what()));
+  return false;
+}
+
+}  // namespace
+
+BackupRunner::BackupRunner(BackupRunnerOptions options)
+    : thread_([own = std::move(options)](const std::stop_token& stop) { JobLoop(own, stop).run(); }) {}
+
+}  // namespace sd::backup
