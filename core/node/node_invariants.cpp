@@ -47,6 +47,10 @@ std::uint64_t NodeInvariants::durable_ticket(const Node& node) {
   return node.impl_->control.opened() ? raft::durable_ticket(node.impl_->control.raft()) : 0;
 }
 
+const raft::Raft* NodeInvariants::log_of(const Node& node) {
+  return node.impl_->control.ready() ? &node.impl_->control.raft() : nullptr;
+}
+
 bool NodeInvariants::serves(const Node& node, Vid vid) { return node.impl_->gateway->serves(vid); }
 
 void NodeInvariants::check(const Node& node) {

@@ -11,6 +11,10 @@
 
 namespace sd {
 
+namespace raft {
+class Raft;
+}
+
 class NodeInvariants {
  public:
   NodeInvariants();
@@ -23,7 +27,8 @@ class NodeInvariants {
   // For the durability checker: the stores that run in the node's own loop, and RaftLog::durable of its log.
   static void each_store(const Node& node, const std::function<void(std::uint8_t disk, const Store&)>& visit);
   static std::uint64_t durable_ticket(const Node& node);
-  static bool serves(const Node& node, Vid vid);  // see Gateway::serves
+  static const raft::Raft* log_of(const Node& node);  // null until it is loaded
+  static bool serves(const Node& node, Vid vid);      // see Gateway::serves
 
  private:
   struct Past;
