@@ -32,8 +32,8 @@ NodeId parse_node(std::string_view text) {
 }  // namespace
 
 std::string_view to_string(Role role) {
-  static constexpr std::array<std::string_view, role_count> names = {"unknown", "client", "monitor",
-                                                                     "admin",   "node",   "cluster"};
+  static constexpr std::array<std::string_view, role_count> names = {"unknown", "client",  "monitor", "admin",
+                                                                     "node",    "cluster", "mirror"};
   return names[static_cast<std::size_t>(role)];
 }
 
@@ -49,7 +49,7 @@ bool valid_name(std::string_view name) {
 }
 
 std::optional<Role> parse_role(std::string_view text) {
-  for (const Role role : {Role::client, Role::monitor, Role::admin, Role::node})
+  for (const Role role : {Role::client, Role::monitor, Role::admin, Role::node, Role::mirror})
     if (text == to_string(role)) return role;
   return {};
 }

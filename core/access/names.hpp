@@ -19,7 +19,7 @@ inline constexpr std::string_view name_rule = "a name has 1 to 64 letters, digit
 
 // Letters, digits, '.', '-' and '_': a name stands in files, URIs and logs as it is.
 bool valid_name(std::string_view name);
-// Of a role that keys are made for: "client", "monitor", "admin" or "node".
+// Of a role that keys are made for: "client", "monitor", "admin", "node" or "mirror".
 std::optional<Role> parse_role(std::string_view text);
 
 struct KeyName {

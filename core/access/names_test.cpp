@@ -24,7 +24,7 @@ TEST(KeyNames, AnythingElseIsNone) {
 }
 
 TEST(CertificateNames, AreReadAsTheyAreWritten) {
-  for (const Role role : {Role::client, Role::monitor, Role::admin, Role::node}) {
+  for (const Role role : {Role::client, Role::monitor, Role::admin, Role::node, Role::mirror}) {
     const NodeId node = role == Role::node ? 0x123456789abcdef : 0;
     const auto who = parse_certificate_name(certificate_name(role, "rack-1.example", node));
     ASSERT_TRUE(who) << to_string(role);

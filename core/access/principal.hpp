@@ -18,8 +18,9 @@ enum class Role : std::uint8_t {
   admin,    // does what an operator does
   node,     // is one member of the cluster
   cluster,  // holds the cluster key, which all nodes and operators share
+  mirror,   // is another cluster, and sends its mirrors to this one
 };
-inline constexpr std::size_t role_count = 6;
+inline constexpr std::size_t role_count = 7;
 std::string_view to_string(Role role);
 
 // A value that only the two ends of one channel know. What names it was said on that channel and on no other.

@@ -8,7 +8,8 @@
 namespace sd::access {
 namespace rules_test {
 
-constexpr std::array all_roles = {Role::unknown, Role::client, Role::monitor, Role::admin, Role::node, Role::cluster};
+constexpr std::array all_roles = {Role::unknown, Role::client,  Role::monitor, Role::admin,
+                                  Role::node,    Role::cluster, Role::mirror};
 static_assert(all_roles.size() == role_count);
 
 Principal principal(Role role, const std::string& name = "vm1") {
@@ -33,8 +34,10 @@ TEST(AccessRules, OperationsByRole) {
       {Role::admin, true, true, true, true},
       {Role::node, true, true, true, true},
       {Role::cluster, true, true, true, true},
+      {Role::mirror, false, false, false, false},
   }};
   for (const Row& row : table) {
+    EXPECT_EQ(may(row.role, Operation::mirror, false), row.administer || row.role == Role::mirror);
     EXPECT_EQ(may(row.role, Operation::observe, false), row.observe) << to_string(row.role);
     EXPECT_EQ(may(row.role, Operation::administer, false), row.administer) << to_string(row.role);
     EXPECT_EQ(may(row.role, Operation::observe, true), row.observe_plain) << to_string(row.role);
@@ -60,6 +63,7 @@ TEST(AccessRules, DisksByRole) {
       {Role::admin, write, write, write, write, write},
       {Role::node, write, write, write, write, write},
       {Role::cluster, write, write, write, write, write},
+      {Role::mirror, no, no, no, no, no},
   }};
   for (const Row& row : table) {
     const Principal who = principal(row.role);

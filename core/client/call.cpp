@@ -37,13 +37,13 @@ bool Call::usable() {
 const cluster::Vdi* Call::entry(Vid vid) {
   if (!usable()) return nullptr;
   const cluster::Vdi* vdi = backend.state().find(vid);
-  return vdi && vdi->frozen != 0 && !vdi->deleting ? vdi : live(vid);
+  return vdi && (vdi->frozen != 0 || is_staging(*vdi)) && !vdi->deleting ? vdi : live(vid);
 }
 
 const cluster::Vdi* Call::live(Vid vid) {
   if (!usable()) return nullptr;
   const cluster::Vdi* vdi = backend.state().find(vid);
-  if (vdi && vdi->is_disk()) return vdi;
+  if (vdi && vdi->is_disk() && !is_staging(*vdi)) return vdi;
   fail(SdError::no_vdi, "no VDI has number " + std::to_string(vid));
   return nullptr;
 }
@@ -60,7 +60,7 @@ const cluster::Vdi* Call::live(const std::string& name) {
 
 const cluster::Vdi* Call::changeable(const std::string& name) {
   const cluster::Vdi* vdi = live(name);
-  if (vdi && cluster::is_in_trash(vdi->name)) {
+  if (vdi && (cluster::is_in_trash(vdi->name) || is_staging(*vdi))) {
     refuses(cluster::change_objection(backend.state(), *vdi, cluster::Change::rename));
     return nullptr;
   }

@@ -1,4 +1,4 @@
-// The findings about mirrors.
+// The status of mirrors, and the findings that follow from it.
 #pragma once
 #include <vector>
 
@@ -7,6 +7,7 @@
 
 namespace sd::client {
 
-inline void add_mirror_findings(const cluster::State&, std::vector<Finding>&) {}
+MirrorEntry mirror_status(const cluster::State& state, const cluster::Mirror& mirror, std::uint64_t wall_s);
+void add_mirror_findings(const cluster::State& state, std::vector<Finding>& findings);
 
 }  // namespace sd::client

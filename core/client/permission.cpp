@@ -18,6 +18,7 @@ Need need_of(const SdRequest& request) {
   return request.visit([]<typename T>(const T& body) {
     Need need;
     if constexpr (only_observes<T> || requires { T::observes; }) need.operation = access::Operation::observe;
+    if constexpr (requires { T::from_peer; }) need.operation = access::Operation::mirror;
     if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList>) need.use = access::Use::read;
     if constexpr (among<T, VdiWrite, VdiDiscard>) need.use = access::Use::write;
     if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiWrite, VdiDiscard>)
@@ -30,6 +31,9 @@ std::string why_forbidden(const SdRequest& request, const access::Principal& who
   const bool plain = backend.takes_plain();
   const Need need = need_of(request);
   if (access::may(who.role, need.operation, plain)) return {};
+  if (who.role == access::Role::mirror) return access::to_string(who) + " may not do that: its key only sends mirrors";
+  if (need.operation == access::Operation::mirror)
+    return access::to_string(who) + " may not do that: a mirror key is required";
   if (need.disk) {
     const cluster::State& state = backend.state();
     const cluster::Vdi* vdi = state.find(std::string_view(*need.disk));

@@ -179,11 +179,9 @@ HeadPlan plan_head(std::span<const std::byte> so_far, std::size_t body_size) {
         }
         name = static_cast<std::size_t>(claimed);
         size += name + 8 + 1;
-      } else if constexpr (std::is_same_v<T, CreateAndWriteObj>) {
-        size += 8 + 8 + 1 + 1 + 4;
       } else {
-        static_assert(std::is_same_v<T, WriteObj>);
-        size += 8 + 4;
+        const T fixed{};
+        T::fields(fixed, [&]<WireInteger... Field>(const Field&...) { size += (sizeof(Field) + ... + 0); });
       }
       size += 8;  // the length of the data
       if (size > body_size) {

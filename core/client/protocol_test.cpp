@@ -66,6 +66,10 @@ struct Fill {
   void operator()(std::vector<T>& v) {
     (*this)(v.emplace_back());
   }
+  template <typename T>
+  void operator()(std::optional<T>& v) {
+    (*this)(v.emplace());
+  }
 };
 
 void for_each_request(BufferPool& pool, auto&& f) {

@@ -234,6 +234,12 @@ void Service::fail(StreamId stream, Session::Slot slot, SdError error, const std
     answer(stream, slot, Error{error}, effects);
 }
 
+void Service::continue_request(const Waiting& waiting, const Payload& data, Backend& backend, ServiceEffects& effects) {
+  const Open& open = sessions_.at(waiting.stream);
+  Call call{*this, backend, effects, waiting.stream, waiting.slot, open.session.header(waiting.slot), open.who};
+  waiting.then(call, data);
+}
+
 void Service::on_proposed(std::uint64_t ticket, const cluster::Result& result, Backend& backend,
                           ServiceEffects& effects) {
   auto node = proposals_.extract(ticket);
@@ -245,6 +251,8 @@ void Service::on_proposed(std::uint64_t ticket, const cluster::Result& result, B
       why = "no majority of the cluster can be reached; the request was cancelled and has no effect";
     if (result.status == Status::not_enough_nodes && !waiting.without_nodes.empty()) why = waiting.without_nodes;
     fail(waiting.stream, waiting.slot, to_error(result.status), waiting.what + ": " + why, effects);
+  } else if (waiting.then) {
+    continue_request(waiting, {}, backend, effects);
   } else if (waiting.answer == Waiting::Answer::vdi) {
     const cluster::Vdi* vdi = backend.state().find(result.vid);
     answer(waiting.stream, waiting.slot, VdiId{result.vid, 0, vdi ? vdi->copies : waiting.copies}, effects);
@@ -274,14 +282,9 @@ void Service::on_io(std::uint64_t ticket, Status status, Payload data, Backend& 
     }
     status = Status::busy;
   }
-  if (status == Status::ok && waiting.unshare) {
-    if (const std::uint64_t proposal = backend.propose(*waiting.unshare)) {
-      proposals_.emplace(proposal, std::move(waiting));
-      return;
-    }
-    status = Status::busy;
-  }
-  if (status == Status::ok) {
+  if (status == Status::ok && waiting.then) {
+    continue_request(waiting, data, backend, effects);
+  } else if (status == Status::ok) {
     answer_io(waiting, std::move(data), backend, effects);
   } else {
     std::string message = waiting.what + ": " + std::string(to_string(status));

@@ -106,6 +106,7 @@ class Service {
   // The connection has no key, and none is taken without: says so and ends it.
   bool turn_away(StreamId stream, Open& open, const std::optional<Session::Request>& request, const Backend& backend,
                  ServiceEffects& effects);
+  void continue_request(const Waiting& waiting, const Payload& data, Backend& backend, ServiceEffects& effects);
   void answer_io(const Waiting& waiting, Payload data, const Backend& backend, ServiceEffects& effects);
   void answer_sources(const Waiting& waiting, const Payload& data, const Backend& backend, ServiceEffects& effects);
   void answer_check(const Waiting& waiting, const Payload& data, ServiceEffects& effects);

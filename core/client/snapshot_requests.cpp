@@ -87,8 +87,7 @@ void SnapshotRequests::on(VdiFlatten& request) {
   Waiting waiting;
   waiting.what = "flatten VDI " + quoted(request.name);
   if (count == 0) return call_.propose(unshare, std::move(waiting));
-  call_.audit(waiting.what);
-  waiting.unshare = unshare;
+  waiting.then = [unshare, waiting](Call& call, const Payload&) { call.propose(unshare, waiting); };
   call_.io({IoRequest::Kind::adopt, vdi->vid, unshare.to, count, true, {}}, std::move(waiting));
 }
 

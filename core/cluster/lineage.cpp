@@ -101,7 +101,6 @@ void rename_references(State& state, const std::string& from, const std::string&
   if (to.empty()) std::erase_if(state.schedules, [&](const auto& each) { return each.second.policy.vdi == from; });
   for (auto& [name, schedule] : state.schedules)
     if (schedule.policy.vdi == from) schedule.policy.vdi = to;
-  rename_in_mirrors(state, from, to);
 }
 
 }  // namespace sd::cluster

@@ -45,7 +45,7 @@ void discard(State& state, std::uint64_t index, Vdi& vdi);
 void rename_entry(State& state, Vdi& entry, const std::string& name);
 // Of a VDI, its snapshots, and what refers to it.
 void rename_vdi(State& state, Vdi& vdi, const std::string& name);
-// Updates groups, schedules and mirrors. With an empty `to` the VDI is gone.
+// Updates groups and schedules. With an empty `to` the VDI is gone.
 void rename_references(State& state, const std::string& from, const std::string& to);
 // Clones the VDI into the trash, with its attributes. This freezes its entry. Calls next_identity.
 TrashItem& copy_to_trash(State& state, std::uint64_t index, const std::string& name, std::uint32_t keep_s);

@@ -410,7 +410,8 @@ std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& w
   if (!host_.state().formatted) return std::unexpected(Status::not_formatted);
   const cluster::Vdi* vdi = disk_of(name.vdi);
   // A client does not learn which names there are.
-  if (!vdi) return std::unexpected(who.role == access::Role::client ? Status::forbidden : Status::not_found);
+  const bool restricted = who.role == access::Role::client || who.role == access::Role::mirror;
+  if (!vdi || is_staging(*vdi)) return std::unexpected(restricted ? Status::forbidden : Status::not_found);
   const access::Use use = use_of(who, *vdi);
   if (use == access::Use::none) return std::unexpected(Status::forbidden);
   nbd::ExportInfo info;

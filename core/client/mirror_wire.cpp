@@ -1,0 +1,25 @@
+#include "core/client/mirror_wire.hpp"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+namespace sd::client {
+
+std::optional<MirrorPlace> place_in(const cluster::MirrorManifest& manifest, std::uint64_t object) {
+  for (std::size_t i = 0; i < manifest.vdis.size(); ++i) {
+    if (object < manifest.vdis[i].objects()) return MirrorPlace{i, object};
+    object -= manifest.vdis[i].objects();
+  }
+  return std::nullopt;
+}
+
+std::string mirror_digest(std::string_view bytes) {
+  const XXH128_hash_t hash = XXH3_128bits(bytes.data(), bytes.size());
+  std::string digest;
+  Writer writer(digest);
+  writer.u64(hash.low64);
+  writer.u64(hash.high64);
+  return digest;
+}
+
+}  // namespace sd::client

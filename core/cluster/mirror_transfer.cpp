@@ -1,0 +1,215 @@
+// A transfer at the secondary: its staging VDIs, and the switch to the new cut.
+#include <algorithm>
+#include <ranges>
+
+#include "core/base/sim_bug.hpp"
+#include "core/cluster/mirror_cuts.hpp"
+#include "core/cluster/perform.hpp"
+#include "core/cluster/vdi_name.hpp"
+
+namespace sd::cluster {
+
+namespace {
+
+std::vector<VdiName> names_in(const MirrorManifest& manifest) {
+  std::vector<VdiName> names;
+  names.reserve(manifest.vdis.size());
+  for (const MirroredVdi& vdi : manifest.vdis) names.push_back({vdi.name});
+  return names;
+}
+
+bool is_valid_description(const MirroredVdi& vdi) {
+  return vdi.size > 0 && vdi.size <= limits::max_vdi_size && vdi.size % limits::sector_size == 0 &&
+         std::ranges::all_of(vdi.acl.grants, access::valid_name, &access::Grant::client) &&
+         std::ranges::is_sorted(vdi.acl.grants, {}, &access::Grant::client) &&
+         std::ranges::none_of(vdi.attributes, [](const auto& each) { return each.first.text.empty(); });
+}
+
+Objection manifest_objection(const Mirror& mirror, const MirrorManifest& manifest) {
+  constexpr std::uint64_t max_serial = std::uint64_t{1} << 62;
+  if (manifest.serial == 0 || manifest.serial > max_serial || manifest.serial % 2 == mirror.next_serial % 2 ||
+      manifest.taken_s > max_wall_s || (!manifest.group.text.empty() && !valid_name(manifest.group.text)) ||
+      !std::ranges::all_of(manifest.vdis, is_valid_description))
+    return {Status::invalid, "the description of the snapshot is invalid"};
+  return member_names_objection(names_in(manifest));
+}
+
+// A copy keeps its redundancy. A new one gets the original's, or the default if there are too few zones for that.
+std::expected<Vdi, Status> redundancy_of_copy(const State& state, const MirroredVdi& original) {
+  const Vdi* copy = state.find(original.name);
+  if (copy && copy->successor != 0) copy = state.find(copy->successor);
+  const auto wanted = copy ? redundancy_for(state, copy->copies, copy->policy)
+                           : redundancy_for(state, original.copies, original.policy);
+  return wanted ? wanted : redundancy_for(state, 0, 0);
+}
+
+auto attributes_of_copy(const State& state, const Vdi& vdi) {
+  return std::ranges::subrange(state.attributes.lower_bound({vdi.known_as, {}}),
+                               state.attributes.lower_bound({vdi.known_as + 1, {}}));
+}
+
+// Checked before the first byte is sent, and again at the switch.
+Objection switch_objection(const State& state, const Mirror& mirror, const MirrorManifest& manifest) {
+  TableSpace needed{.entries = 2 * manifest.vdis.size()};
+  for (const MirroredVdi& vdi : manifest.vdis) {
+    const Vdi* copy = state.find(vdi.name);
+    if (copy && !has_member(mirror, vdi.name))
+      return {Status::exists,
+              "a VDI named " + in_quotes(vdi.name) + " already exists on the target; rename or delete it"};
+    if (!redundancy_of_copy(state, vdi))
+      return {Status::not_enough_nodes, "the target has too few zones for VDI " + in_quotes(vdi.name)};
+    const auto replaced = static_cast<std::size_t>(copy ? std::ranges::distance(attributes_of_copy(state, *copy)) : 0);
+    needed.attributes += vdi.attributes.size() - std::min(vdi.attributes.size(), replaced);
+    if (!copy && vdi.has_acl) ++needed.access_lists;
+  }
+  return table_objection(state, needed);
+}
+
+bool resumes_transfer(const MirrorManifest& next, const MirrorManifest& begun) {
+  const auto fits = [](const MirroredVdi& a, const MirroredVdi& b) {
+    return a.name == b.name && a.size == b.size && (a.incremental || !b.incremental);
+  };
+  return next.serial == begun.serial && next.base == begun.base && std::ranges::equal(next.vdis, begun.vdis, fits);
+}
+
+void add_staging_vdi(State& state, MirrorTransfer& transfer, std::size_t position) {
+  MirroredVdi& original = transfer.manifest.vdis[position];
+  const Vdi* base = original.incremental ? snapshot_in_cut(state, original.name, transfer.manifest.base) : nullptr;
+  original.incremental = base != nullptr;
+  next_identity(state);
+  Vdi vdi = *redundancy_of_copy(state, original);
+  vdi.name = transfer.staging_name(position);
+  vdi.vid = free_vid(state, vdi.name);
+  vdi.size = original.size;
+  vdi.created_index = transfer.index;
+  vdi.known_as = state.identity(transfer.index);
+  if (const Vdi* copy = state.find(original.name)) vdi.min_copies = copy->min_copies;
+  if (base) {
+    vdi.parent = base->vid;
+    vdi.inherited = std::min(base->size, vdi.size);
+  }
+  state.lookup.add(vdi);
+  state.vdis.emplace(vdi.vid, vdi);
+}
+
+// The staging VDI becomes a snapshot of the copy, and the copy is rolled back to it.
+void switch_copy(State& state, std::uint64_t index, const MirrorTransfer& transfer, std::size_t position) {
+  const MirroredVdi& original = transfer.manifest.vdis[position];
+  Vdi& snapshot = entry_named(state, transfer.staging_name(position));
+  next_identity(state);
+  freeze(state, index, snapshot, mirror_tag(transfer.manifest.serial));
+  rename_entry(state, snapshot, original.name);
+  snapshot.created_s = transfer.manifest.taken_s;
+  next_identity(state);
+  const bool is_new = !state.find(original.name);
+  const Vdi& copy = is_new ? add_clone(state, index, snapshot, original.name)
+                           : roll_back(state, index, entry_named(state, original.name), snapshot);
+  // Each cluster has its own client keys, so its operator maintains the list from here on.
+  if (is_new && original.has_acl) state.grants[copy.known_as] = original.acl;
+  const auto replaced = attributes_of_copy(state, copy);
+  state.attributes.erase(replaced.begin(), replaced.end());
+  for (const auto& [key, value] : original.attributes) state.attributes[{copy.known_as, key.text}] = value;
+}
+
+// A group of that name that is not the mirror's own is left alone.
+void copy_mirrored_group(State& state, Mirror& mirror, const std::string& name) {
+  const bool usable = state.groups.contains(name) ? name == mirror.vdis.name : state.groups.size() < max_groups;
+  mirror.vdis.name = usable ? name : std::string();
+  if (!mirror.vdis.name.empty()) state.groups[name] = mirror.vdis;
+}
+
+void switch_to_cut(State& state, std::uint64_t index, Mirror& mirror) {
+  const MirrorTransfer& transfer = mirror.transfer;
+  const MirrorManifest& manifest = transfer.manifest;
+  for (std::size_t i = 0; i < manifest.vdis.size(); ++i) switch_copy(state, index, transfer, i);
+  while (!mirror.cuts.empty()) drop_cut(state, index, mirror, 0);
+  const std::vector<VdiName> before = mirror.vdis.members;
+  set_members(state, index, mirror, names_in(manifest));
+  // If the trash refuses a former member, it stays as an ordinary VDI.
+  for (const auto& [name] : before)
+    if (!has_member(mirror, name))
+      perform(state, index,
+              TrashVdi{state.find(name)->disk(), false, std::max(state.trash.keep_s, default_trash_keep_s)});
+  copy_mirrored_group(state, mirror, manifest.group.text);
+
+  mirror.cuts.push_back({manifest.serial, {manifest.taken_s, transfer.since.uptime_ms}});
+  mirror.current = manifest.serial;
+  mirror.min_serial = manifest.serial + 1;
+  mirror.next_serial = std::max(mirror.next_serial, manifest.serial + 1);
+  mirror.last = transfer.progress;
+  ++mirror.transfers;
+  mirror.promotable = manifest.is_final && manifest.term == mirror.peer.term;
+  // The peer's demotion is complete, so its views of that term are outdated.
+  if (mirror.promotable) ++mirror.peer.term;
+  end_transfer(state, index, mirror);
+}
+
+}  // namespace
+
+std::uint64_t MirrorManifest::objects() const {
+  std::uint64_t sum = 0;
+  for (const MirroredVdi& vdi : vdis) sum += vdi.objects();
+  return sum;
+}
+
+Objection transfer_ended() { return {Status::stale, "the transfer was superseded"}; }
+
+void end_transfer(State& state, std::uint64_t index, Mirror& mirror) {
+  for (std::size_t i = 0; i < mirror.transfer.manifest.vdis.size(); ++i) {
+    const std::string name = mirror.transfer.staging_name(i);
+    discard(state, index, entry_named(state, name));
+    for (const Vid vid : snapshots_of(state, name)) discard(state, index, state.vdis.at(vid));
+  }
+  mirror.transfer = {};
+}
+
+Objection objection(const State& state, const BeginTransfer& begin) {
+  const MirrorManifest& manifest = begin.manifest;
+  const Mirror* mirror = find_mirror(state, manifest.mirror.text);
+  if (!mirror || mirror->id != manifest.id) return transfer_ended();
+  if (Objection no = key_objection(*mirror, begin.key.text)) return no;
+  if (mirror->sends()) return {Status::read_only, "the target was promoted"};
+  if (Objection no = manifest_objection(*mirror, manifest)) return no;
+  if (begin.ticket == 0 || manifest.term != mirror->peer.term || manifest.serial < mirror->min_serial ||
+      find_cut(*mirror, manifest.serial))
+    return transfer_ended();
+  return switch_objection(state, *mirror, manifest);
+}
+
+Result perform(State& state, std::uint64_t index, const BeginTransfer& begin) {
+  if (const Objection no = objection(state, begin)) return {no.status};
+  Mirror& mirror = state.mirrors.by_name.at(begin.manifest.mirror.text);
+  if (!resumes_transfer(begin.manifest, mirror.transfer.manifest)) {
+    end_transfer(state, index, mirror);
+    mirror.transfer = {0, index, state.clock, begin.manifest};
+    mirror.min_serial = begin.manifest.serial;
+    for (std::size_t i = 0; i < begin.manifest.vdis.size(); ++i) add_staging_vdi(state, mirror.transfer, i);
+  }
+  mirror.transfer.ticket = begin.ticket;
+  mirror.transfer.manifest.term = begin.manifest.term;
+  mirror.transfer.manifest.is_final = begin.manifest.is_final;
+  return {};
+}
+
+Objection objection(const State& state, const AdvanceTransfer& advance) {
+  const Mirror* mirror = find_mirror(state, advance.name.text);
+  if (!mirror || advance.ticket == 0 || mirror->transfer.ticket != advance.ticket) return transfer_ended();
+  const MirrorTransfer& transfer = mirror->transfer;
+  if (advance.progress.objects < transfer.progress.objects || advance.progress.objects > transfer.manifest.objects())
+    return {Status::invalid, "the progress of the transfer is out of range"};
+  for (std::size_t i = 0; i < transfer.manifest.vdis.size(); ++i)
+    if (Objection no = freeze_objection(*state.find(transfer.staging_name(i)))) return no;
+  return switch_objection(state, *mirror, transfer.manifest);
+}
+
+Result perform(State& state, std::uint64_t index, const AdvanceTransfer& advance) {
+  if (const Objection no = objection(state, advance)) return {no.status};
+  Mirror& mirror = state.mirrors.by_name.at(advance.name.text);
+  mirror.transfer.progress = advance.progress;
+  mirror.error.clear();
+  if (advance.progress.objects == mirror.transfer.manifest.objects() || SD_BUG(mirror_commits_early))
+    switch_to_cut(state, index, mirror);
+  return {};
+}
+
+}  // namespace sd::cluster
