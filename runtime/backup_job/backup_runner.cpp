@@ -39,15 +39,14 @@ class JobClient final : public VdiClient {
   CommandError invalid_reply() const override { return {exit_code::system, cluster_.invalid_reply().message}; }
 
  private:
-  // A job only reads and reports, so every request may be retried.
-  client::ResponseResult send(const client::SdRequest& request, std::string_view data, bool) override {
+  client::ResponseResult send(const client::SdRequest& request, std::string_view data, bool retry) override {
     for (const Time deadline = runner_time() + seconds(30);; sleep_unless_stopped(stop_, 200ms)) {
       throw_if_stopped(stop_);
       auto reply = cluster_.call(request, data);
       if (reply) return std::move(*reply);
       const runtime::ClusterError& error = reply.error();
       if (error.code && error.code != client::SdError::again) throw_rejection(*error.code, error.message);
-      if (runner_time() >= deadline) throw CommandError(exit_code::system, error.message);
+      if (!retry || runner_time() >= deadline) throw CommandError(exit_code::system, error.message);
     }
   }
 
@@ -73,7 +72,7 @@ class JobLoop {
 
   const BackupRunnerOptions& options_;
   const std::stop_token stop_;
-  std::unique_ptr<JobClient> client_;  // null while there are no jobs
+  JobClient client_{options_.cluster, stop_};
   JobQueue queue_;
 };
 
@@ -93,13 +92,8 @@ Context JobLoop::job_context() const {
 
 std::vector<client::BackupJob> JobLoop::offered_jobs() {
   std::vector<client::BackupJob> jobs;
-  if (!options_.has_jobs()) {
-    client_.reset();
-    return jobs;
-  }
-  if (!client_) client_ = std::make_unique<JobClient>(options_.cluster, stop_);
   for (client::NextBackupJobs request;;) {
-    const auto page = client_->report<client::BackupJobPage>(request);
+    const auto page = client_.report<client::BackupJobPage>(request);
     jobs.insert(jobs.end(), page.entries.begin(), page.entries.end());
     if (page.next <= request.first) return jobs;
     request.first = page.next;
@@ -115,10 +109,10 @@ void JobLoop::perform(const client::BackupJob& job) {
   Archive archive(
       open_archive_bucket({url, keys, [this] { throw_if_stopped(stop_); }, context.warn}, ArchivePurpose::saving));
   if (job.removal) {
-    remove_run(*client_, archive, job);
+    remove_run(client_, archive, job);
     options_.log.info(fmt::format("removed backup '{}' from {}", job.tag, url.text()));
   } else {
-    save_run(context, *client_, archive, job);
+    save_run(context, client_, archive, job);
     options_.log.info(
         fmt::format("saved backup '{}' to {}: {} uploaded", job.tag, url.text(), client::format_size(archive.added())));
   }
@@ -146,7 +140,7 @@ bool JobLoop::run_next() try {
   if (!outcome.error.empty())
     options_.log.warning(fmt::format("backup '{}' could not be {}, and will be retried: {}", job->tag,
                                      job->removal ? "removed" : "saved", outcome.error));
-  client_->call(*report);
+  client_.call_until_done(*report);
   return true;
 } catch (const std::exception& error) {
   // A job whose report was lost is offered again.
@@ -156,7 +150,6 @@ bool JobLoop::run_next() try {
 
 }  // namespace
 
-BackupRunner::BackupRunner(BackupRunnerOptions options)
-    : thread_([own = std::move(options)](const std::stop_token& stop) { JobLoop(own, stop).run(); }) {}
+void run_backup_jobs(const BackupRunnerOptions& options, const std::stop_token& stop) { JobLoop(options, stop).run(); }
 
 }  // namespace sd::backup
