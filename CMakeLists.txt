@@ -212,6 +212,7 @@ sd_folder(core_client core/client core_access core_base core_cluster core_host c
 sd_folder(core_http core/services/http core_base PkgConfig::ISAL OpenSSL::Crypto nlohmann_json::nlohmann_json)
 sd_folder(core_s3 core/services/s3 core_http core_nfs pugixml::pugixml nlohmann_json::nlohmann_json)
 sd_folder(core_swift core/services/swift core_http nlohmann_json::nlohmann_json)
+sd_folder(core_mirror core/mirror core_base core_client core_cluster)
 sd_folder(core_front core/front core_access core_base core_client core_cluster core_nbd core_vhost core_volume)
 sd_folder(core_node core/node core_access core_background core_base core_client core_cluster core_control core_disk core_disks core_front core_gateway core_member core_peer core_raft core_replication core_ring core_store core_vhost core_volume)
 sd_folder(core_monitor core/services/monitor core_base core_client core_node nlohmann_json::nlohmann_json)

@@ -47,15 +47,15 @@ std::optional<StagedObject> staged_object(Call& call, std::uint64_t ticket, std:
   const cluster::Mirror* mirror = mirror_with_ticket(call, ticket);
   if (!mirror) return std::nullopt;
   const cluster::MirrorTransfer& transfer = mirror->transfer;
-  const auto place = place_in(transfer.manifest, object);
-  if (!place || object < transfer.progress.objects) {
+  if (object >= transfer.manifest.objects() || object < transfer.progress.objects) {
     call.fail(SdError::invalid_parms, "the object is outside the rest of the transfer");
     return std::nullopt;
   }
-  const cluster::Vdi& vdi = *call.backend.state().find(transfer.staging_name(place->vdi));
-  StagedObject staged{vdi.vid, place->index * limits::object_size,
-                      static_cast<std::uint32_t>(cluster::bytes_in_object(vdi.size, place->index))};
-  staged.waiting.what = std::string(action) + " the copy of VDI " + quoted(transfer.manifest.vdis[place->vdi].name);
+  const MirrorPlace place = place_in(transfer.manifest, object);
+  const cluster::Vdi& vdi = *call.backend.state().find(transfer.staging_name(place.vdi));
+  StagedObject staged{vdi.vid, place.index * limits::object_size,
+                      static_cast<std::uint32_t>(cluster::bytes_in_object(vdi.size, place.index))};
+  staged.waiting.what = std::string(action) + " the copy of VDI " + quoted(transfer.manifest.vdis[place.vdi].name);
   return staged;
 }
 

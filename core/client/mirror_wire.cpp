@@ -5,12 +5,10 @@
 
 namespace sd::client {
 
-std::optional<MirrorPlace> place_in(const cluster::MirrorManifest& manifest, std::uint64_t object) {
-  for (std::size_t i = 0; i < manifest.vdis.size(); ++i) {
-    if (object < manifest.vdis[i].objects()) return MirrorPlace{i, object};
-    object -= manifest.vdis[i].objects();
-  }
-  return std::nullopt;
+MirrorPlace place_in(const cluster::MirrorManifest& manifest, std::uint64_t object) {
+  MirrorPlace place{0, object};
+  while (place.index >= manifest.vdis[place.vdi].objects()) place.index -= manifest.vdis[place.vdi++].objects();
+  return place;
 }
 
 std::string mirror_digest(std::string_view bytes) {

@@ -68,12 +68,12 @@ std::optional<Record> unpack(std::string_view bytes) {
   return record;
 }
 
-// Where an object of a transfer lies. Nothing if it is past the last VDI.
+// Where an object of a transfer lies. It must be below manifest.objects().
 struct MirrorPlace {
   std::size_t vdi = 0;
   std::uint64_t index = 0;  // in that VDI
 };
-std::optional<MirrorPlace> place_in(const cluster::MirrorManifest& manifest, std::uint64_t object);
+MirrorPlace place_in(const cluster::MirrorManifest& manifest, std::uint64_t object);
 
 // 128 bits of XXH3. It detects lost and damaged writes; TLS protects against tampering.
 std::string mirror_digest(std::string_view bytes);

@@ -1,0 +1,84 @@
+#include "core/mirror/round.hpp"
+
+#include <utility>
+
+namespace sd::mirror {
+
+Round::Round(const Options& options, const client::MirrorJob& job, History& history)
+    : options_(options), job_(job), history_(history) {
+  out_.push_back({Step::hello, client::MirrorHello{{client::pack(job.view)}}});
+  setup_bytes_ += out_.back().frame_size();
+}
+
+Queries Round::run(Time now) {
+  if (transfer_) transfer_->run(now, job_.view.policy.rate, out_);
+  return std::exchange(out_, {});
+}
+
+void Round::report(const cluster::MirrorView& peer) {
+  const cluster::ReportMirror command{{job_.view.name}, job_.view.id, job_.view.term, peer, error_};
+  out_.push_back({Step::report, client::MirrorReport{{client::pack(command)}}});
+}
+
+void Round::on_failure(Step step, const std::string& why) {
+  if (!error_.empty()) {
+    if (step == Step::report) outcome_ = Outcome::failed;
+    return;
+  }
+  error_ = why.substr(0, cluster::max_mirror_error);
+  transfer_.reset();
+  report({});
+}
+
+void Round::on_reply(Step step, std::uint64_t object, std::string bytes) {
+  if (!error_.empty()) return on_failure(step, error_);
+  bool valid = true;
+  if (step == Step::hello || step == Step::advance) {
+    valid = on_view(bytes);
+  } else if (step == Step::report) {
+    valid = on_plan(bytes);
+  } else if (step == Step::begin) {
+    valid = on_ticket(bytes);
+  } else if (transfer_) {
+    if (const std::string why = transfer_->on_reply(step, object, std::move(bytes)); !why.empty())
+      on_failure(step, why);
+  }
+  if (!valid) on_failure(step, "invalid reply; check the addresses of the remote and the releases of both clusters");
+}
+
+bool Round::on_view(std::string_view bytes) {
+  const auto view = client::unpack<cluster::MirrorView>(bytes);
+  if (view) report(*view);
+  return view.has_value();
+}
+
+bool Round::on_plan(std::string_view bytes) {
+  auto plan = client::unpack<client::MirrorPlan>(bytes);
+  if (!plan) return false;
+  if (job_.serial == 0 || plan->manifest.serial != job_.serial || plan->manifest.term != job_.view.term) {
+    outcome_ = Outcome::done;
+  } else if (!transfer_) {
+    plan_ = std::move(*plan);
+    out_.push_back({Step::begin, client::MirrorBegin{}, 0, client::pack(plan_.manifest)});
+    setup_bytes_ += out_.back().frame_size();
+  } else if (transfer_->finished()) {
+    on_failure(Step::report, "the target did not confirm the snapshot");
+  } else {
+    history_.failures = 0;
+    if (yielding_) outcome_ = Outcome::yielded;
+    transfer_->next_batch();
+  }
+  return true;
+}
+
+bool Round::on_ticket(std::string_view bytes) {
+  auto ticket = client::unpack<client::MirrorTicket>(bytes);
+  if (!ticket || ticket->progress.objects >= plan_.manifest.objects()) return false;
+  for (std::size_t i = 0; i < plan_.sources.size(); ++i)
+    if ((ticket->incremental >> i & 1) == 0) plan_.sources[i].base_size = 0;
+  ticket->progress.sent_bytes += setup_bytes_;
+  transfer_.emplace(options_, history_, std::move(plan_), *ticket);
+  return true;
+}
+
+}  // namespace sd::mirror
