@@ -1,0 +1,230 @@
+#include "runtime/bucket/archive_bucket.hpp"
+
+#include <gmock/gmock.h>
+
+#include "runtime/backup/archive_tasks.hpp"
+#include "runtime/backup/memory_cluster_test.hpp"
+#include "runtime/backup/scheduled_saves.hpp"
+#include "runtime/bucket/memory_bucket_test.hpp"
+
+namespace sd::backup {
+namespace archive_bucket_test {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using Result = MemoryBucket::Result;
+
+// Runs 1 to 3 have snapshots of a VDI that differ little, so their contents can be stored as differences.
+class BucketArchive : public MemoryClusterTest {
+ protected:
+  BucketArchive() {
+    create("v", 8192);
+    Random random(1);
+    std::string data(8192, '\0');
+    for (char& c : data) c = static_cast<char>(random.below(256));
+    for (const char* tag : {"1", "2", "3"}) {
+      write("v", 0, data.replace(0, 1, tag));
+      take_snapshot(vdis, "v", tag);
+    }
+  }
+  Archive open(ArchivePurpose purpose = ArchivePurpose::saving) {
+    return Archive(open_archive_bucket(bucket->access(), purpose));
+  }
+  client::BackupJob job(std::uint64_t run) const {
+    return {"s", schedule_id, run, false, std::to_string(run), run, {}, {}, {"v"}};
+  }
+  void save(std::uint64_t run) {
+    Archive archive = open();
+    save_run(context, vdis, archive, job(run));
+  }
+  void remove(std::uint64_t run) {
+    Archive archive = open();
+    remove_run(vdis, archive, job(run));
+  }
+  // Their names.
+  std::vector<std::string> verify_saves() {
+    const Archive archive = open(ArchivePurpose::reading);
+    for (const auto& [name, saved] : all_saves(archive))
+      EXPECT_EQ(archive.get(read_page(archive, saved.disks.at(0), 0).at(0).content),
+                image("v@" + name.substr(0, 1)).objects.at(0));
+    return archive.saves();
+  }
+  void let_locks_expire() { bucket->sleep_ms(2'500'000); }
+
+  // For each request of `first`: the process stops before that request reaches the server, its lock expires, `second`
+  // runs, and only then the request arrives.
+  void pause_everywhere(const std::function<void()>& first, const std::function<void()>& second,
+                        const std::function<void()>& verify) {
+    const auto initial = bucket->objects;
+    for (int at = 0;; ++at) {
+      SCOPED_TRACE(at);
+      bucket->objects = initial;
+      std::vector<std::pair<HttpRequest, std::string>> late;
+      bucket->network = [&, seen = 0](const HttpRequest& request) mutable -> Result {
+        if (seen++ < at) return bucket->serve(request);
+        late.emplace_back(request, request.body);
+        return std::unexpected(HttpFailure{"paused", true, false});
+      };
+      failure_of(first);
+      bucket->network = nullptr;
+      if (late.empty()) return;
+      let_locks_expire();
+      second();
+      for (auto& [request, body] : late) {
+        request.body = body;
+        if (request.headers.has("authorization")) resign(request);
+        bucket->serve(request);
+      }
+      ASSERT_EQ(failure_of(verify), "");
+    }
+  }
+  // Leases in this test outlast a signature in a header; real ones do not.
+  void resign(HttpRequest& request) {
+    for (const char* name : {"authorization", "x-amz-date", "x-amz-content-sha256"}) request.headers.remove(name);
+    sign_s3_request(request, {"key", "secret"}, bucket->region, bucket->monotonic_ms(), std::nullopt);
+  }
+
+  std::shared_ptr<MemoryBucket> bucket = std::make_shared<MemoryBucket>();
+  std::uint64_t schedule_id = 1;
+};
+
+class PausedWriter : public BucketArchive, public testing::WithParamInterface<MemoryBucket::Conditions> {
+ protected:
+  PausedWriter() { bucket->conditions = GetParam(); }
+};
+INSTANTIATE_TEST_SUITE_P(ConditionalWrites, PausedWriter,
+                         testing::Values(MemoryBucket::Conditions::honoured, MemoryBucket::Conditions::ignored,
+                                         MemoryBucket::Conditions::refused));
+
+TEST_P(PausedWriter, CannotDeleteWhatALaterSaveUses) {
+  save(1);
+  save(2);
+  remove(1);
+  pause_everywhere([&] { remove(2); }, [&] { save(2); }, [&] { EXPECT_THAT(verify_saves(), ElementsAre("2")); });
+}
+
+TEST_P(PausedWriter, CannotCommitAfterItsContentsWereCollected) {
+  save(1);
+  pause_everywhere([&] { save(2); }, [&] { remove(1); },
+                   [&] {
+                     verify_saves();
+                     save(2);
+                     EXPECT_THAT(verify_saves(), ElementsAre("2"));
+                   });
+}
+
+TEST_P(PausedWriter, CannotReplaceContentsByADifference) {
+  save(1);
+  const auto take_over = [&] {
+    remove(1);
+    save(2);
+    save(3);
+  };
+  pause_everywhere([&] { save(2); }, take_over, [&] { EXPECT_THAT(verify_saves(), ElementsAre("2", "3")); });
+}
+
+TEST_F(BucketArchive, AnInterruptedFirstSaveIsContinued) {
+  pause_everywhere([&] { save(1); }, [&] { save(1); }, [&] { EXPECT_THAT(verify_saves(), ElementsAre("1")); });
+}
+
+TEST_F(BucketArchive, ALostReplyAtAnyPointLosesAndLeavesNothing) {
+  for (int at = 0; at <= bucket->requests; ++at) {
+    SCOPED_TRACE(at);
+    bucket->objects.clear();
+    bucket->requests = 0;
+    bucket->network = [&](const HttpRequest& request) -> Result {
+      const HttpReply reply = bucket->serve(request);
+      return bucket->requests == at ? MemoryBucket::lost() : reply;
+    };
+    for (const unsigned run : {1, 2}) {
+      save(run);
+      let_locks_expire();
+    }
+    remove(1);
+    ASSERT_THAT(verify_saves(), ElementsAre("2"));
+    let_locks_expire();
+    remove(2);
+    for (const auto& [key, bytes] : bucket->objects) ASSERT_FALSE(key.starts_with("p/contents/"));
+  }
+}
+
+TEST_F(BucketArchive, TheNextWriterWaitsUntilAnUnansweredDeleteHasExpired) {
+  save(1);
+  HttpRequest late;
+  bucket->network = [&](const HttpRequest& request) -> Result {
+    if (!late.method.empty() || request.method != "DELETE") return bucket->serve(request);
+    late = request;
+    return MemoryBucket::lost();
+  };
+  remove(1);
+  bucket->sleep_ms(1'700'000);  // most of the lease
+  save(1);
+  EXPECT_EQ(bucket->serve(late).status, 403);
+}
+
+TEST_F(BucketArchive, OfTwoWritersThatStartTogetherOneWithdraws) {
+  save(1);
+  std::unique_ptr<ArchiveStorage> other;
+  bucket->network = [&, raced = false](const HttpRequest& request) mutable {
+    if (request.method == "PUT" && !std::exchange(raced, true))
+      other = open_archive_bucket(bucket->access(), ArchivePurpose::saving);
+    return bucket->serve(request);
+  };
+  EXPECT_THAT(
+      failure_of([&] { open_archive_bucket(bucket->access("s3+http://s3.invalid/b/p"), ArchivePurpose::removing); }),
+      HasSubstr("8: another process"));
+  other.reset();
+  for (const auto& [key, bytes] : bucket->objects) EXPECT_FALSE(key.starts_with("p/locks/"));
+}
+
+TEST_F(BucketArchive, NothingIsDeletedIfAListingOmitsWhatIsKnownToExist) {
+  save(1);
+  save(2);
+  const auto before = bucket->objects;
+  for (const char* folder : {"saves", "locks"}) {
+    bucket->network = [&](const HttpRequest& request) {
+      if (!request.query.contains(folder)) return bucket->serve(request);
+      return bucket->reply(200, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
+    };
+    EXPECT_THAT(failure_of([&] { remove(1); }), HasSubstr("listing"));
+    EXPECT_EQ(bucket->objects, before);
+  }
+}
+
+TEST_F(BucketArchive, ARunRemovesOnlyItsOwnSave) {
+  save(1);
+  bucket->objects["p/contents/notes"] = "foreign";
+  const auto before = bucket->objects;
+  for (const bool other_cluster : {false, true}) {
+    schedule_id = other_cluster ? 1 : 2;
+    cluster.status.uuid = other_cluster ? 1 : 0;
+    remove(1);
+    save(1);
+    save(1);
+    EXPECT_EQ(verify_saves().size(), 2u);
+    remove(1);
+    EXPECT_EQ(bucket->objects, before);
+  }
+}
+
+TEST_F(BucketArchive, ForeignObjectsAreNoArchive) {
+  bucket->objects["p/photo"] = "foreign";
+  EXPECT_THAT(failure_of([&] { save(1); }), HasSubstr("not empty"));
+  EXPECT_EQ(bucket->objects.size(), 1u);
+}
+
+TEST_F(BucketArchive, RequestsFollowTheChangesAndNotTheArchive) {
+  bucket->page_size = 1000;
+  vdis.call(client::VdiResize{"v", 50 * object_bytes});
+  for (unsigned i = 1; i < 50; ++i) write("v", i * object_bytes, std::to_string(i));
+  for (unsigned run = 10; run < 30; ++run) {
+    write("v", 0, std::to_string(run));
+    take_snapshot(vdis, "v", std::to_string(run));
+    bucket->requests = 0;
+    save(run);
+  }
+  EXPECT_LE(bucket->requests, 30);
+}
+
+}  // namespace archive_bucket_test
+}  // namespace sd::backup
