@@ -214,16 +214,18 @@ TEST_F(BucketArchive, ForeignObjectsAreNoArchive) {
 }
 
 TEST_F(BucketArchive, RequestsFollowTheChangesAndNotTheArchive) {
-  bucket->page_size = 1000;
-  vdis.call(client::VdiResize{"v", 50 * object_bytes});
-  for (unsigned i = 1; i < 50; ++i) write("v", i * object_bytes, std::to_string(i));
+  bucket->page_size = 20;
+  {
+    Archive archive = open();
+    for (unsigned i = 0; i < 100; ++i) archive.put(std::to_string(i));
+  }
   for (unsigned run = 10; run < 30; ++run) {
     write("v", 0, std::to_string(run));
     take_snapshot(vdis, "v", std::to_string(run));
     bucket->requests = 0;
     save(run);
   }
-  EXPECT_LE(bucket->requests, 30);
+  EXPECT_LE(bucket->requests, 28);
 }
 
 }  // namespace archive_bucket_test
