@@ -52,7 +52,7 @@ void AttachmentRequests::on(VdiAttach& request) {
   if (!vdi) return;
   const cluster::State& state = call_.backend.state();
   const NodeId self = call_.backend.status().id;
-  request.read_only = request.read_only || !vdi->is_disk();
+  request.read_only = request.read_only || !vdi->is_disk() || is_staging(*vdi);
   if (request.read_only && !request.holder.empty())
     return call_.fail(SdError::invalid_parms, "a read-only attachment takes no lock; leave out --holder");
   if (!request.read_only && is_internal_name(vdi->name))

@@ -88,7 +88,7 @@ void add_mirror_findings(const cluster::State& state, std::vector<Finding>& find
     };
     if (entry.split)
       add(Severity::error, "MIRROR_SPLIT_BRAIN",
-          "was promoted on both clusters, and transfers have stopped; run `dog mirror demote --discard` on the side "
+          "was promoted on both clusters, and transfers have stopped; run `dog mirror failback` on the side "
           "whose changes may go");
     else if (entry.lagging)
       add(Severity::warning, "MIRROR_LAG",

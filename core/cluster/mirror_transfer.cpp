@@ -113,6 +113,8 @@ void switch_copy(State& state, std::uint64_t index, const MirrorTransfer& transf
 
 // A group of that name that is not the mirror's own is left alone.
 void copy_mirrored_group(State& state, Mirror& mirror, const std::string& name) {
+  // The peer may have been unable to create the group.
+  if (name.empty() && wanted_members(state, mirror.vdis) == mirror.vdis.members) return;
   const bool usable = state.groups.contains(name) ? name == mirror.vdis.name : state.groups.size() < max_groups;
   mirror.vdis.name = usable ? name : std::string();
   if (!mirror.vdis.name.empty()) state.groups[name] = mirror.vdis;

@@ -36,8 +36,8 @@ Objection sending_objection(const State& state, const Mirror& mirror) {
   if (Objection no = primary_objection(mirror)) return no;
   const std::string name = "mirror " + in_quotes(mirror.name);
   if (mirror.split())
-    return {Status::invalid, "both sides of " + name +
-                                 " were promoted; run `dog mirror demote --discard` on the side whose changes may go"};
+    return {Status::invalid,
+            "both sides of " + name + " were promoted; run `dog mirror failback` on the side whose changes may go"};
   if (mirror.remote.name.empty())
     return {Status::invalid, name + " has no remote on this cluster; see `dog mirror set`"};
   if (mirror.paused) return {Status::invalid, name + " is paused"};
