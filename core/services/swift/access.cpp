@@ -34,6 +34,9 @@ std::expected<std::string, std::string> clean_list(std::string_view list, bool f
         if (host.starts_with('*') && host != "*") host = http::trim(host.substr(1));
         if (host.empty() || host == ".")
           return std::unexpected("No host/domain value after referrer designation in ACL: " + kept);
+        // Stored, such a host would be read back as a wildcard or a negation.
+        if (host.starts_with('-') || (host.starts_with('*') && host != "*"))
+          return std::unexpected("Invalid host/domain value after referrer designation in ACL: " + kept);
         kept = ".r:" + std::string(negated ? "-" : "") + std::string(host);
       }
       if (!known) return std::unexpected("Unknown designator " + mark + " in ACL: " + std::string(one));
