@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/client/cluster_view.hpp"
+#include "core/client/named_disks.hpp"
 #include "runtime/secure/keys.hpp"
 
 namespace sd::dog {
@@ -41,7 +42,8 @@ constexpr int connect_timeout_ms = 5000;
 // Whether it may leave something changed. Of those that only ask nothing can take effect late.
 bool changes(const client::SdRequest& request) {
   using namespace client;
-  return !request
+  return !only_asks(request) &&
+         !request
               .is<ClusterStatus, VdiList, VdiRead, NodeDetail, ClusterCheck, NodeRecovery, client::DiskUsers, VdiCheck,
                   VdiMap, VdiSources, VdiTree, VdiTrack, VdiAttributes, StoredObjects, DiskTraffic, DiskCacheHits,
                   GetLogLevel, NodeDisks, NodeDrives, EntryCheck, EntryTrack, DiskUserKeys, VdiHolders, DegradedVdis>();

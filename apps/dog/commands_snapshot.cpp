@@ -5,13 +5,16 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
+
 #include <thread>
 #include <vector>
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/internal_guard.hpp"
+#include "apps/dog/protection.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
+#include "core/cluster/time_text.hpp"
 #include "runtime/backup/changes.hpp"
 
 namespace sd::dog {
@@ -23,6 +26,13 @@ struct SnapshotArguments {
   std::string name, other, tag;
   bool force = false, dry_run = false;
   bool only_if_changed = false;
+  std::vector<std::string> more;
+  TrashChoice trash;
+  std::vector<std::string> all() const {
+    std::vector names{name};
+    names.insert(names.end(), more.begin(), more.end());
+    return names;
+  }
 };
 
 void print_made(const Options& options, Client& client, const std::string& name, const std::string& text) {
@@ -50,9 +60,8 @@ std::string same_as_now(const Options& options, Client& client, const std::strin
 }
 
 void snapshot(const Options& options, Client& client, const SnapshotArguments& arguments) {
-  expect_name(arguments.tag);
-  if (arguments.tag.starts_with('.'))
-    throw CommandError(exit_code::usage, "tags that begin with a dot are reserved for internal use");
+  if (!arguments.more.empty()) return snapshot_together(options, client, arguments.all(), arguments.tag);
+  expect_tag(arguments.tag);
   if (const std::string same = arguments.only_if_changed ? same_as_now(options, client, arguments.name) : "";
       !same.empty()) {
     print_made(options, client, same, fmt::format("Nothing has changed since '{}'; no snapshot was taken.", same));
@@ -70,6 +79,10 @@ void clone(const Options& options, Client& client, const SnapshotArguments& argu
 }
 
 void rollback(const Options& options, Client& client, const SnapshotArguments& arguments) {
+  if (!arguments.more.empty())
+    return roll_back_together(options, client, {arguments.all(), arguments.tag, arguments.force}, arguments.trash,
+                              arguments.dry_run);
+  const std::uint32_t keep_s = arguments.trash.keep_s(client, arguments.name);
   const auto snapshot = find_vdi(client, arguments.name + "@" + arguments.tag);
   expect_not_internal(client, arguments.name, arguments.force);
   if (!arguments.force) expect_unused(options, client, arguments.name);
@@ -78,12 +91,16 @@ void rollback(const Options& options, Client& client, const SnapshotArguments& a
                       fmt::format("VDI '{}' would lose all writes since the snapshot '{}'.",
                                   find_vdi(client, arguments.name).name, arguments.tag));
   const std::uint64_t size = find_vdi(client, arguments.name).size;
-  call_destructive(client, client::VdiRollback{arguments.name, arguments.tag}, arguments.force,
-                   client::VdiForceRollback{arguments.name, arguments.tag});
+  if (arguments.trash.is_explicit())
+    client.call(client::GroupRollback{{arguments.name}, arguments.tag, arguments.force, keep_s});
+  else
+    call_destructive(client, client::VdiRollback{arguments.name, arguments.tag}, arguments.force,
+                     client::VdiForceRollback{arguments.name, arguments.tag});
   print_made(options, client, arguments.name,
-             fmt::format("VDI '{}' was rolled back to '{}@{}'{}. Its clients must reconnect.", arguments.name,
+             fmt::format("VDI '{}' was rolled back to '{}@{}'{}. Its clients must reconnect.{}", arguments.name,
                          arguments.name, arguments.tag,
-                         size == snapshot.size ? "" : ", and to its size of " + client::format_size(snapshot.size)));
+                         size == snapshot.size ? "" : ", and to its size of " + client::format_size(snapshot.size),
+                         trash_note("the discarded data", keep_s)));
 }
 
 void rename(const Options& options, Client& client, const SnapshotArguments& arguments) {
@@ -102,7 +119,15 @@ std::string label(const VdiTreeNode& node) {
 // Only what has to do with the disk of that name. Without one, all but the disks of the system, as in `vdi list`.
 std::vector<VdiTreeNode> related(std::vector<VdiTreeNode> nodes, const std::string& name) {
   if (name.empty()) {
-    std::erase_if(nodes, [](const VdiTreeNode& node) { return node.name.starts_with('.'); });
+    // Those that others are based on stay, without a name.
+    std::map<std::uint32_t, std::uint32_t> unseen;  // with their parents
+    for (const VdiTreeNode& node : nodes) unseen[node.vid] = node.parent;
+    for (VdiTreeNode& node : nodes) {
+      if (node.name.starts_with('.')) node.name.clear();
+      if (node.name.empty()) continue;
+      for (auto at = unseen.extract(node.vid); at;) at = unseen.extract(at.mapped());
+    }
+    std::erase_if(nodes, [&](const VdiTreeNode& node) { return unseen.contains(node.vid); });
     return nodes;
   }
   std::map<std::uint32_t, const VdiTreeNode*> by_vid;
@@ -120,21 +145,22 @@ std::vector<VdiTreeNode> related(std::vector<VdiTreeNode> nodes, const std::stri
   return found;
 }
 
-json as_json(const std::vector<VdiTreeNode>& nodes) {
+json as_json(const std::vector<VdiTreeNode>& nodes, const Details& details) {
   json out = json::array();
   for (const VdiTreeNode& node : nodes)
     out.push_back({{"vid", node.vid},
                    {"parent", node.parent == 0 ? json() : json(node.parent)},
                    {"name", node.name.empty() ? json() : json(node.name)},
                    {"size", node.size},
-                   {"snapshot", node.snapshot}});
+                   {"snapshot", node.snapshot},
+                   {"created", time_json(details.created_s(node.vid))}});
   return out;
 }
 
 void tree(const Options& options, Client& client, const SnapshotArguments& arguments) {
   const auto nodes = related(vdi_tree(client), arguments.name);
   if (options.json) {
-    fmt::print("{}\n", as_json(nodes).dump(2));
+    fmt::print("{}\n", as_json(nodes, Details(client)).dump(2));
     return;
   }
   std::multimap<std::uint32_t, const VdiTreeNode*> children;
@@ -214,12 +240,17 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
     sub->add_option("-s,--snapshot", arguments->tag, "Tag of the snapshot")->required()->type_name("TAG");
   };
 
-  auto* snapshot_command = command("snapshot", "Create a snapshot of a VDI, also while it is in use");
+  auto* snapshot_command = command("snapshot", "Create a snapshot of one or more VDIs, also while they are in use");
   snapshot_command->footer(
-      examples({{"dog vdi snapshot vm1 -s monday", "copies no data; read it at nbd://HOST:10809/vm1@monday"}}));
+      examples({{"dog vdi snapshot vm1 -s monday", "copies no data; read it at nbd://HOST:10809/vm1@monday"},
+                {"dog vdi snapshot os data -s monday", "one crash-consistent cut across both"}}));
+  auto* more =
+      snapshot_command->add_option("more", arguments->more, "Other VDIs to include in the same cut")->type_name("NAME");
   tag(snapshot_command);
-  snapshot_command->add_flag("-R,--reduce-identical", arguments->only_if_changed,
-                             "Skip the snapshot if nothing has changed since the last one");
+  snapshot_command
+      ->add_flag("-R,--reduce-identical", arguments->only_if_changed,
+                 "Skip the snapshot if nothing has changed since the last one")
+      ->excludes(more);
   snapshot_command->callback([&options, &client, arguments] { snapshot(options, client, *arguments); });
 
   auto* clone_command = command("clone", "Create a copy-on-write clone of a VDI or snapshot");
@@ -234,7 +265,10 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
   auto* rollback_command = command("rollback", "Roll a VDI back to one of its snapshots");
   rollback_command->footer(
       examples({{"dog vdi rollback vm1 -s monday", "later writes are lost; all snapshots are kept"}}));
+  rollback_command->add_option("more", arguments->more, "Other VDIs of the same cut; all are rolled back, or none")
+      ->type_name("NAME");
   tag(rollback_command);
+  arguments->trash.add_options(*rollback_command);
   rollback_command->add_flag("-f,--force", arguments->force,
                              "Proceed even if the VDI is locked or in use; its clients get I/O errors");
   rollback_command->add_flag("-n,--dry-run", arguments->dry_run, "Show what would be done, and change nothing");

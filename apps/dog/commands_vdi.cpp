@@ -18,12 +18,14 @@
 #include "apps/dog/internal_guard.hpp"
 #include "apps/dog/min_copies.hpp"
 #include "apps/dog/progress.hpp"
+#include "apps/dog/protection.hpp"
 #include "apps/dog/space.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/internal_vdis.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
+#include "core/cluster/time_text.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "core/ec/policy.hpp"
 
@@ -33,8 +35,6 @@ namespace {
 
 struct VdiArguments {
   std::string name;
-  std::vector<std::string> names;
-  std::optional<std::string> tag;
   std::string size;
   unsigned copies = 0;
   std::optional<unsigned> min_copies;
@@ -124,31 +124,6 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   else
     fmt::print("Created VDI '{}': number {:06x}, {}, {}.\n", arguments.name, vdi->vdi_id, client::format_size(size),
                to_string(redundancy_of(made.copies, made.policy)));
-}
-
-// All of them, or none if one is not there or in use.
-void remove(const Options& options, Client& client, const VdiArguments& arguments) {
-  std::vector<std::string> names;
-  std::set<std::string> seen;
-  for (const std::string& name : arguments.names)
-    if (seen.insert(name).second) names.push_back(name);
-  if (arguments.tag) {
-    expect_name(*arguments.tag);  // an empty one must not come to mean the disk
-    for (std::string& name : names) name += "@" + *arguments.tag;
-  }
-  for (const std::string& name : names) {
-    if (!arguments.force || arguments.dry_run || names.size() > 1) find_vdi(client, name);
-    expect_not_internal(client, name, arguments.force);
-    if (!arguments.force) expect_unused(options, client, name);
-  }
-  json out = json::array();
-  for (const std::string& name : names) {
-    if (!arguments.dry_run) client.call(client::VdiDelete{name, arguments.force});
-    out.push_back({{"name", name}, {"deleted", !arguments.dry_run}});
-    if (!options.json)
-      fmt::print("{} VDI '{}'.\n", arguments.dry_run ? "Would delete" : "Deleted", client::printable(name));
-  }
-  if (options.json) fmt::print("{}\n", (out.size() == 1 ? out.front() : out).dump(2));
 }
 
 void resize(const Options& options, Client& client, const VdiArguments& arguments) {
@@ -247,6 +222,9 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     });
   const bool needs_space = !vdis.empty() && (!arguments.names_only || arguments.sort == "used");
   const auto used = needs_space ? used_space(options, client, vdis) : client::SpaceAccount{};
+  const Details details(client);
+  if (arguments.sort == "created")
+    std::ranges::sort(vdis, {}, [&](const auto& vdi) { return std::pair(details.of(vdi).created_s, vdi.taken); });
   if (arguments.sort == "size") std::ranges::stable_sort(vdis, std::greater(), &client::VdiEntry::size);
   if (arguments.sort == "used")
     std::ranges::stable_sort(vdis, std::greater(), [&](const auto& vdi) { return used.of(vdi).used; });
@@ -277,6 +255,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       add_used(out.back(), used.of(vdi));
       out.back()["in_use"] = users.contains(vdi.name);
       health.add_to(out.back(), vdi);
+      details.add_to(out.back(), vdi);
       out.back()["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
     }
     fmt::print("{}\n", out.dump(2));
@@ -295,6 +274,8 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
   std::vector<Table::Column> columns{{"NAME"},   {"SIZE", Align::right}, {"USED", Align::right}, {"REDUNDANCY"},
                                      {"NUMBER"}, {"SERVED BY"}};
   if (wide) columns.insert(columns.end(), {{"SHARED", Align::right}, {"CLIENTS"}});
+  const bool dated = options.output != "plain";
+  if (dated) columns.push_back({"CREATED"});
   const auto shared = shared_space(options, used, wide ? vdis : std::vector<client::VdiEntry>());
   Table table(columns);
   for (std::size_t i = 0; i < vdis.size(); ++i) {
@@ -307,6 +288,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
                                  {vdi.owner_address.empty() ? "-" : vdi.owner_address}};
     if (wide) row.push_back(known_size_cell(shared[i]));
     if (wide) row.push_back({users.contains(vdi.name) ? users[vdi.name] : "-"});
+    if (dated) row.push_back({cluster::time_text(details.of(vdi).created_s)});
     table.add(std::move(row));
   }
   print(options, table);
@@ -321,6 +303,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   const auto shared = shared_space(options, space, {&vdi, 1}).front();
   const auto users = users_of_disks(options, client, arguments.name);
   const MinCopies floor(client, arguments.name);
+  const Details details(client, arguments.name);
   const VdiHealth health(options, client);
   const auto pins = pinned_vdis(client);
   if (options.json) {
@@ -330,6 +313,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
     out["shared"] = shared ? json(*shared) : json();
     out["min_copies"] = floor.as_json();
     health.add_to(out, vdi);
+    details.add_to(out, vdi);
     out["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
     out["clients"] = json::array();
     for (const auto& user : users.users)
@@ -345,6 +329,9 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
              known_size_cell(shared).text, redundancy_text(vdi, effective),
              vdi.owner_address.empty() ? "no node yet" : client::printable(vdi.owner_address));
   fmt::print("Min copies: {}\n", floor.text());
+  fmt::print("Created:    {}\n", cluster::time_text(details.of(vdi).created_s));
+  if (details.of(vdi).is_protected) fmt::print("Protected:  from deletion\n");
+  if (details.of(vdi).read_only) fmt::print("Read-only:  yes\n");
   if (const std::string text = health.text(vdi); !text.empty()) fmt::print("Health:     {}\n", text);
   if (pins.contains(vdi.name)) fmt::print("Pinned to:  {}\n", client::printable(pins.at(vdi.name)));
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
@@ -480,20 +467,7 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
 
   add_move_command(*vdi, options, client);
 
-  auto* delete_command = vdi->add_subcommand("delete", "Delete VDIs and all their data")->alias("rm");
-  delete_command->add_option("names", arguments->names, "Names of VDIs")->required()->type_name("NAME");
-  delete_command->footer(examples({{"dog vdi delete vm1", "refused while clients are connected; snapshots are kept"},
-                                   {"dog vdi delete vm1 --force", "connected clients get I/O errors"},
-                                   {"dog vdi delete vm1@monday", "delete a snapshot; shared data is kept"}}));
-  delete_command->add_flag("--force", arguments->force, "Delete even if the VDI is locked or in use");
-  delete_command->add_flag("-y,--yes")->description("Ignored; this command never asks for confirmation");
-  delete_command
-      ->add_option_function<std::string>(
-          "-s,--snapshot", [arguments](const std::string& tag) { arguments->tag = tag; },
-          "Snapshot tag; same as NAME@TAG")
-      ->type_name("TAG");
-  delete_command->add_flag("-n,--dry-run", arguments->dry_run, "Show what would be done, and change nothing");
-  delete_command->callback([&options, &client, arguments] { remove(options, client, *arguments); });
+  add_delete_commands(*vdi, options, client);
   auto* list_command = vdi->add_subcommand("list", "List VDIs")->alias("ls");
   list_command->footer(examples({{"dog vdi list", "size, usage, redundancy and serving node"},
                                  {"dog -o wide vdi list --sort used", "largest first, with their clients"},
@@ -502,9 +476,9 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
       ->type_name("NAME");
   list_command->add_flag("-A,--all", arguments->all, "Include hidden VDIs, whose names begin with a dot");
   list_command->add_flag("-q,--quiet", arguments->names_only, "Print only the names, one per line");
-  list_command->add_option("--sort", arguments->sort, "Sort by name, size or used")
+  list_command->add_option("--sort", arguments->sort, "Sort by name, size, used or created (oldest first)")
       ->capture_default_str()
-      ->check(CLI::IsMember({"name", "size", "used"}))
+      ->check(CLI::IsMember({"name", "size", "used", "created"}))
       ->type_name("BY");
   list_command->callback([&options, &client, arguments] { list(options, client, *arguments); });
   auto* info_command = command("info", "Show details of a VDI");

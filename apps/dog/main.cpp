@@ -18,6 +18,7 @@
 #include "apps/dog/commands_mirror.hpp"
 #include "apps/dog/commands_sideline.hpp"
 #include "apps/dog/complete.hpp"
+#include "apps/dog/protection.hpp"
 #include "apps/dog/terminal.hpp"
 #include "apps/node_client/local_node.hpp"
 #include "apps/options/settings.hpp"
@@ -271,6 +272,9 @@ int run(int argc, char** argv) {
   add_data_commands(app, options, client);
   add_backup_commands(app, options, client);
   add_archive_commands(app, options, client);
+  add_group_commands(app, options, client);
+  add_schedule_commands(app, options, client);
+  add_trash_commands(app, options, client);
   add_mirror_commands(app, options, client);
   add_inside_commands(app, options, client);
   add_attach_commands(*app.get_subcommand("vdi"), options);

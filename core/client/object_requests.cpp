@@ -108,7 +108,7 @@ void ObjectRequests::read_inode(Oid oid, std::uint32_t offset, std::uint32_t len
   ReferenceInode inode;
   inode.name = vdi->name;
   inode.tag = vdi->tag;
-  inode.snap_ctime = vdi->frozen;  // no time is kept; clients take any but 0 for a snapshot
+  inode.snap_ctime = vdi->frozen;  // clients take any but 0 for a snapshot
   if (const cluster::Vdi* parent = call_.backend.state().find(vdi->parent); parent && parent->is_snapshot())
     inode.parent_vdi_id = parent->vid;
   inode.copy_policy = vdi->policy;

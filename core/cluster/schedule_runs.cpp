@@ -125,6 +125,7 @@ void start_run(State& state, std::uint64_t index, Schedule& schedule) {
   schedule.missed = is_active(schedule) ? schedule.times.missed(state.clock.wall_s) : 0;
   schedule.missed_in_all += schedule.missed;
   schedule.times.last = state.clock;
+  schedule.error.clear();
 }
 
 void prune_runs(State& state, std::uint64_t index, Schedule& schedule) {
