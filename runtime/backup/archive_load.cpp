@@ -2,6 +2,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
+#include <future>
 #include <map>
 #include <random>
 #include <ranges>
@@ -172,22 +174,32 @@ void Loading::write(const Step& step, const ProgressMeter& progress) {
   const auto contents = [&](const Content& content) {
     return content.exists() ? archive_.get(content) : std::string();
   };
+  const auto fetch = [&](const Difference& each) {
+    return std::tuple(each.index, contents(each.now), contents(each.before));
+  };
+  std::deque<std::future<decltype(fetch({}))>> in_flight;  // hides the latency of a bucket
   bool wrote = false;
+  const auto write_first = [&] {
+    auto [index, now, before] = in_flight.front().get();
+    in_flight.pop_front();
+    const std::uint64_t offset = index * object_size, length = std::min(object_size, disk.size - offset);
+    if (now.size() > length)
+      throw CommandError(exit_code::failed, "the archive is damaged: an object is larger than expected");
+    now.resize(length);
+    for (const Change& change : changes_of(now, before, limits::piece_size))
+      if (change.zeros)
+        writer.zeros(offset + change.begin, change.length);
+      else
+        writer.write(offset + change.begin, now.substr(change.begin, change.length));
+    progress(object_size);
+    wrote = true;
+  };
   for (std::uint64_t number = 0; number < disk.page_count(); ++number)
     for (const Difference& each : differences(archive_, step, number)) {
-      const std::uint64_t offset = each.index * object_size, length = std::min(object_size, disk.size - offset);
-      std::string now = contents(each.now);
-      if (now.size() > length)
-        throw CommandError(exit_code::failed, "the archive is damaged: an object is larger than expected");
-      now.resize(length);
-      for (const Change& change : changes_of(now, contents(each.before), limits::piece_size))
-        if (change.zeros)
-          writer.zeros(offset + change.begin, change.length);
-        else
-          writer.write(offset + change.begin, now.substr(change.begin, change.length));
-      progress(object_size);
-      wrote = true;
+      if (in_flight.size() == Workers::count) write_first();
+      in_flight.push_back(std::async(std::launch::async, fetch, each));
     }
+  while (!in_flight.empty()) write_first();
   if (wrote) writer.finish();
 }
 

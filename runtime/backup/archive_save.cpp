@@ -246,7 +246,12 @@ std::map<std::string, EarlierDisk> latest_of(const Archive& archive, const std::
   constexpr std::size_t enough = 1000;
   std::map<std::string, EarlierDisk> disks;
   for (const std::string& name : archive.saves() | std::views::reverse | std::views::take(enough)) {
-    const Save save = read_save(archive, name);
+    Save save;
+    try {
+      save = read_save(archive, name);
+    } catch (const CommandError& error) {
+      if (error.code != exit_code::failed) throw;  // a damaged save must not prevent all later ones
+    }
     for (const SavedDisk& disk : save.disks)
       if (save.cluster == cluster && std::ranges::count(vdis, disk.name) > 0)
         disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources});

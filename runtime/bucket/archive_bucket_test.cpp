@@ -207,6 +207,15 @@ TEST_F(BucketArchive, ARunRemovesOnlyItsOwnSave) {
   }
 }
 
+TEST_F(BucketArchive, ADamagedSaveStopsRemovalsButNotBackups) {
+  save(1);
+  bucket->objects["p/saves/9"] = "damaged";
+  save(2);
+  EXPECT_THAT(failure_of([&] { remove(1); }), HasSubstr("damaged"));
+  bucket->objects.erase("p/saves/9");
+  EXPECT_THAT(verify_saves(), ElementsAre("1", "2"));
+}
+
 TEST_F(BucketArchive, ForeignObjectsAreNoArchive) {
   bucket->objects["p/photo"] = "foreign";
   EXPECT_THAT(failure_of([&] { save(1); }), HasSubstr("not empty"));

@@ -85,6 +85,7 @@ std::set<std::string> BucketLock::other_locks() {
   const http::Moment before = client_.server_time();  // a lock may be renewed while it is being listed
   std::vector<std::string> listed;
   client_.list("locks/", max_lock_objects, [&](const S3Object& object) { listed.push_back(object.key); });
+  if (!names_.empty()) expect_held();
   if (!names_.empty() && std::ranges::count(listed, names_.back()) == 0)
     throw CommandError(exit_code::failed,
                        fmt::format("{} does not list an object that was just written; an archive needs an "

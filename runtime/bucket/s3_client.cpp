@@ -115,9 +115,9 @@ std::expected<HttpReply, S3Client::Failure> S3Client::attempt(const Operation& w
     if (what.fence && !reply.error().sent) --what.fence->unanswered;
     return std::unexpected(Failure{reply.error().message, reply.error().transient, exit_code::system});
   }
-  // The date of a cached reply is old.
-  if (const auto date = http::parse_http_date(reply->headers.get("date")); date > 0 && !reply->headers.has("age"))
-    clock_offset_ms_ = date.value_or(0) - reply->received_ms;
+  const bool cached = http::parse_number(reply->headers.get("age")).value_or(0) > 0;
+  if (const http::Moment date = http::parse_http_date(reply->headers.get("date")).value_or(0); date > 0 && !cached)
+    clock_offset_ms_ = date - reply->received_ms;
   const S3ErrorDocument error = parse_s3_error(reply->body);
   const bool accepted = what.accepts(*reply, error.code);
   if (accepted || !error.code.empty() || reply->status == 503 || reply->status == 429) reached_ = true;

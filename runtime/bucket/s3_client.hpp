@@ -31,7 +31,8 @@ class S3Client {
   // A client of the same bucket that is cancelled separately.
   S3Client(const S3Client& other, CancelCheck cancel);
 
-  // The first `max_bytes` of the object. Nothing if it does not exist.
+  // The first `max_bytes` of the object. Nothing if it does not exist. A body that begins with '<' counts as an
+  // error page.
   std::optional<std::string> get(const std::string& key, std::size_t max_bytes);
   void put(const std::string& key, std::string_view body, S3Fence* fence = nullptr);
   // With If-None-Match, which some servers ignore. After a lost reply, `exists` may refer to this call's own object.
