@@ -25,6 +25,8 @@ struct NodeMetrics {
   std::uint64_t members_sidelined = 0;                           // of those that are up
   std::vector<std::pair<std::string, ReplicaLatency>> replicas;  // status.replicas, with their addresses
   client::CheckReport findings;
+  std::vector<client::MirrorEntry> mirrors;
+  std::vector<client::ScheduleEntry> schedules;
 
   // Requests of clients, from when they were read to their answer.
   struct Requests {

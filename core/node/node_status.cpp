@@ -1,5 +1,7 @@
 #include "core/client/cluster_check.hpp"
 #include "core/client/cluster_view.hpp"
+#include "core/client/mirror_findings.hpp"
+#include "core/client/schedule_status.hpp"
 #include "core/node/node_impl.hpp"
 
 namespace sd {
@@ -116,6 +118,10 @@ NodeMetrics Node::Impl::metrics_at(Time now) const {
   for (const auto& [id, member] : cluster.members) m.members_sidelined += member.sidelined;
   for (const ReplicaLatency& each : m.status.replicas) m.replicas.emplace_back(control.name_of(each.id), each);
   m.findings = client::check_cluster(cluster, m.status, control.gone_members());
+  for (const auto& [name, mirror] : cluster.mirrors.by_name)
+    m.mirrors.push_back(client::mirror_status(cluster, mirror, fronts.wall_s()));
+  for (const auto& [name, schedule] : cluster.schedules)
+    m.schedules.push_back(client::describe_schedule(cluster, schedule));
   m.requests = fronts.counters.latencies();
   m.traffic = fronts.traffic();
   if (store) m.store = store->stats();

@@ -37,6 +37,20 @@ groups:
         annotations:
           summary: 'Node {{ $labels.subject }} has a failed, missing or refused data drive'
           description: '`dog cluster check` names the drive. Replace it, or dismiss it with `dog node md dismiss`.'
+      - alert: SheepdogMirrorLags
+        expr: min by (job, mirror) (sheepdog_mirror_lag_seconds) > max by (job, mirror) (sheepdog_mirror_max_lag_seconds)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} lags by {{ $value | humanizeDuration }}'
+          description: 'A failover would lose the writes of that time. `dog mirror status` gives the reason.'
+      - alert: SheepdogScheduleMissed
+        expr: max by (job, schedule) (sheepdog_schedule_missed_runs) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Schedule {{ $labels.schedule }} has missed a run'
+          description: '`dog schedule list` shows the reason and the last complete run.'
       - alert: SheepdogFillsUp
         expr: predict_linear(sheepdog_space_free_bytes[6h], 3 * 86400) < 0 and sheepdog_space_free_bytes < 0.3 * sheepdog_space_bytes
         for: 1h

@@ -7,6 +7,7 @@
 
 #include "core/base/redundancy.hpp"
 #include "core/client/drive_findings.hpp"
+#include "core/services/monitor/protection_status.hpp"
 
 namespace sd::monitor {
 
@@ -274,6 +275,8 @@ json ClusterStory::overview() const {
       {"size", space.size},
       {"free", space.free},
       {"recovery", std::move(recovery)},
+      {"mirrors", status_rows(look_.mirrors)},
+      {"schedules", status_rows(look_.schedules)},
       {"nodes", std::move(nodes)}};
   if (!past_.points.empty() && past_.points.back().time_ms == look_.time_ms) {
     const Point& p = past_.points.back();
@@ -340,8 +343,10 @@ std::span<const Metric<Look>> cluster_metrics() {
        [](const Look& l, Samples& s) { s.add(l.trouble.empty()); }},
       {"sheepdog_cluster_finding", gauge, "1 for each finding of `dog cluster check`",
        [](const Look& l, Samples& s) {
+         std::set<std::pair<Severity, std::string>> seen;  // two mirrors, one series
          for (const client::Finding& f : l.findings.findings)
-           s.add(1, {{"severity", text_of(f.severity)}, {"code", f.code}, {"subject", f.node}});
+           if (seen.emplace(f.severity, key_of(f)).second)
+             s.add(1, {{"severity", text_of(f.severity)}, {"code", f.code}, {"subject", f.node}});
        }},
       {"sheepdog_cluster_node_up", gauge, "1 if the node is up",
        [](const Look& l, Samples& s) {
@@ -374,6 +379,12 @@ std::span<const Metric<Look>> cluster_metrics() {
        [](const Look& l, Samples& s) { s.add(swept(l).all); }},
       {"sheepdog_cluster_sweep_done_objects", gauge, "Scanned objects with full redundancy",
        [](const Look& l, Samples& s) { s.add(swept(l).done); }},
+      {"sheepdog_cluster_mirror_lag_seconds", gauge, "Age of the secondary's snapshot",
+       [](const Look& l, Samples& s) { add_each(s, l.mirrors, &client::MirrorEntry::lag_s); }},
+      {"sheepdog_cluster_schedule_missed_runs", gauge, "Runs missed since the last one that was on time",
+       [](const Look& l, Samples& s) { add_each(s, l.schedules, &client::ScheduleEntry::missed); }},
+      {"sheepdog_cluster_schedule_last_success_seconds", gauge, "Start of the last complete run (Unix time); 0 if none",
+       [](const Look& l, Samples& s) { add_each(s, l.schedules, &client::ScheduleEntry::last_success_s); }},
   };
   return table;
 }

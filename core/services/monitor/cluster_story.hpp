@@ -38,6 +38,8 @@ struct Look {
   std::map<std::uint32_t, Redundancy> weak;       // effective redundancy, where it is below the requested one
   std::map<std::uint32_t, std::string> degraded;  // "2 of 3 copies", by vid
   client::CheckReport findings;
+  std::vector<client::MirrorEntry> mirrors;
+  std::vector<client::ScheduleEntry> schedules;
 };
 
 struct Point {

@@ -4,6 +4,8 @@
 #include <set>
 #include <tuple>
 
+#include "core/services/monitor/protection_status.hpp"
+
 namespace sd::monitor {
 
 namespace {
@@ -78,6 +80,24 @@ constexpr Metric<NodeMeasured> table[] = {
     {"sheepdog_disks", gauge, "VDIs", [](const M& m, S& s) { s.add(m.node.disks); }},
     {"sheepdog_disks_size_bytes", gauge, "Provisioned VDI size, before redundancy",
      [](const M& m, S& s) { s.add(m.node.disk_bytes); }},
+
+    // --- Mirrors and schedules
+    {"sheepdog_mirror_lag_seconds", gauge, "Age of the secondary's snapshot",
+ [](const M& m, S& s) { add_each(s, m.node.mirrors, &client::MirrorEntry::lag_s); }},
+    {"sheepdog_mirror_max_lag_seconds", gauge, "Limit set by `--max-lag`",
+ [](const M& m, S& s) { add_each(s, m.node.mirrors, &client::MirrorEntry::max_lag_s); }},
+    {"sheepdog_mirror_split_brain", gauge, "1 if both clusters were promoted",
+ [](const M& m, S& s) { add_each(s, m.node.mirrors, &client::MirrorEntry::split); }},
+    {"sheepdog_mirror_transfers_total", counter, "Completed transfers",
+ [](const M& m, S& s) { add_each(s, m.node.mirrors, &client::MirrorEntry::transfers); }},
+    {"sheepdog_mirror_last_sent_bytes", gauge, "Size of the last transfer",
+ [](const M& m, S& s) { add_each(s, m.node.mirrors, &client::MirrorEntry::sent_bytes); }},
+    {"sheepdog_schedule_missed_runs", gauge, "Runs missed since the last one that was on time",
+ [](const M& m, S& s) { add_each(s, m.node.schedules, &client::ScheduleEntry::missed); }},
+    {"sheepdog_schedule_misses_total", counter, "Runs missed since the schedule was created",
+ [](const M& m, S& s) { add_each(s, m.node.schedules, &client::ScheduleEntry::missed_in_all); }},
+    {"sheepdog_schedule_last_success_seconds", gauge, "Start of the last complete run (Unix time); 0 if none",
+ [](const M& m, S& s) { add_each(s, m.node.schedules, &client::ScheduleEntry::last_success_s); }},
 
     // --- Requests of clients
     {"sheepdog_request_seconds", histogram, "Client request latency",

@@ -102,6 +102,20 @@ void Follower::ask_for_space(const Look& look, const std::string& asked) {
   survey_pace_.end();
 }
 
+// A node without a leader would keep these requests waiting. One of an older release rejects them.
+void Follower::ask_for_protection(Look& look, const std::string& asked) {
+  if (look.cluster.leader == 0) return;
+  auto mirrors = ask<client::MirrorPage>(asked, client::MirrorList{});
+  if (!mirrors) return;
+  look.mirrors = std::move(mirrors->mirrors);
+  client::ScheduleList request;
+  while (const auto page = ask<client::SchedulePage>(asked, request)) {
+    look.schedules.insert(look.schedules.end(), page->entries.begin(), page->entries.end());
+    if (page->next <= request.first) break;
+    request.first = page->next;
+  }
+}
+
 // Adds the KEYS findings that no storage node reports: those of witnesses and of the monitor itself.
 void Follower::check_certificates(Look& look) {
   if (!keys_.keys()) return;
@@ -169,6 +183,7 @@ Look Follower::look() {
       return finding.code == "NODE_GONE" && std::ranges::any_of(look.nodes, answered);
     });
     ask_for_disks(look, asked);
+    ask_for_protection(look, asked);
   } else {
     look.trouble = "no node replies: " + problem_;
   }

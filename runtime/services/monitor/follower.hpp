@@ -40,6 +40,7 @@ class Follower {
   bool ask_any(Look& look, std::string& asked);
   void ask_for_disks(Look& look, const std::string& asked);
   void ask_for_space(const Look& look, const std::string& asked);
+  void ask_for_protection(Look& look, const std::string& asked);
   void check_certificates(Look& look);
 
   std::atomic<bool> ended_ = false;
