@@ -46,6 +46,13 @@ struct SecurityArguments {
   bool read_only = false, off = false, force = false;
 };
 
+std::string mirror_key_advice(const std::string& directory) {
+  return fmt::format(
+      "Copy {}/* to /etc/sheepdog/remote/REMOTE/ on every node of the other cluster,\n"
+      "readable only by the user of sheep. Its mirrors select the key with --remote REMOTE.",
+      directory);
+}
+
 // --- Shared keys
 
 void make_key(const Options& options, const std::string& path) {
@@ -109,6 +116,8 @@ void issue_from_key(const Options& options, const SecurityArguments& a, access::
                         "       -blockdev driver=nbd,tls-creds=tls0,...\n"
                         "libnbd: nbds://{2}@HOST/VDI?tls-psk-file={0}/keys.psk",
                         directory, a.name, name)
+      : role == access::Role::mirror
+          ? fmt::format("Created {} for mirror {}.\n{}", path, a.name, mirror_key_advice(directory))
           : fmt::format("Created {0} for {1}. Use it with: dog --cluster-key {0} cluster check", path,
                         access::to_string(access::Principal{role, a.name, 0, {}, {}})));
 }
@@ -130,9 +139,23 @@ void init(const Options& options, const SecurityArguments& a) {
                   a.path));
 }
 
+std::string certificate_advice(const secure::Issued& one, const std::string& directory, bool renewed) {
+  if (one.role == access::Role::mirror) return mirror_key_advice(directory);
+  const std::string copy = fmt::format("Copy {}/* to its host, ", directory);
+  if (renewed) return copy + "over the old files. Nodes and monitors reload them; restart or migrate guests.";
+  const std::string then = copy + "readable only by the user that needs them. Then:\n";
+  if (one.role == access::Role::node) return then + fmt::format("  sheep --tls-certificates {} ...", one.name);
+  if (one.role != access::Role::client) return then + fmt::format("  dog --tls-certificates {} cluster info", one.name);
+  return then + fmt::format(
+                    "  dog vdi acl VDI allow {0}\n"
+                    "  qemu ... -object tls-creds-x509,id=tls0,endpoint=client,dir={0}",
+                    one.name);
+}
+
 void issue(const Options& options, const SecurityArguments& a) {
   const auto role = access::parse_role(a.role);
-  if (!role) throw CommandError(exit_code::usage, a.role + " is not a role; use client, monitor, admin or node");
+  if (!role)
+    throw CommandError(exit_code::usage, a.role + " is not a role; use client, monitor, mirror, admin or node");
   if (!access::valid_name(a.name)) throw CommandError(exit_code::usage, std::string(access::name_rule));
   if (a.path.empty() && !options.cluster_key.empty()) return issue_from_key(options, a, *role);
   secure::Request request;
@@ -155,13 +178,6 @@ void issue(const Options& options, const SecurityArguments& a) {
   const std::string directory = must(authority.issue(request));
   const secure::Issued& one = authority.issued().back();
   const bool renewed = previous_id == one.node;
-  const std::string next = *role == access::Role::node ? fmt::format("  sheep --tls-certificates {} ...", one.name)
-                           : *role == access::Role::client
-                               ? fmt::format(
-                                     "  dog vdi acl VDI allow {0}\n"
-                                     "  qemu ... -object tls-creds-x509,id=tls0,endpoint=client,dir={0}",
-                                     one.name)
-                               : fmt::format("  dog --tls-certificates {} cluster info", one.name);
   say(options,
       {{"directory", directory},
        {"name", one.name},
@@ -169,11 +185,9 @@ void issue(const Options& options, const SecurityArguments& a) {
        {"id", id_text(one.node)},
        {"expires", secure::date_text(one.expires)},
        {"renewed", renewed}},
-      fmt::format("{} the certificate of {} {}{}, valid until {}.\nCopy {}/* to its host{}",
-                  renewed ? "Renewed" : "Issued", a.role, one.name,
-                  one.node != 0 ? " (id " + id_text(one.node) + ")" : "", secure::date_text(one.expires), directory,
-                  renewed ? ", over the old files. Nodes and monitors reload them; restart or migrate guests."
-                          : ", readable only by the user that needs them. Then:\n" + next));
+      fmt::format("{} the certificate of {} {}{}, valid until {}.\n{}", renewed ? "Renewed" : "Issued", a.role,
+                  one.name, one.node != 0 ? " (id " + id_text(one.node) + ")" : "", secure::date_text(one.expires),
+                  certificate_advice(one, directory, renewed)));
 }
 
 void revoke(const Options& options, const SecurityArguments& a) {
@@ -379,9 +393,11 @@ void add_security_commands(CLI::App& app, const Options& options, Client& client
                         {"dog security issue node rack1 --ca ca", "renew it; the id and addresses stay"},
                         {"dog security issue client vm1 --ca ca", "then: dog vdi acl VDI allow vm1"},
                         {"dog --cluster-key cluster.key security issue client vm1", "a derived key, without a CA"}}));
-  sub->add_option("ROLE", a->role, "node, admin (full access), monitor (status only) or client (VDIs that list it)")
+  sub->add_option("ROLE", a->role,
+                  "node, admin (full access), monitor (status only), client (VDIs that list it) or mirror (another "
+                  "cluster that sends mirrors to this one)")
       ->required()
-      ->check(CLI::IsMember({"node", "admin", "monitor", "client"}));
+      ->check(CLI::IsMember({"node", "admin", "monitor", "client", "mirror"}));
   sub->add_option("NAME", a->name, "Name of the holder; an existing name is renewed")->required();
   sub->add_option("--ca", a->path, "CA directory; without it, a key is derived from --cluster-key")->type_name("DIR");
   sub->add_option("--address", a->addresses,

@@ -139,6 +139,10 @@ void define(options::CommandLine& app, ServiceOptions& s) {
       .range(0, 65535);
   app.option("--metrics-bind", s.metrics_bind, "Address to listen on for metrics, which need no authentication")
       .show_default();
+  app.option("--remote-keys", s.remote_keys, "Directory with the keys for mirrors and for scheduled backups to S3")
+      .value_name("DIR")
+      .show_default()
+      .may_be_empty(options::Empty::nowhere);
 }
 
 void check(const options::CommandLine& app, const ServiceOptions& s, const NodePorts& node) {

@@ -22,6 +22,7 @@ struct ServiceOptions {
   std::string http_domain, http_log, http_tls, http_certificate, http_key;
   bool http_anonymous = false;
   std::uint32_t http_lifecycle_day_s = 86400;
+  std::string remote_keys = "/etc/sheepdog/remote";
 };
 
 // Where the node itself listens.

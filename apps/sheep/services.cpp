@@ -9,6 +9,9 @@
 #include <utility>
 
 #include "apps/sheep/listen_address.hpp"
+#include "core/cluster/state.hpp"
+#include "runtime/backup_job/backup_runner.hpp"
+#include "runtime/mirror/agent_driver.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::daemon {
@@ -56,6 +59,7 @@ std::expected<void, std::string> Services::add_to(LoopOptions& loop) {
   if (auto ok = add_vhost(loop); !ok) return ok;
   if (auto ok = add_metrics(loop); !ok) return ok;
   if (auto ok = add_http(loop); !ok) return ok;
+  add_jobs(loop);
   return add_nfs(loop);
 }
 
@@ -197,6 +201,22 @@ std::expected<void, std::string> Services::add_metrics(LoopOptions& loop) {
   if (auto listens = metrics_.listen(*at); !listens) return listens;
   on_start(loop, [this](const Log&, const Inspector& node) { metrics_.serve(node); });
   return {};
+}
+
+void Services::add_jobs(LoopOptions& loop) {
+  on_start(loop, [this, port = own_client_port(loop)](const Log& log, const Inspector& node) {
+    const mirror::DriverOptions agent{port, [node] { return node.trust().keys; }, options_.remote_keys, log};
+    mirrors_.emplace("mirrors", log, std::bind_front(mirror::run_agent, agent));
+    const backup::BackupRunnerOptions runner{
+        .cluster = {.nodes = {{address_text(port), port.port}}, .check_release = false},
+        .remote_keys = options_.remote_keys,
+        .log = log};
+    backups_.emplace("backups", log, std::bind_front(backup::run_backup_jobs, runner));
+  });
+  loop.watch = [this](const Node& node) {
+    if (mirrors_) mirrors_->set_wanted(node.runs_jobs() && cluster::has_mirror_jobs(node.state()));
+    if (backups_) backups_->set_wanted(node.runs_jobs() && cluster::has_backup_jobs(node.state()));
+  };
 }
 
 }  // namespace sd::daemon

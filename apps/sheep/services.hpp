@@ -1,4 +1,4 @@
-// Connects NBD, the S3 gateway, NFS and the metrics server to a node's event loop.
+// Connects NBD, the S3 gateway, NFS, the metrics server, mirrors and scheduled backups to a node's event loop.
 #pragma once
 #include <expected>
 #include <memory>
@@ -6,6 +6,7 @@
 #include <string>
 
 #include "apps/daemon/daemon.hpp"
+#include "apps/sheep/job_thread.hpp"
 #include "apps/sheep/service_options.hpp"
 #include "runtime/services/gateway/object_server.hpp"
 #include "runtime/services/monitor/node_server.hpp"
@@ -40,12 +41,14 @@ class Services {
   std::expected<void, std::string> add_http(runtime::LoopOptions& loop);
   std::expected<void, std::string> add_nfs(runtime::LoopOptions& loop);
   std::expected<void, std::string> add_metrics(runtime::LoopOptions& loop);
+  void add_jobs(runtime::LoopOptions& loop);
 
   const ServiceOptions& options_;
   const Arguments& node_;
   std::unique_ptr<http::ObjectServer> http_;
   std::unique_ptr<nfs::Server> nfs_;
   monitor::NodeServer metrics_;
+  std::optional<JobThread> mirrors_, backups_;
 };
 
 }  // namespace sd::daemon

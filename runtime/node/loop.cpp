@@ -577,6 +577,7 @@ void Loop::Impl::watch_space() {
   watch_joining();
   watch_keys();
   tell_manager();
+  if (options.watch) options.watch(node);
   space_timer.expires_after(space_interval);
   space_timer.async_wait([this](boost::system::error_code error) {
     if (!error) watch_space();

@@ -45,6 +45,8 @@ struct LoopOptions {
   std::shared_ptr<const secure::Keys> keys;  // ... and what was in them; null: the node has none
   // Called once, when everything listens: other services of this process begin then.
   std::function<void(const Log&, const Inspector&)> started;
+  // Called about once a second, on the loop's thread. It must not block.
+  std::function<void(const Node&)> watch;
 };
 
 inline constexpr int exit_gave_up = 3;

@@ -93,6 +93,7 @@ std::string renewal_advice(const Certificate& leaf, const std::string& authority
   const access::Principal& holder = *leaf.holder;
   const std::string target = !leaf.file.empty() ? std::filesystem::path(leaf.file).parent_path().string()
                              : holder.role == access::Role::monitor ? "the monitor"
+                             : holder.role == access::Role::mirror  ? "every node of the other cluster"
                                                                     : "the client and restart or migrate it";
   return fmt::format("{}, then copy {}/{}/* to {}",
                      run_on_authority(issue_command(holder, leaf.addresses, authority), authority),
