@@ -50,8 +50,7 @@ TEST(S3Urls, InvalidOnesAreRefusedWithoutBeingQuoted) {
 
 TEST(S3Keys, AreReadInTheUsualForms) {
   for (const std::string text :
-       {"[other]\naws_access_key_id=x\n[default]\n; secret = old\naws_access_key_id = K # new\naws_secret_access_key = "
-        "s/+=",
+       {"[other]\naccess=x\n[default]\n; secret = old\naws_access_key_id = K # new\nsecret_key = s/+=",
         "[remote]\r\ntype = s3\r\naccess_key_id = K\r\nsecret_access_key = s/+=\r\n",
         "export AWS_ACCESS_KEY_ID='K'\nexport AWS_SECRET_ACCESS_KEY=\"s/+=\"\n",
         "$Env:AWS_ACCESS_KEY_ID=\"K\"\n$Env:AWS_SECRET_ACCESS_KEY=\"s/+=\"\n", "Access key: K\nSecret key: s/+=\n",
