@@ -100,7 +100,7 @@ void MirrorCommands::remove() {
 // --- Transfers and roles
 
 void MirrorCommands::sync() {
-  const std::uint64_t wanted = read_mirror(client, name).next_serial;
+  const std::uint64_t wanted = read_mirror_expecting(options, client, name, false).next_serial;
   client.call(client::MirrorSync{name, restart});
   if (no_wait) return report(read_mirror(client, name), fmt::format("Requested a transfer of mirror '{}'.", name));
   const MirrorEntry mirror = await_mirror(options, client, name, "Transfers continue once the cause is fixed",
@@ -115,7 +115,7 @@ void MirrorCommands::expect_unused_vdis(const MirrorEntry& mirror) {
 }
 
 void MirrorCommands::demote() {
-  const MirrorEntry before = read_mirror(client, name);
+  const MirrorEntry before = read_mirror_expecting(options, client, name, false);
   if (before.role == "secondary")
     return report(before, fmt::format("This cluster is already the secondary of mirror '{}'.", name));
   expect_unused_vdis(before);
@@ -148,7 +148,7 @@ void MirrorCommands::promote() {
 }
 
 void MirrorCommands::failback() {
-  const MirrorEntry before = read_mirror(client, name);
+  const MirrorEntry before = force ? read_mirror(client, name) : read_mirror_expecting(options, client, name, true);
   const std::string next =
       "To move back, run `dog mirror demote` on the other cluster, then `dog mirror promote` here.";
   if (before.role == "secondary")

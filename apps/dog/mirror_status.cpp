@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <thread>
@@ -42,6 +43,20 @@ MirrorEntry read_mirror(Client& client, const std::string& name) {
   const auto page = client.report_until_done<client::MirrorPage>(client::MirrorList{name});
   if (page.mirrors.size() != 1) throw client.invalid_reply();
   return page.mirrors.front();
+}
+
+MirrorEntry read_mirror_expecting(const Options& options, Client& client, const std::string& name, bool split) {
+  constexpr int max_wait_s = 15;  // above the agent's heartbeat and backoff
+  const auto deadline =
+      std::chrono::steady_clock::now() + std::chrono::seconds(std::min(options.timeout_s, max_wait_s));
+  for (bool first = true;; first = false) {
+    MirrorEntry mirror = read_mirror(client, name);
+    if (mirror.split == split || mirror.role == "secondary" || mirror.remote.empty() ||
+        std::chrono::steady_clock::now() >= deadline)
+      return mirror;
+    if (first && !options.json) fmt::print(stderr, "Checking the role of the other cluster ...\n");
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
 }
 
 json mirror_json(const MirrorEntry& mirror) {
@@ -136,7 +151,8 @@ MirrorEntry await_mirror(const Options& options, Client& client, const std::stri
       throw CommandError(exit_code::failed,
                          fmt::format("mirror '{}' makes no progress: {}\n{}", name, problem, advice));
     if (mirror.done_objects < before.done_objects || !problem.empty()) progress.reset();
-    if (!problem.empty() && problem != before.error) fmt::print(stderr, "Retrying: {}\n", client::printable(problem));
+    if (!problem.empty() && problem != before.error && !options.json)
+      fmt::print(stderr, "Retrying: {}\n", client::printable(problem));
     if (mirror.done_objects > before.done_objects) {
       const std::uint64_t shown = progress ? before.done_objects : 0;
       if (!progress) progress.emplace("Syncing " + client::printable(name), mirror.total_objects * limits::object_size);

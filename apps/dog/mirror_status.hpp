@@ -8,6 +8,9 @@
 namespace sd::dog {
 
 client::MirrorEntry read_mirror(Client& client, const std::string& name);
+// A cluster learns that a split brain has begun or ended only at its next contact. This waits about that long for the
+// expected state, and returns the latest.
+client::MirrorEntry read_mirror_expecting(const Options& options, Client& client, const std::string& name, bool split);
 json mirror_json(const client::MirrorEntry& mirror);
 void list_mirrors(const Options& options, Client& client);
 void show_mirror(const Options& options, Client& client, const std::string& name);
