@@ -41,21 +41,51 @@ vhost-user_verify() { wait_until 30 'the attachment to release its lock' unlocke
 
 backups_setup() {
   start_site 3
-  for address in 10.1.0.{1..3}; do start_remote "$address"; done
-  format 10.1.0.1 3
   fill_vdi web1
-  fill_vdi db
   qemu-img convert -f raw -O qcow2 web1.data debian.qcow2
-}
-backups_before_replicate_to_a_second_site_2() {
-  head -c 9M /dev/urandom >db.data
-  dog vdi write db <db.data
 }
 backups_verify() {
   vdi_equals copy web1.data
   vdi_equals old-web1 web1.data
-  vdi_equals db-live db.data -a 10.1.0.1
   cmp debian.raw web1.data
+}
+
+use_cluster_key() { export SHEEPDOG_CLUSTER_KEY=$PWD/$1 SHEEPDOG_SHEEP_CLUSTER_KEY=$PWD/$1; }
+add_backup_user() { dog -a 10.1.0.1 --json http user add backup >s3.credentials; }
+protection_setup() {
+  dog security key west.key
+  dog security key east.key
+  use_cluster_key west.key
+  SHEEPDOG_SHEEP_HTTP_PORT=8000 SHEEPDOG_SHEEP_HTTP_TLS=off start_remote 10.1.0.1
+  for address in 10.1.0.{2,3}; do start_remote "$address"; done
+  format 10.1.0.1 3
+  wait_until 60 "the S3 gateway" add_backup_user
+  dog -a 10.1.0.1 bucket create backup --owner backup
+  use_cluster_key east.key
+  start_site 3
+  fill_vdi shop-os
+  fill_vdi shop-db
+}
+protection_before_fail_over_1() {
+  for node in sheep 10.0.0.{2,3}; do crash_daemon "$node"; done
+}
+protection_before_fail_back_1() {
+  west vdi read shop-db | cmp - shop-db.data
+  systemctl start sheep
+  for address in 10.0.0.{2,3}; do start_remote "$address"; done
+  wait_until 60 "two primaries" json_holds '.state == "split-brain"' mirror status shop
+}
+protection_before_switch_over_1() {
+  head -c 9M /dev/urandom >newer.data
+  west vdi write shop-db <newer.data
+}
+protection_verify() {
+  for vdi in shop-os test-os restored-shop-os; do vdi_equals $vdi shop-os.data; done
+  for vdi in test-db shop-db-before; do vdi_equals $vdi shop-db.data; done
+  for vdi in shop-db restored-shop-db; do vdi_equals $vdi newer.data; done
+  json_holds '.role == "primary"' mirror status shop
+  json_holds 'length == 2 and all(.kept > 0)' schedule list
+  json_holds '.protected' vdi info shop-db
 }
 
 configuration_setup() { start_site 3; }
