@@ -72,6 +72,11 @@ void NodeMachine::jump_clock(Time ahead) {
   if (node_ && paused_until_ <= now()) schedule_tick();
 }
 
+void NodeMachine::set_wall_clock(Time since_1970) {
+  wall_offset_ = since_1970 - now();
+  if (node_) node_->set_wall_clock(local_time(), since_1970);
+}
+
 void NodeMachine::start() {
   if (node_) return;
   ++incarnation_;
@@ -86,6 +91,7 @@ void NodeMachine::start() {
   world_.trace(name_, "starts, incarnation " + std::to_string(incarnation_) + ", can do level " +
                           std::to_string(options_.levels.newest));
   node_ = std::make_unique<Node>(options_, world_.pool, random_seed);
+  if (wall_offset_ != 0) set_wall_clock(wall_clock());
   invariants_ = {};
   if (world_.evil && world_.evil->node() == id_)
     liar_ = std::make_unique<Liar>(*world_.evil, world_.decisions, world_.pool, *node_);
@@ -435,6 +441,7 @@ void NodeMachine::after_call(unsigned kind, bool reached_machines) {
 
 void NodeMachine::after_step(unsigned kind) {
   note_step(kind);
+  if (world_.watcher) world_.watcher->on_step(*this);
   perform();
   settle_data_plane();
   if (!node_) return;

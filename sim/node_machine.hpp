@@ -40,6 +40,8 @@ class NodeMachine final : public Host {
   void stop();                       // cleanly; `running` ends by itself
   void set_drift(std::int64_t ppm);  // counted from now; clocks never go back
   void jump_clock(Time ahead);
+  void set_wall_clock(Time since_1970);  // without this call the node has none
+  Time wall_clock() const { return wall_offset_ + now(); }
   void wipe();  // a new disk; the process must not run
   void lose_disk(std::uint8_t disk);
   // FileId::disk of those that its process uses, or did last.
@@ -183,7 +185,7 @@ class NodeMachine final : public Host {
   std::uint64_t nonce_ = 0;
   std::vector<DiskDone> held_;  // completed while the process was paused
   std::uint32_t incarnation_ = 0;
-  Time clock_offset_ = 0;
+  Time clock_offset_ = 0, wall_offset_ = 0;
   std::int64_t drift_ppm_ = 0;
   Time tick_at_ = never;
   Time paused_until_ = 0;

@@ -200,6 +200,7 @@ void World::fail(Violation::Class kind, const std::string& what) {
 void World::all_lost_power() {
   for (auto& model : models) model->power_lost();
   for (auto& [model, blocks] : allocated) blocks.on_power_lost();
+  if (watcher) watcher->on_all_lost_power();
 }
 
 void World::member_died() {

@@ -43,6 +43,14 @@ class TraceSink : public MessageSink {
   void message(MachineId, MachineId, Time, Time, std::size_t) override {}
 };
 
+// Checks a world from outside. It is called in the middle of a step, so it must not call nodes or the network.
+class Watcher {
+ public:
+  virtual ~Watcher() = default;
+  virtual void on_step(const NodeMachine& machine) = 0;  // before the effects are performed
+  virtual void on_all_lost_power() = 0;
+};
+
 // The exit codes of the simulator.
 enum class Outcome : int {
   ok = 0,
@@ -62,8 +70,9 @@ struct Report {
   std::uint64_t hash = 0, steps = 0;
   Time simulated = 0;
   std::uint64_t operations = 0, errors = 0, checked_sectors = 0, faults = 0, restarts = 0, inconclusive = 0;
-  Probes probes;                  // rare paths that it came by (core/base/sim_probe.hpp)
-  std::vector<TraceStep> hashes;  // after each step, if asked for
+  Probes probes;                           // rare paths that it came by (core/base/sim_probe.hpp)
+  std::vector<TraceStep> hashes;           // after each step, if asked for
+  std::vector<std::uint64_t> counts = {};  // of a run with two clusters: see sim/protection/counts.hpp
 };
 
 class World {
@@ -133,6 +142,7 @@ class World {
   std::unique_ptr<Endurance> endurance;  // if a fault persists
   std::unique_ptr<Faults> faults;
   std::unique_ptr<Checkers> checkers;
+  Watcher* watcher = nullptr;
 
  private:
   enum class Phase : std::uint8_t {

@@ -17,6 +17,7 @@
 #include <sstream>
 
 #include "core/base/sim_bug.hpp"
+#include "sim/protection/run.hpp"
 
 namespace sd::sim {
 
@@ -44,15 +45,20 @@ void put(std::ostream& out, std::uint64_t seed, const Report& r) {
   std::replace(what.begin(), what.end(), '\n', ' ');
   out << seed << '\t' << static_cast<int>(r.outcome) << '\t' << r.hash << '\t' << r.steps << '\t' << r.simulated << '\t'
       << r.operations << '\t' << r.errors << '\t' << r.checked_sectors << '\t' << r.faults << '\t' << r.restarts << '\t'
-      << r.inconclusive << '\t' << r.probes << '\t' << what << '\n';
+      << r.inconclusive << '\t' << r.probes << '\t' << r.counts.size() << '\t';
+  for (const std::uint64_t count : r.counts) out << count << '\t';
+  out << what << '\n';
 }
 
 bool get(const std::string& line, SeedResult& result) {
   std::istringstream in(line);
   Report& r = result.report;
   int outcome = 0;
+  std::size_t counts = 0;
   in >> result.seed >> outcome >> r.hash >> r.steps >> r.simulated >> r.operations >> r.errors >> r.checked_sectors >>
-      r.faults >> r.restarts >> r.inconclusive >> r.probes;
+      r.faults >> r.restarts >> r.inconclusive >> r.probes >> counts;
+  r.counts.resize(counts);
+  for (std::uint64_t& count : r.counts) in >> count;
   if (!in) return false;
   in.get();
   std::getline(in, r.what);
@@ -88,7 +94,7 @@ void keep_heap() {
   for (std::uint64_t seed = first; seed < end; ++seed) {
     const itimerval limit{{}, {options.seconds_per_seed, 0}};
     ::setitimer(ITIMER_PROF, &limit, nullptr);
-    const Report report = run_seed(seed, options.overrides);
+    const Report report = run_here(seed, options);
     std::ostringstream out;
     put(out, seed, report);
     write_all(results, out.str());
@@ -138,6 +144,11 @@ bool plant([[maybe_unused]] SimBug bug) {
 #else
   return false;
 #endif
+}
+
+Report run_here(std::uint64_t seed, const BatchOptions& options, TraceSink* sink, bool remember_hashes) {
+  return options.protection ? protection::run_seed(seed, sink, remember_hashes)
+                            : run_seed(seed, options.overrides, sink, remember_hashes);
 }
 
 void run_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& options,

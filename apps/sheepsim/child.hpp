@@ -20,9 +20,14 @@ struct SeedResult {
 struct BatchOptions {
   std::vector<std::string> overrides;
   SimBug bug = SimBug::count;  // count: none
+  bool protection = false;     // runs have two clusters: see sim/protection/run.hpp
   unsigned jobs = 1;
   unsigned seconds_per_seed = 120;  // of processor time; more is a failure of liveness
 };
+
+// In this process, and without planting the bug.
+Report run_here(std::uint64_t seed, const BatchOptions& options, TraceSink* sink = nullptr,
+                bool remember_hashes = false);
 
 // Runs the seeds first..last (both included) and hands over each result, in the order in which they end, until `each`
 // says false.

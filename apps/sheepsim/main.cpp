@@ -14,12 +14,14 @@
 #include "apps/options/command_line.hpp"
 #include "child.hpp"
 #include "core/base/sim_probe.hpp"
+#include "count_table.hpp"
 #include "epochs.hpp"
 #include "packets.hpp"
 #include "pairs.hpp"
 #include "seed_hashes.hpp"
 #include "shrink.hpp"
 #include "sim/data_plane.hpp"
+#include "sim/protection/run.hpp"
 #include "sim/raft_scripts.hpp"
 #include "sim/recorded_history.hpp"
 #include "sim/words.hpp"
@@ -61,8 +63,8 @@ class Both final : public TraceSink {
   TraceSink* second_;
 };
 
-std::string configuration(std::uint64_t seed, const std::vector<std::string>& overrides) {
-  return to_text(config_of(seed, overrides));
+std::string configuration(std::uint64_t seed, const BatchOptions& options) {
+  return options.protection ? protection::plan_text(seed) : to_text(config_of(seed, options.overrides));
 }
 
 // Whether it means something to the largest cluster. A misspelt word must not pass for a test of what it names.
@@ -95,16 +97,15 @@ const SimBugInfo* find_bug(const std::string& name) {
 
 int one_seed(std::uint64_t seed, const BatchOptions& options, bool log, const std::string& page_file) {
   if (options.bug != SimBug::count) plant(options.bug);
-  fmt::print("{}\n", configuration(seed, options.overrides));
+  fmt::print("{}\n", configuration(seed, options));
   TextLog text;
   TracePage page;
   Both sink(log ? &text : nullptr, page_file.empty() ? nullptr : &page);
   const auto start = Clock::now();
-  const Report report = run_seed(seed, options.overrides, log || !page_file.empty() ? &sink : nullptr);
+  const Report report = run_here(seed, options, log || !page_file.empty() ? &sink : nullptr);
   print_report(seed, report, since(start));
   if (!page_file.empty())
-    std::ofstream(page_file) << page.html("seed " + std::to_string(seed) + " " + configuration(seed, options.overrides),
-                                          report);
+    std::ofstream(page_file) << page.html("seed " + std::to_string(seed) + " " + configuration(seed, options), report);
   return static_cast<int>(report.outcome);
 }
 
@@ -152,8 +153,10 @@ int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
   std::uint64_t faults = 0;
   std::map<Outcome, std::vector<std::uint64_t>> failures;
   ProbeTable probe_table;
+  CountTable count_table;
   run_seeds(first, last, options, [&](const SeedResult& result) {
     probe_table.add(result);
+    count_table.add(result.report);
     ++runs;
     steps += result.report.steps;
     simulated += result.report.simulated;
@@ -176,7 +179,7 @@ int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
     for (std::size_t i = 0; i < seeds.size() && i < 20; ++i) fmt::print(" {}", seeds[i]);
     fmt::print("\n");
   }
-  const bool all_reached = !show_probes || probe_table.print();
+  const bool all_reached = !show_probes || (options.protection ? count_table.print() : probe_table.print());
   if (!failures.empty()) return static_cast<int>(failures.begin()->first);
   return all_reached ? 0 : static_cast<int>(Outcome::liveness);
 }
@@ -294,6 +297,15 @@ constexpr SimBug of_scenarios[] = {
     SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address,
     SimBug::punch_seen, SimBug::punch_unflushed, SimBug::fill_every_child, SimBug::read_moved_blocks,
     SimBug::shortcut_skips_blocks, SimBug::detach_early};
+
+// Only runs with --protection reach these.
+constexpr SimBug of_protection[] = {
+    SimBug::group_without_barrier, SimBug::group_partial_rollback, SimBug::time_not_stamped,
+    SimBug::schedule_runs_twice, SimBug::schedule_prunes_by_wall_clock, SimBug::schedule_deletes_foreign,
+    SimBug::schedule_hides_missed_run, SimBug::trash_by_wall_clock, SimBug::trash_drops_attributes,
+    SimBug::trash_ignores_protection, SimBug::backup_counts_unsaved, SimBug::mirror_target_writable,
+    SimBug::mirror_commits_early, SimBug::mirror_skips_digest, SimBug::mirror_unflushed_progress,
+    SimBug::mirror_loses_last_writes, SimBug::mirror_merges_primaries, SimBug::mirror_sends_everything};
 // clang-format on
 
 // These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
@@ -333,8 +345,8 @@ int try_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, const
 
 int check_determinism(std::uint64_t first, std::uint64_t last, const BatchOptions& options) {
   for (std::uint64_t seed = first; seed <= last; ++seed) {
-    const Report a = run_seed(seed, options.overrides, nullptr, true);
-    const Report b = run_seed(seed, options.overrides, nullptr, true);
+    const Report a = run_here(seed, options, nullptr, true);
+    const Report b = run_here(seed, options, nullptr, true);
     const auto step = TraceHash::first_difference(a.hashes, b.hashes);
     if (step >= 0 || a.hash != b.hash) {
       fmt::print("seed {}: the two runs differ first at {}\n", seed, TraceHash::difference(a.hashes, b.hashes));
@@ -439,6 +451,7 @@ int main(int argc, char** argv) {
   bool packets = false;
   app.option("--seed", seed, "run one seed");
   app.option("--seeds", range, "run many: A..B");
+  app.flag("--protection", options.protection, "run two clusters with a mirror, groups, schedules and the trash");
   app.option("--soak", soak_time,
              "run new seeds for this long (90s, 30m, 8h) and keep each failure as a regression file; --seed gives the "
              "first")
@@ -479,6 +492,11 @@ int main(int argc, char** argv) {
       "final_power, check_every, data_strips, disks, loops, disk_loss, cache_file, baselines, snapshots, datagrams, "
       "extents, upgrade; faults=a,b or none; mix=a,b");
   if (const auto code = app.parse(argc, argv, 1)) return *code;
+  if (options.protection && (!options.overrides.empty() || pairs || do_shrink || keep || !soak_time.empty() ||
+                             !replay_file.empty() || !decisions_to_write.empty() || !decisions_to_replay.empty())) {
+    fmt::print(stderr, "--protection takes no overrides, regression or decision files, --soak or --pairs\n");
+    return 1;
+  }
   if (epochs) return measure_epochs();
   if (packets) return measure_packets();
   if (!history_file.empty()) return check_history(history_file);
@@ -559,6 +577,7 @@ int main(int argc, char** argv) {
         const bool scenario = std::ranges::find(of_scenarios, each.id) != std::end(of_scenarios);
         const bool rare = std::ranges::find(rare_bugs, each.id, &RareBug::bug) != std::end(rare_bugs);
         if (each.id == SimBug::count || scenario || (rare && common_bugs)) continue;
+        if (options.protection != (std::ranges::count(of_protection, each.id) > 0)) continue;
         ++tried;
         missed += try_bug(first, last, options, each);
       }

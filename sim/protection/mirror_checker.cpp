@@ -1,0 +1,131 @@
+#include "sim/protection/mirror_checker.hpp"
+
+#include <algorithm>
+
+#include "sim/protection/trash_checker.hpp"
+
+namespace sd::sim::protection {
+
+MirrorChecker::MirrorChecker(Context& context, History& history, Clusters sites, std::array<Inventory*, 2> inventories)
+    : context_(context), history_(history) {
+  for (std::size_t i = 0; i < sides_.size(); ++i) {
+    sides_[i] = {sites[i], inventories[i], i == 0};
+    sites[i]->log.observers.emplace_back(
+        [this, i](const Transition& change) { on_transition(change, sides_[i], sides_[1 - i]); });
+    sites[i]->power_observers.emplace_back([this, i] { sides_[i].disturbed = true; });
+  }
+}
+
+Image* MirrorChecker::image_of(const std::string& vdi, std::uint64_t serial) const {
+  const auto at = history_.mirrored.find(vdi + "@" + cluster::mirror_tag(serial));
+  return at == history_.mirrored.end() ? nullptr : at->second;
+}
+
+void MirrorChecker::on_transition(const Transition& change, Side& side, Side& peer) {
+  using enum cluster::MirrorRole;
+  const cluster::Mirror *before = mirror_in(change.before), *after = mirror_in(change.after);
+  if (!after || context_.violation) return;
+  for (const cluster::MirrorCut& cut : after->cuts) taken_s_.try_emplace(cut.serial, change.wall_s);
+  if (after->sends())
+    for (const std::string& name : context_.plan.mirrored) {
+      const cluster::Vdi* vdi = change.after.find(name);
+      if (!vdi) return side.site->fail("the primary has no " + name);
+      attributes_[name][attributes_text(change.after, *vdi)] = context_.now;
+    }
+  if (!before) return;
+
+  const auto* control = change.did<cluster::ControlMirror>();
+  if (!control && (before->role == primary) != (after->role == primary))
+    return side.site->fail("the mirror changes its role without an operator");
+  if (before->role != primary && after->role == primary) on_promotion(change, side, peer);
+  if (before->role == primary && after->role != primary) side.demoted = context_.now;
+  if (control && control->force && before->sends() && !after->sends()) {
+    if (change.after.trash.last_id != change.before.trash.last_id + context_.plan.mirrored.size())
+      side.site->fail("the discarded side of a split brain is not in the trash");
+    side.has_unsent_writes = false;
+    side.fails_back = true;
+    last_forced_ = context_.now;
+  }
+  if (after->split() && !before->split()) {
+    if (last_forced_ == 0) side.site->fail("a split brain is reported although no promotion was forced");
+    context_.count(Count::split_brains_detected);
+  }
+  if (after->transfer.ticket != before->transfer.ticket && after->transfer.ticket != 0) {
+    side.disturbed = after->transfer.index == before->transfer.index;
+    if (after->transfer.progress.objects > 0) context_.count(Count::transfers_resumed);
+  }
+  const bool switches = after->current != before->current || !change.made.empty();
+  if (change.did<cluster::AdvanceTransfer>() && switches) on_switch(change, side, peer);
+}
+
+void MirrorChecker::on_promotion(const Transition& change, Side& side, Side& peer) {
+  side.has_unsent_writes = true;
+  side.demoted = never;
+  if (change.did<cluster::ControlMirror>()->force) {
+    last_forced_ = context_.now;
+    return context_.count(Count::forced_promotions);
+  }
+  // This side cannot know what was forced after its cut was taken.
+  if (side.received < last_forced_) return;
+  if (std::exchange(peer.demoted, never) == never)
+    return side.site->fail("a promotion needs no force although the other side was not demoted");
+  for (const std::string& name : context_.plan.mirrored) {
+    Image* image = side.inventory->timeline(change.after.find(name)->known_as).base;
+    if (!image || image->timeline != &peer.inventory->timeline(peer.site->state().find(name)->known_as))
+      return side.site->fail("a planned switch-over goes back to an earlier state of " + name);
+    image->complete_until = context_.now;
+  }
+  context_.count(Count::planned_switch_overs);
+}
+
+void MirrorChecker::on_switch(const Transition& change, Side& side, Side& peer) {
+  const cluster::Mirror& mirror = *mirror_in(change.after);
+  if (side.has_unsent_writes) return side.site->fail("a transfer overwrites a side that was promoted");
+  for (const std::string& name : context_.plan.mirrored) {
+    const cluster::Vdi* vdi = change.after.find(name);
+    const Image* image = image_of(name, mirror.current);
+    if (!vdi || !image || side.inventory->timeline(vdi->known_as).base != image)
+      return side.site->fail("the target switches to a cut without " + name);
+    if (image->taken < std::exchange(side.received, image->taken)) side.site->fail("the target goes back in time");
+    if (const std::string has = attributes_text(change.after, *vdi); attributes_[name][has] < image->taken)
+      side.site->fail(name + " arrives with outdated attributes:" + has);
+  }
+  const auto cut = std::ranges::find(mirror.cuts, mirror.current, &cluster::MirrorCut::serial);
+  if (cut == mirror.cuts.end() || cut->at.wall_s != taken_s_.at(mirror.current))
+    side.site->fail("the target does not know when its cut was taken");
+  if (side.received >= peer.demoted) peer.has_unsent_writes = false;
+  check_bytes(*mirror_in(change.before), side);
+  side.fails_back = false;
+  context_.count(Count::transfers);
+}
+
+void MirrorChecker::check_bytes(const cluster::Mirror& before, const Side& side) {
+  const cluster::MirrorManifest& manifest = before.transfer.manifest;
+  if (manifest.base == 0 && before.current != 0) side.site->fail("a transfer is not incremental");
+  if (side.disturbed || manifest.base == 0) return;
+  std::uint64_t changed = 0;
+  for (const std::string& name : context_.plan.mirrored)
+    changed += changed_bytes(image_of(name, manifest.base), *image_of(name, manifest.serial));
+  const std::uint64_t sent = sent_bytes_[before.transfer.ticket];
+  if (sent * 10 > changed * 12)
+    side.site->fail("a transfer sends " + std::to_string(sent) + " bytes for " + std::to_string(changed) +
+                    " that changed");
+  context_.count(Count::incremental_bytes_changed, changed);
+  context_.count(Count::incremental_bytes_sent, sent);
+  if (side.fails_back) context_.count(Count::failbacks_measured);
+}
+
+std::string MirrorChecker::waiting_for(Time since) const {
+  for (const Side& side : sides_) {
+    const cluster::Mirror& mirror = *side.site->mirror();
+    if (!mirror.error.empty()) return "the mirror fails: " + mirror.error;
+    if (!mirror.sends() && side.received <= since) return "the mirror does not catch up";
+    if (side.site->has_finding("MIRROR_SPLIT_BRAIN")) return "a split brain is still reported";
+    const auto snapshots = std::ranges::count_if(
+        side.site->state().snapshots(), [](const auto& each) { return each.first.contains(cluster::mirror_prefix); });
+    if (snapshots > 3 * std::ssize(context_.plan.mirrored)) return "the mirror keeps old snapshots";
+  }
+  return {};
+}
+
+}  // namespace sd::sim::protection

@@ -1,0 +1,141 @@
+#include "sim/protection/mirror_link.hpp"
+
+#include <algorithm>
+#include <cstring>
+
+#include "sim/faults.hpp"
+
+namespace sd::sim::protection {
+
+MirrorLink::MirrorLink(Context& context, Clusters sites, std::size_t source, MirrorChecker& checker)
+    : context_(context),
+      source_(*sites[source]),
+      target_(*sites[1 - source]),
+      target_number_(1 - source),
+      checker_(checker),
+      processes_(source_.world.nodes.size()) {
+  options_.poll = milliseconds(300);
+  options_.heartbeat = options_.max_backoff = seconds(1);
+  options_.timeout = seconds(2);
+  options_.min_backoff = milliseconds(100);
+  options_.batch_objects = 1u << context.below(3);
+}
+
+void MirrorLink::begin() {
+  start_agents();
+  target_.log.observers.emplace_back([this](const Transition& change) {
+    if (change.did<cluster::AdvanceTransfer>() && context_.one_in(8)) context_.after(0, [this] { strike_target(); });
+  });
+  if (!context_.plan.link_faults) return;
+  context_.during_faults(seconds(2), [this] {
+    fault_ = static_cast<Fault>(context_.below(static_cast<std::uint64_t>(Fault::count)));
+    fault_until_ = context_.now + context_.below(seconds(4));
+    source_.world.trace("link",
+                        "fault " + std::to_string(static_cast<int>(fault_)) + " until " + ms_text(fault_until_));
+  });
+}
+
+// Progress that was just recorded must survive a power loss.
+void MirrorLink::strike_target() {
+  if (!context_.healed && (target_.world.config.faults & bit(FaultClass::power_all)) != 0 && target_.world.redundant())
+    target_.world.faults->all_lose_power(milliseconds(300));
+}
+
+void MirrorLink::start_agents() {
+  context_.after(milliseconds(100), [this] { start_agents(); });
+  for (const auto& node : source_.world.nodes) {
+    Process& process = processes_[node->id()];
+    if (!node->running() || process.incarnation == node->incarnations()) continue;
+    process = {std::make_unique<mirror::Agent>(options_), node->incarnations(), {}};
+    feed(node->id(), &mirror::Agent::on_time);
+  }
+}
+
+void MirrorLink::feed(MachineId node, const Input& input) {
+  Process& process = processes_[node];
+  const NodeMachine& machine = *source_.world.nodes[node];
+  if (!machine.running() || machine.incarnations() != process.incarnation) return;
+  if (!machine.responds()) return context_.after(milliseconds(50), [=, this] { feed(node, input); });
+
+  mirror::Effects effects;
+  input(*process.agent, context_.now, effects);
+  process.agent->check_invariants();
+  for (const LogLine& line : effects.log) source_.world.trace("agent" + std::to_string(node), line.text);
+  for (const mirror::Destination& to : effects.close) process.connections.erase(to);
+  for (const mirror::Request& request : effects.requests) {
+    const auto connection = process.connections.try_emplace(request.to, ++last_connection_).first;
+    send({node, request.to, connection->second}, request.frame.substr(4));
+  }
+
+  const Time deadline = std::max(process.agent->next_deadline(), context_.now + microseconds(20));
+  if (deadline >= process.wake_at) return;
+  process.wake_at = deadline;
+  context_.after(deadline - context_.now, [this, node] {
+    if (processes_[node].wake_at != context_.now) return;
+    processes_[node].wake_at = never;
+    feed(node, &mirror::Agent::on_time);
+  });
+}
+
+Time MirrorLink::latency() {
+  if (fault() == Fault::stragglers && context_.one_in(6)) {
+    context_.count(Count::link_messages_late);
+    return context_.below(seconds(6));
+  }
+  return milliseconds(1) + context_.below(milliseconds(fault() == Fault::slow ? 300 : 10));
+}
+
+void MirrorLink::send(const Route& route, std::string body) {
+  const std::uint32_t id = client::decode_header(std::as_bytes(std::span(body))).id;
+  const OnReply to_agent = [=, this](const Reply& reply) { deliver(route, id, reply); };
+  if (route.to.is_local()) return source_.caller.send(route.node, body, to_agent);
+  inspect(processes_[route.node], body);
+  if (fault() == Fault::drops_requests) return context_.count(Count::link_messages_lost);
+  if (fault() == Fault::resets && context_.one_in(6)) context_.after(latency(), [=] { to_agent({}); });
+  const OnReply across = [=, this](const Reply& reply) {
+    const auto* failure = reply ? std::get_if<client::Failure>(&*reply) : nullptr;
+    if (failure && failure->error == client::SdError::no_space) context_.count(Count::refusals_by_full_target);
+    if (fault() == Fault::drops_replies) return context_.count(Count::link_messages_lost);
+    context_.after(latency(), [=] { to_agent(reply); });
+  };
+  const auto node = static_cast<MachineId>(std::stoul(route.to.address));
+  context_.after(latency(), [=, this] { target_.caller.send(node, body, across); });
+}
+
+void MirrorLink::inspect(Process& process, std::string& body) {
+  std::uint32_t number = 0;
+  std::uint64_t ticket = 0;
+  std::memcpy(&number, &body[client::header_size], sizeof number);
+  if (context_.sink)
+    source_.world.trace("link", "request " + std::to_string(number) + ", " + std::to_string(body.size()) + " bytes");
+  if (number != client::MirrorWrite::number) return;
+  std::memcpy(&ticket, &body[client::min_body], sizeof ticket);
+  checker_.on_write_sent(ticket, body.size());
+
+  if (const std::uint64_t rate = context_.plan.mirror_rate; rate != 0) {
+    constexpr Time burst = milliseconds(250);
+    if (process.paid_until > context_.now + burst)
+      source_.fail("the mirror is " + ms_text(process.paid_until - context_.now) + " ahead of its rate limit");
+    process.paid_until = std::max(process.paid_until, context_.now) + seconds(body.size()) / rate;
+    context_.count(Count::throttled_requests);
+  }
+  if (context_.plan.corruption && !context_.healed && body.size() > limits::block_size && context_.one_in(10)) {
+    body[body.size() / 2] ^= 1;
+    source_.world.trace("link", "a bit flips");
+    checker_.on_corruption(target_number_);
+    context_.count(Count::link_messages_corrupted);
+  }
+}
+
+void MirrorLink::deliver(const Route& route, std::uint32_t id, const Reply& reply) {
+  feed(route.node, [=, this](mirror::Agent& agent, Time now, mirror::Effects& effects) {
+    auto& connections = processes_[route.node].connections;
+    const auto at = connections.find(route.to);
+    if (at == connections.end() || at->second != route.connection) return;
+    if (reply) return agent.on_reply(now, route.to, {.id = id, .result = *reply}, effects);
+    connections.erase(at);
+    agent.on_failure(now, route.to, "the connection was lost", effects);
+  });
+}
+
+}  // namespace sd::sim::protection

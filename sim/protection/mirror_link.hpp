@@ -1,0 +1,56 @@
+// Runs the mirror agent of each node of one cluster, and carries its requests. An agent pauses and dies with its node.
+//
+// Between the clusters, requests and replies are lost, reordered, corrupted, or delayed until after their agent is
+// gone. The link also checks each agent's rate limit.
+#pragma once
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "core/mirror/agent.hpp"
+#include "sim/protection/mirror_checker.hpp"
+
+namespace sd::sim::protection {
+
+class MirrorLink {
+ public:
+  MirrorLink(Context& context, Clusters sites, std::size_t source, MirrorChecker& checker);
+  void begin();
+
+ private:
+  struct Process {
+    std::unique_ptr<mirror::Agent> agent;
+    std::uint32_t incarnation = 0;
+    std::map<mirror::Destination, std::uint64_t> connections;
+    Time wake_at = never;
+    Time paid_until = 0;  // when the bytes so far would have been sent at the rate limit
+  };
+  struct Route {
+    MachineId node = 0;
+    mirror::Destination to;
+    std::uint64_t connection = 0;
+  };
+  enum class Fault : std::uint8_t { none, drops_requests, drops_replies, resets, slow, stragglers, count };
+  using Input = std::function<void(mirror::Agent&, Time, mirror::Effects&)>;
+
+  void start_agents();
+  void feed(MachineId node, const Input& input);
+  void send(const Route& route, std::string body);
+  void inspect(Process& process, std::string& body);
+  void deliver(const Route& route, std::uint32_t id, const Reply& reply);
+  void strike_target();
+  Fault fault() const { return context_.healed || context_.now > fault_until_ ? Fault::none : fault_; }
+  Time latency();
+
+  Context& context_;
+  Cluster &source_, &target_;
+  std::size_t target_number_;
+  MirrorChecker& checker_;
+  mirror::Options options_;
+  std::vector<Process> processes_;
+  std::uint64_t last_connection_ = 0;
+  Fault fault_ = Fault::none;
+  Time fault_until_ = 0;
+};
+
+}  // namespace sd::sim::protection

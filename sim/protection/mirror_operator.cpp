@@ -1,0 +1,80 @@
+#include "sim/protection/mirror_operator.hpp"
+
+namespace sd::sim::protection {
+
+// An address is the number of a node.
+client::MirrorSet MirrorOperator::remote_of(const Cluster& site) const {
+  const Cluster& other = *sites_[&site == sites_[0] ? 1 : 0];
+  client::MirrorSet set{.name = mirror_name, .remote = other.name};
+  for (const auto& node : other.world.nodes) set.addresses.push_back(std::to_string(node->id()));
+  return set;
+}
+
+std::string MirrorOperator::set_up() {
+  if (sites_[0]->mirror()) return {};
+  client::MirrorSet set = remote_of(*sites_[0]);
+  set.create = true;
+  set.every_s = context_.plan.mirror_every_s;
+  set.rate = context_.plan.mirror_rate;
+  if (context_.one_in(2))
+    set.group = "vm";
+  else
+    set.vdis = context_.plan.mirrored;
+  sites_[0]->order("mirror create", set);
+  return "the mirror cannot be created";
+}
+
+void MirrorOperator::begin() {
+  loser_ = context_.below(2);
+  context_.during_faults(milliseconds(600), [this] { restore_roles(); });
+  context_.during_faults(seconds(1), [this] { intervene(*context_.any_of(sites_)); });
+}
+
+void MirrorOperator::intervene(Cluster& site) {
+  const Plan& plan = context_.plan;
+  if (!site.mirror()) return;
+  if (site.mirror()->role == cluster::MirrorRole::primary) {
+    if (plan.switch_overs && context_.one_in(3)) return site.order("mirror demote", client::MirrorDemote{mirror_name});
+    if (context_.one_in(3)) site.order("mirror sync", client::MirrorSync{mirror_name, context_.one_in(2)});
+    return;
+  }
+  const bool force = plan.forced_promotions && context_.one_in(3);
+  site.order(force ? "mirror promote --force" : "mirror promote", client::MirrorPromote{mirror_name, force});
+}
+
+std::string MirrorOperator::restore_roles() {
+  const cluster::Mirror *a = sites_[0]->mirror(), *b = sites_[1]->mirror();
+  if (!b) return "the secondary does not appear: " + a->error;
+  if (b->remote.name.empty()) {
+    sites_[1]->order("mirror set", remote_of(*sites_[1]));
+    return "the secondary takes no remote";
+  }
+  if (a->sends() && b->sends()) {
+    if (!sites_[0]->has_finding("MIRROR_SPLIT_BRAIN") || !sites_[1]->has_finding("MIRROR_SPLIT_BRAIN"))
+      return "a split brain is not reported on both sides";
+    sites_[loser_]->order("mirror demote --discard", client::MirrorDemote{mirror_name, true});
+    return "a split brain cannot be resolved";
+  }
+  if (a->role == cluster::MirrorRole::primary || b->role == cluster::MirrorRole::primary) return {};
+  for (Cluster* site : sites_) {
+    if (!site->mirror()->promotable) continue;
+    site->order("mirror promote", client::MirrorPromote{mirror_name});
+    return "a promotion fails";
+  }
+  if (!a->sends() && !b->sends() && context_.plan.forced_promotions)
+    sites_[1 - loser_]->order("mirror promote --force", client::MirrorPromote{mirror_name, true});
+  return "a switch-over does not finish: " + a->error + b->error;
+}
+
+// The primary goes first, because it would create the secondary again.
+std::string MirrorOperator::delete_mirror() {
+  for (const bool sends : {true, false})
+    for (Cluster* site : sites_) {
+      if (!site->mirror() || site->mirror()->sends() != sends) continue;
+      site->order("mirror delete", client::MirrorDelete{mirror_name, true});
+      return "the mirror cannot be deleted";
+    }
+  return {};
+}
+
+}  // namespace sd::sim::protection

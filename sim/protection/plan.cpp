@@ -1,0 +1,109 @@
+#include "sim/protection/plan.hpp"
+
+namespace sd::sim::protection {
+
+namespace {
+
+struct Switch {
+  std::string_view name;
+  bool Plan::* flag;
+  std::uint64_t percent;
+};
+constexpr Switch switches[] = {
+    {"trims", &Plan::trims, 50},
+    {"unaligned", &Plan::unaligned, 25},
+    {"lagging_logs", &Plan::lagging_logs, 60},
+    {"skewed_clocks", &Plan::skewed_clocks, 50},
+    {"jumping_clocks", &Plan::jumping_clocks, 40},
+    {"link_faults", &Plan::link_faults, 60},
+    {"corruption", &Plan::corruption, 25},
+    {"full_target", &Plan::full_target, 15},
+    {"rollbacks", &Plan::rollbacks, 50},
+    {"deletions", &Plan::deletions, 50},
+    {"resizes", &Plan::resizes, 30},
+    {"conversions", &Plan::conversions, 20},
+    {"acls", &Plan::acls, 15},
+    {"schedules", &Plan::schedules, 50},
+    {"backups", &Plan::backups, 25},
+    {"switch_overs", &Plan::switch_overs, 50},
+    {"forced_promotions", &Plan::forced_promotions, 35},
+};
+
+Config draw_cluster(Decisions& decisions) {
+  const auto below = [&](std::uint32_t bound) {
+    return static_cast<std::uint32_t>(decisions.choose(Site::config, bound));
+  };
+  Config config;
+  config.vdis = 0;
+  config.nodes = config.zones = below(2) == 0 ? 3 : 3 + below(3);
+  config.copies = below(4) == 0 ? 3 : 2;
+  if (config.nodes > config.copies && below(5) == 0) config.data_strips = 2;
+  config.journal_bytes = 16u << 20;
+  config.lease = milliseconds(1000 + 500 * below(2));
+  config.lease_margin = config.lease / 4;
+  config.grace_ms = below(2) == 0 ? 600'000 : below(2000);
+  config.check_every = 16;
+  config.moves = below(3) == 0;
+  config.trims = below(2) == 0;
+  config.network.late_resume = below(4) == 0;
+  if (below(4) == 0) config.network.path = {microseconds(10), milliseconds(3), 1'000};
+  if (below(4) == 0) config.disk.sync_max = milliseconds(20);
+
+  using enum FaultClass;
+  const std::uint32_t density = below(6);
+  for (const FaultClass fault : {kill, power, power_all, stop, partition, one_way, bridge, reset, slow_net, pause,
+                                 slow_disk, leader_pair, lone_owner, late_writes})
+    if (below(8) < density) config.faults |= bit(fault);
+  config.fault_gap = milliseconds(1000) << below(3);
+  config.fault_length = milliseconds(500) << below(4);
+  return config;
+}
+
+}  // namespace
+
+std::uint32_t Plan::cells_within(std::uint64_t size) const {
+  std::uint32_t count = cells;
+  while (count > 0 && offset_of(count - 1) >= size) --count;
+  return count;
+}
+
+Plan draw_plan(Decisions& decisions) {
+  const auto below = [&](std::uint32_t bound) {
+    return static_cast<std::uint32_t>(decisions.choose(Site::config, bound));
+  };
+  Plan plan;
+  for (Config& config : plan.clusters) config = draw_cluster(decisions);
+  for (const Switch& each : switches) plan.*each.flag = below(100) < each.percent;
+  for (Config& config : plan.clusters) config.keys = plan.acls;
+  plan.chaos = seconds(8 + below(10));
+  plan.mirrored = {"vm0", "vm1"};
+  if (below(6) == 0) plan.mirrored.emplace_back("vm2");
+  if (plan.deletions || plan.rollbacks) plan.local = {"db0", "db1"};
+  // The second region crosses the boundary of a chunk or of an object. Mirrors hash whole objects, so large VDIs
+  // make a run slow.
+  const std::uint64_t stride = below(16) == 0 ? limits::object_size : limits::chunk_size;
+  plan.region_offsets = {0, stride - std::uint64_t{2} * limits::block_size, stride + limits::chunk_size / 4};
+  plan.write_gap = milliseconds(100) << below(4);
+  plan.trash_keep_s = below(2) == 0 ? 0 : 2 + below(5);
+  plan.mirror_every_s = 1 + below(4);
+  plan.mirror_rate = below(3) == 0 ? 65'536u << below(3) : 0;
+  return plan;
+}
+
+std::string to_text(const Plan& plan) {
+  std::string text;
+  for (const Config& config : plan.clusters) {
+    text += std::to_string(config.nodes) + " nodes, redundancy " + std::to_string(config.data_strips) + "+" +
+            std::to_string(config.copies - 1) + ", faults:";
+    for (std::size_t i = 0; i < std::size(fault_names); ++i)
+      if (config.faults >> i & 1) text.append(" ").append(fault_names[i]);
+    text += " | ";
+  }
+  text += "VDIs of " + std::to_string(plan.vdi_size() >> 10) + " KB, mirrored every " +
+          std::to_string(plan.mirror_every_s) + " s, rate limit " + std::to_string(plan.mirror_rate) + " |";
+  for (const Switch& each : switches)
+    if (plan.*each.flag) text.append(" ").append(each.name);
+  return text;
+}
+
+}  // namespace sd::sim::protection

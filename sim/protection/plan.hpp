@@ -1,0 +1,47 @@
+// What a seed draws for a run with two clusters. Each seed leaves some faults and operations out.
+#pragma once
+#include <array>
+#include <string>
+#include <vector>
+
+#include "sim/config.hpp"
+
+namespace sd::sim::protection {
+
+// Guests use only a few regions of a VDI. A *cell* is a sector of these regions, counted across them.
+inline constexpr std::uint32_t regions = 3, region_cells = 48, cells = regions * region_cells;
+inline constexpr std::uint32_t cell_bytes = limits::sector_size, block_cells = limits::block_size / cell_bytes;
+
+inline constexpr const char* mirror_name = "dr";
+
+using Names = std::vector<std::string>;
+
+struct Plan {
+  std::array<Config, 2> clusters;
+  Time chaos = 0;
+
+  Names mirrored, local;  // the VDIs of the groups "vm" and "db"; the second may be empty
+  std::array<std::uint64_t, regions> region_offsets{};
+  Time write_gap = 0;
+  bool trims = false, unaligned = false;
+
+  bool lagging_logs = false, skewed_clocks = false, jumping_clocks = false;
+  bool link_faults = false, corruption = false, full_target = false;
+
+  bool rollbacks = false, deletions = false, resizes = false, conversions = false;
+  bool schedules = false, backups = false, switch_overs = false, forced_promotions = false;
+  bool acls = false;  // nodes then have keys, which makes every client an admin
+  std::uint32_t trash_keep_s = 0, mirror_every_s = 0;
+  std::uint64_t mirror_rate = 0;  // bytes per second; 0: no limit
+
+  std::uint64_t offset_of(std::uint32_t cell) const {
+    return region_offsets[cell / region_cells] + std::uint64_t{cell % region_cells} * cell_bytes;
+  }
+  std::uint64_t vdi_size() const { return offset_of(cells - 1) + cell_bytes; }
+  std::uint32_t cells_within(std::uint64_t size) const;
+};
+
+Plan draw_plan(Decisions& decisions);
+std::string to_text(const Plan& plan);
+
+}  // namespace sd::sim::protection

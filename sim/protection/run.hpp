@@ -1,0 +1,12 @@
+// A run of two clusters with a mirror, groups, schedules, backups and the trash. See docs/design/simulation.md.
+#pragma once
+#include <string>
+
+#include "sim/world.hpp"
+
+namespace sd::sim::protection {
+
+Report run_seed(std::uint64_t seed, TraceSink* sink = nullptr, bool remember_hashes = false);
+std::string plan_text(std::uint64_t seed);
+
+}  // namespace sd::sim::protection
