@@ -97,6 +97,14 @@ check "the page shows how far recovery is" page wait '[1-9][0-9]* of [1-9][0-9]*
 check "a picture is taken of that" page shot "$shots/recovering.png" 1200 light
 check "at full speed it is soon over" eval 'dog_on 0 node recovery set-throttle --busy none --idle none && page wait "The cluster is healthy"'
 check "searching finds a disk" eval 'page type "#search" vm-10 && page wait "1 to 1 of 1"'
+check "a mirror to a closed port is made" \
+  dog_on 0 mirror create '<b>mirror' --vdi vm-2 --no-tls --to "127.0.0.1:$(( http + 2 ))" --every 1h
+check "and a schedule" dog_on 0 schedule create '<b>schedule' --vdi vm-2 --every 1d --keep-last 2
+check "which runs" dog_on 0 schedule run '<b>schedule'
+check "the page shows the mirror's lag" page wait '<b>mirror\sprimary\serror\s.*\d s\s3 hours'
+check "and the schedule's last success" page wait '<b>schedule\svm-2\ssnapshot\s\d'
+check_exit 0 '^sheepdog_cluster_schedule_last_success_seconds.* [1-9]' "so do the metrics" get metrics
+check "a picture is taken of them" page shot "$shots/protection.png" 1200 light
 check "the console had no error" page errors
 kill -TERM $monitor
 check "the monitor stops cleanly" wait $monitor

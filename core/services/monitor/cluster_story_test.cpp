@@ -193,5 +193,23 @@ TEST(ClusterStory, DisksAreShownSomeAtATime) {
   EXPECT_EQ(story.disks("vm-24", 0)["disks"][0]["name"], "vm-24");
 }
 
+TEST(ClusterStory, ALaggingMirrorIsShownAmongManyAndEachSeriesIsUnique) {
+  Look look = look_at(1000, 0);
+  for (int i = 0; i < 150; ++i) look.mirrors.emplace_back().name = std::to_string(i);
+  look.mirrors.back().lagging = true;
+  look.mirrors.back().lag_s = 900;
+  look.findings.findings = {{Severity::warning, "MIRROR_LAG", "one", {}}, {Severity::warning, "MIRROR_LAG", "two", {}}};
+  ClusterStory story;
+  story.add(look);
+  const auto overview = story.overview();
+  EXPECT_EQ(overview["mirrors"]["total"], 150);
+  EXPECT_EQ(overview["mirrors"]["rows"].size(), 100u);
+  EXPECT_EQ(overview["mirrors"]["rows"][0]["name"], "149");
+  const std::string text = exposition(cluster_metrics(), look);
+  EXPECT_TRUE(text.contains("\nsheepdog_cluster_mirror_lag_seconds{mirror=\"149\"} 900\n"));
+  EXPECT_TRUE(text.contains("MIRROR_LAG"));
+  EXPECT_EQ(text.find("MIRROR_LAG"), text.rfind("MIRROR_LAG"));
+}
+
 }  // namespace cluster_story_test
 }  // namespace sd::monitor
