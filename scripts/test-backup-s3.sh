@@ -29,7 +29,7 @@ kept_runs() { d --json schedule show "$1" | pick '*sorted(run["tag"] for run in 
 schedule_says() { [[ $(d schedule show "$1") == *"$2"* ]]; }
 change() { head -c "${2:-4096}" /dev/urandom | d vdi write "$1" 4100096 && d vdi read "$1" >"$work/$1.raw"; }
 holds_data() { d vdi read "$1$2" | cmp - "$work/$2.raw"; }  # prefix, VDI
-loads() { archive load "$1" --prefix "$2" && holds_data "$2" a && holds_data "$2" b; }
+loads() { archive load "$1" --prefix "$2" --copies 1 && holds_data "$2" a && holds_data "$2" b; }
 hold() { printf %s "$2" >"$work/rule" && mv "$work/rule" "$work/$1.hold"; }
 await_held() { wait_until 60 "a request for $1" test -e "$work/$1.held"; }
 # copy_objects down|up PREFIX DIRECTORY
@@ -50,7 +50,7 @@ END
 }
 
 start_bucket() {
-  start_cluster --http-port "$port" && format_cluster 1 && wait_until 60 "the gateway" d http user list &&
+  start_cluster --http-port "$port" --allow-plain && format_cluster 1 && wait_until 60 "the gateway" d http user list &&
     d http user add alice --access-key alice --secret-key secret-of-alice && d bucket create backup --owner alice
 }
 start_proxy() {
@@ -66,6 +66,9 @@ start_source() {
   start_cluster --remote-keys "$work" && format_cluster 3 && d vdi create a 8M && d vdi create b 8M &&
     change a 1M && change b 1M && d group create vm a b
 }
+check "a cluster key is made" "$dog" security key "$work/cluster.key" || exit 1
+export SHEEPDOG_CLUSTER_KEY=$work/cluster.key
+SD_SHEEP_ARGS+=" --cluster-key $work/cluster.key"
 check "a cluster serves a bucket" second start_bucket || exit 1
 check "the proxy starts" start_proxy || exit 1
 check "another cluster has two VDIs" start_source || exit 1
