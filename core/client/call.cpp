@@ -88,7 +88,8 @@ void Call::audit(const std::string& what) {
 }
 
 void Call::propose(cluster::CommandBody body, Waiting waiting) {
-  audit(waiting.what);
+  // A transfer records its progress every few seconds; only its start is audited.
+  if (!body.is<cluster::ReportMirror, cluster::AdvanceTransfer>()) audit(waiting.what);
   waiting.stream = stream;
   waiting.slot = slot;
   const std::uint64_t ticket = backend.propose(std::move(body));
