@@ -180,7 +180,10 @@ failover() {
   phase "A planned switch-over under load"
   check "a client writes to both disks" start_writer west
   check_exit 9 'in use' "a demotion needs --force" west mirror demote vm
+  issue_for_west --days 5 >/dev/null
   check "the primary is demoted" west mirror demote vm --force || exit 1
+  check "a certificate that was replaced while connected is in use" \
+    grep 'presented by mirror west expires' "$(at east node_log 0)"
   check_exit 1 '' "the client gets an error" wait "$writer"
   check_exit 0 'No writes were lost' "the secondary is promoted" east mirror promote vm
   check "it has every acknowledged write" has_writes east "$(acknowledged west)" $(( $(acknowledged west) + 1 ))
@@ -270,7 +273,7 @@ disks_agree() {
   read -r _ _ count second _ < <(grep 'guest: counts' "$work/console")
   (( second > 0 && (count == second || count == second + 1) ))
 }
-guest_stops() { type_line end && saw "guest: ended" && disks_agree && off; }
+guest_stops() { type_line end && saw "guest: ended" && disks_agree && off && ! grep FAILED "$work/console"; }
 is_clean() { east vdi read "$1" >"$work/copy.raw" && e2fsck -fn "$work/copy.raw"; }
 with_guest() {
   local count final

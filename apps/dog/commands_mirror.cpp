@@ -52,6 +52,8 @@ void MirrorCommands::report(const MirrorEntry& mirror, const std::string& result
 
 MirrorEntry MirrorCommands::store() {
   settings.name = name;
+  for (const std::string& vdi : settings.vdis) find_vdi(client, vdi);
+  if (!settings.group.empty()) expect_name(settings.group);
   if (no_tls) settings.remote = secure::plain_remote;
   if (every) settings.every_s = duration_argument(*every);
   if (max_lag) settings.max_lag_s = duration_argument(*max_lag);
