@@ -14,7 +14,7 @@ minimal=(
   g++-12 cmake ninja-build pkg-config ccache
   # libraries of the programs; boost-headers.sh provides Boost's headers
   libboost-context1.81.0 liburing-dev libblkid-dev libisal-dev libxxhash-dev libzstd-dev libssl-dev libcli11-dev libspdlog-dev libfmt-dev
-  nlohmann-json3-dev libfuse3-dev libsqlite3-dev libpugixml-dev libtomlplusplus-dev libnl-genl-3-dev
+  nlohmann-json3-dev libfuse3-dev libsqlite3-dev libpugixml-dev libtomlplusplus-dev libnl-genl-3-dev libcurl4-openssl-dev
   # what the quickstart calls
   qemu-utils e2fsprogs util-linux
 )

@@ -86,6 +86,8 @@ check 'retention' d trash retention 7d
 check_exit 0 'trash keeps it for 7d' 'delete, naming a snapshot too' d vdi delete db@old db
 check 'it is listed in the trash' holds "[(i['name'], i['snapshots']) for i in r] == [('db', 1)]" trash list
 check 'and nowhere else' holds "not any('db' in name or 'trash' in name for name in r)" vdi list -q
+no_trash_export() { [[ $(nbdinfo --list --no-content "$(nbd_uri 0 '')" | grep '^export=' | head -n 1) == *child* ]]; }
+check 'nor among the NBD exports' no_trash_export
 check_exit 0 'child' 'its clone stays in the tree' d vdi tree
 check_exit 1 'in the trash' 'it cannot be written' put .trash/1 changed
 check_exit 1 'in the trash' 'nor deleted by its internal name' d vdi delete .trash/1 --force
@@ -96,7 +98,7 @@ check 'restore' d trash restore db
 check 'with its data' has db new
 check 'its snapshot' has db@old old
 check_exit 0 primary 'its attribute' d vdi getattr db role
-check_exit 0 guest 'and its access list' d vdi acl db
+check_exit 0 guest 'and its access list' d vdi acl db list
 check 'rollback' d vdi rollback db -s old
 check 'the discarded state can be restored' d trash restore db --as undone
 check 'with its data' has undone new

@@ -178,7 +178,7 @@ real_programs() {
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
   if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
-  for name in recovery ec vdi dog fencing vhost backup md extent failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
+  for name in recovery ec vdi dog fencing vhost backup backup-s3 protection md extent failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   local store stores=(extent) on_extents=(ec full)
@@ -190,7 +190,7 @@ real_programs() {
   for name in owners slow-node health usage reclaim trim reserve absence min-copies; do step "test-$name" "scripts/test-$name.sh"; done
   for name in fixtures migrate interface certificates advice listeners dog-defaults old-release build cluster lint; do step "test-$name" "scripts/test-$name.sh"; done
   step 'reference' scripts/reference.py --check
-  for name in nfs package map proxmox; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
+  for name in mirror nfs package map proxmox; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
   if (( long )); then
     for name in vm libvirt release-upgrade quickstart; do step "test-$name" "scripts/test-$name.sh"; done
   fi
@@ -229,6 +229,10 @@ builds_and_seeds() {
   step 'sim regressions' regressions
   step 'sim determinism' $sim --check-determinism --seeds 1..20
   step 'sim planted bugs' $sim "${bugs[@]}" --jobs "$jobs"
+  local mirrored=$(( long ? 2000 : 300 ))
+  step "sim $mirrored seeds, two clusters" $sim --protection --probes --seeds 1..$mirrored --jobs "$jobs"
+  step 'sim two clusters, determinism' $sim --protection --check-determinism --seeds 1..5
+  step 'sim two clusters, planted bugs' $sim --protection --bugs --seeds 1..500 --jobs "$jobs"
   local service runs=$(( long ? 5000 : 1000 ))
   for service in s3 nfs; do
     step "sim $service $runs seeds" build/sim/bin/servicesim $service --seeds 1..$runs --jobs "$jobs"
@@ -242,6 +246,7 @@ builds_and_seeds() {
   step 'build debug' build debug --target tests fuzzers sheepsim sheep dog sheepfs
   step 'sim debug' build/debug/bin/sheepsim --seeds 1..10 --jobs "$jobs"
   for service in s3 nfs; do step "sim $service debug" build/debug/bin/servicesim $service --seeds 1..4 --jobs "$jobs"; done
+  step 'sim two clusters debug' build/debug/bin/sheepsim --protection --seeds 1..4 --jobs "$jobs"
   step 'sim same traces' same_traces 1..5
   local not_now=$timed
   (( long )) || not_now+="|$slow"
@@ -276,7 +281,7 @@ last_steps() {
   local name
   for name in debug tsan; do step "test-services $name" scripts/sanitized.sh $name scripts/test-services.sh; done
   (( long )) || return 0
-  for name in http spread nfs sheepfs dog backup; do step "test-$name debug" scripts/sanitized.sh debug "scripts/test-$name.sh"; done
+  for name in http spread nfs sheepfs dog backup backup-s3 mirror; do step "test-$name debug" scripts/sanitized.sh debug "scripts/test-$name.sh"; done
   for name in http spread nfs; do step "test-$name tsan" scripts/sanitized.sh tsan "scripts/test-$name.sh"; done
 }
 lane last_steps

@@ -14,29 +14,6 @@ namespace sd::dog {
 
 namespace {
 
-using client::SdError;
-
-int exit_code_for(SdError error) {
-  switch (error) {
-    case SdError::vdi_exist:
-    case SdError::oid_exist: return exit_code::exists;
-    case SdError::no_space:
-    case SdError::full_vdi: return exit_code::full;
-    case SdError::no_vdi:
-    case SdError::no_obj:
-    case SdError::no_tag:
-    case SdError::no_base_vdi:
-    case SdError::not_found: return exit_code::missing;
-    case SdError::wait_for_format: return exit_code::unformatted;
-    case SdError::again: return exit_code::not_now;
-    case SdError::vdi_locked: return exit_code::in_use;
-    case SdError::network_error:
-    case SdError::ver_mismatch:
-    case SdError::system_error: return exit_code::system;
-    default: return exit_code::failed;
-  }
-}
-
 constexpr int connect_timeout_ms = 5000;
 
 // Whether it may leave something changed. Of those that only ask nothing can take effect late.
@@ -95,9 +72,7 @@ client::ResponseResult Client::send(const client::SdRequest& request, std::strin
   auto reply = cluster().call(request, data, {.timeout_ms = retry ? timeout_s() * 1000 : 0});
   if (reply) return std::move(*reply);
   const runtime::ClusterError& error = reply.error();
-  if (error.code == SdError::eio) throw IoError(exit_code::failed, error.message);
-  if (error.code == SdError::no_support) throw NotSupported(exit_code::failed, error.message);
-  if (error.code) throw CommandError(exit_code_for(*error.code), error.message);
+  if (error.code) throw_rejection(*error.code, error.message);
   if (error.kind == Kind::no_reply)
     throw Unreachable(exit_code::system,
                       error.message + (changes(request) ? ". The request may still take effect; check before you retry"

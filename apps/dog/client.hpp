@@ -22,11 +22,6 @@ namespace sd::dog {
 // All commands share the library's errors, VDI lookups and data transfer.
 using namespace backup;
 
-// The sheep is of an older release, and does not know the request.
-struct NotSupported : CommandError {
-  using CommandError::CommandError;
-};
-
 // The node runs a release whose protocol this program cannot speak.
 struct IncompatibleRelease : CommandError {
   using CommandError::CommandError;

@@ -323,8 +323,7 @@ void import_image(const Options& options, Client& client, const DataArguments& a
       throw CommandError(exit_code::failed,
                          fmt::format("{} changed its size during the import; nothing was imported", arguments.file));
   } catch (const CommandError&) {
-    if (is_still_there(client, vdi))
-      client.call(client::VdiDelete{arguments.name, true});  // half of an image is worth nothing
+    if (is_still_there(client, vdi)) delete_permanently(client, arguments.name);  // half of an image is worth nothing
     throw;
   }
   if (options.json)

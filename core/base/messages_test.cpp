@@ -130,6 +130,7 @@ constexpr std::array rules = {
     Rule{"core/store/", "context_.fail("},
     Rule{"runtime/", "complain_of_seed("},
     Rule{"runtime/backup/", "CommandError("},
+    Rule{"runtime/bucket/", "CommandError("},
     Rule{"apps/dog/", "CommandError("},
     Rule{"apps/dog/", "Unreachable("},
 };

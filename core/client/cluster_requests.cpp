@@ -7,6 +7,7 @@
 #include "core/client/cluster_check.hpp"
 #include "core/client/cluster_view.hpp"
 #include "core/client/degraded_report.hpp"
+#include "core/cluster/vdi_name.hpp"
 
 namespace sd::client {
 
@@ -95,7 +96,7 @@ void ClusterRequests::on(ClusterStatus&) {
   report.epoch = state.epoch();
   report.clean_epoch = state.epochs.empty() ? 0 : state.epochs.front().epoch;
   for (const auto& [vid, vdi] : state.vdis) {
-    if (!vdi.is_disk()) continue;
+    if (!vdi.is_disk() || cluster::is_reserved_name(vdi.name)) continue;
     ++report.vdis;
     // Those of the system are as large as a disk can be, and hold little.
     if (!vdi.name.starts_with('.')) report.vdi_bytes += vdi.size;

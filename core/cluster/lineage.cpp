@@ -85,7 +85,8 @@ void rename_entry(State& state, Vdi& entry, const std::string& name) {
 }
 
 void rename_vdi(State& state, Vdi& vdi, const std::string& name) {
-  rename_references(state, vdi.name, name);
+  // A restore moves a VDI aside under such a name. Its groups and schedules pass to the VDI that replaces it.
+  if (!name.starts_with(".load-")) rename_references(state, vdi.name, name);
   for (const Vid vid : snapshots_of(state, vdi.name)) rename_entry(state, state.vdis.at(vid), name);
   if (vdi.successor != 0) rename_entry(state, state.vdis.at(vdi.successor), name);
   rename_entry(state, vdi, name);

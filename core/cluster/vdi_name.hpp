@@ -12,4 +12,7 @@ namespace sd::cluster {
 std::string name_problem(std::string_view name);
 inline bool valid_name(std::string_view name) { return name_problem(name).empty(); }
 
+// Of a VDI that the cluster keeps for itself: an item of the trash, or a mirror's partial transfer.
+inline bool is_reserved_name(std::string_view name) { return name.contains('/'); }
+
 }  // namespace sd::cluster

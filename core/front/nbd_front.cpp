@@ -7,6 +7,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/redundancy.hpp"
 #include "core/cluster/sources.hpp"
+#include "core/cluster/vdi_name.hpp"
 #include "core/volume/object_map.hpp"
 
 namespace sd::front {
@@ -373,7 +374,8 @@ std::vector<std::string> NbdFront::exports(const access::Principal& who, const s
   std::vector<std::string> names;
   auto at = live.upper_bound(after);
   for (; at != live.end() && names.size() < names_at_once; ++at)
-    if (use_of(who, *state.find(at->second)) != access::Use::none) names.push_back(at->first);
+    if (!cluster::is_reserved_name(at->first) && use_of(who, *state.find(at->second)) != access::Use::none)
+      names.push_back(at->first);
   more = at != live.end();
   return names;
 }
@@ -403,7 +405,13 @@ void NbdFront::judge_anew(StreamEffects& fx) {
 const cluster::Vdi* NbdFront::disk_of(std::string_view name) const {
   const cluster::State& state = host_.state();
   if (!name.empty()) return state.find(name);
-  return state.live_disks().size() == 1 ? state.find(state.live_disks().begin()->second) : nullptr;
+  const cluster::Vdi* only = nullptr;
+  for (const auto& [each, vid] : state.live_disks()) {
+    if (cluster::is_reserved_name(each)) continue;
+    if (only) return nullptr;
+    only = state.find(vid);
+  }
+  return only;
 }
 
 std::expected<nbd::ExportInfo, Status> NbdFront::find(const access::Principal& who, const ExportName& name) const {

@@ -14,14 +14,14 @@ set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "")  # each description begins with its ow
 set(CPACK_DEBIAN_NODE_PACKAGE_NAME sheepdog)
 set(CPACK_DEBIAN_NODE_PACKAGE_DEPENDS "adduser, procps")  # ExecReload runs /bin/kill
 # DPDK loads its memory pools and drivers as plug-ins, which shlibdeps cannot see. dpdk recommends the common drivers.
-set(CPACK_DEBIAN_NODE_PACKAGE_RECOMMENDS "sheepdog-tools, curl, librte-mempool-ring23, librte-net-af-packet23")
+set(CPACK_DEBIAN_NODE_PACKAGE_RECOMMENDS "sheepdog-tools, ca-certificates, curl, librte-mempool-ring23, librte-net-af-packet23")
 set(CPACK_DEBIAN_NODE_PACKAGE_SUGGESTS "qemu-utils, rpcbind, dpdk, librte-meta-net")
 set(CPACK_COMPONENT_NODE_DESCRIPTION "distributed block storage for virtual machines (daemons)
 Sheepdog replicates or erasure-codes virtual disks (VDIs) across the nodes of
 a cluster. Every node serves every VDI over NBD. This package contains the
 storage daemon, sheep, and the monitor and witness, shepherd.")
 set(CPACK_DEBIAN_TOOLS_PACKAGE_NAME sheepdog-tools)
-set(CPACK_DEBIAN_TOOLS_PACKAGE_RECOMMENDS fuse3)
+set(CPACK_DEBIAN_TOOLS_PACKAGE_RECOMMENDS "ca-certificates, fuse3")
 set(CPACK_COMPONENT_TOOLS_DESCRIPTION "distributed block storage for virtual machines (tools)
 This package contains dog, which manages a Sheepdog cluster; sheepfs, which
 presents its virtual disks (VDIs) as files; and storedump, which inspects the
