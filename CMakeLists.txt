@@ -220,7 +220,7 @@ sd_folder(core_node core/node core_access core_background core_base core_client 
 sd_folder(core_monitor core/services/monitor core_base core_client core_node nlohmann_json::nlohmann_json)
 
 sd_folder(sim sim core_access core_background core_base core_client core_cluster core_datagram core_disk core_disks core_ec core_gateway core_member core_nbd core_node core_peer core_raft core_store core_vhost core_volume)
-sd_folder(sim_protection sim/protection sim core_backup core_base core_client core_cluster core_mirror core_nbd core_node core_raft)
+sd_folder(sim_protection sim/protection sim core_backup core_client core_cluster core_mirror core_nbd core_node core_raft)
 sd_folder(secure runtime/secure core_access core_base core_datagram OpenSSL::SSL fmt::fmt)
 sd_folder(runtime_os runtime/os core_base core_node Boost::headers Boost::context spdlog::spdlog fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 sd_folder(runtime_net runtime/net core_base core_client core_datagram core_node runtime_os secure)
