@@ -168,7 +168,9 @@ check "retention removes the oldest backup" wait_until 120 "its removal" was_pru
 check "the schedule is paused" d schedule pause often
 check "the archive has the kept runs and the other saves" wait_until 60 "the last job" archive_matches_log
 check "which are intact" archive show "$direct/copy" -s three --check
+check "the trash is enabled" d trash retention 1d
 check "backups continue after a restore in place" restores_in_place
+check "only the replaced VDIs are in the trash" test "$(d --json trash list | grep -c '"name"')" = 2
 check "a run stalls" start_stalled_run
 check_exit 8 'another process' "it excludes other writers" archive save "$direct/stop"
 check "and keeps no node from stopping" stop_all

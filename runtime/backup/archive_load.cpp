@@ -235,6 +235,16 @@ void Loading::run(const std::vector<Step>& steps, const Redundancies& redundancy
   }
 }
 
+// A replaced VDI is the user's data, so the cluster's retention applies to it despite its temporary name.
+void trash_replaced(const Context& context, VdiClient& client, const std::string& name) try {
+  if (const auto keep_s = client.report<client::TrashPage>(client::TrashList{}).keep_s; keep_s != 0)
+    client.call(client::VdiRemove{name, true, keep_s});
+} catch (const NotSupported&) {
+  return;
+} catch (const CommandError& error) {
+  context.warn(fmt::format("the replaced VDI is not kept in the trash: {}", error.what()));
+}
+
 void Loading::name(const std::string& disk, const std::string& name, bool in_the_way, bool only_snapshots) {
   const std::string place = places_.at(disk), old = place + "-old";
   if (in_the_way) client_.call(client::VdiRename{name, old});
@@ -244,6 +254,7 @@ void Loading::name(const std::string& disk, const std::string& name, bool in_the
     if (in_the_way) client_.call(client::VdiRename{old, name});
     throw;
   }
+  if (in_the_way) trash_replaced(context_, client_, old);
   if (only_snapshots) delete_permanently(client_, name);
 }
 

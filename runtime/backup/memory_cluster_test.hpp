@@ -93,6 +93,7 @@ class MemoryCluster {
   Reply on(const client::ClusterStatus&) { return report(status); }
   Reply on(const client::VdiFlush&) { return client::Success{}; }
   Reply on(const client::VdiGrants&) { return report(client::GrantsReport{}); }
+  Reply on(const client::TrashList&) { return report(client::TrashPage{}); }
   Reply on(const client::VdiList& request) {
     client::VdiPage page;
     for (const auto& [vid, entry] : entries_) {
