@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Backups of three real nodes to the S3 gateway of a second cluster, directly and through a faulty proxy: dog's commands,
-# schedules, retention, killed writers, and a restore after the first cluster is gone.
+# Backups of three real nodes to the S3 gateway of a second cluster, directly and through a faulty proxy: dog's
+# commands, schedules, retention, killed writers, and a restore after the first cluster is gone.
 #
 #   scripts/test-backup-s3.sh [--keep] [--preset NAME]
 set -uo pipefail
@@ -19,7 +19,9 @@ proxied=s3+http://$SD_BIND:$(( port + 1 ))/backup
 secure=s3+https://$SD_BIND:$(( port + 2 ))/backup
 via=0  # a node that runs
 
-second() { SD_STATE=$SD_STATE/second SD_NODES=1 SD_BASE_PORT=$(( SD_BASE_PORT + 20 )) SD_NBD_BASE_PORT=$(( port - 1 )) via=0 "$@"; }
+second() {
+  SD_STATE=$SD_STATE/second SD_NODES=1 SD_BASE_PORT=$(( SD_BASE_PORT + 20 )) SD_NBD_BASE_PORT=$(( port - 1 )) via=0 "$@"
+}
 before_end() { second kill_all; }
 d() { dog_on "$via" "$@"; }
 archive() { d cluster snapshot "$@"; }
@@ -97,7 +99,8 @@ phase "Bad endpoints"
 wrong_secret() { AWS_ACCESS_KEY_ID=alice AWS_SECRET_ACCESS_KEY=wrong "$@"; }
 survives_faults() {
   local to=$proxied/fault-mixed
-  archive save "$to" a b -s one && change a && archive save "$to" a b -s two && archive delete "$to" one && loads "$to" mixed-
+  archive save "$to" a b -s one && change a && archive save "$to" a b -s two && archive delete "$to" one &&
+    loads "$to" mixed-
 }
 check_exit 64 'write s3\+https' "there is no default endpoint" archive list s3://backup
 check_exit 64 'must not contain credentials' "a schedule takes no secret" \

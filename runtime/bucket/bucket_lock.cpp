@@ -62,7 +62,7 @@ BucketLock::~BucketLock() {
   if (fence_.unanswered == 0) remove_own(0);
 }
 
-// Returns the end of the lease. The lock lasts longer, so that the server can finish a request that it has just accepted.
+// Returns the end of the lease. The lock lasts longer, so that the server can finish an accepted request.
 http::Moment BucketLock::put_lock(S3Client& through) {
   const http::Moment expires = (through.server_time() + lease_ms_) / 1000 * 1000;
   const std::string name = fmt::format("{:011}-{}", (expires + lease_ms_ / 3) / 1000, owner_);

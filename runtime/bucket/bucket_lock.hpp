@@ -24,8 +24,8 @@ class BucketLock {
  public:
   using Notice = std::function<void(const std::string&)>;
 
-  // Waits for a lock that is not being renewed, and tells `notice` so. Throws a CommandError (not_now) if another writer
-  // is active. `client` must have had a reply from the server.
+  // Waits for a lock that is not being renewed, and tells `notice` so. Throws a CommandError (not_now) if another
+  // writer is active. `client` must have had a reply from the server.
   BucketLock(S3Client& client, const Notice& notice);
   // Takes a few seconds at most. The lock is left to expire if a fenced request may still take effect.
   ~BucketLock();

@@ -47,8 +47,8 @@ class HttpTransport {
   virtual void sleep_ms(std::int64_t duration_ms) = 0;
 };
 
-// An exchange fails if connecting takes `timeout_s`, or the transfer stays below 1 KiB/s for that long. The process must
-// ignore SIGPIPE.
+// An exchange fails if connecting takes `timeout_s`, or the transfer stays below 1 KiB/s for that long. The process
+// must ignore SIGPIPE.
 std::shared_ptr<HttpTransport> curl_transport(std::int64_t timeout_s, const std::string& ca_file);
 
 }  // namespace sd::backup

@@ -39,8 +39,8 @@ class S3Client {
   enum class Created : std::uint8_t { yes, exists, unsupported };
   Created create(const std::string& key, std::string_view body);
   void remove(const std::string& key, S3Fence* fence = nullptr);
-  // Visits each object once, with its key relative to `folder`; folder markers are skipped. The listing is complete only
-  // if the call returns.
+  // Visits each object once, with its key relative to `folder`; folder markers are skipped. The listing is complete
+  // only if the call returns.
   void list(const std::string& folder, std::size_t max_objects, const std::function<void(const S3Object&)>& visit);
 
   const S3Url& url() const { return url_; }
