@@ -174,6 +174,7 @@ failover() {
   check "and catches up" west mirror sync vm
   check_wire "only the changes are sent" "$since" $((200 * 4096))
   check "it has the data of the new primary" has_writes east "$last"
+  check "and its settings" holds east vm '.every_seconds == 3600'
   check "its discarded state is restored from the trash" east trash restore a --as old-a
   check_exit 0 '^stray' "with the stray write" east vdi read old-a 0 512
 
