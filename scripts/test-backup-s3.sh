@@ -132,7 +132,8 @@ late_delete_is_refused() {
 }
 start_held_run() {
   hold night 'PUT /backup/night/saves/' &&
-    d schedule create night --group vm --every 365d --keep-last 2 --to "$secure/night?timeout=3" --credentials with-ca &&
+    d schedule create night --group vm --every 365d --keep-last 2 --to "$secure/night?timeout=3" \
+      --credentials with-ca &&
     d schedule run night --no-wait && await_held night
 }
 leader() { d --json node list | pick "next(i for i, node in enumerate(it) if node['leader'])"; }
