@@ -203,7 +203,7 @@ void add_policy_options(CLI::App& command, const std::shared_ptr<ScheduleArgumen
         ->type_name("N");
   command
       .add_option("--credentials", arguments->settings.credentials,
-                  "File with the S3 credentials, in each node's --remote-keys directory")
+                  "File with the S3 credentials, in each node's --remote-keys directory; default: s3")
       ->type_name("FILE");
 }
 

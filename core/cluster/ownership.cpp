@@ -26,7 +26,7 @@ bool accepts_vdis(const State& state, NodeId node) {
   return at != ring.end() && at->id == node && at->up;
 }
 
-// A hidden entry has the same known_as as the clone for which it was made.
+// A hidden entry may have the same known_as as the clone for which it was made.
 const Pin* pin_of(const State& state, const Vdi& vdi) {
   const auto at = vdi.is_disk() || vdi.is_snapshot() ? state.pins.find(vdi.known_as) : state.pins.end();
   return at != state.pins.end() && state.member(at->second.node) ? &at->second : nullptr;

@@ -82,7 +82,10 @@ Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag)
 Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string& name) {
   // Whoever may not use the source does not see its data through a clone.
   const access::DiskList* list = state.list_of(source);
-  if (source.is_disk()) freeze(state, index, source, {});
+  if (source.is_disk()) {
+    freeze(state, index, source, {});
+    if (state.level >= protection_level) next_identity(state);
+  }
   Vdi& clone = add_child(state, index, source, name);
   if (list) state.grants.emplace(clone.known_as, *list);
   if (source.hidden && source.owner == 0)

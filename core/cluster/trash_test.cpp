@@ -115,7 +115,7 @@ TEST_F(TrashCan, RandomCommandsKeepTheStateConsistent) {
         << step;
     std::set<std::uint64_t> identities;
     for (const auto& [vid, each] : state.vdis)
-      ASSERT_TRUE(each.hidden || each.deleting || identities.insert(each.known_as).second) << step;
+      ASSERT_TRUE(each.deleting || identities.insert(each.known_as).second) << step;
     for (const auto& [key, value] : state.attributes) ASSERT_TRUE(identities.contains(key.known_as)) << step;
     for (const auto& [key, list] : state.grants) ASSERT_TRUE(identities.contains(key)) << step;
   }

@@ -182,11 +182,18 @@ bool Gateway::earlier_changes_are_over(const cluster::Vdi& vdi) {
   return over;
 }
 
+// The hidden entry that a clone leaves behind may have the clone's identity. A request to an ancestor must end with that
+// ancestor, and not follow the identity.
+static const cluster::Vdi* entry_for(const cluster::State& state, const auto& p) {
+  const cluster::Vdi* vdi = state.disk(p.request.vid, p.request.created_index);
+  return vdi && p.asking_volume != 0 && vdi->vid != p.request.vid ? nullptr : vdi;
+}
+
 void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   Pending& p = *pending_.find(id);
   IoRequest& r = p.request;
   const bool by_number = SD_BUG(number_is_disk) || (SD_BUG(write_frozen) && state_.find(r.vid));
-  const auto* vdi = by_number ? state_.find(r.vid) : state_.disk(r.vid, r.created_index);
+  const auto* vdi = by_number ? state_.find(r.vid) : entry_for(state_, p);
   // Each entry of a disk has another answer to this. Who asks has to know from his own log which one gives it.
   if (vdi && vdi->vid != r.vid && p.from != 0 && describes_entry(r.kind)) vdi = nullptr;
   if (vdi && !vdi->deleting) r.vid = vdi->vid;
@@ -680,7 +687,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     const Pending& p = *pending_.find(id);
     const auto* vdi = state_.find(p.request.vid);
     // After a snapshot the VDI has another entry, which can move by itself. See also route().
-    const auto* current = state_.disk(p.request.vid, p.request.created_index);
+    const auto* current = entry_for(state_, p);
     const bool moved = current && current->owner_since != p.owner_index && !SD_BUG(retry_at_snapshots_owner);
     const bool other_entry = moved || (describes_entry(p.request.kind) && current != vdi);
     if (!vdi || other_entry || vdi->owner_since != p.owner_index || !state_.is_up(p.sent_to, p.process))
@@ -708,6 +715,8 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
 
 void Gateway::set_serving(Time now, bool serving, GatewayEffects& out) {
   if (serving == serving_) return;
+  // The lease may arrive together with log entries. No volume may serve before it has seen those.
+  if (serving) on_state(now, out);
   serving_ = serving;
   for (auto& [vid, volume] : volumes_) volume->set_serving(now, serving && !is_released(vid), out.volume);
   if (serving) convert(now, out);
@@ -747,7 +756,7 @@ void Gateway::tick(Time now, GatewayEffects& out) {
   for (const std::uint64_t id : late) {
     Pending& p = *pending_.find(id);
     // The disk may have gone on as another entry since, and its lock with it.
-    const cluster::Vdi* vdi = state_.disk(p.request.vid, p.request.created_index);
+    const cluster::Vdi* vdi = entry_for(state_, p);
     if (!vdi || is_refused_write(*vdi, p.request))  // it was deleted, rolled back or made read-only
       route(now, id, out);
     else if (const Status judged = judge_lock(p, *vdi); judged != Status::ok)
