@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "core/base/one_of.hpp"
 #include "core/base/payload.hpp"
 #include "core/client/bincode.hpp"
 
@@ -178,10 +177,5 @@ struct MirrorAdvance {  // -> Data(cluster::MirrorView); see cluster::AdvanceTra
   std::uint64_t ticket = 0, objects = 0, changed_bytes = 0, sent_bytes = 0;
   static void fields(auto& s, auto&& f) { f(s.ticket, s.objects, s.changed_bytes, s.sent_bytes); }
 };
-
-template <typename... Earlier>
-using WithMirrorRequests =
-    OneOf<Earlier..., MirrorSet, MirrorSync, MirrorPromote, MirrorDemote, MirrorDelete, MirrorList, MirrorJobs,
-          MirrorReport, MirrorHello, MirrorBegin, MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance>;
 
 }  // namespace sd::client

@@ -281,15 +281,17 @@ struct SetMinCopies {
 };
 
 // The index is the value in the log, so alternatives are only ever appended.
-using CommandBody = WithMirrorCommands<
-    Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown, SetThrottle,
-    SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault, SnapshotVdi, SealVdi,
-    CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk, Secure, SetGrant, SetAttribute,
-    SetWeights, LoseDisk, RaiseLevel, FormatTree, AttachHolder, DetachHolder, TransferLock, ReadmitHolder, ReserveLock,
-    UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>, UnlessLocked<ShrinkVdi>, SetMinCopies, HandOver, PinVdi,
-    Sideline, EndSideline, ReassignShare, EndProbation, SwitchSidelining, UnshareVdi, Evacuate, AddAttachment,
-    RemoveAttachment, Tick, EditGroup, SnapshotGroup, PassBarrier, RollbackGroup, CloneGroup, SetTrashRetention,
-    TrashVdi, RestoreFromTrash, PurgeFromTrash, ProtectVdi, SetSchedule, DeleteSchedule, RunSchedule, FinishBackup>;
+using CommandBody =
+    OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
+          SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
+          SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk, Secure,
+          SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree, AttachHolder, DetachHolder,
+          TransferLock, ReadmitHolder, ReserveLock, UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>,
+          UnlessLocked<ShrinkVdi>, SetMinCopies, HandOver, PinVdi, Sideline, EndSideline, ReassignShare, EndProbation,
+          SwitchSidelining, UnshareVdi, Evacuate, AddAttachment, RemoveAttachment, Tick, EditGroup, SnapshotGroup,
+          PassBarrier, RollbackGroup, CloneGroup, SetTrashRetention, TrashVdi, RestoreFromTrash, PurgeFromTrash,
+          ProtectVdi, SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror,
+          ReportMirror, BeginTransfer, AdvanceTransfer>;
 
 struct Command {
   NodeId proposer = 0;

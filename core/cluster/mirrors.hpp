@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "core/access/rules.hpp"
-#include "core/base/one_of.hpp"
 #include "core/cluster/clock.hpp"
 #include "core/cluster/groups.hpp"
 
@@ -240,10 +239,6 @@ struct AdvanceTransfer {
   MirrorProgress progress = {};
   static void fields(auto& c, auto& f) { f(c.name, c.ticket, c.progress); }
 };
-
-template <typename... Earlier>
-using WithMirrorCommands =
-    OneOf<Earlier..., SetMirror, ControlMirror, GreetMirror, ReportMirror, BeginTransfer, AdvanceTransfer>;
 
 struct Result;
 Objection objection(const State& state, const SetMirror& set);

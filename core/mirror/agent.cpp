@@ -89,7 +89,7 @@ void Agent::Impl::on_jobs(Time now, client::MirrorJobList list, Effects& effects
       // The end of a transfer needs no further contact.
       if (job.serial != 0 || job.view.term != old.view.term || job.remote != old.remote) task.due = now;
       rounds_.erase(std::exchange(task.round, 0));
-      task.history = {};
+      task.history = {task.history.throttle};
     }
     task.job = std::move(job);
   }

@@ -18,7 +18,7 @@ Transfer::Transfer(const Options& options, History& history, client::MirrorPlan 
       batch_limit_(history.failures > 0 ? 1 : options.batch_objects) {}
 
 void Transfer::run(Time now, std::uint64_t rate, Queries& out) {
-  if (std::exchange(rate_, rate) != rate) next_write_ = now;
+  if (std::exchange(throttle_.rate, rate) != rate) throttle_.next_write = now;
   if (batch_.end == never) batch_.end = now + options_.checkpoint;
   if (batch_.phase == Phase::copying) copy(now, out);
   if (batch_.phase == Phase::flushing && in_flight_ == 0) batch_.phase = Phase::verifying;
@@ -38,13 +38,13 @@ bool Transfer::batch_is_full(Time now) const {
 
 void Transfer::copy(Time now, Queries& out) {
   constexpr Time max_burst = milliseconds(50);  // makes up for late wake-ups
-  next_write_ = std::max(next_write_, now - std::min(now, max_burst));
+  throttle_.next_write = std::max(throttle_.next_write, now - std::min(now, max_burst));
   for (; next_deadline() <= now; writes_.pop_front()) {
-    if (rate_ != 0) next_write_ += seconds(writes_.front().frame_size()) / rate_;
+    if (throttle_.rate != 0) throttle_.next_write += seconds(writes_.front().frame_size()) / throttle_.rate;
     send(std::move(writes_.front()), out);
   }
   // At a low rate, reading ahead would only delay the next checkpoint.
-  const bool slow = rate_ != 0 && rate_ < limits::object_size;
+  const bool slow = throttle_.rate != 0 && throttle_.rate < limits::object_size;
   while (!batch_is_full(now) && reading_.size() < (slow ? 1 : max_reading) &&
          writes_.size() < (slow ? 1 : max_writes)) {
     const auto taken = scan_.take(out);
@@ -62,7 +62,8 @@ void Transfer::compare(Reading& reading) {
   std::optional<std::string_view> base;
   if (!history_.whole_objects && !SD_BUG(mirror_sends_everything)) base = reading.base;
   Delta delta =
-      delta_of(base, reading.cut, rate_ == 0 ? max_write_bytes : std::min<std::uint64_t>(rate_ / 4, max_write_bytes));
+      delta_of(base, reading.cut,
+               throttle_.rate == 0 ? max_write_bytes : std::min<std::uint64_t>(throttle_.rate / 4, max_write_bytes));
   if (delta.writes.empty()) return;
   progress_.changed_bytes += delta.changed_bytes;
   batch_.digests[object] = client::mirror_digest(reading.cut);
@@ -124,6 +125,8 @@ void Transfer::next_batch() {
   batch_limit_ = std::min<std::size_t>(2 * batch_limit_, options_.batch_objects);
 }
 
-Time Transfer::next_deadline() const { return !writes_.empty() && in_flight_ < max_writes ? next_write_ : never; }
+Time Transfer::next_deadline() const {
+  return !writes_.empty() && in_flight_ < max_writes ? throttle_.next_write : never;
+}
 
 }  // namespace sd::mirror

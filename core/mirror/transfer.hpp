@@ -11,11 +11,17 @@
 
 namespace sd::mirror {
 
-// What earlier attempts with the same cut have found.
+struct Throttle {
+  std::uint64_t rate = 0;
+  Time next_write = 0;
+};
+
+// What an attempt leaves for the next. Only the throttle also carries over to the next cut.
 struct History {
-  unsigned failures = 0;                  // since the last progress
-  std::optional<std::uint64_t> mismatch;  // the lowest unrecorded object whose digest differed
-  bool whole_objects = false;             // it differed again, so the target's base is not trusted
+  Throttle throttle;
+  unsigned failures = 0;                       // since the last progress
+  std::optional<std::uint64_t> mismatch = {};  // the lowest unrecorded object whose digest differed
+  bool whole_objects = false;                  // it differed again, so the target's base is not trusted
 };
 
 class Transfer {
@@ -67,8 +73,7 @@ class Transfer {
   std::map<std::uint64_t, Reading> reading_;
   std::deque<Query> writes_;
   std::size_t in_flight_ = 0;  // at the target
-  std::uint64_t rate_ = 0;
-  Time next_write_ = 0;
+  Throttle& throttle_ = history_.throttle;
 };
 
 }  // namespace sd::mirror

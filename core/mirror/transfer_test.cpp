@@ -116,6 +116,16 @@ TEST(MirrorTransfer, LeavesAFullTargetWholeAndBacksOff) {
   EXPECT_EQ(World::findings(w.a) + World::findings(w.b), "");
 }
 
+TEST(MirrorTransfer, RetriesCountTowardsTheRateLimit) {
+  World w;
+  w.write(w.a, "x", 0);
+  w.b.full = true;
+  w.restart_agents({.max_backoff = milliseconds(250)});
+  EXPECT_EQ(w.a.ask(MirrorSet{.name = "m", .rate = block}), "");
+  w.run(10);
+  EXPECT_LT(w.wire_bytes, 13 * block);
+}
+
 TEST(MirrorTransfer, SkipsASilentAddress) {
   World w;
   EXPECT_EQ(w.a.ask(MirrorSet{.name = "m", .addresses = {"silent", "b"}}), "");
