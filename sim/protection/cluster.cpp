@@ -24,6 +24,7 @@ Cluster::Cluster(Context& context, std::size_t number)
       caller(context, world),
       epoch_(a_full_hour - seconds(context.decisions.seed() % 30)) {
   world.watcher = this;
+  if (context.sink) log.observers.emplace_back([this](const Transition& change) { trace_entries(change); });
   log.on_append = [this](MachineId leader, const cluster::CommandBody& command) { on_append(leader, command); };
   for (const auto& node : world.nodes)
     node->set_wall_clock(epoch_ + context.below(context.plan.skewed_clocks ? seconds(8) : milliseconds(5)));
@@ -34,6 +35,18 @@ Cluster::~Cluster() = default;
 
 void Cluster::line(Time, std::string_view lane, std::string_view text) {
   context_.trace(name + "/" + std::string(lane), text);
+}
+
+void Cluster::trace_entries(const Transition& change) {
+  for (const auto& [vid, vdi] : change.after.vdis) {
+    if (const cluster::Vdi* old = change.before.find(vid); old && *old == vdi) continue;
+    const cluster::Member* owner = change.after.member(vdi.owner);
+    world.trace("log", std::to_string(change.after.applied) + ": entry " + std::to_string(vid) + " is " +
+                           vdi.full_name() + ", parent " + std::to_string(vdi.parent) + ", owner " +
+                           (owner ? to_string(owner->address) : "nobody") +
+                           (vdi.frozen != 0 && !vdi.sealed ? ", unsealed" : "") + (vdi.hidden ? ", hidden" : "") +
+                           (vdi.deleting ? ", deleting" : ""));
+  }
 }
 
 void Cluster::call(const client::SdRequest& request, OnReply done) {
@@ -76,6 +89,10 @@ void Cluster::end_faults() {
   for (const auto& node : world.nodes) node->set_wall_clock(epoch_ + context_.now);
 }
 
+void Cluster::cut_power(Time longest_outage) {
+  if (faulty_ && world.all_up()) world.faults->all_lose_power(longest_outage);
+}
+
 Report Cluster::finish(bool compare) {
   caller.drop_all();
   world.watcher = nullptr;
@@ -90,9 +107,13 @@ void Cluster::on_append(MachineId leader, const cluster::CommandBody& command) {
     context_.after(0, [this, leader] { delay_log(leader); });
 }
 
-// Too briefly for the node to lose its lease.
+// Of an owner, and too briefly for it to lose its lease.
 void Cluster::delay_log(MachineId leader) {
-  const MachineId node = any_node();
+  MachineId node = any_node();
+  for (const std::string& each : context_.plan.mirrored)
+    if (const cluster::Vdi* vdi = state().find(each))
+      for (const auto& machine : world.nodes)
+        if (machine->id() != leader && machine->running() && machine->standing().id == vdi->owner) node = machine->id();
   if (node == leader || world.network.blocked(leader, node)) return;
   world.trace("faults", "the log of node " + std::to_string(node) + " lags");
   world.network.set_blocked(leader, node, true);

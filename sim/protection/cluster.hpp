@@ -18,7 +18,8 @@ class Cluster final : Watcher, TraceSink {
 
   void begin_faults();
   void end_faults();
-  Report finish(bool compare);  // see World::finish
+  void cut_power(Time longest_outage);  // of all nodes, unless one is already down
+  Report finish(bool compare);          // see World::finish
 
   const cluster::State& state() const { return log.state(); }  // the newest that any node has had
   const cluster::Mirror* mirror() const { return mirror_in(state()); }
@@ -44,6 +45,7 @@ class Cluster final : Watcher, TraceSink {
   void on_step(const NodeMachine& machine) override { log.on_step(context_.now, machine); }
   void on_all_lost_power() override;
   void line(Time at, std::string_view lane, std::string_view text) override;
+  void trace_entries(const Transition& change);
   void on_append(MachineId leader, const cluster::CommandBody& command);
   void delay_log(MachineId leader);
   void jump_clocks();

@@ -37,6 +37,8 @@
   X(link_messages_lost)               \
   X(link_messages_late)               \
   X(link_messages_corrupted)          \
+  X(mirror_member_changes)            \
+  X(lag_findings)                     \
   X(planned_switch_overs)             \
   X(forced_promotions)                \
   X(split_brains_detected)            \

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/client/mirror_findings.hpp"
 #include "sim/protection/trash_checker.hpp"
 
 namespace sd::sim::protection {
@@ -25,14 +26,17 @@ void MirrorChecker::on_transition(const Transition& change, Side& side, Side& pe
   using enum cluster::MirrorRole;
   const cluster::Mirror *before = mirror_in(change.before), *after = mirror_in(change.after);
   if (!after || context_.violation) return;
-  for (const cluster::MirrorCut& cut : after->cuts) taken_s_.try_emplace(cut.serial, change.wall_s);
+  for (const cluster::MirrorCut& cut : after->cuts)
+    cuts_.try_emplace(cut.serial, Taken{change.wall_s, after->vdis.members});
   if (after->sends())
-    for (const std::string& name : context_.plan.mirrored) {
+    for (const auto& [name] : after->vdis.members) {
       const cluster::Vdi* vdi = change.after.find(name);
       if (!vdi) return side.site->fail("the primary has no " + name);
       attributes_[name][attributes_text(change.after, *vdi)] = context_.now;
     }
   if (!before) return;
+  if (change.command.is<cluster::Tick>()) check_lag(change, side);
+  if (after->sends() && before->vdis.members != after->vdis.members) context_.count(Count::mirror_member_changes);
 
   const auto* control = change.did<cluster::ControlMirror>();
   if (!control && (before->role == primary) != (after->role == primary))
@@ -40,7 +44,7 @@ void MirrorChecker::on_transition(const Transition& change, Side& side, Side& pe
   if (before->role != primary && after->role == primary) on_promotion(change, side, peer);
   if (before->role == primary && after->role != primary) side.demoted = context_.now;
   if (control && control->force && before->sends() && !after->sends()) {
-    if (change.after.trash.last_id != change.before.trash.last_id + context_.plan.mirrored.size())
+    if (change.after.trash.last_id != change.before.trash.last_id + before->vdis.members.size())
       side.site->fail("the discarded side of a split brain is not in the trash");
     side.has_unsent_writes = false;
     side.fails_back = true;
@@ -69,8 +73,9 @@ void MirrorChecker::on_promotion(const Transition& change, Side& side, Side& pee
   if (side.received < last_forced_) return;
   if (std::exchange(peer.demoted, never) == never)
     return side.site->fail("a promotion needs no force although the other side was not demoted");
-  for (const std::string& name : context_.plan.mirrored) {
-    Image* image = side.inventory->timeline(change.after.find(name)->known_as).base;
+  for (const auto& [name] : mirror_in(peer.site->state())->vdis.members) {
+    const cluster::Vdi* copy = change.after.find(name);
+    Image* image = copy ? side.inventory->timeline(copy->known_as).base : nullptr;
     if (!image || image->timeline != &peer.inventory->timeline(peer.site->state().find(name)->known_as))
       return side.site->fail("a planned switch-over goes back to an earlier state of " + name);
     image->complete_until = context_.now;
@@ -81,7 +86,9 @@ void MirrorChecker::on_promotion(const Transition& change, Side& side, Side& pee
 void MirrorChecker::on_switch(const Transition& change, Side& side, Side& peer) {
   const cluster::Mirror& mirror = *mirror_in(change.after);
   if (side.has_unsent_writes) return side.site->fail("a transfer overwrites a side that was promoted");
-  for (const std::string& name : context_.plan.mirrored) {
+  if (mirror.vdis.members != cuts_.at(mirror.current).members)
+    side.site->fail("the target has other VDIs than its cut");
+  for (const auto& [name] : mirror.vdis.members) {
     const cluster::Vdi* vdi = change.after.find(name);
     const Image* image = image_of(name, mirror.current);
     if (!vdi || !image || side.inventory->timeline(vdi->known_as).base != image)
@@ -91,7 +98,7 @@ void MirrorChecker::on_switch(const Transition& change, Side& side, Side& peer) 
       side.site->fail(name + " arrives with outdated attributes:" + has);
   }
   const auto cut = std::ranges::find(mirror.cuts, mirror.current, &cluster::MirrorCut::serial);
-  if (cut == mirror.cuts.end() || cut->at.wall_s != taken_s_.at(mirror.current))
+  if (cut == mirror.cuts.end() || cut->at.wall_s != cuts_.at(mirror.current).wall_s)
     side.site->fail("the target does not know when its cut was taken");
   if (side.received >= peer.demoted) peer.has_unsent_writes = false;
   check_bytes(*mirror_in(change.before), side);
@@ -99,13 +106,29 @@ void MirrorChecker::on_switch(const Transition& change, Side& side, Side& peer) 
   context_.count(Count::transfers);
 }
 
+void MirrorChecker::check_lag(const Transition& change, const Side& side) {
+  const cluster::Mirror& mirror = *mirror_in(change.after);
+  if (context_.plan.skewed_clocks || context_.plan.jumping_clocks || mirror.current == 0 || mirror.split()) return;
+  const std::uint64_t age_s = change.wall_s - std::min(change.wall_s, cuts_.at(mirror.current).wall_s);
+  const std::uint64_t lag_s = client::mirror_status(change.after, mirror, change.wall_s).lag_s;
+  if (lag_s < age_s || lag_s > age_s + 1)
+    side.site->fail("the lag is reported as " + std::to_string(lag_s) + " s instead of " + std::to_string(age_s));
+  const bool late = lag_s > context_.plan.max_lag_s();
+  if (late != side.site->has_finding("MIRROR_LAG"))
+    side.site->fail("a lag of " + std::to_string(lag_s) + (late ? " s is no finding" : " s is a finding"));
+  if (late) context_.count(Count::lag_findings);
+}
+
 void MirrorChecker::check_bytes(const cluster::Mirror& before, const Side& side) {
   const cluster::MirrorManifest& manifest = before.transfer.manifest;
   if (manifest.base == 0 && before.current != 0) side.site->fail("a transfer is not incremental");
   if (side.disturbed || manifest.base == 0) return;
   std::uint64_t changed = 0;
-  for (const std::string& name : context_.plan.mirrored)
-    changed += changed_bytes(image_of(name, manifest.base), *image_of(name, manifest.serial));
+  for (const cluster::MirroredVdi& vdi : manifest.vdis) {
+    const bool joined = context_.plan.member_changes && vdi.name == context_.plan.mirrored.back() && !vdi.incremental;
+    changed +=
+        changed_bytes(joined ? nullptr : image_of(vdi.name, manifest.base), *image_of(vdi.name, manifest.serial));
+  }
   const std::uint64_t sent = sent_bytes_[before.transfer.ticket];
   if (sent * 10 > changed * 12)
     side.site->fail("a transfer sends " + std::to_string(sent) + " bytes for " + std::to_string(changed) +

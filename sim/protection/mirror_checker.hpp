@@ -3,10 +3,12 @@
 // - A planned switch-over loses no acknowledged write, and never leaves two primaries.
 // - A side that was promoted keeps its VDIs until the other side has them, or until its operator discards them.
 // - An undisturbed transfer sends at most 1.2 times the changed blocks, also after a failback.
+// - With correct clocks, the lag is the age of the target's cut, and a finding beyond its limit.
 #pragma once
 #include <array>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "sim/protection/inventory.hpp"
 
@@ -30,9 +32,14 @@ class MirrorChecker {
     bool disturbed = false;  // its transfer was resumed or corrupted, or lost power
     bool fails_back = false;
   };
+  struct Taken {
+    std::uint64_t wall_s = 0;
+    std::vector<cluster::VdiName> members;
+  };
   void on_transition(const Transition& change, Side& side, Side& peer);
   void on_promotion(const Transition& change, Side& side, Side& peer);
   void on_switch(const Transition& change, Side& side, Side& peer);
+  void check_lag(const Transition& change, const Side& side);
   void check_bytes(const cluster::Mirror& before, const Side& side);
   Image* image_of(const std::string& vdi, std::uint64_t serial) const;
 
@@ -41,7 +48,7 @@ class MirrorChecker {
   std::array<Side, 2> sides_;
   Time last_forced_ = 0;
   std::map<std::uint64_t, std::uint64_t> sent_bytes_;              // by ticket
-  std::map<std::uint64_t, std::uint64_t> taken_s_;                 // by serial
+  std::map<std::uint64_t, Taken> cuts_;                            // by serial
   std::map<std::string, std::map<std::string, Time>> attributes_;  // of each VDI, and until when a primary had them
 };
 

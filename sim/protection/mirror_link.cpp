@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <cstring>
 
-#include "sim/faults.hpp"
-
 namespace sd::sim::protection {
 
 MirrorLink::MirrorLink(Context& context, Clusters sites, std::size_t source, MirrorChecker& checker)
@@ -24,7 +22,10 @@ MirrorLink::MirrorLink(Context& context, Clusters sites, std::size_t source, Mir
 void MirrorLink::begin() {
   start_agents();
   target_.log.observers.emplace_back([this](const Transition& change) {
-    if (change.did<cluster::AdvanceTransfer>() && context_.one_in(8)) context_.after(0, [this] { strike_target(); });
+    // Progress that was just recorded must survive a power loss.
+    const bool may_lose_power = (target_.world.config.faults & bit(FaultClass::power_all)) != 0;
+    if (may_lose_power && change.did<cluster::AdvanceTransfer>() && context_.one_in(6))
+      context_.after(0, [this] { target_.cut_power(milliseconds(300)); });
   });
   if (!context_.plan.link_faults) return;
   context_.during_faults(seconds(2), [this] {
@@ -33,12 +34,6 @@ void MirrorLink::begin() {
     source_.world.trace("link",
                         "fault " + std::to_string(static_cast<int>(fault_)) + " until " + ms_text(fault_until_));
   });
-}
-
-// Progress that was just recorded must survive a power loss.
-void MirrorLink::strike_target() {
-  if (!context_.healed && (target_.world.config.faults & bit(FaultClass::power_all)) != 0 && target_.world.redundant())
-    target_.world.faults->all_lose_power(milliseconds(300));
 }
 
 void MirrorLink::start_agents() {

@@ -38,7 +38,6 @@ class MirrorLink {
   void send(const Route& route, std::string body);
   void inspect(Process& process, std::string& body);
   void deliver(const Route& route, std::uint32_t id, const Reply& reply);
-  void strike_target();
   Fault fault() const { return context_.healed || context_.now > fault_until_ ? Fault::none : fault_; }
   Time latency();
 

@@ -1,10 +1,12 @@
 #include "sim/protection/mirror_operator.hpp"
 
+#include "core/cluster/mirror_cuts.hpp"
+
 namespace sd::sim::protection {
 
 // An address is the number of a node.
 client::MirrorSet MirrorOperator::remote_of(const Cluster& site) const {
-  const Cluster& other = *sites_[&site == sites_[0] ? 1 : 0];
+  const Cluster& other = peer_of(site);
   client::MirrorSet set{.name = mirror_name, .remote = other.name};
   for (const auto& node : other.world.nodes) set.addresses.push_back(std::to_string(node->id()));
   return set;
@@ -15,6 +17,7 @@ std::string MirrorOperator::set_up() {
   client::MirrorSet set = remote_of(*sites_[0]);
   set.create = true;
   set.every_s = context_.plan.mirror_every_s;
+  set.max_lag_s = context_.plan.max_lag_s();
   set.rate = context_.plan.mirror_rate;
   if (context_.one_in(2))
     set.group = "vm";
@@ -34,12 +37,32 @@ void MirrorOperator::intervene(Cluster& site) {
   const Plan& plan = context_.plan;
   if (!site.mirror()) return;
   if (site.mirror()->role == cluster::MirrorRole::primary) {
+    if (plan.member_changes && context_.one_in(2)) change_members(site);
     if (plan.switch_overs && context_.one_in(3)) return site.order("mirror demote", client::MirrorDemote{mirror_name});
     if (context_.one_in(3)) site.order("mirror sync", client::MirrorSync{mirror_name, context_.one_in(2)});
     return;
   }
   const bool force = plan.forced_promotions && context_.one_in(3);
+  if (force && context_.one_in(3)) peer_of(site).cut_power(seconds(6));
   site.order(force ? "mirror promote --force" : "mirror promote", client::MirrorPromote{mirror_name, force});
+}
+
+void MirrorOperator::change_members(Cluster& site) {
+  using enum cluster::EditGroup::Action;
+  Names vdis = context_.plan.mirrored;
+  const bool leaves = cluster::has_member(*site.mirror(), vdis.back());
+  const std::string what = (leaves ? "mirror remove " : "mirror add ") + vdis.back(), group = site.mirror()->vdis.name;
+  if (!group.empty())
+    return site.order(what, client::GroupEdit{static_cast<std::uint8_t>(leaves ? remove : add), group, {vdis.back()}});
+  if (leaves) vdis.pop_back();
+  site.order(what, client::MirrorSet{.name = mirror_name, .vdis = vdis});
+}
+
+// A former member may be in the way of a new copy.
+void MirrorOperator::free_name(Cluster& site) {
+  if (!peer_of(site).mirror()->error.contains("already exists on the target")) return;
+  const std::string& vdi = context_.plan.mirrored.back();
+  site.order("rename " + vdi, client::VdiRename{vdi, "former" + std::to_string(site.state().applied)});
 }
 
 std::string MirrorOperator::restore_roles() {
@@ -49,6 +72,7 @@ std::string MirrorOperator::restore_roles() {
     sites_[1]->order("mirror set", remote_of(*sites_[1]));
     return "the secondary takes no remote";
   }
+  for (Cluster* site : sites_) free_name(*site);
   if (a->sends() && b->sends()) {
     if (!sites_[0]->has_finding("MIRROR_SPLIT_BRAIN") || !sites_[1]->has_finding("MIRROR_SPLIT_BRAIN"))
       return "a split brain is not reported on both sides";

@@ -18,7 +18,10 @@ class MirrorOperator {
 
  private:
   client::MirrorSet remote_of(const Cluster& site) const;
+  Cluster& peer_of(const Cluster& site) const { return *sites_[&site == sites_[0] ? 1 : 0]; }
   void intervene(Cluster& site);
+  void change_members(Cluster& site);
+  void free_name(Cluster& site);
 
   Context& context_;
   Clusters sites_;

@@ -23,6 +23,8 @@ constexpr Switch switches[] = {
     {"resizes", &Plan::resizes, 30},
     {"conversions", &Plan::conversions, 20},
     {"acls", &Plan::acls, 15},
+    {"flattens", &Plan::flattens, 20},
+    {"member_changes", &Plan::member_changes, 25},
     {"schedules", &Plan::schedules, 50},
     {"backups", &Plan::backups, 25},
     {"switch_overs", &Plan::switch_overs, 50},
@@ -35,7 +37,7 @@ Config draw_cluster(Decisions& decisions) {
   };
   Config config;
   config.vdis = 0;
-  config.nodes = config.zones = below(2) == 0 ? 3 : 3 + below(3);
+  config.nodes = config.zones = 3 + below(3);
   config.copies = below(4) == 0 ? 3 : 2;
   if (config.nodes > config.copies && below(5) == 0) config.data_strips = 2;
   config.journal_bytes = 16u << 20;
@@ -44,6 +46,7 @@ Config draw_cluster(Decisions& decisions) {
   config.grace_ms = below(2) == 0 ? 600'000 : below(2000);
   config.check_every = 16;
   config.moves = below(3) == 0;
+  config.extents = below(4) == 0;
   config.trims = below(2) == 0;
   config.network.late_resume = below(4) == 0;
   if (below(4) == 0) config.network.path = {microseconds(10), milliseconds(3), 1'000};
@@ -51,10 +54,12 @@ Config draw_cluster(Decisions& decisions) {
 
   using enum FaultClass;
   const std::uint32_t density = below(6);
-  for (const FaultClass fault : {kill, power, power_all, stop, partition, one_way, bridge, reset, slow_net, pause,
-                                 slow_disk, leader_pair, lone_owner, late_writes})
+  for (const FaultClass fault :
+       {kill, power, power_all, stop, partition, one_way, bridge, reset, slow_net, pause, slow_disk, leader_pair,
+        lone_owner, late_writes, lone_witness, dark_takeover, narrow, stall, slow_node})
     if (below(8) < density) config.faults |= bit(fault);
-  config.fault_gap = milliseconds(1000) << below(3);
+  if (config.nodes > config.strips() + 1 && below(3) == 0) config.faults |= bit(drain);
+  config.fault_gap = milliseconds(500) << below(3);
   config.fault_length = milliseconds(500) << below(4);
   return config;
 }
@@ -77,7 +82,7 @@ Plan draw_plan(Decisions& decisions) {
   for (Config& config : plan.clusters) config.keys = plan.acls;
   plan.chaos = seconds(8 + below(10));
   plan.mirrored = {"vm0", "vm1"};
-  if (below(6) == 0) plan.mirrored.emplace_back("vm2");
+  if (plan.member_changes) plan.mirrored.emplace_back("vm2");
   if (plan.deletions || plan.rollbacks) plan.local = {"db0", "db1"};
   // The second region crosses the boundary of a chunk or of an object. Mirrors hash whole objects, so large VDIs
   // make a run slow.

@@ -28,7 +28,8 @@ struct Plan {
   bool lagging_logs = false, skewed_clocks = false, jumping_clocks = false;
   bool link_faults = false, corruption = false, full_target = false;
 
-  bool rollbacks = false, deletions = false, resizes = false, conversions = false;
+  bool rollbacks = false, deletions = false, resizes = false, conversions = false, flattens = false;
+  bool member_changes = false;  // the last of `mirrored` leaves and joins the mirror
   bool schedules = false, backups = false, switch_overs = false, forced_promotions = false;
   bool acls = false;  // nodes then have keys, which makes every client an admin
   std::uint32_t trash_keep_s = 0, mirror_every_s = 0;
@@ -37,6 +38,7 @@ struct Plan {
   std::uint64_t offset_of(std::uint32_t cell) const {
     return region_offsets[cell / region_cells] + std::uint64_t{cell % region_cells} * cell_bytes;
   }
+  std::uint32_t max_lag_s() const { return mirror_every_s + 2; }
   std::uint64_t vdi_size() const { return offset_of(cells - 1) + cell_bytes; }
   std::uint32_t cells_within(std::uint64_t size) const;
 };

@@ -120,7 +120,10 @@ class TwoClusters {
     context_.healed = true;
     for (Cluster* site : sites_) site->end_faults();
     await_both([](Datacenter& each) {
-      return std::ranges::all_of(each.writers, &Writer::idle) ? "" : "guests do not finish";
+      const cluster::State& state = each.site.state();
+      if (!state.unsealed().empty()) return "entry " + std::to_string(*state.unsealed().begin()) + " is not sealed";
+      if (!state.barriers.empty()) return std::string("a barrier stays");
+      return std::string(std::ranges::all_of(each.writers, &Writer::idle) ? "" : "guests do not finish");
     });
     await([this, since = context_.now] {
       const std::string roles = operator_.restore_roles();

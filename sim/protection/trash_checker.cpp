@@ -6,6 +6,7 @@ namespace sd::sim::protection {
 
 namespace {
 
+// A mirror's own snapshots end when the VDI leaves the mirror.
 std::string contents_of(const cluster::State& state, const std::string& name, bool with_snapshots) {
   const cluster::Vdi* vdi = state.find(name);
   if (!vdi) return "nothing";
@@ -15,7 +16,7 @@ std::string contents_of(const cluster::State& state, const std::string& name, bo
     for (const access::Grant& grant : list->grants)
       text += ", " + grant.client + (grant.use == access::Use::write ? " writes" : " reads");
   for (const auto& [identity, each] : identities_of(state))
-    if (with_snapshots && each->is_snapshot() && each->name == name)
+    if (with_snapshots && each->is_snapshot() && each->name == name && !each->tag.starts_with(cluster::mirror_prefix))
       text += ", snapshot " + each->tag + " " + std::to_string(identity);
   return text;
 }

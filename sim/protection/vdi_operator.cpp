@@ -43,6 +43,7 @@ void VdiOperator::begin() {
   repeat(true, 2, &VdiOperator::restore);
   repeat(plan.resizes, 2, &VdiOperator::resize);
   repeat(plan.conversions, 4, &VdiOperator::convert);
+  repeat(plan.flattens, 2, &VdiOperator::flatten);
   if (plan.schedules) context_.during_faults(seconds(1), [this] { schedule("often", ""); });
   if (plan.backups) context_.during_faults(seconds(1), [this] { schedule("offsite", "s3://bucket/" + site_.name); });
 }
@@ -134,6 +135,11 @@ void VdiOperator::convert() {
   const std::string vdi = any_vdi();
   const bool coded = code.size() <= config.nodes && context_.one_in(2);
   site_.order("convert " + vdi, coded ? client::VdiAlterCopy{vdi, 0, code.policy()} : client::VdiAlterCopy{vdi, 3});
+}
+
+void VdiOperator::flatten() {
+  const std::string vdi = any_vdi();
+  site_.order("flatten " + vdi, client::VdiFlatten{vdi, 1});
 }
 
 void VdiOperator::schedule(const std::string& name, const std::string& destination) {

@@ -33,6 +33,7 @@ class VdiOperator {
   void protect();
   void resize();
   void convert();
+  void flatten();
   void schedule(const std::string& name, const std::string& destination);
 
   Context& context_;

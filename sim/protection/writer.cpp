@@ -20,7 +20,8 @@ void Writer::begin() {
 void Writer::on_transition(const Transition& change) {
   const cluster::Vdi* before = change.before.find(links_.front().vdi);
   const cluster::Vdi* after = change.after.find(links_.front().vdi);
-  if (!context_.healed && before && !before->read_only && (!after || after->vid != before->vid)) write(4);
+  if (!context_.healed && before && !before->read_only && (!after || after->vid != before->vid))
+    write(context_.plan.lagging_logs ? 6 : 3);
 }
 
 void Writer::write(std::uint32_t count) {
