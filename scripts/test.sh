@@ -178,7 +178,7 @@ real_programs() {
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
   if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
-  for name in recovery ec vdi dog fencing vhost backup backup-s3 protection md extent failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
+  for name in recovery ec vdi dog fencing vhost mirror backup backup-s3 protection md extent failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor sheepfs internal-vdis ec-decode; do
     step "test-$name" "scripts/test-$name.sh"
   done
   local store stores=(extent) on_extents=(ec full)
@@ -190,8 +190,9 @@ real_programs() {
   for name in owners slow-node health usage reclaim trim reserve absence min-copies; do step "test-$name" "scripts/test-$name.sh"; done
   for name in fixtures migrate interface certificates advice listeners dog-defaults old-release build cluster lint; do step "test-$name" "scripts/test-$name.sh"; done
   step 'reference' scripts/reference.py --check
-  for name in mirror nfs package map proxmox; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
+  for name in nfs package map proxmox; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
   if (( long )); then
+    step 'test-mirror, guest' scripts/test-mirror.sh --long
     for name in vm libvirt release-upgrade quickstart; do step "test-$name" "scripts/test-$name.sh"; done
   fi
   # Only that it runs: its figures mean nothing beside other tests.

@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "core/cluster/mirrors.hpp"
+
 namespace sd::client {
 
 namespace {
@@ -39,9 +41,14 @@ VdiSpace& VdiSpace::operator+=(const VdiSpace& other) {
 
 Lineage::Lineage(const VdiTreePage& tree) {
   std::set<std::pair<std::uint64_t, std::uint32_t>> named;  // the oldest first
+  const std::string mirror_mark = std::string("@").append(cluster::mirror_prefix);
+  std::set<std::uint32_t> inherited;
+  for (const VdiTreeNode& node : tree.nodes) inherited.insert(node.parent);
   for (const VdiTreeNode& node : tree.nodes) {
-    entries_[node.vid] = {node.parent, node.name.empty() ? 0 : node.vid, node.name.empty()};
-    if (!node.name.empty()) named.emplace(node.order, node.vid);
+    // Lists omit a mirror's snapshots, which hold nearly all data of their VDI.
+    const bool hidden = node.name.empty() || (node.name.contains(mirror_mark) && inherited.contains(node.vid));
+    entries_[node.vid] = {node.parent, hidden ? 0 : node.vid, hidden};
+    if (!hidden) named.emplace(node.order, node.vid);
   }
   for (const EntryRedundancy& hidden : tree.hidden)
     if (contains(hidden.vid)) entries_.at(hidden.vid).redundancy = redundancy_of(hidden.copies, hidden.policy);
@@ -71,6 +78,7 @@ std::vector<std::uint32_t> Lineage::chains(std::span<const VdiEntry> vdis) const
 VdiSpace SpaceAccount::of(const VdiEntry& vdi) const {
   const Redundancy redundancy = redundancy_of(vdi.copies, vdi.policy);
   VdiSpace space = space_of_entry(survey, vdi.vid, redundancy);
+  if (lineage.is_hidden(vdi.vid) && lineage.payer(vdi.vid) != 0) return {.complete = space.complete};
   space.used = std::min(space.used, vdi.size);  // the VDI may end inside a block
   if (survey.nodes.empty()) space.complete = false;
   if (vdi.next_copies != 0 && !survey.covers(redundancy_of(vdi.next_copies, vdi.next_policy))) space.complete = false;

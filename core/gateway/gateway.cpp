@@ -182,8 +182,8 @@ bool Gateway::earlier_changes_are_over(const cluster::Vdi& vdi) {
   return over;
 }
 
-// The hidden entry that a clone leaves behind may have the clone's identity. A request to an ancestor must end with that
-// ancestor, and not follow the identity.
+// The hidden entry that a clone leaves behind may have the clone's identity. A request to an ancestor must end with
+// that ancestor, and not follow the identity.
 static const cluster::Vdi* entry_for(const cluster::State& state, const auto& p) {
   const cluster::Vdi* vdi = state.disk(p.request.vid, p.request.created_index);
   return vdi && p.asking_volume != 0 && vdi->vid != p.request.vid ? nullptr : vdi;
