@@ -1,0 +1,87 @@
+// The hidden parent of a VDI and its clone is released while the VDI is being read.
+#include <gtest/gtest.h>
+
+#include <utility>
+
+#include "core/cluster/some_members.hpp"
+#include "core/gateway/gateway.hpp"
+
+namespace sd {
+namespace released_parent_test {
+
+class ReleasedParent : public ::testing::Test {
+ protected:
+  // This node owns "a", and node 2 the parent. A read of "a" waits for the parent's index.
+  void SetUp() override {
+    apply(cluster::Format{1, 3, true, 0});
+    placement = cluster::Placement(state);
+    apply(cluster::CreateVdi{"a", limits::object_size, 2});
+    parent = state.find("a")->disk();
+    apply(cluster::TakeOwnership{parent.vid, 2, 1, 0});
+    apply(cluster::CloneVdi{parent, "clone"});
+    apply(cluster::SealVdi{parent});
+    apply(cluster::SnapshotVdi{state.find("clone")->disk(), "s"});
+    apply(cluster::TakeOwnership{state.find("clone")->vid, 3, 1, 0});
+    state.vdis.at(state.find("a")->vid).owner = 1;
+    gateway.set_serving(now, true, effects);
+
+    IoRequest read;
+    read.kind = IoRequest::Kind::read;
+    read.vid = state.find("a")->vid;
+    read.created_index = state.find("a")->known_as;
+    read.length = 4096;
+    gateway.submit(now, 1, std::move(read), effects);
+    reply_as_empty_replicas();
+    ASSERT_EQ(effects.messages.size(), 1u);
+    question = std::get<peer::GatewayRequest>(std::exchange(effects.messages, {})[0].second).id;
+  }
+  void apply(cluster::CommandBody body) {
+    ASSERT_EQ(state.apply(state.applied + 1, {0, 0, 0, std::move(body)}).status, Status::ok);
+  }
+  void reply_as_empty_replicas() {
+    while (!effects.volume.requests.empty())
+      for (const auto& [node, request] : std::exchange(effects.volume.requests, {})) {
+        peer::ObjectReply reply;
+        reply.id = request.id;
+        reply.vid = request.vid;
+        reply.generation = request.generation;
+        gateway.on_object_reply(now, node, std::move(reply), effects);
+      }
+  }
+  void expect_read_served_here() {
+    reply_as_empty_replicas();
+    EXPECT_TRUE(effects.messages.empty());
+    ASSERT_EQ(effects.done.size(), 1u);
+    EXPECT_EQ(effects.done[0].status, Status::ok);
+  }
+
+  const Time now = seconds(1);
+  BufferPool pool;
+  cluster::State state = cluster::testing::some_members(3);
+  cluster::Placement placement{state};
+  GatewayEffects effects;
+  Gateway gateway{1, 1, pool, state, placement};
+  cluster::DiskId parent;
+  std::uint64_t question = 0;
+};
+
+TEST_F(ReleasedParent, IsNotMistakenForTheCloneWithItsIdentity) {
+  ASSERT_EQ(state.find(parent.vid)->known_as, state.find("clone")->known_as) << "as below format level 4";
+  apply(cluster::ReleaseVdi{parent});
+  gateway.on_state(now, effects);
+  expect_read_served_here();
+}
+
+// The failure is an endless loop.
+TEST_F(ReleasedParent, IsNotAskedWhenTheLeaseReturnsInTheSameStep) {
+  gateway.set_serving(now, false, effects);
+  const std::string owners = ObjectMap::encode_answer({ObjectMap::Object{parent.vid}});
+  gateway.on_reply(now, 2, peer::GatewayReply{question, Status::ok, {pool.copy_of(owners)}}, effects);
+  ASSERT_TRUE(effects.done.empty());
+  apply(cluster::ReleaseVdi{parent});
+  gateway.set_serving(now, true, effects);
+  expect_read_served_here();
+}
+
+}  // namespace released_parent_test
+}  // namespace sd
