@@ -41,7 +41,9 @@ void MirrorLink::start_agents() {
   for (const auto& node : source_.world.nodes) {
     Process& process = processes_[node->id()];
     if (!node->running() || process.incarnation == node->incarnations()) continue;
-    process = {std::make_unique<mirror::Agent>(options_), node->incarnations(), {}};
+    process = {};
+    process.agent = std::make_unique<mirror::Agent>(options_);
+    process.incarnation = node->incarnations();
     feed(node->id(), &mirror::Agent::on_time);
   }
 }
