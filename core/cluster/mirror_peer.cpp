@@ -65,7 +65,7 @@ void learn_view(State& state, std::uint64_t index, Mirror& mirror, const MirrorV
     set_members(state, index, mirror, mirror.vdis.members);
   }
   if (mirror.sends() || view.role == MirrorRole::secondary) return;
-  if (view.policy != before.policy) mirror.policy = view.policy;
+  mirror.policy = view.policy;
   mirror.error = view.error;
 }
 

@@ -50,6 +50,7 @@ TEST(MirrorRoles, TwoPrimariesWaitForADiscardAndFailBackWithChangesOnly) {
   EXPECT_GE(World::status(w.b).lag_s, 30u);
   w.write(w.a, "x", 0);
   w.write(w.b, "x", block);
+  EXPECT_EQ(w.b.ask(MirrorSet{.name = "m", .every_s = 900}), "");
   const auto at_a = World::images(w.a), at_b = World::images(w.b);
   w.network = {};
   w.run();
@@ -59,6 +60,7 @@ TEST(MirrorRoles, TwoPrimariesWaitForADiscardAndFailBackWithChangesOnly) {
   w.run();
   EXPECT_EQ(w.a.image(".trash/1"), at_a.first);
   EXPECT_EQ(World::images(w.a), at_b);
+  EXPECT_EQ(World::status(w.a).every_s, 900u);
   EXPECT_EQ(World::status(w.b).changed_bytes, block);
   EXPECT_EQ(World::findings(w.a) + World::findings(w.b), "");
 }
