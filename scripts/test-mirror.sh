@@ -110,6 +110,7 @@ transfers() {
   check "the transfer completes" becomes east vm '.snapshot != null'
   check "without sending the recorded objects again" test $(( $(wire) - since )) -lt $(( (4 * left + 2) * 2 ** 20 ))
   check "the target has the data" has_writes west 0
+  check_exit 0 '"used": 12582912' "and charges their space to the VDI" west --json vdi info a
 
   check "200 scattered blocks change" at east disks write 200
   since=$(wire)
