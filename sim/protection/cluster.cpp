@@ -90,7 +90,7 @@ void Cluster::end_faults() {
 }
 
 void Cluster::cut_power(Time longest_outage) {
-  if (faulty_ && world.all_up()) world.faults->all_lose_power(longest_outage);
+  if (faulty_ && std::ranges::all_of(world.nodes, &NodeMachine::running)) world.faults->all_lose_power(longest_outage);
 }
 
 Report Cluster::finish(bool compare) {
