@@ -98,11 +98,17 @@ void save(const Options& options, Client& client, const ArchiveArguments& argume
                client::printable(name), client::format_size(sums.data), client::format_size(made.added));
 }
 
-// The one that is named, or the latest.
+// The one that is named, or the latest. Schedules may share an archive, so their saves of other VDIs are skipped.
 std::pair<std::string, Save> wanted_save(const Archive& archive, const ArchiveArguments& arguments) {
   if (!arguments.save.empty()) return {arguments.save, read_save(archive, arguments.save)};
   auto saves = all_saves(archive);
   if (saves.empty()) throw CommandError(exit_code::missing, "the archive has no saves");
+  const auto is_of_others = [&](const Save& one) {
+    return !one.run.empty() && std::ranges::any_of(arguments.names, [&](const std::string& vdi) {
+      return std::ranges::count(one.disks, vdi, &SavedDisk::name) == 0;
+    });
+  };
+  while (saves.size() > 1 && is_of_others(saves.back().second)) saves.pop_back();
   return std::move(saves.back());
 }
 
@@ -116,7 +122,8 @@ void list(const Options& options, const ArchiveArguments& arguments) {
                {"SIZE", Table::Align::right},
                {"USED", Table::Align::right},
                {"ADDED", Table::Align::right}});
-  for (const auto& [name, save] : all_saves(archive)) {
+  std::string damaged;
+  for (const auto& [name, save] : all_saves(archive, &damaged)) {
     const Sums sums = sums_of(save);
     out.push_back(as_json(name, save));
     table.add({{name},
@@ -129,10 +136,11 @@ void list(const Options& options, const ArchiveArguments& arguments) {
   }
   if (options.json)
     fmt::print("{}\n", out.dump(2));
-  else if (out.empty() && options.output.empty())
+  else if (out.empty() && damaged.empty() && options.output.empty())
     fmt::print("There are no saves. Create one: dog cluster snapshot save {}\n", arguments.directory);
   else
     print(options, table);
+  if (!damaged.empty()) throw CommandError(exit_code::failed, damaged);
 }
 
 void show(const Options& options, const ArchiveArguments& arguments) {

@@ -95,6 +95,20 @@ std::optional<Content> Archive::find(const Hash& hash, bool may_have_base) const
   return find(found.base, false) ? std::optional(found) : std::nullopt;
 }
 
+bool Archive::still_has(const Content& content) {
+  const auto key = [](const Hash& hash) { return Reader(std::string_view(hash.data(), hash.size())).u64(); };
+  if (!listed_) {
+    std::vector<std::uint64_t> keys{key({})};
+    storage_->list_contents([&](const Hash& hash, std::uint64_t bytes) {
+      if (bytes > 0) keys.push_back(key(hash));
+    });
+    std::ranges::sort(keys);
+    listed_ = std::move(keys);
+  }
+  return std::ranges::binary_search(*listed_, key(content.hash)) &&
+         std::ranges::binary_search(*listed_, key(content.base));
+}
+
 std::string Archive::get(const Content& content, std::size_t max_bytes) const {
   return load(content.hash, max_bytes, true);
 }

@@ -57,6 +57,8 @@ class Archive {
   std::string get(const Content& content, std::size_t max_bytes = limits::object_size) const;
   // At most max_content_bytes. `like`: contents that may differ little. Several threads may call it at the same time.
   Content put(std::string_view bytes, const Content& like = {});
+  // Whether the files of contents from an earlier save still exist. The first call lists the archive.
+  bool still_has(const Content& content);
   std::uint64_t added() const { return added_; }  // bytes that this object has put on the disk
   // All that was put stays, and `save` is described by `description`.
   void keep(const std::string& save, const Content& description);
@@ -76,6 +78,7 @@ class Archive {
   const int level_;
   std::array<std::mutex, 256> putting_;  // by the first byte of the hash, so that equal contents are written once
   std::atomic<std::uint64_t> added_ = 0;
+  std::optional<std::vector<std::uint64_t>> listed_;  // the first 8 bytes of each hash, sorted
 };
 
 // As wide as an offset.

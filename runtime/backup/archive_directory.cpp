@@ -86,6 +86,7 @@ class ArchiveDirectory final : public ArchiveStorage {
     write_content(hash, file);
     return true;
   }
+  void list_contents(const ContentVisitor& visit) override;
   std::uint64_t remove_contents_except(const std::vector<ContentHash>& needed) override;
 
  private:
@@ -174,6 +175,12 @@ void ArchiveDirectory::commit_save(const std::string& name, std::string_view lin
 void ArchiveDirectory::remove_save(const std::string& name) {
   const fs::path path = path_ / "saves" / name;
   if (::unlink(path.c_str()) != 0) throw refused(path);
+}
+
+void ArchiveDirectory::list_contents(const ContentVisitor& visit) {
+  if (!fs::exists(path_ / "contents")) return;
+  for (const auto& entry : fs::recursive_directory_iterator(path_ / "contents"))
+    if (const auto hash = hash_from(entry.path().filename().string())) visit(*hash, entry.file_size());
 }
 
 std::uint64_t ArchiveDirectory::remove_contents_except(const std::vector<ContentHash>& needed) {

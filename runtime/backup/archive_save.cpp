@@ -109,8 +109,12 @@ void Saving::confirm_sources(std::vector<Found>& found) {
     if (frozen_now.at(each.vid) != each.object.source) each.object.source = 0;
 }
 
+// Without the objects that the archive has lost, so that they are stored again.
 Page Saving::page_before(const Subject& subject, std::uint64_t number) const {
+  const auto& pages = subject.before->saved.pages;
+  if (!pages.contains(number) || !archive_.still_has(pages.at(number))) return {};
   Page page = read_page(archive_, subject.before->saved, number);
+  std::erase_if(page, [&](const SavedObject& object) { return !archive_.still_has(object.content); });
   if (!subject.before->exact_sources)
     for (SavedObject& object : page) object.source = 0;
   return page;
@@ -228,12 +232,20 @@ void Saving::run(std::vector<Subject>& subjects, Cuts* cuts) {
   }
 }
 
+// A damaged save must not prevent all later ones.
+Save save_or_nothing(const Archive& archive, const std::string& name) try {
+  return read_save(archive, name);
+} catch (const CommandError& error) {
+  if (error.code != exit_code::failed) throw;
+  return {};
+}
+
 // What the latest saves have of this cluster's disks.
 std::map<std::string, EarlierDisk> saved_before(const Archive& archive, const std::string& cluster) {
   constexpr std::size_t enough = 10;
   std::map<std::string, EarlierDisk> disks;
   for (const std::string& name : archive.saves() | std::views::reverse | std::views::take(enough)) {
-    Save save = read_save(archive, name);
+    const Save save = save_or_nothing(archive, name);
     if (save.cluster != cluster) continue;
     for (const SavedDisk& disk : save.disks) disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources});
   }
@@ -246,12 +258,7 @@ std::map<std::string, EarlierDisk> latest_of(const Archive& archive, const std::
   constexpr std::size_t enough = 1000;
   std::map<std::string, EarlierDisk> disks;
   for (const std::string& name : archive.saves() | std::views::reverse | std::views::take(enough)) {
-    Save save;
-    try {
-      save = read_save(archive, name);
-    } catch (const CommandError& error) {
-      if (error.code != exit_code::failed) throw;  // a damaged save must not prevent all later ones
-    }
+    const Save save = save_or_nothing(archive, name);
     for (const SavedDisk& disk : save.disks)
       if (save.cluster == cluster && std::ranges::count(vdis, disk.name) > 0)
         disks.try_emplace(disk.name, EarlierDisk{disk, save.exact_sources});

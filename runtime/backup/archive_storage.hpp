@@ -3,6 +3,7 @@
 #pragma once
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -37,6 +38,9 @@ class ArchiveStorage {
   virtual bool can_create() const = 0;
   // Never replaces a file, however late it takes effect. False if the file exists.
   virtual bool create_content(const ContentHash& hash, std::string_view file) = 0;
+  // Visits the committed contents, with the sizes of their files.
+  using ContentVisitor = std::function<void(const ContentHash&, std::uint64_t bytes)>;
+  virtual void list_contents(const ContentVisitor& visit) = 0;
   // `needed` is sorted. Returns the bytes freed.
   virtual std::uint64_t remove_contents_except(const std::vector<ContentHash>& needed) = 0;
 };

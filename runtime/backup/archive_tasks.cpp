@@ -6,13 +6,20 @@
 
 namespace sd::backup {
 
-std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive) {
+static CommandError unreadable_save(const std::string& name, const CommandError& error) {
+  return CommandError(error.code, fmt::format("cannot read the save '{}': {}", name, error.what()));
+}
+
+std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive, std::string* damaged) {
   std::vector<std::pair<std::string, Save>> saves;
   for (const std::string& name : archive.saves()) try {
       saves.emplace_back(name, read_save(archive, name));
     } catch (const CommandError& error) {
       // A reader of a bucket does not keep others from deleting a save.
-      if (error.code == exit_code::system || archive.has(name)) throw;
+      if (error.code == exit_code::system) throw;
+      if (!archive.has(name)) continue;
+      if (!damaged) throw unreadable_save(name, error);
+      *damaged = unreadable_save(name, error).what();
     }
   std::ranges::stable_sort(saves, {}, [](const auto& each) { return each.second.time; });
   return saves;
@@ -34,7 +41,8 @@ void check_disks(const Context& context, const Archive& archive, const std::vect
 }
 
 std::uint64_t delete_saves(Archive& archive, const std::vector<std::string>& names) {
-  for (const std::string& name : names) archive.description(name);  // it is there
+  for (const std::string& name : names)
+    if (!archive.has(name)) archive.description(name);  // throws
   const std::vector<std::string> listed = archive.saves();
   for (const std::string& name : names)
     if (std::ranges::count(listed, name) == 0)
@@ -46,18 +54,20 @@ std::uint64_t delete_saves(Archive& archive, const std::vector<std::string>& nam
     for (const Content::Hash& hash : {content.hash, content.base})
       if (hash != Content::Hash()) needed.push_back(hash);
   };
-  for (const std::string& name : listed) {
-    if (std::ranges::find(names, name) != names.end()) continue;
-    need(archive.description(name));
-    for (const SavedDisk& disk : read_save(archive, name).disks)
-      for (const auto& [number, page] : disk.pages) {
-        need(page);
-        if (!pages_read.insert(page.hash).second) continue;
-        for (const SavedObject& object : read_page(archive, disk, number)) need(object.content);
-      }
-    std::ranges::sort(needed);
-    needed.erase(std::ranges::unique(needed).begin(), needed.end());
-  }
+  for (const std::string& name : listed) try {
+      if (std::ranges::find(names, name) != names.end()) continue;
+      need(archive.description(name));
+      for (const SavedDisk& disk : read_save(archive, name).disks)
+        for (const auto& [number, page] : disk.pages) {
+          need(page);
+          if (!pages_read.insert(page.hash).second) continue;
+          for (const SavedObject& object : read_page(archive, disk, number)) need(object.content);
+        }
+      std::ranges::sort(needed);
+      needed.erase(std::ranges::unique(needed).begin(), needed.end());
+    } catch (const CommandError& error) {
+      throw unreadable_save(name, error);
+    }
   for (const std::string& name : std::set(names.begin(), names.end())) archive.remove(name);
   return archive.remove_others(needed);
 }

@@ -48,8 +48,8 @@ struct LoadWish {
 std::vector<std::string> load_disks(const Context& context, VdiClient& client, const Archive& archive, const Save& save,
                                     const LoadWish& wish);
 
-// With their names, oldest first.
-std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive);
+// With their names, oldest first. Throws if one is damaged, unless `damaged` is given: that then gets the error.
+std::vector<std::pair<std::string, Save>> all_saves(const Archive& archive, std::string* damaged = nullptr);
 // Reads all data of these VDIs of a save, and throws if any is damaged.
 void check_disks(const Context& context, const Archive& archive, const std::vector<const SavedDisk*>& disks);
 // Also deletes the data that no other save uses, and returns its size. Deletes nothing if a name is unknown or another

@@ -127,6 +127,27 @@ TEST_F(ArchiveTasks, DamageToAnyFileIsFoundAndLoadsNothing) {
   EXPECT_EQ(check("1"), 0);
 }
 
+TEST_F(ArchiveTasks, ASaveIsWholeWhicheverFileWasLostBefore) {
+  make_two_vdis();
+  ASSERT_EQ(save("first"), 0);
+  for (int round = 0; const std::string& file : content_files()) {
+    std::filesystem::remove(file);
+    const std::string name = std::to_string(++round);
+    ASSERT_EQ(save(name), 0);
+    EXPECT_EQ(check(name), 0);
+  }
+}
+
+TEST_F(ArchiveTasks, ADamagedSaveBlocksDeletionsUntilItIsDeleted) {
+  make_two_vdis();
+  for (const char* name : {"1", "2", "3"}) ASSERT_EQ(save(name), 0);
+  put_file(path("archive/saves/2"), "");
+  EXPECT_EQ(prune({"1"}), exit_code::failed);
+  EXPECT_EQ(prune({"2"}), 0);
+  EXPECT_EQ(prune({"1"}), 0);
+  EXPECT_EQ(check("3"), 0);
+}
+
 TEST_F(ArchiveTasks, InterruptionLeavesNothingBehind) {
   make_two_vdis();
   const auto before = cluster.images();

@@ -38,6 +38,7 @@ class ArchiveBucket final : public ArchiveStorage {
   bool create_content(const ContentHash& hash, std::string_view file) override {
     return client_.create(content_path(hash), file) == S3Client::Created::yes;
   }
+  void list_contents(const ContentVisitor& visit) override;
   std::uint64_t remove_contents_except(const std::vector<ContentHash>& needed) override;
 
  private:
@@ -103,15 +104,20 @@ void ArchiveBucket::remove_save(const std::string& name) {
     throw CommandError(exit_code::failed, fmt::format("the endpoint still has the save '{}' after deleting it", name));
 }
 
+void ArchiveBucket::list_contents(const ContentVisitor& visit) {
+  client_.list("contents/", max_listed_contents, [&](const S3Object& object) {
+    const auto hash = hash_from(object.key.substr(object.key.find('/') + 1));
+    if (hash && content_path(*hash) == "contents/" + object.key) visit(*hash, object.size);
+  });
+}
+
 std::uint64_t ArchiveBucket::remove_contents_except(const std::vector<ContentHash>& needed) {
   std::vector<ContentHash> garbage;
   std::uint64_t bytes = 0;
-  client_.list("contents/", max_listed_contents, [&](const S3Object& object) {
-    const auto hash = hash_from(object.key.substr(object.key.find('/') + 1));
-    if (!hash || content_path(*hash) != "contents/" + object.key) return;  // not a file of this archive
-    if (garbage.size() == max_garbage || std::ranges::binary_search(needed, *hash)) return;
-    garbage.push_back(*hash);
-    bytes += object.size;
+  list_contents([&](const ContentHash& hash, std::uint64_t size) {
+    if (garbage.size() == max_garbage || std::ranges::binary_search(needed, hash)) return;
+    garbage.push_back(hash);
+    bytes += size;
   });
   // Not DeleteObjects: its body could arrive after the lease has ended, and some servers lack it.
   std::atomic<std::size_t> next = 0;

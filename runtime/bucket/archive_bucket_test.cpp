@@ -222,7 +222,7 @@ TEST_F(BucketArchive, ForeignObjectsAreNoArchive) {
   EXPECT_EQ(bucket->objects.size(), 1u);
 }
 
-TEST_F(BucketArchive, RequestsFollowTheChangesAndNotTheArchive) {
+TEST_F(BucketArchive, RequestsFollowTheChangesApartFromOneListing) {
   bucket->page_size = 20;
   {
     Archive archive = open();
@@ -234,7 +234,7 @@ TEST_F(BucketArchive, RequestsFollowTheChangesAndNotTheArchive) {
     bucket->requests = 0;
     save(run);
   }
-  EXPECT_LE(bucket->requests, 28);
+  EXPECT_LE(bucket->requests, 28 + (100 + 3 * 20) / 20);
 }
 
 }  // namespace archive_bucket_test
