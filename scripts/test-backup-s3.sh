@@ -174,7 +174,9 @@ check "the archive has the kept runs and the other saves" wait_until 60 "the las
 check "which are intact" archive show "$direct/copy" -s three --check
 check "the trash is enabled" d trash retention 1d
 check "backups continue after a restore in place" restores_in_place
-check "only the replaced VDIs are in the trash" test "$(d --json trash list | grep -c '"name"')" = 2
+check "only the replaced VDIs are in the trash" test "$(d -o plain trash list | cut -f 2 | xargs)" = 'a b'
+{ d schedule create other --vdi a --every 365d --keep-last 1 --to "$direct/night" && d schedule run other; } >/dev/null
+check "a VDI is found behind the saves of another schedule" archive show "$direct/night" b
 check "a run stalls" start_stalled_run
 check_exit 8 'another process' "it excludes other writers" archive save "$direct/stop"
 check "and keeps no node from stopping" stop_all

@@ -77,6 +77,7 @@ has_writes() {  # SITE AT_LEAST [AT_MOST]
   local last
   last=$(at "$1" disks verify) && echo "$last" && (( last >= $2 && last <= ${3:-$2} ))
 }
+has_copies() { west --json vdi info a | jq --exit-status ".copies == $1 and .used_on_nodes == $1 * .used"; }
 wire() { stat -c %s "$work/wire"; }
 wire_above() { (( $(wire) > $1 )); }
 # check_wire WHAT SINCE BYTES: the proxies have carried 1 to 1.2 times BYTES.
@@ -172,6 +173,7 @@ failover() {
   check "the new primary is unchanged" has_writes west "$last"
   since=$(wire)
   check "the old primary becomes the secondary" east mirror failback vm
+  check_exit 8 'not known to be promoted' "the other side cannot discard its changes too" west --timeout 3 mirror failback vm
   check "and catches up" west mirror sync vm
   check_wire "only the changes are sent" "$since" $((200 * 4096))
   check "it has the data of the new primary" has_writes east "$last"
@@ -187,11 +189,18 @@ failover() {
   check "a certificate that was replaced while connected is in use" \
     grep 'presented by mirror west expires' "$(at east node_log 0)"
   check_exit 1 '' "the client gets an error" wait "$writer"
-  check_exit 0 'No writes were lost' "the secondary is promoted" east mirror promote vm
+  check_exit 0 'has all writes up to the demotion' "the secondary is promoted" east mirror promote vm
   check "it has every acknowledged write" has_writes east "$(acknowledged west)" $(( $(acknowledged west) + 1 ))
   last=$(at east disks write 10 | tail -n 1)
   check "the mirror runs in its first direction" east mirror sync vm
   check "with the right data" has_writes west "$last"
+  for each in 1 2; do
+    check "the copy is converted" west vdi alter-copy a --copies $each
+    last=$(at east disks write 10 | tail -n 1)
+    check "a transfer follows" east mirror sync vm
+    check "and keeps all data at that redundancy" wait_until 60 "old copies to go" has_copies $each
+  done
+  check "and right" has_writes west "$last"
 }
 
 # refused WHAT ERROR OPTIONS...: of the mirror `bad`.

@@ -86,8 +86,6 @@ check 'retention' d trash retention 7d
 check_exit 0 'trash keeps it for 7d' 'delete, naming a snapshot too' d vdi delete db@old db
 check 'it is listed in the trash' holds "[(i['name'], i['snapshots']) for i in r] == [('db', 1)]" trash list
 check 'and nowhere else' holds "not any('db' in name or 'trash' in name for name in r)" vdi list -q
-no_trash_export() { [[ $(nbdinfo --list --no-content "$(nbd_uri 0 '')" | grep '^export=' | head -n 1) == *child* ]]; }
-check 'nor among the NBD exports' no_trash_export
 check_exit 0 'child' 'its clone stays in the tree' d vdi tree
 check_exit 1 'in the trash' 'it cannot be written' put .trash/1 changed
 check_exit 1 'in the trash' 'nor deleted by its internal name' d vdi delete .trash/1 --force
@@ -128,7 +126,11 @@ changed=$(utc)
 check 'a shorter retention' d schedule set auto --keep-last 1
 check 'prunes the old runs' eventually holds "all(run['time'] > '$changed' for run in r['runs'])" schedule show auto
 check 'and only them' holds "[v['name'] for v in r if v['created'] <= '$changed'] == ['copy-a@auto-20000101-000000']" vdi list 'copy-*@*'
-check 'the members go to the trash' d vdi delete copy-a copy-b --force
+check_exit 0 "Schedule 'auto' will not cover" 'a member goes to the trash' d vdi delete copy-a --force
+check_exit 1 'is in the trash' 'the rest is not rolled back without it' d group rollback copy -s any
+check 'the other follows' d vdi delete copy-b --force
+exports() { nbdinfo --list --no-content --json "$(nbd_uri "$via" '')" | jq -r '.exports[]."export-name"' | xargs; }
+check 'NBD does not list the trash' test "$(exports)" = 'vm-a vm-b'
 reports_missed() { [[ $(d --json cluster check) == *SCHEDULE_MISSED*'VDIs were deleted'* ]]; }
 check 'missed runs are a finding' eventually reports_missed
 check 'pause' d schedule pause auto

@@ -38,6 +38,22 @@ void send_removal(Client& client, const client::VdiRemove& request) {
   }
 }
 
+// By VDI.
+std::multimap<std::string, std::string> covering_schedules(Client& client) try {
+  std::multimap<std::string, std::string> found;
+  const auto schedules = all_entries<client::SchedulePage>(client, client::ScheduleList{});
+  if (schedules.empty()) return found;
+  std::map<std::string, std::vector<std::string>> groups;
+  for (const auto& group : all_entries<client::GroupPage>(client, client::GroupList{})) groups[group.name] = group.vdis;
+  for (const auto& schedule : schedules) {
+    found.emplace(schedule.settings.vdi, schedule.settings.name);
+    for (const std::string& vdi : groups[schedule.settings.group]) found.emplace(vdi, schedule.settings.name);
+  }
+  return found;
+} catch (const NotSupported&) {
+  return {};
+}
+
 // All of them, or none if one is missing, protected or in use.
 void delete_vdis(const Options& options, Client& client, const DeleteArguments& arguments) {
   const std::vector<std::string> names = names_to_delete(arguments);
@@ -59,6 +75,7 @@ void delete_vdis(const Options& options, Client& client, const DeleteArguments& 
     if (!arguments.force) expect_unused(options, client, name);
     if (check_first) send(name, true);
   }
+  const auto schedules = options.json ? std::multimap<std::string, std::string>() : covering_schedules(client);
   json out = json::array();
   for (const std::string& name : names) {
     if (!arguments.dry_run) send(name, false);
@@ -67,14 +84,16 @@ void delete_vdis(const Options& options, Client& client, const DeleteArguments& 
     if (kept_s != 0) out.back()["trash_seconds"] = kept_s;
     if (!options.json)
       fmt::print("{} VDI '{}'.{}\n", arguments.dry_run ? "Would delete" : "Deleted", client::printable(name),
-                 trash_note("it", kept_s));
+                 trash_note(name.contains('@') ? "it" : "it and its snapshots", kept_s));
+    for (auto [at, end] = schedules.equal_range(name); at != end; ++at)
+      fmt::print("Schedule '{}' will not cover a new VDI of this name.\n", client::printable(at->second));
   }
   if (options.json) fmt::print("{}\n", (out.size() == 1 ? out.front() : out).dump(2));
 }
 
 void add_protect_command(CLI::App& vdi, const Options& options, Client& client, bool on) {
   auto name = std::make_shared<std::string>();
-  auto* command = on ? add_vdi_command(vdi, "protect", "Refuse to delete a VDI or snapshot", *name)
+  auto* command = on ? add_vdi_command(vdi, "protect", "Protect a VDI or snapshot from deletion and shrinking", *name)
                      : add_vdi_command(vdi, "unprotect", "Allow a protected VDI or snapshot to be deleted", *name);
   command->footer(on ? examples({{"dog vdi protect db", "not even --force deletes it"},
                                  {"dog vdi protect db@audit", "no schedule prunes it"}})

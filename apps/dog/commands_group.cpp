@@ -23,11 +23,14 @@ struct GroupArguments {
   TrashChoice trash;
 };
 
-std::vector<std::string> group_members(Client& client, const std::string& name) {
+std::vector<std::string> group_members(Client& client, const std::string& name, bool needs_all = false) {
   expect_name(name);
   const auto page = client.report<client::GroupPage>(client::GroupList{name});
   if (page.entries.empty() || page.entries.front().name != name)
     throw CommandError(exit_code::missing, fmt::format("no group is named '{}'; see `dog group list`", name));
+  if (needs_all && page.entries.front().in_trash > 0)
+    throw CommandError(exit_code::failed,
+                       fmt::format("a member of group '{}' is in the trash; restore or purge it first", name));
   return page.entries.front().vdis;
 }
 
@@ -62,7 +65,7 @@ void snapshot_group(const Options& options, Client& client, const GroupArguments
 }
 
 void roll_group_back(const Options& options, Client& client, const GroupArguments& arguments) {
-  roll_back_together(options, client, {group_members(client, arguments.name), arguments.tag, arguments.force},
+  roll_back_together(options, client, {group_members(client, arguments.name, true), arguments.tag, arguments.force},
                      arguments.trash, false);
 }
 
@@ -76,7 +79,7 @@ std::vector<std::string> clone_names(const GroupArguments& arguments, std::vecto
 
 void clone_group(const Options& options, Client& client, const GroupArguments& arguments) {
   expect_name(arguments.new_name);
-  const auto vdis = group_members(client, arguments.name);
+  const auto vdis = group_members(client, arguments.name, true);
   const auto clones = arguments.vdis.empty() ? clone_names(arguments, vdis) : arguments.vdis;
   for (const std::string& clone : clones) expect_name(clone);
   client.call(client::GroupClone{vdis, arguments.tag, clones, arguments.new_name});

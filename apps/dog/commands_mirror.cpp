@@ -140,7 +140,7 @@ void MirrorCommands::promote() {
   const auto mirror = client.report<MirrorEntry>(client::MirrorPromote{name, force});
   std::string result = fmt::format("This cluster is the primary of mirror '{}'.", name);
   if (before.promotable)
-    result += " No writes were lost.";
+    result += " It has all writes up to the demotion at " + cluster::time_text(mirror.snapshot_s) + ".";
   else if (before.role == "secondary")
     result += fmt::format(" Its data are {} old: writes after {} are missing.", cluster::age_text(mirror.lag_s),
                           cluster::time_text(mirror.snapshot_s));
@@ -150,6 +150,8 @@ void MirrorCommands::promote() {
 }
 
 void MirrorCommands::failback() {
+  // The other cluster may have failed back since the last contact.
+  if (!force) client.call(client::MirrorSet{.name = name, .recheck_peer = true});
   const MirrorEntry before = force ? read_mirror(client, name) : read_mirror_expecting(options, client, name, true);
   const std::string next =
       "To move back, run `dog mirror demote` on the other cluster, then `dog mirror promote` here.";

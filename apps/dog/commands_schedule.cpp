@@ -177,13 +177,13 @@ void run_schedule(const Options& options, Client& client, const ScheduleArgument
     const ScheduleEntry entry = find_schedule(client, name);
     if (tag.empty() && !entry.runs.empty()) tag = entry.runs.back().tag;
     const auto run = std::ranges::find(entry.runs, tag, &client::ScheduleRunEntry::tag);
+    if (run != entry.runs.end() && run->state == "retrying")
+      throw CommandError(exit_code::failed, fmt::format("the backup failed and will be retried: {}", entry.error));
     if (run == entry.runs.end() || (run->state != "done" && run->state != "running"))
       throw CommandError(exit_code::failed, fmt::format("the snapshots of run '{}' were deleted", tag));
     if (run->state == "done" || arguments.no_wait)
       return print_result(options, {{"name", name}, {"tag", tag}, {"state", run->state}},
                           fmt::format("Run '{}' is {}.", tag, run->state));
-    if (!entry.error.empty())
-      throw CommandError(exit_code::failed, fmt::format("the backup failed and will be retried: {}", entry.error));
   }
 }
 

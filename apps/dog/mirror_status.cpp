@@ -51,7 +51,7 @@ MirrorEntry read_mirror_expecting(const Options& options, Client& client, const 
       std::chrono::steady_clock::now() + std::chrono::seconds(std::min(options.timeout_s, max_wait_s));
   for (bool first = true;; first = false) {
     MirrorEntry mirror = read_mirror(client, name);
-    if (mirror.split == split || mirror.role == "secondary" || mirror.remote.empty() ||
+    if (mirror.split == split || mirror.role == "secondary" || (mirror.remote.empty() && !split) ||
         std::chrono::steady_clock::now() >= deadline)
       return mirror;
     if (first && !options.json) fmt::print(stderr, "Checking the role of the other cluster ...\n");

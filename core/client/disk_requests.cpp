@@ -61,7 +61,7 @@ void DiskRequests::on(VdiDelete& request) { remove(request.name, request.force);
 void DiskRequests::on(VdiResize& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || !sized_well(request.size)) return;
-  if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::resize))) return;
+  if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::grow))) return;
   if (request.size < vdi->size)
     return call_.fail(SdError::invalid_parms,
                       "VDI " + quoted(request.name) + " has " + std::to_string(vdi->size) +

@@ -48,6 +48,7 @@ void GroupRequests::on(GroupList& request) {
   call_.done_page(GroupPage{}, state.groups, request.first, [&](auto& entries, const cluster::Group& group) {
     entries.push_back({group.name});
     for (const cluster::Vdi* vdi : cluster::members_of(state, group)) entries.back().vdis.push_back(vdi->name);
+    entries.back().in_trash = group.members.size() - entries.back().vdis.size();
   });
 }
 

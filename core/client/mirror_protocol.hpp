@@ -28,10 +28,11 @@ struct MirrorSet {
   std::optional<std::uint32_t> max_lag_s = {};  // default 0: three intervals, and at least a minute
   std::optional<std::uint64_t> rate = {};       // bytes per second; default 0: no limit
   std::optional<bool> paused = {};
-  bool forget_peer = false;  // accept a key of another name; a primary also accepts a new or rebuilt remote cluster
+  bool forget_peer = false;   // accept a key of another name; a primary also accepts a new or rebuilt remote cluster
+  bool recheck_peer = false;  // the peer's role is unknown until the next contact
   static void fields(auto& s, auto&& f) {
-    f(s.name, s.create, s.vdis, s.group, s.remote, s.addresses, s.every_s, s.max_lag_s, s.rate, s.paused,
-      s.forget_peer);
+    f(s.name, s.create, s.vdis, s.group, s.remote, s.addresses, s.every_s, s.max_lag_s, s.rate, s.paused, s.forget_peer,
+      s.recheck_peer);
   }
 };
 

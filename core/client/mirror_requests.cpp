@@ -80,6 +80,7 @@ void MirrorRequests::on(const MirrorSet& request) {
   if (request.addresses.empty()) set.remote.addresses = before.remote.addresses;
   set.paused = request.paused.value_or(before.paused);
   set.forget_peer = request.forget_peer;
+  set.recheck_peer = request.recheck_peer;
   call_.propose_checked(std::move(set), (request.create ? "create mirror " : "change mirror ") + quoted(request.name));
 }
 

@@ -57,6 +57,14 @@ struct VdiRemove {
   static void fields(auto& s, auto&& f) { f(s.name, s.force, s.keep_s, s.dry_run); }
 };
 
+// See cluster::ReplaceVdi. It ignores locks, and uses the cluster's retention time.
+struct VdiReplace {
+  static constexpr std::uint32_t number = 1303;
+  static constexpr bool needs_current_state = true;
+  std::string name, replacement;
+  static void fields(auto& s, auto&& f) { f(s.name, s.replacement); }
+};
+
 // --- Groups
 
 struct GroupEdit {
@@ -78,7 +86,8 @@ struct GroupList {
 struct GroupEntry {
   std::string name;
   std::vector<std::string> vdis = {};
-  static void fields(auto& s, auto&& f) { f(s.name, s.vdis); }
+  std::uint64_t in_trash = 0;  // other members
+  static void fields(auto& s, auto&& f) { f(s.name, s.vdis, s.in_trash); }
 };
 struct GroupPage {
   std::vector<GroupEntry> entries;
@@ -203,7 +212,7 @@ struct ScheduleRunEntry {
   std::string tag;
   std::uint64_t time_s = 0;
   std::uint8_t tiers = 0;
-  std::string state;  // running, done, incomplete or expired
+  std::string state;  // running, retrying, done, incomplete or expired
   static void fields(auto& s, auto&& f) { f(s.tag, s.time_s, s.tiers, s.state); }
 };
 struct ScheduleEntry {

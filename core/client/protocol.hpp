@@ -654,11 +654,11 @@ using SdRequest =
           UpgradeFinalize, DiskCacheHits, EntryCheck, EntryTrack, VdiHolders, VdiTransferLock, VdiReadmitHolder,
           VdiForceRollback, VdiForceShrink, DiskUserKeys, WeakVdis, NbdHost, SetMinCopies, GetMinCopies, SpaceUsage,
           DismissDrive, DegradedVdis, VdiPin, VdiPins, SlowNodes, ClusterSideline, NodeReadmit, VdiFlatten, VdiAttach,
-          VdiDetach, ListAttachments, PlugDrive, NodeDrives, VdiDetails, VdiProtect, VdiRemove, GroupEdit, GroupList,
-          GroupSnapshot, GroupRollback, GroupClone, TrashRetention, TrashList, TrashRestore, TrashPurge, ScheduleSet,
-          ScheduleDelete, ScheduleRunNow, ScheduleList, NextBackupJobs, ReportBackup, MirrorSet, MirrorSync,
-          MirrorPromote, MirrorDemote, MirrorDelete, MirrorList, MirrorJobs, MirrorReport, MirrorHello, MirrorBegin,
-          MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance>;
+          VdiDetach, ListAttachments, PlugDrive, NodeDrives, VdiDetails, VdiProtect, VdiRemove, VdiReplace, GroupEdit,
+          GroupList, GroupSnapshot, GroupRollback, GroupClone, TrashRetention, TrashList, TrashRestore, TrashPurge,
+          ScheduleSet, ScheduleDelete, ScheduleRunNow, ScheduleList, NextBackupJobs, ReportBackup, MirrorSet,
+          MirrorSync, MirrorPromote, MirrorDemote, MirrorDelete, MirrorList, MirrorJobs, MirrorReport, MirrorHello,
+          MirrorBegin, MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

@@ -50,7 +50,8 @@ void ScheduleRequests::on(ScheduleList& request) {
   if (!call_.usable() || call_.refuses(cluster::schedule_objection(state, {request.first}))) return;
   const cluster::Schedule& schedule = state.schedules.at(request.first);
   SchedulePage page{{describe_schedule(state, schedule)}, {}};
-  for (const cluster::ScheduleRun& run : schedule.runs) page.entries.front().runs.push_back(describe_run(state, run));
+  for (const cluster::ScheduleRun& run : schedule.runs)
+    page.entries.front().runs.push_back(describe_run(state, schedule, run));
   call_.done(Data{bincode::to_bytes(page)});
 }
 

@@ -36,7 +36,7 @@ ScheduleEntry describe_schedule(const cluster::State& state, const cluster::Sche
     ++entry.kept;
     entry.last_success_s = run.at.wall_s;
   }
-  entry.error = schedule.error;
+  entry.error = schedule.error.empty() ? schedule.removal_error : schedule.error;
   entry.missed_in_all = schedule.missed_in_all;
   if (!cluster::is_active(schedule)) return entry;
   entry.next_s = schedule.times.next_s();
@@ -46,14 +46,15 @@ ScheduleEntry describe_schedule(const cluster::State& state, const cluster::Sche
   return entry;
 }
 
-ScheduleRunEntry describe_run(const cluster::State& state, const cluster::ScheduleRun& run) {
+ScheduleRunEntry describe_run(const cluster::State& state, const cluster::Schedule& schedule,
+                              const cluster::ScheduleRun& run) {
   ScheduleRunEntry entry{run.tag, run.at.wall_s, run.tiers, "incomplete"};
   if (run.tiers == 0)
     entry.state = "expired";
   else if (cluster::is_restorable(state, run))
     entry.state = "done";
   else if (cluster::is_running(state, run))
-    entry.state = "running";
+    entry.state = schedule.error.empty() ? "running" : "retrying";
   return entry;
 }
 
@@ -61,7 +62,9 @@ void add_schedule_findings(const cluster::State& state, std::vector<Finding>& fi
   constexpr std::size_t max_of_a_kind = 8;
   std::size_t late = 0, failed = 0;
   for (const auto& [name, schedule] : state.schedules) {
-    if (schedule.missed == 0 && schedule.error.empty() && overdue_runs(state, schedule) == 0) continue;
+    if (schedule.missed == 0 && schedule.error.empty() && schedule.removal_error.empty() &&
+        overdue_runs(state, schedule) == 0)
+      continue;
     const ScheduleEntry entry = describe_schedule(state, schedule);
     const std::string subject = "schedule " + cluster::in_quotes(name);
     const std::string end = entry.kept == 0

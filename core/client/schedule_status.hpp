@@ -8,7 +8,8 @@
 namespace sd::client {
 
 ScheduleEntry describe_schedule(const cluster::State& state, const cluster::Schedule& schedule);  // without runs
-ScheduleRunEntry describe_run(const cluster::State& state, const cluster::ScheduleRun& run);
+ScheduleRunEntry describe_run(const cluster::State& state, const cluster::Schedule& schedule,
+                              const cluster::ScheduleRun& run);
 void add_schedule_findings(const cluster::State& state, std::vector<Finding>& findings);
 
 }  // namespace sd::client

@@ -59,7 +59,7 @@ void SnapshotRequests::on(VdiRename& request) {
 void SnapshotRequests::shrink(const VdiShrink& request, bool force) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || is_changing(*vdi)) return;
-  if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::resize))) return;
+  if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::shrink))) return;
   if (request.size == 0 || request.size % limits::sector_size != 0 || request.size > vdi->size)
     return call_.fail(SdError::invalid_parms, "the size must be a multiple of 512, above 0 and at most the current " +
                                                   std::to_string(vdi->size) + " bytes");

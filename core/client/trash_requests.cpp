@@ -29,6 +29,15 @@ void TrashRequests::on(const VdiRemove& request) {
   propose_destructive(call_, *vdi, request.force, cluster::DeleteVdi{trash.vdi}, std::move(waiting));
 }
 
+void TrashRequests::on(VdiReplace& request) {
+  const cluster::Vdi* old = call_.changeable(request.name);
+  const cluster::Vdi* replacement = old ? call_.changeable(request.replacement) : nullptr;
+  if (!replacement) return;
+  const cluster::TrashVdi removal{call_.target(*old), true, trash_time_s(call_.backend.state(), *old, usual_keep_s)};
+  call_.propose_checked(cluster::ReplaceVdi{removal, call_.target(*replacement)},
+                        "replace VDI " + quoted(request.name));
+}
+
 void TrashRequests::on(VdiProtect& request) {
   if (const cluster::Vdi* vdi = call_.live(request.name))
     call_.propose_checked(cluster::ProtectVdi{call_.target(*vdi), request.on},

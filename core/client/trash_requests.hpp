@@ -12,6 +12,7 @@ class TrashRequests {
   explicit TrashRequests(Call& call) : call_(call) {}
 
   void on(const VdiRemove& request);
+  void on(VdiReplace& request);
   void on(VdiProtect& request);
   void on(TrashRetention& request);
   void on(TrashList& request);

@@ -291,7 +291,7 @@ using CommandBody =
           SwitchSidelining, UnshareVdi, Evacuate, AddAttachment, RemoveAttachment, Tick, EditGroup, SnapshotGroup,
           PassBarrier, RollbackGroup, CloneGroup, SetTrashRetention, TrashVdi, RestoreFromTrash, PurgeFromTrash,
           ProtectVdi, SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror,
-          ReportMirror, BeginTransfer, AdvanceTransfer>;
+          ReportMirror, BeginTransfer, AdvanceTransfer, ReplaceVdi>;
 
 struct Command {
   NodeId proposer = 0;

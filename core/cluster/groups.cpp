@@ -69,6 +69,9 @@ Objection objection(const State& state, const EditGroup& edit) {
   } else {
     return no_such_group(name);
   }
+  for (const auto& [key, mirror] : state.mirrors.by_name)
+    if (mirror.vdis.name == name && mirror.role != MirrorRole::primary && edit.action != create)
+      return {Status::read_only, "the group belongs to mirror " + in_quotes(key) + "; change it on the primary"};
   if (edit.action == erase) {
     for (const auto& [key, schedule] : state.schedules)
       if (schedule.policy.group == name)
@@ -77,6 +80,7 @@ Objection objection(const State& state, const EditGroup& edit) {
   }
   for (const auto& [member] : edit.group.members) {
     if (!valid_name(member) || !state.find(member)) return no_such_vdi(member);
+    if (Objection no = hidden_name_objection(member); no && edit.action != remove) return no;
     if (edit.action == remove && members.erase(member) == 0)
       return {Status::invalid, "VDI " + in_quotes(member) + " is not in the group"};
     if (edit.action != remove && !members.insert(member).second)

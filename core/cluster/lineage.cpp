@@ -31,6 +31,13 @@ Objection new_name_objection(const State& state, const std::string& name) {
   return {};
 }
 
+Objection hidden_name_objection(const std::string& name) {
+  if (!name.starts_with('.')) return {};
+  return {Status::invalid,
+          in_quotes(name) +
+              " is internal, as its name starts with a dot; for buckets and file systems use `dog catalog save`"};
+}
+
 Objection freeze_objection(const Vdi& vdi) {
   if (vdi.successor == 0) return {};
   return {Status::busy, "VDI " + in_quotes(vdi.name) +
@@ -46,8 +53,8 @@ Objection lock_objection(const Vdi& vdi) {
 Objection change_objection(const State& state, const Vdi& vdi, Change change) {
   const std::string name = in_quotes(vdi.full_name());
   if (is_in_trash(vdi.name)) return {Status::read_only, name + " is in the trash; see `dog trash list`"};
-  if (change == Change::remove && vdi.is_protected && !SD_BUG(trash_ignores_protection))
-    return {Status::read_only, name + " is protected; `dog vdi unprotect` allows its deletion"};
+  if ((change == Change::remove || change == Change::shrink) && vdi.is_protected && !SD_BUG(trash_ignores_protection))
+    return {Status::read_only, name + " is protected; `dog vdi unprotect` lifts that"};
   if (Objection no = mirror_objection(state, vdi, change)) return no;
   if (vdi.read_only) return {Status::read_only, name + " is read-only; see `dog mirror list`"};
   return {};
@@ -78,6 +85,11 @@ void next_identity(State& state) {
   state.identity_offset = std::max(state.identity_offset + 1, std::uint64_t{1} << 38);
 }
 
+void discard_with_snapshots(State& state, std::uint64_t index, const std::string& name) {
+  discard(state, index, entry_named(state, name));
+  for (const Vid vid : snapshots_of(state, name)) discard(state, index, state.vdis.at(vid));
+}
+
 void rename_entry(State& state, Vdi& entry, const std::string& name) {
   state.lookup.remove(entry);
   entry.name = name;
@@ -85,8 +97,7 @@ void rename_entry(State& state, Vdi& entry, const std::string& name) {
 }
 
 void rename_vdi(State& state, Vdi& vdi, const std::string& name) {
-  // A restore moves a VDI aside under such a name. Its groups and schedules pass to the VDI that replaces it.
-  if (!name.starts_with(".load-")) rename_references(state, vdi.name, name);
+  rename_references(state, vdi.name, name);
   for (const Vid vid : snapshots_of(state, vdi.name)) rename_entry(state, state.vdis.at(vid), name);
   if (vdi.successor != 0) rename_entry(state, state.vdis.at(vdi.successor), name);
   rename_entry(state, vdi, name);
@@ -97,7 +108,7 @@ void rename_references(State& state, const std::string& from, const std::string&
     const auto at = std::ranges::find(group.members, from, &VdiName::text);
     if (at == group.members.end()) continue;
     at->text = to;
-    if (to.empty()) group.members.erase(at);
+    if (to.empty() || std::ranges::count(group.members, to, &VdiName::text) > 1) group.members.erase(at);
   }
   if (to.empty()) std::erase_if(state.schedules, [&](const auto& each) { return each.second.policy.vdi == from; });
   for (auto& [name, schedule] : state.schedules)

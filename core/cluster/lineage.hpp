@@ -15,6 +15,8 @@ struct TableSpace {
 Objection table_objection(const State& state, const TableSpace& needed);
 Objection level_objection(const State& state);  // formatted, and at protection_level
 Objection new_name_objection(const State& state, const std::string& name);
+// Services and dog manage such VDIs by themselves.
+Objection hidden_name_objection(const std::string& name);
 Objection freeze_objection(const Vdi& vdi);
 Objection lock_objection(const Vdi& vdi);
 // The VDI or snapshot is protected, in the trash, read-only, or needed by a mirror.
@@ -42,6 +44,7 @@ Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string
 Vdi& roll_back(State& state, std::uint64_t index, Vdi& vdi, const Vdi& snapshot);
 // Of a VDI without its snapshots, or of a snapshot.
 void discard(State& state, std::uint64_t index, Vdi& vdi);
+void discard_with_snapshots(State& state, std::uint64_t index, const std::string& name);
 void rename_entry(State& state, Vdi& entry, const std::string& name);
 // Of a VDI, its snapshots, and what refers to it.
 void rename_vdi(State& state, Vdi& vdi, const std::string& name);

@@ -102,7 +102,10 @@ Objection objection(const State& state, const GreetMirror& greet) {
   const Mirror* mirror = find_mirror(state, greet.peer.name);
   if (Objection no = view_objection(state, mirror, greet.peer)) return no;
   if (greet.peer.role == MirrorRole::secondary) return {Status::invalid, "a secondary does not make contact"};
-  if (mirror && mirror->peer.cluster == 0) return {Status::invalid, "the target is no longer paired with this cluster"};
+  // Two sides that have both forgotten each other pair again.
+  if (mirror && mirror->peer.cluster == 0 &&
+      (greet.peer.peer_cluster != 0 || greet.peer.odd_serials == (mirror->next_serial % 2 != 0)))
+    return {Status::invalid, "the target is no longer paired with this cluster"};
   if (mirror) return key_objection(*mirror, greet.key.text);
   if (greet.peer.peer_cluster != 0)
     return {Status::not_found,

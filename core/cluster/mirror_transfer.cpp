@@ -5,6 +5,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/mirror_cuts.hpp"
 #include "core/cluster/perform.hpp"
+#include "core/cluster/redundancy.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::cluster {
@@ -72,6 +73,19 @@ bool resumes_transfer(const MirrorManifest& next, const MirrorManifest& begun) {
   return next.serial == begun.serial && next.base == begun.base && std::ranges::equal(next.vdis, begun.vdis, fits);
 }
 
+bool was_converted_since(const State& state, const Vdi& copy, const Vdi& base) {
+  return copy.successor != 0 || requested_redundancy(copy) != requested_redundancy(base) ||
+         effective_redundancy(state, copy) != effective_redundancy(state, base);
+}
+
+Objection staging_objection(const State& state, const MirrorTransfer& transfer) {
+  for (std::size_t i = 0; i < transfer.manifest.vdis.size(); ++i)
+    if (freeze_objection(*state.find(transfer.staging_name(i))))
+      return {Status::busy,
+              "the target is converting VDI " + in_quotes(transfer.manifest.vdis[i].name) + " to another redundancy"};
+  return {};
+}
+
 void add_staging_vdi(State& state, MirrorTransfer& transfer, std::size_t position) {
   MirroredVdi& original = transfer.manifest.vdis[position];
   const Vdi* base = original.incremental ? snapshot_in_cut(state, original.name, transfer.manifest.base) : nullptr;
@@ -88,13 +102,29 @@ void add_staging_vdi(State& state, MirrorTransfer& transfer, std::size_t positio
     vdi.parent = base->vid;
     vdi.inherited = std::min(base->size, vdi.size);
   }
+  // The base is a snapshot, so it lacks a later conversion of the copy. The switch must not undo that.
+  const AlterVdi conversion{vdi.disk(), vdi.copies, vdi.policy};
+  const bool converts = base && was_converted_since(state, *state.find(original.name), *base);
+  if (converts) std::tie(vdi.copies, vdi.policy) = std::pair(base->copies, base->policy);
   state.lookup.add(vdi);
   state.vdis.emplace(vdi.vid, vdi);
+  if (converts) perform(state, transfer.index, conversion);
 }
 
 // The staging VDI becomes a snapshot of the copy, and the copy is rolled back to it.
 void switch_copy(State& state, std::uint64_t index, const MirrorTransfer& transfer, std::size_t position) {
   const MirroredVdi& original = transfer.manifest.vdis[position];
+  // Without a common base, the name may have passed to an unrelated VDI.
+  if (const Vdi* old = state.find(original.name); old && !original.incremental) {
+    const std::uint32_t keep_s = std::max(state.trash.keep_s, default_trash_keep_s);
+    TableSpace needed{.entries = 2 * max_group_members};
+    for (const MirroredVdi& each : transfer.manifest.vdis) {
+      needed.attributes += each.attributes.size();
+      needed.access_lists += each.has_acl ? 1 : 0;
+    }
+    if (!keep_objection(state, *old, keep_s, needed) && !table_objection(state, needed))
+      copy_to_trash(state, index, original.name, keep_s);
+  }
   Vdi& snapshot = entry_named(state, transfer.staging_name(position));
   next_identity(state);
   freeze(state, index, snapshot, mirror_tag(transfer.manifest.serial));
@@ -157,11 +187,8 @@ std::uint64_t MirrorManifest::objects() const {
 Objection transfer_ended() { return {Status::stale, "the transfer was superseded"}; }
 
 void end_transfer(State& state, std::uint64_t index, Mirror& mirror) {
-  for (std::size_t i = 0; i < mirror.transfer.manifest.vdis.size(); ++i) {
-    const std::string name = mirror.transfer.staging_name(i);
-    discard(state, index, entry_named(state, name));
-    for (const Vid vid : snapshots_of(state, name)) discard(state, index, state.vdis.at(vid));
-  }
+  for (std::size_t i = 0; i < mirror.transfer.manifest.vdis.size(); ++i)
+    discard_with_snapshots(state, index, mirror.transfer.staging_name(i));
   mirror.transfer = {};
 }
 
@@ -175,6 +202,7 @@ Objection objection(const State& state, const BeginTransfer& begin) {
   if (begin.ticket == 0 || manifest.term != mirror->peer.term || manifest.serial < mirror->min_serial ||
       find_cut(*mirror, manifest.serial))
     return transfer_ended();
+  if (Objection no = staging_objection(state, mirror->transfer)) return no;
   return switch_objection(state, *mirror, manifest);
 }
 
@@ -199,8 +227,7 @@ Objection objection(const State& state, const AdvanceTransfer& advance) {
   const MirrorTransfer& transfer = mirror->transfer;
   if (advance.progress.objects < transfer.progress.objects || advance.progress.objects > transfer.manifest.objects())
     return {Status::invalid, "the progress of the transfer is out of range"};
-  for (std::size_t i = 0; i < transfer.manifest.vdis.size(); ++i)
-    if (Objection no = freeze_objection(*state.find(transfer.staging_name(i)))) return no;
+  if (Objection no = staging_objection(state, transfer)) return no;
   return switch_objection(state, *mirror, transfer.manifest);
 }
 

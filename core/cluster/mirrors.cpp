@@ -71,6 +71,7 @@ void begin_mirror_term(State& state, std::uint64_t index, Mirror& mirror, Mirror
   end_transfer(state, index, mirror);
   mirror.role = role;
   mirror.term += 2;
+  if (role == MirrorRole::secondary) mirror.paused = false;
   mirror.peer_heard = mirror.promotable = false;
   mirror.error.clear();
   if (role != MirrorRole::demoting) supersede_cuts(mirror);
@@ -131,6 +132,7 @@ Result perform(State& state, std::uint64_t index, const SetMirror& set) {
     set_members(state, index, mirror, wanted_members(state, set.vdis));
     mirror.cut_wanted = true;
   }
+  if (set.recheck_peer) mirror.peer_heard = false;
   if (set.forget_peer) mirror.peer_key = {};
   if (set.forget_peer && mirror.role == MirrorRole::primary) {
     begin_mirror_term(state, index, mirror, MirrorRole::primary);

@@ -188,8 +188,10 @@ struct SetMirror {
   Group vdis = {};           // a group's name, or members; neither: no change
   MirrorPolicy policy = {};
   MirrorRemote remote = {};
-  bool paused = false, forget_peer = false;
-  static void fields(auto& c, auto& f) { f(c.name, c.new_id, c.vdis, c.policy, c.remote, c.paused, c.forget_peer); }
+  bool paused = false, forget_peer = false, recheck_peer = false;
+  static void fields(auto& c, auto& f) {
+    f(c.name, c.new_id, c.vdis, c.policy, c.remote, c.paused, c.forget_peer, c.recheck_peer);
+  }
 };
 
 struct ControlMirror {

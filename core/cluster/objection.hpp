@@ -16,6 +16,6 @@ struct Objection {
 inline std::string in_quotes(std::string_view name) { return "'" + std::string(name) + "'"; }
 
 // Of a VDI or snapshot: see change_objection.
-enum class Change : std::uint8_t { remove, rename, resize, roll_back };
+enum class Change : std::uint8_t { remove, rename, grow, shrink, roll_back };
 
 }  // namespace sd::cluster

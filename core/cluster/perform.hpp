@@ -100,6 +100,7 @@ Result perform(State& state, std::uint64_t index, const RollbackGroup&);
 Result perform(State& state, std::uint64_t index, const CloneGroup&);
 Result perform(State& state, std::uint64_t index, const SetTrashRetention&);
 Result perform(State& state, std::uint64_t index, const TrashVdi&);
+Result perform(State& state, std::uint64_t index, const ReplaceVdi&);
 Result perform(State& state, std::uint64_t index, const RestoreFromTrash&);
 Result perform(State& state, std::uint64_t index, const PurgeFromTrash&);
 Result perform(State& state, std::uint64_t index, const ProtectVdi&);

@@ -109,7 +109,7 @@ Result perform(State& state, std::uint64_t, const ResizeVdi& resize) {
   Vdi* vdi = entry_of(state, resize.disk);
   if (!vdi || !vdi->is_disk()) return {Status::not_found};
   if (!size_is_valid(resize.size) || resize.size < vdi->size) return {Status::invalid};
-  if (const Objection no = change_objection(state, *vdi, Change::resize)) return {no.status};
+  if (const Objection no = change_objection(state, *vdi, Change::grow)) return {no.status};
   vdi->size = resize.size;
   if (vdi->successor != 0) state.vdis.at(vdi->successor).size = resize.size;
   return {};

@@ -173,7 +173,7 @@ Result perform(State& state, std::uint64_t index, const ShrinkVdi& shrink) {
   if (!vdi || !vdi->is_disk()) return {Status::not_found};
   if (shrink.size == 0 || shrink.size % limits::sector_size != 0 || shrink.size > vdi->size) return {Status::invalid};
   if (shrink.size == vdi->size) return {};
-  if (const Objection no = change_objection(state, *vdi, Change::resize)) return {no.status};
+  if (const Objection no = change_objection(state, *vdi, Change::shrink)) return {no.status};
   if (const Status status = freezable(state, *vdi, 1); status != Status::ok) return {status};
   Vdi& smaller = vdi->owner == 0 ? *vdi : freeze(state, index, *vdi, {});  // nothing was ever written to it
   smaller.size = shrink.size;

@@ -28,6 +28,14 @@ std::uint8_t enter_tiers(ByTier<Clock>& latest, const Clock& now, std::uint32_t 
   return static_cast<std::uint8_t>(tiers);
 }
 
+std::uint64_t shortest_keep_s(const Retention& keep, std::uint32_t every_s) {
+  std::uint64_t shortest = max_duration_s;
+  for (std::size_t tier = 0; tier < keep.size(); ++tier)
+    if (keep[tier] != 0)
+      shortest = std::min(shortest, std::uint64_t{keep[tier]} * std::max(every_s, tier_span_s[tier]));
+  return shortest;
+}
+
 std::vector<bool> runs_to_keep(std::span<const TieredRun> runs, const Retention& keep, std::uint32_t every_s,
                                const Clock& now) {
   std::vector<bool> kept(runs.size());

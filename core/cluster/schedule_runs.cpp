@@ -1,5 +1,6 @@
 // Taking and pruning the runs of schedules.
 #include <algorithm>
+#include <set>
 
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/perform.hpp"
@@ -128,11 +129,29 @@ void start_run(State& state, std::uint64_t index, Schedule& schedule) {
   schedule.error.clear();
 }
 
+// Its snapshots may have outlived their retention. The operator gets time to use them.
+void resume_schedules(State& state, const std::string& vdi) {
+  std::set<std::uint64_t> cuts;
+  for (const Vid vid : snapshots_of(state, vdi)) cuts.insert(state.find(vid)->frozen);
+  const auto is_restored = [&](const DiskId& id) {
+    const Vdi* snapshot = live_snapshot(state, id);
+    return snapshot && snapshot->name == vdi;
+  };
+  for (auto& [name, schedule] : state.schedules) {
+    if (schedule.policy.vdi == vdi) schedule.times.last = state.clock;  // it was suspended, and missed nothing
+    for (ScheduleRun& run : schedule.runs)
+      if (run.stage == RunStage::local && cuts.contains(run.id) && std::ranges::any_of(run.snapshots, is_restored))
+        run.held_until_ms =
+            state.clock.uptime_ms + 1000 * shortest_keep_s(schedule.policy.keep, schedule.times.every_s);
+  }
+}
+
 void prune_runs(State& state, std::uint64_t index, Schedule& schedule) {
   const std::vector<bool> kept = apply_retention(state, schedule);
   bool newer_backup = false;
   for (std::size_t i = schedule.runs.size(); i-- > 0;) {
     ScheduleRun& run = schedule.runs[i];
+    if (state.clock.uptime_ms < run.held_until_ms) continue;
     // The archive may have a pending backup whose report was lost.
     if (run.stage == RunStage::pending ? !has_all_snapshots(state, run) : !kept[i] && is_active(schedule)) {
       run.tiers = 0;

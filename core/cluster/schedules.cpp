@@ -36,7 +36,7 @@ Objection creation_objection(const State& state, const std::string& name, const 
   if (state.schedules.size() >= max_schedules) return {Status::no_space, "the table of schedules is full"};
   if (policy.vdi.empty() == policy.group.empty()) return {Status::invalid, "name either a VDI or a group"};
   if (policy.vdi.empty()) return state.groups.contains(policy.group) ? Objection{} : no_such_group(policy.group);
-  return valid_name(policy.vdi) && state.find(policy.vdi) ? Objection{} : no_such_vdi(policy.vdi);
+  return valid_name(policy.vdi) && state.find(policy.vdi) ? hidden_name_objection(policy.vdi) : no_such_vdi(policy.vdi);
 }
 
 }  // namespace
@@ -100,7 +100,7 @@ Result perform(State& state, std::uint64_t index, const FinishBackup& finish) {
   Schedule& schedule = state.schedules.at(finish.schedule.text);
   const auto run = std::ranges::find(schedule.runs, finish.run, &ScheduleRun::id);
   if (run == schedule.runs.end() || run->stage != (finish.removal ? expired : pending)) return {};
-  schedule.error = finish.error;
+  (finish.removal ? schedule.removal_error : schedule.error) = finish.error;
   if (!finish.error.empty()) return {};
   run->stage = finish.removal ? local : saved;
   prune_runs(state, index, schedule);

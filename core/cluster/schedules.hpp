@@ -37,9 +37,10 @@ struct ScheduleRun {
   std::uint8_t tiers = 0;
   Stage stage = Stage::local;
   std::string tag;
-  std::vector<DiskId> snapshots;  // all that the schedule may delete; some may be gone
+  std::vector<DiskId> snapshots;    // all that the schedule may delete; some may be gone
+  std::uint64_t held_until_ms = 0;  // uptime before which it is not pruned
   static void fields(auto& r, auto& f) {
-    f(r.id, r.at, r.tiers);
+    f(r.id, r.at, r.tiers, r.held_until_ms);
     f.choice(r.stage, Stage::expired);
     f.text(r.tag, limits::max_vdi_name);
     f.list(r.snapshots, max_group_members);
@@ -52,16 +53,17 @@ struct Schedule {
   SchedulePolicy policy;
   Timetable times;
   ByTier<Clock> latest = {};
-  std::vector<ScheduleRun> runs;    // oldest first
-  std::uint64_t missed = 0;         // periods without a run, right before the last run
-  std::uint64_t missed_in_all = 0;  // up to the last run
-  std::string error;                // of the last backup job, if it failed
+  std::vector<ScheduleRun> runs;     // oldest first
+  std::uint64_t missed = 0;          // periods without a run, right before the last run
+  std::uint64_t missed_in_all = 0;   // up to the last run
+  std::string error, removal_error;  // of the last save and the last removal of a backup
   static void fields(auto& s, auto& f) {
     f.text(s.name, max_schedule_name);
     f(s.id, s.policy, s.times, s.missed, s.missed_in_all);
     for (auto& clock : s.latest) f(clock);
     f.list(s.runs, max_schedule_runs);
     f.text(s.error, max_schedule_text);
+    f.text(s.removal_error, max_schedule_text);
   }
 };
 
@@ -118,6 +120,8 @@ bool has_backup_jobs(const State& state);
 bool schedules_due(const State& state, const Clock& now);
 void run_schedules(State& state, std::uint64_t index);
 void start_run(State& state, std::uint64_t index, Schedule& schedule);
+// The VDI is about to leave the trash.
+void resume_schedules(State& state, const std::string& vdi);
 void prune_runs(State& state, std::uint64_t index, Schedule& schedule);
 
 }  // namespace sd::cluster

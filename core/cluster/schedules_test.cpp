@@ -95,7 +95,20 @@ TEST_F(Schedules, ABackupExpiresOnlyWhenANewerOneIsSaved) {
   EXPECT_EQ(snapshots(), 1u);
 }
 
+TEST_F(Schedules, ASaveDoesNotHideAFailedRemoval) {
+  every_minute(1, "url");
+  for (std::size_t i = 0; i < 3; ++i) {
+    if (i == 2) report(0, true, "denied");
+    pass(60);
+    report(i, false);
+  }
+  EXPECT_EQ(schedule().removal_error, "denied");
+}
+
 TEST_F(Schedules, BadPoliciesAreRefused) {
+  create(".fs.home", 1);
+  expect_refused(SetSchedule{{"s"}, {".fs.home", "", {1}}, 60}, Status::invalid);
+  expect_refused(ProtectVdi{id(".fs.home"), true}, Status::invalid);
   expect_refused(SetSchedule{{"s"}, {"a", "", {}}, 60}, Status::invalid);
   expect_refused(SetSchedule{{"s"}, {"a", "", {UINT32_MAX, 2}}, 60}, Status::invalid);
   expect_refused(SetSchedule{{"s"}, {"a", "", {1}}, 0}, Status::invalid);

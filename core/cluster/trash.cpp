@@ -72,7 +72,7 @@ TrashItem& copy_to_trash(State& state, std::uint64_t index, const std::string& n
   return state.trash.items[item.id] = item;
 }
 
-Objection objection(const State& state, const TrashVdi& trash) {
+static Objection removal_objection(const State& state, const TrashVdi& trash) {
   if (Objection no = level_objection(state)) return no;
   const Vdi* vdi = find_target(state, trash.vdi);
   if (vdi && vdi->is_snapshot()) return {Status::invalid, "a snapshot goes to the trash only with its VDI"};
@@ -81,20 +81,51 @@ Objection objection(const State& state, const TrashVdi& trash) {
   for (const Vid vid : snapshots_of(state, vdi->name))
     if (Objection no = change_objection(state, *state.find(vid), Change::remove)) return no;
   if (Objection no = lock_objection(*vdi); no && !trash.force) return no;
+  if (trash.keep_s == 0) return {};
   TableSpace needed;
   if (Objection no = keep_objection(state, *vdi, trash.keep_s, needed)) return no;
   needed.access_lists = needed.attributes = 0;  // they replace the original's
   return table_objection(state, needed);
 }
 
+Objection objection(const State& state, const TrashVdi& trash) {
+  if (trash.keep_s == 0) return {Status::invalid, "the retention keeps nothing"};
+  return removal_objection(state, trash);
+}
+
+// Leaves the VDI itself to be discarded. Returns the name in the trash.
+static std::string keep_with_snapshots(State& state, std::uint64_t index, const std::string& name,
+                                       std::uint32_t keep_s) {
+  TrashItem& item = copy_to_trash(state, index, name, keep_s);
+  item.deleted = true;
+  for (const Vid vid : snapshots_of(state, name)) rename_entry(state, state.vdis.at(vid), item.vdi_name());
+  return item.vdi_name();
+}
+
 Result perform(State& state, std::uint64_t index, const TrashVdi& trash) {
   if (const Objection no = objection(state, trash)) return {no.status};
   const std::string name = find_target(state, trash.vdi)->name;
-  TrashItem& item = copy_to_trash(state, index, name, trash.keep_s);
-  item.deleted = true;
-  for (const Vid vid : snapshots_of(state, name)) rename_entry(state, state.vdis.at(vid), item.vdi_name());
-  rename_references(state, name, item.vdi_name());
+  rename_references(state, name, keep_with_snapshots(state, index, name, trash.keep_s));
   discard(state, index, entry_named(state, name));
+  return {};
+}
+
+Objection objection(const State& state, const ReplaceVdi& replace) {
+  if (Objection no = removal_objection(state, replace.old)) return no;
+  const Vdi* replacement = find_target(state, replace.replacement);
+  if (!replacement || !replacement->is_disk()) return no_such_vdi(replace.replacement.name);
+  if (replacement == find_target(state, replace.old.vdi)) return {Status::invalid, "a VDI cannot replace itself"};
+  return change_objection(state, *replacement, Change::rename);
+}
+
+Result perform(State& state, std::uint64_t index, const ReplaceVdi& replace) {
+  if (const Objection no = objection(state, replace)) return {no.status};
+  const std::string name = find_target(state, replace.old.vdi)->name;
+  Vdi& replacement = *entry_of(state, replace.replacement);
+  if (replace.old.keep_s != 0) keep_with_snapshots(state, index, name, replace.old.keep_s);
+  rename_references(state, name, replacement.name);
+  discard_with_snapshots(state, index, name);
+  rename_vdi(state, replacement, name);
   return {};
 }
 
@@ -114,8 +145,7 @@ Result perform(State& state, std::uint64_t, const RestoreFromTrash& restore) {
   if (const Objection no = objection(state, restore)) return {no.status};
   Vdi& vdi = entry_named(state, state.trash.items.at(restore.id).vdi_name());
   state.trash.items.erase(restore.id);
-  for (auto& [name, schedule] : state.schedules)
-    if (schedule.policy.vdi == vdi.name) schedule.times.last = state.clock;  // it was suspended, and missed nothing
+  resume_schedules(state, vdi.name);
   vdi.read_only = false;
   rename_vdi(state, vdi, restore.name.text);
   return {Status::ok, vdi.vid};
@@ -127,8 +157,7 @@ Result perform(State& state, std::uint64_t index, const PurgeFromTrash& purge) {
   if (const Objection no = objection(state, purge)) return {no.status};
   const std::string name = state.trash.items.at(purge.id).vdi_name();
   state.trash.items.erase(purge.id);
-  discard(state, index, entry_named(state, name));
-  for (const Vid vid : snapshots_of(state, name)) discard(state, index, state.vdis.at(vid));
+  discard_with_snapshots(state, index, name);
   return {};
 }
 
@@ -157,7 +186,8 @@ Objection objection(const State& state, const ProtectVdi& protect) {
   if (Objection no = level_objection(state)) return no;
   const Vdi* vdi = find_target(state, protect.vdi);
   if (!vdi || (!vdi->is_disk() && !vdi->is_snapshot())) return no_such_vdi(protect.vdi.name);
-  return is_in_trash(vdi->name) ? change_objection(state, *vdi, Change::remove) : Objection{};
+  if (is_in_trash(vdi->name)) return change_objection(state, *vdi, Change::remove);
+  return protect.on ? hidden_name_objection(vdi->name) : Objection{};
 }
 
 Result perform(State& state, std::uint64_t, const ProtectVdi& protect) {

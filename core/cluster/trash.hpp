@@ -57,6 +57,14 @@ struct TrashVdi {
   static void fields(auto& c, auto& f) { f(c.vdi, c.force, c.keep_s); }
 };
 
+// Deletes a VDI with its snapshots, permanently if `old.keep_s` is 0. The replacement takes its name, groups and
+// schedules.
+struct ReplaceVdi {
+  TrashVdi old;
+  DiskId replacement;
+  static void fields(auto& c, auto& f) { f(c.old, c.replacement); }
+};
+
 struct RestoreFromTrash {
   std::uint64_t id = 0;
   VdiName name;
@@ -78,6 +86,7 @@ struct ProtectVdi {
 class State;
 Objection objection(const State& state, const SetTrashRetention& set);
 Objection objection(const State& state, const TrashVdi& trash);
+Objection objection(const State& state, const ReplaceVdi& replace);
 Objection objection(const State& state, const RestoreFromTrash& restore);
 Objection objection(const State& state, const PurgeFromTrash& purge);
 Objection objection(const State& state, const ProtectVdi& protect);

@@ -31,6 +31,19 @@ TEST_F(TrashCan, ARestoreBringsBackAllThatBelongedToTheVdi) {
   EXPECT_EQ(state.schedules.at("auto").missed, 0u);
 }
 
+TEST_F(TrashCan, RestoredSnapshotsAreNotPrunedAtOnce) {
+  run(EditGroup{{}, {"g", {{"a"}, {"b"}}}});
+  run(SetSchedule{{"auto"}, {"", "g", {2}}, 60});
+  pass(60);
+  run(TrashVdi{id("b"), false, hour_s});
+  pass(600);
+  run(RestoreFromTrash{1, {"b"}});
+  pass(119);
+  EXPECT_TRUE(has("b@auto-20300107-000100"));
+  pass(1);
+  EXPECT_FALSE(has("b@auto-20300107-000100"));
+}
+
 TEST_F(TrashCan, OnlyUptimeExpiresAnItem) {
   run(SnapshotVdi{id("a"), "s"});
   run(CloneVdi{id("a@s"), "clone"});
@@ -62,6 +75,8 @@ TEST_F(TrashCan, ProtectionOutlastsEveryChangeOfTheEntry) {
   EXPECT_FALSE(vdi("a@s").is_protected);
   expect_refused(DeleteVdi{id("a")}, Status::read_only);
   expect_refused(TrashVdi{id("a"), true, 1}, Status::read_only);
+  expect_refused(ShrinkVdi{id("a"), 512}, Status::read_only);
+  expect_refused(ReplaceVdi{{id("a")}, id("b")}, Status::read_only);
   expect_refused(Format{2, 1, true}, Status::read_only);
   run(ProtectVdi{id("a"), false});
   run(ProtectVdi{id("a@s"), true});
@@ -90,7 +105,8 @@ TEST_F(TrashCan, RandomCommandsKeepTheStateConsistent) {
                RestoreFromTrash{state.trash.last_id, {name() + name()}},
                PurgeFromTrash{state.trash.last_id},
                DeleteVdi{entry.disk()},
-               RenameVdi{entry.disk(), name()},
+               ReplaceVdi{{one, true, draw(2)}, named(name())},
+               RenameVdi{entry.disk(), (step % 2 == 0 ? ".load-" : "") + name()},
                ShrinkVdi{entry.disk(), 512},
                SetAttribute{one, name(), "v"},
                SetGrant{one, {"x", access::Use::read}},
@@ -117,6 +133,9 @@ TEST_F(TrashCan, RandomCommandsKeepTheStateConsistent) {
     for (const auto& [vid, each] : state.vdis)
       ASSERT_TRUE(each.deleting || identities.insert(each.known_as).second) << step;
     for (const auto& [key, value] : state.attributes) ASSERT_TRUE(identities.contains(key.known_as)) << step;
+    for (const auto& [key, group] : state.groups)
+      for (const VdiName& member : group.members)
+        ASSERT_TRUE(has(member.text) && std::ranges::count(group.members, member) == 1) << step;
     for (const auto& [key, list] : state.grants) ASSERT_TRUE(identities.contains(key)) << step;
   }
   EXPECT_EQ(succeeded.size(), choices.size());

@@ -92,6 +92,41 @@ TEST(MirrorRoles, AGroupIsStillFollowedAfterAPeerWithoutItWasPrimary) {
   EXPECT_EQ(World::status(w.a).group, "g");
 }
 
+TEST(MirrorRoles, TwoPrimariesThatForgotEachOtherPairAgain) {
+  World w;
+  w.pair();
+  EXPECT_EQ(w.b.ask(MirrorPromote{"m", true}), "");
+  for (Site* site : {&w.a, &w.b}) EXPECT_EQ(site->ask(MirrorSet{.name = "m", .forget_peer = true}), "");
+  w.run();
+  for (const Site* site : {&w.a, &w.b}) EXPECT_EQ(World::findings(*site), "MIRROR_SPLIT_BRAIN");
+}
+
+TEST(MirrorRoles, ASecondaryKeepsNoPauseAndNoChangeOfItsGroup) {
+  World w;
+  w.a.apply(cluster::EditGroup{.group = {"g", {{"x"}, {"y"}}}});
+  EXPECT_EQ(w.a.ask(MirrorSet{.name = "m", .group = "g"}), "");
+  w.pair();
+  EXPECT_EQ(w.a.ask(MirrorSet{.name = "m", .paused = true}), "");
+  EXPECT_EQ(w.a.ask(MirrorDemote{"m", true}), "");
+  EXPECT_FALSE(World::status(w.a).paused);
+  EXPECT_TRUE(objection(w.a.log, cluster::EditGroup{cluster::EditGroup::Action::remove, {"g", {{"y"}}}}));
+}
+
+TEST(MirrorRoles, TheTrashKeepsACopyWhoseNameWasReused) {
+  World w;
+  w.write(w.a, "y", 0);
+  w.pair();
+  const auto before = w.b.image("y");
+  EXPECT_EQ(w.a.ask(MirrorSet{.name = "m", .vdis = {"x"}}), "");
+  EXPECT_EQ(w.a.ask(VdiDelete{"y"}), "");
+  EXPECT_EQ(w.a.ask(VdiCreate{"y", block}), "");
+  EXPECT_EQ(w.a.ask(MirrorSet{.name = "m", .vdis = {"x", "y"}}), "");
+  w.run();
+  EXPECT_TRUE(w.in_sync());
+  ASSERT_EQ(w.b.log.trash.items.size(), 1u);
+  EXPECT_EQ(w.b.image(".trash/1"), before);
+}
+
 // Random operators, two agents on each site, and requests that are lost or arrive much later.
 class Chaos {
  public:

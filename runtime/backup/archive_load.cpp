@@ -235,33 +235,33 @@ void Loading::run(const std::vector<Step>& steps, const Redundancies& redundancy
   }
 }
 
-// A replaced VDI is the user's data, so the cluster's retention applies to it despite its temporary name.
-void trash_replaced(const Context& context, VdiClient& client, const std::string& name) try {
-  if (const auto keep_s = client.report<client::TrashPage>(client::TrashList{}).keep_s; keep_s != 0)
-    client.call(client::VdiRemove{name, true, keep_s});
+// Below format level 4 it takes two steps, and the old VDI is left under a temporary name.
+void replace_vdi(VdiClient& client, const std::string& name, const std::string& replacement) try {
+  client.call(client::VdiReplace{name, replacement});
 } catch (const NotSupported&) {
-  return;
-} catch (const CommandError& error) {
-  context.warn(fmt::format("the replaced VDI is not kept in the trash: {}", error.what()));
+  const std::string old = replacement + "-old";
+  client.call(client::VdiRename{name, old});
+  try {
+    client.call(client::VdiRename{replacement, name});
+  } catch (const CommandError&) {
+    client.call(client::VdiRename{old, name});
+    throw;
+  }
 }
 
 void Loading::name(const std::string& disk, const std::string& name, bool in_the_way, bool only_snapshots) {
-  const std::string place = places_.at(disk), old = place + "-old";
-  if (in_the_way) client_.call(client::VdiRename{name, old});
-  try {
-    client_.call(client::VdiRename{place, name});
-  } catch (const CommandError&) {
-    if (in_the_way) client_.call(client::VdiRename{old, name});
-    throw;
-  }
-  if (in_the_way) trash_replaced(context_, client_, old);
+  if (in_the_way)
+    replace_vdi(client_, name, places_.at(disk));
+  else
+    client_.call(client::VdiRename{places_.at(disk), name});
   if (only_snapshots) delete_permanently(client_, name);
 }
 
-// Throws if one of the VDIs or their snapshots is protected or mirrored.
+// Throws if one of the VDIs or their snapshots is protected, mirrored, or cannot enter the trash.
 void expect_removable(VdiClient& client, const std::set<std::string>& disks) try {
   for (const auto& vdi : all_vdis(client))
-    if (disks.contains(vdi.name.substr(0, vdi.name.find('@')))) client.call(client::VdiRemove{vdi.name, true, 0, true});
+    if (disks.contains(vdi.name.substr(0, vdi.name.find('@'))))
+      client.call(client::VdiRemove{vdi.name, true, client::usual_keep_s, true});
 } catch (const NotSupported&) {
   return;  // that release protects nothing
 }

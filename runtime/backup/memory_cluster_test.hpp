@@ -168,6 +168,7 @@ class MemoryCluster {
     expect_supported();
     return request.dry_run ? client::Success{} : on(client::VdiDelete{request.name});
   }
+  static Reply on(const client::VdiReplace&) { throw NotSupported(exit_code::failed, "as below format level 4"); }
   Reply on(const client::GroupSnapshot& request) {
     expect_supported();
     for (const std::string& vdi : request.vdis) named(vdi);
