@@ -64,7 +64,7 @@ check "each VDI is served by the node of its guest" eventually all_at_their_gues
 for node in 1 2 3; do check "node $node is restarted" restart "$node"; done
 # dog keeps its connection while it waits for the pipe.
 mkfifo "$work/pipe"
-dog_on 3 vdi read port7000 1<>"$work/pipe" &
+"$dog" -a "$(address 3)" vdi read port7000 1<>"$work/pipe" &
 guests+=($!)
 check "the VDIs return to their idle guests" eventually all_at_their_guests
 check "a VDI follows an idle client of the client port" eventually served_by port7000 3
