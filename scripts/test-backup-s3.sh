@@ -177,6 +177,7 @@ check "backups continue after a restore in place" restores_in_place
 check "only the replaced VDIs are in the trash" test "$(d -o plain trash list | cut -f 2 | xargs)" = 'a b'
 { d schedule create other --vdi a --every 365d --keep-last 1 --to "$direct/night" && d schedule run other; } >/dev/null
 check "a VDI is found behind the saves of another schedule" archive show "$direct/night" b
+archive delete "$direct/night" "$(kept_runs other)" >/dev/null
 check "a run stalls" start_stalled_run
 check_exit 8 'another process' "it excludes other writers" archive save "$direct/stop"
 check "and keeps no node from stopping" stop_all

@@ -116,7 +116,10 @@ operations_before_replace_a_node_1() {
   start_remote 10.0.0.5
   wait_until 60 "the new node to join" json_holds 'any(.address == "10.0.0.5:7000" and .up)' node list
 }
-operations_before_checks_and_scrub_1() { dog cluster wait healthy; }
+operations_before_checks_and_scrub_1() {
+  wait_until 60 "the witness to join" json_holds 'any(.address == "10.0.0.9:7102" and .up)' node list
+  dog cluster wait healthy
+}
 operations_verify() {
   wait_until 60 "the removed nodes to leave, and the witness to join" json_holds \
     'map(.address) | sort == ["10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.5:7000", "10.0.0.9:7102"]' node list
