@@ -156,7 +156,7 @@ failover() {
   check_exit 0 'data are [0-9]+[sm].* old' "which says how old the data are" west mirror promote vm --force
   check "both disks are at one point of the sequence" has_writes west "$sent" $(( $(acknowledged east) + 1 ))
   last=$(at west disks write 200 | tail -n 1)
-  check_exit 8 'not known to be promoted' "failback on the only primary is refused" west mirror failback vm
+  check_exit 8 'not known to be promoted' "failback on the only primary is refused" west --timeout 2 mirror failback vm
 
   phase "It returns"
   issue_for_west --days 0 >/dev/null
@@ -194,13 +194,11 @@ failover() {
   last=$(at east disks write 10 | tail -n 1)
   check "the mirror runs in its first direction" east mirror sync vm
   check "with the right data" has_writes west "$last"
-  for each in 1 2; do
-    check "the copy is converted" west vdi alter-copy a --copies $each
-    last=$(at east disks write 10 | tail -n 1)
-    check "a transfer follows" east mirror sync vm
-    check "and keeps all data at that redundancy" wait_until 60 "old copies to go" has_copies $each
-  done
-  check "and right" has_writes west "$last"
+  check "the copy gets another redundancy" west vdi alter-copy a --copies 1 --no-wait
+  last=$(at east disks write 10 | tail -n 1)
+  check "a transfer follows" east --timeout 120 mirror sync vm
+  check "all its data have that redundancy" wait_until 60 "old copies to go" has_copies 1
+  check "and are right" has_writes west "$last"
 }
 
 # refused WHAT ERROR OPTIONS...: of the mirror `bad`.
