@@ -137,17 +137,17 @@ void show_mirror(const Options& options, Client& client, const std::string& name
 
 MirrorEntry await_mirror(const Options& options, Client& client, const std::string& name, const char* advice,
                          const std::function<bool(const MirrorEntry&)>& done) {
-  using Clock = std::chrono::steady_clock;
+  using std::chrono::steady_clock;
   std::optional<Progress> progress;
   MirrorEntry before;
-  for (auto healthy = Clock::now();; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
+  for (auto healthy = steady_clock::now();; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
     MirrorEntry mirror = read_mirror(client, name);
     if (done(mirror)) return mirror;
     const std::string problem = mirror.role == "secondary" ? "this cluster was demoted" : mirror_problem(mirror);
-    if (problem.empty() || mirror.done_objects > before.done_objects) healthy = Clock::now();
+    if (problem.empty() || mirror.done_objects > before.done_objects) healthy = steady_clock::now();
     // An error may date from before its cause was fixed, so the retries get some time.
     if (!problem.empty() &&
-        (mirror.state != "error" || Clock::now() - healthy >= std::chrono::seconds(options.timeout_s)))
+        (mirror.state != "error" || steady_clock::now() - healthy >= std::chrono::seconds(options.timeout_s)))
       throw CommandError(exit_code::failed,
                          fmt::format("mirror '{}' makes no progress: {}\n{}", name, problem, advice));
     if (mirror.done_objects < before.done_objects || !problem.empty()) progress.reset();
