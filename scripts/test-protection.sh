@@ -8,7 +8,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 read_options '' "$@"
 need_binaries
 SD_NODES=3
-SD_SHEEP_ARGS+=' --poll-us 0 --journal-size 32'
+SD_SHEEP_ARGS+=' --poll-us 0'
 private_cluster protection
 export NO_COLOR=1
 
@@ -28,7 +28,7 @@ get() { d vdi read "$1" 0 512 | tr -d ' \0'; }
 has() { [[ $(get "$1") == "$2" ]]; }
 utc() { date -u +%FT%TZ; }
 
-start_cluster && format_cluster 2 >/dev/null || die 'no cluster'
+{ start_cluster --journal-size 32 && format_cluster 2; } >/dev/null || die 'no cluster'
 
 phase 'Times'
 before=$(utc)
@@ -121,7 +121,7 @@ kill_node "$i"
 via=$(( (i + 1) % 3 ))
 check 'also after the leader was killed' eventually holds "r['last_success'] > '$(utc)'" schedule show auto
 check 'at most once in each period' holds "len({run['time'] for run in r['runs']}) == len(r['runs'])" schedule show auto
-start_node "$i"
+start_node "$i" --journal-size 32
 changed=$(utc)
 check 'a shorter retention' d schedule set auto --keep-last 1
 check 'prunes the old runs' eventually holds "all(run['time'] > '$changed' for run in r['runs'])" schedule show auto
@@ -135,7 +135,7 @@ reports_missed() { [[ $(d --json cluster check) == *SCHEDULE_MISSED*'VDIs were d
 check 'missed runs are a finding' eventually reports_missed
 check 'pause' d schedule pause auto
 kill_all
-start_cluster
+start_cluster --journal-size 32
 check 'after a crash of all nodes the cluster is healthy' wait_healthy "$via"
 check 'the trash has survived' d trash restore copy-a
 check 'and so has the schedule' holds "r['state'] == 'done'" schedule run auto
