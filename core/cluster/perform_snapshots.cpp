@@ -80,7 +80,7 @@ Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag)
 }
 
 Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string& name) {
-  // Whoever may not use the source does not see its data through a clone.
+  // The clone inherits the access list, so that it exposes the source's data to no other client.
   const access::DiskList* list = state.list_of(source);
   if (source.is_disk()) {
     freeze(state, index, source, {});

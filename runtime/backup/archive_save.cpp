@@ -52,7 +52,7 @@ std::vector<std::uint64_t> pages_with_data(const Context& context, const Subject
 
 class Saving {
  public:
-  // `frozen`: the log index at which each entry of the cluster was frozen, of those that are.
+  // `frozen`: the identity of each frozen entry of the cluster.
   Saving(const Context& context, VdiClient& client, Archive& archive, std::map<Vid, std::uint64_t> frozen)
       : context_(context), client_(client), archive_(archive), frozen_(std::move(frozen)), workers_(context) {}
 

@@ -14,8 +14,8 @@ namespace sd::backup {
 // An object of 4 MB that was written to.
 struct SavedObject {
   std::uint64_t index = 0;
-  // Identifies the data without reading them, together with the size of the disk (cluster::same_view): the log index at
-  // which the source was frozen. A frozen entry never changes, and no other entry has that index. 0: not known.
+  // Identifies the data without reading them, together with the size of the disk (cluster::same_view): the identity of
+  // the source. A frozen entry never changes, and no other frozen entry has that identity. 0: not known.
   std::uint64_t source = 0;
   Content content;  // without zeros at its end
 };
