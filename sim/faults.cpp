@@ -533,7 +533,11 @@ void Faults::go_on_with_image(Active& fault) {
       machine.die(true);
       machine.disk.restore(*image_);
       keep(FaultClass::old_image, targets, image_restored, milliseconds(60) + choose(seconds(1)));
-      if (!aimed) return;
+      // A lost leader is removed sooner than other silent nodes. With two copies, the epoch in between has only the
+      // replica that is about to be wiped, which exceeds the redundancy.
+      const bool leads =
+          witness < config.nodes && world_.nodes[witness]->running() && world_.nodes[witness]->standing().leader;
+      if (!aimed || (config.copies <= 2 && leads)) return;
       if (config.copies > 2) {
         world_.trace("faults", "node " + std::to_string(one) + " loses power too, and node " + std::to_string(witness) +
                                    " is cut off");
