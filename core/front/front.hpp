@@ -42,6 +42,8 @@ class Host {
   virtual void suggest(cluster::CommandBody body) = 0;
   // Nobody waits for the requests of that stream any more.
   virtual void abandon(const Front& front, StreamId stream) = 0;
+  // Requests of this VDI are waiting for its I/O limit, at an owner that responds.
+  virtual bool is_throttled(std::uint64_t /*known_as*/) const { return false; }
 
  protected:
   ~Host() = default;

@@ -33,7 +33,9 @@ struct NodeMetrics {
     Latencies read, write, flush, trim;
     std::uint64_t errors = 0;
   } requests;
-  client::TrafficReport traffic;  // by disk
+  client::TrafficReport traffic;       // by disk
+  std::uint64_t limited_requests = 0;  // of this node's clients, that waited for an I/O limit
+  std::uint64_t paced_requests = 0;    // likewise, that were paced for the sake of a quieter VDI
 
   StoreStats store;
   std::uint64_t replica_requests = 0;  // sent to replicas, this node's own included

@@ -161,6 +161,7 @@ struct NodeOptions {
   Time baseline_every = seconds(600);  // from a change to the sweep that makes it part of the baseline
   // A VDI moves to a node that has been its only user for this long: see OwnerPolicy. The same on all nodes.
   Time follow_delay = seconds(10);
+  bool fair_shares = true;       // this node's clients with deep queues yield to quiet ones
   Time trim_delay = seconds(2);  // an emptied object is removed between one and two such periods after its last trim
   // Drawn anew each time that the machine starts, and the same for all processes until it does.
   std::uint64_t boot = 0;
@@ -228,6 +229,8 @@ class Node {
   bool guests_have_work() const;
   void poll_guests(Time now, Effects& effects);
   bool let_guests_sleep();
+  // A guest with a short queue is active beside others. The driver should then look for new requests more often.
+  bool has_quiet_guests() const;
 
   // What an operator should know of this node's keys, in sentences; they are shown by `cluster check`.
   void set_key_findings(std::vector<std::string> findings);

@@ -390,9 +390,39 @@ struct TrialReply {
   }
 };
 
-using Message =
-    std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest, ObjectReply,
-                 GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse, TrialRequest, TrialReply>;
+// To the owner of a VDI with I/O limits: may the sender start this much? See core/qos/throttle.hpp.
+struct PermitRequest {
+  std::uint64_t known_as = 0;  // see cluster::Vdi
+  std::uint64_t id = 0;        // the same in a retry
+  std::uint32_t requests = 0, bytes = 0;
+
+  static void fields(auto& m, auto& f) { f(m.known_as, m.id, m.requests, m.bytes); }
+};
+struct PermitReply {
+  std::uint64_t known_as = 0;
+  std::uint64_t id = 0;
+  bool granted = false;  // false: the request is queued
+
+  static void fields(auto& m, auto& f) { f(m.known_as, m.id, m.granted); }
+};
+
+// To all members: the active VDI with the shortest queue at the sender, for each pool. See core/qos/fair_share.hpp.
+struct QuietVdis {
+  static constexpr std::size_t max_vdis = 256;
+  struct Entry {
+    std::uint32_t pool = 0;
+    std::uint64_t known_as = 0;
+    std::uint32_t load = 0;
+    static void fields(auto& e, auto& f) { f(e.pool, e.known_as, e.load); }
+  };
+  std::vector<Entry> vdis;
+
+  static void fields(auto& m, auto& f) { f.list(m.vdis, max_vdis); }
+};
+
+using Message = std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest,
+                             ObjectReply, GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse,
+                             TrialRequest, TrialReply, PermitRequest, PermitReply, QuietVdis>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 

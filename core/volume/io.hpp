@@ -62,7 +62,8 @@ struct IoRequest {
   // The sender knows that the entry is a deleted snapshot, and is its child or is reclaiming space. Others get
   // not_found.
   bool of_heir = false;
-  Payload payload;  // of a write: `length` bytes
+  bool continues = false;  // a later piece of a request that its front has split: an IOPS limit does not count it
+  Payload payload;         // of a write: `length` bytes
 };
 
 struct IoDone {
