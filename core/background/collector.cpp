@@ -20,8 +20,7 @@ constexpr Time pass_again = seconds(5);
 
 bool Collector::still_valid() const {
   return !state_.epochs.empty() && (state_.epochs.size() == 1 || SD_BUG(collect_early)) &&
-         state_.epochs.back().log_index == pass_index_ && !placement_.empty() &&
-         placement_.current().record.log_index == pass_index_;
+         state_.epochs.back().log_index == pass_index_ && placement_.is_current(state_);
 }
 
 void Collector::begin(Time) {
@@ -43,10 +42,10 @@ void Collector::tick(Time now, bool may, Requests& out) {
     candidates_.clear();
   }
   if (!running_) {
-    if (!may || placement_.empty() || (state_.epochs.size() != 1 && !SD_BUG(collect_early))) return;
+    if (!may || state_.epochs.empty() || (state_.epochs.size() != 1 && !SD_BUG(collect_early))) return;
     if (done_index_ == state_.epochs.back().log_index && now - pass_done_at_ < (again_ ? pass_again : pass_every))
       return;
-    if (placement_.current().record.log_index != state_.epochs.back().log_index) return;
+    if (!placement_.is_current(state_)) return;
     begin(now);
   }
   for (auto& [id, candidate] : candidates_)
@@ -80,7 +79,7 @@ bool Collector::look_at(Time now, Oid oid, Requests& out) {
     if (vdi->deleting) return true;  // being purged
     const bool index = oid == Oid::index_object(oid.vid(), oid.index());
     if (!oid.is_data() && !index) return true;
-    const ActingSet acting = placement_.acting(oid, vdi->redundancy(oid).size());
+    const ActingSet acting = placement_.acting(*vdi, oid);
     if (oid.is_data()) {
       const std::uint32_t number = oid.index() / page_entries;
       if (page_.id == 0 || page_.vid != vdi->vid || page_.number != number) {
@@ -113,9 +112,7 @@ bool Collector::look_at(Time now, Oid oid, Requests& out) {
   return true;
 }
 
-ActingSet Collector::index_members(Oid oid) const {
-  return placement_.acting(oid, state_.find(oid.vid())->redundancy(oid).size());
-}
+ActingSet Collector::index_members(Oid oid) const { return placement_.acting(*state_.find(oid.vid()), oid); }
 
 peer::ObjectRequest Collector::page_request(peer::ObjectRequest::Op op) const {
   constexpr std::uint32_t pages_per_object = limits::index_entries_per_object / page_entries;

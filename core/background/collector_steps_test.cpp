@@ -25,7 +25,7 @@ class CollectorSteps : public ::testing::Test {
     oid_ = Oid::data(state_.find("disk")->vid, 0);
     state_.apply(owned_at, {0, 1, 0, cluster::TakeOwnership{oid_.vid(), 1, 1, 0}});
     placement_.follow(state_);
-    const ActingSet acting = placement_.acting(oid_, copies);
+    const ActingSet acting = placement_.of(cluster::default_pool).acting(oid_, copies);
     while (std::ranges::find(acting, self_) != acting.end()) ++self_;
     const Slice data = store_.pattern(limits::block_size, 1);
     EXPECT_EQ(store_.write(oid_, version(owned_at, 1), {}, 0, data).status, Status::ok);

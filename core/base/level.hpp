@@ -63,6 +63,8 @@ inline constexpr Level trim_level = 4;
 inline constexpr Level attachments_level = 4;
 // Time in the log, groups, schedules, the trash and mirrors: docs/design/protection.md.
 inline constexpr Level protection_level = 4;
+// Node labels, pools and I/O limits: docs/design/pools.md.
+inline constexpr Level pools_level = 4;
 inline constexpr Level newest_level = 4;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It
 // brings LeaseRequest::applied and State::level_since.

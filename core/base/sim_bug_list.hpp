@@ -241,11 +241,25 @@
   X(mirror_loses_last_writes, "a planned switch-over skips the final snapshot")                                       \
   X(mirror_merges_primaries, "a promoted side accepts a transfer")                                                    \
   X(mirror_sends_everything, "unchanged blocks are sent")                                                             \
+  X(name_taken_twice, "two nodes get the same name")                                                                  \
+  X(rack_ignored, "copies are spread over nodes, whatever the failure domain of the pool")                            \
+  X(rack_voters_by_zone, "voters are not spread over the failure domains of pools")                                   \
+  X(pool_ignores_class, "a pool uses nodes of every class")                                                           \
+  X(pool_move_stays, "a VDI that is moved is rewritten in its old pool")                                              \
+  X(pool_lost_at_snapshot, "after a snapshot the VDI continues in the default pool")                                  \
+  X(pool_forgets_old_layout, "a change of a pool's nodes is also applied to past epochs")                             \
+  X(pool_ignores_quota, "VDIs may exceed the quota of their pool")                                                    \
+  X(pool_default_takes_all, "nodes of a new class join the default pool")                                             \
+  X(pool_service_skips_charge, "a service allocates space without charging the quota")                                \
+  X(limit_skips_forwarded, "requests from other nodes are not limited")                                               \
+  X(limit_refills_at_new_owner, "a new owner grants a full burst")                                                    \
+  X(limit_ignores_bytes, "the bandwidth limit is not enforced")                                                       \
+  X(share_in_arrival_order, "requests of all VDIs are served in the order of their arrival")                          \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {
 
-enum class SimBug : std::uint8_t {
+enum class SimBug : std::uint16_t {
 #define SD_BUG_ENUM(name, what) name,
   SD_BUG_LIST(SD_BUG_ENUM)
 #undef SD_BUG_ENUM

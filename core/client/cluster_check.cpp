@@ -11,8 +11,10 @@
 #include "core/client/fullness.hpp"
 #include "core/client/internal_vdis.hpp"
 #include "core/client/mirror_findings.hpp"
+#include "core/client/pool_findings.hpp"
 #include "core/client/schedule_status.hpp"
 #include "core/client/slow_findings.hpp"
+#include "core/cluster/domains.hpp"
 #include "core/cluster/drain.hpp"
 #include "core/cluster/min_copies.hpp"
 #include "core/cluster/redundancy.hpp"
@@ -44,6 +46,7 @@ class Check {
       : state_(state), status_(status), gone_(gone) {
     const cluster::Member* self = state.member(status.id);
     self_ = self ? to_string(self->address) : "that was queried";
+    name_ = self ? node_text(*self) : self_;
   }
 
   void service();
@@ -64,33 +67,33 @@ class Check {
   void add(Severity severity, const char* code, std::string text, std::string node = {}) {
     report_.findings.push_back({severity, code, std::move(text), std::move(node)});
   }
-  bool has_enough_zones() const;
+  bool others_can_take_data_of(const cluster::Member& member) const;
   void down(const cluster::Member& member);
   std::string how_to_remove(const cluster::Member& member) const;
 
   const cluster::State& state_;
   const NodeStatus& status_;
   std::span<const NodeId> gone_;
-  std::string self_;
+  std::string self_, name_;  // its address, and how messages name it
   CheckReport report_;
 };
 
 void Check::service() {
   if (!status_.open)
-    add(Severity::error, "STARTING", "node " + self_ + " is still starting: it is reading its cluster log and journal",
+    add(Severity::error, "STARTING", "node " + name_ + " is still starting: it is reading its cluster log and journal",
         self_);
   if (status_.open && status_.starting && status_.leader_id == 0)
-    add(Severity::error, "STARTING", "node " + self_ + " is still starting: it has not heard from a leader yet", self_);
+    add(Severity::error, "STARTING", "node " + name_ + " is still starting: it has not heard from a leader yet", self_);
   if (status_.leader_id == 0 && !status_.starting)
     add(Severity::error, "NO_MAJORITY",
-        "no leader: node " + self_ +
+        "no leader: node " + name_ +
             " cannot reach a majority of the cluster; start the missing nodes or repair the network",
         self_);
   if (!state_.formatted && status_.leader_id != 0)
     add(Severity::error, "NOT_FORMATTED", "the cluster is not formatted; run `dog cluster format`");
   if (state_.shut_down) add(Severity::error, "SHUT_DOWN", "the cluster is shut down; start its nodes again");
   if (state_.formatted && !state_.shut_down && !status_.serving && !status_.trouble.empty())
-    add(Severity::error, "NOT_SERVING", "node " + self_ + " is not serving: " + status_.trouble, self_);
+    add(Severity::error, "NOT_SERVING", "node " + name_ + " is not serving: " + status_.trouble, self_);
 }
 
 // Names the node by its id, because several members may have had its address.
@@ -98,16 +101,17 @@ std::string Check::how_to_remove(const cluster::Member& member) const {
   if (member.draining) return "it is being drained, and leaves the node list when recovery has finished";
   if (status_.leader_id == 0) return "it cannot be removed until the cluster has a leader";
   const std::string drain = "run `dog node drain " + id_text(member.id) + "`";
-  const std::size_t zones = cluster::zones_needed_to_drain(state_, member);
+  const auto [pool, zones] = cluster::shortage_without(state_, member);
   if (zones == 0) return "if it is permanently lost, " + drain;
-  return "if it is permanently lost, first start a storage node in " + counted(zones, "more zone", "more zones") +
-         " to take its copies, and then " + drain;
+  return "if it is permanently lost, first start a storage node in " + std::to_string(zones) + " more " + pool->domain +
+         (zones == 1 ? "" : "s") + in_pool_text(state_, *pool) + " to take its copies, and then " + drain;
 }
 
-bool Check::has_enough_zones() const {
-  const std::size_t zones = cluster::usable_zones(state_);
-  return std::ranges::all_of(state_.vdis,
-                             [&](const auto& entry) { return entry.second.deleting || entry.second.copies <= zones; });
+bool Check::others_can_take_data_of(const cluster::Member& member) const {
+  return std::ranges::all_of(state_.pools, [&](const auto& each) {
+    const cluster::Vdi* widest = is_in_pool(each.second, member) ? widest_entry(state_, each.first) : nullptr;
+    return !widest || widest->copies <= usable_zones(state_, each.second);
+  });
 }
 
 void Check::down(const cluster::Member& member) {
@@ -119,18 +123,19 @@ void Check::down(const cluster::Member& member) {
                address);
   if (state_.replaced_group != 0 && !member.placed && !member.draining)
     return add(Severity::error, "NODE_REPLACED",
-               "node " + address +
+               "node " + node_text(member) +
                    " is down, and `dog cluster recover force` has replaced the cluster configuration. A node of the "
                    "old configuration can only rejoin with a new data directory: keep the old one, which may hold the "
                    "only copy of lost objects; " +
                    how_to_remove(member),
                address);
   const std::string share = member.vnodes == 0 ? ""
-                            : !member.placed   ? (has_enough_zones() ? "; its data is assigned to other nodes" : "")
+                            : !member.placed
+                                ? (others_can_take_data_of(member) ? "; its data is assigned to other nodes" : "")
                             : state_.epochs.size() > 1 ? ""
                                                        : "; its data is not reassigned until the grace time ends";
   add(Severity::error, "NODE_DOWN",
-      "node " + address + " is down" + share + ". Start it again; " + how_to_remove(member), address);
+      "node " + node_text(member) + " is down" + share + ". Start it again; " + how_to_remove(member), address);
 }
 
 void Check::protection() {
@@ -140,18 +145,18 @@ void Check::protection() {
 
 void Check::members() {
   add_slow_findings(state_, status_, report_.findings);
+  add_pool_findings(state_, status_, report_.findings);
   std::size_t count = 0;
   for (const auto& [id, member] : state_.members)
     if (!member.up && ++count <= max_named) down(member);
   for (const NodeId id : gone_)
     if (const cluster::Member* member = state_.member(id); member && member->up && id != status_.id)
-      add(Severity::error, "NODE_GONE",
-          "node " + to_string(member->address) + " has just gone down: it refuses connections",
+      add(Severity::error, "NODE_GONE", "node " + node_text(*member) + " has just gone down: it refuses connections",
           to_string(member->address));
   for (const NodeId id : state_.missing())
     if (const cluster::Member* member = state_.member(id))
       add(Severity::error, "NODE_AWAITED",
-          "node " + to_string(member->address) +
+          "node " + node_text(*member) +
               " may hold the only copy of some data: requests for it wait, and fail after 30 s. Start the node, or "
               "declare it lost with `dog cluster recover force`",
           to_string(member->address));
@@ -159,7 +164,7 @@ void Check::members() {
     if (!member.draining || !member.up) continue;
     const bool drained = state_.is_drained(id);
     add(Severity::note, drained ? "NODE_DRAINED" : "NODE_DRAINING",
-        "node " + to_string(member.address) + (drained ? " is drained and can be stopped" : " is being drained"),
+        "node " + node_text(member) + (drained ? " is drained and can be stopped" : " is being drained"),
         to_string(member.address));
   }
   if (count > max_named)
@@ -194,13 +199,13 @@ void Check::redundancy() {
 
 void Check::write_floor() {
   if (state_.epochs.empty()) return;
-  std::map<std::uint8_t, std::size_t> writers;  // by the number of replicas
+  std::map<std::pair<cluster::PoolId, std::uint8_t>, std::size_t> writers;  // by pool and the number of replicas
   NameList waiting;
   for (const auto& [name, vid] : state_.live_disks()) {
     const cluster::Vdi& vdi = *state_.find(vid);
     if (cluster::spare_replicas(state_, vdi) == 0) continue;
-    const auto [known, first] = writers.try_emplace(vdi.copies);
-    if (first) known->second = cluster::fewest_writers(state_.epochs.back(), vdi.copies);
+    const auto [known, first] = writers.try_emplace({vdi.pool, vdi.copies});
+    if (first) known->second = cluster::fewest_writers(pool_view(state_.epochs.back(), vdi.pool), vdi.copies);
     if (const std::size_t floor = cluster::min_replicas(state_, vdi); known->second < floor)
       waiting.add("'" + name + "' (" + std::to_string(known->second) + " of " + std::to_string(floor) + ")");
   }
@@ -234,7 +239,7 @@ void Check::each_disk() {
   if (status_.disks.size() < 2) return;
   using State = DiskStatus::State;
   for (const DiskStatus& disk : status_.disks) {
-    const std::string which = "drive " + disk.path + " of node " + self_;
+    const std::string which = "drive " + disk.path + " of node " + name_;
     if (disk.state >= State::refused) {
       if (auto finding = unused_drive_finding(disk, status_.id, self_)) report_.findings.push_back(std::move(*finding));
     } else if (!disk.why.empty()) {
@@ -249,44 +254,44 @@ void Check::each_disk() {
 void Check::own_disk() {
   if (status_.misses_disk)
     add(Severity::warning, "DISK_LOST",
-        "node " + self_ +
+        "node " + name_ +
             " has lost a drive and is recovering its objects from other nodes; see `dog node md info`. If recovery "
             "does not finish, that drive may hold the only current copy of some objects: mount it, and restart the "
             "node with `--take-back-disks`",
         self_);
   if (status_.recovery.unreadable_objects > 0)
     add(Severity::error, "BLOCKS_LOST",
-        "node " + self_ + " has found blocks that are damaged in every copy, in " +
+        "node " + name_ + " has found blocks that are damaged in every copy, in " +
             counted(status_.recovery.unreadable_objects, "object", "objects") +
             "; reads of these blocks fail. `dog cluster check --repair` names the VDIs; restore them from a backup",
         self_);
   if (status_.disk_silent_for > 0)
     add(Severity::error, "DISK_SILENT",
-        "the drive of node " + self_ + " has not responded for " +
+        "the drive of node " + name_ + " has not responded for " +
             std::to_string(status_.disk_silent_for / seconds(1)) +
             " s, and writes are blocked; check the kernel log of that machine",
         self_);
   const Fullness step = fullness(status_.space_free, status_.space_total, 0);
   if (status_.full)
     add(Severity::error, "DISK_FULL",
-        "the drive of node " + self_ +
+        "the drive of node " + name_ +
             " is full, and writes that need space on it are rejected; add a drive or a node, or free some space",
         self_);
   else if (step >= Fullness::nearly_full)
     add(Severity::warning, "DISK_NEARLY_FULL",
-        "less than 5% of the storage of node " + self_ +
+        "less than 5% of the storage of node " + name_ +
             " is free; the rest is reserved for client writes, so recovery to this node is paused; add a drive or a "
             "node, or free some space",
         self_);
   else if (status_.recovery_paused && state_.epochs.size() > 1)
     add(Severity::warning, "DISK_NEARLY_FULL",
-        "the free space of node " + self_ +
+        "the free space of node " + name_ +
             " is reserved for client writes, so recovery to this node is paused; add a drive or a node, or free some "
             "space",
         self_);
   else if (step == Fullness::filling && status_.disks.size() < 2)
     add(Severity::note, "DISK_FILLING",
-        "more than 85% of the drive of node " + self_ + " is used; add a drive or a node before it is full", self_);
+        "more than 85% of the drive of node " + name_ + " is used; add a drive or a node before it is full", self_);
 }
 
 void Check::missing_copies() {
@@ -295,7 +300,7 @@ void Check::missing_copies() {
   for (const Vid vid : status_.recovery.vdis_without_space)
     if (const cluster::Vdi* vdi = state_.find(vid)) vdis.add("'" + vdi->full_name() + "'");
   add(Severity::warning, "DEGRADED_NO_SPACE",
-      "data is degraded for lack of space: node " + self_ + " cannot store its copy of " +
+      "data is degraded for lack of space: node " + name_ + " cannot store its copy of " +
           counted(status_.recovery.objects_without_space, "object", "objects") + ", including data of " + vdis.text() +
           "; delete VDIs or snapshots, or add a drive or a node, and recovery resumes by itself",
       self_);
@@ -303,7 +308,7 @@ void Check::missing_copies() {
 
 void Check::access() {
   for (const std::string& finding : status_.key_findings) add(Severity::warning, "KEYS", finding, self_);
-  if (status_.exposed) add(Severity::note, no_keys.data(), open_ports(self_, 0), self_);
+  if (status_.exposed) add(Severity::note, no_keys.data(), open_ports(name_, 0), self_);
 }
 
 // Only a note: `dog fs create` and `dog fs delete` pass through this state.
@@ -325,8 +330,10 @@ void Check::advice() {
         "all nodes support format level " + std::to_string(possible) + ", and the cluster is at level " +
             std::to_string(state_.level) +
             ": once the new release works well, run `dog upgrade finalize`; after that, nodes cannot be downgraded");
-  if (state_.formatted && state_.copies == 1)
-    add(Severity::note, "ONE_COPY", "new VDIs have one copy: losing one drive loses data");
+  for (const auto& [id, pool] : state_.pools)
+    if (state_.formatted && default_redundancy(state_, pool).size() == 1)
+      add(Severity::note, "ONE_COPY",
+          "new VDIs" + in_pool_text(state_, pool) + " have one copy: losing one drive loses data");
   if (state_.members.size() == 2)
     add(Severity::note, "TWO_NODES",
         "a cluster of two nodes stops when either fails, because one node is not a majority; add a third node or a "

@@ -7,6 +7,8 @@
 #include "core/client/cluster_check.hpp"
 #include "core/client/cluster_view.hpp"
 #include "core/client/degraded_report.hpp"
+#include "core/cluster/domains.hpp"
+#include "core/cluster/drain.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::client {
@@ -33,17 +35,18 @@ void ClusterRequests::on(MakeFs& request) {
   const std::uint8_t copies = request.copies == 0 ? call_.backend.default_copies() : request.copies;
   if (copies > limits::max_copies)
     return call_.fail(SdError::invalid_parms, "at most " + std::to_string(limits::max_copies) + " copies are possible");
-  const std::size_t zones = storing_zones(state, false);
+  const cluster::Pool all = cluster::all_nodes_by_zone();
+  const std::size_t zones = storing_zones(state, all, false);
   if (zones == 0) return call_.fail(SdError::halt, "no storage node is up; start one, or wait until one has joined");
   if (request.copy_policy != 0) {
-    const std::string problem = policy_problem(request.copy_policy, state, zones);
+    const std::string problem = policy_problem(request.copy_policy, state, all, zones);
     if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   } else if (copies > zones)
     return call_.fail(SdError::halt,
                       std::to_string(copies) +
                           " copies need nodes in as many zones; zones with nodes up: " + std::to_string(zones) +
                           "; start nodes in more zones (--zone), or request fewer with --copies" +
-                          zone_shortage(state, Redundancy::copies(copies)));
+                          zone_shortage(state, all, Redundancy::copies(copies)));
   Waiting waiting;
   waiting.what = "format";
   const cluster::Format format{call_.backend.random().next(), copies, force, request.copy_policy};
@@ -146,7 +149,7 @@ void ClusterRequests::on(UpgradeFinalize&) {
   bool some_can = false;
   for (const auto& [id, member] : state.members) {
     some_can = some_can || member.newest > possible;
-    if (member.newest <= state.level) behind += (behind.empty() ? "" : ", ") + to_string(member.address);
+    if (member.newest <= state.level) behind += (behind.empty() ? "" : ", ") + node_text(member);
   }
   if (possible == state.level && some_can)
     return call_.fail(SdError::invalid_parms,
@@ -162,10 +165,14 @@ void ClusterRequests::on(NodeDrain& request) {
   const cluster::Member* member = call_.backend.state().member(request.id);
   if (!member) return call_.fail(SdError::not_found, "no node has this id; see `dog node list`");
   Waiting waiting;
-  waiting.what = (request.on ? "drain " : "undrain ") + to_string(member->address);
-  waiting.without_nodes =
-      "too few zones would remain for the required copies; start a node in another zone first, or lower the redundancy "
-      "of the cluster (`dog cluster alter-copy`) and of its VDIs (`dog vdi alter-copy`)";
+  waiting.what = (request.on ? "drain " : "undrain ") + node_text(*member);
+  const cluster::State& state = call_.backend.state();
+  if (const cluster::Pool* pool = shortage_without(state, *member).pool)
+    waiting.without_nodes = "too few " + pool->domain + "s would remain for the required copies" +
+                            in_pool_text(state, *pool) + "; " + how_to_add_domain(*pool) +
+                            " first, or lower the redundancy of the " +
+                            (state.pools.size() == 1 ? "cluster (`dog cluster alter-copy`)" : "pool (`dog pool set`)") +
+                            " and of its VDIs (`dog vdi alter-copy`)";
   call_.propose(cluster::Drain{request.id, request.on}, std::move(waiting));
 }
 
@@ -177,7 +184,9 @@ void ClusterRequests::on(GraceTime& request) {
 
 void ClusterRequests::on(ClusterAlterCopy& request) {
   if (!call_.usable()) return;
-  const std::string problem = redundancy_problem(request.copies, request.policy, call_.backend.state());
+  const cluster::State& state = call_.backend.state();
+  const std::string problem =
+      redundancy_problem(request.copies, request.policy, state, state.pools.at(cluster::default_pool));
   if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   Waiting waiting;
   waiting.what = "change the default redundancy";

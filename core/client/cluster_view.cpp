@@ -1,18 +1,25 @@
 #include "core/client/cluster_view.hpp"
 
 #include <algorithm>
-#include <set>
 #include <tuple>
 
 #include "core/cluster/degradation.hpp"
+#include "core/cluster/domains.hpp"
 
 namespace sd::client {
 
-std::size_t storing_zones(const cluster::State& state, bool also_down) {
-  std::set<std::uint32_t> zones;
-  for (const auto& [id, member] : state.members)
-    if (member.vnodes > 0 && (member.up || also_down)) zones.insert(member.zone);
-  return zones.size();
+namespace {
+
+std::string domains_found_text(const cluster::State& state, const cluster::Pool& pool, std::size_t zones) {
+  const bool alone = state.pools.size() == 1;
+  return ", and " + (alone ? "the cluster" : "pool '" + pool.name + "'") + " has nodes in " + std::to_string(zones) +
+         "; " + (alone && pool.domain == zone_domain ? "start nodes in more zones (--zone)" : how_to_add_domain(pool));
+}
+
+}  // namespace
+
+std::size_t storing_zones(const cluster::State& state, const cluster::Pool& pool, bool also_down) {
+  return count_domains(state.members, pool, [&](const cluster::Member& member) { return member.up || also_down; });
 }
 
 std::size_t members_up(const cluster::State& state) {
@@ -45,33 +52,34 @@ std::vector<std::string> waits_for(const Backend& backend) {
   return addresses;
 }
 
-std::string zone_shortage(const cluster::State& state, Redundancy wanted) {
+std::string zone_shortage(const cluster::State& state, const cluster::Pool& pool, Redundancy wanted) {
   std::string text;
-  for (const cluster::Cause& cause : causes_of_degradation(state, wanted, cluster::Horizon::after_recovery))
+  for (const cluster::Cause& cause : causes_of_degradation(state, pool, wanted, cluster::Horizon::after_recovery))
     text += (text.empty() ? ". Cause: " : "; ") + cause.text;
   return text;
 }
 
-std::string policy_problem(std::uint8_t policy, const cluster::State& state, std::size_t zones) {
+std::string policy_problem(std::uint8_t policy, const cluster::State& state, const cluster::Pool& pool,
+                           std::size_t zones) {
   if (!is_coded_policy(policy))
     return "policy " + std::to_string(policy >> 4) + ":" + std::to_string(policy & 15) +
            " is invalid: use 2 to 15 data strips and 1 to 15 parity strips, as in 4:2";
   const Redundancy code = Redundancy::of_policy(policy);
   if (code.size() <= zones) return {};
-  return "policy " + to_string(code) + " needs nodes in " + std::to_string(code.size()) +
-         " zones, one for each strip, and the cluster has nodes in " + std::to_string(zones) +
-         "; start nodes in more zones (--zone), or use fewer strips" + zone_shortage(state, code);
+  return "policy " + to_string(code) + " needs nodes in " + domains_text(pool, code.size()) + ", one for each strip" +
+         domains_found_text(state, pool, zones) + ", or use fewer strips" + zone_shortage(state, pool, code);
 }
 
-std::string redundancy_problem(std::uint8_t copies, std::uint8_t policy, const cluster::State& state) {
-  const std::size_t zones = storing_zones(state, true);
-  if (policy != 0) return policy_problem(policy, state, zones);
+std::string redundancy_problem(std::uint8_t copies, std::uint8_t policy, const cluster::State& state,
+                               const cluster::Pool& pool) {
+  const std::size_t zones = storing_zones(state, pool, true);
+  if (policy != 0) return policy_problem(policy, state, pool, zones);
   if (copies == 0) return "specify a number of copies or an erasure code";
   if (copies > limits::max_copies) return "at most " + std::to_string(limits::max_copies) + " copies are possible";
   if (copies <= zones) return {};
-  return std::to_string(copies) + " copies need nodes in as many zones, and the cluster has nodes in " +
-         std::to_string(zones) + "; start nodes in more zones (--zone), or request fewer with --copies" +
-         zone_shortage(state, Redundancy::copies(copies));
+  return std::to_string(copies) + " copies need nodes in as many " + pool.domain + "s" +
+         domains_found_text(state, pool, zones) + ", or request fewer with --copies" +
+         zone_shortage(state, pool, Redundancy::copies(copies));
 }
 
 void sort_by_address(std::vector<NodeEntry>& nodes) {

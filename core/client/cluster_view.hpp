@@ -9,13 +9,15 @@
 namespace sd::client {
 
 // Why no disk can have this erasure code, with so many zones to keep strips in; empty if one can.
-std::string policy_problem(std::uint8_t policy, const cluster::State& state, std::size_t zones);
+std::string policy_problem(std::uint8_t policy, const cluster::State& state, const cluster::Pool& pool,
+                           std::size_t zones);
 // Likewise of so many copies, if `policy` is 0, with the zones of all storage nodes.
-std::string redundancy_problem(std::uint8_t copies, std::uint8_t policy, const cluster::State& state);
+std::string redundancy_problem(std::uint8_t copies, std::uint8_t policy, const cluster::State& state,
+                               const cluster::Pool& pool);
 // To be appended to a refusal for lack of zones: the cause, as a further sentence.
-std::string zone_shortage(const cluster::State& state, Redundancy wanted);
+std::string zone_shortage(const cluster::State& state, const cluster::Pool& pool, Redundancy wanted);
 // Zones with members that store data: those that are up, or all.
-std::size_t storing_zones(const cluster::State& state, bool also_down);
+std::size_t storing_zones(const cluster::State& state, const cluster::Pool& pool, bool also_down);
 std::size_t members_up(const cluster::State& state);
 // Without a majority the member list is stale, so voters that the asked node cannot reach do not count.
 std::size_t nodes_known_up(const ClusterReport& report);

@@ -1,8 +1,10 @@
 #include "core/client/degraded_report.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include "core/base/name_list.hpp"
+#include "core/cluster/domains.hpp"
 
 namespace sd::client {
 
@@ -33,33 +35,41 @@ class DegradedGroup {
   Redundancy widest_;
 };
 
-}  // namespace
-
-std::vector<Finding> degradation_findings(const cluster::State& state) {
-  const std::size_t zones = cluster::usable_zones(state);
+void add_pool_degradation(const cluster::State& state, const cluster::Pool& pool,
+                          const std::map<Vid, cluster::Shortfall>& degraded, std::vector<Finding>& findings) {
+  const std::size_t zones = cluster::usable_zones(state, pool);
   DegradedGroup every_object, some_objects;
-  for (const auto& [vid, shortfall] : cluster::degraded_vdis(state, Horizon::after_recovery))
-    (shortfall.wanted.size() > zones ? every_object : some_objects).add(state.vdis.at(vid), shortfall);
+  for (const auto& [vid, shortfall] : degraded)
+    if (shortfall.pool == pool.id)
+      (shortfall.wanted.size() > zones ? every_object : some_objects).add(state.vdis.at(vid), shortfall);
   const auto cause = [&](const DegradedGroup& group) {
-    return ". Cause: " + explain(causes_of_degradation(state, group.widest(), Horizon::after_recovery));
+    return ". Cause: " + explain(causes_of_degradation(state, pool, group.widest(), Horizon::after_recovery));
   };
-  std::vector<Finding> findings;
   if (!every_object.empty()) {
     const NameList names = every_object.names();
     findings.push_back({Severity::error,
                         "FEW_COPIES",
-                        names.counted("VDI needs", "VDIs need") + " more copies than there are usable zones (" +
-                            std::to_string(zones) + "). Degraded: " + names.text() + cause(every_object),
+                        names.counted("VDI needs", "VDIs need") + " more copies than there are usable " + pool.domain +
+                            "s" + in_pool_text(state, pool) + " (" + std::to_string(zones) +
+                            "). Degraded: " + names.text() + cause(every_object),
                         {}});
   }
   if (!some_objects.empty()) {
     const NameList names = some_objects.names();
     findings.push_back({Severity::warning,
                         "DEGRADED",
-                        "objects of " + names.counted("VDI", "VDIs") +
-                            " can lack copies. Degraded, at worst: " + names.text() + cause(some_objects),
+                        "objects of " + names.counted("VDI", "VDIs") + " can lack copies" + in_pool_text(state, pool) +
+                            ". Degraded, at worst: " + names.text() + cause(some_objects),
                         {}});
   }
+}
+
+}  // namespace
+
+std::vector<Finding> degradation_findings(const cluster::State& state) {
+  std::vector<Finding> findings;
+  const auto degraded = cluster::degraded_vdis(state, Horizon::after_recovery);
+  for (const auto& [id, pool] : state.pools) add_pool_degradation(state, pool, degraded, findings);
   return findings;
 }
 
@@ -78,13 +88,15 @@ DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_v
   page.current = has_leader;
   page.recovering = state.formatted && state.epochs.size() > 1;
   const auto degraded = cluster::degraded_vdis(state, Horizon::now);
-  std::map<std::pair<std::uint8_t, std::uint8_t>, std::uint32_t> cause_of;  // by data and parity strips
+  std::map<std::tuple<cluster::PoolId, std::uint8_t, std::uint8_t>, std::uint32_t> cause_of;  // by pool and redundancy
   auto at = degraded.lower_bound(first_vid);
   for (; at != degraded.end() && page.vdis.size() < page_size; ++at) {
     const Redundancy wanted = at->second.wanted;
-    const auto [cause, is_new] =
-        cause_of.try_emplace({wanted.data, wanted.parity}, static_cast<std::uint32_t>(page.causes.size()));
-    if (is_new) page.causes.push_back(explain(causes_of_degradation(state, wanted, Horizon::now)));
+    const auto [cause, is_new] = cause_of.try_emplace({at->second.pool, wanted.data, wanted.parity},
+                                                      static_cast<std::uint32_t>(page.causes.size()));
+    if (is_new)
+      page.causes.push_back(
+          explain(causes_of_degradation(state, state.pools.at(at->second.pool), wanted, Horizon::now)));
     page.vdis.push_back({at->first, wanted.size(), wanted.policy(), at->second.available, cause->second});
   }
   if (at != degraded.end()) page.next_vid = at->first;

@@ -4,11 +4,15 @@
 #include <utility>
 
 #include "core/client/cluster_view.hpp"
+#include "core/client/internal_vdis.hpp"
 #include "core/client/lock_requests.hpp"
+#include "core/client/pool_requests.hpp"
 #include "core/client/snapshot_requests.hpp"
 #include "core/client/trash_requests.hpp"
+#include "core/cluster/domains.hpp"
 #include "core/cluster/lineage.hpp"
 #include "core/cluster/placement.hpp"
+#include "core/cluster/quota.hpp"
 #include "core/cluster/redundancy.hpp"
 #include "core/cluster/vdi_name.hpp"
 
@@ -17,11 +21,12 @@ namespace sd::client {
 namespace {
 
 // Members that are away leave their strips vacant. With too many of them nothing could be written.
-std::string too_few_up(const cluster::State& state, std::uint8_t policy) {
-  const std::size_t zones = storing_zones(state, false);
+std::string too_few_up(const cluster::State& state, const cluster::Pool& pool, std::uint8_t policy) {
+  const std::size_t zones = storing_zones(state, pool, false);
+  if (zones == 0 && state.pools.size() > 1) return "no node of pool " + quoted(pool.name) + " is up; start them first";
   if (policy == 0 || zones >= Redundancy::of_policy(policy).data) return {};
   return "cannot write with " + to_string(Redundancy::of_policy(policy)) + " while nodes are up in only " +
-         std::to_string(zones) + " zones; start the missing nodes first";
+         domains_text(pool, zones) + in_pool_text(state, pool) + "; start the missing nodes first";
 }
 
 // Below shared_redundancy_level such a command would succeed and change nothing.
@@ -51,6 +56,11 @@ void DiskRequests::on(NewVdi& request) {
 
 void DiskRequests::on(VdiCreate& request) { create(request.name, request.size, request.copies, request.policy); }
 
+void DiskRequests::on(VdiCreateInPool& request) {
+  if (const cluster::Pool* pool = requested_pool(call_, request.pool))
+    create(request.name, request.size, request.copies, request.policy, pool);
+}
+
 void DiskRequests::on(DelVdi& request) {
   // A request that names a snapshot must not delete the disk.
   if (live_version(request.snap_id)) remove(request.name, false);
@@ -62,6 +72,7 @@ void DiskRequests::on(VdiResize& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || !sized_well(request.size)) return;
   if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::grow))) return;
+  if (call_.refuses(growth_objection(call_.backend.state(), *vdi, request.size))) return;
   if (request.size < vdi->size)
     return call_.fail(SdError::invalid_parms,
                       "VDI " + quoted(request.name) + " has " + std::to_string(vdi->size) +
@@ -79,24 +90,42 @@ void DiskRequests::on(AlterVdiCopy& request) {
   if (const cluster::Vdi* vdi = call_.live(request.vid)) alter(*vdi, request.copies, request.copy_policy);
 }
 
-void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy) {
-  const std::string problem = redundancy_problem(copies, policy, call_.backend.state());
+void DiskRequests::on(VdiMoveToPool& request) {
+  const cluster::Vdi* vdi = call_.changeable(request.name);
+  if (vdi && is_s3_data_vdi(vdi->name))
+    return call_.fail(SdError::invalid_parms,
+                      "a bucket stays in its pool; copy its objects to a bucket in the other pool");
+  if (const cluster::Pool* pool = vdi ? requested_pool(call_, request.pool) : nullptr)
+    alter(*vdi, request.copies, request.policy, pool);
+}
+
+void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy,
+                         const cluster::Pool* named_pool) {
+  const cluster::State& state = call_.backend.state();
+  const cluster::Vdi target = conversion_target(state, vdi, {{}, copies, policy}, named_pool);
+  const cluster::Pool& pool = state.pools.at(target.pool);
+  if (named_pool) {
+    copies = target.copies;
+    policy = target.policy;
+  }
+  const std::string problem = redundancy_problem(copies, policy, state, pool);
   if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
   if (vdi.successor != 0) {
-    const cluster::Vdi& next = *call_.backend.state().find(vdi.successor);
-    const Redundancy wanted = redundancy_of(copies, policy), under_way = redundancy_of(next.copies, next.policy);
-    if (wanted != under_way)
-      return call_.fail(SdError::again, "VDI " + quoted(vdi.name) + " is being converted to " + to_string(under_way) +
+    if (const cluster::Vdi& next = *state.find(vdi.successor); !is_stored_alike(target, next))
+      return call_.fail(SdError::again, "VDI " + quoted(vdi.name) + " is being converted to " +
+                                            to_string(requested_redundancy(next)) +
+                                            in_pool_text(state, state.pools.at(next.pool)) +
                                             "; wait until that has finished (`dog vdi list` shows the progress)");
-  } else if (const std::string away = too_few_up(call_.backend.state(), policy); !away.empty()) {
+  } else if (const std::string away = too_few_up(state, pool, policy); !away.empty()) {
     return call_.fail(SdError::halt, away);
-  } else if (const std::string why = cannot_raise(call_.backend.state(), vdi, redundancy_of(copies, policy));
-             !why.empty()) {
+  } else if (const std::string why = cannot_raise(state, vdi, redundancy_of(copies, policy)); !why.empty()) {
     return call_.fail(SdError::no_support, why);
+  } else if (pool.id != vdi.pool && call_.refuses(arrival_objection(state, vdi, pool.id))) {
+    return;
   }
   Waiting waiting;
-  waiting.what = "change the redundancy of VDI " + quoted(vdi.name);
-  call_.propose(cluster::AlterVdi{call_.target(vdi), copies, policy}, std::move(waiting));
+  waiting.what = (named_pool ? "move VDI " : "change the redundancy of VDI ") + quoted(vdi.name);
+  propose_in_pool(call_, named_pool, cluster::AlterVdi{call_.target(vdi), copies, policy}, std::move(waiting));
 }
 
 void DiskRequests::on(LockVdi& request) {
@@ -130,7 +159,7 @@ void DiskRequests::track(const cluster::Vdi& vdi, std::uint64_t object) {
   const cluster::Placement placement(call_.backend.state());
   ObjectPlaces places;
   places.oid = to_string(oid);
-  for (const auto& period : placement.periods()) {
+  for (const auto& period : placement.of(vdi.pool).periods()) {
     EpochPlaces& here = places.epochs.emplace_back();
     here.epoch = period.record.epoch;
     const ActingSet up = period.acting(oid, vdi.copies);
@@ -200,7 +229,11 @@ void DiskRequests::on(VdiDetails& request) {
   const cluster::State& state = call_.backend.state();
   VdiDetailsPage page;
   const auto add = [&](const cluster::Vdi& vdi) {
-    page.entries.push_back({vdi.known_as, vdi.vid, vdi.created_s, vdi.is_protected, vdi.read_only});
+    const cluster::PoolId next = vdi.successor != 0 ? state.find(vdi.successor)->pool : vdi.pool;
+    const cluster::Pool* shared = shared_pool(state, vdi);
+    page.entries.push_back({vdi.known_as, vdi.vid, vdi.created_s, vdi.is_protected, vdi.read_only, vdi.pool,
+                            state.pools.at(vdi.pool).name, next == vdi.pool ? "" : state.pools.at(next).name,
+                            shared ? shared->name : "", vdi.charged, io_limits_of(state, vdi)});
   };
   if (const cluster::Vdi* vdi = state.find(request.name)) add(*vdi);
   auto at = request.name.empty() ? state.vdis.lower_bound(request.first_vid) : state.vdis.end();
@@ -237,30 +270,33 @@ void DiskRequests::on(VdiAttributes& request) {
   call_.done(Data{bincode::to_bytes(list)});
 }
 
-void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint8_t copies, std::uint8_t policy) {
+void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint8_t copies, std::uint8_t policy,
+                          const cluster::Pool* named_pool) {
   if (!call_.usable() || !named_well(name) || !sized_well(size)) return;
   if (copies > limits::max_copies)
     return call_.fail(SdError::invalid_parms, "at most " + std::to_string(limits::max_copies) + " copies are possible");
   if (call_.backend.state().find(std::string_view(name)))
     return call_.fail(SdError::vdi_exist, "a VDI named " + quoted(name) + " already exists");
-  const std::size_t zones = storing_zones(call_.backend.state(), true);
+  const cluster::State& state = call_.backend.state();
+  const cluster::Pool& pool = named_pool ? *named_pool : state.pools.at(cluster::default_pool);
+  const std::size_t zones = storing_zones(state, pool, true);
   if (policy != 0) {
-    const std::string problem = policy_problem(policy, call_.backend.state(), zones);
+    const std::string problem = policy_problem(policy, state, pool, zones);
     if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
-    if (const std::string away = too_few_up(call_.backend.state(), policy); !away.empty())
-      return call_.fail(SdError::halt, away);
+    if (const std::string away = too_few_up(state, pool, policy); !away.empty()) return call_.fail(SdError::halt, away);
     copies = 0;
   } else if (copies > zones) {
-    if (call_.own()) return call_.fail(SdError::halt, redundancy_problem(copies, 0, call_.backend.state()));
+    if (call_.own()) return call_.fail(SdError::halt, redundancy_problem(copies, 0, state, pool));
     copies = 0;  // the reference's `dog` asks for three on any cluster; the answer tells what it got
   }
+  if (call_.refuses(new_vdi_objection(state, name, size, pool.id))) return;
   Waiting waiting;
   waiting.answer = Waiting::Answer::vdi;
   waiting.copies = copies;
   waiting.what = "create VDI " + quoted(name);
-  if (const cluster::State& state = call_.backend.state(); copies == 0 && policy == 0)  // the cluster's default
-    waiting.without_nodes = redundancy_problem(state.copies, state.policy, state);
-  call_.propose(cluster::CreateVdi{name, size, copies, policy}, std::move(waiting));
+  if (const Redundancy usual = default_redundancy(state, pool); copies == 0 && policy == 0)
+    waiting.without_nodes = redundancy_problem(usual.size(), usual.policy(), state, pool);
+  propose_in_pool(call_, named_pool, cluster::CreateVdi{name, size, copies, policy}, std::move(waiting));
 }
 
 void DiskRequests::remove(const std::string& name, bool force) {

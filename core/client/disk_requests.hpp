@@ -10,11 +10,13 @@ class DiskRequests {
 
   void on(NewVdi& request);
   void on(VdiCreate& request);
+  void on(VdiCreateInPool& request);
   void on(DelVdi& request);
   void on(VdiDelete& request);
   void on(VdiResize& request);
   void on(VdiAlterCopy& request);
   void on(AlterVdiCopy& request);
+  void on(VdiMoveToPool& request);
   void on(LockVdi& request);
   void on(ReleaseVdi& request);
   void on(VdiTrack& request);
@@ -27,8 +29,10 @@ class DiskRequests {
   void on(VdiAttributes& request);
 
  private:
-  void create(const std::string& name, std::uint64_t size, std::uint8_t copies, std::uint8_t policy);
-  void alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy);
+  void create(const std::string& name, std::uint64_t size, std::uint8_t copies, std::uint8_t policy,
+              const cluster::Pool* named_pool = nullptr);
+  void alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy,
+             const cluster::Pool* named_pool = nullptr);
   void remove(const std::string& name, bool force);
   void track(const cluster::Vdi& vdi, std::uint64_t object);
   bool named_well(const std::string& name);

@@ -3,6 +3,7 @@
 #include "core/client/lock_requests.hpp"
 #include "core/client/trash_requests.hpp"
 #include "core/cluster/lineage.hpp"
+#include "core/cluster/quota.hpp"
 
 namespace sd::client {
 
@@ -76,6 +77,7 @@ void GroupRequests::roll_back(const GroupRollback& request, Waiting::Answer answ
   }
   const cluster::Vdi& vdi = *cluster::find_target(state, vdis->front());
   if (call_.refuses(cluster::change_objection(state, vdi, cluster::Change::roll_back))) return;
+  if (call_.refuses(growth_objection(state, vdi, find_target(state, snapshots->front())->size))) return;
   propose_destructive(call_, vdi, request.force, cluster::RollbackVdi{vdis->front(), snapshots->front()},
                       std::move(waiting));
 }

@@ -6,6 +6,7 @@
 
 #include "core/base/ids.hpp"
 #include "core/base/level.hpp"
+#include "core/base/node_labels.hpp"
 #include "core/base/time.hpp"
 #include "core/cluster/state.hpp"
 
@@ -55,6 +56,7 @@ struct ReplicaLatency {
 // A view for operators, checkers and tests.
 struct NodeStatus {
   NodeId id = 0;
+  LabelOptions labels = {};
   Incarnation incarnation = 0;
   bool open = false;      // its files are read and it takes part
   bool starting = false;  // ... or not yet, or has not had the time to hear who leads

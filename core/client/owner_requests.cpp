@@ -48,7 +48,7 @@ bool OwnerRequests::accepts_vdis(NodeId node) {
                           : member->up       ? "out of the write path"
                                              : "down";
   call_.fail(member->witness || member->draining ? SdError::invalid_parms : SdError::again,
-             "node " + to_string(member->address) + " cannot serve VDIs because it is " + why +
+             "node " + node_text(*member) + " cannot serve VDIs because it is " + why +
                  "; choose another from `dog node list`");
   return false;
 }

@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "core/cluster/io_limits.hpp"
+
 namespace sd::client {
 
 // A page of a list begins at `first`. Its `next` is the `first` of the next page, or empty after the last.
@@ -27,7 +29,16 @@ struct VdiDetailsEntry {
   std::uint32_t vid = 0;
   std::uint64_t created_s = 0;
   bool is_protected = false, read_only = false;
-  static void fields(auto& s, auto&& f) { f(s.identity, s.vid, s.created_s, s.is_protected, s.read_only); }
+  std::uint8_t pool_id = 0;
+  std::string pool = {};
+  std::string next_pool = {};    // to which it is being moved; or empty
+  std::string shared_pool = {};  // another pool on whose data it depends; or empty
+  std::uint64_t charged = 0;     // see VdiCharge
+  cluster::IoLimits limits = {};
+  static void fields(auto& s, auto&& f) {
+    f(s.identity, s.vid, s.created_s, s.is_protected, s.read_only, s.pool_id, s.pool, s.next_pool, s.shared_pool,
+      s.charged, s.limits);
+  }
 };
 struct VdiDetailsPage {
   std::vector<VdiDetailsEntry> entries;

@@ -25,6 +25,7 @@
 #include "core/client/bincode.hpp"
 #include "core/client/drive_setup.hpp"
 #include "core/client/mirror_protocol.hpp"
+#include "core/client/pool_protocol.hpp"
 #include "core/client/protection_protocol.hpp"
 #include "core/client/usage_protocol.hpp"
 #include "core/volume/check.hpp"
@@ -658,7 +659,8 @@ using SdRequest =
           GroupList, GroupSnapshot, GroupRollback, GroupClone, TrashRetention, TrashList, TrashRestore, TrashPurge,
           ScheduleSet, ScheduleDelete, ScheduleRunNow, ScheduleList, NextBackupJobs, ReportBackup, MirrorSet,
           MirrorSync, MirrorPromote, MirrorDemote, MirrorDelete, MirrorList, MirrorJobs, MirrorReport, MirrorHello,
-          MirrorBegin, MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance>;
+          MirrorBegin, MirrorWrite, MirrorFlush, MirrorDigest, MirrorAdvance, NodeLabelList, PoolList, PoolSet,
+          PoolDelete, VdiCreateInPool, VdiCloneToPool, VdiMoveToPool, VdiCharge, VdiLimit>;
 
 template <typename T>
 inline constexpr bool carries_data = requires(T& request) { request.data; };

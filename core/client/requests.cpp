@@ -13,6 +13,7 @@
 #include "core/client/node_requests.hpp"
 #include "core/client/object_requests.hpp"
 #include "core/client/owner_requests.hpp"
+#include "core/client/pool_requests.hpp"
 #include "core/client/recovery_requests.hpp"
 #include "core/client/refused_requests.hpp"
 #include "core/client/schedule_requests.hpp"
@@ -37,6 +38,7 @@ struct Families : AttachmentRequests,
                   NodeRequests,
                   ObjectRequests,
                   OwnerRequests,
+                  PoolRequests,
                   RecoveryRequests,
                   RefusedRequests,
                   ScheduleRequests,
@@ -56,6 +58,7 @@ struct Families : AttachmentRequests,
         NodeRequests(call),
         ObjectRequests(call),
         OwnerRequests(call),
+        PoolRequests(call),
         RecoveryRequests(call),
         RefusedRequests(call),
         ScheduleRequests(call),
@@ -74,6 +77,7 @@ struct Families : AttachmentRequests,
   using NodeRequests::on;
   using ObjectRequests::on;
   using OwnerRequests::on;
+  using PoolRequests::on;
   using RecoveryRequests::on;
   using RefusedRequests::on;
   using ScheduleRequests::on;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <iterator>
 
 namespace sd::client {
 
@@ -49,20 +48,6 @@ std::expected<std::uint64_t, NoSize> parse_size(std::string_view text) {
   const std::uint64_t part = (thousandths << shift) / 1000;
   if (error != std::errc{} || whole > UINT64_MAX >> shift || (whole << shift) > UINT64_MAX - part) return too_large;
   return (whole << shift) + part;
-}
-
-std::string format_size(std::uint64_t bytes) {
-  if (bytes < 1024) return std::to_string(bytes) + " B";
-  static constexpr const char* units[] = {"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
-  std::size_t unit = 0;
-  unsigned shift = 10;
-  while (unit + 1 < std::size(units) && bytes >> shift >= 1024) {
-    ++unit;
-    shift += 10;
-  }
-  const std::uint64_t whole = bytes >> shift;
-  const std::uint64_t tenth = (bytes >> (shift - 10) & 1023) * 10 / 1024;
-  return std::to_string(whole) + "." + std::to_string(tenth) + " " + units[unit];
 }
 
 }  // namespace sd::client

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/size_format.hpp"
+
 namespace sd::client {
 
 enum class NoSize : std::uint8_t { malformed, too_large /* for 64 bits */ };
@@ -12,7 +14,6 @@ enum class NoSize : std::uint8_t { malformed, too_large /* for 64 bits */ };
 // optionally followed by "i", "B" or "iB"; in any case, with spaces or not: 20G, 1.5 TiB. Rounded down to bytes.
 std::expected<std::uint64_t, NoSize> parse_size(std::string_view text);
 
-// "512 B", "4.0 KiB", "19.9 GiB": one decimal, rounded down, so that nothing looks larger than it is.
-std::string format_size(std::uint64_t bytes);
+using sd::format_size;
 
 }  // namespace sd::client

@@ -18,6 +18,11 @@ std::string address_of(const cluster::State& state, NodeId id) {
   return member ? to_string(member->address) : id_text(id);
 }
 
+std::string name_of(const cluster::State& state, NodeId id) {
+  const cluster::Member* member = state.member(id);
+  return member ? node_text(*member) : id_text(id);
+}
+
 std::string effect_on_writes(const cluster::State& state, const cluster::Member& member) {
   if (state.level < sideline_level)
     return "Writes wait for it; after `dog upgrade finalize`, slow nodes are taken out of the write path";
@@ -28,7 +33,7 @@ std::string effect_on_writes(const cluster::State& state, const cluster::Member&
 }
 
 std::string flapping(const cluster::Member& member) {
-  return "node " + to_string(member.address) + " is flapping: it has repeatedly dropped out and rejoined";
+  return "node " + node_text(member) + " is flapping: it has repeatedly dropped out and rejoined";
 }
 
 }  // namespace slow_text
@@ -36,7 +41,7 @@ std::string flapping(const cluster::Member& member) {
 std::string describe_slow(const cluster::State& state, NodeId observer, const ReplicaLatency& replica) {
   using namespace slow_text;
   const cluster::Member* member = state.member(replica.id);
-  const std::string node = "node " + address_of(state, replica.id), other = "node " + address_of(state, observer);
+  const std::string node = "node " + name_of(state, replica.id), other = "node " + name_of(state, observer);
   return (replica.drive ? "a drive of " + node : node) + " is slow: requests from " + other + " take " +
          duration(replica.late) + ", and " + duration(replica.reference) + " on other replicas. " +
          (replica.delays_writes && member ? effect_on_writes(state, *member) : "Reads avoid it") +
@@ -44,7 +49,7 @@ std::string describe_slow(const cluster::State& state, NodeId observer, const Re
 }
 
 std::string describe_slow_link(const cluster::State& state, NodeId node, Time latency) {
-  return "writes from node " + slow_text::address_of(state, node) + " take " + slow_text::duration(latency) +
+  return "writes from node " + slow_text::name_of(state, node) + " take " + slow_text::duration(latency) +
          " on all other nodes, far longer than on its own drives; check whether its link is slow or saturated";
 }
 
@@ -52,7 +57,7 @@ std::string describe_sidelined(const cluster::State& state, const cluster::Membe
   using namespace slow_text;
   using Cause = cluster::Probation::Cause;
   const cluster::Probation& probation = member.probation;
-  std::string cause = "node " + to_string(member.address) + " is slow", check = "its drives, its load and its network";
+  std::string cause = "node " + node_text(member) + " is slow", check = "its drives, its load and its network";
   if (probation.cause == Cause::flapping) {
     cause = flapping(member);
     check = "its log, its power supply and its network";
@@ -62,7 +67,7 @@ std::string describe_sidelined(const cluster::State& state, const cluster::Membe
   } else if (probation.cause == Cause::slow_link) {
     cause += ": its link is slow or loses data";
     check = "its network and its load";
-    if (probation.reporter != member.id) check += ", and its link to node " + address_of(state, probation.reporter);
+    if (probation.reporter != member.id) check += ", and its link to node " + name_of(state, probation.reporter);
   }
   return cause + ". It is out of the write path" +
          (member.has_share() ? ", so its objects have one copy less" : ", and its data is assigned to other nodes") +

@@ -5,7 +5,9 @@
 
 #include "core/client/group_requests.hpp"
 #include "core/client/lock_requests.hpp"
+#include "core/client/pool_requests.hpp"
 #include "core/cluster/lineage.hpp"
+#include "core/cluster/quota.hpp"
 #include "core/cluster/redundancy.hpp"
 #include "core/cluster/vdi_name.hpp"
 
@@ -34,13 +36,20 @@ bool SnapshotRequests::name_is_free(const std::string& name) {
   return !call_.refuses(cluster::new_name_objection(call_.backend.state(), name));
 }
 
-void SnapshotRequests::on(VdiClone& request) {
+void SnapshotRequests::on(VdiCloneToPool& request) {
+  if (const cluster::Pool* pool = requested_pool(call_, request.pool)) clone({request.source, request.name}, pool);
+}
+
+void SnapshotRequests::clone(const VdiClone& request, const cluster::Pool* pool) {
   const cluster::Vdi* source = call_.live(request.source);
   if (!source || !name_is_free(request.name) || is_changing(*source)) return;
+  if (call_.refuses(
+          new_vdi_objection(call_.backend.state(), request.name, source->size, pool ? pool->id : source->pool)))
+    return;
   Waiting waiting;
   waiting.answer = Waiting::Answer::vdi;
   waiting.what = "clone VDI " + quoted(request.source);
-  call_.propose(cluster::CloneVdi{call_.target(*source), request.name}, std::move(waiting));
+  propose_in_pool(call_, pool, cluster::CloneVdi{call_.target(*source), request.name}, std::move(waiting));
 }
 
 void SnapshotRequests::roll_back(const VdiRollback& request, bool force) {
@@ -51,6 +60,7 @@ void SnapshotRequests::on(VdiRename& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || (request.new_name != request.name && !name_is_free(request.new_name))) return;
   if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::rename))) return;
+  if (call_.refuses(rename_quota_objection(call_.backend.state(), *vdi, request.new_name))) return;
   Waiting waiting;
   waiting.what = "rename VDI " + quoted(request.name);
   call_.propose(cluster::RenameVdi{call_.target(*vdi), request.new_name}, std::move(waiting));

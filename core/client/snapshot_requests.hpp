@@ -10,7 +10,8 @@ class SnapshotRequests {
 
   void on(Snapshot& request);
   void on(VdiSnapshot& request);
-  void on(VdiClone& request);
+  void on(VdiClone& request) { clone(request, nullptr); }
+  void on(VdiCloneToPool& request);
   void on(VdiRollback& request) { roll_back(request, false); }
   void on(VdiForceRollback& request) { roll_back({request.name, request.tag}, true); }
   void on(VdiRename& request);
@@ -22,6 +23,7 @@ class SnapshotRequests {
 
  private:
   void take(const std::string& name, const std::string& tag, Waiting::Answer answer);
+  void clone(const VdiClone& request, const cluster::Pool* pool);
   void roll_back(const VdiRollback& request, bool force);
   void shrink(const VdiShrink& request, bool force);
   bool name_is_free(const std::string& name);

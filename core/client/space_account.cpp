@@ -11,7 +11,7 @@ namespace sd::client {
 namespace {
 
 VdiSpace space_of_entry(const UsageSurvey& survey, std::uint32_t vid, Redundancy redundancy) {
-  VdiSpace space{.complete = survey.covers(redundancy), .estimated = survey.whole_objects};
+  VdiSpace space{.complete = survey.covers(redundancy, vid), .estimated = survey.whole_objects};
   const auto at = survey.entries.find(vid);
   if (at == survey.entries.end()) return space;
   const UsageSurvey::Entry& entry = at->second;

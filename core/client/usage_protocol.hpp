@@ -1,5 +1,6 @@
 // The request for allocated space and its reply. usage_survey.hpp explains how the replies of all nodes are combined.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -25,7 +26,8 @@ struct EntryUsage {
   std::uint64_t metadata = 0;       // metadata files and index objects on this node
   std::uint64_t away = 0;           // as `stored`, on absent nodes, judged by this node's replicas
   std::uint64_t metadata_away = 0;  // likewise
-  static void fields(auto& s, auto&& f) { f(s.vid, s.used, s.stored, s.metadata, s.away, s.metadata_away); }
+  std::uint8_t pool = 0;            // in which these objects are
+  static void fields(auto& s, auto&& f) { f(s.vid, s.used, s.stored, s.metadata, s.away, s.metadata_away, s.pool); }
 };
 
 // A replica that is not part of `used` and `away`, because no single node can count its object.
@@ -38,8 +40,9 @@ struct ObjectUsage {
   std::uint8_t strip = 0;
   std::uint8_t away = 0;  // replicas of the object that belong on absent nodes
   bool current = false;   // it has taken part in every write
+  std::uint8_t pool = 0;
   static void fields(auto& s, auto&& f) {
-    f(s.oid, s.vid, s.blocks, s.full_runs, s.policy, s.strip, s.away, s.current);
+    f(s.oid, s.vid, s.blocks, s.full_runs, s.policy, s.strip, s.away, s.current, s.pool);
   }
 };
 
@@ -55,6 +58,7 @@ struct UsageBasis {
 struct ZoneLoss {
   std::uint32_t missing = 0;          // zones with such a node, or with one that took no writes
   std::uint32_t intact = UINT32_MAX;  // the other zones
+  void add(const ZoneLoss& other) { *this = {std::max(missing, other.missing), std::min(intact, other.intact)}; }
   static void fields(auto& s, auto&& f) { f(s.missing, s.intact); }
 };
 
@@ -62,11 +66,13 @@ struct UsagePage {
   std::uint64_t uncounted = 0;  // objects left for the node's census; if there are any, the rest is empty
   bool lost_drive = false;      // and recovery has not replaced its objects yet
   UsageBasis basis{};
-  ZoneLoss loss{};
+  std::vector<ZoneLoss> losses{};      // by pool id
   std::vector<EntryUsage> entries{};   // a vid may appear several times
   std::vector<ObjectUsage> objects{};  // by oid
   std::uint64_t next = 0;              // ask again from here; 0: that was all
-  static void fields(auto& s, auto&& f) { f(s.uncounted, s.lost_drive, s.basis, s.loss, s.entries, s.objects, s.next); }
+  static void fields(auto& s, auto&& f) {
+    f(s.uncounted, s.lost_drive, s.basis, s.losses, s.entries, s.objects, s.next);
+  }
 };
 
 }  // namespace sd::client

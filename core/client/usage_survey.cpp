@@ -32,6 +32,7 @@ class Surveyor {
     while (!survey_.whole_objects && !pass()) {
     }
     if (survey_.whole_objects) count_whole_objects();
+    if (survey_.pool_losses.size() > 1 && survey_.loss.missing > 0) find_pools();
     return std::move(survey_);
   }
 
@@ -40,7 +41,10 @@ class Surveyor {
 
   void reset() {
     survey_.entries.clear();
+    survey_.pools.clear();
     survey_.loss = {};
+    survey_.pool_losses.clear();
+    survey_.pool_of.clear();
     survey_.has_objects = query_.per_object && !survey_.whole_objects;
     for (UsageSurvey::Node& node : survey_.nodes) node.stored = node.metadata = 0;
     listed_.clear();
@@ -178,12 +182,18 @@ class Surveyor {
   }
 
   void add_page(std::size_t node, const UsagePage& page) {
-    survey_.loss = {std::max(survey_.loss.missing, page.loss.missing), std::min(survey_.loss.intact, page.loss.intact)};
+    survey_.pool_losses.resize(std::max(survey_.pool_losses.size(), page.losses.size()));
+    for (std::size_t pool = 0; pool < page.losses.size(); ++pool) {
+      survey_.pool_losses[pool].add(page.losses[pool]);
+      survey_.loss.add(page.losses[pool]);
+    }
     for (const EntryUsage& found : page.entries) {
-      UsageSurvey::Entry& entry = survey_.entries[found.vid];
-      entry.used += found.used;
-      entry.stored += found.stored + found.away;
-      entry.metadata += found.metadata + found.metadata_away;
+      for (UsageSurvey::Entry* sum : {&survey_.entries[found.vid], &survey_.pools[found.pool]}) {
+        sum->used += found.used;
+        sum->stored += found.stored + found.away;
+        sum->metadata += found.metadata + found.metadata_away;
+      }
+      if (page.losses.size() > 1) survey_.pool_of[found.vid] = found.pool;
       survey_.nodes[node].stored += found.stored;
       survey_.nodes[node].metadata += found.metadata;
     }
@@ -203,13 +213,32 @@ class Surveyor {
           std::find_if(first, ready.end(), [&](const ObjectUsage& each) { return each.oid != first->oid; });
       const MergedObject merged = merge_replicas({first, end});
       UsageSurvey::Entry& entry = survey_.entries[first->vid];
-      entry.used += merged.used_blocks * limits::block_size;
-      entry.stored += merged.away_blocks * limits::block_size;
-      entry.estimated = entry.estimated || merged.estimated;
+      for (UsageSurvey::Entry* sum : {&entry, &survey_.pools[first->pool]}) {
+        sum->used += merged.used_blocks * limits::block_size;
+        sum->stored += merged.away_blocks * limits::block_size;
+        sum->estimated = sum->estimated || merged.estimated;
+      }
       survey_.has_objects = survey_.has_objects && ++kept_objects_ <= UsageSurvey::max_objects;
       if (survey_.has_objects)
         entry.objects.push_back({Oid{first->oid}.index(), static_cast<std::uint32_t>(merged.used_blocks)});
       first = end;
+    }
+  }
+
+  // An entry of which no node has reported an object may be empty, or in a pool whose nodes are down.
+  void find_pools() {
+    const auto node = std::ranges::find_if(survey_.nodes, &UsageSurvey::Node::gives_figures) - survey_.nodes.begin();
+    for (VdiDetails request;;) {
+      const Question question{static_cast<std::size_t>(node), request};
+      const auto page = report_from_bytes<VdiDetailsPage>(source_.ask({&question, 1}).front().bytes);
+      if (!page) return survey_.pool_of.clear();
+      for (const VdiDetailsEntry& entry : page->entries) {
+        if (entry.next_pool.empty())
+          survey_.pool_of[entry.vid] = entry.pool_id;
+        else
+          survey_.pool_of.erase(entry.vid);
+      }
+      if (page->next_vid <= std::exchange(request.first_vid, page->next_vid)) return;
     }
   }
 

@@ -66,14 +66,22 @@ struct UsageSurvey {
   };
 
   std::vector<Node> nodes;
-  std::map<std::uint32_t, Entry> entries;  // by vid
-  ZoneLoss loss;
-  bool whole_objects = false;  // some node is of release 4e04082, which counts every object as 4 MB
-  bool has_objects = false;    // they were asked for, and there are at most max_objects
+  std::map<std::uint32_t, Entry> entries;         // by vid
+  std::map<std::uint8_t, Entry> pools;            // sums by pool id; empty if `whole_objects`
+  ZoneLoss loss;                                  // the worst of all pools
+  std::vector<ZoneLoss> pool_losses;              // by pool id
+  std::map<std::uint32_t, std::uint8_t> pool_of;  // by vid, of the entries that are known to be in one pool
+  bool whole_objects = false;                     // some node is of release 4e04082, which counts every object as 4 MB
+  bool has_objects = false;                       // they were asked for, and there are at most max_objects
 
   // False if objects with this redundancy may exist only on nodes that give no figures.
-  bool covers(Redundancy redundancy) const {
-    return loss.missing <= redundancy.parity && loss.intact >= redundancy.data;
+  bool covers(Redundancy redundancy, std::uint32_t vid = 0) const {
+    const auto at = pool_of.find(vid);
+    return covers_pool(redundancy, at == pool_of.end() ? SIZE_MAX : at->second);
+  }
+  bool covers_pool(Redundancy redundancy, std::size_t pool) const {
+    const ZoneLoss& worst = pool < pool_losses.size() ? pool_losses[pool] : loss;
+    return worst.missing <= redundancy.parity && worst.intact >= redundancy.data;
   }
 };
 

@@ -29,7 +29,7 @@ class Absence : public ::testing::Test {
     ASSERT_EQ(run(MarkClean{state.epoch()}).status, Status::ok);
   }
   std::vector<NodeId> acting(std::uint32_t object, std::size_t copies) const {
-    const ActingSet members = Placement(state).acting(Oid::data(7, object), copies);
+    const ActingSet members = Placement(state).of(default_pool).acting(Oid::data(7, object), copies);
     return {members.begin(), members.end()};
   }
 };
@@ -168,9 +168,9 @@ TEST_F(Absence, WhatIsGivenUpIsNotMissed) {
   EXPECT_FALSE(state.member(3)->placed);
   const Placement placement(state);
   bool marked = false;
-  for (const auto& period : placement.periods()) marked = marked || period.given_up(3);
+  for (const auto& period : placement.of(default_pool).periods()) marked = marked || period.given_up(3);
   EXPECT_TRUE(marked) << "the history still says who held what, so that it is not mistaken for nothing";
-  EXPECT_FALSE(placement.current().given_up(1));
+  EXPECT_FALSE(placement.of(default_pool).current().given_up(1));
 }
 
 }  // namespace absence_test

@@ -63,7 +63,7 @@ std::optional<State> State::decode(std::string_view bytes, const Levels& can) {
   auto lookup = DiskLookup::of(s.vdis);
   if (!lookup) return {};
   s.lookup = std::move(*lookup);
-  if (!trash_is_consistent(s) || !mirrors_are_consistent(s)) return {};
+  if (!trash_is_consistent(s) || !mirrors_are_consistent(s) || !pools_are_consistent(s)) return {};
   return s;
 }
 

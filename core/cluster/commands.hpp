@@ -11,8 +11,11 @@
 #include "core/cluster/clock.hpp"
 #include "core/cluster/groups.hpp"
 #include "core/cluster/holders.hpp"
+#include "core/cluster/io_limits.hpp"
+#include "core/cluster/labels.hpp"
 #include "core/cluster/mirrors.hpp"
 #include "core/cluster/ownership.hpp"
+#include "core/cluster/pools.hpp"
 #include "core/cluster/records.hpp"
 #include "core/cluster/schedules.hpp"
 #include "core/cluster/sidelining.hpp"
@@ -291,7 +294,8 @@ using CommandBody =
           SwitchSidelining, UnshareVdi, Evacuate, AddAttachment, RemoveAttachment, Tick, EditGroup, SnapshotGroup,
           PassBarrier, RollbackGroup, CloneGroup, SetTrashRetention, TrashVdi, RestoreFromTrash, PurgeFromTrash,
           ProtectVdi, SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror,
-          ReportMirror, BeginTransfer, AdvanceTransfer, ReplaceVdi>;
+          ReportMirror, BeginTransfer, AdvanceTransfer, ReplaceVdi, JoinWithLabels, SetLabels, SetPool, DeletePool,
+          InPool<CreateVdi>, InPool<CloneVdi>, InPool<AlterVdi>, ChargeVdi, SetIoLimits>;
 
 struct Command {
   NodeId proposer = 0;

@@ -6,6 +6,7 @@
 
 #include "core/base/name_list.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/domains.hpp"
 
 namespace sd::cluster {
 
@@ -26,24 +27,25 @@ struct EpochZones {
 
 // `next` is null for the current epoch. A node that restarted may have lost writes or a drive. An epoch that changes
 // nothing on the ring may report a failed drive.
-EpochZones zones_of_epoch(const EpochRecord& record, const EpochRecord* next) {
+EpochZones zones_of_epoch(PoolId pool, const EpochRecord& record, const EpochRecord* next) {
   std::set<std::uint32_t> all, impaired;
-  for (const RingMember& member : record.members) {
+  const EpochRecord view = pool_view(record, pool);
+  for (const RingMember& member : view.members) {
     all.insert(member.zone);
     const RingMember* later = next ? ring_member_of(*next, member.id) : nullptr;
     if (!member.up || (later && later->incarnation != member.incarnation)) impaired.insert(member.zone);
   }
   if (SD_BUG(count_nodes_as_zones)) return {record.members.size(), impaired.size(), UINT64_MAX};
-  const std::size_t failed_drives = next && next->members == record.members ? 1 : 0;
+  const std::size_t failed_drives = next && next->members == record.members && next->layouts == record.layouts ? 1 : 0;
   return {all.size(), std::max(impaired.size(), failed_drives), next ? next->log_index : UINT64_MAX};
 }
 
 class CopyCounter {
  public:
-  CopyCounter(const State& state, Horizon horizon) : awaits_nodes_(!state.missing().empty()) {
+  CopyCounter(const State& state, PoolId pool, Horizon horizon, bool awaits_nodes) : awaits_nodes_(awaits_nodes) {
     const std::size_t count = state.epochs.size();
     for (std::size_t i = horizon == Horizon::now ? 0 : count - 1; i < count; ++i)
-      epochs_.push_back(zones_of_epoch(state.epochs[i], i + 1 < count ? &state.epochs[i + 1] : nullptr));
+      epochs_.push_back(zones_of_epoch(pool, state.epochs[i], i + 1 < count ? &state.epochs[i + 1] : nullptr));
   }
 
   // Of the entry's own objects. Epochs that ended before its creation do not count.
@@ -51,7 +53,7 @@ class CopyCounter {
     const Redundancy wanted = redundancy_of(entry.copies, entry.policy);
     const auto first = std::ranges::upper_bound(epochs_, entry.created_index, {}, &EpochZones::end);
     const std::uint8_t available = fewest_since(wanted)[static_cast<std::size_t>(first - epochs_.begin())];
-    return available < wanted.size() ? std::optional(Shortfall{wanted, available}) : std::nullopt;
+    return available < wanted.size() ? std::optional(Shortfall{wanted, available, entry.pool}) : std::nullopt;
   }
 
  private:
@@ -83,11 +85,7 @@ std::optional<Shortfall> worse_shortfall(const std::optional<Shortfall>& a, cons
 
 // --- Why
 
-constexpr std::size_t named_per_cause = 4;
-
-bool is_storage_node(const State& state, const Member& member) {
-  return member.vnodes > 0 && !member.draining && !state.is_replaced(member);
-}
+constexpr std::size_t named_per_cause = 4, bytes_per_cause = 160;
 
 // Ordered by address, so that the same nodes always give the same text.
 std::vector<const Member*> members_by_address(const State& state) {
@@ -98,23 +96,26 @@ std::vector<const Member*> members_by_address(const State& state) {
   return members;
 }
 
-std::string zones_needed_text(Redundancy wanted) {
+std::string zones_needed_text(const Pool& pool, Redundancy wanted) {
   const std::string size = std::to_string(wanted.size());
-  if (wanted.size() == 1) return "1 copy needs 1 zone";
-  return size + (wanted.coded() ? " strips need " : " copies need ") + size + " zones";
+  if (wanted.size() == 1) return "1 copy needs " + domains_text(pool, 1);
+  return size + (wanted.coded() ? " strips need " : " copies need ") + domains_text(pool, wanted.size());
 }
 
 // Causes that remain when every node is up.
-std::vector<Cause> layout_causes(const State& state, Redundancy wanted) {
-  std::map<std::uint32_t, NameList> zones;
-  NameList others(named_per_cause);
+std::vector<Cause> layout_causes(const State& state, const Pool& pool, Redundancy wanted) {
+  std::map<std::string, NameList> zones;
+  NameList others(named_per_cause, bytes_per_cause);
   std::size_t storing = 0;
   bool can_undrain = false;
   for (const Member* member : members_by_address(state)) {
-    const std::string address = to_string(member->address);
-    if (is_storage_node(state, *member)) {
+    if (member->vnodes > 0 && !has_class_of(pool, *member)) continue;
+    const std::string address = node_text(*member);
+    if (lacks_domain(pool, *member)) {
+      others.add(address + " has no " + pool.domain);
+    } else if (is_storage_node(state, *member)) {
       ++storing;
-      zones.try_emplace(member->zone, named_per_cause).first->second.add(address);
+      zones.try_emplace(domain_of(pool, *member), named_per_cause, bytes_per_cause).first->second.add(address);
     } else if (member->vnodes == 0) {
       others.add(address + (member->witness ? " is a witness" : " is a gateway"));
     } else if (member->draining) {
@@ -127,37 +128,41 @@ std::vector<Cause> layout_causes(const State& state, Redundancy wanted) {
   if (storing > zones.size()) {
     NameList shared(2);
     for (const auto& [zone, nodes] : zones)
-      if (nodes.count() > 1) shared.add("nodes " + nodes.text() + " share zone " + std::to_string(zone));
-    causes.push_back(
-        {Cause::Kind::shared_zone, shared.text(), "restart nodes that share a zone with different --zone values"});
+      if (nodes.count() > 1) shared.add("nodes " + nodes.text() + " share " + pool.domain + " " + zone);
+    causes.push_back({Cause::Kind::shared_zone, shared.text(),
+                      pool.domain == zone_domain
+                          ? "restart nodes that share a zone with different --zone values"
+                          : "move a node to another " + pool.domain + " and update its --location"});
   }
   if (storing < wanted.size())
     causes.push_back({Cause::Kind::too_few_nodes,
                       (storing == 0   ? "no node stores data"
                        : storing == 1 ? "only 1 node stores data"
                                       : "only " + std::to_string(storing) + " nodes store data") +
-                          (others.count() > 0 ? " (" + others.text() + ")" : ""),
-                      can_undrain ? "add a storage node in a new zone, or cancel a drain with `dog node undrain`"
-                                  : "add a storage node in a new zone"});
+                          in_pool_text(state, pool) + (others.count() > 0 ? " (" + others.text() + ")" : ""),
+                      how_to_add_domain(pool) + (can_undrain ? ", or cancel a drain with `dog node undrain`" : "")});
   else
-    causes.back().remedy += ", or add a storage node in a new zone";
-  causes.back().text += "; " + zones_needed_text(wanted);
+    causes.back().remedy += ", or " + how_to_add_domain(pool);
+  causes.back().text += "; " + zones_needed_text(pool, wanted);
   return causes;
 }
 
 // A node that is down matters while it is on the ring, and afterwards if no other zone can take its copies.
-std::vector<Cause> absence_causes(const State& state, Redundancy wanted) {
-  const EpochRecord& ring = state.epochs.back();
-  std::set<std::uint32_t> zones;
-  for (const RingMember& member : ring.members) zones.insert(member.zone);
+std::vector<Cause> absence_causes(const State& state, const Pool& pool, Redundancy wanted) {
+  const EpochRecord ring = pool_view(state.epochs.back(), pool.id);
+  std::set<std::string> zones;
+  for (const auto& [id, member] : state.members)
+    if (ring_member_of(ring, id)) zones.insert(domain_of(pool, member));
   const std::vector<NodeId> awaited = state.missing();
-  NameList down(named_per_cause), bypassed(named_per_cause);
+  NameList down(named_per_cause, bytes_per_cause), bypassed(named_per_cause, bytes_per_cause);
   for (const Member* member : members_by_address(state)) {
+    if (!is_in_pool(pool, *member)) continue;
     if (const RingMember* placed = ring_member_of(ring, member->id)) {
-      if (!placed->up) (member->up ? bypassed : down).add(to_string(member->address));
+      if (!placed->up) (member->up ? bypassed : down).add(node_text(*member));
     } else if (std::ranges::binary_search(awaited, member->id) ||
-               (zones.size() < wanted.size() && !zones.contains(member->zone) && is_storage_node(state, *member))) {
-      down.add(to_string(member->address));
+               (zones.size() < wanted.size() && !zones.contains(domain_of(pool, *member)) &&
+                is_storage_node(state, *member))) {
+      down.add(node_text(*member));
     }
   }
   std::vector<Cause> causes;
@@ -182,8 +187,12 @@ std::string to_string(const Shortfall& shortfall) {
 std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon) {
   std::map<Vid, Shortfall> degraded;
   if (!state.formatted || state.epochs.empty()) return degraded;
-  CopyCounter counter(state, horizon);
-  if (std::ranges::none_of(state.vdis, [&](const auto& entry) { return counter.of(entry.second).has_value(); }))
+  const bool awaits_nodes = !state.missing().empty();
+  std::map<PoolId, CopyCounter> counters;
+  const auto own = [&](const Vdi& entry) {
+    return counters.try_emplace(entry.pool, state, entry.pool, horizon, awaits_nodes).first->second.of(entry);
+  };
+  if (std::ranges::none_of(state.vdis, [&](const auto& entry) { return own(entry.second).has_value(); }))
     return degraded;
   std::vector<std::pair<Vid, std::optional<Shortfall>>> left;  // an entry, and the worst of its ancestors
   for (const auto& [vid, vdi] : state.vdis)
@@ -192,26 +201,24 @@ std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon) {
     const auto [vid, shared] = left.back();
     left.pop_back();
     const Vdi& vdi = state.vdis.at(vid);
-    std::optional<Shortfall> worst = worse_shortfall(counter.of(vdi), shared);
+    std::optional<Shortfall> worst = worse_shortfall(own(vdi), shared);
     // An entry that never had an owner holds no data for its children.
     for (const Vid child : state.children(vid)) left.emplace_back(child, vdi.owner != 0 ? worst : shared);
-    if (const Vdi* successor = state.find(vdi.successor)) worst = worse_shortfall(worst, counter.of(*successor));
+    if (const Vdi* successor = state.find(vdi.successor)) worst = worse_shortfall(worst, own(*successor));
     if (worst && (vdi.is_disk() || vdi.is_snapshot())) degraded.emplace(vid, *worst);
   }
   return degraded;
 }
 
-std::size_t usable_zones(const State& state) {
-  std::set<std::uint32_t> zones;
-  for (const auto& [id, member] : state.members)
-    if (member.up && is_storage_node(state, member)) zones.insert(member.zone);
-  return zones.size();
+std::size_t usable_zones(const State& state, const Pool& pool) {
+  return count_domains(state.members, pool,
+                       [&](const Member& member) { return member.up && is_storage_node(state, member); });
 }
 
-std::vector<Cause> causes_of_degradation(const State& state, Redundancy wanted, Horizon horizon) {
+std::vector<Cause> causes_of_degradation(const State& state, const Pool& pool, Redundancy wanted, Horizon horizon) {
   if (state.epochs.empty()) return {};
-  std::vector<Cause> causes = layout_causes(state, wanted);
-  for (Cause& cause : absence_causes(state, wanted)) causes.push_back(std::move(cause));
+  std::vector<Cause> causes = layout_causes(state, pool, wanted);
+  for (Cause& cause : absence_causes(state, pool, wanted)) causes.push_back(std::move(cause));
   if (horizon == Horizon::after_recovery || state.epochs.size() == 1) return causes;
   if (state.recovery_off)
     causes.push_back({Cause::Kind::recovery_off, "recovery is disabled", "run `dog cluster recover enable`"});
@@ -230,11 +237,17 @@ std::string explain(const std::vector<Cause>& causes) {
 }
 
 std::string why_unavailable(const State& state, const Vdi& vdi) {
-  const Vdi* successor = state.find(vdi.successor);
-  const Vdi& widest = successor && successor->copies > vdi.copies ? *successor : vdi;
-  const auto causes =
-      causes_of_degradation(state, redundancy_of(widest.copies, widest.policy), Horizon::after_recovery);
-  return causes.empty() ? "all its nodes are up, but one was busy or did not reply in time" : explain(causes);
+  std::map<PoolId, const Vdi*> widest{{vdi.pool, &vdi}};
+  if (const Vdi* next = state.find(vdi.successor); next && (next->pool != vdi.pool || next->copies > vdi.copies))
+    widest[next->pool] = next;
+  for (const Vdi* above = state.find(vdi.parent); above; above = state.find(above->parent))
+    widest.try_emplace(above->pool, above);
+  for (const auto& [pool, entry] : widest) {
+    const auto causes = causes_of_degradation(state, state.pools.at(pool), redundancy_of(entry->copies, entry->policy),
+                                              Horizon::after_recovery);
+    if (!causes.empty()) return explain(causes);
+  }
+  return "all its nodes are up, but one was busy or did not reply in time";
 }
 
 }  // namespace sd::cluster

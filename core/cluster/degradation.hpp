@@ -17,6 +17,7 @@ namespace sd::cluster {
 struct Shortfall {
   Redundancy wanted;           // of the data that is worst off, which may be shared with a snapshot
   std::uint8_t available = 0;  // of wanted.size()
+  PoolId pool = default_pool;  // of that data
   friend bool operator==(const Shortfall&, const Shortfall&) = default;
 };
 // "2 of 3 copies", "5 of 6 strips".
@@ -30,8 +31,8 @@ enum class Horizon : std::uint8_t {
 // each entry once.
 std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon);
 
-// Zones with a storage node that is running and is not being drained.
-std::size_t usable_zones(const State& state);
+// Failure domains with a storage node that is running and is not being drained.
+std::size_t usable_zones(const State& state, const Pool& pool);
 
 struct Cause {
   enum class Kind : std::uint8_t {
@@ -48,8 +49,8 @@ struct Cause {
 };
 // Why objects with this redundancy can lack copies, the most lasting cause first; empty if they cannot. A lack of free
 // space is not in the cluster state: see client::join_findings.
-std::vector<Cause> causes_of_degradation(const State& state, Redundancy wanted, Horizon horizon);
-// The causes and then their remedies, in at most 2,000 bytes.
+std::vector<Cause> causes_of_degradation(const State& state, const Pool& pool, Redundancy wanted, Horizon horizon);
+// The causes and then their remedies, in at most 2,500 bytes.
 std::string explain(const std::vector<Cause>& causes);
 
 // Why an operation on the objects of a VDI has ended with Status::unavailable.

@@ -45,7 +45,7 @@ class Cluster {
   }
   std::string causes(Redundancy wanted = Redundancy::copies(3)) const {
     std::string text;
-    for (const Cause& cause : causes_of_degradation(state, wanted, Horizon::now)) text += cause.text + ". ";
+    for (const Cause& cause : causes_of_degradation(state, {}, wanted, Horizon::now)) text += cause.text + ". ";
     return text;
   }
 
@@ -159,7 +159,7 @@ TEST(Degradation, IsExplainedBrieflyInALargeCluster) {
   }
   c.restart(1, 1);
   c.recover();
-  const std::string text = explain(causes_of_degradation(c.state, {4, 2}, Horizon::now));
+  const std::string text = explain(causes_of_degradation(c.state, {}, {4, 2}, Horizon::now));
   EXPECT_THAT(text, HasSubstr("and 3 more; 6 strips need 6 zones; 57 nodes are down"));
   EXPECT_LT(text.size(), 700u);
 }

@@ -1,19 +1,19 @@
 #include "core/cluster/drain.hpp"
 
-#include <algorithm>
-#include <set>
+#include "core/cluster/domains.hpp"
 
 namespace sd::cluster {
 
-std::size_t zones_needed_to_drain(const State& state, const Member& member) {
-  if (!state.formatted || member.vnodes == 0 || !member.placed) return 0;  // it has no data to move
-  std::set<std::uint32_t> zones;
-  for (const auto& [id, other] : state.members)
-    if (id != member.id && other.up && other.placed && !other.draining && other.vnodes > 0) zones.insert(other.zone);
-  std::size_t needed = state.copies;
-  for (const auto& [vid, vdi] : state.vdis)
-    if (!vdi.deleting) needed = std::max<std::size_t>(needed, vdi.copies);
-  return needed - std::min(needed, zones.size());
+DomainShortage shortage_without(const State& state, const Member& member) {
+  DomainShortage worst;
+  if (!state.formatted || !member.placed) return worst;  // it has no data to move
+  const auto stays = [&](const Member& other) { return other.id != member.id && other.up && other.has_share(); };
+  for (const auto& [id, pool] : state.pools) {
+    if (!is_in_pool(pool, member)) continue;
+    const std::size_t left = count_domains(state.members, pool, stays), needed = domains_needed(state, pool);
+    if (needed > left + worst.domains) worst = {&pool, needed - left};
+  }
+  return worst;
 }
 
 }  // namespace sd::cluster

@@ -6,7 +6,12 @@
 
 namespace sd::cluster {
 
-// How many more zones need a running storage node before `member` can be drained; 0 if it can be drained now.
-std::size_t zones_needed_to_drain(const State& state, const Member& member);
+// How many more failure domains need a running storage node before `member` can be drained, in the pool that lacks the
+// most; 0 if it can be drained now.
+struct DomainShortage {
+  const Pool* pool = nullptr;
+  std::size_t domains = 0;
+};
+DomainShortage shortage_without(const State& state, const Member& member);
 
 }  // namespace sd::cluster

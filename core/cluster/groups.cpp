@@ -177,15 +177,18 @@ void lift_barriers(State& state) {
 Objection objection(const State& state, const RollbackGroup& rollback) {
   if (Objection no = one_cut_objection(state, rollback.snapshots)) return no;
   TableSpace needed{.entries = rollback.snapshots.size()};
+  PoolBytes growth;
   for (const DiskId& id : rollback.snapshots) {
     const std::string& name = find_target(state, id)->name;
     const Vdi* vdi = state.find(name);
     if (!vdi) return no_such_vdi(name);
     if (Objection no = change_objection(state, *vdi, Change::roll_back)) return no;
     if (Objection no = lock_objection(*vdi); no && !rollback.force) return no;
+    add_growth(state, *vdi, find_target(state, id)->size, growth);
     if (rollback.keep_s == 0) continue;
     if (Objection no = keep_objection(state, *vdi, rollback.keep_s, needed)) return no;
   }
+  if (Objection no = quota_objection(state, growth)) return no;
   return table_objection(state, needed);
 }
 
@@ -213,8 +216,13 @@ Objection objection(const State& state, const CloneGroup& clone) {
       return {Status::invalid, "VDI " + in_quotes(name.text) + " is named twice"};
   }
   TableSpace needed{.entries = names.size()};
-  for (const DiskId& id : clone.snapshots)
-    if (state.list_of(*find_target(state, id))) ++needed.access_lists;
+  PoolBytes growth;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const Vdi& snapshot = *find_target(state, clone.snapshots[i]);
+    if (state.list_of(snapshot)) ++needed.access_lists;
+    growth[snapshot.pool] += counted_bytes(snapshot, names[i].text);
+  }
+  if (Objection no = quota_objection(state, growth)) return no;
   return table_objection(state, needed);
 }
 

@@ -18,11 +18,11 @@ Objection table_objection(const State& state, const TableSpace& needed) {
   return {};
 }
 
-Objection level_objection(const State& state) {
+Objection level_objection(const State& state, Level level) {
   if (!state.formatted) return {Status::not_formatted, "the cluster is not formatted; run `dog cluster format`"};
-  if (state.level >= protection_level) return {};
+  if (state.level >= level) return {};
   return {Status::not_supported,
-          "this needs format level " + std::to_string(protection_level) + ": run `dog upgrade finalize` first"};
+          "this needs format level " + std::to_string(level) + ": run `dog upgrade finalize` first"};
 }
 
 Objection new_name_objection(const State& state, const std::string& name) {
@@ -40,9 +40,10 @@ Objection hidden_name_objection(const std::string& name) {
 
 Objection freeze_objection(const Vdi& vdi) {
   if (vdi.successor == 0) return {};
-  return {Status::busy, "VDI " + in_quotes(vdi.name) +
-                            " is being converted to another redundancy; wait until that has finished (`dog vdi list` "
-                            "shows the progress)"};
+  return {Status::busy,
+          "VDI " + in_quotes(vdi.name) +
+              " is being converted to another redundancy or pool; wait until that has finished (`dog vdi list` "
+              "shows the progress)"};
 }
 
 Objection lock_objection(const Vdi& vdi) {

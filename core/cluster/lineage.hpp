@@ -13,7 +13,7 @@ struct TableSpace {
   std::size_t entries = 0, access_lists = 0, attributes = 0, trash_items = 0;
 };
 Objection table_objection(const State& state, const TableSpace& needed);
-Objection level_objection(const State& state);  // formatted, and at protection_level
+Objection level_objection(const State& state, Level level = protection_level);  // formatted, and at that level
 Objection new_name_objection(const State& state, const std::string& name);
 // Services and dog manage such VDIs by themselves.
 Objection hidden_name_objection(const std::string& name);

@@ -92,10 +92,11 @@ struct MirroredVdi {
   bool has_acl = false;
   access::DiskList acl = {};
   std::vector<std::pair<VdiName, AttributeValue>> attributes = {};
+  VdiName pool = {};
   std::uint64_t objects() const { return (size + limits::object_size - 1) / limits::object_size; }
   static void fields(auto& v, auto& f) {
     f.text(v.name, limits::max_vdi_name);
-    f(v.size, v.copies, v.policy, v.incremental, v.has_acl, v.acl);
+    f(v.size, v.copies, v.policy, v.incremental, v.has_acl, v.acl, v.pool);
     f.list(v.attributes, limits::max_attributes);
   }
 };

@@ -4,6 +4,7 @@
 #include <expected>
 
 #include "core/cluster/lineage.hpp"
+#include "core/cluster/quota.hpp"
 #include "core/cluster/state.hpp"
 
 namespace sd::cluster {
@@ -19,8 +20,24 @@ Result perform(State& state, std::uint64_t index, const SwitchRecovery&);
 Result perform(State& state, std::uint64_t index, const SetThrottle&);
 Result perform(State& state, std::uint64_t index, const SetGrace&);
 Result perform(State& state, std::uint64_t index, const AlterDefault&);
-// A disk with nothing but the redundancy that these ask for, or why it cannot have that.
-std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t copies, std::uint8_t policy);
+// A disk with nothing but the pool and the redundancy that these ask for, or why it cannot have that.
+std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t copies, std::uint8_t policy,
+                                          PoolId pool = default_pool);
+
+// --- labels.cpp, pools.cpp, quota.cpp, io_limits.cpp
+
+Result perform(State& state, std::uint64_t index, const JoinWithLabels&);
+Result perform(State& state, std::uint64_t index, const SetLabels&);
+Result perform(State& state, std::uint64_t index, const SetPool&);
+Result perform(State& state, std::uint64_t index, const DeletePool&);
+Result perform(State& state, std::uint64_t index, const ChargeVdi&);
+Result perform(State& state, std::uint64_t index, const SetIoLimits&);
+template <typename Inner>
+Result perform(State& state, std::uint64_t index, const InPool<Inner>& in) {
+  if (state.level < pools_level) return {Status::not_supported};
+  const Pool* pool = find_pool(state, in.pool);
+  return pool ? perform(state, index, in.command, pool) : Result{Status::not_found};
+}
 
 // --- min_copies.cpp
 
@@ -43,17 +60,20 @@ Result perform(State& state, std::uint64_t index, const ReassignShare&);
 Result perform(State& state, std::uint64_t index, const Evacuate&);
 Result perform(State& state, std::uint64_t index, const EndProbation&);
 Result perform(State& state, std::uint64_t index, const SwitchSidelining&);
+// Before and after a change of labels or pools.
+Objection layout_change_objection(const State& state);
+void begin_epoch_if_layout_changed(State& state, std::uint64_t index);
 // After any command: returns the sidelined members that can no longer be spared to the write path.
 void recall_needed_members(State& state, std::uint64_t index);
 
 // --- perform_disks.cpp
 
-Result perform(State& state, std::uint64_t index, const CreateVdi&);
+Result perform(State& state, std::uint64_t index, const CreateVdi&, const Pool* pool = nullptr);
 Result perform(State& state, std::uint64_t index, const DeleteVdi&);
 Result perform(State& state, std::uint64_t index, const PurgeVdi&);
 Result perform(State& state, std::uint64_t index, const ResizeVdi&);
 Result perform(State& state, std::uint64_t index, const TakeOwnership&);
-Result perform(State& state, std::uint64_t index, const AlterVdi&);
+Result perform(State& state, std::uint64_t index, const AlterVdi&, const Pool* pool = nullptr);
 Result perform(State& state, std::uint64_t index, const MoveOn&);
 Result perform(State& state, std::uint64_t index, const SetGrant&);
 Result perform(State& state, std::uint64_t index, const SetAttribute&);
@@ -115,7 +135,7 @@ void lift_barriers(State& state);
 
 Result perform(State& state, std::uint64_t index, const SnapshotVdi&);
 Result perform(State& state, std::uint64_t index, const SealVdi&);
-Result perform(State& state, std::uint64_t index, const CloneVdi&);
+Result perform(State& state, std::uint64_t index, const CloneVdi&, const Pool* pool = nullptr);
 Result perform(State& state, std::uint64_t index, const RollbackVdi&);
 Result perform(State& state, std::uint64_t index, const RenameVdi&);
 Result perform(State& state, std::uint64_t index, const ShrinkVdi&);

@@ -1,38 +1,28 @@
 // Commands for the cluster as a whole.
 #include <algorithm>
-#include <set>
 
+#include "core/cluster/domains.hpp"
 #include "core/cluster/perform.hpp"
 
 namespace sd::cluster {
 
-namespace {
-
-enum class Counting { up, known };
-
-std::size_t zones_that_store(const State& state, Counting counting) {
-  std::set<std::uint32_t> zones;
-  for (const auto& [id, member] : state.members)
-    if ((member.up || counting == Counting::known) && member.vnodes > 0) zones.insert(member.zone);
-  return zones.size();
-}
-
-}  // namespace
-
-std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t wanted, std::uint8_t code) {
+std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t wanted, std::uint8_t code, PoolId pool) {
   if (wanted > limits::max_copies || (code != 0 && !is_coded_policy(code))) return std::unexpected(Status::invalid);
+  const Redundancy usual = default_redundancy(state, state.pools.at(pool));
   Vdi vdi;
-  vdi.policy = code != 0 ? code : wanted == 0 ? state.policy : std::uint8_t{0};
-  vdi.copies = vdi.policy != 0 ? Redundancy::of_policy(vdi.policy).size() : wanted == 0 ? state.copies : wanted;
+  vdi.pool = pool;
+  vdi.policy = code != 0 ? code : wanted == 0 ? usual.policy() : std::uint8_t{0};
+  vdi.copies = vdi.policy != 0 ? Redundancy::of_policy(vdi.policy).size() : wanted == 0 ? usual.size() : wanted;
   // A member that is away for a while leaves its slot vacant; that is no reason to refuse a disk.
-  if (vdi.copies > zones_that_store(state, Counting::known)) return std::unexpected(Status::not_enough_nodes);
+  if (vdi.copies > count_domains(state.members, state.pools.at(pool), [](const Member&) { return true; }))
+    return std::unexpected(Status::not_enough_nodes);
   return vdi;
 }
 
 Result perform(State& state, std::uint64_t index, const Format& format) {
   if (state.formatted && !format.force) return {Status::exists};
   if (const Objection no = format_objection(state)) return {no.status};
-  const std::size_t zones = zones_that_store(state, Counting::up);
+  const std::size_t zones = count_domains(state.members, all_nodes_by_zone(), &Member::up);
   if (format.policy != 0 && !is_coded_policy(format.policy)) return {Status::invalid};
   const std::size_t wanted = format.policy != 0   ? Redundancy::of_policy(format.policy).size()
                              : format.copies == 0 ? std::min<std::size_t>(3, zones)
@@ -61,6 +51,8 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   state.schedules.clear();
   state.trash = {0, state.trash.last_id, {}};
   state.mirrors = {};
+  state.io_limits.clear();
+  reset_pools(state, index);
   return {};
 }
 

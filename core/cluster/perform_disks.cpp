@@ -20,6 +20,7 @@ void forget_notes(State& state, std::uint64_t known_as) {
   state.grants.erase(known_as);
   state.holders.erase(known_as);
   state.barriers.erase(known_as);
+  state.io_limits.erase(known_as);
   state.attributes.erase(state.attributes.lower_bound({known_as, {}}),
                          state.attributes.lower_bound({known_as + 1, {}}));
 }
@@ -53,17 +54,18 @@ void begin_deleting(State& state, Vdi& vdi) {
   }
 }
 
-Result perform(State& state, std::uint64_t index, const CreateVdi& create) {
+Result perform(State& state, std::uint64_t index, const CreateVdi& create, const Pool* pool) {
   if (!state.formatted) return {Status::not_formatted};
   if (!valid_name(create.name) || !size_is_valid(create.size)) return {Status::invalid};
   if (const Vdi* existing = state.find(create.name)) return {Status::exists, existing->vid};
   if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
-  const auto made = redundancy_for(state, create.copies, create.policy);
+  const auto made = redundancy_for(state, create.copies, create.policy, pool ? pool->id : default_pool);
   if (!made) return {made.error()};
   Vdi vdi = *made;
   vdi.vid = free_vid(state, create.name);
   vdi.name = create.name;
   vdi.size = create.size;
+  if (const Objection no = new_vdi_objection(state, vdi.name, vdi.size, vdi.pool)) return {no.status};
   vdi.created_index = index;
   vdi.known_as = state.identity(index);
   vdi.created_s = state.clock.wall_s;
@@ -110,6 +112,7 @@ Result perform(State& state, std::uint64_t, const ResizeVdi& resize) {
   if (!vdi || !vdi->is_disk()) return {Status::not_found};
   if (!size_is_valid(resize.size) || resize.size < vdi->size) return {Status::invalid};
   if (const Objection no = change_objection(state, *vdi, Change::grow)) return {no.status};
+  if (const Objection no = growth_objection(state, *vdi, resize.size)) return {no.status};
   vdi->size = resize.size;
   if (vdi->successor != 0) state.vdis.at(vdi->successor).size = resize.size;
   return {};
@@ -135,28 +138,29 @@ Result perform(State& state, std::uint64_t index, const TakeOwnership& take) {
   return {};
 }
 
-// --- Another redundancy
+// --- Another redundancy or pool
 
-Result perform(State& state, std::uint64_t index, const AlterVdi& alter) {
+Result perform(State& state, std::uint64_t index, const AlterVdi& alter, const Pool* pool) {
   Vdi* vdi = entry_of(state, alter.disk);
   if (!vdi || !vdi->is_disk()) return {Status::not_found};
-  if (alter.copies == 0 && alter.policy == 0) return {Status::invalid};
-  auto successor = redundancy_for(state, alter.copies, alter.policy);
+  if (alter.copies == 0 && alter.policy == 0 && !pool) return {Status::invalid};
+  const Vdi wanted = conversion_target(state, *vdi, alter, pool);
+  auto successor = redundancy_for(state, wanted.copies, wanted.policy, wanted.pool);
   if (!successor) return {successor.error()};
-  const bool same = successor->copies == vdi->copies && successor->policy == vdi->policy;
-  if (vdi->successor != 0) {
-    const Vdi& under_way = state.vdis.at(vdi->successor);
-    const bool asked_again = successor->copies == under_way.copies && successor->policy == under_way.policy;
-    return {asked_again ? Status::ok : Status::busy};
-  }
+  if (vdi->successor != 0)
+    return {is_stored_alike(*successor, state.vdis.at(vdi->successor)) ? Status::ok : Status::busy};
+  if (wanted.pool != vdi->pool)
+    if (const Objection no = arrival_objection(state, *vdi, wanted.pool)) return {no.status};
   // The successor shares nothing, so a conversion also raises the data that the VDI shares.
   const bool shares_weaker =
       state.level >= shared_redundancy_level && effective_redundancy(state, *vdi) != requested_redundancy(*vdi);
-  if (same && !shares_weaker) return {};
+  if (is_stored_alike(*successor, *vdi) && !shares_weaker && !(pool && shared_pool(state, *vdi))) return {};
+  if (SD_BUG(pool_move_stays)) successor->pool = vdi->pool;
   // Never owned: never written. But it may share something.
   if (vdi->owner == 0 && (vdi->parent == 0 || state.level < heirs_level)) {
     vdi->copies = successor->copies;
     vdi->policy = successor->policy;
+    vdi->pool = successor->pool;
     return {};
   }
   if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
@@ -196,6 +200,7 @@ Result perform(State& state, std::uint64_t index, const MoveOn& move) {
   successor.created_s = vdi->created_s;
   successor.is_protected = vdi->is_protected;
   successor.read_only = vdi->read_only;
+  successor.charged = vdi->charged;
   state.lookup.add(successor);
   return {Status::ok, vid};
 }

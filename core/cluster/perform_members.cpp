@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "core/base/assert.hpp"
+#include "core/base/sim_bug.hpp"
+#include "core/cluster/domains.hpp"
 #include "core/cluster/drain.hpp"
 #include "core/cluster/perform.hpp"
 
@@ -18,8 +20,10 @@ enum class EpochReason : std::uint8_t { choice, join, loss };
 bool has_room_for_epoch(const State& state, EpochReason reason) {
   constexpr std::size_t kept_back[] = {limits::max_epochs / 2, limits::max_epochs / 4, 1};
   const std::size_t back = kept_back[static_cast<std::size_t>(reason)];
-  const std::size_t most =
-      std::min(limits::max_epochs, limits::max_epoch_members / std::max<std::size_t>(state.members.size(), 1));
+  constexpr std::size_t layouts_per_member = 8;  // so many take less space than the list of members
+  const std::size_t each =
+      std::max<std::size_t>(state.members.size(), 1) * (1 + state.pools.size() / layouts_per_member);
+  const std::size_t most = std::min(limits::max_epochs, limits::max_epoch_members / each);
   return !state.formatted || state.epochs.size() + back * most / limits::max_epochs < most;
 }
 
@@ -65,6 +69,7 @@ void begin_epoch(State& state, std::uint64_t index) {
   for (const auto& [id, member] : state.members)
     if (member.has_share())
       record.members.push_back({id, member.incarnation, member.zone, member.vnodes, member.takes_writes(), false});
+  if (state.level >= pools_level) record.layouts = layouts_of(state, record);
   if (!state.formatted) state.epochs.clear();  // no data yet, so no history either
   state.epochs.push_back(std::move(record));
   end_locks_of_absent(state, index);
@@ -93,7 +98,11 @@ Result perform(State& state, std::uint64_t index, const Join& join) {
     joined.vnodes = found->second.vnodes;
     joined.weighed = true;
   }
-  if (found != state.members.end()) carry_probation(state, found->second, joined);
+  if (found != state.members.end()) {
+    joined.labels = found->second.labels;
+    joined.outside_default = found->second.outside_default;
+    carry_probation(state, found->second, joined);
+  }
   if (found != state.members.end() && found->second == joined) return {};
   state.members[wanted.id] = joined;
   // A new node at the address of one that is down: that one's disk is gone, so nobody waits for it. A known one may
@@ -143,7 +152,7 @@ Result perform(State& state, std::uint64_t index, const Drain& drain) {
   Member& member = found->second;
   if (member.draining == drain.on) return {};
   if (!has_room_for_epoch(state, EpochReason::choice)) return {Status::busy};
-  if (drain.on && zones_needed_to_drain(state, member) > 0) return {Status::not_enough_nodes};
+  if (drain.on && shortage_without(state, member).domains > 0) return {Status::not_enough_nodes};
   member.draining = drain.on;
   if (member.vnodes > 0 && member.placed) begin_epoch(state, index);
   return {};
@@ -200,6 +209,18 @@ Result perform(State& state, std::uint64_t, const MarkClean& clean) {
   if (state.epochs.empty() || clean.epoch != state.epoch()) return {Status::stale};
   state.epochs.erase(state.epochs.begin(), state.epochs.end() - 1);
   return {};
+}
+
+Objection layout_change_objection(const State& state) {
+  if (has_room_for_epoch(state, EpochReason::choice)) return {};
+  return {Status::busy, "too many changes are waiting for recovery; retry when it has finished"};
+}
+
+void begin_epoch_if_layout_changed(State& state, std::uint64_t index) {
+  if (layouts_of(state, state.epochs.back()) == state.epochs.back().layouts) return;
+  if (SD_BUG(pool_forgets_old_layout))
+    for (EpochRecord& epoch : state.epochs) epoch.layouts = layouts_of(state, epoch);
+  begin_epoch(state, index);
 }
 
 // --- Sidelining

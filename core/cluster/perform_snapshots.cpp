@@ -23,6 +23,7 @@ Vdi& add_child(State& state, std::uint64_t index, const Vdi& parent, const std::
   child.size = child.inherited = parent.size;
   child.copies = parent.copies;
   child.policy = parent.policy;
+  child.pool = parent.pool;
   child.min_copies = parent.min_copies;
   child.created_index = index;
   child.known_as = state.identity(index);
@@ -39,6 +40,7 @@ void hand_on_notes(State& state, std::uint64_t from, std::uint64_t to) {
     list.key() = to;
     state.grants.insert(std::move(list));
   }
+  if (auto limited = state.io_limits.extract(from)) state.io_limits[to] = limited.mapped();
   if (auto pin = state.pins.extract(from); !pin.empty()) state.pins[to] = pin.mapped();
   if (auto holders = state.holders.extract(from); !holders.empty()) {
     holders.key() = to;
@@ -63,6 +65,7 @@ Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag)
   next.vid = free_vid(state, vdi.name);
   next.created_index = index;
   next.owner_index = vdi.owner == 0 ? 0 : index;
+  if (SD_BUG(pool_lost_at_snapshot)) next.pool = default_pool;
   next.parent = vdi.vid;
   next.inherited = vdi.size;
   vdi.frozen = index;
@@ -105,12 +108,14 @@ Vdi& roll_back(State& state, std::uint64_t index, Vdi& vdi, const Vdi& snapshot)
   if (state.level >= heirs_level) {
     child.copies = wanted.copies;
     child.policy = wanted.policy;
+    child.pool = wanted.pool;
     child.min_copies = wanted.min_copies;
     if (vdi.lock.held() && vdi.lock.node == 0) set_lock(state, child, {0, 0, vdi.lock.attachment, index});
   }
   child.created_s = vdi.created_s;
   child.is_protected = vdi.is_protected;
   child.read_only = vdi.read_only;
+  child.charged = vdi.charged;
   state.barriers.erase(vdi.known_as);
   return child;
 }
@@ -133,14 +138,21 @@ Result perform(State& state, std::uint64_t, const SealVdi& seal) {
   return {};
 }
 
-Result perform(State& state, std::uint64_t index, const CloneVdi& clone) {
+Result perform(State& state, std::uint64_t index, const CloneVdi& clone, const Pool* pool) {
   Vdi* source = entry_of(state, clone.source);
   if (!source || (!source->is_disk() && !source->is_snapshot())) return {Status::not_found};
   if (!valid_name(clone.name)) return {Status::invalid};
   if (const Vdi* taken = state.find(clone.name)) return {Status::exists, taken->vid};
   if (state.list_of(*source) && state.grants.size() >= limits::max_disk_lists) return {Status::no_space};
   if (const Status status = freezable(state, *source, source->is_disk() ? 2 : 1); status != Status::ok) return {status};
-  return {Status::ok, add_clone(state, index, *source, clone.name).vid};
+  const auto stored = pool && pool->id != source->pool ? redundancy_for(state, 0, 0, pool->id) : *source;
+  if (!stored) return {stored.error()};
+  if (const Objection no = new_vdi_objection(state, clone.name, source->size, stored->pool)) return {no.status};
+  Vdi& made = add_clone(state, index, *source, clone.name);
+  made.pool = stored->pool;
+  made.copies = stored->copies;
+  made.policy = stored->policy;
+  return {Status::ok, made.vid};
 }
 
 Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {
@@ -150,6 +162,7 @@ Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {
   if (snapshot->name != vdi->name) return {Status::invalid};
   if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
   if (const Objection no = change_objection(state, *vdi, Change::roll_back)) return {no.status};
+  if (const Objection no = growth_objection(state, *vdi, snapshot->size)) return {no.status};
   return {Status::ok, roll_back(state, index, *vdi, *snapshot).vid};
 }
 
@@ -160,6 +173,7 @@ Result perform(State& state, std::uint64_t, const RenameVdi& rename) {
   if (rename.name == vdi->name) return {};
   if (const Vdi* taken = state.find(rename.name)) return {Status::exists, taken->vid};
   if (const Objection no = change_objection(state, *vdi, Change::rename)) return {no.status};
+  if (const Objection no = rename_quota_objection(state, *vdi, rename.name)) return {no.status};
   // Of a disk of that name which is gone.
   for (const Vid vid : snapshots_of(state, vdi->name))
     if (const Vdi* taken = state.find(rename.name + "@" + state.find(vid)->tag)) return {Status::exists, taken->vid};

@@ -1,57 +1,71 @@
 #include "core/cluster/placement.hpp"
 
 #include <algorithm>
+#include <utility>
+
+#include "core/cluster/domains.hpp"
 
 namespace sd::cluster {
 
+bool same_shares(const EpochRecord& a, const EpochRecord& b) {
+  return std::ranges::equal(a.members, b.members, [](const RingMember& x, const RingMember& y) {
+    return x.id == y.id && x.zone == y.zone && x.vnodes == y.vnodes;
+  });
+}
+
 void Placement::follow(const State& state) {
-  std::vector<Period> before = std::move(periods_);
-  periods_.clear();
-  periods_.reserve(state.epochs.size());
-  std::vector<RingNode> nodes;
+  pools_index_ = state.pools_index;
+  for (PoolId pool = 0; pool < max_pools; ++pool)
+    if (!of(pool).empty() || state.pools.contains(pool)) follow_pool(state, pool);
+}
+
+bool Placement::is_current(const State& state) const {
+  const PoolPlacement& any = of(default_pool);
+  return pools_index_ == state.pools_index && any.periods().size() == state.epochs.size() &&
+         (any.empty() || any.current().record.log_index == state.epochs.back().log_index);
+}
+
+void Placement::follow_pool(const State& state, PoolId pool) {
+  std::vector<Period>& periods = pools_[pool].periods_;
+  std::vector<Period> before = std::exchange(periods, {});
+  periods.reserve(state.epochs.size());
   auto old = before.begin();
-  for (const EpochRecord& record : state.epochs) {
-    // Both lists are in order. A snapshot may bring other epochs under the same numbers, and an operator's word changes
-    // past ones.
-    while (old != before.end() && old->record.epoch < record.epoch) ++old;
-    if (old != before.end() && old->record == record) {
-      periods_.push_back(std::move(*old++));
-      continue;
-    }
+  for (const EpochRecord& epoch : state.epochs) {
     Period period;
-    period.record = record;
-    period.all_up = std::ranges::all_of(record.members, &RingMember::up);
-    // Most epochs only say who is up; the shares, and so the ring, are those of the epoch before.
-    const auto same_share = [](const RingMember& a, const RingMember& b) {
-      return a.id == b.id && a.zone == b.zone && a.vnodes == b.vnodes;
-    };
-    if (!periods_.empty() && std::ranges::equal(periods_.back().record.members, record.members, same_share)) {
-      period.ring = periods_.back().ring;
-    } else {
-      nodes.clear();
-      for (const RingMember& m : record.members) nodes.push_back({m.id, m.zone, m.vnodes});
-      period.ring = Ring(nodes);
-    }
-    periods_.push_back(std::move(period));
+    period.record = pool_view(epoch, pool);
+    period.all_up = std::ranges::all_of(period.record.members, &RingMember::up);
+    // Both lists are in order. A snapshot may bring other epochs under the same numbers.
+    while (old != before.end() && old->record.epoch < epoch.epoch) ++old;
+    period.ring = old != before.end() && same_shares(old->record, period.record) ? old->ring : ring_for(period.record);
+    periods.push_back(std::move(period));
   }
 }
 
-const RingMember* Placement::Period::find(NodeId id) const {
+// Most epochs only say who is up, and so have the ring of the epoch before. Pools of the same nodes share one too.
+Ring Placement::ring_for(const EpochRecord& record) const {
+  for (const PoolPlacement& pool : pools_)
+    if (!pool.empty() && same_shares(pool.current().record, record)) return pool.current().ring;
+  std::vector<RingNode> nodes;
+  for (const RingMember& m : record.members) nodes.push_back({m.id, m.zone, m.vnodes});
+  return Ring(nodes);
+}
+
+const RingMember* PoolPlacement::Period::find(NodeId id) const {
   const auto at = std::ranges::lower_bound(record.members, id, {}, &RingMember::id);
   return at != record.members.end() && at->id == id ? &*at : nullptr;
 }
 
-Incarnation Placement::Period::incarnation(NodeId id) const {
+Incarnation PoolPlacement::Period::incarnation(NodeId id) const {
   const RingMember* m = find(id);
   return m ? m->incarnation : 0;
 }
 
-bool Placement::Period::given_up(NodeId id) const {
+bool PoolPlacement::Period::given_up(NodeId id) const {
   const RingMember* m = find(id);
   return m && m->given_up;
 }
 
-ActingSet Placement::Period::acting(Oid oid, std::size_t copies) const {
+ActingSet PoolPlacement::Period::acting(Oid oid, std::size_t copies) const {
   ActingSet members = ring.locate(oid, copies);
   if (!all_up)
     members.erase(std::remove_if(members.begin(), members.end(), [&](NodeId id) { return !find(id)->up; }),
@@ -59,7 +73,7 @@ ActingSet Placement::Period::acting(Oid oid, std::size_t copies) const {
   return members;
 }
 
-ActingSet Placement::holders(const State& state, Oid oid, std::size_t copies) const {
+ActingSet PoolPlacement::holders(const State& state, Oid oid, std::size_t copies) const {
   ActingSet holders;
   for (const Period& period : periods_)
     for (const NodeId id : period.ring.locate(oid, copies)) {

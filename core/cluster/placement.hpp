@@ -1,6 +1,7 @@
 // Who holds what, now and in every epoch that still matters: the rings of the cluster state, built once for each epoch.
 #pragma once
 #include <algorithm>
+#include <array>
 #include <vector>
 
 #include "core/cluster/state.hpp"
@@ -8,11 +9,14 @@
 
 namespace sd::cluster {
 
-class Placement {
+// Whether these two give the same ring.
+bool same_shares(const EpochRecord& a, const EpochRecord& b);
+
+class PoolPlacement {
  public:
   class Period {
    public:
-    EpochRecord record;
+    EpochRecord record;  // as the pool sees it: pool_view
     Ring ring;
     // The incarnation of a member in that epoch; 0: it was not part of it.
     Incarnation incarnation(NodeId id) const;
@@ -28,12 +32,6 @@ class Placement {
     const RingMember* find(NodeId id) const;
   };
 
-  Placement() = default;
-  explicit Placement(const State& state) { follow(state); }
-  // Makes it that of `state`, keeping what it has already: the cost is one ring for each epoch that is new and moved
-  // data.
-  void follow(const State& state);
-
   bool empty() const { return periods_.empty(); }
   // From the oldest epoch whose writes may not be everywhere yet to the current one, which is the last.
   const std::vector<Period>& periods() const { return periods_; }
@@ -46,11 +44,44 @@ class Placement {
   // The members that this node has measured as slow. Its reads avoid them; nothing else depends on this.
   const std::vector<NodeId>& slow() const { return slow_; }
   bool is_slow(NodeId id) const { return std::ranges::find(slow_, id) != slow_.end(); }
-  void set_slow(std::vector<NodeId> members) { slow_ = std::move(members); }
 
  private:
+  friend class Placement;
   std::vector<Period> periods_;
   std::vector<NodeId> slow_;
+};
+
+class Placement {
+ public:
+  using Period = PoolPlacement::Period;
+
+  Placement() = default;
+  explicit Placement(const State& state) { follow(state); }
+  // Makes it that of `state`, keeping what it has already: the cost is one ring for each epoch that is new and moved
+  // data.
+  void follow(const State& state);
+
+  // These references stay valid. A deleted pool has no members.
+  const PoolPlacement& of(PoolId pool) const { return pools_[pool]; }
+  const PoolPlacement& of(const State& state, Vid vid) const {
+    const Vdi* vdi = state.pools.size() > 1 ? state.find(vid) : nullptr;
+    return of(vdi ? vdi->pool : default_pool);
+  }
+  ActingSet acting(const Vdi& vdi, Oid oid) const { return of(vdi.pool).acting(oid, vdi.redundancy(oid).size()); }
+  // Whether it has followed the epochs and pools of `state`.
+  bool is_current(const State& state) const;
+
+  bool is_slow(NodeId id) const { return of(default_pool).is_slow(id); }
+  void set_slow(const std::vector<NodeId>& members) {
+    for (PoolPlacement& pool : pools_) pool.slow_ = members;
+  }
+
+ private:
+  void follow_pool(const State& state, PoolId pool);
+  Ring ring_for(const EpochRecord& record) const;
+
+  std::array<PoolPlacement, max_pools> pools_;
+  std::uint64_t pools_index_ = 0;
 };
 
 // Whose copy an owner reads while nothing fails: its own, or else that of the first member. 0 if there is none.

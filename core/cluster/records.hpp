@@ -1,15 +1,22 @@
 // What the cluster's state (state.hpp) and its commands (commands.hpp) are made of: members, epochs, disks.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "core/base/ids.hpp"
 #include "core/base/level.hpp"
 #include "core/base/limits.hpp"
+#include "core/base/node_labels.hpp"
 #include "core/base/redundancy.hpp"
 
 namespace sd::cluster {
+
+// See pools.hpp. The number of a deleted pool is used again.
+using PoolId = std::uint8_t;
+inline constexpr PoolId default_pool = 0;
+inline constexpr std::size_t max_pools = 64;
 
 // A member's record of being slow or flapping: see sidelining.hpp.
 struct Probation {
@@ -45,6 +52,9 @@ struct Member {
   Level newest = first_level;   // that the program can do which it ran last; encoded apart
   bool sidelined = false;       // up, but out of the write path: RingMember::up is false for it
   Probation probation = {};
+  NodeLabels labels = {};
+  // It joined with a class that the default pool did not have. This counts until that pool is given a class.
+  bool outside_default = false;
   bool takes_writes() const { return up && !sidelined; }
   bool has_share() const { return placed && !draining && vnodes > 0; }
   friend bool operator==(const Member&, const Member&) = default;
@@ -52,6 +62,7 @@ struct Member {
     f(m.id, m.incarnation, m.address, m.zone, m.vnodes, m.witness, m.up, m.placed, m.draining, m.left, m.has_keys,
       m.weighed);
     if (f.level >= sideline_level) f(m.sidelined, m.probation);
+    if (f.level >= pools_level) f(m.labels, m.outside_default);
   }
 };
 
@@ -66,15 +77,24 @@ struct RingMember {
   friend bool operator==(const RingMember&, const RingMember&) = default;
   static void fields(auto& m, auto& f) { f(m.id, m.incarnation, m.zone, m.vnodes, m.up, m.given_up); }
 };
+// For each member of an epoch, the number of its failure domain in one pool; 0: it is not in the pool.
+struct PoolLayout {
+  std::vector<std::uint16_t> domains;
+  friend bool operator==(const PoolLayout&, const PoolLayout&) = default;
+  static void fields(auto& l, auto& f) { f.list(l.domains, limits::max_members); }
+};
 struct EpochRecord {
   Epoch epoch = 0;
   std::uint64_t log_index = 0;  // of the command that began it
   // all that have a share of the data, ordered by id; those that are not up only keep their place
   std::vector<RingMember> members;
+  // The default pool has none while it consists of all members, by zone. See pool_view.
+  std::map<PoolId, PoolLayout> layouts = {};
   friend bool operator==(const EpochRecord&, const EpochRecord&) = default;
   static void fields(auto& e, auto& f) {
     f(e.epoch, e.log_index);
     f.list(e.members, limits::max_members);
+    if (f.level >= pools_level) f.map(e.layouts, max_pools);
   }
 };
 
@@ -156,6 +176,8 @@ struct Vdi {
   std::uint64_t created_s = 0;    // since 1970; of a snapshot, when it was taken; 0: unknown
   bool is_protected = false;      // from deletion
   bool read_only = false;         // a VDI in the trash, or the target of a mirror
+  PoolId pool = default_pool;     // of its own objects; fixed once it has had an owner
+  std::uint64_t charged = 0;      // bytes: see is_service_vdi
   bool takes_writes() const { return frozen == 0 && !read_only; }
   bool is_disk() const { return !deleting && predecessor == 0 && frozen == 0; }
   bool is_snapshot() const { return !deleting && frozen != 0 && !hidden; }
@@ -183,6 +205,7 @@ struct Vdi {
     if (f.level >= min_copies_level) f(v.min_copies);
     if (f.level >= owners_level) f(v.handed_over);
     if (f.level >= protection_level) f(v.created_s, v.is_protected, v.read_only);
+    if (f.level >= pools_level) f(v.pool, v.charged);
   }
 };
 

@@ -36,4 +36,16 @@ std::map<Vid, Redundancy> weak_vdis(const State& state) {
   return weak;
 }
 
+Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter, const Pool* pool) {
+  const Vdi& newest = vdi.successor != 0 ? state.vdis.at(vdi.successor) : vdi;
+  Vdi target;
+  target.pool = pool ? pool->id : newest.pool;
+  const Redundancy usual = target.pool == newest.pool ? requested_redundancy(newest)
+                                                      : default_redundancy(state, state.pools.at(target.pool));
+  const bool named = alter.copies != 0 || alter.policy != 0;
+  target.copies = named ? alter.copies : usual.size();
+  target.policy = named ? alter.policy : usual.policy();
+  return target;
+}
+
 }  // namespace sd::cluster

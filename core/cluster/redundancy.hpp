@@ -18,4 +18,10 @@ Redundancy effective_redundancy(const State& state, const Vdi& vdi);
 // All VDIs and snapshots whose effective redundancy is below the requested one. Visits each entry once.
 std::map<Vid, Redundancy> weak_vdis(const State& state);
 
+// An entry with nothing but the pool and redundancy that the command asks for. `pool` may be null.
+Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter, const Pool* pool);
+inline bool is_stored_alike(const Vdi& a, const Vdi& b) {
+  return a.pool == b.pool && requested_redundancy(a) == requested_redundancy(b);
+}
+
 }  // namespace sd::cluster

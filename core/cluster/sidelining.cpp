@@ -4,6 +4,7 @@
 #include <set>
 
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/domains.hpp"
 #include "core/cluster/min_copies.hpp"
 
 namespace sd::cluster {
@@ -32,8 +33,9 @@ class ZoneCount {
   std::set<std::uint32_t> all_, impaired_;
 };
 
-bool history_is_covered(const State& state, NodeId spared, const std::vector<Redundancy>& in_use) {
-  for (const EpochRecord& epoch : state.epochs) {
+bool history_is_covered(const State& state, PoolId pool, NodeId spared, const std::vector<Redundancy>& in_use) {
+  for (const EpochRecord& whole : state.epochs) {
+    const EpochRecord epoch = pool_view(whole, pool);
     const auto own = std::ranges::find(epoch.members, spared, &RingMember::id);
     if (own == epoch.members.end() || !own->up) continue;
     ZoneCount zones;
@@ -46,25 +48,32 @@ bool history_is_covered(const State& state, NodeId spared, const std::vector<Red
 }
 
 // `losses`: how many more failures new writes must survive.
-bool can_do_without(const State& state, const Member& member, std::uint8_t losses) {
-  if (!state.formatted || member.vnodes == 0) return false;
-  if (SD_BUG(sideline_last_copy)) return true;
+bool pool_can_do_without(const State& state, const Pool& pool, const Member& member, std::uint8_t losses) {
+  const bool uses_it = is_in_pool(pool, member);  // if not, it may have in an earlier epoch
   ZoneCount zones;
+  DomainNumbers number;
   for (const auto& [id, stored] : state.members) {
     const Member& each = id == member.id ? member : stored;
-    if (each.has_share()) zones.add(each.zone, id != member.id && each.takes_writes());
+    if (const auto domain = number(domain_of(pool, each)); domain != 0 && each.has_share())
+      zones.add(domain, id != member.id && each.takes_writes());
   }
-  if (zones.intact() <= losses) return false;
+  if (uses_it && zones.intact() <= losses) return false;
   std::vector<Redundancy> in_use;
   for (const auto& [vid, vdi] : state.vdis) {
-    if (vdi.deleting) continue;
+    if (vdi.deleting || vdi.pool != pool.id) continue;
     const Redundancy redundancy = redundancy_of(vdi.copies, vdi.policy);
     const std::size_t needed = min_replicas(redundancy, std::max(spare_replicas(state, vdi), losses));
-    if (zones.copies_left(redundancy) < needed) return false;
-    if (!member.placed && zones.all() < redundancy.size()) return false;
+    if (uses_it && zones.copies_left(redundancy) < needed) return false;
+    if (uses_it && !member.placed && zones.all() < redundancy.size()) return false;
     if (std::ranges::find(in_use, redundancy) == in_use.end()) in_use.push_back(redundancy);
   }
-  return SD_BUG(sideline_over_history) || history_is_covered(state, member.id, in_use);
+  return SD_BUG(sideline_over_history) || history_is_covered(state, pool.id, member.id, in_use);
+}
+
+bool can_do_without(const State& state, const Member& member, std::uint8_t losses) {
+  if (!state.formatted || member.vnodes == 0) return false;
+  const auto spares_it = [&](const auto& each) { return pool_can_do_without(state, each.second, member, losses); };
+  return SD_BUG(sideline_last_copy) || std::ranges::all_of(state.pools, spares_it);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include "core/base/assert.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/domains.hpp"
 #include "core/cluster/perform.hpp"
 
 namespace sd::cluster {
@@ -105,20 +106,25 @@ std::vector<NodeId> State::missing() const {
   const auto fatal_losses = [](std::uint8_t code, std::uint8_t number) {
     return code == 0 ? std::size_t{number} : Redundancy::of_policy(code).parity + std::size_t{1};
   };
-  std::size_t fatal = fatal_losses(policy, copies);
-  for (const auto& [vid, vdi] : vdis)
-    if (!vdi.deleting) fatal = std::min(fatal, fatal_losses(vdi.policy, vdi.copies));
-  std::set<NodeId> missing;
-  for (std::size_t i = 0; i + 1 < epochs.size(); ++i) {
-    std::set<std::uint32_t> zones, lost;
-    for (const RingMember& m : epochs[i].members) {
-      zones.insert(m.zone);
-      if (!m.given_up && !(m.up && is_up(m.id, m.incarnation))) lost.insert(m.zone);
-    }
-    if (lost.empty() || lost.size() < std::min(fatal, zones.size())) continue;
-    for (const RingMember& m : epochs[i].members)
-      if (const Member* now = member(m.id); m.up && !m.given_up && (!now || !now->up)) missing.insert(m.id);
+  std::map<PoolId, std::size_t> fatal_by_pool{{default_pool, fatal_losses(policy, copies)}};
+  for (const auto& [vid, vdi] : vdis) {
+    if (vdi.deleting) continue;
+    std::size_t& fatal = fatal_by_pool.try_emplace(vdi.pool, SIZE_MAX).first->second;
+    fatal = std::min(fatal, fatal_losses(vdi.policy, vdi.copies));
   }
+  std::set<NodeId> missing;
+  for (const auto& [pool, fatal] : fatal_by_pool)
+    for (std::size_t i = 0; i + 1 < epochs.size(); ++i) {
+      const EpochRecord epoch = pool_view(epochs[i], pool);
+      std::set<std::uint32_t> zones, lost;
+      for (const RingMember& m : epoch.members) {
+        zones.insert(m.zone);
+        if (!m.given_up && !(m.up && is_up(m.id, m.incarnation))) lost.insert(m.zone);
+      }
+      if (lost.empty() || lost.size() < std::min(fatal, zones.size())) continue;
+      for (const RingMember& m : epoch.members)
+        if (const Member* now = member(m.id); m.up && !m.given_up && (!now || !now->up)) missing.insert(m.id);
+    }
   return {missing.begin(), missing.end()};
 }
 

@@ -61,6 +61,10 @@ class State {
   std::map<std::string, Schedule> schedules;
   Trash trash;
   Mirrors mirrors;
+  // From pools_level on:
+  std::map<PoolId, Pool> pools{{default_pool, Pool{}}};
+  std::uint64_t pools_index = 0;                // log index of the last change to them
+  std::map<std::uint64_t, IoLimits> io_limits;  // by Vdi::known_as
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
@@ -152,6 +156,11 @@ class State {
       f.values(s.groups, max_groups, &Group::name);
       f.map(s.barriers, limits::max_vdis);
       f.values(s.schedules, max_schedules, &Schedule::name);
+    }
+    if (f.level >= pools_level) {
+      f.values(s.pools, max_pools, &Pool::id);
+      f(s.pools_index);
+      f.map(s.io_limits, limits::max_vdis);
     }
     if (f.level >= next_level) f(s.level_since);
   }

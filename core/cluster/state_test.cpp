@@ -220,7 +220,7 @@ TEST_F(ClusterState, HistoryIsKeptUntilTheEpochIsClean) {
   run(Remove{3, 1, false});
   run(Join{node(3, 2), 1});
   EXPECT_EQ(state.epochs.size(), 3u);
-  EXPECT_EQ(Placement(state).periods().size(), 3u);
+  EXPECT_EQ(Placement(state).of(default_pool).periods().size(), 3u);
   EXPECT_EQ(run(MarkClean{state.epoch() - 1}).status, Status::stale);
   EXPECT_EQ(run(MarkClean{state.epoch()}).status, Status::ok);
   EXPECT_EQ(state.epochs.size(), 1u);

@@ -65,6 +65,8 @@ TrashItem& copy_to_trash(State& state, std::uint64_t index, const std::string& n
   const Vdi& original = entry_named(state, name);
   copy.read_only = true;
   copy.created_s = original.created_s;
+  copy.charged = original.charged;
+  if (state.io_limits.contains(original.known_as)) state.io_limits[copy.known_as] = io_limits_of(state, original);
   std::map<AttributeName, AttributeValue> attributes;
   for (const auto& [attribute, value] : attribute_range(state, original.known_as))
     attributes[{copy.known_as, attribute.key}] = value;
@@ -138,7 +140,8 @@ Objection objection(const State& state, const RestoreFromTrash& restore) {
   if (!no && !snapshots_of(state, restore.name.text).empty())
     no = {Status::exists, "snapshots of another VDI named " + in_quotes(restore.name.text) + " exist"};
   if (no.status == Status::exists) no.text += "; choose another name with --as";
-  return no;
+  const Vdi& vdi = *state.find(state.trash.items.at(restore.id).vdi_name());
+  return no ? no : rename_quota_objection(state, vdi, restore.name.text);
 }
 
 Result perform(State& state, std::uint64_t, const RestoreFromTrash& restore) {

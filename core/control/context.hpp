@@ -28,6 +28,7 @@ struct Options {
   Time heartbeat = 0, election_timeout_min = 0, election_timeout_max = 0;
   std::size_t snapshot_threshold = 0;
   Levels levels;
+  LabelOptions labels;
 };
 
 enum class Stage : std::uint8_t {

@@ -161,6 +161,7 @@ void ControlPlane::tick(Time now) {
   joining_.ask_to_leave(now);
   leader_.lead(now);
   ticker_.tick(now);
+  labeller_.tick(now);
   send_proposals(now);
 }
 

@@ -13,6 +13,7 @@
 #include "core/base/random.hpp"
 #include "core/control/context.hpp"
 #include "core/control/joining.hpp"
+#include "core/control/labeller.hpp"
 #include "core/control/leader.hpp"
 #include "core/control/lease.hpp"
 #include "core/control/proposals.hpp"
@@ -114,6 +115,7 @@ class ControlPlane {
   Leader leader_{context_};
   Joining joining_{context_};
   Ticker ticker_{context_};
+  Labeller labeller_{context_};
   Proposals proposals_;
   Lease lease_{context_.options.lease};
   std::uint64_t clean_ = 0;  // log index as of which all own disks were redundant

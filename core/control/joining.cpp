@@ -24,7 +24,9 @@ peer::JoinRequest Joining::request() const {
           context_.raft->durable_index(),
           context_.identity.shown(),
           o.has_keys,
-          o.levels.newest};
+          o.levels.newest,
+          true,
+          o.labels};
 }
 
 std::optional<peer::JoinRequest> Joining::ask(Time now) {

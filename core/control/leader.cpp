@@ -5,6 +5,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/cluster/domains.hpp"
 #include "core/control/lease.hpp"
 #include "core/peer/introduction.hpp"
 
@@ -149,7 +150,6 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
     return;
   // What it has acknowledged to this leader, in whatever incarnation, is gone from its disk: the log tells it so.
   if (request.durable < raft.match(request.id) && !SD_BUG(accept_lost_log)) return;
-  if (!leadership_->may_let_in(now, request.id)) return;
   cluster::Member member;
   member.id = request.id;
   member.incarnation = request.incarnation;
@@ -159,6 +159,11 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   member.witness = request.witness;
   member.has_keys = request.has_keys;
   member.newest = request.newest;
+  // A new node sees the objection in its own copy of the state: see Labeller.
+  const bool with_labels = !known && state.level >= pools_level;
+  if (with_labels && (!request.has_labels || labels_objection(state, member, request.labels))) return;
+  if (!leadership_->may_let_in(now, request.id)) return;
+  if (with_labels) return context_.propose(now, cluster::JoinWithLabels{member, request.labels});
   context_.propose(now, cluster::Join{member, known ? known->incarnation : 0});
 }
 
@@ -293,6 +298,8 @@ void Leader::manage_voters(Time now) {
   for (const NodeId node : config.voters) candidates.push_back(candidate(now, node, true));
   for (const NodeId node : config.learners) candidates.push_back(candidate(now, node, false));
   std::ranges::sort(candidates, {}, &cluster::VoterCandidate::id);
+  if (auto domains = cluster::voter_domains(context_.state); !domains.empty())
+    for (cluster::VoterCandidate& each : candidates) each.zone = domains[each.id];
   const auto change = cluster::next_voter_change(candidates);
   if (!change) return;
   raft::Config next = config;

@@ -306,7 +306,7 @@ void Gateway::ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffect
 
 // The first node on the ring that takes part in writes. This spreads VDIs over the storing nodes.
 bool Gateway::is_adopter(Vid vid) const {
-  return cluster::first_reader(placement_.acting(Oid::inode(vid), limits::max_copies), 0) == self_;
+  return cluster::first_reader(placement_.of(state_, vid).acting(Oid::inode(vid), limits::max_copies), 0) == self_;
 }
 
 void Gateway::flush_for(Time now, Errand errand, GatewayEffects& out) {

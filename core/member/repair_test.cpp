@@ -83,7 +83,7 @@ class Members {
       state_.epochs.back().members.push_back({id, 1, static_cast<std::uint32_t>(id), 8, true});
     state_.vdis.at(1).copies = static_cast<std::uint8_t>(members_.size());
     placement_.follow(state_);
-    return placement_.acting(oid, members_.size());
+    return placement_.of(cluster::default_pool).acting(oid, members_.size());
   }
   Time now() const { return now_; }
 

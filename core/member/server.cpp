@@ -47,7 +47,8 @@ std::uint32_t blocks_of(const cluster::State& state, ObjectKey key) {
 bool changes(const Request& request) { return request.op == Request::Op::write || request.op == Request::Op::zero; }
 
 bool is_read_elsewhere(const Context& context, NodeId owner, Oid oid) {
-  return cluster::first_reader(context.placement.acting(oid, context.redundancy(oid).size()), owner) != context.self;
+  const cluster::PoolPlacement& placement = context.placement.of(context.state, oid.vid());
+  return cluster::first_reader(placement.acting(oid, context.redundancy(oid).size()), owner) != context.self;
 }
 
 // After the loss of a disk, what is here may be what a move left behind.

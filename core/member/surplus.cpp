@@ -14,7 +14,7 @@ bool is_surplus(const Context& context, Oid oid) {
   const cluster::Vdi* vdi = context.state.find(oid.vid());
   if (!oid.is_data() || !vdi || vdi->deleting || vdi->owner == 0) return false;
   const std::size_t copies = vdi->redundancy(oid).size();
-  const ActingSet acting = context.placement.acting(oid, copies);
+  const ActingSet acting = context.placement.acting(*vdi, oid);
   return acting.size() == copies && std::ranges::find(acting, context.self) == acting.end() && context.store.holds(oid);
 }
 

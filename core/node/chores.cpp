@@ -43,7 +43,7 @@ void Chores::scrub(Time now) {
   const auto stored = [&] { return node_.store.objects(); };
   const auto oid = scrub_.next(now, stored, wanted, node_.replica.stats().scanned_bytes);
   if (!oid) return;
-  peer::ObjectRequest request = whole_repair(state, node_.placement, node_.self, *oid);
+  peer::ObjectRequest request = whole_repair(state, node_.placement.of(state, oid->vid()), node_.self, *oid);
   request.asker = peer::Asker::scrub;
   node_.replica.on_request(now, node_.self, std::move(request), true, node_.replica_fx);
 }

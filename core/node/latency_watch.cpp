@@ -1,6 +1,7 @@
 #include "core/node/latency_watch.hpp"
 
 #include <algorithm>
+#include <map>
 
 #include "core/base/sim_bug.hpp"
 
@@ -138,10 +139,15 @@ void LatencyWatch::on_reply(Time now, NodeId from, const peer::ObjectReply& repl
     }
 }
 
+bool LatencyWatch::are_alike(NodeId a, NodeId b) const {
+  const auto first = records_.find(a), second = records_.find(b);
+  return first == records_.end() || second == records_.end() || first->second.node_class == second->second.node_class;
+}
+
 // What another remote replica would take for a request of this size; never if none was sampled lately.
 Time LatencyWatch::recent_latency(Time now, Kind kind, const Target& like) const {
   const auto other = records_.find(recent_[kind][recent_[kind][0] == like.id ? 1 : 0]);
-  if (other == records_.end()) return never;
+  if (other == records_.end() || !are_alike(other->first, like.id)) return never;
   const Tally& tally = other->second.tallies[kind];
   if (tally.mean_bytes == 0 || now - tally.sampled_at > latency_rules::fresh_windows * window_) return never;
   return tally.mean_latency * std::max<Time>(1, like.bytes / tally.mean_bytes);
@@ -152,12 +158,15 @@ void LatencyWatch::judge(Time now, Kind kind, const Sample& sample) {
   const auto targets = std::span(sample.targets).first(sample.count);
   const auto latency_of = [&](const Target& target) { return std::min(target.latency, now - sample.sent); };
   Time local = never, fastest_remote = never;
+  std::size_t like_this_node = 0;
   for (const Target& target : targets) {
+    if (!are_alike(target.id, self_)) continue;
+    ++like_this_node;
     Time& fastest = target.id == self_ ? local : fastest_remote;
     fastest = std::min(fastest, latency_of(target));
   }
   const bool light_load = remote_bytes_[0] + remote_bytes_[1] < light_load_bytes;
-  if (kind == writes && local != never && targets.size() > 2)
+  if (kind == writes && local != never && like_this_node > 2)
     all_remote_.add(fastest_remote, local, light_load ? floor_under_light_load : floor_against_local);
 
   for (const Target& target : targets) {
@@ -167,7 +176,8 @@ void LatencyWatch::judge(Time now, Kind kind, const Sample& sample) {
     std::array<Time, peer::max_helpers> others;
     std::size_t count = 0;
     for (const Target& other : targets)
-      if (other.id != target.id && other.id != self_ && other.bytes >= target.bytes / 2)
+      if (other.id != target.id && other.id != self_ && other.bytes >= target.bytes / 2 &&
+          are_alike(other.id, target.id))
         others[count++] = latency_of(other);
     Time floor = floors[kind] * (now < record->second.copying_until ? floor_factor_while_copying : 1);
     Time reference = never;
@@ -178,7 +188,7 @@ void LatencyWatch::judge(Time now, Kind kind, const Sample& sample) {
     } else {
       reference = recent_latency(now, kind, target);
     }
-    if (reference == never && targets.size() == 2 && target.id != self_ && kind != reads) {
+    if (reference == never && targets.size() == 2 && like_this_node == 2 && target.id != self_ && kind != reads) {
       reference = local;
       floor = std::max(floor, floor_against_local);
     }
@@ -199,8 +209,10 @@ void LatencyWatch::follow(Time now, const cluster::State& state, bool serving) {
   };
   for (auto at = records_.begin(); at != records_.end();)
     at = watched(state.member(at->first)) ? at + 1 : records_.erase(at);
+  std::map<std::string_view, std::size_t> classes;
   for (const auto& [id, member] : state.members) {
     if (!watched(&member)) continue;
+    records_[id].node_class = classes.try_emplace(member.labels.node_class, classes.size()).first->second;
     Time& until = records_[id].copying_until;
     if (latency_rules::catches_up(state, member)) until = std::max(until, now + 2 * window_);
   }

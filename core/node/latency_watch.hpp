@@ -71,11 +71,14 @@ class LatencyWatch {
   };
   struct Record {
     std::array<Tally, kinds> tallies;
-    Time copying_until = 0;  // recovery loads it, so more latency is expected
+    Time copying_until = 0;      // recovery loads it, so more latency is expected
+    std::size_t node_class = 0;  // a number for its class
   };
 
   static Kind kind_of(const peer::ObjectRequest& request);
   void sample(Time now, Kind kind, Requests request);
+  // Only nodes of one class are compared.
+  bool are_alike(NodeId a, NodeId b) const;
   void judge(Time now, Kind kind, const Sample& sample);
   Time recent_latency(Time now, Kind kind, const Target& like) const;
   void follow(Time now, const cluster::State& state, bool serving);

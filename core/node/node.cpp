@@ -18,6 +18,7 @@ control::Options control_options(const NodeOptions& options) {
   c.seeds = options.seeds;
   c.local_only = options.local_only;
   c.zone = options.zone;
+  c.labels = options.labels;
   c.vnodes = options.vnodes;
   c.witness = options.witness;
   c.has_keys = options.security.has_keys;

@@ -30,6 +30,7 @@
 #include "core/base/dial_result.hpp"
 #include "core/base/ids.hpp"
 #include "core/base/level.hpp"
+#include "core/base/node_labels.hpp"
 #include "core/base/stream_handler.hpp"
 #include "core/base/time.hpp"
 #include "core/client/drive_setup.hpp"
@@ -119,6 +120,7 @@ struct NodeOptions {
   std::vector<Endpoint> seeds;
   bool local_only = false;  // --cluster-driver local: a cluster of this node alone
   std::uint32_t zone = 0;
+  LabelOptions labels = {};
   std::uint16_t vnodes = 128;             // 0: gateway only
   bool vnodes_by_size = false;            // they were reckoned by vnodes_for, and are again when a client says Reweight
   bool witness = false;                   // votes and does nothing else; vnodes is 0

@@ -122,7 +122,6 @@ struct Node::Impl final : Peers::Sink {
   // What the cluster state said when it was last acted on.
   struct Seen {
     Epoch epoch = 0;
-    std::uint64_t epoch_index = 0;
     bool secure = false;
     Level level = first_level;
   };

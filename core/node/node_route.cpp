@@ -64,14 +64,12 @@ void Node::Impl::take_control_effects(Time now, Effects& fx) {
 
 void Node::Impl::state_changed(Time now, Effects& fx) {
   const cluster::State& state = control.state();
-  const std::uint64_t index = state.epochs.empty() ? 0 : state.epochs.back().log_index;
-  if (index != seen.epoch_index || placement.periods().size() != state.epochs.size()) {
-    seen.epoch_index = index;
+  if (!placement.is_current(state)) {
     placement.follow(state);
     if (state.epoch() != seen.epoch) {
       seen.epoch = state.epoch();
       std::string text = "epoch " + std::to_string(seen.epoch) + ":";
-      for (const auto& m : placement.current().record.members)
+      for (const auto& m : state.epochs.back().members)
         text += " " + to_string(state.member(m.id)->address) +
                 (m.up                            ? ""
                  : state.member(m.id)->sidelined ? " (sidelined)"

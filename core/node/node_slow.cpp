@@ -62,7 +62,7 @@ void Node::Impl::watch_replicas(Time now, Effects& fx) {
     if (each.delays_writes && state.may_sideline() && !sidelined() && cluster::can_spare(state, member))
       control.propose_untracked(now, cluster::Sideline{each.id, state.epoch(), identity.id()});
   }
-  if (!SD_BUG(read_from_slow)) placement.set_slow(std::move(slow));
+  if (!SD_BUG(read_from_slow)) placement.set_slow(slow);
   evacuate_if_stalled(now, fx);
 }
 

@@ -69,6 +69,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.nbd_port = options.nbd_port;
   s.nbd_host = options.nbd_host;
   s.levels = options.levels;
+  s.labels = options.labels;
   s.exposed = (options.security.exposed || options.security.has_keys) && fronts.takes_plain();
   s.key_findings = key_findings;
   if (!control.opened()) return s;

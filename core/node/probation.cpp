@@ -102,6 +102,10 @@ void Probations::begin_round(Time now, NodeId self, NodeId member, Case& seen) {
   std::vector<NodeId> controls;
   for (const auto& [id, other] : state_.members)
     if (id != self && other.takes_writes() && other.has_share()) controls.push_back(id);
+  const auto unlike = [&](NodeId id) {
+    return state_.member(id)->labels.node_class != state_.member(member)->labels.node_class;
+  };
+  if (!std::ranges::all_of(controls, unlike)) std::erase_if(controls, unlike);
   // The payload doubles with each good round, so that a narrow link fails before the trial crowds out its heartbeats.
   const std::size_t size = std::min(std::size_t{limits::block_size} << seen.score, peer::max_trial_bytes);
   Random random(now + ++rounds_);

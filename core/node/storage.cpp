@@ -1,4 +1,5 @@
 #include "core/node/storage.hpp"
+#include "core/cluster/domains.hpp"
 
 #include <algorithm>
 #include <set>
@@ -204,14 +205,20 @@ bool Storage::can_do_without_a_disk(bool log_applied) const {
   if (has_only_copies()) return false;
   if (const cluster::Member* self = state_.member(identity_.id()); self && self->sidelined) return true;
   if (state_.epochs.size() != 1) return false;
-  std::set<std::uint32_t> zones;
-  for (const cluster::RingMember& member : state_.epochs.front().members) {
-    if (!member.up) return false;
-    zones.insert(member.zone);
+  std::map<cluster::PoolId, std::set<std::uint32_t>> zones;  // of this node's pools
+  for (const auto& [id, pool] : state_.pools) {
+    const cluster::EpochRecord epoch = cluster::pool_view(state_.epochs.front(), id);
+    if (std::ranges::count(epoch.members, identity_.id(), &cluster::RingMember::id) == 0) continue;
+    for (const cluster::RingMember& member : epoch.members) {
+      if (!member.up) return false;
+      zones[id].insert(member.zone);
+    }
   }
   // An epoch is clean also when there are too few zones for all copies.
   return std::ranges::all_of(state_.vdis, [&](const auto& entry) {
-    return entry.second.deleting || zones.size() > entry.second.redundancy(Oid::data(entry.first, 0)).data;
+    const cluster::Vdi& vdi = entry.second;
+    return vdi.deleting || !zones.contains(vdi.pool) ||
+           zones[vdi.pool].size() > vdi.redundancy(Oid::data(vdi.vid, 0)).data;
   });
 }
 

@@ -19,16 +19,12 @@ using cluster::RingMember;
 // Which nodes an object has, and which of them can be relied on, over all epochs since the last clean one.
 class Replicas {
  public:
-  Replicas(const cluster::Placement& placement, const SpaceUsage& request)
+  Replicas(const cluster::PoolPlacement& placement, const SpaceUsage& request)
       : absent_(request.absent.begin(), request.absent.end()), unreliable_(absent_) {
     unreliable_.insert(request.incomplete.begin(), request.incomplete.end());
-    const auto same_share = [](const RingMember& a, const RingMember& b) {
-      return a.id == b.id && a.zone == b.zone && a.vnodes == b.vnodes;
-    };
     const cluster::EpochRecord* before = nullptr;
     for (const auto& period : placement.periods()) {
-      if (!before || !std::ranges::equal(before->members, period.record.members, same_share))
-        rings_.push_back(&period.ring);
+      if (!before || !same_shares(*before, period.record)) rings_.push_back(&period.ring);
       note_loss(period.record, before == nullptr);
       for (const RingMember& member : period.record.members)
         if (!member.up) missed_writes_.insert(member.id);
@@ -109,8 +105,9 @@ std::map<Oid, Oid> ranges_of(const cluster::State& state, const SpaceUsage& requ
 class PageWriter {
  public:
   PageWriter(const UsageHost& node, const SpaceUsage& request, UsagePage& page)
-      : node_(node), per_object_(request.per_object), replicas_(node.placement, request), page_(page) {
-    page.loss = replicas_.loss();
+      : node_(node), per_object_(request.per_object), page_(page) {
+    for (cluster::PoolId pool = 0; pool <= node.state.pools.rbegin()->first; ++pool)
+      page.losses.push_back(replicas_.emplace_back(node.placement.of(pool), request).loss());
   }
 
   void add(const AllocatedObject& object) {
@@ -126,7 +123,7 @@ class PageWriter {
     if (!vdi_ || vdi_->deleting) return;
 
     const Redundancy redundancy = vdi_->redundancy(oid);
-    const Replicas::Of replicas = replicas_.of(oid, redundancy, node_.self);
+    const Replicas::Of replicas = replicas_[vdi_->pool].of(oid, redundancy, node_.self);
     if (replicas.first == node_.self) entry.metadata_away += metadata * replicas.away;
     if (!oid.is_data() || !replicas.mine || !is_visible(oid.index())) return;
 
@@ -142,7 +139,7 @@ class PageWriter {
       return;
     }
     page_.objects.push_back({oid.value, entry.vid, object.allocation.blocks, object.allocation.full_runs,
-                             redundancy.policy(), object.key.strip, replicas.away, current});
+                             redundancy.policy(), object.key.strip, replicas.away, current, vdi_->pool});
   }
 
  private:
@@ -150,7 +147,8 @@ class PageWriter {
     vid_ = vid;
     vdi_ = node_.state.find(vid);
     predecessor_ = vdi_ ? node_.state.find(vdi_->predecessor) : nullptr;
-    page_.entries.push_back({predecessor_ ? predecessor_->vid : vid});
+    page_.entries.push_back(
+        {.vid = predecessor_ ? predecessor_->vid : vid, .pool = vdi_ ? vdi_->pool : cluster::default_pool});
   }
 
   // During a conversion an object may exist in both redundancies. The one that guests read counts.
@@ -161,7 +159,7 @@ class PageWriter {
 
   const UsageHost& node_;
   const bool per_object_;
-  const Replicas replicas_;
+  std::vector<Replicas> replicas_;  // by pool id
   UsagePage& page_;
   Vid vid_ = 0;
   const cluster::Vdi* vdi_ = nullptr;

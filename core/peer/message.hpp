@@ -30,6 +30,7 @@
 #include "core/base/ids.hpp"
 #include "core/base/level.hpp"
 #include "core/base/limits.hpp"
+#include "core/base/node_labels.hpp"
 #include "core/base/payload.hpp"
 #include "core/base/recent_writes.hpp"
 #include "core/base/redundancy.hpp"
@@ -89,11 +90,14 @@ struct JoinRequest {
   std::vector<Incarnation> earlier;  // as in Hello
   bool has_keys = false;             // see cluster::Member
   Level newest = first_level;        // likewise
+  bool has_labels = false;           // false if the sender did not know yet that the cluster is at pools_level
+  LabelOptions labels = {};
 
   static void fields(auto& m, auto& f) {
     f(m.id, m.incarnation, m.address, m.zone, m.vnodes, m.witness, m.relayed, m.durable);
     f.list(m.earlier, max_earlier_incarnations);
     f(m.has_keys);
+    if (f.level >= pools_level) f(m.has_labels, m.labels);
     f.last(m.newest, first_level);
   }
 };

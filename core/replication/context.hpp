@@ -134,7 +134,7 @@ struct Context {
         vid(disk),
         pool(buffers),
         state(s),
-        placement(p),
+        placement(p.of(s, disk)),
         limits(bounds),
         owner(o),
         zero_block(buffers.zeros(64u << 10)) {}
@@ -188,7 +188,7 @@ struct Context {
   Vid vid;
   BufferPool& pool;
   const cluster::State& state;
-  const cluster::Placement& placement;
+  const cluster::PoolPlacement& placement;
   const Limits limits;
   OpOwner& owner;
   std::uint64_t generation = 0;

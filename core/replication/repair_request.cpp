@@ -4,7 +4,7 @@
 
 namespace sd {
 
-peer::ObjectRequest whole_repair(const cluster::State& state, const cluster::Placement& placement, NodeId member,
+peer::ObjectRequest whole_repair(const cluster::State& state, const cluster::PoolPlacement& placement, NodeId member,
                                  Oid oid) {
   peer::ObjectRequest request;
   request.op = peer::ObjectRequest::Op::repair;

@@ -8,7 +8,7 @@ namespace sd {
 
 // In the disk's present generation, with all others as helpers that may have good blocks of the object, however old
 // their copy. The disk must exist.
-peer::ObjectRequest whole_repair(const cluster::State& state, const cluster::Placement& placement, NodeId member,
+peer::ObjectRequest whole_repair(const cluster::State& state, const cluster::PoolPlacement& placement, NodeId member,
                                  Oid oid);
 
 }  // namespace sd

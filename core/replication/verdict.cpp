@@ -252,7 +252,7 @@ std::vector<std::uint8_t> assign_strips(const Question& q, Version winner) {
   return strips;
 }
 
-std::vector<Period> periods_of(const cluster::State& state, const cluster::Placement& placement, Oid oid,
+std::vector<Period> periods_of(const cluster::State& state, const cluster::PoolPlacement& placement, Oid oid,
                                std::size_t copies) {
   std::vector<Period> periods;
   periods.reserve(placement.periods().size());

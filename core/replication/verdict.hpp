@@ -41,7 +41,7 @@ struct Period {
 };
 
 // From the oldest such epoch to the current one.
-std::vector<Period> periods_of(const cluster::State& state, const cluster::Placement& placement, Oid oid,
+std::vector<Period> periods_of(const cluster::State& state, const cluster::PoolPlacement& placement, Oid oid,
                                std::size_t copies);
 
 // What one member said of its copy. Every member answers once.

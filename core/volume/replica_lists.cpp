@@ -11,14 +11,15 @@ namespace sd::volume_detail {
 
 // --- Fetching
 
-// Every replica that peering could ask; and nodes that are being drained, which may hold misplaced copies.
+// Every replica that peering could ask; and storage nodes that are off the ring, because they are being drained or
+// may have left the pool. These may hold misplaced copies.
 ActingSet ReplicaLists::nodes_to_ask() const {
   std::set<NodeId> nodes;
   for (const auto& period : context_.placement.periods())
     for (const cluster::RingMember& member : period.record.members)
       if (member.up && context_.takes_writes(member.id)) nodes.insert(member.id);
   for (const auto& [id, member] : context_.state.members)
-    if (member.draining && member.vnodes > 0 && context_.takes_writes(id)) nodes.insert(id);
+    if (member.vnodes > 0 && context_.takes_writes(id)) nodes.insert(id);
   return {nodes.begin(), nodes.end()};
 }
 
@@ -70,15 +71,11 @@ void ReplicaLists::on_reply(NodeId from, const peer::ObjectReply& reply) {
 void ReplicaLists::on_range_complete() {
   const auto& periods = context_.placement.periods();
   const std::uint64_t created = context_.state.find(context_.vid)->created_index;
-  const auto same_share = [](const cluster::RingMember& a, const cluster::RingMember& b) {
-    return a.id == b.id && a.zone == b.zone && a.vnodes == b.vnodes;
-  };
   replicas_.clear();
   rings_.clear();
   exhaustive_[false] = exhaustive_[true] = true;
   for (std::size_t i = 0; i < periods.size(); ++i) {
-    if (i == 0 || !std::ranges::equal(periods[i - 1].record.members, periods[i].record.members, same_share))
-      rings_.push_back(periods[i].ring);
+    if (i == 0 || !same_shares(periods[i - 1].record, periods[i].record)) rings_.push_back(periods[i].ring);
     if (i + 1 == periods.size() || periods[i + 1].record.log_index <= created || SD_BUG(scan_without_coverage))
       continue;
     for (const bool late : {false, true})

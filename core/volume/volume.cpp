@@ -51,7 +51,7 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
   context_.spare_replicas = cluster::spare_replicas(state, *vdi);
   power_.begin();
   // An earlier owner's writes may not have been flushed anywhere.
-  for (const auto& period : placement.periods())
+  for (const auto& period : context_.placement.periods())
     for (const auto& m : period.record.members) add_sorted(context_.dirty, m.id);
 }
 
