@@ -62,7 +62,7 @@ void Checkers::check_sidelined(const cluster::State& state) {
     for (std::uint32_t index = 0; !vdi.deleting && index < std::min<std::uint64_t>(vdi.objects(), 64); ++index) {
       const Oid oid = Oid::data(vid, index);
       const Redundancy wanted = vdi.redundancy(oid);
-      const std::size_t left = placement.acting(oid, wanted.size()).size();
+      const std::size_t left = placement.acting(vdi, oid).size();
       if (left < wanted.data || (taken_out && left == wanted.data && left < wanted.size()))
         return world_.fail(Violation::Class::safety,
                            "a node is sidelined although object " + to_string(oid) + " is not redundant without it");

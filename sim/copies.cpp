@@ -268,8 +268,7 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
     if (oid.is_data()) {
       bool known = false;
       for (const NodeId member :
-           placement.acting(Oid::index_object(oid.vid(), oid.index() / limits::index_entries_per_object),
-                            vdi->redundancy(Oid::inode(oid.vid())).size())) {
+           placement.acting(*vdi, Oid::index_object(oid.vid(), oid.index() / limits::index_entries_per_object))) {
         const auto i = static_cast<std::uint32_t>(std::ranges::find(ids, member) - ids.begin());
         const std::uint64_t entry = i == left_out ? 0 : entry_of(*readers[i], oid);
         known = known || i == left_out || static_cast<Vid>(entry) != 0;
@@ -279,7 +278,7 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
     }
     const std::string name = "object " + to_string(oid);
     const Redundancy code = vdi->redundancy(oid);
-    const ActingSet acting = placement.acting(oid, code.size());
+    const ActingSet acting = placement.acting(*vdi, oid);
     const auto stores = [&](std::uint32_t i) {
       return std::ranges::any_of(readers[i]->strips(oid), [&](std::uint8_t strip) {
         const StoreDone found = readers[i]->query({oid, strip});

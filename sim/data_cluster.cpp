@@ -198,7 +198,7 @@ void DataCluster::check_removal(const Node& from, const peer::ObjectRequest& req
   const cluster::Vdi* vdi = state_.find(request.vid);
   if (vdi->deleting || vdi->hidden || vdi->predecessor != 0 || vdi->successor != 0) return;
   const std::size_t wanted = vdi->redundancy(request.oid).size();
-  const ActingSet acting = from.placement.acting(request.oid, wanted);
+  const ActingSet acting = from.placement.of(cluster::default_pool).acting(request.oid, wanted);
   if (request.oid.is_data() || std::ranges::find(acting, from.id) != acting.end()) return;
   const auto may_hold = [&](NodeId member) { return !runs(member) || at(member).member->store().holds(request.oid); };
   if (acting.size() < wanted || !std::ranges::all_of(acting, may_hold))

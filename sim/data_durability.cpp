@@ -188,7 +188,7 @@ void DurabilityChecker::expect_durable(const cluster::State& state, const char* 
     if (write.acknowledged == 0 && write.generation != state.generation(write.oid.vid())) continue;
     if (!relied_on(write)) continue;
     const std::size_t width = state.find(write.oid.vid())->redundancy(write.oid).size();
-    const ActingSet acting = cluster::Placement(state).acting(write.oid, width);
+    const ActingSet acting = cluster::Placement(state).of(cluster::default_pool).acting(write.oid, width);
     if (!write.member_stopped && std::ranges::find(acting, write.member) == acting.end()) continue;
     fail(std::string(step) + " relies on " + (write.of_guest ? "a guest's" : "the owner's") + " write to object " +
          to_string(write.oid) + " at " + std::to_string(write.offset) + "+" + std::to_string(write.length) +

@@ -882,7 +882,10 @@ void DataPlane::read_all() {
 std::vector<Oid> DataPlane::used_objects() {
   const Vid vid = state_.vdis.begin()->first;
   std::vector<Oid> oids{Oid::index_object(vid, 0)};
-  const NodeId any = cluster::Placement(state_).acting(oids.front(), redundancy(oids.front()).size()).front();
+  const NodeId any = cluster::Placement(state_)
+                         .of(cluster::default_pool)
+                         .acting(oids.front(), redundancy(oids.front()).size())
+                         .front();
   for (const std::uint32_t index : guests_->objects()) {
     const std::string entry = inspect(node(any), peer::ObjectRequest::Op::read, oids.front(), index * 4, 4);
     if (entry.find_first_not_of('\0', entry.find(':') + 1) != std::string::npos) oids.push_back(Oid::data(vid, index));
@@ -920,12 +923,12 @@ void DataPlane::compare_copies() {
   const cluster::Placement placement(state_);
   for (const Oid oid : used_objects()) {
     if (redundancy(oid).coded()) {
-      compare_strips(oid, placement.acting(oid, redundancy(oid).size()));
+      compare_strips(oid, placement.of(cluster::default_pool).acting(oid, redundancy(oid).size()));
       continue;
     }
     std::string first_info;
     std::vector<std::string> first_data;
-    for (const NodeId id : placement.acting(oid, redundancy(oid).size())) {
+    for (const NodeId id : placement.of(cluster::default_pool).acting(oid, redundancy(oid).size())) {
       const std::string info = inspect(node(id), peer::ObjectRequest::Op::query, oid, 0, 0);
       if (first_info.empty()) first_info = info;
       if (info != first_info)

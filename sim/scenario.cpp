@@ -345,7 +345,7 @@ std::uint32_t Scenario::objects_on(std::uint32_t node, std::uint32_t vid) const 
 }
 
 bool Scenario::acts_for(std::uint32_t node, Oid oid, const cluster::Vdi& vdi) const {
-  const auto acting = cluster::Placement(state(node)).acting(oid, vdi.redundancy(oid).size());
+  const auto acting = cluster::Placement(state(node)).acting(vdi, oid);
   return std::ranges::find(acting, status(node).id) != acting.end();
 }
 

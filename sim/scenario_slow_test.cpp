@@ -269,7 +269,7 @@ TEST(SlowNode, KeepsItsCopiesUntilTheGraceTimeEnds) {
   EXPECT_TRUE(c.member().placed);
   for (const std::uint32_t node : c.others()) EXPECT_EQ(c.s.status(node).recovery.pulled_bytes, 0u);
   ASSERT_TRUE(c.s.until([&] { return !c.member().placed && c.s.state(c.owner).epochs.size() == 1; }));
-  EXPECT_EQ(cluster::Placement(c.s.state(c.owner)).acting(Oid::data(vid, 0), 3).size(), 3u);
+  EXPECT_EQ(cluster::Placement(c.s.state(c.owner)).of(cluster::default_pool).acting(Oid::data(vid, 0), 3).size(), 3u);
   EXPECT_EQ(c.s.status(c.victim).recovery.removed, 0u);
   EXPECT_EQ(c.s.settle(), "");
 }

@@ -110,7 +110,7 @@ std::string UsageChecker::check_entry(const cluster::Vdi& vdi) const {
   std::uint64_t real = 0;
   for (const auto& [key, replicas] : blocks_) {
     if (key.oid.vid() != vdi.vid || key.strip > redundancy.data) continue;
-    for (const NodeId node : placement_.acting(key.oid, redundancy.size())) {
+    for (const NodeId node : placement_.acting(vdi, key.oid)) {
       if (!replicas.contains(node)) continue;
       real += replicas.at(node) * limits::block_size;
       break;

@@ -73,7 +73,7 @@ void measure(std::uint32_t members) {
   c.clean();
   std::size_t found = 0;
   const double locate = microseconds_of(objects, [&](std::size_t i) {
-    found += c.placement.acting(Oid::data(7, static_cast<std::uint32_t>(i)), 3).size();
+    found += c.placement.of(cluster::default_pool).acting(Oid::data(7, static_cast<std::uint32_t>(i)), 3).size();
   });
   if (found != 3 * objects) fmt::print("an object has too few members\n");
   const std::size_t bytes = c.bytes();
