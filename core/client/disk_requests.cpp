@@ -230,7 +230,7 @@ void DiskRequests::on(VdiDetails& request) {
   VdiDetailsPage page;
   const auto add = [&](const cluster::Vdi& vdi) {
     const cluster::PoolId next = vdi.successor != 0 ? state.find(vdi.successor)->pool : vdi.pool;
-    const cluster::Pool* shared = shared_pool(state, vdi);
+    const cluster::Pool* shared = vdi.is_disk() || !request.name.empty() ? shared_pool(state, vdi) : nullptr;
     page.entries.push_back({vdi.known_as, vdi.vid, vdi.created_s, vdi.is_protected, vdi.read_only, vdi.pool,
                             state.pools.at(vdi.pool).name, next == vdi.pool ? "" : state.pools.at(next).name,
                             shared ? shared->name : "", vdi.charged, io_limits_of(state, vdi)});

@@ -66,6 +66,18 @@ void nodes_of(const State& state, const Pool& pool, Findings& findings) {
                         {}});
 }
 
+void majority(const State& state, const Pool& pool, Findings& findings) {
+  std::set<std::string_view> places;
+  for (const auto& [id, member] : state.members) places.insert(location_value(member.labels.location, pool.domain));
+  if (places.size() != 2) return;
+  findings.push_back({Severity::note,
+                      "TWO_DOMAINS",
+                      "the cluster spans " + domains_text(pool, 2) + ", so pool " + in_quotes(pool.name) +
+                          " stops serving if the one with most voters fails; add a node or a witness in a third " +
+                          pool.domain,
+                      {}});
+}
+
 void quota(const Pool& pool, std::uint64_t provisioned, Findings& findings) {
   if (pool.quota == 0 || provisioned < pool.quota - pool.quota / 10) return;
   findings.push_back({provisioned > pool.quota ? Severity::warning : Severity::note,
@@ -101,6 +113,7 @@ void add_pool_findings(const cluster::State& state, const NodeStatus& status, st
   cluster::PoolBytes provisioned = cluster::provisioned_bytes(state);
   for (const auto& [id, pool] : state.pools) {
     pool_checks::nodes_of(state, pool, findings);
+    pool_checks::majority(state, pool, findings);
     pool_checks::quota(pool, provisioned[id], findings);
   }
   pool_checks::shared_data(state, findings);

@@ -1,6 +1,7 @@
 #include "core/cluster/voters.hpp"
 
 #include <algorithm>
+#include <map>
 
 namespace sd::cluster {
 
@@ -40,11 +41,11 @@ VoterChange promote(const VoterCandidate* m) { return {m->id, true}; }
 VoterChange put_out(const VoterCandidate* m) { return {m->id, false}; }
 
 // What would be best; it may ask for too much.
-std::optional<VoterChange> best_change(std::span<const VoterCandidate> members) {
+std::optional<VoterChange> best_change(std::span<const VoterCandidate> members, std::size_t most) {
   const auto voters = static_cast<std::size_t>(std::ranges::count_if(members, &VoterCandidate::voter));
   const auto live =
       static_cast<std::size_t>(std::ranges::count_if(members, [](const auto& m) { return m.voter && m.up; }));
-  std::size_t wanted = std::min(static_cast<std::size_t>(std::ranges::count_if(members, fit)), most_voters);
+  std::size_t wanted = std::min(static_cast<std::size_t>(std::ranges::count_if(members, fit)), most);
   if (wanted > 2 && wanted % 2 == 0) --wanted;
   const VoterCandidate* learner = best_learner(members);
   const VoterCandidate* gone = first_voter(members, [](const auto& m) { return m.gone; });
@@ -74,6 +75,8 @@ std::optional<VoterChange> best_change(std::span<const VoterCandidate> members) 
     if (one && (can_spare || !one->up)) return put_out(one);
     return {};
   }
+  if (most < most_voters && voters > most && can_spare)
+    return put_out(gone ? gone : draining ? draining : crowded_voter(members));
   // All is well but for the spread.
   if (learner && voters == wanted && live == voters && !draining) {
     const VoterCandidate* crowded = crowded_voter(members);
@@ -84,8 +87,16 @@ std::optional<VoterChange> best_change(std::span<const VoterCandidate> members) 
 
 }  // namespace
 
-std::optional<VoterChange> next_voter_change(std::span<const VoterCandidate> members) {
-  const auto change = best_change(members);
+std::size_t voters_that_survive_a_zone(std::span<const VoterCandidate> members) {
+  std::map<std::uint32_t, std::size_t> zones;
+  std::size_t safe_seats = 0;
+  for (const VoterCandidate& m : members)
+    if (!m.gone && !m.draining && ++zones[m.zone] <= most_voters / 2) ++safe_seats;
+  return zones.size() >= 3 && safe_seats < most_voters ? 3 : most_voters;
+}
+
+std::optional<VoterChange> next_voter_change(std::span<const VoterCandidate> members, std::size_t most) {
+  const auto change = best_change(members, most);
   if (!change) return {};
   std::size_t voters = 0, live = 0;
   for (const VoterCandidate& m : members) {

@@ -41,6 +41,9 @@ struct VoterChange {
 };
 
 // `members`: all that hold the log, ordered by id.
-std::optional<VoterChange> next_voter_change(std::span<const VoterCandidate> members);
+std::optional<VoterChange> next_voter_change(std::span<const VoterCandidate> members, std::size_t most = most_voters);
+
+// Three, if five voters would put a majority into one zone and three would not; else most_voters.
+std::size_t voters_that_survive_a_zone(std::span<const VoterCandidate> members);
 
 }  // namespace sd::cluster

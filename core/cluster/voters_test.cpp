@@ -38,9 +38,9 @@ class Voters : public ::testing::Test {
   }
   // Makes changes until there are none, and gives the kinds; each change leaves a majority of the voters up if it found
   // one.
-  std::string settle() {
+  std::string settle(std::size_t most = most_voters) {
     for (int steps = 0; steps < 40; ++steps) {
-      const auto change = next_voter_change(members);
+      const auto change = next_voter_change(members, most);
       if (!change) return kinds();
       auto& m = members[change->id - 1];
       EXPECT_NE(m.voter, change->promote) << kinds();
@@ -157,6 +157,17 @@ TEST_F(Voters, EveryClusterSettlesAndNoChangeCostsTheMajority) {
       m.ready = m.voter || random.below(4) != 0;
     }
     settle();
+  }
+}
+
+TEST_F(Voters, NoRackKeepsAMajority) {
+  for (const std::string racks : {"aaaabc", "aaabbc", "aaaaabc", "abbbbc", "aaaabcd", "aaabc"}) {
+    make("VVVVV" + std::string(racks.size() - 5, 'L'), racks);
+    const std::string result = settle(voters_that_survive_a_zone(members));
+    for (const VoterCandidate& lost : members) {
+      const auto left = std::ranges::count_if(members, [&](const auto& m) { return m.voter && m.zone != lost.zone; });
+      EXPECT_GT(static_cast<std::size_t>(left), voters() / 2) << racks << " " << result;
+    }
   }
 }
 

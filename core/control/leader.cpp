@@ -298,9 +298,12 @@ void Leader::manage_voters(Time now) {
   for (const NodeId node : config.voters) candidates.push_back(candidate(now, node, true));
   for (const NodeId node : config.learners) candidates.push_back(candidate(now, node, false));
   std::ranges::sort(candidates, {}, &cluster::VoterCandidate::id);
-  if (auto domains = cluster::voter_domains(context_.state); !domains.empty())
+  std::size_t most = cluster::most_voters;
+  if (auto domains = cluster::voter_domains(context_.state); !domains.empty()) {
     for (cluster::VoterCandidate& each : candidates) each.zone = domains[each.id];
-  const auto change = cluster::next_voter_change(candidates);
+    most = cluster::voters_that_survive_a_zone(candidates);
+  }
+  const auto change = cluster::next_voter_change(candidates, most);
   if (!change) return;
   raft::Config next = config;
   auto& from = change->promote ? next.learners : next.voters;

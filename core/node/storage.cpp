@@ -192,9 +192,13 @@ void Storage::release_refused(const FurtherDisks::Entry& disk, Effects& fx) {
   detach_wanted_.push_back(disk.number);
 }
 
+// Before recovery has finished, the node may still hold data of any pool.
 bool Storage::has_only_copies() const {
-  return std::ranges::any_of(state_.vdis, [](const auto& entry) {
-    return !entry.second.deleting && entry.second.redundancy(Oid::data(entry.first, 0)).parity == 0;
+  const cluster::Member* self = state_.member(identity_.id());
+  return std::ranges::any_of(state_.vdis, [&](const auto& entry) {
+    const cluster::Vdi& vdi = entry.second;
+    if (vdi.deleting || vdi.redundancy(Oid::data(vdi.vid, 0)).parity > 0) return false;
+    return !self || state_.epochs.size() > 1 || has_class_of(state_.pools.at(vdi.pool), *self);
   });
 }
 

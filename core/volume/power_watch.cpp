@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/min_copies.hpp"
 
 namespace sd::volume_detail {
 
@@ -19,18 +20,19 @@ std::vector<std::pair<NodeId, Incarnation>> storing_members(const cluster::State
 
 void PowerWatch::begin() {
   members_ = storing_members(context_.state);
-  fewest_copies_ = copies_among(members_.size());
+  fewest_copies_ = copies_in_generation_ = fewest_copies_now();
 }
 
-// Of whatever has fewest, while so many members are up.
-std::size_t PowerWatch::copies_among(std::size_t members) const {
-  const std::size_t of_data = context_.code ? members : context_.data_redundancy.size();
-  return std::min({members, of_data, std::size_t{context_.other_redundancy.size()}});
+// Of the worst-placed object that can be written in the current epoch.
+std::size_t PowerWatch::fewest_copies_now() const {
+  if (context_.placement.empty()) return 1;
+  const Redundancy fewest = context_.code ? context_.other_redundancy : context_.data_redundancy;
+  return std::max<std::size_t>(cluster::fewest_writers(context_.placement.current().record, fewest.size()), 1);
 }
 
 bool PowerWatch::on_generation() {
   const auto before = std::exchange(members_, storing_members(context_.state));
-  fewest_copies_ = std::min(fewest_copies_, copies_among(before.size()));
+  fewest_copies_ = std::min(fewest_copies_, std::exchange(copies_in_generation_, fewest_copies_now()));
   for (const auto& member : before) {
     const bool unflushed = member_set::contains(context_.dirty, member.first) || flushes_.wait_for(member.first);
     if (!unflushed || std::ranges::binary_search(members_, member)) continue;
@@ -51,7 +53,7 @@ bool PowerWatch::on_generation() {
 void PowerWatch::on_flushed(std::uint64_t began) {
   if (began != ends_ || !away_.empty()) return;  // it has passed over those that are away
   ended_.clear();
-  fewest_copies_ = copies_among(members_.size());
+  fewest_copies_ = copies_in_generation_;
 }
 
 }  // namespace sd::volume_detail

@@ -25,7 +25,7 @@ class PowerWatch {
   void on_flushed(std::uint64_t began);
 
  private:
-  std::size_t copies_among(std::size_t members) const;
+  std::size_t fewest_copies_now() const;
 
   const replication::Context& context_;
   const Flushes& flushes_;
@@ -36,6 +36,7 @@ class PowerWatch {
   std::vector<NodeId> ended_;
   std::uint64_t ends_ = 0;         // how often there was one more
   std::size_t fewest_copies_ = 0;  // of anything, since all was flushed
+  std::size_t copies_in_generation_ = 0;
 };
 
 }  // namespace sd::volume_detail
