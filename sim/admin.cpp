@@ -116,7 +116,7 @@ void Admin::decide(const client::ClusterReport& report) {
   for (const client::NodeEntry& node : report.nodes) up += node.up;
   next_ = client::ClusterStatus{};
   trouble_ = "nodes up: " + std::to_string(up) + "; " + report.trouble;
-  if (up < world_.config.nodes) return;
+  if (up < world_.config.nodes - world_.config.spares) return;
   if (!report.formatted) {
     const Config& config = world_.config;
     const Redundancy code{static_cast<std::uint8_t>(config.data_strips), static_cast<std::uint8_t>(config.copies - 1)};

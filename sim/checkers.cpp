@@ -8,6 +8,7 @@
 #include "sim/evil.hpp"
 #include "sim/guest.hpp"
 #include "sim/node_machine.hpp"
+#include "sim/pool_checker.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim {
@@ -37,7 +38,6 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
     std::uint64_t& newest = owner_indices_[vdi.name];
     newest = std::max(newest, vdi.owner_since);
   }
-  if (world_.config.min_copies > 0) floor.on_state(state);
   scratch_.clear();
   state.encode(scratch_);
   const std::uint64_t digest = std::hash<std::string>{}(scratch_);
@@ -46,20 +46,30 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
     world_.fail(Violation::Class::safety, machine.name() + " and node" + std::to_string(at->second.node) +
                                               " hold different cluster states at log index " +
                                               std::to_string(state.applied));
-  if (first) check_sidelined(state);
+  if (first && !world_.pools) check_write_path(state);
   if (world_.evil) world_.evil->check(machine);
+}
+
+void Checkers::check_write_path(const cluster::State& state) {
+  if (world_.config.min_copies > 0) floor.on_state(state, world_.pools ? &world_.pools->model() : nullptr);
+  check_sidelined(state);
 }
 
 // Looks at the acting sets of real objects, where the rule that it checks counts zones.
 void Checkers::check_sidelined(const cluster::State& state) {
   if (std::ranges::none_of(state.members, [](const auto& each) { return each.second.sidelined; })) return;
-  // A flapping member was never taken out: it went down, and has not been readmitted.
-  const bool taken_out = std::ranges::any_of(state.members, [](const auto& each) {
-    return each.second.sidelined && each.second.probation.cause != cluster::Probation::Cause::flapping;
-  });
+  const PoolModel* model = world_.pools ? &world_.pools->model() : nullptr;
   const cluster::Placement placement(state);
-  for (const auto& [vid, vdi] : state.vdis)
-    for (std::uint32_t index = 0; !vdi.deleting && index < std::min<std::uint64_t>(vdi.objects(), 64); ++index) {
+  for (const auto& [vid, vdi] : state.vdis) {
+    bool affected = false, taken_out = false;
+    for (const auto& [id, member] : state.members) {
+      if (vdi.deleting || !member.sidelined) continue;
+      if (model && model->domain(model->entries.at(vid).pool, model->machine_of(member)).empty()) continue;
+      affected = true;
+      // A flapping member was never taken out: it went down, and has not been readmitted.
+      taken_out = taken_out || member.probation.cause != cluster::Probation::Cause::flapping;
+    }
+    for (std::uint32_t index = 0; affected && index < std::min<std::uint64_t>(vdi.objects(), 64); ++index) {
       const Oid oid = Oid::data(vid, index);
       const Redundancy wanted = vdi.redundancy(oid);
       const std::size_t left = placement.acting(vdi, oid).size();
@@ -67,6 +77,7 @@ void Checkers::check_sidelined(const cluster::State& state) {
         return world_.fail(Violation::Class::safety,
                            "a node is sidelined although object " + to_string(oid) + " is not redundant without it");
     }
+  }
 }
 
 std::uint64_t Checkers::owner_index(const std::string& disk) const {

@@ -37,6 +37,8 @@ class Checkers {
 
   void after_step(const NodeMachine& machine, std::uint32_t step);
   void on_fatal(const NodeMachine& machine);
+  // For each state once. With pools, the pool model must be at that state.
+  void check_write_path(const cluster::State& state);
   // The last log index, of those that any node has applied, at which a disk of that name got an owner; 0: none.
   std::uint64_t owner_index(const std::string& disk) const;
   // The least that a running node has applied of the log.

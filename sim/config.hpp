@@ -69,6 +69,8 @@ enum class FaultClass : std::uint8_t {
   slow_node,  // the drives or the links of a node are slow for long enough that it is sidelined
   tight,      // a drive has only the space left that copies must leave to guests' writes
   plug,       // an operator plugs a drive into a node that has several, and drains an older one
+  rack_loss,  // every node of one rack loses power
+  relabel,    // a node restarts with another name, class or location
   count
 };
 inline constexpr std::string_view fault_names[] = {
@@ -78,7 +80,7 @@ inline constexpr std::string_view fault_names[] = {
     "lose_majority", "zone_loss",    "clock_jump", "wipe",        "sync_error",  "lying_sync",    "lost_write",
     "slow_reader",   "old_image",    "narrow",     "hang",        "leader_pair", "dark_takeover", "disk_loss",
     "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay",         "slow_node",
-    "tight",         "plug"};
+    "tight",         "plug",         "rack_loss",  "relabel"};
 static_assert(std::size(fault_names) == static_cast<std::size_t>(FaultClass::count));
 using FaultSet = std::uint64_t;
 constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<unsigned>(fault); }
@@ -169,6 +171,11 @@ struct Config {
   // Nodes that start anew may be the next release, and somebody raises the cluster's level as soon as that is possible,
   // or before; or (back) they may be the release before again, and nobody does.
   enum class Upgrade : std::uint8_t { none, ahead, back } upgrade = Upgrade::none;
+  Level old_release() const { return pools ? Level{pools_level - 1} : first_level; }
+  bool pools = false;             // nodes have labels, and an operator works with pools (pool_operator.hpp)
+  std::uint32_t pool_nodes = 0;   // with `pools`: storage nodes in addition to `nodes`
+  std::uint32_t spares = 0;       // of the nodes: the last ones are absent until a script starts them
+  bool io_limits = false;         // an operator limits the VDIs (limit_checker.hpp)
   bool datagrams = false;         // nodes have a data plane
   bool operates = false;          // an operator makes, grows, deletes and makes disks anew, and switches recovery
   bool scripted = false;          // whoever drives the run breaks things by hand, which no class of faults tells

@@ -13,6 +13,7 @@
 #include "sim/checkers.hpp"
 #include "sim/faults.hpp"
 #include "sim/node_machine.hpp"
+#include "sim/pool_checker.hpp"
 #include "sim/usage_checker.hpp"
 #include "sim/world.hpp"
 
@@ -172,6 +173,20 @@ std::string misplaced(const Config& config, const std::vector<std::uint32_t>& ho
   return waits || holders.size() == wanted ? "" : std::to_string(holders.size()) + " nodes";
 }
 
+// Judges the nodes whose drives hold the object, without the ring. The drives of node `doubtful` do not count.
+std::string misplaced_on_drives(const PoolChecker& pools, const std::vector<std::unique_ptr<CopyReader>>& readers,
+                                Oid oid, std::uint32_t doubtful) {
+  std::vector<MachineId> holders;
+  for (MachineId node = 0; node < readers.size(); ++node) {
+    const auto is_written = [&](std::uint8_t strip) {
+      const StoreDone found = readers[node]->query({oid, strip});
+      return (found.info.exists && found.info.version != Version{}) || !found.pending.empty();
+    };
+    if (node != doubtful && std::ranges::any_of(readers[node]->strips(oid), is_written)) holders.push_back(node);
+  }
+  return holders.empty() ? "" : pools.misplaced(oid, holders, doubtful < readers.size() ? 1 : 0);
+}
+
 std::string text_of(const Version& v) {
   return std::to_string(v.log_index()) + "." + std::to_string(v.round()) + "." + std::to_string(v.sequence);
 }
@@ -235,6 +250,7 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
   const FaultSet bad_disks =
       bit(FaultClass::read_error) | bit(FaultClass::full) | bit(FaultClass::lost_write) | bit(FaultClass::lying_sync);
   const std::uint32_t left_out = world.config.faults & bad_disks ? world.faults->bad_disk() : world.config.nodes;
+  const bool rotten = (world.config.faults & bit(FaultClass::rot)) != 0;
   std::vector<std::unique_ptr<CopyReader>> readers;
   std::set<Oid> objects;
   for (const auto& machine : world.nodes) {
@@ -278,6 +294,12 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
     }
     const std::string name = "object " + to_string(oid);
     const Redundancy code = vdi->redundancy(oid);
+    // Former holders keep an object for as long as it lacks a copy.
+    if (const PoolChecker* pools = world.pools.get();
+        pools && !waits && pools->model().domains(pools->model().entries.at(vdi->vid).pool) >= code.size()) {
+      const std::string where = misplaced_on_drives(*pools, readers, oid, rotten ? world.faults->bad_disk() : left_out);
+      if (!where.empty()) return name + " is stored on " + where;
+    }
     const ActingSet acting = placement.acting(*vdi, oid);
     const auto stores = [&](std::uint32_t i) {
       return std::ranges::any_of(readers[i]->strips(oid), [&](std::uint8_t strip) {
@@ -294,15 +316,15 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
       return name + " is wholly trimmed and still stored";
     // The second copy of an index whose data have one is kept where there is a node for it.
     const std::size_t wanted = vdi->copies == 1 && !oid.is_data() ? members.size() : code.size();
-    if (const std::string where = misplaced(world.config, members, wanted, waits, drained); !where.empty())
-      return name + " belongs to " + where;
+    const std::string where = world.pools ? world.pools->misplaced(oid, members, waits ? wanted : 0)
+                                          : misplaced(world.config, members, wanted, waits, drained);
+    if (!where.empty()) return name + " belongs to " + where;
     for (std::uint32_t i = 0; i < world.config.nodes; ++i)
       if (i != left_out && acting.size() == code.size() && std::ranges::find(acting, ids[i]) == acting.end() &&
           stores(i))
         return name + " is still stored by " + world.nodes[i]->name() + ", where it does not belong";
     if (code.coded()) {
       std::vector<Strip> strips;
-      const bool rotten = (world.config.faults & bit(FaultClass::rot)) != 0;
       for (const NodeId member : acting) {
         const auto i = static_cast<std::uint32_t>(std::ranges::find(ids, member) - ids.begin());
         if (i == left_out || (rotten && i == world.faults->bad_disk())) continue;

@@ -64,6 +64,8 @@ enum class Site : std::uint8_t {
   vhost,
   extents,
   plug,
+  pools,
+  io_limits,
   count
 };
 

@@ -34,6 +34,7 @@
 #include "core/base/time.hpp"
 #include "core/disk/disk.hpp"
 #include "sim/decision_log.hpp"
+#include "sim/drive_queue.hpp"
 #include "sim/log_durability.hpp"
 #include "sim/page_table.hpp"
 
@@ -125,6 +126,7 @@ class SimDisk {
 
   StoreDurability durability;
   LogDurability log_durability;
+  DriveQueue queue;
   DiskConfig config;  // may change while the world runs: faults
 
  private:

@@ -28,12 +28,12 @@ std::string in_ms(Time time) { return std::to_string(time / milliseconds(1)) + "
 
 Endurance::Endurance(World& world)
     : world_(world),
-      unrecovered_(!world.config.operates && !world.config.snapshots &&
+      unrecovered_(!world.config.operates && !world.config.snapshots && !world.config.pools &&
                    (world.config.faults & endurance::hidden_losses) == 0 &&
                    world.decisions.chance(Site::persist, 1, 4)) {}
 
 void Endurance::make_room(Config& config) {
-  config.break_plan = config.holders = config.vhost = false;
+  config.break_plan = config.holders = config.vhost = config.pools = false;
   config.upgrade = Config::Upgrade::none;
   config.min_copies = 0;
   config.copies = std::max(config.copies, 2u);

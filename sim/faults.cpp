@@ -6,6 +6,8 @@
 #include "sim/admin.hpp"
 #include "sim/guest.hpp"
 #include "sim/node_machine.hpp"
+#include "sim/pool_checker.hpp"
+#include "sim/pool_operator.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim {
@@ -444,15 +446,38 @@ void Faults::go_on_alone(Active& fault) {
     if (fault.targets >> machine->id() & 1) machine->start();
 }
 
-void Faults::lose_zone() {
+bool Faults::lose_zone() {
   const std::uint64_t zone = choose(world_.config.zones);
   std::uint32_t targets = 0;
   for (std::uint32_t i = 0; i < world_.config.nodes; ++i)
     if (i % world_.config.zones == zone) targets |= 1u << i;
-  world_.trace("faults", "zone " + std::to_string(zone) + " loses power: nodes " + list(targets));
+  return lose_domain("zone " + std::to_string(zone), targets);
+}
+
+bool Faults::lose_rack() {
+  const auto& machines = world_.pools->model().machines;
+  const std::string rack = machines[any_node()].located("rack");
+  std::uint32_t targets = 0;
+  for (std::uint32_t i = 0; i < world_.config.nodes; ++i)
+    if (machines[i].located("rack") == rack) targets |= 1u << i;
+  return !rack.empty() && lose_domain("rack " + rack, targets);
+}
+
+bool Faults::lose_domain(const std::string& name, std::uint32_t targets) {
+  if (world_.pools && !world_.pools->model().survives(targets)) return false;
+  world_.trace("faults", name + " loses power: nodes " + list(targets));
   for (std::uint32_t i = 0; i < world_.config.nodes; ++i)
     if (targets >> i & 1) world_.nodes[i]->die(true);
   keep(FaultClass::zone_loss, targets, 0, milliseconds(60) + any_length());
+  return true;
+}
+
+bool Faults::relabel() {
+  const std::uint32_t node = any_node();
+  world_.pool_operator->relabel(node);
+  world_.nodes[node]->stop();
+  keep(FaultClass::stop, 1u << node, 0, milliseconds(60) + any_length());
+  return true;
 }
 
 // Once a run: meant for what stays, not for how fast an identity that never comes back loses its vote.
@@ -581,10 +606,9 @@ bool Faults::apply(FaultClass kind) {
         return failing_disk();
       lose_nodes(kind);
       return true;
-    case FaultClass::zone_loss:
-      if (!may_lose()) return false;
-      lose_zone();
-      return true;
+    case FaultClass::zone_loss: return may_lose() && lose_zone();
+    case FaultClass::rack_loss: return may_lose() && lose_rack();
+    case FaultClass::relabel: return may_lose() && relabel();
     case FaultClass::wipe:
       if (!may_forget() || !permits(!wiped_)) return false;
       wipe_one();

@@ -4,12 +4,13 @@
 // copies - 1 of them at once (with one copy, processes may be killed, since their disks keep what they had written);
 // loss of power of all nodes may come at any time and is told to the models; after a drive has lied about a sync, it
 // counts as the loss of that drive. Everything else (cuts, pauses, slowness) may come at any time and in any
-// combination. At most one node of a run has a bad disk.
+// combination. At most one node of a run has a bad disk. A zone or a rack is lost only if every pool survives that.
 //
 // Aimed faults are several faults in the one order that a random plan hardly finds.
 #pragma once
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "core/cluster/state.hpp"
@@ -48,7 +49,10 @@ class Faults {
   bool permits(bool survivable);
   bool may_lose();
   bool may_forget();
-  void lose_zone();
+  bool lose_zone();
+  bool lose_rack();
+  bool lose_domain(const std::string& name, std::uint32_t targets);
+  bool relabel();
   void wipe_one();
   void lose_disk();
   bool plug_drive();

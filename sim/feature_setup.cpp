@@ -109,6 +109,12 @@ void extent_sizes(FeatureDraw& d) {
   d.config.store_memory = std::uint64_t{1024} << 2 * d.below(Site::extents, 8);
 }
 
+// Enough for two classes that can each hold a VDI. A single node has faults that no larger cluster survives.
+void pool_nodes(FeatureDraw& d) {
+  const std::uint32_t wanted = std::min(2 * d.config.strips() + d.below(Site::pools, 4), 8u);
+  if (d.config.nodes > 1) d.config.pool_nodes = wanted - std::min(wanted, d.config.nodes - d.config.gateways);
+}
+
 void aimed_plan(FeatureDraw& d) {
   aimed_cluster(d);
   aimed_regions(d);

@@ -32,6 +32,7 @@ void small_limits(FeatureDraw& d);
 void erasure_code(FeatureDraw& d);
 void upgrade(FeatureDraw& d);
 void extent_sizes(FeatureDraw& d);
+void pool_nodes(FeatureDraw& d);
 
 // These replace the faults that were drawn so far, and shape the cluster and the workload for their own.
 void aimed_plan(FeatureDraw& d);

@@ -52,6 +52,7 @@ bool has_copies(const Config& c) { return c.copies >= 2; }
 bool survives_a_loss(const Config& c) { return storing(c) >= 3 && c.copies >= 2; }
 bool survives_more(const Config& c) { return survives_a_loss(c) && has_faults(c); }
 bool has_spare_node(const Config& c) { return has_faults(c) && storing(c) > c.copies && c.zones > c.copies; }
+bool has_labels_and_faults(const Config& c) { return c.pools && has_copies(c) && has_faults(c); }
 
 bool cuts_paths(const Config& c) {
   return has_any(c, bit(FaultClass::partition) | bit(FaultClass::one_way) | bit(FaultClass::bridge) |
@@ -224,6 +225,13 @@ std::vector<Feature> make_rows() { return {
   // With `checks` the operator is busy.
   {.name = "plug", .odds = one_in(Site::plug, 2), .needs = [](const Config& c) { return c.disks > 1 && has_faults(c); },
    .avoids = "OWN_PLAN checks"},
+  {.odds = every_seed, .setup = setup::pool_nodes},
+  // Its checker follows one honest log. A lost write is a lost copy, so no data may move; lone_rot needs its own shape.
+  {.name = "pools", .odds = one_in(Site::pools, 3), .needs = [](const Config& c) { return c.nodes > 1; },
+   .excludes = "break_plan lose_majority evil lost_write lone_rot", .avoids = "AIMED old_image",
+   .flag = &Config::pools},
+  {.name = "rack_loss", .odds = one_in(Site::pools, 2), .needs = has_labels_and_faults, .excludes = "rot"},
+  {.name = "relabel", .odds = one_in(Site::pools, 2), .needs = has_labels_and_faults, .excludes = "rot"},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

@@ -7,6 +7,7 @@
 #include "core/client/cluster_check.hpp"
 #include "core/client/drive_findings.hpp"
 #include "sim/node_machine.hpp"
+#include "sim/pool_checker.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim {
@@ -35,14 +36,18 @@ std::string check_redundancy_findings(const World& world, const cluster::State& 
     if (const cluster::Member* member = state.member(machine->standing().id);
         member && !member->draining && machine->options().vnodes > 0)
       zones.insert(machine->options().zone);
-  bool has_vdis = false, lacks_zones = false;
+  const PoolModel* model = world.pools ? &world.pools->model() : nullptr;
+  bool lacks_nodes = false, lacks_zones = false;
   for (const auto& [vid, vdi] : state.vdis) {
-    has_vdis = has_vdis || vdi.is_disk() || vdi.is_snapshot();
     // A hidden entry that holds no data, or that is about to be removed, degrades nothing.
     const bool counts = !vdi.deleting && (!vdi.hidden || (vdi.owner != 0 && !state.children(vid).empty()));
-    lacks_zones = lacks_zones || (counts && vdi.copies > zones.size());
+    if (!counts) continue;
+    const std::string pool = model ? model->entries.at(vid).pool : "";
+    lacks_zones = lacks_zones || vdi.copies > (model ? model->domains(pool) : zones.size());
+    for (const cluster::RingMember& member : state.epochs.back().members)
+      if (!member.up && (!model || !model->domain(pool, model->machine_of(state.members.at(member.id))).empty()))
+        lacks_nodes = true;
   }
-  const bool lacks_nodes = has_vdis && !std::ranges::all_of(state.epochs.back().members, &cluster::RingMember::up);
   const bool all_up = std::ranges::all_of(state.members, [](const auto& entry) { return entry.second.up; });
   bool reported = false;
   for (const client::Finding& finding : report.findings) {

@@ -9,10 +9,12 @@
 
 namespace sd::sim {
 
+class PoolModel;
+
 class FloorChecker {
  public:
-  // Each state that a node has applied.
-  void on_state(const cluster::State& state);
+  // Each state that a node has applied. With `pools`, the failure domains of each VDI's pool count as zones.
+  void on_state(const cluster::State& state, const PoolModel* pools);
   // `oldest_index`: the least that any node had applied when the write began.
   bool may_acknowledge(const std::string& vdi, std::uint64_t oldest_index) const;
 

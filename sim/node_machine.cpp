@@ -5,6 +5,7 @@
 #include "sim/checkers.hpp"
 #include "sim/guest.hpp"
 #include "sim/node_data_plane.hpp"
+#include "sim/pool_checker.hpp"
 #include "sim/upgrade.hpp"
 #include "sim/world.hpp"
 
@@ -162,6 +163,8 @@ void NodeMachine::stop() {
 void NodeMachine::wipe() {
   world_.trace(name_, "gets a new disk");
   disk.wipe();
+  // The operator gives the replacement the labels that the cluster has for this node.
+  if (world_.pool_operator) options_.labels.given = world_.pools->model().machines[id_].labels;
   // Whoever founded the cluster has to find it now.
   if (options_.seeds.empty())
     for (const auto& other : world_.nodes)
@@ -442,6 +445,7 @@ void NodeMachine::after_call(unsigned kind, bool reached_machines) {
 void NodeMachine::after_step(unsigned kind) {
   note_step(kind);
   if (world_.watcher) world_.watcher->on_step(*this);
+  if (world_.pools) world_.pools->on_step(*this);
   perform();
   settle_data_plane();
   if (!node_) return;

@@ -58,6 +58,9 @@ class NodeMachine final : public Host {
   }
   // From its next start on.
   void set_zone(std::uint32_t zone) { options_.zone = zone; }
+  void set_vnodes(std::uint16_t vnodes) { options_.vnodes = vnodes; }
+  void set_labels(const LabelOptions& labels) { options_.labels = labels; }
+  void set_nbd_timeout(Time timeout) { options_.nbd_patience = timeout; }
   void unconfigure_last_drive() { options_.disks.pop_back(); }
   // A program that can do so much; from its next start on.
   void install(const Levels& can) { options_.levels = can; }

@@ -15,7 +15,8 @@ std::uint64_t most_stored_bytes(const Config& config) {
   std::uint64_t bytes = 0;
   for (const Region& region : config.workload.regions)
     bytes += std::uint64_t{region.sectors} * 512 + limits::chunk_size;
-  const std::uint64_t entries = config.vdis + (config.snapshots ? 16 : 0) + (config.operates ? 4 : 0);
+  const std::uint64_t entries =
+      config.vdis + (config.snapshots ? 16 : 0) + (config.operates ? 4 : 0) + (config.pools ? 8 : 0);
   // Below level 4, a large trim writes whole strips. A liar writes anywhere.
   const bool whole_objects = config.upgrade != Config::Upgrade::none || (config.faults & bit(FaultClass::evil)) != 0;
   return entries * (whole_objects ? 2 * config.workload.regions.size() * limits::object_size : bytes);
@@ -25,7 +26,7 @@ std::uint64_t most_stored_bytes(const Config& config) {
 
 ExtentDrive NodeMachine::draw_store(std::uint8_t number) {
   const Config& config = world_.config;
-  const bool old_release = options_.levels.newest == first_level || config.upgrade == Config::Upgrade::back;
+  const bool old_release = options_.levels.newest == config.old_release() || config.upgrade == Config::Upgrade::back;
   if (!config.extents || old_release || options_.vnodes == 0) return {};
   const bool first_of_cluster = id_ == 0 && number == 0;
   if (!first_of_cluster && !world_.decisions.chance(Site::extents, config.extent_percent, 100)) return {};

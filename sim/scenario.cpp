@@ -1,6 +1,7 @@
 #include "sim/scenario.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 #include "core/base/crc32c.hpp"
 #include "core/cluster/placement.hpp"
@@ -39,10 +40,13 @@ Config config_of(const Shape& shape) {
   config.follow_delay = shape.follow_delay;
   if (shape.old_level) config.upgrade = Config::Upgrade::back;
   config.limits = shape.limits;
+  config.pools = !shape.labels.empty();
+  config.spares = shape.spares;
   config.workload.vdi_sectors = shape.objects * Scenario::object;
   config.workload.ops = 0;
   config.workload.depth = 32;
   config.workload.op_timeout = shape.op_timeout;
+  if (shape.tune) shape.tune(config);
   return config;
 }
 
@@ -54,6 +58,12 @@ Scenario::Scenario(const Shape& shape)
   probes_reached = 0;
 #endif
   world_ = std::make_unique<World>(decisions_, config_of(shape), shape.sink, false);
+  for (std::uint32_t node = 0; const auto word : std::views::split(shape.labels, ' '))
+    label(node++, std::string_view(word.begin(), word.end()));
+  for (const auto& node : world_->nodes) {
+    if (shape.vnodes != 0) node->set_vnodes(shape.vnodes);
+    if (shape.release != newest_level) node->install({first_level, shape.release});
+  }
   world_->begin(true);
   for (std::uint32_t vdi = 0; vdi < shape.vdis; ++vdi) {
     names_.push_back("vol" + std::to_string(vdi));
@@ -109,6 +119,12 @@ void Scenario::stop(const Nodes& nodes) {
     if (!until([&] { return !machine(node).running(); }, seconds(20)))
       world_->fail(Violation::Class::liveness, "a node does not stop: " + world_->troubles());
   }
+}
+void Scenario::label(std::uint32_t node, std::string_view class_and_rack) {
+  const std::size_t slash = class_and_rack.find('/');
+  if (slash == std::string_view::npos) return;
+  machine(node).set_labels({{machine(node).name(), std::string(class_and_rack.substr(0, slash)),
+                             "rack=" + std::string(class_and_rack.substr(slash + 1))}});
 }
 void Scenario::pause(std::uint32_t node, Time length) { machine(node).pause(now() + length); }
 

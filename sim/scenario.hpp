@@ -48,8 +48,13 @@ struct Shape {
   Time follow_delay = Config{}.follow_delay;
   bool old_level = false;  // the cluster stays at the first format level
   NodeLimits limits = {};
+  std::string_view labels = {};  // CLASS/RACK or - for each node, as in "ssd/r1 hdd/r1 -"; enables the pool checker
+  std::uint32_t spares = 0;      // of the nodes, the last ones: they join when the test starts them, in their order
+  std::uint16_t vnodes = 0;      // not 0: of each node
+  Level release = newest_level;  // the newest level of the program that the nodes begin with
   std::uint64_t seed = 1;
-  TraceSink* sink = nullptr;  // told what happens, if somebody wants to read it
+  TraceSink* sink = nullptr;        // told what happens, if somebody wants to read it
+  void (*tune)(Config&) = nullptr;  // for settings that few tests need
 };
 
 class Scenario {
@@ -75,7 +80,8 @@ class Scenario {
   void cut_power(const Nodes& nodes);
   void power_off_all();  // guests see it: what was not flushed may be gone
   void start(const Nodes& nodes);
-  void stop(const Nodes& nodes);  // cleanly, and waits for it
+  void stop(const Nodes& nodes);                                    // cleanly, and waits for it
+  void label(std::uint32_t node, std::string_view class_and_rack);  // from its next start on; see Shape::labels
   void pause(std::uint32_t node, Time length);
   void drift(std::uint32_t node, std::int64_t ppm) { machine(node).set_drift(ppm); }
   void jump_clock(std::uint32_t node, Time ahead) { machine(node).jump_clock(ahead); }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "sim/node_machine.hpp"
+#include "sim/pool_operator.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim {
@@ -111,7 +112,9 @@ void Snapshots::ask_for_it() {
   again_ = world_.now + milliseconds(200);
   if (!disk) return;
   if (world_.tracing()) world_.trace("snapshots", "wants " + name_);
-  if (clone_)
+  if (clone_ && world_.pool_operator && world_.all_up() && now->level >= pools_level)
+    order(cluster::InPool<cluster::CloneVdi>{world_.pool_operator->any_pool(), {disk->disk(), name_}});
+  else if (clone_)
     order(cluster::CloneVdi{disk->disk(), name_});
   else
     order(cluster::SnapshotVdi{disk->disk(), tag_});

@@ -261,6 +261,7 @@ bool apply_override(Config& config, std::string_view word) {
   const auto n = static_cast<std::uint32_t>(number);
   if (key == "nodes" && n >= 1 && n <= 30) {
     config.nodes = n;
+    config.pool_nodes = 0;
     config.gateways = std::min(config.gateways, n - 1);
     config.witnesses = std::min(config.witnesses, config.gateways);
     config.copies = std::min(config.copies, n - config.gateways);
@@ -318,6 +319,11 @@ bool apply_override(Config& config, std::string_view word) {
   } else if (key == "disk_loss" && n == 1) {
     if (is_allowed(*find_feature(key), config) || (config.break_plan && config.disks > 1))
       config.faults |= bit(FaultClass::disk_loss);
+  } else if ((key == "rack_loss" || key == "relabel") && n == 1) {
+    if (is_allowed(*find_feature(key), config))
+      config.faults |= bit(key == "relabel" ? FaultClass::relabel : FaultClass::rack_loss);
+  } else if (key == "pool_nodes" && number <= 30 - config.nodes) {
+    config.pool_nodes = n;
   } else if (const Feature* feature = find_feature(key); feature && feature->flag) {
     config.*feature->flag = number != 0;
     if (number != 0) remove_excluded(*feature, config);
@@ -368,6 +374,7 @@ std::string shape_text(const Config& config) {
     if (feature.flag && feature.in(config)) add(text, feature.name, 1);
   if (config.network.late_resume) add(text, "late_resume", 1);
   if (config.min_copies > 0) add(text, "min_copies", config.min_copies);
+  if (config.pools) add(text, "pool_nodes", config.pool_nodes);
   if (config.loops > 1) add(text, "loops", config.loops);
   if (config.data_strips > 1) add(text, "data_strips", config.data_strips);
   return text;

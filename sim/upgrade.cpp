@@ -22,7 +22,7 @@ Levels Upgrade::program_for(const NodeMachine& machine) {
   if (machine.incarnations() <= 1) return can;
   const bool next = world_.decisions.choose(Site::upgrade, 3) != 0;
   if (world_.config.upgrade == Config::Upgrade::back)
-    can.newest = next ? next_level : first_level;
+    can.newest = next ? next_level : world_.config.old_release();
   else if (next && (machine.id() != last_ || world_.healed()))
     can.newest = next_level;
   return can;

@@ -11,14 +11,29 @@ namespace sd::sim {
 
 namespace {
 
+// The part of a reply to VdiDetails that a survey uses.
+auto pools_of_vdis(const cluster::State& state) {
+  client::VdiDetailsPage page;
+  for (const auto& [vid, vdi] : state.vdis) {
+    if (!vdi.is_disk() && !vdi.is_snapshot()) continue;
+    client::VdiDetailsEntry& entry = page.entries.emplace_back();
+    entry.vid = vid;
+    entry.pool_id = vdi.pool;
+    if (vdi.successor != 0) entry.next_pool = state.pools.at(state.find(vdi.successor)->pool).name;
+  }
+  return client::bincode::to_bytes(page);
+}
+
 class InstantUsageSource final : public client::UsageSource {
  public:
   explicit InstantUsageSource(World& world) : world_(world) {}
   std::vector<Reply> ask(std::span<const Question> questions) override {
     std::vector<Reply> replies;
     for (const Question& question : questions) {
-      const client::UsagePage page = world_.nodes[question.node]->usage(*question.request.get_if<client::SpaceUsage>());
-      replies.push_back({Reply::Kind::data, client::bincode::to_bytes(page)});
+      NodeMachine& machine = *world_.nodes[question.node];
+      const auto* usage = question.request.get_if<client::SpaceUsage>();
+      replies.push_back({Reply::Kind::data, usage ? client::bincode::to_bytes(machine.usage(*usage))
+                                                  : pools_of_vdis(machine.node()->state())});
     }
     return replies;
   }
@@ -118,10 +133,10 @@ std::string UsageChecker::check_entry(const cluster::Vdi& vdi) const {
   }
   const std::string whose = " bytes of entry " + std::to_string(vdi.vid);
   const client::UsageSurvey::Entry reported = surveyed_entry(all_, vdi.vid);
-  if (!all_.covers(redundancy) || reported.estimated) return "";
+  if (!all_.covers(redundancy, vdi.vid) || reported.estimated) return "";
   std::string wrong = bytes_differ("the used" + whose, reported.used, real);
   for (const client::UsageSurvey& survey : without_)
-    if (wrong.empty() && !redundancy.coded() && survey.covers(redundancy))
+    if (wrong.empty() && !redundancy.coded() && survey.covers(redundancy, vdi.vid))
       wrong = bytes_differ("without one node, the used" + whose, surveyed_entry(survey, vdi.vid).used, real);
   return wrong;
 }
@@ -129,7 +144,7 @@ std::string UsageChecker::check_entry(const cluster::Vdi& vdi) const {
 std::string UsageChecker::check_models(const cluster::State& state) const {
   for (std::size_t i = 0; i < world_.config.vdis && !bad_drive_ && !world_.faults->exceeded_plan(); ++i) {
     const cluster::Vdi* vdi = state.find("vol" + std::to_string(i));
-    if (!vdi || vdi->parent != 0 || !all_.covers(redundancy_of(vdi->copies, vdi->policy))) continue;
+    if (!vdi || vdi->parent != 0 || !all_.covers(redundancy_of(vdi->copies, vdi->policy), vdi->vid)) continue;
     const auto [live, touched] = world_.models[i]->live_blocks();
     const std::uint64_t used = surveyed_entry(all_, vdi->vid).used / limits::block_size;
     // A rebuilt strip may have blocks that only other strips of its row had.

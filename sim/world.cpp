@@ -1,6 +1,7 @@
 #include "sim/world.hpp"
 
 #include <algorithm>
+#include <span>
 
 #include "core/base/sim_probe.hpp"
 #include "sim/admin.hpp"
@@ -13,6 +14,8 @@
 #include "sim/ha_manager.hpp"
 #include "sim/node_machine.hpp"
 #include "sim/operator.hpp"
+#include "sim/pool_checker.hpp"
+#include "sim/pool_operator.hpp"
 #include "sim/snapshots.hpp"
 #include "sim/upgrade.hpp"
 #include "sim/usage_checker.hpp"
@@ -33,7 +36,8 @@ Time copying_time(const Config& config) { return 4 * config.vdis * config.worklo
 
 // An operator's changes of redundancy and flattenings have to end.
 Time drain_limit(const Config& config) {
-  return seconds(90) + ((config.operates || config.chains) && config.network.window <= 4096 ? copying_time(config) : 0);
+  const bool copies = config.operates || config.chains || config.pools;
+  return seconds(90) + (copies && config.network.window <= 4096 ? copying_time(config) : 0);
 }
 
 // The heirs of deleted snapshots copy what they shared.
@@ -119,7 +123,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
   for (std::uint32_t number = 1; number < config.disks && options.vnodes > 0; ++number)
     options.disks.push_back({NodeMachine::drive_path(number), {}});
   options.forget_disks = loses_only_copies(config);
-  if (config.upgrade != Config::Upgrade::none) options.levels = {first_level, first_level};
+  if (config.upgrade != Config::Upgrade::none) options.levels = {first_level, config.old_release()};
   options.follow_delay = config.moves ? seconds(1) : config.persists ? seconds(5) : config.follow_delay;
   options.scrub_rate = 64u << 20;
   options.scrub_every = scrubs_often(config) ? seconds(5) : seconds(3600);
@@ -154,7 +158,7 @@ std::string_view to_string(Outcome outcome) {
 
 World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remember_hashes)
     : decisions(source),
-      config(drawn),
+      config(PoolOperator::fit(drawn)),
       pool_owner_(std::make_unique<BufferPool>()),
       pool(*pool_owner_),
       network(events, decisions, hash, drawn.network),
@@ -185,6 +189,8 @@ World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remem
   if (config.upgrade != Config::Upgrade::none) upgrade = std::make_unique<Upgrade>(*this);
   if (config.faults & bit(FaultClass::evil)) evil = std::make_unique<Evil>(*this);
   if (config.persists) endurance = std::make_unique<Endurance>(*this);
+  if (config.pools) pools = std::make_unique<PoolChecker>(*this);
+  if (config.pools && !config.scripted) pool_operator = std::make_unique<PoolOperator>(*this);
   faults = std::make_unique<Faults>(*this);
 }
 
@@ -212,6 +218,7 @@ bool World::clean() const {
   if (!all_up()) return false;
   for (const auto& machine : nodes) {
     // A request may outlive its guest; copies are compared at rest.
+    if (!machine->running()) continue;  // a spare
     if (machine->node()->state().epochs.size() != 1 || machine->standing().requests > 0) return false;
   }
   return true;
@@ -229,7 +236,7 @@ bool World::has_rested() const {
   return nodes.front()->node()->state().epochs.size() == 1;
 }
 
-bool World::redundant() const { return clean() && !has_absent_share(); }
+bool World::redundant() const { return clean() && !has_absent_share() && (!pools || pools->model().survives(0)); }
 
 bool World::has_absent_share() const {
   return std::ranges::any_of(nodes.front()->node()->state().members,
@@ -238,12 +245,15 @@ bool World::has_absent_share() const {
 
 bool World::all_up() const {
   // Asked after every step: what is cheap comes first, and states that are as far are equal (see checkers.hpp).
-  for (const auto& machine : nodes)
+  std::span installed(nodes);
+  while (installed.size() > config.nodes - config.spares && installed.back()->incarnations() == 0)
+    installed = installed.first(installed.size() - 1);
+  for (const auto& machine : installed)
     if (!machine->running() || machine->node()->state().applied != nodes.front()->node()->state().applied) return false;
   std::size_t up = 0;
   for (const auto& [id, member] : nodes.front()->node()->state().members) up += member.takes_writes();
-  if (up != config.nodes) return false;
-  for (const auto& machine : nodes)
+  if (up != installed.size()) return false;
+  for (const auto& machine : installed)
     if (!machine->standing().serving) return false;
   return true;
 }
@@ -251,6 +261,7 @@ bool World::all_up() const {
 bool World::collected() {
   for (const auto& [vid, vdi] : nodes.front()->node()->state().vdis)
     if (vdi.deleting) return false;
+  if (pools && !pools->pending().empty()) return false;
   const bool first = scrubs_wanted_.empty();
   if (first && config.checks) {
     checks_wanted_ = admin->passes() + 2;
@@ -268,6 +279,7 @@ bool World::collected() {
 
 std::string World::troubles() const {
   std::string text;
+  if (pools && !pools->pending().empty()) text += "; " + pools->pending();
   for (const auto& machine : nodes) {
     text += "; " + machine->name();
     if (!machine->running()) {
@@ -327,11 +339,13 @@ void World::on_phase() {
   if (ha) ha->poll();
   if (mover && phase_ == Phase::chaos) mover->poll();
   if (upgrade && phase_ != Phase::setup) upgrade->poll();
+  if (pool_operator && phase_ != Phase::setup) pool_operator->poll();
   if (evil && phase_ == Phase::chaos) evil->poll();
   // The operator's work needs a majority and all data. After more losses than the plan allows it may never end.
   const bool work_excused = now >= phase_limit_ && faults->exceeded_plan();
   if (phase_ == Phase::drain && !work_excused)
-    all_idle = all_idle && (!op || op->idle()) && (!snapshots || snapshots->idle()) && (!ha || ha->idle());
+    all_idle = all_idle && (!op || op->idle()) && (!snapshots || snapshots->idle()) && (!ha || ha->idle()) &&
+               (!pools || pools->state().converting().empty());
   // Without a majority, or with the index gone, silence and errors are all that is left.
   if (now >= phase_limit_ && phase_ == Phase::read_back && config.break_plan) return enter(Phase::over, 0);
   if (now >= phase_limit_ && phase_ == Phase::drain && loses_only_copies(config)) return enter(Phase::over, 0);
@@ -492,7 +506,7 @@ Report World::run() {
 }
 
 void World::begin(bool scripted) {
-  for (std::uint32_t i = 0; i < config.nodes; ++i)
+  for (std::uint32_t i = 0; i < config.nodes - config.spares; ++i)
     events.push({1 + (i < config.starts.size() ? config.starts[i] : 0), i, 1, 0, EventKind::fault, 0});
   admin->start();
   enter(Phase::setup, setup_limit);

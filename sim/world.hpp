@@ -35,6 +35,9 @@ class Evil;
 class Endurance;
 class Faults;
 class Checkers;
+class LimitChecker;
+class PoolChecker;
+class PoolOperator;
 
 // Told what happens, for people. Absent in most runs, and then nothing is formatted.
 class TraceSink : public MessageSink {
@@ -133,13 +136,16 @@ class World {
   std::vector<std::unique_ptr<Guest>> guests;               // of VDI i / guests_per_vdi
   std::map<const DeviceModel*, AllocatedBlocks> allocated;  // in runs with the fault `tight`
   std::unique_ptr<Admin> admin;
-  std::unique_ptr<Operator> op;          // in some runs
-  std::unique_ptr<Snapshots> snapshots;  // likewise
-  std::unique_ptr<HaManager> ha;         // likewise
-  std::unique_ptr<VdiMover> mover;       // likewise
-  std::unique_ptr<Upgrade> upgrade;      // likewise
-  std::unique_ptr<Evil> evil;            // if one node lies
-  std::unique_ptr<Endurance> endurance;  // if a fault persists
+  std::unique_ptr<Operator> op;                 // in some runs
+  std::unique_ptr<Snapshots> snapshots;         // likewise
+  std::unique_ptr<HaManager> ha;                // likewise
+  std::unique_ptr<VdiMover> mover;              // likewise
+  std::unique_ptr<Upgrade> upgrade;             // likewise
+  std::unique_ptr<Evil> evil;                   // if one node lies
+  std::unique_ptr<Endurance> endurance;         // if a fault persists
+  std::unique_ptr<PoolChecker> pools;           // with Config::pools
+  std::unique_ptr<PoolOperator> pool_operator;  // likewise, unless the run is scripted
+  std::shared_ptr<LimitChecker> limit_checker;  // with Config::io_limits
   std::unique_ptr<Faults> faults;
   std::unique_ptr<Checkers> checkers;
   Watcher* watcher = nullptr;

@@ -3,9 +3,9 @@
 #include <functional>
 #include <string>
 
+#include "sim/log_follower.hpp"
 #include "sim/protection/caller.hpp"
 #include "sim/protection/context.hpp"
-#include "sim/protection/log_follower.hpp"
 
 namespace sd::sim::protection {
 

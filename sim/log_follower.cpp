@@ -1,11 +1,11 @@
-#include "sim/protection/log_follower.hpp"
+#include "sim/log_follower.hpp"
 
 #include <algorithm>
 
 #include "core/node/node_invariants.hpp"
 #include "core/raft/raft.hpp"
 
-namespace sd::sim::protection {
+namespace sd::sim {
 
 Identities identities_of(const cluster::State& state) {
   Identities found;
@@ -23,7 +23,7 @@ void LogFollower::on_step(Time now, const NodeMachine& machine) {
     if (!fresh) break;
     if (entry.kind != raft::Entry::Kind::command) continue;
     at->second = {cluster::decode_command(entry.data), now, machine.wall_clock() / seconds(1)};
-    if (const auto& command = at->second.command) on_append(machine.id(), command->body);
+    if (const auto& command = at->second.command; command && on_append) on_append(machine.id(), command->body);
   }
   while (after_.applied < machine.node()->state().applied) {
     // The node may have compacted its log in this step. The entry then has the last term up to that of the snapshot.
@@ -42,8 +42,9 @@ void LogFollower::apply(std::uint64_t index, const Appended& entry) {
   }
   const cluster::Command& command = *entry.command;
   const bool repeated = before_.outcome(command.proposer, command.proposer_incarnation, command.number).has_value();
-  const bool succeeded = after_.apply(index, command).status == Status::ok && !repeated;
-  Transition change{before_, after_, command.body, succeeded, entry.at, entry.wall_s};
+  const Status status = after_.apply(index, command).status;
+  Transition change{before_, after_, command.body, status == Status::ok && !repeated, entry.at, entry.wall_s};
+  if (!repeated) change.refusal = status;
   Identities old = identities_of(before_);
   for (const auto& [identity, vdi] : identities_of(after_))
     if (old.erase(identity) == 0) change.made.push_back(vdi);
@@ -52,4 +53,4 @@ void LogFollower::apply(std::uint64_t index, const Appended& entry) {
   before_.apply(index, command);
 }
 
-}  // namespace sd::sim::protection
+}  // namespace sd::sim

@@ -9,7 +9,7 @@
 #include "core/cluster/state.hpp"
 #include "sim/node_machine.hpp"
 
-namespace sd::sim::protection {
+namespace sd::sim {
 
 struct Transition {
   const cluster::State &before, &after;
@@ -19,6 +19,7 @@ struct Transition {
   std::uint64_t wall_s = 0;  // that leader's clock then
   // VDIs and snapshots whose identity is only in `after`, and only in `before`.
   std::vector<const cluster::Vdi*> made = {}, gone = {};
+  Status refusal = Status::ok;  // ok for a repeated command
 
   template <typename Command>
   const Command* did() const {
@@ -50,4 +51,4 @@ class LogFollower {
   std::map<std::pair<std::uint64_t, std::uint64_t>, Appended> appended_;  // by index and term; not yet applied
 };
 
-}  // namespace sd::sim::protection
+}  // namespace sd::sim
