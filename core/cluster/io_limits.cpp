@@ -1,5 +1,6 @@
 #include "core/cluster/io_limits.hpp"
 
+#include "core/cluster/io_limits_rates.hpp"
 #include "core/cluster/perform.hpp"
 #include "core/cluster/target.hpp"
 
@@ -7,6 +8,7 @@ namespace sd::cluster {
 
 Objection objection(const State& state, const SetIoLimits& set) {
   if (Objection no = level_objection(state, pools_level)) return no;
+  if (Objection no = objection(set.limits)) return no;
   const Vdi* vdi = find_target(state, set.vdi);
   return vdi && vdi->is_disk() ? Objection{} : no_such_vdi(set.vdi.name);
 }

@@ -5,6 +5,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/io_limits_rates.hpp"
 #include "core/cluster/redundancy.hpp"
 #include "core/cluster/sources.hpp"
 #include "core/cluster/vdi_name.hpp"
@@ -70,13 +71,25 @@ std::map<Vid, std::uint32_t> depths_of(const cluster::State& state, const cluste
 
 // --- Memory
 
+// Requests that would only wait for the VDI's I/O limit stay unread, so that they take no memory from other VDIs.
+bool NbdFront::has_backlog(const Connection& connection, std::size_t bytes) const {
+  constexpr Time max_wait = milliseconds(250);
+  constexpr std::size_t max_bytes = 16u << 20;
+  const nbd::Session& session = connection.session;
+  const auto& limits = host_.state().io_limits;
+  const auto found = limits.find(session.export_info().identity);
+  if (found == limits.end() || session.in_flight() == 0) return false;
+  const cluster::IoWork work{session.in_flight() + 1, session.in_flight_bytes() + bytes};
+  return work.bytes > max_bytes || cluster::time_for(found->second, work) > max_wait;
+}
+
 bool NbdFront::take(Connection& connection, std::size_t bytes) {
   if (connection.granted > 0) {
     SD_ASSERT(connection.granted == bytes, "a session asks again for the request that waits");
     connection.granted = 0;
     return true;
   }
-  if (budget_.waits(connection.stream)) return false;
+  if (budget_.waits(connection.stream) || has_backlog(connection, bytes)) return false;
   budget_.want(connection.stream, bytes);
   while (const auto next = budget_.next()) {
     if (next->stream == connection.stream) return true;
@@ -114,7 +127,9 @@ void NbdFront::give_up_requests(Time now, StreamEffects& fx) {
   for (auto& [stream, connection] : connections_) {
     auto& waiting = connection.waiting;
     while (!waiting.empty() && !connection.session.is_in_flight(waiting.front().second)) waiting.pop_front();
-    if (waiting.empty() || now < waiting.front().first + patience_) continue;
+    if (waiting.empty()) continue;
+    if (host_.is_throttled(connection.session.export_info().identity)) connection.throttled_at = now;
+    if (now < std::max(waiting.front().first, connection.throttled_at) + patience_) continue;
     fx.log.push_back({LogLine::Level::warning,
                       "requests of an NBD client failed: the cluster did not serve them within --nbd-timeout"});
     host_.abandon(*this, stream);
@@ -681,6 +696,7 @@ void NbdFront::zero_on(Connection& connection, std::uint64_t id) {
     IoRequest piece = zeroing.rest;
     piece.length = length;
     const Ticket ticket{this, connection.stream, id, piece.kind, piece.offset, length};
+    zeroing.rest.continues = true;
     zeroing.rest.offset += length;
     zeroing.rest_length -= length;
     zeroing.in_flight += length;

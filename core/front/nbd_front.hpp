@@ -108,6 +108,7 @@ class NbdFront final : public Front {
     };
     std::map<std::uint64_t, Comparison> comparisons;
     std::deque<std::pair<Time, std::uint64_t>> waiting;  // requests, and since when, if there is a limit
+    Time throttled_at = 0;                               // waiting for the VDI's I/O limit is no timeout
     std::size_t submitted = 0;                           // requests that the host works on
     client::Patience patience;                           // with what it holds
     bool closing = false;
@@ -128,6 +129,7 @@ class NbdFront final : public Front {
   };
 
   bool take(Connection& connection, std::size_t bytes);
+  bool has_backlog(const Connection& connection, std::size_t bytes) const;
   void account(const Connection& connection);  // after anything that may change what the session holds
   void serve(Time now, StreamEffects& fx);     // after anything that may have freed memory
   void give_up_requests(Time now, StreamEffects& fx);

@@ -63,6 +63,8 @@ class Gateway {
   // Starts to move an entry that this node owns to another node; see Handover. False if that is not possible now.
   static constexpr std::size_t max_handovers = 4;
   bool hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out);
+  // The handover is proposed, so the next owner may be serving.
+  bool is_released(Vid vid) const;
   // Of an entry whose owner is not up. At most one proposal a second.
   void ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffects& out);
   // For checkers: this node would start a request of the entry now, or has one in flight. Takes linear time.
@@ -161,7 +163,6 @@ class Gateway {
   // gateway_handovers.cpp
   bool may_hand_over(const cluster::Vdi& vdi) const;
   bool held_by_handover(Vid vid) const;
-  bool is_released(Vid vid) const;
   Handover::Progress handover_progress(Time now, const Volume& source, Vid vid) const;
   bool advance_handovers(Time now, GatewayEffects& out);
   void end_handovers(Time now, GatewayEffects& out);

@@ -98,6 +98,9 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   gateway =
       std::make_unique<Gateway>(identity.id(), identity.incarnation(), pool, state, placement, limits, cache.get());
   owner_policy = std::make_unique<OwnerPolicy>(identity.id(), state, options.follow_delay);
+  throttle = std::make_unique<qos::Throttle>(identity.incarnation(), state);
+  permits = std::make_unique<qos::Permits>(identity.id(), state, [this](Vid vid) { return gateway->is_released(vid); });
+  shares = std::make_unique<qos::FairShare>(identity.id(), state, options.fair_shares);
   chores.emplace(Chores::Parts{identity.id(), state, placement, *store, *replica, replica_fx, purge, pool},
                  Scrub(options.scrub_rate, options.scrub_every));
   control.open(now, pool, log_seed);
@@ -143,7 +146,7 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
 Time Node::Impl::next_deadline() const {
   if (phase < Phase::opening || phase == Phase::stopped) return never;
   Time next = std::min({control.next_deadline(), store->next_deadline(), replica->next_deadline(),
-                        gateway->next_deadline(), due.housekeeping});
+                        gateway->next_deadline(), permits->next_deadline(), due.housekeeping});
   if (serving) next = std::min(next, control.lease().until());
   return std::min({next, control.exit_at(), due.next_phase});
 }
@@ -154,6 +157,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   store->tick(now, replica_fx.store);
   replica->tick(now, replica_fx);
   gateway->tick(now, gateway_fx);
+  tick_qos(now);
   if (phase == Phase::opening) {
     due.housekeeping = now + housekeeping;
     return;
@@ -289,6 +293,8 @@ void Node::on_reports(Time now, std::span<LoopReport> reports, Effects& effects)
 }
 
 void Node::set_wall_clock(Time now, Time since_1970) { impl_->control.ticker().set_wall_clock(now, since_1970); }
+
+bool Node::has_quiet_guests() const { return impl_->shares && impl_->shares->is_pacing(); }
 
 bool Node::runs_jobs() const { return impl_->fronts.runs_jobs(); }
 

@@ -112,16 +112,14 @@ std::uint64_t Node::Impl::Fronts::submit(const front::Ticket& ticket, IoRequest&
   mine.disk = io.created_index;
   counters.on_request(mine, io);
   const std::uint64_t number = tickets_.insert(std::move(mine));
-  node_.gateway->submit(node_.now_, number, std::move(io), node_.gateway_fx);
+  node_.admit(node_.now_, number, std::move(io));
   return number;
 }
 
 void Node::Impl::Fronts::abandon(const front::Front& front, StreamId stream) {
-  std::vector<std::uint64_t> orphans;
   tickets_.each([&](std::uint64_t number, const front::Ticket& ticket) {
-    if (ticket.front == &front && ticket.stream == stream) orphans.push_back(number);
+    if (ticket.front == &front && ticket.stream == stream) node_.abandon(node_.now_, ticket.disk, number);
   });
-  for (const std::uint64_t number : orphans) node_.gateway->abandon(number, node_.gateway_fx);
 }
 
 std::string Node::Impl::Fronts::dismiss_drive(const std::string& name) {

@@ -5,6 +5,7 @@
 //   node_fronts.cpp the fronts, and what they ask
 //   node_guests.cpp vhost-user guests
 //   node_owners.cpp moves VDIs to other nodes
+//   node_qos.cpp    I/O limits and fair shares
 //   node_slow.cpp   slow replicas
 #pragma once
 #include <memory>
@@ -29,6 +30,9 @@
 #include "core/node/places.hpp"
 #include "core/node/probation.hpp"
 #include "core/node/storage.hpp"
+#include "core/qos/fair_share.hpp"
+#include "core/qos/permits.hpp"
+#include "core/qos/throttle.hpp"
 
 namespace sd {
 
@@ -111,6 +115,9 @@ struct Node::Impl final : Peers::Sink {
     }
     void suggest(cluster::CommandBody body) override { node_.control.propose_untracked(node_.now_, std::move(body)); }
     void abandon(const front::Front& front, StreamId stream) override;
+    bool is_throttled(std::uint64_t known_as) const override {
+      return node_.throttle->is_throttled(node_.now_, known_as);
+    }
 
     front::Locks locks{*this};
     front::NbdFront nbd;
@@ -129,6 +136,7 @@ struct Node::Impl final : Peers::Sink {
   // When the node itself has something to do.
   struct Due {
     Time housekeeping = 0;
+    Time qos = 0;
     Time places = 0;          // connections that hold a place in vain are looked for
     Time leave = never;       // a node that stops asks to leave, even if the log has not confirmed its locks
     Time census = never;      // the stores read the allocations that they do not know
@@ -177,6 +185,15 @@ struct Node::Impl final : Peers::Sink {
   void move_vdis(Time now, Effects& fx);
   void on_vdis_in_use(Time now, NodeId from, const peer::VdisInUse& report);
 
+  // --- node_qos.cpp
+  void admit(Time now, std::uint64_t ticket, IoRequest&& io);
+  void start_permitted(Time now, std::uint64_t ticket, IoRequest&& io);
+  void abandon(Time now, std::uint64_t known_as, std::uint64_t ticket);
+  void follow_limits(Time now);
+  void tick_qos(Time now);
+  void on_qos_message(Time now, NodeId from, const peer::Message& message);
+  void carry_qos(Time now);
+
   // --- node_slow.cpp
   bool sidelined() const;
   bool evacuating() const;
@@ -200,6 +217,7 @@ struct Node::Impl final : Peers::Sink {
   // --- Between machines
   ReplicaEffects replica_fx;
   GatewayEffects gateway_fx;
+  qos::Effects qos_fx;
   Carried carried;
   std::uint64_t replica_requests = 0;
 
@@ -218,6 +236,9 @@ struct Node::Impl final : Peers::Sink {
   std::unique_ptr<BlockCache> cache;
   std::unique_ptr<Gateway> gateway;
   std::unique_ptr<OwnerPolicy> owner_policy;
+  std::unique_ptr<qos::Throttle> throttle;
+  std::unique_ptr<qos::Permits> permits;
+  std::unique_ptr<qos::FairShare> shares;
   std::optional<Chores> chores;
   LatencyWatch latency{std::min(options.lease / 3, seconds(1))};
   Probations probations{control.state(), outbox, pool, options.lease};

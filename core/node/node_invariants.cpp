@@ -67,6 +67,8 @@ void NodeInvariants::check(const Node& node) {
   demand_none(n.store->check_state());
   demand_none(n.replica->check_state());
   demand_none(n.gateway->check_state());
+  demand_none(n.throttle->check_state());
+  demand_none(n.shares->check_state());
   demand_none(n.chores->check_state());
   demand_none(n.peers.check_state());
   demand_none(n.control.check_state());

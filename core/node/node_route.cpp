@@ -20,6 +20,7 @@ void Node::Impl::refresh(Time now, Effects& fx) {
   serving = may;
   log(fx, may ? LogLine::Level::info : LogLine::Level::warning, may ? "serving" : "not serving: " + trouble_at(now));
   gateway->set_serving(now, may, gateway_fx);
+  follow_limits(now);
 }
 
 // Carries effects from machine to machine until nothing is left to carry.
@@ -82,6 +83,7 @@ void Node::Impl::state_changed(Time now, Effects& fx) {
   if (std::exchange(seen.level, state.level) != state.level) peers.turn_away_misfits(fx);
   refresh(now, fx);
   gateway->on_state(now, gateway_fx);
+  follow_limits(now);
   replica->on_state(now, control.is_member(), replica_fx);
   control.on_state_seen();
 }
@@ -171,7 +173,11 @@ bool Node::Impl::carry_replies(Time now) {
 bool Node::Impl::carry_answers(Time now, Effects& fx) {
   const bool busy = !gateway_fx.done.empty() || !gateway_fx.proposals.empty() || !control.outcomes().empty();
   carried.done.swap(gateway_fx.done);
-  for (IoDone& done : carried.done) fronts.on_done(now, std::move(done), fx);
+  for (IoDone& done : carried.done) {
+    const bool whole = shares->on_done(now, done, qos_fx);
+    if (!qos_fx.pieces.empty()) carry_qos(now);
+    if (whole) fronts.on_done(now, std::move(done), fx);
+  }
   carried.done.clear();
   carried.commands.swap(gateway_fx.proposals);
   for (auto& body : carried.commands) control.propose_untracked(now, std::move(body));
@@ -246,6 +252,9 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     probations.on_reply(now, node, *timed);
   } else if (auto* known = std::get_if<peer::KnownIncarnation>(&message)) {
     if (known->to == identity.id()) peers.on_known_incarnation(now, known->incarnation, from.address, fx);
+  } else {
+    on_qos_message(now, node, message);
+    carry_qos(now);
   }
 }
 

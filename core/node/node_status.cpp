@@ -84,7 +84,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.commit_index = raft.commit_index();
   s.applied_index = control.state().applied;
   s.last_index = raft.last_index();
-  s.requests = gateway->under_way();
+  s.requests = gateway->under_way() + throttle->waiting();
   s.checks = gateway->checks_under_way();
   const auto stats = store->stats();
   s.objects = stats.objects;
@@ -125,6 +125,8 @@ NodeMetrics Node::Impl::metrics_at(Time now) const {
     m.schedules.push_back(client::describe_schedule(cluster, schedule));
   m.requests = fronts.counters.latencies();
   m.traffic = fronts.traffic();
+  m.limited_requests = throttle ? throttle->delayed() : 0;
+  m.paced_requests = shares ? shares->paced() : 0;
   if (store) m.store = store->stats();
   m.replica_requests = replica_requests;
   m.payload_bytes = pool.outstanding_bytes();
@@ -144,7 +146,7 @@ Node::Standing Node::standing(Time now) const {
           .term = raft.term(),
           .commit_index = raft.commit_index(),
           .damaged_blocks = n.replica->stats().repaired_blocks + n.replica->stats().lost_blocks,
-          .requests = n.gateway->under_way()};
+          .requests = n.gateway->under_way() + n.throttle->waiting()};
 }
 
 LogLine::Level Node::log_level() const { return impl_->options.log_level; }

@@ -75,6 +75,7 @@ void Requests::submit(std::uint32_t id) {
                                          : IoRequest::Kind::zero;
   io.offset = request.command.offset + request.done;
   io.length = request.piece();
+  io.continues = request.done > 0;
   io.keep_allocated = kind == CommandKind::zero;
   io.fua = policy_.write_through && request.command.changes_data();
   if (kind == CommandKind::write) {

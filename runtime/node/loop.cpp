@@ -31,8 +31,9 @@ namespace sd::runtime {
 
 namespace {
 
-constexpr std::size_t disk_budget = 256u << 10;  // bytes of disk operations started before replies are sent
-constexpr Time turn_limit = milliseconds(1);     // then other streams and timers have their turn
+constexpr std::size_t disk_budget = 256u << 10;       // bytes of disk operations started before replies are sent
+constexpr Time turn_limit = milliseconds(1);          // then other streams and timers have their turn
+constexpr Time shared_turn_limit = microseconds(30);  // likewise, while a deep queue yields to a quiet guest
 constexpr Time socket_poll_interval = microseconds(3);
 constexpr auto stop_timeout = std::chrono::seconds(15);
 constexpr auto space_interval = std::chrono::seconds(1);
@@ -301,7 +302,7 @@ void Loop::Impl::settle() {
       flush();
       if (effects.empty() && !disks_pending()) break;
     }
-    if (steady_now() - began > turn_limit) {
+    if (steady_now() - began > (node.has_quiet_guests() ? shared_turn_limit : turn_limit)) {
       perform();
       flush();
       work_left = !effects.empty() || disks_pending();
