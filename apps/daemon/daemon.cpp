@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <climits>
 #include <csignal>
 #include <cstdlib>
 #include <ctime>
@@ -29,6 +31,17 @@ LogLine::Level log_level(const Arguments& a) {
   return a.log_level == "debug" ? debug : a.log_level == "warning" ? warning : a.log_level == "error" ? error : info;
 }
 
+std::string canonical_label(const char* option, const std::string& text, ParsedLabel (*parse_label)(std::string_view)) {
+  const ParsedLabel label = text.empty() ? text : parse_label(text);
+  if (!label) throw Misuse(option, label.error());
+  return *label;
+}
+
+std::string default_node_name() {
+  std::array<char, HOST_NAME_MAX + 2> host{};
+  return name_from_host(::gethostname(host.data(), host.size() - 1) == 0 ? host.data() : "");
+}
+
 }  // namespace
 
 options::Option define(CommandLine& app, Arguments& a, const std::string& interval_option) {
@@ -36,9 +49,17 @@ options::Option define(CommandLine& app, Arguments& a, const std::string& interv
              "ADDR[:PORT] at which other nodes reach this one (default: the listening address; for 0.0.0.0, an address "
              "of this machine)")
       .may_be_empty(Empty::anywhere);
+  app.option("--name", a.labels.name, "Unique name of this node (default: its recorded name, at first the host name)")
+      .value_name("NAME");
+  app.option("--location", a.location,
+             "Where this node is, such as rack=r1,host=h3; a pool can use any key as its failure domain (default: as "
+             "recorded)")
+      .value_name("KEY=VALUE,...")
+      .one_at_a_time()
+      .may_be_empty(Empty::nowhere);
   app.option("-z,--zone", a.zone,
-             "Failure domain, a number; copies and voters are placed in different zones (default: derived from the "
-             "address)")
+             "Failure domain, a number, for pools that do not use --location (default: derived from the address)")
+      .if_not_a_number("for named failure domains use --location, such as rack=r1")
       .may_be_empty(Empty::nowhere);
   app.option("--heartbeat-timeout", a.heartbeat_timeout_ms,
              "Mark a node down after this many milliseconds without a heartbeat")
@@ -76,6 +97,9 @@ options::Option define(CommandLine& app, Arguments& a, const std::string& interv
 std::optional<int> parse(CommandLine& app, int argc, char** argv, Arguments& a, const std::function<void()>& check) {
   return app.parse_configured(argc, argv, [&] {
     a.has_zone = app.given("--zone");
+    a.labels.name = canonical_label("--name", a.labels.name, parse_node_name);
+    a.labels.node_class = canonical_label("--class", a.labels.node_class, parse_class);
+    a.labels.location = canonical_label("--location", fmt::format("{}", fmt::join(a.location, " ")), parse_location);
     if (a.heartbeat_timeout_ms < 10 * a.heartbeat_interval_ms)
       throw Misuse("--heartbeat-timeout",
                    fmt::format("must be at least ten heartbeat intervals ({} ms)", 10 * a.heartbeat_interval_ms));
@@ -104,6 +128,7 @@ std::expected<runtime::LoopOptions, std::string> loop_options(const Arguments& a
     o.node.seeds.push_back(*seed);
   }
   o.node.zone = a.has_zone ? a.zone : default_zone(o.node.address);
+  o.node.labels = {a.labels, default_node_name()};
   o.node.lease = milliseconds(a.heartbeat_timeout_ms);
   o.node.lease_margin = o.node.lease / 20;  // clocks drift by much less than these 5%
   o.node.raft_heartbeat = milliseconds(a.heartbeat_interval_ms);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "apps/options/command_line.hpp"
+#include "core/base/node_labels.hpp"
 #include "runtime/node/loop.hpp"
 
 namespace sd::daemon {
@@ -29,6 +30,8 @@ struct Arguments {
   std::vector<std::string> seeds;
   std::vector<std::string> disks;  // besides that of the directory
   std::string cluster_key, certificates, disk_key;
+  NodeLabels labels;  // canonical after `parse`, which joins the location from the next field
+  std::vector<std::string> location;
   bool allow_plain = false;
   std::uint32_t zone = 0, heartbeat_timeout_ms = 3000, heartbeat_interval_ms = 100;
   bool has_zone = false;

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "apps/dog/node_names.hpp"
 #include "core/client/cluster_view.hpp"
 #include "core/client/named_disks.hpp"
 #include "runtime/secure/keys.hpp"
@@ -61,6 +62,13 @@ runtime::ClusterClient& Client::cluster() const {
       fmt::print(stderr, "request to {}: {:.2f} ms\n", node, elapsed.count());
     };
   return cluster_.emplace(std::move(settings));
+}
+
+const NodeNames& Client::names() {
+  Options briefly = options_;
+  briefly.timeout_s = 1;
+  if (!names_) names_ = std::make_shared<NodeNames>(briefly, *this);
+  return *names_;
 }
 
 std::string Client::origin_note() const {

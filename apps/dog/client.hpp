@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <future>
+#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -41,6 +42,8 @@ struct Options {
 // Null: the options name none. Throws CommandError.
 std::shared_ptr<const secure::Keys> keys_of(const Options& options);
 
+class NodeNames;
+
 class Client final : public VdiClient {
  public:
   explicit Client(const Options& options) : options_(options) {}
@@ -50,6 +53,8 @@ class Client final : public VdiClient {
 
   std::string where() const { return cluster().where(); }
   CommandError invalid_reply() const override;
+  // Fetched at the first call, and kept for the rest of the command.
+  const NodeNames& names();
 
   struct Unreachable : CommandError {
     using CommandError::CommandError;
@@ -69,6 +74,7 @@ class Client final : public VdiClient {
   std::optional<runtime::HostPort> node_;                  // none: the options' addresses
   int timeout_s_ = 0;                                      // 0: the options'
   mutable std::optional<runtime::ClusterClient> cluster_;  // made at first use, when the options have been parsed
+  std::shared_ptr<const NodeNames> names_;
 };
 
 // Nodes stand in the order of their addresses; of those that had an address one after the other, the one that is up

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "apps/dog/client.hpp"
+#include "apps/dog/node_names.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
 #include "runtime/backup/context.hpp"
@@ -54,11 +55,8 @@ Context context_of(const Options& options);
 std::vector<client::VdiTreeNode> ancestors_of(const std::vector<client::VdiTreeNode>& tree, std::uint32_t vid);
 std::string entry_name(const client::VdiTreeNode& node);  // its name, or "(deleted 00ab12)"
 
-// A node by its id, the beginning of it, its address in any form, or the name of its machine. Of those that had the
-// address one after the other, the one that is up. Throws if there is none, or several.
-const client::NodeEntry& find_node(const Options& options, const client::ClusterReport& report,
-                                   const std::string& wanted);
-Client client_of(const Options& options, const client::NodeEntry& node);
+std::string state_text(const client::NodeEntry& node);  // "up", "down (grace)"
+std::string zone_text(const client::NodeEntry& node);
 
 // "20G"; throws, as usage, if it is none. `what` it is: size, offset, length.
 std::uint64_t size_argument(const std::string& text, const char* what);
@@ -79,6 +77,8 @@ void print(const Options& options, const Table& table);
 inline const char* unless_plain(const Options& options, const char* text, const char* plain) {
   return options.output == "plain" ? plain : text;
 }
+inline Table::Cell text_cell(const std::string& text) { return {text.empty() ? "-" : text}; }
+inline json text_or_null(const std::string& text) { return text.empty() ? json() : json(text); }
 Table::Cell size_cell(std::uint64_t bytes);
 inline Table::Cell known_size_cell(std::optional<std::uint64_t> bytes) {
   return bytes ? size_cell(*bytes) : Table::Cell{"-"};
@@ -89,9 +89,10 @@ struct DiskUsers {
   struct User {
     std::string node;  // its address
     client::DiskUser user;
+    std::string node_text = {};  // with its name
   };
   std::vector<User> users;
-  std::vector<std::string> silent;  // nodes that are up and do not answer
+  std::vector<std::string> silent;  // nodes that are up and do not reply, for messages
 };
 DiskUsers users_of_disks(const Options& options, Client& client, const std::string& disk = {});
 std::string user_text(const DiskUsers::User& user);
@@ -111,7 +112,8 @@ std::string examples(std::initializer_list<Example> list);
 
 // Asks, on the terminal, whether what `warning` says may be done, unless `yes`; throws if it may not, or nobody can be
 // asked.
-void confirm_loss(const std::string& warning, bool yes);
+void confirm_action(const char* effect, const std::string& warning, bool yes);
+inline void confirm_loss(const std::string& warning, bool yes) { confirm_action("destroys data", warning, yes); }
 
 // What --copies and --copy-policy ask for, as requests carry it; 0 and 0: neither was given. Throws if they make no
 // sense.

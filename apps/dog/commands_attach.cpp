@@ -86,8 +86,8 @@ void attach_vdi(const Options& options, const AttachArguments& arguments) {
     throw CommandError(exit_code::not_now, "the VDI is attached, but its socket is not ready: " + entry.status.problem);
   if (options.json) return fmt::print("{}\n", attachment_json(entry, arguments).dump(2));
   const bool libvirt = arguments.format == "libvirt";
-  fmt::print(stderr, "Attached at {}, {}. The guest needs shared memory:\n  {}\n", entry.address,
-             read_only ? "read-only" : "as holder " + entry.holder,
+  fmt::print(stderr, "Attached at {}, {}. The guest needs shared memory:\n  {}\n",
+             node.names().text(entry.node, entry.address), read_only ? "read-only" : "as holder " + entry.holder,
              libvirt ? "<memoryBacking><source type='memfd'/><access mode='shared'/></memoryBacking>"
                      : "-m 2G -object memory-backend-memfd,id=ram,size=2G,share=on -machine memory-backend=ram");
   fmt::print("{}\n", libvirt ? libvirt_disk(entry, arguments.target)
@@ -104,7 +104,7 @@ bool lock_lists_guest(Client& node, const AttachmentEntry& entry) {
 void detach_vdi(const Options& options, const AttachArguments& arguments) {
   Client node(options);
   const std::string& name = arguments.request.name;
-  const NodeId at = arguments.node.empty() ? 0 : find_node(options, cluster_report(node), arguments.node).id;
+  const NodeId at = arguments.node.empty() ? 0 : find_node(options, node, cluster_report(node), arguments.node).id;
   auto found = list_attachments(node, name);
   std::erase_if(found, [&](const AttachmentEntry& each) {
     return !(at == 0 ? each.local : each.node == at) || !arguments.names(each);
@@ -120,7 +120,7 @@ void detach_vdi(const Options& options, const AttachArguments& arguments) {
   // The lock is released when the node has cut the guest off.
   if (entry.status.guest != 0) wait_for_node(options, [&] { return !lock_lists_guest(node, entry); });
   if (options.json) return fmt::print("{}\n", attachment_json(entry, arguments).dump(2));
-  fmt::print("VDI '{}' is detached from {}.\n", client::printable(name), entry.address);
+  fmt::print("VDI '{}' is detached from {}.\n", client::printable(name), node.names().text(entry.node, entry.address));
 }
 
 void show_attachments(const Options& options, const AttachArguments& arguments) {
@@ -134,7 +134,7 @@ void show_attachments(const Options& options, const AttachArguments& arguments) 
   Table table({{"NAME"}, {"NODE"}, {"SOCKET"}, {"HOLDER"}, {"GUEST"}, {"LAST ERROR"}});
   for (const AttachmentEntry& entry : all)
     table.add({{entry.vdi},
-               {entry.address},
+               {node.names().text(entry.node, entry.address)},
                {entry.local ? entry.status.path : entry.socket},
                {entry.holder.empty() ? "(read-only)" : entry.holder},
                {!entry.local              ? "-"
@@ -168,7 +168,8 @@ void add_attach_commands(CLI::App& vdi, const Options& options) {
 
   sub = add_vdi_command(vdi, "detach", "Remove a vhost-user-blk socket and release its lock", request.name);
   sub->add_option("--socket", request.socket, "Socket to remove, if the VDI has several on the node");
-  sub->add_option("--node", arguments->node, "Detach from another node, such as one that is down; needs --force");
+  sub->add_option("--node", arguments->node, "Detach from another node, such as one that is down; needs --force")
+      ->type_name("NODE");
   sub->add_flag("--force", arguments->force, "Detach even if a guest is connected; its requests fail");
   sub->footer(examples({{"dog vdi detach vm1", "after the guest has stopped or migrated"}}));
   sub->callback([&options, arguments] { detach_vdi(first_node_only(options), *arguments); });

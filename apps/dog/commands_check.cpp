@@ -9,10 +9,13 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/commands_catalog.hpp"
 #include "apps/dog/health.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/progress.hpp"
+#include "apps/dog/protection.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
+#include "core/client/space_account.hpp"
 
 namespace sd::dog {
 
@@ -213,8 +216,43 @@ std::vector<Checked> check_all(Client& client) {
   return checked;
 }
 
-void check_cluster(const Options& options, Client& client, bool repair) {
+// Its VDIs and snapshots, and their ancestors in any pool.
+std::vector<Checked> check_pool(Client& client, const std::string& pool) {
+  const Details details(client);
+  const client::Lineage lineage(whole_tree(client));
+  auto vdis = all_vdis(client);
+  std::erase_if(vdis,
+                [&](const auto& vdi) { return details.of(vdi).pool != pool && details.of(vdi).next_pool != pool; });
+  const auto chains = lineage.chains(vdis);
+  const std::set<std::uint32_t> wanted(chains.begin(), chains.end());
+  auto entries = vdi_tree(client);
+  std::erase_if(entries, [&](const auto& entry) { return !wanted.contains(entry.vid); });
+  std::vector<Checked> checked;
+  check_entries(client, entries, checked);
+  return checked;
+}
+
+// With a pool, it leaves out what concerns only other pools or their nodes and drives.
+client::CheckReport findings_for(const Options& options, Client& client, const std::string& name) {
   auto report = ask_for_findings(options, client);
+  if (name.empty()) return report;
+  const auto cluster = cluster_report(client);
+  if (cluster.leader == 0) return report;
+  const auto pool = pool_named(client, name);
+  std::set<std::string> relevant;  // addresses
+  for (const auto& node : cluster.nodes)
+    if (node.vnodes == 0 || has_node(pool, node.id)) relevant.insert(node.address);
+  std::erase_if(report.findings, [&](const client::Finding& finding) {
+    if (!finding.node.empty())
+      return !relevant.contains(finding.node) &&
+             (finding.code.starts_with("NODE_") || finding.code.starts_with("DISK_"));
+    return finding.text.contains("pool '") && !finding.text.contains("pool '" + name + "'");
+  });
+  return report;
+}
+
+void check_cluster(const Options& options, Client& client, const std::string& pool, bool repair) {
+  auto report = findings_for(options, client, pool);
   std::vector<Checked> disks;
   json before;
   if (repair) {
@@ -223,13 +261,13 @@ void check_cluster(const Options& options, Client& client, bool repair) {
     else
       print(report);
     std::fflush(stdout);
-    disks = check_all(client);
+    disks = pool.empty() ? check_all(client) : check_pool(client, pool);
     if (!options.json) {
       if (!disks.empty()) print_table(options, disks);
       fmt::print("\nAfter the repair:\n");
       print_advice(disks, "the findings below give the cause");
     }
-    report = ask_for_findings(options, client);
+    report = findings_for(options, client, pool);
   }
   if (std::ranges::any_of(report.findings, [](const auto& finding) { return finding.code == "BLOCKS_LOST"; }))
     add_catalog_findings(options, client, report);
@@ -244,7 +282,7 @@ void check_cluster(const Options& options, Client& client, bool repair) {
     fmt::print("{}\n", out.dump(2));
   } else {
     print(report);
-    if (well) fmt::print("{}\n", toned(Tone::good, "The cluster is healthy."));
+    if (well) fmt::print("{}\n", toned(Tone::good, pool.empty() ? "The cluster is healthy." : "The pool is healthy."));
   }
   if (!well) throw CommandError(exit_code::unhealthy, "");
 }
@@ -260,7 +298,9 @@ void add_check_commands(CLI::App& app, const Options& options, Client& client) {
                 {"dog cluster check >/dev/null || mail ...", "for cron: 0 healthy, 6 unhealthy, 2 unreachable"}}));
   auto repair = std::make_shared<bool>(false);
   cluster->add_flag("--repair", *repair, "Also run `dog vdi check` on every VDI, then report the remaining problems");
-  cluster->callback([&options, &client, repair] { check_cluster(options, client, *repair); });
+  auto pool = std::make_shared<std::string>();
+  add_pool_option(cluster, *pool, "Leave out other pools and their nodes");
+  cluster->callback([&options, &client, pool, repair] { check_cluster(options, client, *pool, *repair); });
 
   auto* vdi = app.get_subcommand("vdi")->add_subcommand(
       "check", "Verify and repair all copies of a VDI and its ancestors; exit code 6 if problems remain");

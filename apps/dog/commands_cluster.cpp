@@ -9,8 +9,10 @@
 #include <thread>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/first_labels.hpp"
 #include "apps/dog/health.hpp"
 #include "apps/dog/min_copies.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/cluster_view.hpp"
@@ -85,7 +87,8 @@ void info(const Options& options, Client& client) {
   fmt::print("Cluster status: {}\n", toned(running ? Tone::good : Tone::warning, state_text(report)));
   if (report.formatted) {
     fmt::print("Cluster id:     {}\n", id_text(report.uuid));
-    fmt::print("Redundancy:     {}\n", to_string(redundancy_of(report.copies, report.policy)));
+    fmt::print("Redundancy:     {}{}\n", to_string(redundancy_of(report.copies, report.policy)),
+               unless_plain(options, " in the default pool", ""));
     if (floor.is_set()) fmt::print("Min copies:     {}\n", floor.text());
   }
   fmt::print("Epoch:          {}{}\n", report.epoch,
@@ -99,11 +102,12 @@ void info(const Options& options, Client& client) {
   else
     fmt::print("Nodes:          {}\n", toned(up == report.nodes.size() ? Tone::plain : Tone::bad,
                                              fmt::format("{} of {} up", up, report.nodes.size())));
-  fmt::print("Leader:         {}\n", report.leader ? id_text(report.leader) : toned(Tone::bad, "none"));
+  fmt::print("Leader:         {}\n", report.leader ? client.names().with_id(report.leader) : toned(Tone::bad, "none"));
   for (const auto& address : report.waits_for)
-    fmt::print("Waiting for:    {}\n",
-               toned(Tone::warning,
-                     address + (report.leader == 0 ? ", a voter" : ", which may hold data that no other node has")));
+    fmt::print(
+        "Waiting for:    {}\n",
+        toned(Tone::warning, client.names().text(address) +
+                                 (report.leader == 0 ? ", a voter" : ", which may hold data that no other node has")));
   if (!report.waits_for.empty()) fmt::print("                (if permanently lost: dog cluster recover force)\n");
   fmt::print("Grace time:     {}\n", grace_text(report.grace_ms));
   fmt::print("VDIs:           {} ({} provisioned)\n", report.vdis, client::format_size(report.vdi_bytes));
@@ -184,6 +188,7 @@ struct FormatArguments {
   unsigned copies = 0, nodes = 0;
   std::optional<unsigned> min_copies;
   std::string policy, store = "plain";
+  std::string node_class, domain;
   bool force = false;
   bool yes = false;
   bool secure = false;
@@ -213,17 +218,36 @@ client::ClusterReport report_once_started(const Options& options, Client& client
   }
 }
 
+void set_default_pool(Client& client, const client::PoolSet& request) try {
+  client.call_until_done(request);
+} catch (const CommandError& error) {
+  throw CommandError(exit_code::failed,
+                     fmt::format("the cluster is formatted, but its default pool is not set up: {}. Set its class, "
+                                 "failure domain and redundancy with `dog pool set default`",
+                                 error.what()));
+}
+
 void format(const Options& options, Client& client, const FormatArguments& arguments) {
   RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
+  client::PoolSet pool{"default", false, arguments.node_class, arguments.domain, wish.copies, wish.policy};
+  const bool sets_pool = !pool.node_class.empty() || !pool.domain.empty();
   // With no wish at all, the cluster chooses: one copy for each zone that is up, at most three.
-  if (wish.copies == 0 && wish.policy == 0)
+  if (wish.copies == 0 && wish.policy == 0 && !sets_pool)
     wish.copies = static_cast<std::uint8_t>(std::min(arguments.nodes, usual_copies));
   if (arguments.nodes > 0)
     wait_until(client, static_cast<unsigned>(options.timeout_s),
                [&](Client& c) { return missing_nodes(c, arguments.nodes); });
   const auto before = report_once_started(options, client, redundancy_of(wish.copies, wish.policy).size());
   const RedundancyWish chosen{static_cast<std::uint8_t>(std::min<std::size_t>(zones_up(before), usual_copies)), 0};
-  expect_min_copies(client, arguments.min_copies, wish.copies == 0 && wish.policy == 0 ? chosen : wish);
+  const FirstLabels labels(options, client);
+  if (sets_pool) {
+    expect_pools_level(client);
+    pool = labels.plan_default_pool(pool, usual_copies);
+  }
+  expect_min_copies(client, arguments.min_copies,
+                    sets_pool                              ? RedundancyWish{pool.copies, pool.policy}
+                    : wish.copies == 0 && wish.policy == 0 ? chosen
+                                                           : wish);
   if (before.formatted) {
     if (!arguments.force)
       throw CommandError(
@@ -235,7 +259,12 @@ void format(const Options& options, Client& client, const FormatArguments& argum
   }
   if (arguments.secure) client.call(client::ClusterSecure{true});
   const std::uint16_t flags = arguments.force ? client::format_force : std::uint16_t{0};
-  client.call(client::MakeFs{wish.copies, wish.policy, flags, arguments.store});
+  // A format counts zones, and the pool may have more failure domains than that.
+  const RedundancyWish first = sets_pool ? chosen : wish;
+  client.call(client::MakeFs{first.copies, first.policy, flags, arguments.store});
+  labels.wait_until_recorded(options, client);
+  if (sets_pool) set_default_pool(client, pool);
+  if (!options.json) labels.note_unused(pool);
   if (arguments.min_copies) set_min_copies(client, {}, *arguments.min_copies);
   const auto after = cluster_report(client);
   if (wish.copies == 0 && wish.policy == 0 && after.copies < usual_copies && !options.json)
@@ -266,7 +295,7 @@ void alter_copy(const Options& options, Client& client, const FormatArguments& a
                              {"policy", wish.policy == 0 ? json() : json(arguments.policy)}})
                            .dump(2));
   else
-    fmt::print("New VDIs get {}. Existing VDIs are unchanged; see `dog vdi alter-copy`.\n",
+    fmt::print("New VDIs get {} in the default pool. Existing VDIs are unchanged; see `dog vdi alter-copy`.\n",
                to_string(redundancy_of(wish.copies, wish.policy)));
 }
 
@@ -325,10 +354,16 @@ void add_cluster_commands(CLI::App& app, const Options& options, Client& client)
                 {"dog cluster format -c 3", "three copies, in three zones"},
                 {"dog cluster format --nodes 3", "wait for three nodes, then keep three copies"},
                 {"dog cluster format --copy-policy 4:2", "erasure coding: survives the loss of two of six nodes"},
+                {"dog cluster format --failure-domain rack", "each copy in another rack (sheep --location)"},
                 {"dog cluster format -c 3 --secure", "also require authentication on all nodes"},
                 {"dog cluster format -c 2 --force", "delete every VDI and format again (asks first)"}}));
-  add_redundancy_options(sub, arguments->copies, arguments->policy,
-                         ", each in a different zone; default: one per zone, at most 3");
+  add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: one per failure domain, at most 3");
+  sub->add_option("--class", arguments->node_class, "Class of the nodes of the default pool; default: all nodes")
+      ->type_name("CLASS");
+  sub->add_option(
+         "--failure-domain", arguments->domain,
+         "What copies in the default pool must not share: a location key such as rack, node, or zone (default)")
+      ->type_name("KEY");
   add_min_copies_option(sub, arguments->min_copies, "no minimum");
   sub->add_option("--nodes", arguments->nodes, "Wait until this many nodes have joined")
       ->check(CLI::Range(1u, static_cast<unsigned>(limits::max_members)))
@@ -341,7 +376,8 @@ void add_cluster_commands(CLI::App& app, const Options& options, Client& client)
   sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation");
   sub->callback([&options, &client, arguments] { format(options, client, *arguments); });
 
-  sub = cluster->add_subcommand("alter-copy", "Change the default redundancy of new VDIs, or the minimum for writes");
+  sub = cluster->add_subcommand("alter-copy",
+                                "Change the redundancy of new VDIs in the default pool, or the minimum for writes");
   sub->footer(
       examples({{"dog cluster alter-copy --copy-policy 4:2", "new VDIs get six strips each"},
                 {"dog cluster alter-copy -c 2", "new VDIs get two copies"},

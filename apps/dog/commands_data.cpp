@@ -18,6 +18,7 @@
 #include "apps/dog/image_format.hpp"
 #include "apps/dog/internal_guard.hpp"
 #include "apps/dog/output_file.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/progress.hpp"
 #include "apps/dog/qemu_image.hpp"
 #include "core/client/printable_text.hpp"
@@ -32,7 +33,7 @@ namespace {
 struct DataArguments {
   std::string name, offset, length, file, format;
   unsigned copies = 0;
-  std::string policy;
+  std::string policy, pool = "default";
   bool force = false, skip_lost = false, allow_backing = false;
 };
 
@@ -305,7 +306,7 @@ void import_image(const Options& options, Client& client, const DataArguments& a
 
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   const Interruptible interruptible;
-  client.call(client::VdiCreate{arguments.name, size, wish.copies, wish.policy});
+  client.call(create_request(arguments.name, size, arguments.pool, wish));
   const auto vdi = find_changed(client, arguments.name, "the VDI was created");
   try {
     if (is_raw(format)) {
@@ -387,7 +388,8 @@ void add_data_commands(CLI::App& app, const Options& options, Client& client) {
   sub->add_flag("--allow-backing", arguments->allow_backing,
                 "Allow reading files that the image refers to, such as a backing file");
   format(sub);
-  add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: the cluster's");
+  add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: the pool's");
+  add_pool_option(sub, arguments->pool, "Pool that stores the VDI")->capture_default_str();
   sub->callback([&options, &client, arguments] { import_image(options, client, *arguments); });
 }
 

@@ -47,24 +47,25 @@ std::vector<client::NodeDrive> drives_of(Client& node) {
 struct Target {
   std::string address;
   std::vector<client::NodeDrive> drives;
+  NodeId id = 0;
 };
 
 std::vector<Target> disks_of(const Options& options, Client& client, const std::string& name, bool all) {
   std::vector<Target> targets;
   if (name.empty() && !all) {
     auto list = drives_of(client);
-    return {{client.where(), std::move(list)}};
+    return {{client.where(), std::move(list), cluster_report(client).node}};
   }
   const auto report = cluster_report(client);
   for (const client::NodeEntry& node : report.nodes) {
     if (!name.empty() || !node.up || node.vnodes == 0) continue;
     Client other = client_of(options, node);
-    targets.push_back({node.address, drives_of(other)});
+    targets.push_back({node.address, drives_of(other), node.id});
   }
   if (!name.empty()) {
-    const client::NodeEntry& node = find_node(options, report, name);
+    const client::NodeEntry& node = find_node(options, client, report, name);
     Client other = client_of(options, node);
-    targets.push_back({node.address, drives_of(other)});
+    targets.push_back({node.address, drives_of(other), node.id});
   }
   return targets;
 }
@@ -86,6 +87,7 @@ void info(const Options& options, Client& client, const std::string& name, bool 
         json one = as_json(disk);
         one["store"] = disk.store.empty() ? json(nullptr) : json(client::printable(disk.store));
         one["node"] = client::printable(target.address);
+        one["node_name"] = client.names().as_json(target.id);
         out.push_back(std::move(one));
       }
     fmt::print("{}\n", out.dump(2));
@@ -102,7 +104,7 @@ void info(const Options& options, Client& client, const std::string& name, bool 
                {"STORE"}});
   for (const Target& target : targets)
     for (const client::NodeDrive& disk : target.drives)
-      table.add({{target.address},
+      table.add({{client.names().text(target.id, target.address)},
                  {disk.path},
                  state_cell(disk.state),
                  {std::to_string(disk.objects)},
@@ -142,7 +144,7 @@ void change(const Options& options, Client& client, const std::string& path, con
             bool wait, const client::DriveSetup& setup = {}) {
   const std::string whole = whole_path(path);
   std::optional<Client> other;
-  if (!name.empty()) other.emplace(client_of(options, find_node(options, cluster_report(client), name)));
+  if (!name.empty()) other.emplace(client_of(options, find_node(options, client, cluster_report(client), name)));
   Client& node = other ? *other : client;
   if (setup == client::DriveSetup{})  // older nodes know only this request
     node.call(client::NodeDiskChange{whole, change});
@@ -183,7 +185,7 @@ void change(const Options& options, Client& client, const std::string& path, con
 
 void dismiss(const Options& options, Client& client, const std::string& drive, const std::string& name) {
   std::optional<Client> other;
-  if (!name.empty()) other.emplace(client_of(options, find_node(options, cluster_report(client), name)));
+  if (!name.empty()) other.emplace(client_of(options, find_node(options, client, cluster_report(client), name)));
   Client& node = other ? *other : client;
   // A drive is listed as the node was told of it, or by a number if its path is not known.
   const auto list = node.report<client::NodeDiskList>(client::NodeDisks{});
@@ -206,14 +208,14 @@ void add_disk_commands(CLI::App& app, const Options& options, Client& client) {
   const auto add = [&](const char* word, const char* what) {
     auto* sub = md->add_subcommand(word, what);
     sub->add_option("DRIVE", *path, "Absolute path of the drive's directory or device on the node")->required();
-    sub->add_option("NODE", *name, "Node ID or address; default: the contacted node");
+    sub->add_option("NODE", *name, "Node name, address or ID; default: the contacted node");
     return sub;
   };
 
   auto* sub = md->add_subcommand("info", "List drives with their state, free space and store");
   const auto all = std::make_shared<bool>(false);
   sub->add_flag("-A,--all", *all, "Show all nodes that are up");
-  sub->add_option("NODE", *name, "Node ID or address; default: the contacted node");
+  sub->add_option("NODE", *name, "Node name, address or ID; default: the contacted node");
   sub->footer(examples({{"dog node md info", "the contacted node"}, {"dog node md info --all", "all nodes"}}));
   sub->callback([&options, &client, name, all] { info(options, client, *name, *all); });
 

@@ -12,6 +12,8 @@
 
 #include "apps/dog/client_keys.hpp"
 #include "apps/dog/commands.hpp"
+#include "apps/dog/limits_text.hpp"
+#include "apps/dog/protection.hpp"
 #include "apps/dog/space.hpp"
 #include "apps/dog/table.hpp"
 #include "core/base/codec.hpp"
@@ -125,7 +127,7 @@ void track(const Options& options, Client& client, const InsideArguments& argume
     std::string nodes;
     for (const auto& node : epoch.nodes) {
       const bool away = std::ranges::find(epoch.away, node) != epoch.away.end();
-      nodes += (nodes.empty() ? "" : ", ") + node + (away ? " (down)" : "");
+      nodes += (nodes.empty() ? "" : ", ") + client.names().text(node) + (away ? " (down)" : "");
     }
     table.add({{std::to_string(epoch.epoch)}, {nodes.empty() ? unless_plain(options, "none", "nobody") : nodes}});
   }
@@ -196,33 +198,54 @@ std::string latency(std::uint64_t sum_us, std::uint64_t n) {
   return ms < 10 ? fmt::format("{:.2f} ms", ms) : fmt::format("{:.0f} ms", ms);
 }
 
+using DetailsByName = std::map<std::string, client::VdiDetailsEntry>;
+
+// Empty if the cluster does not reply soon: traffic is also shown without a majority.
+DetailsByName details_by_name(const Options& options, const client::ClusterReport& cluster) try {
+  if (cluster.leader == 0) return {};
+  const Options briefly = impatient(options);
+  Client client(briefly);
+  const Details details(client);
+  DetailsByName all;
+  for (const client::VdiEntry& vdi : all_vdis(client)) all[vdi.name] = details.of(vdi);
+  return all;
+} catch (const CommandError&) {
+  return {};
+}
+
 std::string traffic_table(const Options& options, const std::vector<std::pair<std::string, client::Traffic>>& rows,
-                          double seconds) {
+                          double seconds, DetailsByName details) {
   using Align = Table::Align;
-  Table table({{"NAME"},
-               {"READS/S", Align::right},
-               {unless_plain(options, "READ BYTES/S", "READ/S"), Align::right},
-               {unless_plain(options, "READ LAT", "TAKES"), Align::right},
-               {"WRITES/S", Align::right},
-               {unless_plain(options, "WRITE BYTES/S", "WRITTEN/S"), Align::right},
-               {unless_plain(options, "WRITE LAT", "TAKES"), Align::right},
-               {"FLUSHES/S", Align::right},
-               {unless_plain(options, "FLUSH LAT", "TAKES"), Align::right},
-               {"ERRORS", Align::right}});
+  std::vector<Table::Column> columns({{"NAME"},
+                                      {"READS/S", Align::right},
+                                      {unless_plain(options, "READ BYTES/S", "READ/S"), Align::right},
+                                      {unless_plain(options, "READ LAT", "TAKES"), Align::right},
+                                      {"WRITES/S", Align::right},
+                                      {unless_plain(options, "WRITE BYTES/S", "WRITTEN/S"), Align::right},
+                                      {unless_plain(options, "WRITE LAT", "TAKES"), Align::right},
+                                      {"FLUSHES/S", Align::right},
+                                      {unless_plain(options, "FLUSH LAT", "TAKES"), Align::right},
+                                      {"ERRORS", Align::right}});
+  if (options.output != "plain") columns.insert(columns.end(), {{"POOL"}, {"LIMITS"}});
+  Table table(columns);
   const auto bytes = [&](std::uint64_t n) {
     return format_size(static_cast<std::uint64_t>(static_cast<double>(n) / std::max(seconds, 0.001)));
   };
-  for (const auto& [disk, t] : rows)
-    table.add({{disk},
-               {rate(t.reads, seconds)},
-               {bytes(t.read_bytes)},
-               {latency(t.read_us, t.reads)},
-               {rate(t.writes, seconds)},
-               {bytes(t.write_bytes)},
-               {latency(t.write_us, t.writes)},
-               {rate(t.flushes, seconds)},
-               {latency(t.flush_us, t.flushes)},
-               {std::to_string(t.errors), t.errors > 0 ? Tone::bad : Tone::plain}});
+  for (const auto& [disk, t] : rows) {
+    std::vector<Table::Cell> row({{disk},
+                                  {rate(t.reads, seconds)},
+                                  {bytes(t.read_bytes)},
+                                  {latency(t.read_us, t.reads)},
+                                  {rate(t.writes, seconds)},
+                                  {bytes(t.write_bytes)},
+                                  {latency(t.write_us, t.writes)},
+                                  {rate(t.flushes, seconds)},
+                                  {latency(t.flush_us, t.flushes)},
+                                  {std::to_string(t.errors), t.errors > 0 ? Tone::bad : Tone::plain}});
+    if (options.output != "plain")
+      row.insert(row.end(), {text_cell(details[disk].pool), text_cell(short_limits_text(details[disk].limits))});
+    table.add(std::move(row));
+  }
   return table.text();
 }
 
@@ -245,8 +268,14 @@ void watch_traffic(const Options& options, Client& client, const InsideArguments
     std::ranges::stable_sort(rows, std::greater(),
                              [](const auto& row) { return row.second.reads + row.second.writes + row.second.flushes; });
     before = std::move(now);
+    DetailsByName details = details_by_name(options, cluster);
     if (options.json) {
-      for (const auto& [disk, traffic] : rows) fmt::print("{}\n", as_json(disk, traffic, seconds).dump());
+      for (const auto& [disk, traffic] : rows) {
+        json out = as_json(disk, traffic, seconds);
+        out["limits"] = details.contains(disk) ? limits_json(details[disk].limits) : json();
+        out["pool"] = text_or_null(details[disk].pool);
+        fmt::print("{}\n", out.dump());
+      }
     } else {
       if (screen && isatty(STDOUT_FILENO) == 1) {
         if (rows.size() > 40) rows.resize(40);
@@ -254,7 +283,7 @@ void watch_traffic(const Options& options, Client& client, const InsideArguments
                    std::ranges::count_if(cluster.nodes, [](const auto& node) { return node.up; }),
                    counted(cluster.nodes.size(), "node", "nodes"), cluster.leader ? "known" : "unknown");
       }
-      fmt::print("{}", traffic_table(options, rows, seconds));
+      fmt::print("{}", traffic_table(options, rows, seconds, std::move(details)));
     }
     std::fflush(stdout);
   }
@@ -306,11 +335,12 @@ void clients(const Options& options, Client& client, const InsideArguments& argu
   const ClientKeys keys(options, client);
   if (options.json) {
     json out = json::array();
-    for (const auto& [node, user] : found.users) {
+    for (const auto& [node, user, node_text] : found.users) {
       const auto key = keys.of({node, user});
       out.push_back({{"disk", user.disk},
                      {"address", user.address.empty() ? json() : json(user.address)},
                      {"node", node},
+                     {"node_name", client.names().as_json(node)},
                      {"client", user.id},
                      {"exclusive", user.exclusive},
                      {"seconds", user.seconds},
@@ -326,11 +356,11 @@ void clients(const Options& options, Client& client, const InsideArguments& argu
                {"EXCLUSIVE"},
                {unless_plain(options, "AGE", "SINCE"), Table::Align::right},
                {"KEY"}});
-  for (const auto& [node, user] : found.users) {
+  for (const auto& [node, user, node_text] : found.users) {
     const std::string key = keys.of({node, user}).value_or("unknown");
     table.add({{user.disk},
                {user.address.empty() ? unless_plain(options, "local socket", "on the node's machine") : user.address},
-               {node},
+               {node_text},
                {user.exclusive ? "yes" : "no"},
                {duration_text(user.seconds)},
                {key.empty() ? "none" : key}});

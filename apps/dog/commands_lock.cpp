@@ -35,12 +35,13 @@ Lock lock_of(Client& client, const std::string& name) {
   return {find_vdi(client, name), holders_of(client, name)[name]};
 }
 
-std::string holder_text(const Lock& lock) {
+std::string holder_text(Client& client, const Lock& lock) {
   if (lock.vdi.lock == 0) return "nobody";
   if (!lock.holders.holder.empty()) return fmt::format("holder '{}'", lock.holders.holder);
   if (lock.vdi.lock_client == 0) return "an operator";
-  if (lock.holders.reserved) return fmt::format("a client of {}, until it reconnects", lock.vdi.lock_address);
-  return fmt::format("client {} of {}", lock.vdi.lock_client, lock.vdi.lock_address);
+  if (lock.holders.reserved)
+    return fmt::format("a client of {}, until it reconnects", client.names().text(lock.vdi.lock_address));
+  return fmt::format("client {} of {}", lock.vdi.lock_client, client.names().text(lock.vdi.lock_address));
 }
 
 json lock_json(const Lock& lock) {
@@ -80,17 +81,17 @@ void list_locks(const Options& options, Client& client) {
     return;
   }
   Table table({{"NAME"}, {"HELD BY"}});
-  for (const Lock& lock : locks) table.add({{lock.vdi.name}, {holder_text(lock)}});
+  for (const Lock& lock : locks) table.add({{lock.vdi.name}, {holder_text(client, lock)}});
   fmt::print("{}", table.text());
 }
 
 void show_lock(const Options& options, Client& client, const std::string& name) {
   const Lock lock = lock_of(client, name);
   if (options.json) return fmt::print("{}\n", lock_json(lock).dump(2));
-  fmt::print("Held by:    {}\n", client::printable(holder_text(lock)));
+  fmt::print("Held by:    {}\n", client::printable(holder_text(client, lock)));
   if (!lock.holders.holder.empty() && lock.holders.connections.empty()) fmt::print("Connection: none\n");
   for (const auto& each : lock.holders.connections)
-    fmt::print("Connection: client {} of {}\n", each.id, client::printable(each.node));
+    fmt::print("Connection: client {} of {}\n", each.id, client.names().text(each.node));
   for (const std::string& holder : lock.holders.fenced) fmt::print("Fenced:     {}\n", client::printable(holder));
 }
 
@@ -127,7 +128,7 @@ void unlock(const Options& options, Client& client, const std::string& name) {
   client.call(client::VdiUnlock{name});
   print_lock(options, client, name,
              fmt::format("VDI '{}' is unlocked. It was held by {}, which can no longer write to it.", name,
-                         holder_text(before)));
+                         holder_text(client, before)));
 }
 
 }  // namespace
@@ -136,17 +137,18 @@ DiskUsers users_of_disks(const Options& options, Client& client, const std::stri
   DiskUsers found;
   for (auto& answer : ask_all_nodes<client::DiskUserList>(options, cluster_report(client), client::DiskUsers{})) {
     if (!answer.report) {
-      found.silent.push_back(answer.node.address);
+      found.silent.push_back(client.names().text(answer.node));
       continue;
     }
     for (auto& user : answer.report->users)
-      if (disk.empty() || user.disk == disk) found.users.push_back({answer.node.address, std::move(user)});
+      if (disk.empty() || user.disk == disk)
+        found.users.push_back({answer.node.address, std::move(user), client.names().text(answer.node)});
   }
   return found;
 }
 
 std::string lock_text(Client& client, const client::VdiEntry& vdi) {
-  return holder_text({vdi, holders_of(client, vdi.name)[vdi.name]});
+  return holder_text(client, {vdi, holders_of(client, vdi.name)[vdi.name]});
 }
 
 void call_destructive(Client& client, const client::SdRequest& plain, bool force, const client::SdRequest& forced) {
@@ -159,7 +161,7 @@ void call_destructive(Client& client, const client::SdRequest& plain, bool force
 }
 
 std::string user_text(const DiskUsers::User& user) {
-  return fmt::format("{} at {}{}", user.user.address.empty() ? "a local client" : user.user.address, user.node,
+  return fmt::format("{} at {}{}", user.user.address.empty() ? "a local client" : user.user.address, user.node_text,
                      user.user.exclusive ? ", exclusively" : "");
 }
 

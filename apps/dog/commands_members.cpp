@@ -9,6 +9,8 @@
 #include <thread>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/pools.hpp"
+#include "apps/dog/protection.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 
@@ -16,11 +18,12 @@ namespace sd::dog {
 
 namespace {
 
-void print_drain(const Options& options, const client::NodeEntry& node, bool drained, const std::string& text) {
+void print_drain(const Options& options, const NodeNames& names, const client::NodeEntry& node, bool drained,
+                 const std::string& text) {
   if (options.json)
     fmt::print("{}\n", json({{"id", id_text(node.id)}, {"draining", node.draining}, {"drained", drained}}).dump(2));
   else
-    fmt::print("{} {}\n", client::printable(node.address), text);
+    fmt::print("{} {}\n", names.text(node), text);
 }
 
 // Empty unless the drain cannot finish because no node can take over the vote. An even number of voters gives up one
@@ -33,12 +36,27 @@ std::string vote_note(const client::ClusterReport& report, const client::NodeEnt
   return "\nnote: the drain finishes only when another node can take over its vote; add a node or a witness";
 }
 
+// The kind of failure domain of which some VDI has too few without the node; empty if all have enough.
+std::string domain_short_without(Client& client, const std::vector<client::PoolEntry>& pools, NodeId node) {
+  const Details details(client);
+  const auto vdis = all_vdis(client, false);
+  for (const client::PoolEntry& pool : pools) {
+    const std::size_t left = domains_up(pool, node);
+    const auto lacks = [&](const auto& vdi) { return vdi.copies > left && details.of(vdi).pool == pool.name; };
+    if (has_node(pool, node) && std::ranges::any_of(vdis, lacks)) return pool.domain;
+  }
+  return {};
+}
+
 void drain(const Options& options, Client& client, const std::string& name, bool on, bool wait) {
   auto report = cluster_report(client);
-  const client::NodeEntry* node = &find_node(options, report, name);
+  const client::NodeEntry* node = &find_node(options, client, report, name);
   const std::string id = id_text(node->id);
+  const NodeNames& names = client.names();  // like the pools, fetched before the node leaves the list
+  const auto pools = pools_of(client);
   // An address means the node that is up there. Whoever drains it may well think of the one before.
-  if (on && !id.starts_with(name) && std::ranges::count(report.nodes, node->address, &client::NodeEntry::address) > 1)
+  if (on && !id.starts_with(name) && !names.is_called(*node, name) &&
+      std::ranges::count(report.nodes, node->address, &client::NodeEntry::address) > 1)
     throw CommandError(exit_code::usage, fmt::format("several nodes have had the address {}; use the node ID", name));
   const bool nothing_to_do = node->draining == on;
   client::NodeEntry before = *node;
@@ -51,30 +69,28 @@ void drain(const Options& options, Client& client, const std::string& name, bool
   };
   look();
   if (const std::string early = vote_note(report, node); wait && !early.empty() && !options.json)
-    fmt::print(stderr, "{} is being drained.{}\n", client::printable(node->address), early);
+    fmt::print(stderr, "{} is being drained.{}\n", names.text(*node), early);
   while (on && wait && node && !(node->drained && !node->voter)) {
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
     look();
   }
   const std::string note = vote_note(report, node);
   if (on && !before.witness && (!node || !node->up)) {
-    const std::size_t zones = zones_up(report);
-    if (std::ranges::any_of(all_vdis(client, false), [&](const auto& vdi) { return vdi.copies > zones; }))
-      return print_drain(options, before, !node,
-                         "is down and is being removed. Too few zones remain to replace its copies: some "
-                         "VDIs stay degraded until a node is added." +
-                             note);
+    if (const std::string domain = domain_short_without(client, pools, before.id); !domain.empty())
+      return print_drain(options, names, before, !node,
+                         "is down and is being removed. Too few " + domain +
+                             "s remain to replace its copies: some VDIs stay degraded until a node is added." + note);
   }
   if (!node)
-    return print_drain(options, before, true,
+    return print_drain(options, names, before, true,
                        "has been removed from the cluster: it was down, and all its data is on other nodes.");
   const bool drained = node->drained && !node->voter;
   if (on && !node->up)
-    return print_drain(options, *node, drained,
+    return print_drain(options, names, *node, drained,
                        "is down. Once its data has been recovered from the other nodes, it is removed from the "
                        "cluster; --wait waits for that." +
                            note);
-  print_drain(options, *node, drained,
+  print_drain(options, names, *node, drained,
               !on       ? nothing_to_do ? "is not being drained; nothing to do."
                                         : "is no longer draining and receives its share of the data while it is up."
               : drained ? "is drained: all its data is on other nodes, and it can be stopped."
@@ -121,7 +137,7 @@ void recover_force(const Options& options, Client& client, bool yes) {
   if (!no_majority && report.waits_for.empty())
     throw CommandError(exit_code::failed, "there is nothing to force: no data is waiting for a node that is down");
   std::string names;
-  for (const auto& address : report.waits_for) names += "\n  " + client::printable(address);
+  for (const auto& address : report.waits_for) names += "\n  " + client.names().text(address);
   std::string warning = "These nodes will be declared permanently lost:" + names + "\n\n";
   if (no_majority)
     warning +=
@@ -157,13 +173,13 @@ void add_membership_commands(CLI::App& app, const Options& options, Client& clie
   auto* sub = node->add_subcommand("drain", "Move all data off a node so that it can be removed");
   sub->footer(examples({{"dog node drain 10.0.0.4:7000", "by address"},
                         {"dog node drain 5482", "by ID prefix; follow the progress with: dog node list"}}));
-  sub->add_option("NODE", *name, "Node ID, ID prefix or address")->required();
+  sub->add_option("NODE", *name, "Node name, address, ID or ID prefix")->required();
   auto wait = std::make_shared<bool>(false);
   sub->add_flag("--wait", *wait, "Wait until all its data is on other nodes");
   sub->callback([&options, &client, name, wait] { drain(options, client, *name, true, *wait); });
   sub = node->add_subcommand("undrain", "Cancel a drain, so that the node stores data again");
   sub->footer(examples({{"dog node undrain 10.0.0.4:7000", "data moves back to it"}}));
-  sub->add_option("NODE", *name, "Node ID, ID prefix or address")->required();
+  sub->add_option("NODE", *name, "Node name, address, ID or ID prefix")->required();
   sub->callback([&options, &client, name] { drain(options, client, *name, false, false); });
 
   auto time = std::make_shared<std::string>();

@@ -9,11 +9,11 @@
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/migrate_copy.hpp"
+#include "apps/dog/pools.hpp"
 #include "core/base/limits.hpp"
 #include "core/client/internal_vdis.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
-#include "core/client/writable_space.hpp"
 #include "core/cluster/text.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "runtime/backup/interruption.hpp"
@@ -24,7 +24,7 @@ namespace {
 
 struct Request {
   std::vector<std::string> directories, journals, vdis;
-  std::string prefix, policy;
+  std::string prefix, policy, pool = "default";
   unsigned copies = 0;
   bool dry_run = false, allow_missing = false, skip_lost = false;
 };
@@ -99,7 +99,8 @@ Jobs plan_jobs(const legacy::Cluster& old, const Request& request) {
   const bool keep_copies = wish.copies == 0 && wish.policy == 0;
   Jobs jobs;
   for (const auto& [vid, vdi] : old.state().vdis)
-    if (!vdi.deleted) jobs.push_back({&vdi, {}, keep_copies ? RedundancyWish{vdi.copies, 0} : wish, {}, Result::ready});
+    if (!vdi.deleted)
+      jobs.push_back({&vdi, {}, keep_copies ? RedundancyWish{vdi.copies, 0} : wish, {}, Result::ready, request.pool});
   std::ranges::sort(jobs, [](const Job& a, const Job& b) { return a.vdi->name < b.vdi->name; });
   choose_names(jobs, request.prefix);
   for (const std::string& name : request.vdis)
@@ -157,25 +158,29 @@ void delete_leftovers(Client& client, const legacy::Cluster& old, const std::set
   }
 }
 
-void expect_capacity(const Options& options, const client::ClusterReport& cluster, const Jobs& jobs) {
-  std::vector<client::NodeRoom> rooms;
-  for (const auto& [node, report] : ask_all_nodes<client::NodeReport>(options, cluster, client::NodeDetail{}))
-    if (report && node.vnodes > 0 && !node.draining)
-      rooms.push_back({node.zone, node.vnodes, report->full ? 0 : report->space_free});
-  const std::size_t zones = zones_up(cluster);
-  std::uint64_t data = 0;
+void expect_capacity(const Options& options, const client::ClusterReport& cluster, const client::PoolEntry& pool,
+                     const Jobs& jobs) {
+  const auto spaces = node_spaces(options, cluster);
+  const std::size_t zones = domains_up(pool);
+  std::uint64_t data = 0, provisioned = pool.provisioned;
   double share = 0;  // of the free space
   for (const Job& job : jobs) {
     if (job.result != Result::ready) continue;
     const Redundancy redundancy = redundancy_of(job.redundancy.copies, job.redundancy.policy);
     if (redundancy.size() > zones)
-      throw CommandError(exit_code::failed,
-                         fmt::format("too few nodes: '{}' needs {} zones, and the cluster has {} up. Add nodes, or "
-                                     "pass --copies {}",
-                                     job.vdi->name, redundancy.size(), zones, std::max<std::size_t>(zones, 1)));
+      throw CommandError(
+          exit_code::failed,
+          fmt::format("too few nodes: '{}' needs {}, and the pool has {} up. Add nodes, or "
+                      "pass --copies {}",
+                      job.vdi->name, domains_text(pool, redundancy.size()), zones, std::max<std::size_t>(zones, 1)));
+    provisioned += job.vdi->size;
+    if (pool.quota != 0 && provisioned > pool.quota)
+      throw CommandError(exit_code::full, fmt::format("the VDIs exceed the quota of pool '{0}'; raise it with `dog "
+                                                      "pool set {0} --quota SIZE`, or select VDIs with --vdi",
+                                                      pool.name));
     data += job.survey.data_bytes;
     share += static_cast<double>(job.survey.data_bytes) /
-             static_cast<double>(std::max<std::uint64_t>(client::writable_space(rooms, redundancy), 1));
+             static_cast<double>(std::max<std::uint64_t>(client::pool_space(pool, spaces, redundancy).writable, 1));
   }
   if (share > 1)
     throw CommandError(exit_code::full,
@@ -291,7 +296,7 @@ void run_migration(const Options& options, Client& client, const Request& reques
   for (client::VdiEntry& vdi : all_vdis(client)) existing.insert(std::move(vdi.name));
   expect_free_names(client, old, existing, request, jobs, warnings);
   if (!request.dry_run) delete_leftovers(client, old, existing, jobs);
-  expect_capacity(options, cluster, jobs);
+  expect_capacity(options, cluster, pool_named(client, request.pool), jobs);
 
   const Interruptible interruptible;
   for (Job& job : jobs) {
@@ -341,6 +346,7 @@ void add_migrate_commands(CLI::App& app, const Options& options, Client& client)
       ->allow_extra_args(false);
   sub->add_option("--prefix", request->prefix, "Put this before each name")->type_name("TEXT");
   add_redundancy_options(sub, request->copies, request->policy, "; default: as in the old cluster");
+  add_pool_option(sub, request->pool, "Pool that stores the VDIs")->capture_default_str();
   sub->add_flag("--dry-run", request->dry_run, "Make all checks and read all data, but create nothing");
   sub->add_flag("--allow-missing-nodes", request->allow_missing,
                 "Continue although missing directories or journals may hold newer data");

@@ -12,25 +12,18 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/commands_sideline.hpp"
 #include "apps/dog/health.hpp"
+#include "apps/dog/pool_report.hpp"
 #include "apps/dog/space.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/drive_findings.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
-#include "core/client/writable_space.hpp"
 
 namespace sd::dog {
 
 namespace {
 
 using client::format_size;
-// "down" is a node in its grace time: its share of the data is kept for it. "out": others have taken its share.
-std::string state_text(const client::NodeEntry& node) {
-  std::string text = node.up ? "up" : node.placed ? "down (grace)" : "down (out)";
-  if (node.draining) text += node.drained && !node.voter ? ", drained" : ", draining";
-  if (node.awaited) text += ", awaited";
-  return text;
-}
 
 std::map<std::uint64_t, client::NodeReport> details_of_all(const Options& options,
                                                            const client::ClusterReport& report) {
@@ -38,12 +31,6 @@ std::map<std::uint64_t, client::NodeReport> details_of_all(const Options& option
   for (auto& answer : ask_all_nodes<client::NodeReport>(options, report, client::NodeDetail{}))
     if (answer.report) details.emplace(answer.node.id, std::move(*answer.report));
   return details;
-}
-
-// Who is given no zone has one that is made of the address, which says nothing to people.
-std::string zone_text(const client::NodeEntry& node) {
-  const auto endpoint = runtime::parse_address(node.address, {});
-  return endpoint && runtime::default_zone(*endpoint) == node.zone ? "auto" : std::to_string(node.zone);
 }
 
 // Only a node itself knows. One that does not say so at once is left out.
@@ -55,6 +42,26 @@ std::map<std::uint64_t, std::size_t> failed_disks(Options options, const client:
   return failed;
 }
 
+struct LabelColumn {
+  const char* title;
+  std::string client::NodeLabelEntry::* field;
+  int position;  // at which it is inserted, after those before it
+};
+
+// Only labels that some node has get a column.
+std::vector<LabelColumn> label_columns(const Options& options, const NodeNames& names,
+                                       const client::ClusterReport& report) {
+  if (options.output == "plain") return {};
+  using Labels = client::NodeLabelEntry;
+  std::vector<LabelColumn> columns{
+      {"LOCATION", &Labels::location, 2}, {"CLASS", &Labels::node_class, 2}, {"NAME", &Labels::name, 1}};
+  std::erase_if(columns, [&](const LabelColumn& column) {
+    return std::ranges::all_of(report.nodes,
+                               [&](const auto& node) { return (names.of(node.id).*column.field).empty(); });
+  });
+  return columns;
+}
+
 void list_nodes(const Options& options, Client& client) {
   const auto report = cluster_report(client);
   auto asked = std::async(std::launch::async, slow_nodes, options, std::cref(report));
@@ -62,9 +69,10 @@ void list_nodes(const Options& options, Client& client) {
   if (const std::string stale = stale_members_warning(report); !stale.empty() && !options.json)
     fmt::print(stderr, "warning: {}\n", stale);
   auto slow = asked.get();
+  const NodeNames& names = client.names();
   if (options.json) {
     json nodes = json::array();
-    for (const auto& node : report.nodes)
+    for (const auto& node : report.nodes) {
       nodes.push_back({{"id", id_text(node.id)},
                        {"address", node.address},
                        {"up", node.up},
@@ -83,6 +91,8 @@ void list_nodes(const Options& options, Client& client) {
                        {"flapping", slow[node.id].flapping},
                        {"sidelined", slow[node.id].sidelined},
                        {"failed_disks", failed.contains(node.id) ? json(failed.at(node.id)) : json()}});
+      names.add_to(nodes.back(), node.id);
+    }
     fmt::print("{}\n", nodes.dump(2));
     return;
   }
@@ -97,6 +107,9 @@ void list_nodes(const Options& options, Client& client) {
   if (wide)
     for (const char* title : {"SIZE", "FREE", "CLIENTS", "UDP PEERS"}) columns.push_back({title, Align::right});
   const auto details = wide ? details_of_all(options, report) : std::map<std::uint64_t, client::NodeReport>{};
+  const std::size_t unlabelled = columns.size();
+  const auto labels = label_columns(options, names, report);
+  for (const LabelColumn& label : labels) columns.insert(columns.begin() + label.position, {label.title});
   Table table(columns);
   for (const auto& node : report.nodes) {
     std::string role = node.leader ? "leader" : node.voter ? "voter" : unless_plain(options, "member", "learner");
@@ -120,8 +133,10 @@ void list_nodes(const Options& options, Client& client) {
       row.push_back({std::to_string(at->second.nbd_connections)});
       row.push_back({at->second.has_data_plane ? counted(at->second.data_plane_nodes, "node", "nodes") : "-"});
     } else if (wide) {
-      row.resize(columns.size(), {"-"});
+      row.resize(unlabelled, {"-"});
     }
+    for (const LabelColumn& label : labels)
+      row.insert(row.begin() + label.position, text_cell(names.of(node.id).*label.field));
     table.add(std::move(row));
   }
   print(options, table);
@@ -182,17 +197,23 @@ void info(const Options& options, Client& client, const std::string& name) {
     n = client.report<client::NodeReport>(client::NodeDetail{});
   } else {
     const auto report = cluster_report(client);
-    Client one = client_of(options, find_node(options, report, name));
+    Client one = client_of(options, find_node(options, client, report, name));
     n = one.report<client::NodeReport>(client::NodeDetail{});
   }
   if (options.json) {
-    fmt::print("{}\n", as_json(n).dump(2));
+    json out = as_json(n);
+    client.names().add_to(out, n.id);
+    fmt::print("{}\n", out.dump(2));
     return;
   }
   const auto line = [](std::string_view title, const std::string& value) {
     fmt::print("{:<13}{}\n", fmt::format("{}:", title), value);
   };
   line("Node", id_text(n.id));
+  const auto labels = client.names().of(n.id);
+  if (!labels.name.empty()) line("Name", client::printable(labels.name));
+  if (!labels.node_class.empty()) line("Class", client::printable(labels.node_class));
+  if (!labels.location.empty()) line("Location", client::printable(labels.location));
   if (n.address.empty())
     line("Address", "unknown: the node has not joined yet");
   else
@@ -200,9 +221,9 @@ void info(const Options& options, Client& client, const std::string& name) {
                                 n.vnodes == 0 ? "gateway" : fmt::format("{} vnodes", n.vnodes)));
   line("State", n.serving ? toned(Tone::good, "serving")
                           : toned(Tone::bad, "not serving" + (n.trouble.empty() ? "" : ": " + n.trouble)));
-  for (const auto& address : n.waits_for) line("Waiting for", toned(Tone::warning, address));
+  for (const auto& address : n.waits_for) line("Waiting for", toned(Tone::warning, client.names().text(address)));
   line("Leader", n.leader      ? "this node, " + id_text(n.id)
-                 : n.leader_id ? id_text(n.leader_id)
+                 : n.leader_id ? client.names().with_id(n.leader_id)
                                : toned(Tone::bad, "none"));
   line("Log", fmt::format("term {}, applied {} of {}", n.term, n.applied_index, n.last_index));
   line("Epoch", std::to_string(n.epoch));
@@ -249,6 +270,7 @@ void stat(const Options& options, Client& client, unsigned interval_s, unsigned 
       const client::NodeReport& old = before[id];
       if (options.json) {
         fmt::print("{}\n", json({{"address", n.address},
+                                 {"name", client.names().as_json(id)},
                                  {"seconds", seconds},
                                  {"reads_per_s", rate(n.reads, old.reads)},
                                  {"read_bytes_per_s", rate(n.read_bytes, old.read_bytes)},
@@ -259,7 +281,7 @@ void stat(const Options& options, Client& client, unsigned interval_s, unsigned 
                                .dump());
         continue;
       }
-      table.add({{n.address},
+      table.add({{client.names().text(id, n.address)},
                  {std::to_string(rate(n.reads, old.reads))},
                  size_cell(rate(n.read_bytes, old.read_bytes)),
                  {std::to_string(rate(n.writes, old.writes))},
@@ -276,20 +298,20 @@ void stat(const Options& options, Client& client, unsigned interval_s, unsigned 
 
 void kill(const Options& options, Client& client, const std::string& name) {
   const auto report = cluster_report(client);
-  const auto& node = find_node(options, report, name);
+  const auto& node = find_node(options, client, report, name);
   client_of(options, node).call(client::NodeStop{});
   if (options.json)
     fmt::print("{}\n", json({{"id", id_text(node.id)}, {"address", node.address}, {"stopping", true}}).dump(2));
   else
     fmt::print("{} is stopping, as on SIGTERM; other nodes take over its VDIs. Its service manager may restart it.\n",
-               client::printable(node.address));
+               client.names().text(node));
 }
 
 void df(const Options& options, Client& client) {
   const auto report = cluster_report(client);
   const auto details = details_of_all(options, report);
   std::uint64_t size = 0, free = 0;
-  std::vector<client::NodeRoom> rooms;
+  client::NodeSpaces spaces;
   json nodes = json::array();
   using Align = Table::Align;
   const ClusterSpace space(options, client, report);
@@ -315,7 +337,8 @@ void df(const Options& options, Client& client) {
     if (at == details.end()) {
       nodes.push_back({{"address", node.address}, {"size", nullptr}, {"free", nullptr}, {"full", nullptr}});
       space.describe(nodes.back(), node.id);
-      add_row({{node.address},
+      client.names().add_to(nodes.back(), node.id);
+      add_row({{client.names().text(node)},
                {"-"},
                {"-"},
                {"-"},
@@ -328,57 +351,49 @@ void df(const Options& options, Client& client) {
     size += n.space_total;
     free += left;
     nodes.push_back({{"address", node.address}, {"size", n.space_total}, {"free", left}, {"full", n.full}});
-    if (!node.draining) rooms.push_back({node.zone, node.vnodes, n.full ? 0 : left});
+    spaces[node.id] = space_of(n);
     space.describe(nodes.back(), node.id);
-    add(node.address, n.space_total, left, n.full, space.stored_on(node.id));
+    client.names().add_to(nodes.back(), node.id);
+    add(client.names().text(node), n.space_total, left, n.full, space.stored_on(node.id));
   }
-  const Redundancy redundancy = redundancy_of(report.copies, report.policy);
-  const std::uint64_t writable = client::writable_space(rooms, redundancy);
+  const auto pools = report.formatted ? pool_figures(client, spaces, space) : std::vector<PoolFigures>();
   if (options.json) {
     json out = {{"size", size},
                 {"free", free},
-                {"writable", report.formatted ? json(writable) : json()},
+                {"writable", report.formatted ? json(pools.front().space.writable) : json()},
                 {"provisioned", report.vdi_bytes}};
     space.describe(out);
     out["nodes"] = nodes;
+    out["pools"] = pools_json(pools);
     fmt::print("{}\n", out.dump(2));
     return;
   }
   if (report.nodes.size() > 1) add("all", size, free, false, space.stored());
   print(options, table);
   if (options.output == "plain" || !report.formatted) return;
-  fmt::print("Clients can write about {} more with {} before the first node is full.\n", format_size(writable),
-             to_string(redundancy));
-  space.print_summary(report.vdi_bytes);
+  fmt::print("\n");
+  print_pools(options, pools);
+  fmt::print("\n");
+  if (pools.size() == 1)
+    fmt::print("Clients can write about {} more with {} before the first node is full.\n",
+               format_size(pools.front().space.writable), to_string(usual_redundancy(pools.front().pool)));
+  space.print_summary(client, report.vdi_bytes);
 }
 
 }  // namespace
 
-Client client_of(const Options& options, const client::NodeEntry& node) {
-  return {options, runtime::split_address(node.address, {}).value(), options.timeout_s};
+// "down" is a node in its grace time: its share of the data is kept for it. "out": others have taken its share.
+std::string state_text(const client::NodeEntry& node) {
+  std::string text = node.up ? "up" : node.placed ? "down (grace)" : "down (out)";
+  if (node.draining) text += node.drained && !node.voter ? ", drained" : ", draining";
+  if (node.awaited) text += ", awaited";
+  return text;
 }
 
-const client::NodeEntry& find_node(const Options& options, const client::ClusterReport& report,
-                                   const std::string& wanted) {
-  const auto search = [&](const std::string& name) {
-    const client::NodeEntry* found = nullptr;
-    for (const auto& node : report.nodes) {
-      if (node.address == name && node.up) return &node;
-      if (name.empty() || (node.address != name && !id_text(node.id).starts_with(name))) continue;
-      if (found && found->address == name)
-        throw CommandError(exit_code::usage,
-                           fmt::format("several nodes have had the address {}; use the node ID", name));
-      if (found)
-        throw CommandError(exit_code::usage, fmt::format("'{}' matches several node IDs; give a longer prefix", name));
-      found = &node;
-    }
-    return found;
-  };
-  if (const auto* found = search(wanted)) return *found;
-  // Another way to write an address, or the name of a machine.
-  if (const auto address = runtime::parse_address(wanted, options.port); !wanted.empty() && address)
-    if (const auto* found = search(to_string(*address))) return *found;
-  throw CommandError(exit_code::missing, fmt::format("node '{}' not found; see `dog node list`", wanted));
+// Who is given no zone has one that is made of the address, which says nothing to people.
+std::string zone_text(const client::NodeEntry& node) {
+  const auto endpoint = runtime::parse_address(node.address, {});
+  return endpoint && runtime::default_zone(*endpoint) == node.zone ? "auto" : std::to_string(node.zone);
 }
 
 void add_node_commands(CLI::App& app, const Options& options, Client& client) {
@@ -387,12 +402,12 @@ void add_node_commands(CLI::App& app, const Options& options, Client& client) {
   auto name = std::make_shared<std::string>();
   auto number = std::make_shared<unsigned>(0), count = std::make_shared<unsigned>(0);
   const auto named = [&](CLI::App* sub, bool required = true) {
-    sub->add_option("NODE", *name, "Node ID, ID prefix or address")->required(required);
+    sub->add_option("NODE", *name, "Node name, address, ID or ID prefix")->required(required);
   };
 
   auto* sub = node->add_subcommand("list", "List all nodes")->alias("ls");
   sub->footer(
-      examples({{"dog node list", "state, zone and role of each node"},
+      examples({{"dog node list", "name, location, state and role"},
                 {"dog -o wide node list", "also capacity and client count"},
                 {"dog --json node list | jq -r '.[] | select(.up | not) | .address'", "the nodes that are down"}}));
   sub->callback([&] { list_nodes(options, client); });
@@ -416,9 +431,10 @@ void add_node_commands(CLI::App& app, const Options& options, Client& client) {
   named(sub);
   sub->callback([&options, &client, name] { kill(options, client, *name); });
 
-  sub = cluster->add_subcommand("df", "Show the capacity and free space of the nodes");
+  sub = cluster->add_subcommand("df", "Show the capacity and free space of the nodes and pools");
   sub->footer(examples({{"dog cluster df", "also estimates how much clients can still write"}}));
-  sub->callback([&] { df(options, client); });
+  add_pool_option(sub, *name, "Show only this pool, as `dog pool info` does");
+  sub->callback([&options, &client, name] { name->empty() ? df(options, client) : show_pool(options, client, *name); });
 }
 
 }  // namespace sd::dog

@@ -112,7 +112,7 @@ std::string bar(const Totals& now, const Totals& before, double seconds) {
   return text;
 }
 
-void print_table(const Options& options, const std::vector<NodeView>& views) {
+void print_table(const Options& options, const NodeNames& names, const std::vector<NodeView>& views) {
   using Align = Table::Align;
   Table table({{"NODE"},
                {"STATE"},
@@ -126,7 +126,7 @@ void print_table(const Options& options, const std::vector<NodeView>& views) {
                {"LIMIT", Align::right}});
   for (const auto& view : views) {
     if (!view.report) {
-      table.add({{view.address}, {unless_plain(options, "no reply", "does not answer"), Tone::bad}});
+      table.add({{names.text(view.address)}, {unless_plain(options, "no reply", "does not answer"), Tone::bad}});
       continue;
     }
     const auto& r = *view.report;
@@ -137,7 +137,7 @@ void print_table(const Options& options, const std::vector<NodeView>& views) {
                               : !clean      ? unless_plain(options, "waiting for others", "waits for others")
                               : r.collected ? "done"
                                             : unless_plain(options, "cleaning up", "collecting");
-    table.add({{view.address},
+    table.add({{names.text(view.address)},
                {state, !r.enabled ? Tone::warning
                        : clean    ? Tone::good
                                   : Tone::plain},
@@ -182,7 +182,7 @@ void show(const Options& options, Client& client, bool watch) {
   const bool terminal = isatty(STDOUT_FILENO) == 1;
   if (options.json && !watch) {
     json nodes = json::array();
-    for (const auto& view : views) nodes.push_back(to_json(view));
+    for (const auto& view : views) nodes.emplace_back(to_json(view))["name"] = client.names().as_json(view.address);
     fmt::print(
         "{}\n",
         json({{"epoch", now.epoch}, {"clean_epoch", now.clean_epoch}, {"enabled", now.enabled}, {"nodes", nodes}})
@@ -213,7 +213,7 @@ void show(const Options& options, Client& client, bool watch) {
   }
   if (options.json) return;
   if (watch && terminal) fmt::print("\r\x1b[K");
-  print_table(options, views);
+  print_table(options, client.names(), views);
   if (now.epoch != 0) print_redundancy(options, client);
 }
 

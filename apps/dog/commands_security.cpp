@@ -330,7 +330,7 @@ void show_security(const Options& options, Client& client) {
                                       ? "is open: this node accepts connections without a key"
                                       : "is not in secure mode, but this node requires authentication");
   fmt::print("You are {}.\n", client::printable(report.asker));
-  for (const std::string& address : report.without_keys) fmt::print("{} has no keys.\n", client::printable(address));
+  for (const std::string& address : report.without_keys) fmt::print("{} has no keys.\n", client.names().text(address));
 }
 
 // False if the cluster is secure already, or if the node will refuse the switch and say why.

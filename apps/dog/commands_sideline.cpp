@@ -5,8 +5,6 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "core/client/printable_text.hpp"
-
 namespace sd::dog {
 
 namespace {
@@ -24,13 +22,13 @@ void switch_sidelining(const Options& options, Client& client, const std::string
 
 void readmit_node(const Options& options, Client& client, const std::string& name) {
   const auto report = cluster_report(client);
-  const client::NodeEntry& node = find_node(options, report, name);
+  const client::NodeEntry& node = find_node(options, client, report, name);
   client.call(client::NodeReadmit{node.id});
   if (options.json)
     fmt::print("{}\n", json({{"id", id_text(node.id)}, {"sidelined", false}}).dump(2));
   else
     fmt::print("{} takes writes while it is up. It is sidelined again if it is still slow.\n",
-               client::printable(node.address));
+               client.names().text(node));
 }
 
 }  // namespace
@@ -62,7 +60,7 @@ void add_sideline_commands(CLI::App& app, const Options& options, Client& client
 
   sub = app.get_subcommand("node")->add_subcommand("readmit", "Return a sidelined node to the write path at once");
   sub->footer(examples({{"dog node readmit 10.0.0.4:7000", "skip its delay and trial after a repair"}}));
-  sub->add_option("NODE", *word, "Node ID, ID prefix or address")->required();
+  sub->add_option("NODE", *word, "Node name, address, ID or ID prefix")->required();
   sub->callback([&options, &client, word] { readmit_node(options, client, *word); });
 }
 

@@ -11,6 +11,7 @@
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/internal_guard.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/protection.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
@@ -23,7 +24,7 @@ namespace {
 
 using client::VdiTreeNode;
 struct SnapshotArguments {
-  std::string name, other, tag;
+  std::string name, other, tag, pool;
   bool force = false, dry_run = false;
   bool only_if_changed = false;
   std::vector<std::string> more;
@@ -74,7 +75,15 @@ void snapshot(const Options& options, Client& client, const SnapshotArguments& a
 void clone(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.other);
   const std::string source = arguments.name + (arguments.tag.empty() ? "" : "@" + arguments.tag);
-  client.call(client::VdiClone{source, arguments.other});
+  const auto source_pool = arguments.pool.empty() ? "" : Details(client, source).of(find_vdi(client, source)).pool;
+  if (arguments.pool == source_pool) {
+    client.call(client::VdiClone{source, arguments.other});
+  } else {
+    client.call(client::VdiCloneToPool{source, arguments.other, arguments.pool});
+    if (!options.json)
+      fmt::print(stderr, "note: unchanged data stays in pool '{}' until you run `dog vdi flatten {}`\n",
+                 client::printable(source_pool), arguments.other);
+  }
   print_made(options, client, arguments.other, fmt::format("Created VDI '{}' from '{}'.", arguments.other, source));
 }
 
@@ -258,6 +267,7 @@ void add_snapshot_commands(CLI::App& app, const Options& options, Client& client
                                   {"dog vdi clone vm1 copy", "clone the current contents"}}));
   clone_command->add_option("new", arguments->other, "Name of the new VDI")->required()->type_name("NEW");
   clone_command->add_option("-s,--snapshot", arguments->tag, "Snapshot tag; same as NAME@TAG")->type_name("TAG");
+  add_pool_option(clone_command, arguments->pool, "Pool for the data written to the clone; default: the source's");
   clone_command->callback([&options, &client, arguments] { clone(options, client, *arguments); });
 
   add_flatten_command(*vdi, options, client);

@@ -6,10 +6,11 @@
 #include <limits>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/table.hpp"
-#include "core/client/printable_text.hpp"
 
 namespace sd::dog {
 
@@ -36,7 +37,7 @@ std::string name_of(std::uint32_t number) {
 // One node, if it is named; else all that are up.
 client::ClusterReport named_nodes(const Options& options, Client& client, const std::string& name) {
   auto report = cluster_report(client);
-  if (!name.empty()) report.nodes = {find_node(options, report, name)};
+  if (!name.empty()) report.nodes = {find_node(options, client, report, name)};
   return report;
 }
 
@@ -47,8 +48,10 @@ void get_levels(const Options& options, Client& client, const std::string& node)
        ask_all_nodes<std::uint32_t>(options, named_nodes(options, client, node), client::GetLogLevel{})) {
     const std::string level =
         answer.report ? name_of(*answer.report) : unless_plain(options, "no reply", "does not answer");
-    out.push_back({{"address", answer.node.address}, {"level", answer.report ? json(level) : json()}});
-    table.add({{answer.node.address}, {level, answer.report ? Tone::plain : Tone::bad}});
+    out.push_back({{"address", answer.node.address},
+                   {"name", client.names().as_json(answer.node)},
+                   {"level", answer.report ? json(level) : json()}});
+    table.add({{client.names().text(answer.node)}, {level, answer.report ? Tone::plain : Tone::bad}});
   }
   if (options.json)
     fmt::print("{}\n", out.dump(2));
@@ -83,44 +86,69 @@ constexpr unsigned most_vnodes = 1024;  // more cost time, and make nothing more
 
 void set_vnodes(const Options& options, Client& client, unsigned vnodes, const std::string& name) {
   const auto report = cluster_report(client);
-  const auto& node = find_node(options, report, name.empty() ? id_text(report.node) : name);
+  const auto& node = find_node(options, client, report, name.empty() ? id_text(report.node) : name);
   client.call(client::SetNodeWeights{{{node.id, static_cast<std::uint16_t>(vnodes)}}});
   if (options.json)
-    fmt::print("{}\n", json({{"address", node.address}, {"vnodes", vnodes}}).dump(2));
+    fmt::print("{}\n",
+               json({{"address", node.address}, {"name", client.names().as_json(node)}, {"vnodes", vnodes}}).dump(2));
   else
     fmt::print("{} now has {}, overriding its --vnodes option. Data is being rebalanced; see `dog node recovery`.\n",
-               client::printable(node.address), counted(vnodes, "vnode", "vnodes"));
+               client.names().text(node), counted(vnodes, "vnode", "vnodes"));
 }
 
-// By the sizes of their disks: on average the usual number.
-void reweight(const Options& options, Client& client, bool dry_run) {
-  const auto report = cluster_report(client);
-  auto answers = ask_all_nodes<client::NodeReport>(options, report, client::NodeDetail{});
-  std::erase_if(answers, [](const auto& answer) { return answer.node.vnodes == 0; });
-  double total = 0;
+// The nodes against which those of `pool` are weighed: also those of all pools that overlap it, directly or not.
+std::set<NodeId> weighed_together(const std::vector<client::PoolEntry>& pools, const client::PoolEntry& pool) {
+  std::set<NodeId> nodes;
+  const auto is_in = [&](const client::PoolNode& node) { return nodes.contains(node.id); };
+  for (std::size_t before = SIZE_MAX; before != nodes.size();) {
+    before = nodes.size();
+    for (const client::PoolEntry& other : pools)
+      if (other.id == pool.id || std::ranges::any_of(other.nodes, is_in))
+        for (const client::PoolNode& node : other.nodes) nodes.insert(node.id);
+  }
+  return nodes;
+}
+
+// By the sizes of their drives. Nodes that are weighed together get the usual number on average.
+void reweight(const Options& options, Client& client, const std::string& only, bool dry_run) {
+  const auto pools = pools_of(client);
+  std::map<NodeId, std::uint8_t> group;  // the first pool with which a node is weighed
+  for (const auto& pool : only.empty() ? pools : std::vector{pool_named(client, only)})
+    for (const NodeId id : weighed_together(pools, pool)) group.emplace(id, pool.id);
+  auto report = cluster_report(client);
+  std::erase_if(report.nodes, [&](const auto& node) { return !group.contains(node.id); });
+  const auto answers = ask_all_nodes<client::NodeReport>(options, report, client::NodeDetail{});
+  std::map<std::uint8_t, double> total, count;  // by group
   for (const auto& answer : answers) {
     if (!answer.report || answer.report->space_total == 0)
-      throw CommandError(exit_code::failed,
-                         fmt::format("node {} does not report its capacity; nothing was changed", answer.node.address));
-    total += static_cast<double>(answer.report->space_total);
+      throw CommandError(exit_code::failed, fmt::format("node {} does not report its capacity; nothing was changed",
+                                                        client.names().text(answer.node)));
+    ++count[group[answer.node.id]];
+    total[group[answer.node.id]] += static_cast<double>(answer.report->space_total);
   }
   for (const auto& node : report.nodes)
     if (!node.up && node.vnodes > 0 && node.placed)
-      throw CommandError(exit_code::failed,
-                         fmt::format("node {} is down, so its capacity is unknown; nothing was changed", node.address));
+      throw CommandError(
+          exit_code::failed,
+          fmt::format("node {} is down, so its capacity is unknown; nothing was changed", client.names().text(node)));
   client::SetNodeWeights wanted;
   json out = json::array();
   using Align = Table::Align;
   Table table({{"NODE"}, {"SIZE", Align::right}, {"VNODES", Align::right}, {"BEFORE", Align::right}});
   for (const auto& [node, detail] : answers) {
-    const double share = static_cast<double>(detail->space_total) * static_cast<double>(answers.size()) / total;
+    const double share = static_cast<double>(detail->space_total) * count[group[node.id]] / total[group[node.id]];
     const auto vnodes =
         static_cast<std::uint16_t>(std::clamp(share * usual_vnodes + 0.5, 1.0, static_cast<double>(most_vnodes)));
     if (vnodes != node.vnodes) wanted.weights.push_back({node.id, vnodes});
-    out.push_back(
-        {{"address", node.address}, {"size", detail->space_total}, {"vnodes", vnodes}, {"vnodes_before", node.vnodes}});
-    table.add(
-        {{node.address}, size_cell(detail->space_total), {std::to_string(vnodes)}, {std::to_string(node.vnodes)}});
+    out.push_back({{"address", node.address},
+                   {"name", client.names().as_json(node)},
+                   {"size", detail->space_total},
+                   {"vnodes", vnodes},
+                   {"vnodes_before", node.vnodes}});
+    table.add({{client.names().text(node)},
+               size_cell(detail->space_total),
+               {std::to_string(vnodes)},
+               {std::to_string(node.vnodes)}});
   }
   if (!dry_run && !wanted.weights.empty()) client.call(wanted);
   if (options.json) {
@@ -140,7 +168,7 @@ void add_tuning_commands(CLI::App& app, const Options& options, Client& client) 
   auto* node = app.get_subcommand("node");
   auto name = std::make_shared<std::string>(), level = std::make_shared<std::string>();
   const auto named = [&](CLI::App* sub, const char* otherwise) {
-    sub->add_option("NODE", *name, fmt::format("Node ID, ID prefix or address; default: {}", otherwise));
+    sub->add_option("NODE", *name, fmt::format("Node name, address, ID or ID prefix; default: {}", otherwise));
   };
   auto* log = node->add_subcommand("log", "Control the logging of nodes")->require_subcommand(1);
   auto* log_level = log->add_subcommand("level", "Show or change log levels; a change lasts until the node restarts")
@@ -179,7 +207,8 @@ void add_tuning_commands(CLI::App& app, const Options& options, Client& client) 
   sub->footer(examples({{"dog cluster reweight --dry-run", "show the new weights"},
                         {"dog cluster reweight", "rebalance until all nodes are about equally full"}}));
   sub->add_flag("-n,--dry-run", *dry_run, "Show the new weights, and change nothing");
-  sub->callback([&options, &client, dry_run] { reweight(options, client, *dry_run); });
+  add_pool_option(sub, *name, "Only the nodes of this pool, and of pools that share nodes with it");
+  sub->callback([&options, &client, name, dry_run] { reweight(options, client, *name, *dry_run); });
 }
 
 }  // namespace sd::dog

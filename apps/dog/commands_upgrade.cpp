@@ -6,16 +6,16 @@
 #include <nlohmann/json.hpp>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/first_labels.hpp"
 #include "apps/dog/table.hpp"
-#include "core/client/printable_text.hpp"
 
 namespace sd::dog {
 
 namespace {
 
-std::string joined(const std::vector<std::string>& addresses) {
+std::string joined(const NodeNames& names, const std::vector<std::string>& addresses) {
   std::string text;
-  for (const std::string& address : addresses) text += (text.empty() ? "" : ", ") + client::printable(address);
+  for (const std::string& address : addresses) text += (text.empty() ? "" : ", ") + names.text(address);
   return text;
 }
 
@@ -41,10 +41,11 @@ void status(const Options& options, Client& client) {
     const bool known = program != programs.end();
     if (member.newest < next) missing.push_back(member.address);
     nodes.push_back({{"address", member.address},
+                     {"name", client.names().as_json(member.address)},
                      {"up", member.up},
                      {"program", known ? json(program->second) : json()},
                      {"newest_level", member.newest}});
-    table.add({{member.address},
+    table.add({{client.names().text(member.address)},
                {member.up ? "up" : "down", member.up ? Tone::good : Tone::bad},
                {known ? program->second : "-"},
                {std::to_string(member.newest), member.newest < next ? Tone::warning : Tone::plain}});
@@ -68,11 +69,13 @@ void status(const Options& options, Client& client) {
         report.level, next);
   else
     fmt::print("The cluster is at format level {}. For level {}, these nodes must still be upgraded: {}\n",
-               report.level, next, joined(missing));
+               report.level, next, joined(client.names(), missing));
 }
 
 void finalize(const Options& options, Client& client) {
+  const FirstLabels labels(options, client);
   client.call(client::UpgradeFinalize{});
+  labels.wait_until_recorded(options, client);
   const auto report = client.report<client::UpgradeReport>(client::UpgradeStatus{});
   if (options.json)
     fmt::print("{}\n", json({{"level", report.level}}).dump(2));

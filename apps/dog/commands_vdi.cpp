@@ -2,22 +2,22 @@
 #include <fnmatch.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstring>
 #include <functional>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
-#include <thread>
 #include <vector>
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/commands_move.hpp"
+#include "apps/dog/conversion.hpp"
 #include "apps/dog/health.hpp"
 #include "apps/dog/internal_guard.hpp"
+#include "apps/dog/limits_text.hpp"
 #include "apps/dog/min_copies.hpp"
-#include "apps/dog/progress.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/protection.hpp"
 #include "apps/dog/space.hpp"
 #include "apps/dog/table.hpp"
@@ -38,15 +38,13 @@ struct VdiArguments {
   std::string size;
   unsigned copies = 0;
   std::optional<unsigned> min_copies;
-  std::string policy;
+  std::string policy, pool = "default", only_pool;
   bool no_wait = false;
   bool allow_shrink = false;
   bool force = false, dry_run = false;
   bool all = false, names_only = false;
   std::string sort = "name";
 };
-
-bool is_changing(const client::VdiEntry& vdi) { return vdi.next_copies != 0; }
 
 unsigned percent_moved(const client::VdiEntry& vdi) {
   return vdi.objects == 0 ? 100 : static_cast<unsigned>(vdi.moved * 100 / vdi.objects);
@@ -99,6 +97,11 @@ std::string redundancy_text(const client::VdiEntry& vdi, const Effective& effect
                      percent_moved(vdi));
 }
 
+// "fast", or "default -> fast" during a move.
+std::string pool_text(const client::VdiDetailsEntry& vdi) {
+  return vdi.next_pool.empty() ? vdi.pool : vdi.pool + " -> " + vdi.next_pool;
+}
+
 // A fraction such as 2.2T is rounded up to whole sectors. A number of bytes is taken as it is.
 std::uint64_t vdi_size_argument(const std::string& text) {
   const std::uint64_t size = size_argument(text, "size");
@@ -110,20 +113,21 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   const std::uint64_t size = vdi_size_argument(arguments.size);
   expect_disk_size(size);
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
-  expect_min_copies(client, arguments.min_copies, wish);
-  const auto result = client.call(client::VdiCreate{arguments.name, size, wish.copies, wish.policy});
-  const auto* vdi = std::get_if<client::VdiId>(&result);
-  if (!vdi) throw client.invalid_reply();
+  expect_min_copies(client, arguments.min_copies, wish, arguments.pool);
+  client.call(create_request(arguments.name, size, arguments.pool, wish));
   if (arguments.min_copies) set_min_copies(client, arguments.name, *arguments.min_copies);
   const auto made = find_changed(client, arguments.name, "the VDI was created");
   warn_if_degraded(options, client, made);
   if (client::is_hidden_name(arguments.name) && !options.json)
     fmt::print(stderr, "note: names that begin with a dot are listed only by `dog vdi list --all`\n");
+  json out = as_json(made, {});
+  out["pool"] = arguments.pool;
   if (options.json)
-    fmt::print("{}\n", as_json(made, {}).dump(2));
+    fmt::print("{}\n", out.dump(2));
   else
-    fmt::print("Created VDI '{}': number {:06x}, {}, {}.\n", arguments.name, vdi->vdi_id, client::format_size(size),
-               to_string(redundancy_of(made.copies, made.policy)));
+    fmt::print("Created VDI '{}': number {:06x}, {}, {}{}.\n", arguments.name, made.vid, client::format_size(size),
+               to_string(redundancy_of(made.copies, made.policy)),
+               arguments.pool == "default" ? "" : fmt::format(", in pool '{}'", arguments.pool));
 }
 
 void resize(const Options& options, Client& client, const VdiArguments& arguments) {
@@ -180,20 +184,7 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
   });
   client.call(client::VdiAlterCopy{arguments.name, wish.copies, wish.policy});
   if (arguments.min_copies) set_min_copies(client, arguments.name, *arguments.min_copies);
-  const auto look = [&] {
-    return find_changed(client, arguments.name, "the conversion has started and continues in the background");
-  };
-  auto vdi = look();
-  warn_if_degraded(options, client, vdi);
-  if (!arguments.no_wait && is_changing(vdi)) {
-    Progress progress("Moving", vdi.objects * limits::object_size);
-    for (std::uint64_t moved = 0; is_changing(vdi);) {
-      if (vdi.moved > moved) progress.add((vdi.moved - moved) * limits::object_size);
-      moved = std::max(moved, vdi.moved);
-      std::this_thread::sleep_for(std::chrono::milliseconds(250));
-      vdi = look();
-    }
-  }
+  const auto vdi = follow_conversion(options, client, arguments.name, !arguments.no_wait);
   const Effective effective(client);
   if (!is_changing(vdi) && effective.of(vdi) != redundancy_of(wish.copies, wish.policy))
     throw CommandError(exit_code::failed,
@@ -220,9 +211,13 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       };
       return !fits(vdi.name) && !fits(vdi.name.substr(0, vdi.name.find('@')));
     });
+  const Details details(client);
+  if (!arguments.only_pool.empty())
+    std::erase_if(vdis, [&details, pool = pool_named(client, arguments.only_pool).name](const auto& vdi) {
+      return details.of(vdi).pool != pool && details.of(vdi).next_pool != pool;
+    });
   const bool needs_space = !vdis.empty() && (!arguments.names_only || arguments.sort == "used");
   const auto used = needs_space ? used_space(options, client, vdis) : client::SpaceAccount{};
-  const Details details(client);
   if (arguments.sort == "created")
     std::ranges::sort(vdis, {}, [&](const auto& vdi) { return std::pair(details.of(vdi).created_s, vdi.taken); });
   if (arguments.sort == "size") std::ranges::stable_sort(vdis, std::greater(), &client::VdiEntry::size);
@@ -256,13 +251,16 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       out.back()["in_use"] = users.contains(vdi.name);
       health.add_to(out.back(), vdi);
       details.add_to(out.back(), vdi);
+      out.back()["owner_name"] = client.names().as_json(vdi.owner);
       out.back()["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
     }
     fmt::print("{}\n", out.dump(2));
     return;
   }
   if (vdis.empty() && options.output.empty()) {
-    if (arguments.name.empty() && !all_vdis(client).empty())
+    if (!arguments.only_pool.empty())
+      fmt::print("No VDI matches in pool '{}'.\n", arguments.only_pool);
+    else if (arguments.name.empty() && !all_vdis(client).empty())
       fmt::print("There are only hidden VDIs, whose names begin with a dot. List them: dog vdi list --all\n");
     else if (arguments.name.empty())
       fmt::print("There are no VDIs. Create one: dog vdi create NAME SIZE\n");
@@ -275,7 +273,11 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
                                      {"NUMBER"}, {"SERVED BY"}};
   if (wide) columns.insert(columns.end(), {{"SHARED", Align::right}, {"CLIENTS"}});
   const bool dated = options.output != "plain";
-  if (dated) columns.push_back({"CREATED"});
+  const bool limited = dated && std::ranges::any_of(vdis, [&](const auto& vdi) {
+                         return details.of(vdi).limits != cluster::IoLimits{};
+                       });
+  if (dated) columns.insert(columns.end(), {{"POOL"}, {"CREATED"}});
+  if (limited) columns.push_back({"LIMITS"});
   const auto shared = shared_space(options, used, wide ? vdis : std::vector<client::VdiEntry>());
   Table table(columns);
   for (std::size_t i = 0; i < vdis.size(); ++i) {
@@ -285,14 +287,16 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
                                  used_cell(used.of(vdi)),
                                  health.marked(redundancy_text(vdi, effective), vdi),
                                  {fmt::format("{:06x}", vdi.vid)},
-                                 {vdi.owner_address.empty() ? "-" : vdi.owner_address}};
+                                 {vdi.owner_address.empty() ? "-" : client.names().text(vdi.owner, vdi.owner_address)}};
     if (wide) row.push_back(known_size_cell(shared[i]));
     if (wide) row.push_back({users.contains(vdi.name) ? users[vdi.name] : "-"});
-    if (dated) row.push_back({cluster::time_text(details.of(vdi).created_s)});
+    const auto more = details.of(vdi);
+    if (dated) row.insert(row.end(), {{pool_text(more)}, {cluster::time_text(more.created_s)}});
+    if (limited) row.push_back(text_cell(short_limits_text(more.limits)));
     table.add(std::move(row));
   }
   print(options, table);
-  explain_space(used, vdis, false);
+  explain_space(client, used, vdis, false);
 }
 
 void info(const Options& options, Client& client, const VdiArguments& arguments) {
@@ -314,6 +318,7 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
     out["min_copies"] = floor.as_json();
     health.add_to(out, vdi);
     details.add_to(out, vdi);
+    out["owner_name"] = client.names().as_json(vdi.owner);
     out["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
     out["clients"] = json::array();
     for (const auto& user : users.users)
@@ -327,16 +332,21 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
              client::format_size(vdi.size), vdi.size);
   fmt::print("Used:       {}\nShared:     {}\nRedundancy: {}\nServed by:  {}\n", used_text(used),
              known_size_cell(shared).text, redundancy_text(vdi, effective),
-             vdi.owner_address.empty() ? "no node yet" : client::printable(vdi.owner_address));
+             vdi.owner_address.empty() ? "no node yet" : client.names().text(vdi.owner, vdi.owner_address));
+  const auto more = details.of(vdi);
+  fmt::print(
+      "Pool:       {}{}\n", client::printable(pool_text(more)),
+      more.shared_pool.empty() ? "" : fmt::format("; shares data in pool '{}'", client::printable(more.shared_pool)));
+  if (!vdi.snapshot) fmt::print("Limits:     {}\n", limits_text(more.limits));
   fmt::print("Min copies: {}\n", floor.text());
   fmt::print("Created:    {}\n", cluster::time_text(details.of(vdi).created_s));
   if (details.of(vdi).is_protected) fmt::print("Protected:  from deletion\n");
   if (details.of(vdi).read_only) fmt::print("Read-only:  yes\n");
   if (const std::string text = health.text(vdi); !text.empty()) fmt::print("Health:     {}\n", text);
-  if (pins.contains(vdi.name)) fmt::print("Pinned to:  {}\n", client::printable(pins.at(vdi.name)));
+  if (pins.contains(vdi.name)) fmt::print("Pinned to:  {}\n", client.names().text(pins.at(vdi.name)));
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
-  explain_space(space, {&vdi, 1}, true);
+  explain_space(client, space, {&vdi, 1}, true);
 }
 
 }  // namespace
@@ -407,8 +417,7 @@ void add_redundancy_options(CLI::App* command, unsigned& copies, std::string& po
   command->add_option_function<std::string>("-c,--copies", take, "Number of copies of each object" + what)
       ->check(CLI::Validator(problem, range.get_description()))
       ->type_name("N");
-  command
-      ->add_option("--copy-policy", policy, "Use erasure coding: D data and P parity strips, each in a different zone")
+  command->add_option("--copy-policy", policy, "Use erasure coding: D data and P parity strips, one per failure domain")
       ->type_name("D:P");
 }
 
@@ -429,11 +438,13 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
   create_command->footer(examples(
       {{"dog vdi create vm1 20G", "thin-provisioned; attach it as nbd://HOST:10809/vm1"},
        {"dog vdi create archive 1T --copy-policy 4:2", "uses 1.5 times its size, and survives two node failures"},
+       {"dog vdi create db 100G --pool fast", "on the nodes of that pool, with its redundancy"},
        {"dog vdi create scratch 1T -c 1", "no redundancy: a node failure loses data"}}));
   create_command->add_option("size", arguments->size, "Size in bytes, or with K, M, G, T or P, such as 20G")
       ->required()
       ->type_name("SIZE");
-  add_redundancy_options(create_command, arguments->copies, arguments->policy, "; default: the cluster's");
+  add_redundancy_options(create_command, arguments->copies, arguments->policy, "; default: the pool's");
+  add_pool_option(create_command, arguments->pool, "Pool that stores the VDI")->capture_default_str();
   add_min_copies_option(create_command, arguments->min_copies, "the cluster's minimum");
   create_command->callback([&options, &client, arguments] { create(options, client, *arguments); });
 
@@ -474,6 +485,7 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
                                  {"dog vdi list -q", "names only"}}));
   list_command->add_option("name", arguments->name, "Only this VDI and its snapshots, or a pattern such as 'vm-*'")
       ->type_name("NAME");
+  add_pool_option(list_command, arguments->only_pool, "Only VDIs and snapshots in this pool");
   list_command->add_flag("-A,--all", arguments->all, "Include hidden VDIs, whose names begin with a dot");
   list_command->add_flag("-q,--quiet", arguments->names_only, "Print only the names, one per line");
   list_command->add_option("--sort", arguments->sort, "Sort by name, size, used or created (oldest first)")

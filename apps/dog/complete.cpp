@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/pools.hpp"
 
 namespace sd::dog {
 
@@ -63,8 +64,12 @@ Words names_for(const CLI::Option& argument, Client& client) {
   const std::string type = argument.get_type_name(), name = argument.get_name(true);
   if (type.starts_with("NAME"))
     for (const auto& vdi : all_vdis(client, false)) names.push_back(vdi.name);
-  else if (name == "NODE")
-    for (const auto& node : cluster_report(client).nodes) names.push_back(node.address);
+  else if (type == "POOL")
+    for (const auto& pool : pools_of(client)) names.push_back(pool.name);
+  else if (name == "NODE" || type == "NODE")
+    for (const auto& node : cluster_report(client).nodes)
+      names.insert(names.end(), {client.names().of(node.id).name, node.address});
+  std::erase(names, "");
   return names;
 }
 
@@ -91,7 +96,8 @@ Words candidates(const CLI::App& app, const Words& words, Client& client) {
     const std::string& word = words[i];
     if (word.starts_with('-')) {
       const CLI::Option* option = find_option(command, word);
-      if (option && option->get_items_expected_max() > 0) ++i;  // its value
+      if (!option || option->get_items_expected_max() == 0) continue;
+      if (++i + 1 == words.size()) return names_for(*option, client);  // its value
     } else if (const CLI::App* next = find_command(*command, word); next && arguments == 0) {
       command = next;
     } else {

@@ -18,6 +18,7 @@
 #include "apps/dog/commands_mirror.hpp"
 #include "apps/dog/commands_sideline.hpp"
 #include "apps/dog/complete.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/protection.hpp"
 #include "apps/dog/terminal.hpp"
 #include "apps/node_client/local_node.hpp"
@@ -38,10 +39,10 @@ void print(const Options& options, const Table& table) {
 
 Table::Cell size_cell(std::uint64_t bytes) { return {client::format_size(bytes), Tone::plain, std::to_string(bytes)}; }
 
-void confirm_loss(const std::string& warning, bool yes) {
+void confirm_action(const char* effect, const std::string& warning, bool yes) {
   if (yes) return;
   if (isatty(STDIN_FILENO) != 1)
-    throw CommandError(exit_code::usage, "this destroys data; confirm it with --yes:\n" + warning);
+    throw CommandError(exit_code::usage, fmt::format("this {}; confirm it with --yes:\n{}", effect, warning));
   fmt::print(stderr, "{}\nType \"yes\" to continue: ", warning);
   std::string answer;
   std::getline(std::cin, answer);
@@ -267,6 +268,7 @@ int run(int argc, char** argv) {
   add_upgrade_commands(app, options, client);
   add_migrate_commands(app, options, client);
   add_recovery_commands(app, options, client);
+  add_pool_commands(app, options, client);
   add_vdi_commands(app, options, client);
   add_snapshot_commands(app, options, client);
   add_data_commands(app, options, client);

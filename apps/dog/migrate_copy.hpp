@@ -16,6 +16,7 @@ struct Job {
   RedundancyWish redundancy;
   legacy::Survey survey;
   Result result = Result::ready;
+  std::string pool = {};
 };
 
 // A migrated VDI has this attribute, by which a repeated run recognises it.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "apps/dog/pools.hpp"
 #include "core/client/min_copies_requests.hpp"
 #include "core/client/printable_text.hpp"
 
@@ -16,15 +17,16 @@ void add_min_copies_option(CLI::App* command, std::optional<unsigned>& replicas,
       ->type_name("N");
 }
 
-void expect_min_copies(Client& client, std::optional<unsigned> replicas, RedundancyWish wish) {
+void expect_min_copies(Client& client, std::optional<unsigned> replicas, RedundancyWish wish, const std::string& pool) {
   if (!replicas) return;
   const auto cluster = cluster_report(client);
   const auto upgrade = client.report<client::UpgradeReport>(client::UpgradeStatus{});
   if ((cluster.formatted ? upgrade.level : upgrade.possible) < min_copies_level)
     throw CommandError(exit_code::failed,
                        "--min-copies needs format level 4: upgrade all nodes, then run `dog upgrade finalize`");
-  if (wish.copies == 0 && wish.policy == 0) wish = {cluster.copies, cluster.policy};
-  const std::string problem = client::min_copies_problem(*replicas, redundancy_of(wish.copies, wish.policy));
+  const Redundancy redundancy = wish.copies == 0 && wish.policy == 0 ? usual_redundancy(pool_named(client, pool))
+                                                                     : redundancy_of(wish.copies, wish.policy);
+  const std::string problem = client::min_copies_problem(*replicas, redundancy);
   if (!problem.empty()) throw CommandError(exit_code::usage, problem);
 }
 

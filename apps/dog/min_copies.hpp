@@ -11,8 +11,9 @@ namespace sd::dog {
 void add_min_copies_option(CLI::App* command, std::optional<unsigned>& replicas, const std::string& zero);
 
 // Before a command changes anything: throws if the floor cannot be set afterwards. Without a wish for a redundancy,
-// the cluster's default counts.
-void expect_min_copies(Client& client, std::optional<unsigned> replicas, RedundancyWish wish);
+// the pool's counts.
+void expect_min_copies(Client& client, std::optional<unsigned> replicas, RedundancyWish wish,
+                       const std::string& pool = "default");
 
 // These take the name of a VDI; without one they mean the cluster.
 void set_min_copies(Client& client, const std::string& vdi, unsigned replicas);

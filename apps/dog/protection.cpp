@@ -2,8 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "apps/dog/limits_text.hpp"
 #include "core/client/internal_vdis.hpp"
 #include "core/client/printable_text.hpp"
+#include "core/cluster/pools.hpp"
 #include "core/cluster/time_text.hpp"
 #include "core/cluster/trash.hpp"
 
@@ -71,7 +73,7 @@ Details::Details(Client& client, const std::string& name) {
 
 client::VdiDetailsEntry Details::of(const client::VdiEntry& vdi) const {
   const auto at = entries_.find(vdi.taken);
-  return at == entries_.end() ? client::VdiDetailsEntry{} : at->second;
+  return at == entries_.end() ? client::VdiDetailsEntry{.pool = std::string(cluster::default_pool_name)} : at->second;
 }
 
 void Details::add_to(json& out, const client::VdiEntry& vdi) const {
@@ -79,6 +81,10 @@ void Details::add_to(json& out, const client::VdiEntry& vdi) const {
   out["created"] = time_json(entry.created_s);
   out["protected"] = entry.is_protected;
   out["read_only"] = entry.read_only || vdi.snapshot;
+  out["pool"] = entry.pool;
+  out["moving_to"] = text_or_null(entry.next_pool);
+  out["shares_from"] = text_or_null(entry.shared_pool);
+  out["limits"] = limits_json(entry.limits);
 }
 
 }  // namespace sd::dog

@@ -56,7 +56,7 @@ std::uint32_t trash_retention_s(Client& client);
 // A sentence to append to a message; empty for 0.
 std::string trash_note(const char* what, std::uint32_t keep_s);
 
-// Creation times and flags, of one VDI or of all. A node of an older release reports none.
+// Creation times, flags, pools and limits, of one VDI or of all. A node of an older release reports none.
 class Details {
  public:
   explicit Details(Client& client, const std::string& name = {});

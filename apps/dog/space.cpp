@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "core/client/printable_text.hpp"
+#include "apps/dog/protection.hpp"
 #include "core/client/shared_space.hpp"
 #include "core/client/size_text.hpp"
 #include "runtime/client/node_survey.hpp"
@@ -93,7 +93,8 @@ std::string used_text(const client::VdiSpace& space) {
   return text;
 }
 
-void explain_space(const client::SpaceAccount& account, std::span<const client::VdiEntry> vdis, bool stored) {
+void explain_space(Client& client, const client::SpaceAccount& account, std::span<const client::VdiEntry> vdis,
+                   bool stored) {
   client::VdiSpace all;
   for (const client::VdiEntry& vdi : vdis) all += account.of(vdi);
   std::fflush(stdout);
@@ -103,7 +104,7 @@ void explain_space(const client::SpaceAccount& account, std::span<const client::
   for (const auto& node : account.survey.nodes) {
     const char* why = why_no_figures(node.state);
     if (!why || node.entry.vnodes == 0 || (all.complete && (node.gives_figures() || !node.entry.placed))) continue;
-    const std::string address = client::printable(node.entry.address);
+    const std::string address = client.names().text(node.entry);
     if (all.complete)
       fmt::print(stderr, "dog: node {} {}; its share of the space is estimated from the other nodes\n", address, why);
     else
@@ -133,6 +134,22 @@ std::optional<std::uint64_t> ClusterSpace::stored() const {
   return sum_.if_complete(sum_.stored + account_.awaiting_removal());
 }
 
+client::VdiSpace ClusterSpace::used_in(const client::PoolEntry& pool, const Details& details) const {
+  if (account_.survey.whole_objects) return sum_;  // such a cluster has one pool
+  client::VdiSpace space;
+  if (const auto at = account_.survey.pools.find(pool.id); at != account_.survey.pools.end())
+    space = {.used = at->second.used,
+             .stored = at->second.stored,
+             .metadata = at->second.metadata,
+             .estimated = at->second.estimated};
+  space.complete = std::ranges::all_of(vdis_, [&](const client::VdiEntry& vdi) {
+    const auto in = details.of(vdi);
+    return (in.pool != pool.name && in.next_pool != pool.name && in.shared_pool != pool.name) ||
+           account_.of(vdi).complete;
+  });
+  return space;
+}
+
 void ClusterSpace::describe(json& out) const {
   add_used(out, sum_);
   add_stored(out, sum_);
@@ -145,12 +162,12 @@ void ClusterSpace::describe(json& out, std::uint64_t node) const {
   out["metadata"] = found ? json(found->metadata) : json();
 }
 
-void ClusterSpace::print_summary(std::uint64_t provisioned) const {
+void ClusterSpace::print_summary(Client& client, std::uint64_t provisioned) const {
   fmt::print("VDIs have {} provisioned, before redundancy. Used: {}.\n", client::format_size(provisioned),
              used_text(sum_));
   if (const std::uint64_t bytes = account_.awaiting_removal(); bytes > 0)
     fmt::print("Deleted VDIs and snapshots still take {}, which the nodes are freeing.\n", client::format_size(bytes));
-  explain_space(account_, vdis_, true);
+  explain_space(client, account_, vdis_, true);
 }
 
 void show_space(const Options& options, Client& client, const std::string& name, bool all) {
@@ -192,7 +209,7 @@ void show_space(const Options& options, Client& client, const std::string& name,
     if (sum.inherited > 0)
       fmt::print("USED includes {} that deleted or implicit snapshots keep for sharing.\n", format_size(sum.inherited));
   }
-  if (!options.json) explain_space(account, vdis, true);
+  if (!options.json) explain_space(client, account, vdis, true);
 }
 
 }  // namespace sd::dog

@@ -22,7 +22,10 @@ void add_stored(json& out, const client::VdiSpace& space);
 inline Table::Cell used_cell(const client::VdiSpace& space) { return known_size_cell(space.if_complete(space.used)); }
 std::string used_text(const client::VdiSpace& space);  // for `vdi info`
 // Says on standard error why figures of these VDIs are missing or estimated. `stored`: raw space was shown too.
-void explain_space(const client::SpaceAccount& account, std::span<const client::VdiEntry> vdis, bool stored);
+void explain_space(Client& client, const client::SpaceAccount& account, std::span<const client::VdiEntry> vdis,
+                   bool stored);
+
+class Details;
 
 // What `dog cluster df` shows besides the space of the nodes' file systems.
 class ClusterSpace {
@@ -32,9 +35,11 @@ class ClusterSpace {
   // Data and parity blocks: on one node, and on all with the estimate for those that give no figures.
   std::optional<std::uint64_t> stored_on(std::uint64_t node) const;
   std::optional<std::uint64_t> stored() const;
+  const client::VdiSpace& used() const { return sum_; }
+  client::VdiSpace used_in(const client::PoolEntry& pool, const Details& details) const;
   void describe(json& out) const;
   void describe(json& out, std::uint64_t node) const;
-  void print_summary(std::uint64_t provisioned) const;
+  void print_summary(Client& client, std::uint64_t provisioned) const;
 
  private:
   const client::UsageSurvey::Node* counted(std::uint64_t node) const;

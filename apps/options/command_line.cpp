@@ -109,6 +109,10 @@ Option Option::may_be_empty(Empty where) {
   rule_->empty = where;
   return *this;
 }
+Option Option::if_not_a_number(const std::string& advice) {
+  rule_->advice = advice;
+  return *this;
+}
 Option Option::count(int least, int most) { return {option_->expected(least, most), *rule_}; }
 Option Option::split_at(char delimiter) {
   option_->delimiter(delimiter);

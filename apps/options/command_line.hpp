@@ -39,9 +39,10 @@ class Option {
   Option one_of(const std::vector<std::string>& words);
   // `complaint` returns what is wrong with a value; empty: nothing.
   Option check(std::function<std::string(const std::string&)> complaint);
-  // These two take effect after CommandLine::configuration.
+  // These three take effect after CommandLine::configuration.
   Option unit(Unit unit);
   Option may_be_empty(Empty where);
+  Option if_not_a_number(const std::string& advice);
   // Of lists.
   Option count(int least, int most);
   Option split_at(char delimiter);

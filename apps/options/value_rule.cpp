@@ -110,6 +110,7 @@ Normalized normalize_number(const ValueRule& rule, std::string_view value) {
   if (rule.unit != Unit::none) return normalize_duration(rule, value);
   std::string others;
   for (const std::string& word : rule.words) others += " or " + word;
+  if (!rule.advice.empty()) others += "; " + rule.advice;
   return std::unexpected(fmt::format("'{}' is not a whole number{}", value, others));
 }
 

@@ -33,6 +33,7 @@ struct ValueRule {
   Unit unit = Unit::none;
   Empty empty = Empty::in_environment;
   std::vector<std::string> words = {};  // matched in any case; a number may have some too, such as "auto"
+  std::string advice = {};              // follows the error for a value that is not a number
 };
 
 // `value` in the spelling that CLI11 converts: "2G" becomes "2048", "Yes" "true", "a, b" "a,b". Ranges and choices are

@@ -39,7 +39,7 @@ struct Arguments : sd::daemon::Arguments {
   sd::daemon::ServiceOptions services;
   sd::daemon::DataPlane data_plane;
   bool gateway = false, direct = false, cache = false, has_seed = false, existing = false, forget_disks = false,
-       take_back_disks = false, next_release = false, disks_only = false;
+       take_back_disks = false, next_release = false, disks_only = false, no_fair_shares = false;
 };
 
 // See sd::NodeOptions::boot. Linux draws one; where there is none, each start counts as one of the machine.
@@ -93,6 +93,10 @@ void define(sd::options::CommandLine& app, Arguments& a) {
       .may_be_empty(Empty::nowhere);
   app.option("-p,--port", a.port, "Client port; other nodes connect to the next port").show_default().range(1, 65534);
   app.flag("-g,--gateway", a.gateway, "Serve clients but store no data");
+  app.option("--class", a.labels.node_class,
+             "Kind of this node's drives, such as ssd or hdd; pools select nodes by it (default: as recorded)")
+      .value_name("CLASS")
+      .may_be_empty(Empty::nowhere);
   app.option("-c,--copies", a.copies,
              "Default number of copies, used when neither `dog cluster format` nor the VDI sets one")
       .range(1, 31);
@@ -146,6 +150,7 @@ void define(sd::options::CommandLine& app, Arguments& a) {
       .show_default()
       .range(8, 1 << 20)
       .unit(Unit::mebibytes);
+  app.flag("--no-fair-shares", a.no_fair_shares, "Do not slow this node's deep queues for the sake of quiet guests");
   app.flag("--directio", a.direct, "Bypass the page cache for objects and journal");
   app.option("--poll-us", a.poll_us, "Busy-poll while requests arrive at most this many microseconds apart; 0: never")
       .show_default()
@@ -178,6 +183,8 @@ void check(const sd::options::CommandLine& app, const Arguments& a) {
   if (a.disks_only && a.disks.empty()) throw sd::options::Misuse("--disks-only", "cannot be used without --disk");
   if (a.store_mb != 0 && a.store != "extent" && sd::runtime::layout_of(a.directory) != sd::runtime::StoreLayout::extent)
     throw sd::options::Misuse("--store-size", "cannot be used without --store extent");
+  if (a.gateway && app.given("--class"))
+    throw sd::options::Misuse("--class", "cannot be used with --gateway, which stores no data");
   if (a.gateway && !a.disks.empty())
     throw sd::options::Misuse("--disk", "cannot be used with --gateway, which stores no data");
   if (a.cluster_driver == "local" && !a.seeds.empty())
@@ -287,6 +294,7 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
                .journal_bytes = a.journal_mb << 20,
                .wipe_ids = a.wipe_ids};
   o->node.store_memory = a.store_memory_mb << 20;
+  o->node.fair_shares = !a.no_fair_shares;
   o->node.disks_only = a.disks_only;
   o->node.vnodes = a.gateway ? 0 : vnodes_of(a, o->drives);
   o->node.vnodes_by_size = !a.gateway && a.vnodes == "auto";

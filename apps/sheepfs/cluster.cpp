@@ -5,7 +5,7 @@
 
 #include "core/client/bound_name.hpp"
 #include "core/client/cluster_view.hpp"
-#include "core/client/writable_space.hpp"
+#include "core/client/pool_space.hpp"
 
 namespace sd::sheepfs {
 
@@ -50,7 +50,8 @@ int Cluster::failed(const runtime::ClusterError& error) {
 
 std::expected<client::ResponseResult, int> Cluster::call(const client::SdRequest& request, std::string_view data) {
   auto reply = client_.call(request, data, retry_);
-  if (!reply && reply.error().reply_lost && reply.error().code == SdError::vdi_exist && request.is<client::VdiCreate>())
+  if (!reply && reply.error().reply_lost && reply.error().code == SdError::vdi_exist &&
+      request.is<client::VdiCreate, client::VdiCreateInPool>())
     return client::Success{};  // an earlier attempt has created it
   return with_errno(std::move(reply));
 }
@@ -121,6 +122,18 @@ std::expected<std::vector<client::NodeEntry>, int> Cluster::nodes() {
   return std::move(cluster->nodes);
 }
 
+std::expected<client::PoolEntry, int> Cluster::pool(const std::string& name) {
+  auto all = report<client::PoolReport>(client::PoolList{});
+  if (!all && all.error() == EOPNOTSUPP)
+    if (const auto status = report<client::ClusterReport>(client::ClusterStatus{}))
+      all = client::PoolReport{{client::default_pool_of(*status)}};
+  if (!all) return std::unexpected(all.error());
+  for (client::PoolEntry& entry : all->pools)
+    if (entry.name == name) return std::move(entry);
+  problem_ = "no pool is named '" + name + "'; see `dog pool list`";
+  return std::unexpected(ENOENT);
+}
+
 bool Cluster::refresh_space() {
   if (!survey_pace_.is_due()) return true;
   survey_pace_.begin();
@@ -140,22 +153,26 @@ std::optional<std::uint64_t> Cluster::allocated(const VdiRef& vdi) {
   return refresh_space() ? space_.with_ancestors(*entry) : std::nullopt;
 }
 
-Capacity Cluster::capacity() {
+Capacity Cluster::capacity(const std::string& pool_name) {
   if (!capacity_pace_.is_due()) return capacity_;
-  const auto status = report<client::ClusterReport>(client::ClusterStatus{});
-  if (!status || !status->formatted || !refresh_space()) return capacity_;
+  const auto entry = pool(pool_name);
+  if (!entry || entry->copies == 0 || !refresh_space()) return capacity_;
   capacity_pace_.begin();
   const auto vdis = disks();
   if (!vdis) return capacity_;
-  std::vector<client::NodeRoom> rooms;
+  client::NodeSpaces spaces;
   for (const client::UsageSurvey::Node& node : space_.survey.nodes) {
-    if (node.state >= client::UsageSurvey::Node::State::silent || node.entry.vnodes == 0 || node.entry.draining)
+    if (node.state >= client::UsageSurvey::Node::State::silent ||
+        std::ranges::count(entry->nodes, node.entry.id, &client::PoolNode::id) == 0)
       continue;
     if (const auto detail = report_of<client::NodeReport>(node.entry.address, client::NodeDetail{}))
-      rooms.push_back({node.entry.zone, node.entry.vnodes, detail->full ? 0 : detail->space_free});
+      spaces[node.entry.id] = {detail->full ? 0 : detail->space_free, detail->space_total};
   }
-  capacity_ = {.writable = client::writable_space(rooms, redundancy_of(status->copies, status->policy))};
+  capacity_ = {.writable = client::pool_space(*entry, spaces, redundancy_of(entry->copies, entry->policy)).writable};
   for (const client::VdiEntry& vdi : *vdis) capacity_.used += space_.of(vdi).used;
+  if (!space_.survey.whole_objects) capacity_.used = std::min(capacity_.used, space_.survey.pools[entry->id].used);
+  if (entry->quota != 0)
+    capacity_.writable = std::min(capacity_.writable, entry->quota - std::min(entry->quota, entry->provisioned));
   capacity_pace_.end();
   return capacity_;
 }

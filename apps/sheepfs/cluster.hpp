@@ -31,10 +31,10 @@ struct VdiRef {
   std::uint32_t vid;       // changes with every snapshot
 };
 
-// Bytes, without redundancy.
+// Of one pool, in bytes, without redundancy.
 struct Capacity {
   std::uint64_t used = 0;      // by all VDIs and snapshots
-  std::uint64_t writable = 0;  // with the cluster's default redundancy
+  std::uint64_t writable = 0;  // with the pool's default redundancy, and within its quota
 };
 
 // Blocking, and for one thread at a time.
@@ -69,11 +69,12 @@ class Cluster {
   int rename(const std::string& name, const std::string& new_name, bool replaces);
   // In the order in which they are numbered below /node.
   std::expected<std::vector<client::NodeEntry>, int> nodes();
+  std::expected<client::PoolEntry, int> pool(const std::string& name);
 
   // An upper bound of the data that the VDI shows, by the nodes' counts. In a large cluster it may be some seconds old.
   std::optional<std::uint64_t> allocated(const VdiRef& vdi);
   // It may be as old. If the cluster does not reply, the last known figures.
-  Capacity capacity();
+  Capacity capacity(const std::string& pool_name);
 
   const std::string& problem() const { return problem_; }  // a sentence about the last failure
 

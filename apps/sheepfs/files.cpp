@@ -71,7 +71,9 @@ void Filesystem::Impl::create(fuse_req_t req, fuse_ino_t parent, std::string nam
   fiber([this, req, name = std::move(name), mode, info](asio::yield_context yield) mutable {
     auto made = worker.run(
         [this, name]() -> std::expected<client::VdiEntry, int> {
-          const auto created = cluster.call(client::VdiCreate{name, limits::sector_size, 0, 0});
+          const auto created = options.pool == "default"
+                                   ? cluster.call(client::VdiCreate{name, limits::sector_size, 0, 0})
+                                   : cluster.call(client::VdiCreateInPool{name, options.pool, limits::sector_size});
           if (!created) return std::unexpected(created.error());
           return cluster.disk(name);
         },
@@ -288,7 +290,7 @@ void Filesystem::Impl::seek(fuse_req_t req, fuse_ino_t inode, std::uint64_t offs
 
 void Filesystem::Impl::statfs(fuse_req_t req) {
   fiber([this, req](asio::yield_context yield) {
-    const Capacity capacity = worker.run([this] { return cluster.capacity(); }, yield);
+    const Capacity capacity = worker.run([this] { return cluster.capacity(options.pool); }, yield);
     struct statvfs s{};
     s.f_bsize = s.f_frsize = limits::block_size;
     s.f_namemax = limits::max_vdi_name;

@@ -20,7 +20,8 @@ namespace sd::sheepfs {
 struct FilesystemOptions {
   std::vector<runtime::HostPort> nodes;  // client ports
   std::vector<runtime::Gateway> gateways;
-  bool write_back = false;  // the kernel may keep written pages
+  bool write_back = false;       // the kernel may keep written pages
+  std::string pool = "default";  // of new files
 };
 
 class Filesystem {

@@ -18,6 +18,7 @@ namespace {
 struct Arguments {
   std::vector<std::string> places;  // [SOURCE] MOUNTPOINT
   std::vector<std::string> nodes, gateways, mount_options;
+  std::string pool = "default";
   std::uint16_t port = 7000;
   bool foreground = false, write_back = false;
 };
@@ -40,7 +41,9 @@ void define(sd::options::CommandLine& app, Arguments& a) {
   app.option("-p,--port", a.port, "Client port, for addresses without one").show_default().range(1, 65535);
   app.option("--nbd", a.gateways,
              "NBD server for VDI data, HOST[:PORT] or a socket path; repeatable (default: port 10809 of each node)");
-  app.option("-o", a.mount_options, "Mount options, as in fstab: ro, allow_other, nbd=HOST:PORT, write_back, ...")
+  app.option("--pool", a.pool, "Pool for new files, and whose space `df` shows").show_default();
+  app.option("-o", a.mount_options,
+             "Mount options, as in fstab: ro, allow_other, nbd=HOST:PORT, pool=POOL, write_back, ...")
       .split_at(',');
   app.flag("-f,--foreground", a.foreground, "Stay in the foreground");
   app.flag("--write-back", a.write_back,
@@ -70,10 +73,12 @@ int main(int argc, char** argv) {
       if (end == std::string::npos) break;
     }
   }
-  // fstab has no other place for these two.
+  // fstab has no other place for these.
   std::erase_if(a.mount_options, [&a](const std::string& option) {
     if (option.starts_with("nbd="))
       a.gateways.push_back(option.substr(4));
+    else if (option.starts_with("pool="))
+      a.pool = option.substr(5);
     else if (option == "write_back")
       a.write_back = true;
     else
@@ -92,6 +97,7 @@ int main(int argc, char** argv) {
   }
 
   sd::sheepfs::FilesystemOptions options;
+  options.pool = a.pool;
   options.write_back = a.write_back;
   for (const std::string& text : a.nodes) {
     const auto node = sd::runtime::split_address(text, a.port);
@@ -110,6 +116,7 @@ int main(int argc, char** argv) {
   }
   sd::sheepfs::Cluster cluster(options.nodes);
   if (const auto nodes = cluster.nodes(); !nodes) return fail(cluster.problem() + origin);
+  if (a.pool != "default" && !cluster.pool(a.pool)) return fail(cluster.problem());
 
   std::vector<std::string> arguments = {"sheepfs", "-o", "fsname=sheepfs,subtype=sheepfs"};
   for (const std::string& option : a.mount_options) {

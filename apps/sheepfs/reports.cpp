@@ -100,29 +100,43 @@ std::expected<json, int> cluster_check(Cluster& cluster) {
   return findings;
 }
 
+// A label is null if the log does not have it.
+json with_labels(json node, std::uint64_t id, const std::expected<client::NodeLabelReport, int>& labels) {
+  client::NodeLabelEntry own;
+  if (labels)
+    for (const client::NodeLabelEntry& entry : labels->nodes)
+      if (entry.id == id) own = entry;
+  const auto label = [](const std::string& text) { return text.empty() ? json() : json(text); };
+  node.update({{"name", label(own.name)}, {"class", label(own.node_class)}, {"location", label(own.location)}});
+  return node;
+}
+
 std::expected<json, int> node_list(Cluster& cluster) {
   const auto nodes = cluster.nodes();
   if (!nodes) return std::unexpected(nodes.error());
+  const auto labels = cluster.report<client::NodeLabelReport>(client::NodeLabelList{});
   json list = json::array();
   for (const auto& node : *nodes)
-    list.push_back({{"number", list.size()},
-                    {"id", id_text(node.id)},
-                    {"address", node.address},
-                    {"zone", node.zone},
-                    {"vnodes", node.vnodes},
-                    {"up", node.up},
-                    {"leader", node.leader},
-                    {"voter", node.voter}});
+    list.push_back(with_labels({{"number", list.size()},
+                                {"id", id_text(node.id)},
+                                {"address", node.address},
+                                {"zone", node.zone},
+                                {"vnodes", node.vnodes},
+                                {"up", node.up},
+                                {"leader", node.leader},
+                                {"voter", node.voter}},
+                               node.id, labels));
   return list;
 }
 
 std::expected<json, int> node_info(const std::string& address) {
   const auto r = Cluster::report_of<client::NodeReport>(address, client::NodeDetail{});
   if (!r) return std::unexpected(r.error());
-  return json{{"id", id_text(r->id)},          {"address", r->address}, {"zone", r->zone},
-              {"vnodes", r->vnodes},           {"serving", r->serving}, {"trouble", r->trouble},
-              {"leader", r->leader},           {"epoch", r->epoch},     {"space_free", r->space_free},
-              {"space_total", r->space_total}, {"objects", r->objects}};
+  const json info{{"id", id_text(r->id)},          {"address", r->address}, {"zone", r->zone},
+                  {"vnodes", r->vnodes},           {"serving", r->serving}, {"trouble", r->trouble},
+                  {"leader", r->leader},           {"epoch", r->epoch},     {"space_free", r->space_free},
+                  {"space_total", r->space_total}, {"objects", r->objects}};
+  return with_labels(info, r->id, Cluster::report_of<client::NodeLabelReport>(address, client::NodeLabelList{}));
 }
 
 std::expected<json, int> node_stat(const std::string& address) {
