@@ -30,7 +30,7 @@ nlohmann::ordered_json limits_json(const cluster::IoLimits& limits) {
           {"bandwidth", set(limits.bandwidth)},
           {"burst_iops", set(limits.burst_iops)},
           {"burst_bandwidth", set(limits.burst_bandwidth)},
-          {"burst_s", set(limits.burst_s)}};
+          {"burst_seconds", set(limits.burst_s)}};
 }
 
 }  // namespace sd::dog
