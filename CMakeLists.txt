@@ -266,13 +266,11 @@ sd_folder(runtime_objects runtime/services/objects core_base core_host core_http
 sd_folder(runtime_s3 runtime/services/s3 core_http core_s3 runtime_http runtime_objects)
 sd_folder(runtime_swift runtime/services/swift core_http core_swift runtime_objects)
 sd_folder(runtime_gateway runtime/services/gateway core_base core_s3 runtime_driver runtime_node runtime_objects runtime_os runtime_s3 runtime_swift)
-sd_folder(runtime_monitor runtime/services/monitor core_base core_client core_http core_monitor runtime_catalog runtime_client runtime_http runtime_net runtime_node runtime_os secure)
+sd_folder(runtime_monitor runtime/services/monitor core_base core_client core_cluster core_http core_monitor runtime_catalog runtime_client runtime_http runtime_net runtime_node runtime_os secure)
 
 # The monitor's page is a part of the program.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS runtime/services/monitor/page.html)
-file(READ runtime/services/monitor/page.html page)
-file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/page.cpp @ONLY CONTENT
-     "namespace sd::monitor { extern const char* const page_html; const char* const page_html = R\"PAGE(@page@)PAGE\"; }\n")
+include(runtime/services/monitor/embed_page.cmake)
+sd_embed_page(${CMAKE_BINARY_DIR}/page.cpp)
 target_sources(${library_of_runtime_monitor} PRIVATE ${CMAKE_BINARY_DIR}/page.cpp)
 
 # Under sanitizers these take far longer to optimise than their tests take to run.

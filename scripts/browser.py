@@ -1,15 +1,14 @@
 #!/usr/bin/env python3
-"""A page in a headless Chromium, told what to do by lines on standard input; each is answered by a line: "ok", or what
-went wrong.
+"""Drives a page in a headless Chromium over the DevTools protocol. Python scripts import Browser. Shell scripts run
 
   browser.py PROGRAM URL
 
-  wait PATTERN                 until the page's text matches the regular expression, for 60 s at most
-  type SELECTOR TEXT           into an input
-  shot FILE WIDTH light|dark   a picture of the whole page, as wide as that
-  fits WIDTH                   nothing reaches beyond the right edge of a page as wide as that
-  renders MS                   it shows what the monitor says within so many milliseconds
-  errors                       the console has had none
+and write commands to its standard input. The reply to each is one line: "ok", or what went wrong.
+
+  go FRAGMENT                           open a view, such as #/nodes
+  wait PATTERN                          until the page's text matches the regular expression, for 60 s at most
+  shot FILE WIDTH light|dark [HEIGHT]   save a picture of the page, or of its top
+  errors                                the console has had none
 """
 import base64
 import json
@@ -18,116 +17,160 @@ import re
 import subprocess
 import sys
 import time
+from pathlib import Path
+from typing import Any
 
-to_browser, to_us = os.pipe(), os.pipe()
-
-
-def take_pipes():  # the browser reads descriptor 3 and writes 4
-    reader, writer = os.dup(to_browser[0]), os.dup(to_us[1])
-    os.dup2(reader, 3)
-    os.dup2(writer, 4)
-
-
-browser = subprocess.Popen(
-    [sys.argv[1], "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-pipe",
-     "about:blank"], close_fds=False, preexec_fn=take_pipes, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-os.close(to_browser[0])
-os.close(to_us[1])
-heard = os.fdopen(to_us[0], "rb", buffering=0)
-errors, number, rest = [], 0, b""
+FLAGS = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-pipe",
+         "--no-first-run", "--no-proxy-server", "--disable-background-networking", "--disable-component-update",
+         "--disable-sync", "--disable-lcd-text", "--font-render-hinting=none"]
+TIMEOUT_S = 60
 
 
-def receive():
-    global rest
-    while b"\0" not in rest:
-        more = heard.read(1 << 16)
-        if not more:
-            raise RuntimeError("the browser has ended")
-        rest += more
-    message, rest = rest.split(b"\0", 1)
-    return json.loads(message)
+class BrowserError(Exception):
+    pass
 
 
-def call(method, session=None, **parameters):
-    global number
-    number += 1
-    message = {"id": number, "method": method, "params": parameters}
-    if session:
-        message["sessionId"] = session
-    os.write(to_browser[1], json.dumps(message).encode() + b"\0")
-    while True:
-        answer = receive()
-        if answer.get("id") == number:
-            if "error" in answer:
-                raise RuntimeError(f"{method}: {answer['error']['message']}")
-            return answer["result"]
-        about, what = answer.get("method"), answer.get("params", {})
-        if about == "Runtime.exceptionThrown":
-            errors.append(what["exceptionDetails"].get("exception", {}).get("description", "an exception"))
-        elif about == "Runtime.consoleAPICalled" and what["type"] == "error":
-            errors.append(str(what["args"]))
-        elif about == "Log.entryAdded" and what["entry"]["level"] == "error":
-            errors.append(what["entry"]["text"])
+class Browser:
+    def __init__(self, program: str, url: str) -> None:
+        # Chromium reads descriptor 3 and writes descriptor 4.
+        self._process = subprocess.Popen(
+            ["sh", "-c", 'exec "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1', "sh", program, *FLAGS, "about:blank"],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self._received = b""
+        self._calls = 0
+        self._errors: list[str] = []
+        self._session: dict[str, str] = {}
+        target = self.call("Target.createTarget", url="about:blank")["targetId"]
+        self._session = self.call("Target.attachToTarget", targetId=target, flatten=True)
+        for domain in ("Runtime", "Log", "Page"):
+            self.call(domain + ".enable")
+        self.call("Emulation.setFocusEmulationEnabled", enabled=True)
+        self.resize(1200)
+        self.open(url)
+
+    def close(self) -> None:
+        self._process.terminate()
+        self._process.communicate()
+
+    def _receive(self) -> Any:
+        assert self._process.stdout
+        while b"\0" not in self._received:
+            more = os.read(self._process.stdout.fileno(), 1 << 16)
+            if not more:
+                raise BrowserError("the browser has exited")
+            self._received += more
+        message, self._received = self._received.split(b"\0", 1)
+        return json.loads(message)
+
+    def _note_error(self, event: str, details: Any) -> None:
+        if event == "Runtime.exceptionThrown":
+            self._errors.append(details["exceptionDetails"].get("exception", {}).get("description", "an exception"))
+        elif event == "Runtime.consoleAPICalled" and details["type"] == "error":
+            self._errors.append(str(details["args"]))
+        elif event == "Log.entryAdded" and details["entry"]["level"] == "error":
+            self._errors.append(details["entry"]["text"])
+
+    def call(self, method: str, **parameters: Any) -> Any:
+        assert self._process.stdin
+        self._calls += 1
+        request = {"id": self._calls, "method": method, "params": parameters, **self._session}
+        self._process.stdin.write(json.dumps(request).encode() + b"\0")
+        self._process.stdin.flush()
+        while (reply := self._receive()).get("id") != self._calls:
+            self._note_error(reply.get("method"), reply.get("params"))
+        if "error" in reply:
+            raise BrowserError(f"{method}: {reply['error']['message']}")
+        return reply["result"]
+
+    def value(self, expression: str) -> Any:
+        reply = self.call("Runtime.evaluate", expression=expression, returnByValue=True, awaitPromise=True)
+        if "exceptionDetails" in reply:
+            raise BrowserError(f"{expression}: {reply['result'].get('description')}")
+        return reply["result"].get("value")
+
+    def text(self) -> str:
+        return str(self.value("document.body?.innerText ?? ''"))
+
+    def wait(self, pattern: str) -> None:
+        deadline = time.monotonic() + TIMEOUT_S
+        while not re.search(pattern, text := self.text()):
+            if time.monotonic() > deadline:
+                raise BrowserError(f"the page never showed {pattern!r}, but {text!r}")
+            time.sleep(0.05)
+
+    def until(self, expression: str) -> None:
+        deadline = time.monotonic() + TIMEOUT_S
+        while not self.value(f"Boolean({expression})"):
+            if time.monotonic() > deadline:
+                raise BrowserError(f"{expression} never held; the page shows {self.text()!r}")
+            time.sleep(0.02)
+
+    def open(self, url: str) -> None:
+        self.call("Page.navigate", url=url)
+        self.until("document.querySelector('h1')")
+
+    def go(self, fragment: str) -> None:
+        self.value(f"""new Promise(done => {{
+            const before = location.hash;
+            addEventListener('hashchange', () => done(), {{once: true}});
+            location.hash = {json.dumps(fragment)};
+            if (location.hash === before) done();
+        }})""")
+        self.until("document.querySelector('h1')")
+
+    def press(self, key: str) -> None:
+        code, text = {"Tab": (9, ""), "Enter": (13, "\r")}[key]
+        self.call("Input.dispatchKeyEvent", type="keyDown", key=key, windowsVirtualKeyCode=code, text=text)
+        self.call("Input.dispatchKeyEvent", type="keyUp", key=key, windowsVirtualKeyCode=code)
+
+    def resize(self, width: int, height: int = 500) -> None:
+        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
+
+    def use_scheme(self, scheme: str) -> None:
+        self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
+
+    def shot(self, path: Path, width: int, scheme: str, height: int = 0) -> None:
+        self.use_scheme(scheme)
+        self.resize(width)
+        whole = self.value("document.documentElement.scrollHeight")
+        self.resize(width, whole)
+        clip = {"x": 0, "y": 0, "width": width, "height": min(height or whole, whole), "scale": 1}
+        path.write_bytes(base64.b64decode(self.call("Page.captureScreenshot", clip=clip)["data"]))
+
+    def take_errors(self) -> list[str]:
+        """Returns the console's errors since the last call."""
+        self.value("1")
+        errors, self._errors = self._errors, []
+        return errors
 
 
-target = call("Target.createTarget", url="about:blank")["targetId"]
-page = call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
-for domain in ("Runtime", "Log", "Page"):
-    call(domain + ".enable", page)
-call("Page.navigate", page, url=sys.argv[2])
+def obey(browser: Browser, line: str) -> None:
+    match line.split():
+        case ["go", fragment]:
+            browser.go(fragment)
+        case ["wait", *words]:
+            browser.wait(" ".join(words))
+        case ["shot", path, width, scheme, *height]:
+            browser.shot(Path(path), int(width), scheme, *map(int, height))
+        case ["errors"]:
+            if errors := browser.take_errors():
+                raise BrowserError("; ".join(errors))
+        case _:
+            raise BrowserError(f"no such command: {line}")
 
 
-def value(expression):
-    return call("Runtime.evaluate", page, expression=expression, returnByValue=True, awaitPromise=True)["result"].get("value")
+def main() -> None:
+    browser = Browser(*sys.argv[1:])
+    try:
+        for line in sys.stdin:
+            try:
+                obey(browser, line)
+                print("ok", flush=True)
+            except BrowserError as error:
+                print(str(error).replace("\n", " "), flush=True)
+    finally:
+        browser.close()
 
 
-def resize(width, height=900):
-    call("Emulation.setDeviceMetricsOverride", page, width=width, height=height, deviceScaleFactor=1, mobile=False)
-
-
-def obey(command, *words):
-    if command == "wait":
-        pattern, end = " ".join(words), time.monotonic() + 60
-        while not re.search(pattern, text := value("document.body.innerText") or ""):
-            if time.monotonic() > end:
-                return f"the page never said '{pattern}', but: {text!r}"
-            time.sleep(0.1)
-    elif command == "type":
-        value(f"{{const e = document.querySelector({json.dumps(words[0])}); e.value = {json.dumps(words[1])}; "
-              "e.dispatchEvent(new Event('input'))}")
-    elif command == "shot":
-        call("Emulation.setEmulatedMedia", page, features=[{"name": "prefers-color-scheme", "value": words[2]}])
-        resize(int(words[1]))
-        resize(int(words[1]), value("document.documentElement.scrollHeight"))
-        picture = call("Page.captureScreenshot", page)["data"]
-        with open(words[0], "wb") as out:
-            out.write(base64.b64decode(picture))
-    elif command == "fits":
-        resize(int(words[0]))
-        if (wide := value("document.documentElement.scrollWidth")) > int(words[0]):
-            return f"the page is {wide} wide"
-    elif command == "renders":
-        # The best of five: other programs may have had the processor.
-        took = min(value("""(async () => {
-            const data = await (await fetch('/api/overview')).text(), begin = performance.now()
-            source.dispatchEvent(new MessageEvent('overview', {data}))
-            document.body.getBoundingClientRect()
-            return performance.now() - begin
-        })()""") or float("inf") for _ in range(5))
-        if took > float(words[0]):
-            return f"it took {took} ms"
-    elif command == "errors":
-        value("1")  # takes what came meanwhile
-        if errors:
-            return "; ".join(errors).replace("\n", " ")
-    else:
-        return "no such command"
-    return "ok"
-
-
-try:
-    for line in sys.stdin:
-        print(obey(*line.split()).replace("\n", " "), flush=True)
-finally:
-    browser.terminate()
-    browser.wait()
+if __name__ == "__main__":
+    main()

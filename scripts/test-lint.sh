@@ -38,4 +38,7 @@ printf 'def untyped(x):\n    return x\n' >scripts/tool.py
 check_exit 1 no-untyped-def "mypy requires annotations" $lint 'mypy scripts/tool'
 echo 'print 1;' >scripts/loose.t
 check_exit 1 RequireUseStrict "perlcritic reads tests" $lint perlcritic
+echo 'export const show = text => { document.body.innerHTML = text; };' >core/new/page.js
+check_exit 1 no-restricted-properties "ESLint rejects text that becomes HTML" $lint '^eslint'
+check_exit 1 TS7006 "tsc requires types" $lint '^tsc'
 summary

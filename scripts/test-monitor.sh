@@ -4,14 +4,14 @@
 #
 #   scripts/test-monitor.sh [--keep] [--shots DIRECTORY] [--busy SECONDS] [--preset NAME]
 #
-# The pictures in docs/monitoring are from `--busy 40`: clients work for so long, so that there is something to see. `pngquant 48` made
-# them small.
+# test-page.sh tests each view. With --busy, clients work for that long before the pictures are taken.
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+source "$SD_ROOT/scripts/browser.sh"
 shots='' busy=0
 read_options '--shots=shots --busy=busy' "$@"
 need_binaries
-chromium=$(command -v chromium-headless-shell || command -v chromium) || { echo "test-monitor: no Chromium is installed (chromium-headless-shell)"; exit 77; }
+need_browser
 private_cluster monitor
 [[ -n $shots ]] || shots=$SD_STATE/shots
 mkdir -p "$shots"
@@ -49,24 +49,13 @@ check_exit 0 'vm-10' "it lists disks" get 'api/disks?search=vm-1'
 check_exit 0 'Only GET' "it changes nothing" curl -sS -X POST "http://127.0.0.1:$http/"
 
 phase "The page"
-open_page() {
-  coproc browser { exec "$SD_PYTHON" "$SD_ROOT/scripts/browser.py" "$chromium" "http://127.0.0.1:$http/"; }
-  browser_pid=$browser_PID
-}
-close_page() {
-  exec {browser[1]}>&-
-  wait "$browser_pid" 2>/dev/null
-}
-open_page
-page() {
-  local answer
-  echo "$*" >&"${browser[1]}" && read -r -t 90 answer <&"${browser[0]}" && [[ $answer == ok ]] || { echo "${answer:-the browser does not answer}"; return 1; }
-}
+open_page "$http"
 check "it says that all is well" page wait 'The cluster is healthy'
-check "and shows nodes and disks" page wait "(?s)$SD_BIND:$(node_port 2).*<img.*vm-1\\b.*vm-2\\b.*vm-10\\b"
-check "zones and sizes are shown as dog shows them" page wait '(?s)\sauto\s.*64.0 MiB'
+view() { page go "$1" && page wait "$2" && page go '#/'; }
+check "it shows nodes, with zones as dog shows them" view '#/nodes' "(?s)$SD_BIND:$(node_port 2).*zone auto"
+check "and VDIs in natural order" view '#/vdis' '(?s)<img.*vm-1\b.*vm-2\b.*vm-10\b.*64.0 MiB'
 dog_on 0 vdi write vm-1 </dev/urandom >/dev/null 2>&1 &
-check "it shows what clients do" page wait '[1-9][0-9]* IOPS'
+check "it shows what clients do" page wait 'Reads and writes [1-9][0-9]* IOPS'
 if (( busy )); then
   dog_on 0 vdi delete --yes '<img src=x onerror=fail()>' >/dev/null  # not for the pictures
   for i in 1 2; do
@@ -75,11 +64,10 @@ if (( busy )); then
   sleep $(( busy / 2 ))
 fi
 check "a picture is taken" page shot "$shots/healthy.png" 1200 light
-check "nothing is cut off on a telephone" page fits 400
-check "a picture is taken there" page shot "$shots/narrow.png" 400 dark
+check "and a narrow one" page shot "$shots/narrow.png" 400 dark
 check "a node is killed" kill_node 2
 check "the page says so by itself" page wait "The cluster has errors"
-check "which node, and what to do" page wait "node $SD_BIND:$(node_port 2) (is down|has just gone)"
+check "which node, and what to do" page wait "node .*$SD_BIND:$(node_port 2).? (is down|has just gone)"
 check "a picture is taken of that" page shot "$shots/node-down.png" 1200 light
 check "/healthz says so too" answers healthz 503
 check "the command is told, in JSON" told command '"status":"firing","code":"NODE_DOWN"'
@@ -96,12 +84,12 @@ check "it loses its disk, and comes back empty" eval '
 check "the page shows how far recovery is" page wait '[1-9][0-9]* of [1-9][0-9]* objects recovered, [1-9]'
 check "a picture is taken of that" page shot "$shots/recovering.png" 1200 light
 check "at full speed it is soon over" eval 'dog_on 0 node recovery set-throttle --busy none --idle none && page wait "The cluster is healthy"'
-check "searching finds a disk" eval 'page type "#search" vm-10 && page wait "1 to 1 of 1"'
 check "a mirror to a closed port is made" \
   dog_on 0 mirror create '<b>mirror' --vdi vm-2 --no-tls --to "127.0.0.1:$(( http + 2 ))" --every 1h
 check "and a schedule" dog_on 0 schedule create '<b>schedule' --vdi vm-2 --every 1d --keep-last 2
 check "which runs" dog_on 0 schedule run '<b>schedule'
-check "the page shows the mirror's lag" page wait '<b>mirror\sprimary\serror\s.*\d s\s3 hours'
+check "the page shows the mirror's lag" page wait '<b>mirror\sprimary\serror\s.*\ds\s3h'
+check "also in the view of its VDI" view '#/vdi?name=vm-2' '<b>mirror\sprimary\serror\s.*\ds\s3h'
 check "and the schedule's last success" page wait '<b>schedule\svm-2\ssnapshot\s\d'
 check_exit 0 '^sheepdog_cluster_schedule_last_success_seconds.* [1-9]' "so do the metrics" get metrics
 check "a picture is taken of them" page shot "$shots/protection.png" 1200 light
@@ -129,16 +117,4 @@ kill_all
 check "a cluster that is gone causes an alert" told webhook "firing NO_ANSWER"
 kill -TERM $monitor; wait $monitor
 check "each line of its log is JSON" "$SD_PYTHON" -m json.tool --json-lines "$log"
-
-phase "200 nodes and 10,000 disks, made up"
-setsid "$SD_PYTHON" "$SD_ROOT/scripts/monitor-model.py" "$http" 200 10000 >"$SD_STATE/model.log" 2>&1 &
-model=$!
-check "they are served" wait_until 20 "the model" answers '' 200
-open_page
-check "the page shows them" page wait '199 of 200 nodes up, 10000 VDIs'
-check "and what it is told within a second" page renders 1000
-check "a picture is taken" page shot "$shots/large.png" 1200 light
-check "the console had no error" page errors
-kill "$model"
-close_page
 summary

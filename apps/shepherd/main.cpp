@@ -23,7 +23,8 @@ using sd::options::Unit;
 
 constexpr const char* default_directory = "/var/lib/shepherd";
 constexpr const char* witness_only[] = {
-    "--listen", "--advertise", "--zone", "--heartbeat-timeout", "--witness-heartbeat", "--disk-key", "--allow-plain"};
+    "--listen",   "--advertise",  "--zone", "--name", "--location", "--heartbeat-timeout", "--witness-heartbeat",
+    "--disk-key", "--allow-plain"};
 
 struct Arguments : sd::daemon::Arguments {
   std::string bind, listen, webhook, command;

@@ -1,4 +1,5 @@
-# Alerts for Prometheus. `job` must be the name of the job that scrapes the nodes.
+# Alerts for Prometheus. `job` must be the name of the job that scrapes the nodes. The rules for pools need
+# the metrics of shepherd.
 groups:
   - name: sheepdog
     rules:
@@ -58,6 +59,23 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} will run out of space within three days'
           description: 'Add a node or a drive, or delete or trim VDIs.'
+      - alert: SheepdogPoolFillsUp
+        expr: >-
+          sheepdog_cluster_pool_writable_bytes < 0.15 * sheepdog_cluster_pool_capacity_bytes
+          or (sheepdog_cluster_pool_writable_bytes < 0.3 * sheepdog_cluster_pool_capacity_bytes
+              and predict_linear(sheepdog_cluster_pool_writable_bytes[6h], 3 * 86400) < 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Clients can write only {{ $value | humanize1024 }}B more in pool {{ $labels.pool }}'
+          description: 'Add a node or a drive to the pool, or move VDIs out with `dog vdi move VDI --pool POOL`.'
+      - alert: SheepdogPoolNearQuota
+        expr: sheepdog_cluster_pool_provisioned_bytes > 0.9 * sheepdog_cluster_pool_quota_bytes
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Pool {{ $labels.pool }} has provisioned more than 90 % of its quota'
+          description: 'Delete VDIs, or raise the quota with `dog pool set POOL --quota SIZE`.'
       - alert: SheepdogDataLost
         expr: increase(sheepdog_lost_blocks_total[1h]) > 0
         labels: {severity: critical}

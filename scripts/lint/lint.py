@@ -2,7 +2,8 @@
 """Lints every source file that is not listed in exempt.txt.
 
 C++ goes through clang-tidy, shell through shellcheck, Perl through perlcritic, Python through flake8, and Python that
-is not a test through mypy. clang-tidy takes its flags from the release build, so run `cmake --preset release` first.
+is not a test through mypy. JavaScript goes through ESLint, and through tsc, which checks its JSDoc types. clang-tidy
+takes its flags from the release build, so run `cmake --preset release` first.
 """
 import argparse
 import hashlib
@@ -24,6 +25,11 @@ FOLDERS = (".ci", "apps", "core", "fuzz", "proptests", "runtime", "scripts", "si
 TIDY_CONFIG = HERE / "clang-tidy.yaml"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "sheepdog-lint"
 CACHE_ENTRIES = 2000
+# Only Debian's Node.js finds Debian's modules without NODE_PATH. Its ESLint 6 cannot parse `?.` or `??`.
+ESLINT = ("env", "NODE_PATH=/usr/share/nodejs:/usr/lib/nodejs", "eslint", "--no-eslintrc", "--format=unix",
+          f"--config={HERE / 'eslint.json'}")
+TSC = ("tsc", "--noEmit", "--allowJs", "--checkJs", "--strict", "--noImplicitReturns", "--skipLibCheck",
+       "--target", "es2020", "--module", "es2020")
 
 Result = subprocess.CompletedProcess[str]
 
@@ -35,7 +41,7 @@ def run(*command: str | Path) -> Result:
 
 def language(path: Path) -> str | None:
     by_suffix = {".cpp": "c++", ".hpp": "c++", ".h": "c++", ".sh": "shell", ".py": "python",
-                 ".pl": "perl", ".pm": "perl", ".t": "perl"}
+                 ".pl": "perl", ".pm": "perl", ".t": "perl", ".js": "javascript"}
     if path.suffix:
         return by_suffix.get(path.suffix)
     with path.open("rb") as file:
@@ -114,6 +120,9 @@ def checks(build: Path) -> dict[str, Callable[[], Result]]:
         if not path.name.startswith(("test-", "test_")):
             found[f"mypy {path}"] = partial(run, sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent",
                                             "--ignore-missing-imports", f"--cache-dir={build}/mypy/{path}", path)
+    if scripts := files["javascript"]:
+        found["eslint"] = partial(run, *ESLINT, *scripts)
+        found["tsc"] = partial(run, *TSC, *scripts)
     flags = compiler_flags(build) if files["c++"] else []
     for name, batch in batches(files["c++"]).items():
         found[f"clang-tidy {name}"] = partial(clang_tidy, batch, flags)

@@ -5,8 +5,10 @@
 #include <set>
 #include <utility>
 
+#include "core/base/ids.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/drive_findings.hpp"
+#include "core/services/monitor/pool_status.hpp"
 #include "core/services/monitor/protection_status.hpp"
 
 namespace sd::monitor {
@@ -77,6 +79,12 @@ Space space_of(const Look& look) {
     sum.free += std::min(node.report->space_free, node.report->space_total);
   }
   return sum;
+}
+
+void add_limits(Samples& samples, const Look& look, std::uint64_t cluster::IoLimits::* limit) {
+  for (const client::VdiEntry& vdi : look.disks)
+    if (const auto* details = look.details_of(vdi); details && details->limits.*limit != 0)
+      samples.add(details->limits.*limit, {{"disk", vdi.name}});
 }
 
 }  // namespace
@@ -216,8 +224,20 @@ std::vector<Alert> ClusterStory::add(Look look) {
   close_findings(look, alerts);
   note_epoch(look);
   measure(look);
+  grace_.add(look);
   look_ = std::move(look);
   return alerts;
+}
+
+std::optional<ClusterStory::Rates> ClusterStory::rates_of(const Look::Node& node) const {
+  const auto at = node_rates_.find(node.entry.address);
+  return node.report && at != node_rates_.end() ? std::optional(at->second) : std::nullopt;
+}
+
+std::optional<ClusterStory::Rates> ClusterStory::rates_of(const client::VdiEntry& vdi) const {
+  if (node_rates_.empty()) return std::nullopt;
+  const auto at = disk_rates_.find(vdi.name);
+  return at == disk_rates_.end() ? Rates{} : at->second;
 }
 
 json ClusterStory::as_json(const Event& event) {
@@ -245,8 +265,7 @@ json ClusterStory::overview() const {
                                              : "store"},
                 {"leader", entry.leader}};
     if (node.report) {
-      const auto rates = node_rates_.find(entry.address);
-      const Rates of = rates == node_rates_.end() ? Rates{} : rates->second;
+      const Rates of = rates_of(node).value_or(Rates{});
       one.update({{"size", node.report->space_total},
                   {"free", std::min(node.report->space_free, node.report->space_total)},
                   {"clients", node.report->nbd_connections},
@@ -302,24 +321,20 @@ json ClusterStory::history() const {
 json ClusterStory::disks(const std::string& search, std::size_t first) const {
   json found = json::array();
   std::size_t matching = 0;
+  auto clients = look_.client_counts();
   for (const client::VdiEntry& disk : look_.disks) {
     if (!disk.name.contains(search) || matching++ < first || found.size() == disks_at_once) continue;
-    const Redundancy redundancy = redundancy_of(disk.copies, disk.policy);
-    const client::VdiSpace space = look_.space.of(disk);
-    const auto rates = disk_rates_.find(disk.name);
-    const Rates of = rates == disk_rates_.end() ? Rates{} : rates->second;
-    std::size_t clients = 0;
-    for (const Look::Node& node : look_.nodes)
-      if (const auto at = node.clients.find(disk.name); at != node.clients.end()) clients += at->second;
+    const client::VdiSpace space = look_.space_of(disk);
+    const Rates of = rates_of(disk).value_or(Rates{});
     found.push_back({{"name", disk.name},
                      {"size", disk.size},
                      {"used", space.complete ? json(space.used) : json()},
                      {"stored", space.complete ? json(space.stored) : json()},
-                     {"redundancy", to_string(look_.weak.contains(disk.vid) ? look_.weak.at(disk.vid) : redundancy)},
-                     {"degraded", look_.degraded.contains(disk.vid) ? json(look_.degraded.at(disk.vid)) : json()},
+                     {"redundancy", to_string(look_.redundancy_now(disk))},
+                     {"degraded", look_.degraded.contains(disk.vid) ? json(look_.degraded.at(disk.vid).text) : json()},
                      {"snapshot", disk.snapshot},
                      {"owner", disk.owner_address},
-                     {"clients", clients},
+                     {"clients", clients[disk.name]},
                      {"read", of.read},
                      {"written", of.write},
                      {"requests", of.requests}});
@@ -360,12 +375,12 @@ std::span<const Metric<Look>> cluster_metrics() {
       {"sheepdog_cluster_disk_used_bytes", gauge, "Allocated data per VDI or snapshot; absent while unknown",
        [](const Look& l, Samples& s) {
          for (const client::VdiEntry& disk : l.disks)
-           if (const auto space = l.space.of(disk); space.complete) s.add(space.used, {{"disk", disk.name}});
+           if (const auto space = l.space_of(disk); space.complete) s.add(space.used, {{"disk", disk.name}});
        }},
       {"sheepdog_cluster_disk_stored_bytes", gauge, "Allocated data per VDI or snapshot, with redundancy",
        [](const Look& l, Samples& s) {
          for (const client::VdiEntry& disk : l.disks)
-           if (const auto space = l.space.of(disk); space.complete) s.add(space.stored, {{"disk", disk.name}});
+           if (const auto space = l.space_of(disk); space.complete) s.add(space.stored, {{"disk", disk.name}});
        }},
       {"sheepdog_cluster_node_stored_bytes", gauge, "Object data and metadata per node",
        [](const Look& l, Samples& s) {
@@ -385,6 +400,66 @@ std::span<const Metric<Look>> cluster_metrics() {
        [](const Look& l, Samples& s) { add_each(s, l.schedules, &client::ScheduleEntry::missed); }},
       {"sheepdog_cluster_schedule_last_success_seconds", gauge, "Start of the last complete run (Unix time); 0 if none",
        [](const Look& l, Samples& s) { add_each(s, l.schedules, &client::ScheduleEntry::last_success_s); }},
+      {"sheepdog_cluster_node_info", gauge, "1; the labels give the node's name, class, location and release",
+       [](const Look& l, Samples& s) {
+         for (const Look::Node& n : l.nodes)
+           s.add(1, {{"node", n.entry.address},
+                     {"id", id_text(n.entry.id)},
+                     {"name", n.labels.name},
+                     {"class", n.labels.node_class},
+                     {"location", n.labels.location},
+                     {"release", n.release}});
+       }},
+      {"sheepdog_cluster_pool_space_bytes", gauge, "Drive capacity of the pool's nodes that reply",
+       [](const Look& l, Samples& s) {
+         for (const PoolStatus& p : pool_statuses(l))
+           if (p.space_known()) s.add(p.space.raw_total, {{"pool", p.entry.name}});
+       }},
+      {"sheepdog_cluster_pool_space_free_bytes", gauge, "Free space of those nodes",
+       [](const Look& l, Samples& s) {
+         for (const PoolStatus& p : pool_statuses(l))
+           if (p.space_known()) s.add(p.space.raw_free, {{"pool", p.entry.name}});
+       }},
+      {"sheepdog_cluster_pool_writable_bytes", gauge, "Data that clients can still write, with the pool's redundancy",
+       [](const Look& l, Samples& s) {
+         for (const PoolStatus& p : pool_statuses(l))
+           if (p.space_known()) s.add(p.space.writable, {{"pool", p.entry.name}});
+       }},
+      {"sheepdog_cluster_pool_capacity_bytes", gauge, "Data that clients could write if the nodes were empty",
+       [](const Look& l, Samples& s) {
+         for (const PoolStatus& p : pool_statuses(l))
+           if (p.space_known()) s.add(p.space.capacity, {{"pool", p.entry.name}});
+       }},
+      {"sheepdog_cluster_pool_used_bytes", gauge, "Allocated data, without redundancy; absent while unknown",
+       [](const Look& l, Samples& s) {
+         for (const auto& [pool, bytes] : pool_usage(l)) s.add(bytes, {{"pool", pool}});
+       }},
+      {"sheepdog_cluster_pool_provisioned_bytes", gauge, "VDI sizes that count against the quota",
+       [](const Look& l, Samples& s) {
+         for (const PoolStatus& p : pool_statuses(l)) s.add(p.entry.provisioned, {{"pool", p.entry.name}});
+       }},
+      {"sheepdog_cluster_pool_quota_bytes", gauge, "Quota; absent if there is none",
+       [](const Look& l, Samples& s) {
+         for (const PoolStatus& p : pool_statuses(l))
+           if (p.entry.quota != 0) s.add(p.entry.quota, {{"pool", p.entry.name}});
+       }},
+      {"sheepdog_cluster_pool_vdis", gauge, "VDIs, without snapshots and hidden VDIs",
+       [](const Look& l, Samples& s) {
+         for (const PoolStatus& p : pool_statuses(l)) s.add(p.entry.vdis, {{"pool", p.entry.name}});
+       }},
+      {"sheepdog_cluster_pool_degraded_vdis", gauge, "Degraded VDIs and snapshots; absent while unknown",
+       [](const Look& l, Samples& s) {
+         for (const PoolStatus& p : pool_statuses(l))
+           if (l.health_known) s.add(p.entry.degraded, {{"pool", p.entry.name}});
+       }},
+      {"sheepdog_cluster_pool_domains_up", gauge, "Failure domains that can store data",
+       [](const Look& l, Samples& s) {
+         for (const PoolStatus& p : pool_statuses(l)) s.add(p.domains_up, {{"pool", p.entry.name}});
+       }},
+      {"sheepdog_cluster_disk_limit_iops", gauge, "IOPS limit per VDI; absent if there is none",
+       [](const Look& l, Samples& s) { add_limits(s, l, &cluster::IoLimits::iops); }},
+      {"sheepdog_cluster_disk_limit_bytes_per_second", gauge, "Bandwidth limit per VDI; absent if there is none",
+       [](const Look& l, Samples& s) { add_limits(s, l, &cluster::IoLimits::bandwidth); }},
   };
   return table;
 }

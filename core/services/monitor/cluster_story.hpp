@@ -11,36 +11,11 @@
 #include <utility>
 #include <vector>
 
-#include "core/base/redundancy.hpp"
-#include "core/client/protocol.hpp"
-#include "core/client/space_account.hpp"
 #include "core/services/monitor/exposition.hpp"
+#include "core/services/monitor/grace_watch.hpp"
+#include "core/services/monitor/look.hpp"
 
 namespace sd::monitor {
-
-// What the nodes answered at one moment.
-struct Look {
-  struct Node {
-    client::NodeEntry entry;
-    // None: it is down, or does not answer.
-    std::optional<client::NodeReport> report;
-    std::optional<client::RecoveryReport> recovery;
-    std::map<std::string, client::Traffic> traffic;  // by disk
-    std::map<std::string, std::size_t> clients;      // connections, by disk
-    bool default_zone = false;                       // its zone is derived from its address
-  };
-  std::int64_t time_ms = 0;             // since 1970
-  std::string trouble;                  // no node answers, and why; then all below is empty
-  client::ClusterReport cluster;        // without its nodes
-  std::vector<Node> nodes;              // by address
-  std::vector<client::VdiEntry> disks;  // by name
-  client::SpaceAccount space;
-  std::map<std::uint32_t, Redundancy> weak;       // effective redundancy, where it is below the requested one
-  std::map<std::uint32_t, std::string> degraded;  // "2 of 3 copies", by vid
-  client::CheckReport findings;
-  std::vector<client::MirrorEntry> mirrors;
-  std::vector<client::ScheduleEntry> schedules;
-};
 
 struct Point {
   std::int64_t time_ms = 0;
@@ -84,6 +59,10 @@ class ClusterStory {
   static constexpr std::size_t points = 720, events = 200, disks_at_once = 100;
   static constexpr std::int64_t reminder_ms = 4 * 3'600'000;
 
+  struct Rates {
+    std::uint64_t read = 0, write = 0, requests = 0;
+  };
+
   explicit ClusterStory(std::int64_t failure_timeout_ms = 0, Past past = {})
       : failure_timeout_ms_(failure_timeout_ms), past_(std::move(past)) {}
 
@@ -101,12 +80,12 @@ class ClusterStory {
   std::string trouble() const;
   const Look& last() const { return look_; }
   const Past& past() const { return past_; }
+  const GraceWatch& grace() const { return grace_; }
+  // Per second, between the last two looks. Nothing if either lacks the figures.
+  std::optional<Rates> rates_of(const Look::Node& node) const;
+  std::optional<Rates> rates_of(const client::VdiEntry& vdi) const;
 
  private:
-  struct Rates {
-    std::uint64_t read = 0, write = 0, requests = 0;
-  };
-
   static nlohmann::ordered_json as_json(const Event& event);
   void open_findings(const Look& next, std::vector<Alert>& alerts);
   void close_findings(const Look& next, std::vector<Alert>& alerts);
@@ -118,6 +97,7 @@ class ClusterStory {
   std::int64_t failure_timeout_ms_;
   Look look_;
   Past past_;
+  GraceWatch grace_;
   std::map<std::string, std::int64_t> alerted_ms_;  // when last, by key_of
   std::map<std::string, Rates> node_rates_, disk_rates_;
   std::uint64_t answered_ = 0, taken_us_ = 0;  // reads and writes between the last two looks

@@ -53,6 +53,7 @@ TEST(Metrics, AreAllInTheDocument) {
 
 TEST(NodeMetrics, AlertsAndDashboardsUseNoOthers) {
   std::set<std::string> known;
+  for (const auto& metric : cluster_metrics()) known.emplace(metric.name);
   for (const auto& metric : node_metrics()) {
     known.emplace(metric.name);
     if (metric.kind == MetricKind::histogram)

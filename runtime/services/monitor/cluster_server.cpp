@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "core/services/http/text.hpp"
+#include "core/services/monitor/views.hpp"
+#include "runtime/services/monitor/page_files.hpp"
 
 namespace sd::monitor {
-
-extern const char* const page_html;  // page.html
 
 namespace {
 
@@ -20,8 +20,23 @@ std::string text_of(const nlohmann::ordered_json& json) {
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
-void respond_json(http::Exchange& exchange, const nlohmann::ordered_json& json) {
-  respond_text(exchange, 200, "application/json", text_of(json));
+const PageFile* page_file_at(std::string_view path) {
+  constexpr std::string_view folder = "/page/";
+  for (const PageFile& file : page_files())
+    if (file.name == "index.html" ? path == "/" : path.starts_with(folder) && path.substr(folder.size()) == file.name)
+      return &file;
+  return nullptr;
+}
+
+void respond_file(http::Exchange& exchange, const PageFile& file) {
+  const http::Headers headers{
+      {"content-type", std::string(file.content_type)},
+      {"cache-control", "no-store"},
+      {"x-content-type-options", "nosniff"},
+      {"content-security-policy",
+       "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
+       "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"}};
+  exchange.respond(200, headers, file.text);
 }
 
 }  // namespace
@@ -49,6 +64,7 @@ std::string ClusterServer::status() {
 
 void ClusterServer::follow(const MonitorOptions& options, const runtime::Log& log) {
   log_ = log;
+  interval_ = options.interval;
   story_ = ClusterStory(options.failure_timeout.count(), read_history(options.history_path));
   for (const Receiver& receiver : options.receivers) senders_.emplace_back(receiver, log);
   start();
@@ -94,6 +110,7 @@ void ClusterServer::add(Look look) {
     if (const auto kept = history_->append(story_); !kept) log_.warning("cannot write the history: " + kept.error());
   overview_ = text_of(story_.overview());
   ++looks_;
+  looked_ = std::chrono::steady_clock::now();
   for (const auto& resume : std::exchange(waiting_, {})) resume();
 }
 
@@ -108,20 +125,41 @@ void ClusterServer::send_events(http::Exchange& exchange) {
   }
 }
 
+std::optional<nlohmann::ordered_json> ClusterServer::api_reply(const http::Request& request) const {
+  const std::string_view path = request.path;
+  const auto query = http::Query::parse(request.query);
+  const std::size_t first = http::parse_number(query.get("first")).value_or(0);
+  if (path == "/api/status")
+    return status_view(story_.last(), (std::chrono::steady_clock::now() - looked_) / std::chrono::milliseconds(1),
+                       interval_.count());
+  if (path == "/api/overview") return story_.overview();
+  if (path == "/api/history") return story_.history();
+  if (path == "/api/disks") return story_.disks(std::string(query.get("search")), first);
+  if (path == "/api/nodes") return nodes_view(story_);
+  if (path == "/api/node") return node_view(story_, query.get("id"));
+  if (path == "/api/pools") return pools_view(story_.last());
+  if (path == "/api/pool") return pool_view(story_.last(), query.get("name"));
+  if (path == "/api/vdi") return vdi_view(story_, query.get("name"));
+  if (path == "/api/vdis")
+    return vdis_view(story_, {.search = query.get("search"),
+                              .pool = query.get("pool"),
+                              .node = query.get("node"),
+                              .sort = query.get("sort"),
+                              .degraded = query.has("degraded"),
+                              .all = query.has("all"),
+                              .first = first,
+                              .count = http::parse_number(query.get("count")).value_or(VdiQuery::max_count)});
+  return std::nullopt;
+}
+
 void ClusterServer::handle(http::Exchange& exchange) {
   const http::Request& request = exchange.request;
   constexpr std::string_view plain_text = "text/plain; charset=utf-8";
   if (request.method != "GET" && request.method != "HEAD")
     return respond_text(exchange, 405, plain_text, "Only GET and HEAD are supported.\n");
-  if (request.path == "/") return respond_text(exchange, 200, "text/html; charset=utf-8", page_html);
+  if (const PageFile* file = page_file_at(request.path)) return respond_file(exchange, *file);
   if (request.path == "/api/events") return send_events(exchange);
-  if (request.path == "/api/overview") return respond_json(exchange, story_.overview());
-  if (request.path == "/api/history") return respond_json(exchange, story_.history());
-  if (request.path == "/api/disks") {
-    const auto query = http::Query::parse(request.query);
-    return respond_json(
-        exchange, story_.disks(std::string(query.get("search")), http::parse_number(query.get("first")).value_or(0)));
-  }
+  if (const auto reply = api_reply(request)) return respond_text(exchange, 200, "application/json", text_of(*reply));
   if (request.path == "/metrics")
     return respond_text(exchange, 200, "text/plain; version=0.0.4; charset=utf-8",
                         exposition(cluster_metrics(), story_.last()));

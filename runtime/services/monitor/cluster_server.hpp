@@ -1,5 +1,6 @@
 // The monitor's page and what is behind it:
-//   /             the page: one file that needs nothing from anywhere else
+//   /             the page, with its files below /page/; it needs nothing from other hosts
+//   /api/status, nodes, node, pools, pool, vdis, vdi   the data of its views (core/services/monitor/views.hpp)
 //   /api/events   server-sent events: `history` once, then `overview` after each look at the cluster
 //   /api/overview, /api/history, /api/disks?search=TEXT&first=NUMBER   the same as JSON, and disks, some at a time
 //   /healthz      200 if nothing is wrong, else 503 and what is
@@ -40,6 +41,7 @@ class ClusterServer final : public HttpService {
 
  private:
   void handle(http::Exchange& exchange) override;
+  std::optional<nlohmann::ordered_json> api_reply(const http::Request& request) const;  // nothing: no such route
   void send_events(http::Exchange& exchange);
   void add(Look look);
   void send_alerts(std::span<const Alert> alerts);
@@ -52,6 +54,8 @@ class ClusterServer final : public HttpService {
   std::list<AlertSender> senders_;
   std::string overview_;
   std::uint64_t looks_ = 0;
+  std::chrono::milliseconds interval_{};
+  std::chrono::steady_clock::time_point looked_ = std::chrono::steady_clock::now();
   std::vector<http::Exchange::Resume> waiting_;  // for the next look
 
   std::mutex mutex_;

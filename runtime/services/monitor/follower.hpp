@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "core/services/monitor/cluster_story.hpp"
+#include "core/services/monitor/look.hpp"
 #include "runtime/client/cluster_client.hpp"
 #include "runtime/client/node_survey.hpp"
 #include "runtime/secure/key_watch.hpp"
@@ -28,6 +28,18 @@ class Follower {
 
  private:
   using Connections = std::map<std::string, runtime::ClusterClient>;  // by address
+  // Facts that change only when a node restarts.
+  struct Process {
+    std::optional<std::uint64_t> incarnation;  // none: not asked yet
+    std::string release, host_name;
+    bool knows_pools = true;
+    client::NodeLabelEntry labels;  // as recorded, or else from its options
+  };
+  // What one node reports about others too.
+  struct NodeReplies {
+    std::optional<client::CheckReport> findings;
+    std::vector<client::SlowNode> slow;
+  };
 
   template <typename Report>
   std::optional<Report> ask(const std::string& address, const client::SdRequest& request);
@@ -38,8 +50,17 @@ class Follower {
   template <typename T>
   std::optional<T> with_node(const std::string& address, const auto& use);
   bool ask_any(Look& look, std::string& asked);
+  void ask_nodes(Look& look);
+  NodeReplies ask_node(Look::Node& node, Process& process);
+  void identify(const client::NodeReport& node, const std::string& address, Process& process);
+  std::optional<std::vector<client::NodeDrive>> ask_for_drives(const std::string& address, const Process& process);
+  bool may_ask_for_pools(const Look& look) const;
+  void ask_for_labels(Look& look, const std::string& asked);
+  void ask_for_pools(Look& look, const std::string& asked, client::PoolEntry only_pool);
   void ask_for_disks(Look& look, const std::string& asked);
-  void ask_for_space(const Look& look, const std::string& asked);
+  bool list_vdis(const Look& look, const std::string& asked, client::VdiTreePage& tree);
+  void ask_for_space(const Look& look, const client::VdiTreePage& tree);
+  void ask_for_health(Look& look, const std::string& asked);
   void ask_for_protection(Look& look, const std::string& asked);
   void check_certificates(Look& look);
 
@@ -52,10 +73,11 @@ class Follower {
   Connections idle_;
   // What takes long to count is asked for now and then.
   unsigned looks_ = 0;
-  std::vector<client::VdiEntry> disks_;
-  client::SpaceAccount space_;
-  runtime::SurveyPace survey_pace_;
-  std::map<std::uint32_t, Redundancy> weak_;
+  Inventory inventory_;
+  std::optional<std::vector<client::PoolEntry>> pools_;
+  std::uint64_t listed_index_ = 0;  // of the cluster log, when the VDIs were listed
+  runtime::SurveyPace list_pace_, survey_pace_;
+  std::map<std::uint64_t, Process> processes_;  // by node id
 };
 
 }  // namespace sd::monitor
