@@ -23,7 +23,6 @@ namespace {
 // Members that are away leave their strips vacant. With too many of them nothing could be written.
 std::string too_few_up(const cluster::State& state, const cluster::Pool& pool, std::uint8_t policy) {
   const std::size_t zones = storing_zones(state, pool, false);
-  if (zones == 0 && state.pools.size() > 1) return "no node of pool " + quoted(pool.name) + " is up; start them first";
   if (policy == 0 || zones >= Redundancy::of_policy(policy).data) return {};
   return "cannot write with " + to_string(Redundancy::of_policy(policy)) + " while nodes are up in only " +
          domains_text(pool, zones) + in_pool_text(state, pool) + "; start the missing nodes first";
@@ -120,7 +119,7 @@ void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint
     return call_.fail(SdError::halt, away);
   } else if (const std::string why = cannot_raise(state, vdi, redundancy_of(copies, policy)); !why.empty()) {
     return call_.fail(SdError::no_support, why);
-  } else if (pool.id != vdi.pool && call_.refuses(arrival_objection(state, vdi, pool.id))) {
+  } else if (call_.refuses(move_objection(state, vdi, target))) {
     return;
   }
   Waiting waiting;

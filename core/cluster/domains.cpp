@@ -43,6 +43,14 @@ std::size_t domains_needed(const State& state, const Pool& pool) {
   return std::max<std::size_t>(default_redundancy(state, pool).size(), widest ? widest->copies : 0);
 }
 
+Objection outage_objection(const State& state, const Pool& pool, std::size_t copies) {
+  const std::size_t running = count_domains(state.members, pool, is_kept);
+  if (running >= copies) return {};
+  return {Status::not_enough_nodes, "the data needs " + domains_text(pool, copies) + " in pool " +
+                                        in_quotes(pool.name) + ", but nodes can take it in only " +
+                                        std::to_string(running) + "; start the missing nodes first"};
+}
+
 // Nodes without the key count as one domain, because they may be anywhere.
 std::map<NodeId, std::uint32_t> voter_domains(const State& state) {
   std::map<NodeId, std::uint32_t> best;
@@ -61,6 +69,15 @@ std::map<NodeId, std::uint32_t> voter_domains(const State& state) {
     fewest = count;
     best = std::move(domains);
   }
+  std::map<std::uint32_t, std::uint32_t> zone_of;
+  std::set<std::uint32_t> zones;
+  for (const auto& [id, domain] : best) {
+    const std::uint32_t zone = state.member(id)->zone;
+    if (zone_of.try_emplace(domain, zone).first->second != zone) return best;
+    zones.insert(zone);
+  }
+  if (zones.size() >= 3)
+    for (auto& [id, domain] : best) domain = zone_of.at(domain);
   return best;
 }
 

@@ -10,7 +10,7 @@ namespace sd::cluster {
 
 using Members = std::map<NodeId, Member>;
 
-inline bool is_kept(const Member& member) { return !member.draining; }
+inline bool is_kept(const Member& member) { return member.up && !member.draining; }
 // Up or down, it is meant to store data: it is neither being drained nor replaced.
 bool is_storage_node(const State& state, const Member& member);
 
@@ -45,8 +45,12 @@ const Vdi* widest_entry(const State& state, PoolId pool);
 // For its VDIs and its default redundancy.
 std::size_t domains_needed(const State& state, const Pool& pool);
 
+// Existing data may be sent to a pool only while all these copies or strips have a running node.
+Objection outage_objection(const State& state, const Pool& pool, std::size_t copies);
+
 // The domains over which voters are spread, so that losing one leaves a majority: of the location keys that pools use,
-// the one with the fewest values, but at least three. Empty if there is none; then zones count.
+// the one with the fewest values, but at least three; or the zones, if these are coarser still.
+// Empty without such a key.
 std::map<NodeId, std::uint32_t> voter_domains(const State& state);
 
 // --- In an epoch

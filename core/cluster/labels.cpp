@@ -41,9 +41,10 @@ Objection lost_domain_objection(const State& state, const Member& changed) {
     const std::size_t left = count_domains(after, pool, is_kept);
     if (left >= count_domains(state.members, pool, is_kept)) continue;
     if (const std::size_t needed = domains_needed(state, pool); left < needed)
-      return {Status::not_enough_nodes, "pool " + in_quotes(pool.name) + " needs " + domains_text(pool, needed) +
-                                            ", and this class and location would leave it " + std::to_string(left) +
-                                            "; add a node to the pool first, or change it with `dog pool set`"};
+      return {Status::not_enough_nodes,
+              "pool " + in_quotes(pool.name) + " needs " + domains_text(pool, needed) +
+                  ", and this class and location would leave it " + std::to_string(left) +
+                  "; start or add a node of the pool first, or change it with `dog pool set`"};
   }
   return {};
 }

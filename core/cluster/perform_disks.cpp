@@ -149,8 +149,7 @@ Result perform(State& state, std::uint64_t index, const AlterVdi& alter, const P
   if (!successor) return {successor.error()};
   if (vdi->successor != 0)
     return {is_stored_alike(*successor, state.vdis.at(vdi->successor)) ? Status::ok : Status::busy};
-  if (wanted.pool != vdi->pool)
-    if (const Objection no = arrival_objection(state, *vdi, wanted.pool)) return {no.status};
+  if (const Objection no = move_objection(state, *vdi, wanted)) return {no.status};
   // The successor shares nothing, so a conversion also raises the data that the VDI shares.
   const bool shares_weaker =
       state.level >= shared_redundancy_level && effective_redundancy(state, *vdi) != requested_redundancy(*vdi);

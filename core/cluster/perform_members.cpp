@@ -21,8 +21,8 @@ bool has_room_for_epoch(const State& state, EpochReason reason) {
   constexpr std::size_t kept_back[] = {limits::max_epochs / 2, limits::max_epochs / 4, 1};
   const std::size_t back = kept_back[static_cast<std::size_t>(reason)];
   constexpr std::size_t layouts_per_member = 8;  // so many take less space than the list of members
-  const std::size_t each =
-      std::max<std::size_t>(state.members.size(), 1) * (1 + state.pools.size() / layouts_per_member);
+  const std::size_t each = std::max<std::size_t>(state.members.size(), 1) *
+                           (layouts_per_member + state.pools.size() - 1) / layouts_per_member;
   const std::size_t most = std::min(limits::max_epochs, limits::max_epoch_members / each);
   return !state.formatted || state.epochs.size() + back * most / limits::max_epochs < most;
 }

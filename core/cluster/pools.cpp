@@ -156,6 +156,11 @@ Objection objection(const State& state, const SetPool& set) {
   if (!new_nodes && set.copies == 0 && set.policy == 0) return {};
   if (Objection no = pool_rules::class_objection(state, pool); no && !set.node_class.empty()) return no;
   if (Objection no = pool_rules::domain_objection(state, pool, new_nodes)) return no;
+  // During an outage, a change is allowed if it leaves the data no worse off.
+  if (const Vdi* widest = old && new_nodes ? widest_entry(state, pool.id) : nullptr) {
+    const std::size_t copies = std::min<std::size_t>(widest->copies, count_domains(state.members, *old, is_kept));
+    if (Objection no = outage_objection(state, pool, copies)) return no;
+  }
   return new_nodes ? layout_change_objection(state) : Objection{};
 }
 

@@ -176,6 +176,7 @@ TEST_F(Pools, EveryWayIntoAPoolRespectsItsQuota) {
   expect_refused(RestoreFromTrash{1, {"gone"}}, Status::no_space);
   expect_refused(ChargeVdi{id(".fs..data.x"), unit}, Status::no_space);
   expect_refused(RenameVdi{id(".fs..data.x"), "x"}, Status::no_space);
+  expect_refused(ReplaceVdi{{id("big")}, id(".fs..data.x")}, Status::no_space);
   EXPECT_EQ(run(AlterVdi{id("big"), 2}), Status::ok);
   run(SetPool{.name = "fast", .quota = SetPool::no_quota});
   EXPECT_EQ(run(fast_vdi("more")), Status::ok);
@@ -189,6 +190,22 @@ TEST_F(Pools, ALostRackDegradesOnlyItsPool) {
   EXPECT_EQ(degraded.at(vdi("f").vid).available, 2);
   EXPECT_TRUE(state.missing().empty());
   EXPECT_FALSE(can_spare(state, *state.member(12)));
+}
+
+TEST_F(Pools, DataIsNotSentToDomainsThatAreDown) {
+  run(AlterVdi{id("b"), 3});
+  run(Remove{10, 1});
+  expect_refused(SetLabels{11, 1, {{"", "hdd"}}}, Status::not_enough_nodes);
+  run(Remove{11, 1});
+  expect_refused(InPool<AlterVdi>{"fast", {id("a")}}, Status::not_enough_nodes);
+  expect_advice(SetPool{"default", false, "ssd", "rack"}, "start the missing nodes");
+  EXPECT_EQ(run(InPool<AlterVdi>{"fast", {id("a"), 2}}), Status::ok);
+}
+
+TEST_F(Pools, VotersStayWithZonesThatContainWholeDomains) {
+  EXPECT_NE(voter_domains(state).at(1), voter_domains(state).at(10));
+  for (auto& [node, member] : state.members) member.zone = static_cast<std::uint32_t>(std::max<NodeId>(node / 2, 5));
+  EXPECT_EQ(voter_domains(state).at(1), voter_domains(state).at(10));
 }
 
 TEST_F(Pools, AFormatLeavesOnePoolOfAllNodes) {

@@ -1,5 +1,8 @@
 #include "core/cluster/redundancy.hpp"
 
+#include "core/cluster/domains.hpp"
+#include "core/cluster/quota.hpp"
+
 namespace sd::cluster {
 
 namespace {
@@ -46,6 +49,12 @@ Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter,
   target.copies = named ? alter.copies : usual.size();
   target.policy = named ? alter.policy : usual.policy();
   return target;
+}
+
+Objection move_objection(const State& state, const Vdi& vdi, const Vdi& target) {
+  if (target.pool == vdi.pool) return {};
+  if (Objection no = arrival_objection(state, vdi, target.pool)) return no;
+  return outage_objection(state, state.pools.at(target.pool), requested_redundancy(target).size());
 }
 
 }  // namespace sd::cluster

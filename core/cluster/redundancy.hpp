@@ -20,6 +20,8 @@ std::map<Vid, Redundancy> weak_vdis(const State& state);
 
 // An entry with nothing but the pool and redundancy that the command asks for. `pool` may be null.
 Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter, const Pool* pool);
+// Why the VDI cannot go to the pool of that target now; nothing if it stays in its own.
+Objection move_objection(const State& state, const Vdi& vdi, const Vdi& target);
 inline bool is_stored_alike(const Vdi& a, const Vdi& b) {
   return a.pool == b.pool && requested_redundancy(a) == requested_redundancy(b);
 }

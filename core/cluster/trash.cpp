@@ -117,6 +117,7 @@ Objection objection(const State& state, const ReplaceVdi& replace) {
   const Vdi* replacement = find_target(state, replace.replacement);
   if (!replacement || !replacement->is_disk()) return no_such_vdi(replace.replacement.name);
   if (replacement == find_target(state, replace.old.vdi)) return {Status::invalid, "a VDI cannot replace itself"};
+  if (Objection no = rename_quota_objection(state, *replacement, find_target(state, replace.old.vdi)->name)) return no;
   return change_objection(state, *replacement, Change::rename);
 }
 

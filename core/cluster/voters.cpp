@@ -91,7 +91,7 @@ std::size_t voters_that_survive_a_zone(std::span<const VoterCandidate> members) 
   std::map<std::uint32_t, std::size_t> zones;
   std::size_t safe_seats = 0;
   for (const VoterCandidate& m : members)
-    if (!m.gone && !m.draining && ++zones[m.zone] <= most_voters / 2) ++safe_seats;
+    if ((m.up || m.voter) && !m.gone && !m.draining && ++zones[m.zone] <= most_voters / 2) ++safe_seats;
   return zones.size() >= 3 && safe_seats < most_voters ? 3 : most_voters;
 }
 

@@ -161,6 +161,8 @@ TEST_F(Voters, EveryClusterSettlesAndNoChangeCostsTheMajority) {
 }
 
 TEST_F(Voters, NoRackKeepsAMajority) {
+  make("VLLVVl", "aaabcd");
+  EXPECT_EQ(voters_that_survive_a_zone(members), 3u);
   for (const std::string racks : {"aaaabc", "aaabbc", "aaaaabc", "abbbbc", "aaaabcd", "aaabc"}) {
     make("VVVVV" + std::string(racks.size() - 5, 'L'), racks);
     const std::string result = settle(voters_that_survive_a_zone(members));
