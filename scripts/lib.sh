@@ -264,6 +264,15 @@ first_object() {
 # a clean stop, and is written there again at the next start.
 journal_is_empty() { [[ $(dog_on "$1" --json node info) == *'"journal_used": 0,'* ]]; }
 
+# stored_objects NODE: the files of its plain store, with inode and checksum. copied_bytes NODE: by recovery, since its start.
+stored_objects() {
+  wait_until "$SD_HEALTH_TIMEOUT" "node $1 to empty its journal" journal_is_empty "$1" &&
+    find "$(node_dir "$1")/obj" -type f -size +0 -printf '%i ' -exec cksum {} \; | sort
+}
+copied_bytes() {
+  dog_on "$1" --json node recovery | jq --exit-status ".nodes[] | select(.address == \"$(node_address "$1"):$(node_port "$1")\").pulled_bytes"
+}
+
 # Healthy: `dog cluster check` says so (exit code 0), that is, all members are up and every object has all its copies.
 wait_healthy() { wait_until "${2:-$SD_HEALTH_TIMEOUT}" "a healthy cluster, by node ${1:-0}" dog_on "${1:-0}" cluster check; }
 
@@ -284,7 +293,7 @@ healthy_without() {
   while read -r line; do
     [[ $line != *"more than 85% of the drive"* ]] || continue  # a note about this machine
     [[ $line != "note: node "*" is flapping: "* ]] || continue  # the test has killed it often; it takes writes again
-    for address in "$@"; do [[ $line == *"node $address is down"* ]] && continue 2; done
+    for address in "$@"; do [[ $line == *"node $address is down"* || $line == *"($address) is down"* ]] && continue 2; done
     printf '%s\n' "$said"
     return 1
   done <<<"$said"

@@ -300,7 +300,7 @@ healthy() { (( $(nodes_up "$1") == SD_NODES )) && healthy_without "$1" "${wiped[
 # Repeated faults make a node count as flapping, and it would stay out of the write path for minutes.
 readmit_nodes() {
   local address
-  for address in $(dog_on 0 --timeout 5 cluster check | grep -oP 'node \K\S+(?= is flapping)'); do dog_on 0 --timeout 5 node readmit "$address"; done
+  for address in $(dog_on 0 --timeout 5 cluster check | grep -oP '[^ (]+(?=\) is flapping)'); do dog_on 0 --timeout 5 node readmit "$address"; done
 }
 all_healthy() { local i; readmit_nodes >/dev/null 2>&1; for i in $(all_nodes); do healthy "$i" || return 1; done; }
 becomes_healthy() {

@@ -41,6 +41,18 @@ check "those of shepherd" reads "$shepherd" 'heartbeat-interval = 500ms\nfailure
   'heartbeat-interval = "0.5"' 'failure-timeout = 120' 'witness-heartbeat = 1000'
 check "a list over several lines" reads "$sheep" 'seed = [\n  "a", # first\n  "b",\n]\nport = 1' 'seed = ["a", "b"]' 'port = 1'
 
+phase "Labels"
+for location in 'rack=r1,host=h3' '"rack=r1, host=h3"' 'rack=r1 host=h3' 'Rack = R1, Host = h3' '["rack=r1", "host=h3"]' \
+  'rack=r1\nlocation = host=h3'; do
+  check "location = $location" with "$sheep" "${dir}bind-addr = 127.0.0.1\nname = h3\nclass = SSD\nlocation = $location" --check
+done
+refuses "$sheep" 1 'use --location' 'zone = rack1'
+refuses "$sheep" 1 'empty' 'class ='
+refuses "$sheep" 1 'may be part of the value' 'location = rack=r1 ; host=h3'
+for setting in 'location = r1' 'location = rack=r1,rack=r2' 'location = rack=,host=h3' 'class = any' 'name = "a b"' 'name = 10.0.0.1'; do
+  check_exit 64 "--${setting%% *}: .*c\.conf:2" "sheep refuses: $setting" with "$sheep" "$dir$setting" --check
+done
+
 phase "Earlier forms still work"
 check "short names, no quotes, a repeated equal value" reads "$sheep" \
   '; comment\n[default]\nDIR = /x\np = 7010#comment\ndisk = /a /b\n-z = 007\np = 7010' \

@@ -88,6 +88,28 @@ protection_verify() {
   json_holds '.protected' vdi info shop-db
 }
 
+start_labelled() {  # NUMBER CLASS RACK
+  SHEEPDOG_SHEEP_NAME=h$1 SHEEPDOG_SHEEP_CLASS=$2 SHEEPDOG_SHEEP_LOCATION="rack=$3,host=h$1" start_remote "10.0.0.$1"
+  wait_until 60 "the labels of h$1" json_holds ".serving" node info "h$1"
+  dog cluster wait healthy
+}
+pools_setup() {
+  start_site 3
+  fill_vdi web1
+}
+pools_before_place_copies_by_rack_1() {
+  for i in 2 3; do
+    stop_daemon "10.0.0.$i"
+    start_labelled "$i" hdd "r$i"
+  done
+}
+pools_before_create_a_pool_1() { for i in 1 2 3; do start_labelled $(( i + 3 )) ssd "r$i"; done; }
+pools_before_quota_1() { json_holds '.pool == "fast"' vdi info web1; }
+pools_verify() {
+  json_holds 'map([.name, .failure_domain, .nodes, .vdis]) == [["default", "rack", 3, 2]]' pool list
+  vdi_equals web1 web1.data
+}
+
 configuration_setup() { start_site 3; }
 configuration_verify() {
   stop_daemon sheep

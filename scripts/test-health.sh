@@ -78,7 +78,7 @@ check "nor is it logged as a failure" never_says 'spare: the local store has fai
 
 phase "Two nodes share a zone"
 restart 2 2 && settles 2
-cause="nodes $(address 1) and $(address 2) share zone 2; 3 copies need 3 zones"
+cause="nodes [^ ]+ .$(address 1). and [^ ]+ .$(address 2). share zone 2; 3 copies need 3 zones"
 check_exit 6 "'vm' .2 of 3 copies. and 'vm@old' .2 of 3 copies.\. Cause: $cause" "the check names VDIs and cause" \
   dog_on 0 cluster check
 for command in 'node recovery' 'cluster info' 'vdi info vm' 'vdi check vm' 'vdi create new 4M' \
@@ -96,7 +96,7 @@ check_exit 0 'Every object has all its copies' "with its own zone the node resto
 
 phase "Two nodes are dead"
 kill_node 2
-check "with one dead, it is the cause" wait_until 30 "the finding" finds "Cause: 1 node is down .$(address 2)"
+check "with one dead, it is the cause" wait_until 30 "the finding" finds "Cause: 1 node is down [^ ]+ .$(address 2)"
 kill_node 1
 check "the majority is lost" wait_until 30 "the finding" finds NO_MAJORITY
 check_exit 0 'unknown without a majority' "cluster info does not count nodes" dog_on 0 cluster info

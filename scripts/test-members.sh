@@ -61,7 +61,7 @@ check_exit 64 'needs --witness' "nor are a witness's options ignored" timeout 20
 check "node 1 sees that it is alone" wait_until 20 "no majority" no_leader 1
 check "and stops serving when its lease ends" wait_until 20 "its lease to end" grep -q 'not serving: a majority of the cluster cannot be reached' "$(node_log 1)"
 check_exit 0 'no lease' "dog node info answers, and says why it does not serve" dog_on 1 node info
-check_exit 0 "Waiting for: +127.0.0.1:$(node_port 0), a voter" "dog cluster info names whom it waits for" dog_on 1 cluster info
+check_exit 0 "Waiting for: +\S+ \(127.0.0.1:$(node_port 0)\), a voter" "dog cluster info names whom it waits for" dog_on 1 cluster info
 check_exit 6 'no leader' "dog cluster check ends with 6" dog_on 1 cluster check
 
 phase "dog cluster recover force"

@@ -78,11 +78,11 @@ writer=$!
 check "a guest writes at node 0" eventually served_by busy 0
 before=$(epoch)
 for node in 1 2 0 3; do
-  check_exit 0 "is served by $(address "$node")" "the VDI moves to node $node" dog_on 1 vdi move busy "$(address "$node")"
+  check_exit 0 "is served by \S+ \($(address "$node")\)" "the VDI moves to node $node" dog_on 1 vdi move busy "$(address "$node")"
   check "the cluster stays healthy" dog_on "$node" cluster check
 done
 check_exit 0 'forwarded' "dog names the client at another node" dog_on 1 vdi move busy "$(address 3)"
-check_exit 0 "Pinned to: +$(address 3)" "dog vdi info shows the pin" dog_on 2 vdi info busy
+check_exit 0 "Pinned to: +\S+ \($(address 3)\)" "dog vdi info shows the pin" dog_on 2 vdi info busy
 : >"$work/busy.stop"
 check "the guest saw no error and no wrong byte" wait $writer || cat "$work/busy.out"
 step "$(<"$work/busy.out")"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A rolling upgrade from the previous release to this build, while NBD, S3 and NFS clients write and verify. One node
-# goes back to the previous release and forward again before the upgrade is finalized.
+# goes back to the previous release and forward again before the upgrade is finalized. A second cluster, with more nodes
+# than copies, is upgraded and given labels and a pool; no object may move.
 #
 #   scripts/test-release-upgrade.sh [--old DIR] [--keep] [--preset NAME]
 #
@@ -131,4 +132,54 @@ for command in 'cluster info' 'cluster check' 'cluster df' 'node list' 'node inf
 done
 check "it reads the snapshots" with "$old" snapshots_intact 1
 check "all nodes stop cleanly" stop_all
+
+phase "Names, racks and pools move no object"
+rm -rf "$SD_STATE"/node?
+SD_NODES=7
+SD_SHEEP_ARGS+=" --poll-us 0 --journal-size 32"
+zones=(7 7 3 900 12)
+set_up_zones() {
+  local node object
+  for node in "${!zones[@]}"; do start_node "$node" --zone "${zones[node]}" || return 1; done
+  for object in {0..23}; do
+    dd if=/dev/urandom of="$work/sparse" bs=16K count=1 seek=$(( object * 256 + 255 )) status=none || return 1
+  done
+  dog_on 0 cluster format --nodes 5 -c 2 && dog_on 0 vdi import "$work/sparse" copies --format raw &&
+    dog_on 0 vdi import "$work/sparse" coded --format raw --copy-policy 2:1 && wait_healthy 0
+}
+running_nodes() { local node; for node in $(all_nodes); do node_dead "$node" || echo "$node"; done; }
+all_objects() { local node; for node in $(running_nodes); do stored_objects "$node" || return 1; done; }
+none_copied() { dog_on 0 --json node recovery | jq --exit-status '[.nodes[].pulled_bytes] | debug | all(. == 0)'; }
+nothing_moved() { wait_healthy 0 && none_copied && all_objects | diff "$work/placement" -; }
+# A restart resets the node's counters, so they are read first.
+restart_in_zone() {
+  none_copied && stop_node "$1" && start_node "$1" --zone "${zones[$1]}" "${@:2}" &&
+    dog_on "$1" cluster wait healthy --for 120
+}
+label() { restart_in_zone "$1" --name "${2:-old$1}" --class hdd --location "rack=r${zones[$1]}"; }
+
+check "five nodes of $commit in four zones" with "$old" set_up_zones || { summary; exit 1; }
+all_objects >"$work/placement"
+check "they hold all copies and strips" test "$(wc -l <"$work/placement")" -ge $(( 24 * 4 ))
+for command in 'node list' 'cluster df' 'pool list' 'pool info default' 'vdi list --pool default' 'vdi info coded' \
+  'cluster check --pool default' 'cluster reweight -n' 'node md info' 'top 1 1'; do
+  read -ra words <<<"$command"
+  check "the new dog runs $command" dog_on 0 "${words[@]}"
+done
+check_exit 1 'upgrade finalize' "it creates no pool yet" dog_on 0 pool create fast
+check "node 0 is upgraded, with labels" label 0
+check_exit 0 'Class: +hdd' "its name works in the mixed cluster" dog_on 0 node info old0
+check "node 1 is upgraded, with the same name" label 1 old0
+for node in 2 3 4; do check "node $node is upgraded, without labels" restart_in_zone $node; done
+check_exit 1 'both want the name' "finalize refuses the duplicate" dog_on 0 upgrade finalize
+check "node 1 gets its own name" label 1
+check "dog upgrade finalize" dog_on 0 upgrade finalize
+check "each node has the same files, and copied none" nothing_moved
+for node in 2 3 4; do check "node $node gets labels" label $node; done
+for node in 5 6; do check "node $node joins with a new class" start_node $node --class ssd --location "rack=r$node"; done
+check "they form a pool" eval 'dog_on 0 cluster wait --nodes 7 && dog_on 0 pool create fast --class ssd --failure-domain rack'
+check "each node has the same files, and copied none" nothing_moved
+check_exit 0 'No data moves' "racks replace the zones" dog_on 0 pool set default --class hdd --failure-domain rack --yes
+check "each node has the same files, and copied none" nothing_moved
+for vdi in copies coded; do check "'$vdi' is intact" cmp "$work/sparse" <(dog_on 6 vdi read $vdi); done
 summary

@@ -24,6 +24,12 @@ check "three nodes start" start_cluster || exit 1
 check "the cluster is formatted with two copies" format_cluster 2
 check_exit 64 '' "without a place to mount it says how it is used" "$SD_BIN/sheepfs"
 check_exit 1 'connect' "a node that does not answer is named" "$SD_BIN/sheepfs" "$mnt" -a "$SD_BIND:1"
+check_exit 1 'no pool is named' "an unknown pool is refused" mount_it --pool team
+check "a pool is mounted" eval 'dog_on 0 pool create team --quota 8M && mount_it -o pool=team'
+check_exit 0 '^2048$' "its quota bounds the free space" stat -f -c %a "$mnt"
+check_exit 1 'No space' "and the size of a file" truncate -s 9M "$mnt/vdi/pooled"
+check_exit 0 '^pooled$' "which is in the pool" dog_on 0 vdi list -q --pool team
+check "the pool is removed" eval 'unmount_it && dog_on 0 vdi delete pooled --permanent --force && dog_on 0 pool delete team'
 check "sheepfs is mounted" mount_it || exit 1
 
 phase "Files are disks"

@@ -38,7 +38,7 @@ slow=$far_address:$(node_port 2)
 metrics_port=$(( SD_BASE_PORT + 20 ))
 
 # Asks node 1, which owns no VDI and so has measured nothing itself.
-is_named() { [[ $(dog_on 1 cluster check) == *"node $slow is slow"* ]]; }
+is_named() { [[ $(dog_on 1 cluster check) == *"($slow) is slow"* ]]; }
 listed_as() { dog_on 0 node list | grep -F "$slow" | grep -E "$1"; }
 has_metric() { curl -s --noproxy '*' "http://127.0.0.1:$metrics_port/metrics" | grep -F "$1"; }
 check_says() { [[ $(dog_on 0 cluster check) == *"$1"* ]]; }
@@ -59,7 +59,7 @@ check "cluster check names it" wait_until 30 "a finding" is_named
 check "the owner's log names it" grep -F "node $slow is slow" "$(node_log 0)"
 check "the metrics name it" has_metric "sheepdog_replica_slow{peer=\"$slow\"} 1"
 check "node list shows it" listed_as 'up, slow  '
-check_exit 0 '^$' "no other node is named" eval "dog_on 0 cluster check | grep 'is slow' | grep -vF '$slow is slow'; :"
+check_exit 0 '^$' "no other node is named" eval "dog_on 0 cluster check | grep 'is slow' | grep -vF '($slow) is slow'; :"
 
 phase "It is taken out of the write path"
 check_exit 0 'taken out' "sidelining can be switched on" dog_on 0 cluster sideline on

@@ -41,8 +41,8 @@ client::PoolSet pool_request(const PoolArguments& arguments, bool create) {
 
 std::string pool_settings_text(const client::PoolEntry& pool) {
   return fmt::format("{}{}, failure domain {}, {} for new VDIs, {}", counted(pool.nodes.size(), "node", "nodes"),
-                     pool.node_class.empty() ? "" : " of class " + pool.node_class, pool.domain,
-                     to_string(usual_redundancy(pool)),
+                     pool.node_class.empty() || pool.node_class == any_class ? "" : " of class " + pool.node_class,
+                     pool.domain, to_string(usual_redundancy(pool)),
                      pool.quota == 0 ? "no quota" : "quota " + client::format_size(pool.quota));
 }
 

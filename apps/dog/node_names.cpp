@@ -42,8 +42,9 @@ const client::NodeEntry* node_by_name(const Options& options, const NodeNames& n
   const std::string usual = fmt::format("{}:{}", named->address.substr(0, named->address.rfind(':')), options.port);
   const std::string displaced = fmt::format("{}-{}", wanted, options.port);
   for (const auto& node : report.nodes)
-    if (node.id != named->id && (names.is_called(node, wanted) || id_text(node.id) == wanted ||
-                                 (node.address == usual && names.is_called(node, displaced))))
+    if (node.id != named->id &&
+        (names.is_called(node, wanted) || id_text(node.id) == wanted ||
+         (node.address == usual && names.is_called(node, displaced) && node_by_host(options, report, wanted) == &node)))
       throw CommandError(exit_code::usage, fmt::format("'{}' could mean {} or {}; use the address", wanted,
                                                        named->address, node.address));
   return &*named;
