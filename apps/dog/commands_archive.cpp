@@ -25,7 +25,7 @@ struct ArchiveArguments {
   std::string directory, save, credentials;
   std::vector<std::string> names;
   int level = 1;
-  std::string prefix, policy;
+  std::string prefix, policy, pool;
   unsigned copies = 0;
   bool force = false, yes = false, check = false;
 };
@@ -163,6 +163,7 @@ void show(const Options& options, const ArchiveArguments& arguments) {
                             {"policy", policy},
                             {"snapshot", !disk->tag().empty()},
                             {"base", base},
+                            {"pool", disk->settings.pool},
                             {"attributes", disk->attributes}});
     table.add({{disk->name},
                size_cell(disk->size),
@@ -189,7 +190,7 @@ void load(const Options& options, Client& client, const ArchiveArguments& argume
                  arguments.yes);
   };
   const LoadWish wish{arguments.names, arguments.prefix, redundancy_wish(arguments.copies, arguments.policy),
-                      arguments.force, confirm};
+                      arguments.force, confirm,          arguments.pool};
   const auto made = load_disks(context_of(options), client, archive, save, wish);
   if (options.json)
     fmt::print("{}\n", json({{"save", name}, {"loaded", made}}).dump(2));
@@ -266,6 +267,8 @@ void add_archive_commands(CLI::App& app, const Options& options, Client& client)
   sub->add_option("--prefix", arguments->prefix, "Prefix for the names of the loaded VDIs")->type_name("TEXT");
   sub->add_flag("--force", arguments->force, "Replace VDIs of the same name, deleting their snapshots (asks first)");
   sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation");
+  sub->add_option("--pool", arguments->pool, "Pool to restore into, with its redundancy; default: as saved")
+      ->type_name("POOL");
   add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as saved");
   sub->callback([&options, &client, arguments] { load(options, client, *arguments); });
 

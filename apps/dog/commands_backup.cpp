@@ -18,7 +18,7 @@ namespace {
 
 struct BackupArguments : BackupOptions {
   unsigned copies = 0;
-  std::string policy;
+  std::string policy, pool;
   bool check = false;
 };
 
@@ -73,7 +73,8 @@ void restore(const Options& options, Client& client, const BackupArguments& argu
   }
   const std::string name = arguments.name.empty() ? about.name : arguments.name;
   expect_name(name);
-  const RestoreOptions how{redundancy_wish(arguments.copies, arguments.policy), arguments.resume, arguments.read_all};
+  const RestoreOptions how{redundancy_wish(arguments.copies, arguments.policy), arguments.resume, arguments.read_all,
+                           arguments.pool};
   const std::uint64_t bytes = restore_vdi(context_of(options), client, reader, about, name, how);
   say(options, false, {{"name", name}, {"size", about.size}, {"data", bytes}, {"digest", digest_json(reader)}},
       fmt::format("Restored VDI '{}' ({}): {} of data.", client::printable(name), client::format_size(about.size),
@@ -114,6 +115,8 @@ void add_backup_commands(CLI::App& app, const Options& options, Client& client) 
                 "Continue an interrupted full restore, and keep partial data on failure");
   sub->add_flag("--read-all", arguments->read_all,
                 "After an incremental backup, verify the whole VDI, not only changes");
+  sub->add_option("--pool", arguments->pool, "Pool to restore into, with its redundancy; default: as saved")
+      ->type_name("POOL");
   add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as saved");
   sub->callback([&options, &client, arguments] { restore(options, client, *arguments); });
 }

@@ -33,19 +33,31 @@ struct Step {
   const SavedDisk* from = nullptr;
 };
 
-using Redundancies = std::map<std::string, RedundancyWish>;  // by disk
+struct Destination {
+  std::string pool;
+  RedundancyWish redundancy;
+};
+using Destinations = std::map<std::string, Destination>;  // by disk
 
-// What has snapshots gets the redundancy of the disk itself.
-Redundancies redundancies(const std::vector<const SavedDisk*>& disks, const RedundancyWish& wish) {
-  Redundancies found;
-  for (const SavedDisk* each : disks)
-    found[each->disk()] = wish.copies != 0 || wish.policy != 0 ? wish
-                          : each->policy != 0                  ? RedundancyWish{0, each->policy}
-                                                               : RedundancyWish{each->copies, 0};
+// Snapshots get the pool and the redundancy of their VDI.
+Destinations destinations_of(const Context& context, VdiClient& client, const std::vector<const SavedDisk*>& disks,
+                             const LoadWish& wish) {
+  if (!wish.pool.empty()) require_pool(client, wish.pool);
+  std::map<std::string, std::string> pools;  // by saved name
+  Destinations found;
+  for (const SavedDisk* each : disks) {
+    const std::string& saved = each->settings.pool;
+    std::string& pool = pools.try_emplace(saved, wish.pool).first->second;
+    if (pool.empty()) pool = pool_or_default(context, client, saved);
+    RedundancyWish redundancy = wish.redundancy;
+    if (redundancy.copies == 0 && redundancy.policy == 0 && (wish.pool.empty() || wish.pool == saved))
+      redundancy = {each->policy == 0 ? each->copies : std::uint8_t{0}, each->policy};
+    found[each->disk()] = {pool, redundancy};
+  }
   return found;
 }
 
-std::vector<Step> plan(const Save& save, const std::vector<const SavedDisk*>& disks, const Redundancies& redundancy) {
+std::vector<Step> plan(const Save& save, const std::vector<const SavedDisk*>& disks, const Destinations& destinations) {
   std::map<std::string, const SavedDisk*> all, made, state;  // made: by full name; state: what each disk holds now
   for (const SavedDisk& each : save.disks) all[each.name] = &each;
   const auto nearest = [&](const SavedDisk* each) -> const SavedDisk* {
@@ -56,9 +68,10 @@ std::vector<Step> plan(const Save& save, const std::vector<const SavedDisk*>& di
     }
     return nullptr;
   };
-  const auto same_redundancy = [&](const SavedDisk& a, const SavedDisk& b) {
-    const RedundancyWish &one = redundancy.at(a.disk()), &other = redundancy.at(b.disk());
-    return one.copies == other.copies && one.policy == other.policy;
+  const auto same_destination = [&](const SavedDisk& a, const SavedDisk& b) {
+    const Destination &one = destinations.at(a.disk()), &other = destinations.at(b.disk());
+    return one.pool == other.pool && one.redundancy.copies == other.redundancy.copies &&
+           one.redundancy.policy == other.redundancy.policy;
   };
   std::vector<Step> steps;
   for (const SavedDisk* each : disks) {
@@ -68,7 +81,7 @@ std::vector<Step> plan(const Save& save, const std::vector<const SavedDisk*>& di
       const bool back = base && base != now->second && base->disk() == each->disk() && !base->tag().empty();
       step.how = back ? Step::How::roll_back : Step::How::go_on;
       step.from = back ? base : now->second;
-    } else if (base && same_redundancy(*base, *each) && (!base->tag().empty() || state.at(base->name) == base)) {
+    } else if (base && same_destination(*base, *each) && (!base->tag().empty() || state.at(base->name) == base)) {
       step.how = Step::How::clone;
       step.from = base;
     }
@@ -107,22 +120,22 @@ std::vector<Difference> differences(const Archive& archive, const Step& step, st
 
 class Loading {
  public:
-  Loading(const Context& context, VdiClient& client, const Archive& archive)
+  Loading(const Context& context, VdiClient& client, const Archive& archive, const std::string& prefix)
       : context_(context),
         client_(client),
         archive_(archive),
-        mark_(fmt::format(".load-{:08x}-", std::random_device()())) {}
+        mark_(fmt::format("{}{:08x}-", prefix, std::random_device()())) {}
   ~Loading();
 
   // `notes`: the disks themselves, without snapshots.
-  void run(const std::vector<Step>& steps, const Redundancies& redundancy,
+  void run(const std::vector<Step>& steps, const Destinations& destinations,
            const std::map<std::string, const SavedDisk*>& notes);
   // Gives the disk its name at last. `in_the_way`: there is a disk of that name, which goes away.
   void name(const std::string& disk, const std::string& name, bool in_the_way, bool only_snapshots);
 
  private:
   std::string place(const std::string& disk);  // under which name it is until then
-  void begin(const Step& step, const RedundancyWish& redundancy);
+  void begin(const Step& step, const Destination& destination);
   void note(const SavedDisk& disk, const std::string& place);
   void write(const Step& step, const ProgressMeter& progress);
 
@@ -150,11 +163,11 @@ Loading::~Loading() {
   }
 }
 
-void Loading::begin(const Step& step, const RedundancyWish& redundancy) {
+void Loading::begin(const Step& step, const Destination& destination) {
   const std::string name = place(step.wanted->disk());
   const std::uint64_t size = step.wanted->size;
   switch (step.how) {
-    case Step::How::create: client_.call(client::VdiCreate{name, size, redundancy.copies, redundancy.policy}); return;
+    case Step::How::create: create_in_pool(client_, name, size, destination.pool, destination.redundancy); return;
     case Step::How::clone: {
       const std::string tag = step.from->tag();
       client_.call(client::VdiClone{place(step.from->disk()) + (tag.empty() ? "" : "@" + tag), name});
@@ -217,7 +230,7 @@ void Loading::note(const SavedDisk& disk, const std::string& place) {
     client_.call(client::VdiSetAttribute{place, key, value, false, false});
 }
 
-void Loading::run(const std::vector<Step>& steps, const Redundancies& redundancy,
+void Loading::run(const std::vector<Step>& steps, const Destinations& destinations,
                   const std::map<std::string, const SavedDisk*>& notes) {
   std::uint64_t objects = 0;
   for (const Step& step : steps)
@@ -227,12 +240,14 @@ void Loading::run(const std::vector<Step>& steps, const Redundancies& redundancy
   for (const Step& step : steps) {
     stop_if_interrupted();
     const std::string disk = step.wanted->disk(), tag = step.wanted->tag();
-    begin(step, redundancy.at(disk));
+    begin(step, destinations.at(disk));
     const bool is_new = step.how == Step::How::create || step.how == Step::How::clone;
     if (is_new && notes.contains(disk)) note(*notes.at(disk), place(disk));
     write(step, progress);
     if (!tag.empty()) take_snapshot(client_, place(disk), tag);
   }
+  // Last, so that they do not slow the load.
+  for (const auto& [disk, saved] : notes) restore_limits(context_, client_, place(disk), saved->settings.limits);
 }
 
 // Below format level 4 it takes two steps, and the old VDI is left under a temporary name.
@@ -314,18 +329,18 @@ std::vector<std::string> load_disks(const Context& context, VdiClient& client, c
   const auto in_the_way = disks_in_the_way(context, client, names, wish.replace);
   if (!in_the_way.empty()) expect_removable(client, in_the_way);
   if (!in_the_way.empty() && wish.confirm) wish.confirm(in_the_way.size());
-  const auto redundancy = redundancies(disks, wish.redundancy);
-  const auto steps = plan(save, disks, redundancy);
+  const auto destinations = destinations_of(context, client, disks, wish);
+  const auto steps = plan(save, disks, destinations);
 
   const Interruptible interruptible;
-  Loading loading(context, client, archive);
+  Loading loading(context, client, archive, wish.temporary_prefix);
   try {
-    loading.run(steps, redundancy, live);
+    loading.run(steps, destinations, live);
   } catch (const CommandError& error) {
     throw CommandError(error.code, fmt::format("{}; nothing was loaded", error.what()));
   }
   std::vector<std::string> done;
-  for (const auto& [disk, how] : redundancy) try {
+  for (const auto& [disk, how] : destinations) try {
       const std::string name = wish.prefix + disk;
       loading.name(disk, name, in_the_way.contains(name), !live.contains(disk));
       done.push_back(name);

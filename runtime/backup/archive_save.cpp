@@ -301,6 +301,7 @@ bool describe(VdiClient& client, Subject& subject) try {
   }
   subject.entry = entry;
   subject.saved.size = entry.size;
+  subject.saved.settings = settings_of(client, subject.snapshot);
   if (!subject.saved.tag().empty()) return true;
   subject.saved.attributes = attributes_of(client, subject.saved.name);
   const auto list = client.report<client::GrantsReport>(client::VdiGrants{subject.saved.name});

@@ -42,6 +42,8 @@ struct LoadWish {
   bool replace = false;            // disks that have these names
   // Called before anything changes, with the number of VDIs to be replaced, if there are any. It throws to refuse.
   std::function<void(std::size_t)> confirm{};
+  std::string pool{};                       // empty: what they had
+  std::string temporary_prefix = ".load-";  // of their names until all are loaded
 };
 // Returns the names of the disks that were made. All of them are there afterwards, or none, unless the error says how
 // many.

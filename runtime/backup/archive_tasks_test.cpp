@@ -45,6 +45,23 @@ class ArchiveTasks : public MemoryClusterTest {
   }
 };
 
+TEST_F(ArchiveTasks, LoadsEachVdiIntoItsPoolWithItsLimits) {
+  cluster.pools.pools = {{.name = "fast"}};
+  create("v", 4096);
+  create_in_pool(vdis, "w", 4096, "fast", {});
+  vdis.call(client::VdiLimit{"w", {.iops = 100}});
+  ASSERT_EQ(save("one"), 0);
+  delete_all_vdis();
+  ASSERT_EQ(load("one"), 0);
+  EXPECT_EQ(settings_of(vdis, "v"), VdiSettings{});
+  EXPECT_EQ(settings_of(vdis, "w"), (VdiSettings{"fast", {.iops = 100}}));
+  LoadWish wish;
+  wish.prefix = "new-";
+  wish.pool = "fast";
+  ASSERT_EQ(load("one", wish), 0);
+  EXPECT_EQ(settings_of(vdis, "new-v").pool, "fast");
+}
+
 class ArchiveHistory : public ArchiveTasks, public testing::WithParamInterface<unsigned> {};
 INSTANTIATE_TEST_SUITE_P(Seeds, ArchiveHistory, testing::Range(0u, 3u));
 

@@ -35,7 +35,9 @@ BackupHeader parse_backup_header(std::string_view line) {
   result.name = text(header, "name");
   result.snapshot = mark("snapshot");
   result.since = mark("since");
-  if (result.since && !result.snapshot) throw invalid();
+  const auto settings = parse_settings(header);
+  if (!settings || (result.since && !result.snapshot)) throw invalid();
+  result.settings = *settings;
   return result;
 }
 

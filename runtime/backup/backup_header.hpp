@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "runtime/backup/vdi_settings.hpp"
+
 namespace sd::backup {
 
 inline constexpr std::size_t max_backup_header_bytes = 64u << 10;
@@ -21,6 +23,7 @@ struct BackupHeader {
   std::uint8_t copies = 0, policy = 0;
   std::optional<SnapshotMark> snapshot;  // that was saved
   std::optional<SnapshotMark> since;     // the base of an incremental backup
+  VdiSettings settings{};
 };
 
 // Throws CommandError.

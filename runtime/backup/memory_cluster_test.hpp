@@ -16,6 +16,7 @@
 #include "core/base/random.hpp"
 #include "runtime/backup/context.hpp"
 #include "runtime/backup/file_io.hpp"
+#include "runtime/backup/vdi_settings.hpp"
 
 namespace sd::backup {
 
@@ -42,6 +43,7 @@ class MemoryCluster {
 
   std::function<void(const client::SdRequest&)> before_request;  // may throw, or send requests itself
   bool old_release = false;
+  client::PoolReport pools;
   client::ClusterReport status;
   client::UsagePage usage;  // apart from its entries
 
@@ -53,6 +55,7 @@ class MemoryCluster {
     Image image;
     std::map<std::uint64_t, Vid> sources;
     std::map<std::string, std::string> attributes;
+    VdiSettings settings;
   };
 
   static Reply report(const auto& body) { return client::Data{client::bincode::to_bytes(body)}; }
@@ -126,6 +129,30 @@ class MemoryCluster {
   Reply on(const client::VdiCreate& request) {
     add_child({}, request.name).image.size = request.size;
     return client::Success{};
+  }
+  Reply on(const client::VdiCreateInPool& request) {
+    on(client::VdiCreate{request.name, request.size});
+    named(request.name).settings.pool = request.pool;
+    return client::Success{};
+  }
+  Reply on(const client::PoolList&) {
+    expect_supported();
+    return report(pools);
+  }
+  Reply on(const client::VdiLimit& request) {
+    expect_supported();
+    named(request.name).settings.limits = request.limits;
+    return client::Success{};
+  }
+  Reply on(const client::VdiDetails& request) {
+    expect_supported();
+    client::VdiDetailsPage page;
+    for (const auto& [vid, entry] : entries_) {
+      if (entry.name != request.name) continue;
+      page.entries.emplace_back().pool = entry.settings.pool;
+      page.entries.back().limits = entry.settings.limits;
+    }
+    return report(page);
   }
   Reply on(const client::VdiDelete& request) {
     named(request.name).name.clear();

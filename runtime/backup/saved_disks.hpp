@@ -8,6 +8,7 @@
 
 #include "core/client/protocol.hpp"
 #include "runtime/backup/archive.hpp"
+#include "runtime/backup/vdi_settings.hpp"
 
 namespace sd::backup {
 
@@ -32,6 +33,7 @@ struct SavedDisk {
   std::map<std::string, std::string> attributes;
   std::optional<std::vector<client::GrantEntry>> clients;  // who may use it; none: it has no list
   std::map<std::uint64_t, Content> pages;                  // of its objects; empty ones are left out
+  VdiSettings settings{};
 
   std::string disk() const { return name.substr(0, name.find('@')); }
   std::string tag() const { return name.size() == disk().size() ? "" : name.substr(disk().size() + 1); }

@@ -105,6 +105,7 @@ BackupResult back_up_vdi(const Context& context, VdiClient& client, const Backup
   const auto vdi = find_vdi(client, arguments.name + (arguments.tag.empty() ? "" : "@" + arguments.tag));
   const std::string disk = vdi.name.substr(0, vdi.name.find('@'));
   nlohmann::ordered_json about = {{"name", disk}, {"size", vdi.size}, {"copies", vdi.copies}, {"policy", vdi.policy}};
+  add_settings(about, settings_of(client, vdi.name));
   if (vdi.snapshot) about["snapshot"] = as_json(mark_of(client, vdi));
   Side since;
   std::vector<client::VdiEntry> sources{vdi};

@@ -44,6 +44,43 @@ class VdiBackup : public MemoryClusterTest {
   }
 };
 
+TEST_F(VdiBackup, RestoresThePoolAndTheLimits) {
+  cluster.pools.pools = {{.name = "fast"}, {.name = "slow"}};
+  const cluster::IoLimits limits{100, 1u << 20, 200, 2u << 20, 5};
+  create_in_pool(vdis, "v", 4096, "fast", {});
+  vdis.call(client::VdiLimit{"v", limits});
+  take_snapshot(vdis, "v", "a");
+  ASSERT_EQ(save("a"), 0);
+  const auto restored = [&](const RestoreOptions& options) {
+    EXPECT_EQ(restore("a", options), 0);
+    VdiSettings settings = settings_of(vdis, "copy");
+    for (const char* name : {"copy", "copy@a"}) vdis.call(client::VdiDelete{name});
+    return settings;
+  };
+  EXPECT_EQ(restored({}), (VdiSettings{"fast", limits}));
+  EXPECT_EQ(restored({.resume = true, .pool = "slow"}), (VdiSettings{"slow", limits}));
+  EXPECT_EQ(restore("a", {.pool = "other"}), exit_code::missing);
+
+  int warnings = 0;
+  context.warn = [&](const std::string&) { ++warnings; };
+  cluster.pools = {};
+  EXPECT_EQ(restored({}), (VdiSettings{"default", limits}));
+  EXPECT_EQ(warnings, 1);
+  cluster.old_release = true;
+  EXPECT_EQ(restore("a"), 0);
+  EXPECT_EQ(warnings, 3);
+}
+
+TEST_F(VdiBackup, RefusesAHeaderWithAnInvalidPoolOrLimit) {
+  const auto parse = [](const std::string& more) {
+    return exit_code_of([&] { parse_backup_header(R"({"name":"v","size":512,"copies":1,"policy":0,)" + more + "}"); });
+  };
+  EXPECT_EQ(parse(R"("pool":"fast","limits":{"iops":1,"later":[]})"), 0);
+  for (const char* bad : {R"("pool":1)", R"("pool":"a b")", R"("limits":[])", R"("limits":{"iops":-1})",
+                          R"("limits":{"burst_s":4294967296})"})
+    EXPECT_EQ(parse(bad), exit_code::failed) << bad;
+}
+
 class BackupChain : public VdiBackup, public testing::WithParamInterface<unsigned> {};
 INSTANTIATE_TEST_SUITE_P(Seeds, BackupChain, testing::Range(0u, 4u));
 

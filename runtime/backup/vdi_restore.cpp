@@ -105,21 +105,32 @@ std::uint64_t write_records(const Context& context, BackupReader& reader, const 
   return bytes;
 }
 
-client::VdiEntry create_for(VdiClient& client, const BackupHeader& about, const std::string& name,
-                            const RestoreOptions& arguments) {
+void expect_same_pool(VdiClient& client, const std::string& vdi, const RestoreOptions& arguments) {
+  if (!arguments.pool.empty() && settings_of(client, vdi).pool != arguments.pool)
+    throw CommandError(
+        exit_code::usage,
+        "an incremental or resumed restore cannot change the pool; omit --pool, and then use `dog vdi move --pool`");
+}
+
+client::VdiEntry create_for(const Context& context, VdiClient& client, const BackupHeader& about,
+                            const std::string& name, const RestoreOptions& arguments) {
   RedundancyWish wish = arguments.redundancy;
-  if (wish.copies == 0 && wish.policy == 0) wish = {about.policy == 0 ? about.copies : std::uint8_t{0}, about.policy};
-  client.call(client::VdiCreate{name, about.size, wish.copies, wish.policy});
+  const bool moves = !arguments.pool.empty() && arguments.pool != about.settings.pool;
+  if (wish.copies == 0 && wish.policy == 0 && !moves)
+    wish = {about.policy == 0 ? about.copies : std::uint8_t{0}, about.policy};
+  create_in_pool(client, name, about.size,
+                 moves ? arguments.pool : pool_or_default(context, client, about.settings.pool), wish);
   return find_changed(client, name, "the VDI was created");
 }
 
 std::uint64_t restore_whole(const Context& context, VdiClient& client, BackupReader& reader, const BackupHeader& about,
                             const std::string& name, const RestoreOptions& arguments) {
-  const auto vdi = create_for(client, about, name, arguments);
+  const auto vdi = create_for(context, client, about, name, arguments);
   try {
     const std::uint64_t bytes = write_records(context, reader, about, name);
     verify_restored(context, client, reader, {name, about.size});
     expect_still_there(client, vdi);
+    restore_limits(context, client, name, about.settings.limits);
     if (about.snapshot) keep_as_snapshot(client, name, *about.snapshot, reader);
     return bytes;
   } catch (const CommandError& error) {
@@ -136,8 +147,8 @@ struct Unfinished {
 };
 std::string unfinished_text(const BackupHeader& about) { return about.snapshot->id + " until "; }
 
-Unfinished take_unfinished(VdiClient& client, const BackupHeader& about, const std::string& name,
-                           const RestoreOptions& arguments) {
+Unfinished take_unfinished(const Context& context, VdiClient& client, const BackupHeader& about,
+                           const std::string& name, const RestoreOptions& arguments) {
   const std::string front = fmt::format(".restore-{:08x}-", std::random_device()());
   // A name that does not fit behind that is known by its checksum.
   const std::string back = front.size() + name.size() <= limits::max_vdi_name
@@ -152,7 +163,7 @@ Unfinished take_unfinished(VdiClient& client, const BackupHeader& about, const s
       earlier = vdi;
   }
   if (!earlier) {
-    create_for(client, about, taken.disk, arguments);
+    create_for(context, client, about, taken.disk, arguments);
     return taken;
   }
   const std::string note = attributes_of(client, earlier->name)[restored_key], ours = unfinished_text(about);
@@ -160,6 +171,7 @@ Unfinished take_unfinished(VdiClient& client, const BackupHeader& about, const s
     throw CommandError(exit_code::exists,
                        fmt::format("another backup is partly restored as '{}'; to discard it: dog vdi delete {}", name,
                                    earlier->name));
+  expect_same_pool(client, earlier->name, arguments);
   if (!note.empty()) std::from_chars(note.data() + ours.size(), note.data() + note.size(), taken.offset);
   client.call(client::VdiRename{earlier->name, taken.disk});
   return taken;
@@ -198,7 +210,7 @@ std::uint64_t restore_rest(const Context& context, VdiClient& client, BackupRead
   if (!about.snapshot)
     throw CommandError(exit_code::usage,
                        "--resume needs the backup of a snapshot; restore this backup without --resume");
-  const Unfinished unfinished = take_unfinished(client, about, name, arguments);
+  const Unfinished unfinished = take_unfinished(context, client, about, name, arguments);
   std::uint64_t bytes = 0;
   ContentDigest digest;
   try {
@@ -215,6 +227,7 @@ std::uint64_t restore_rest(const Context& context, VdiClient& client, BackupRead
     delete_permanently(client, unfinished.disk);  // resuming again would keep the wrong data
     throw CommandError(error.code, fmt::format("{}; nothing was restored", error.what()));
   }
+  restore_limits(context, client, unfinished.disk, about.settings.limits);
   client.call(client::VdiRename{unfinished.disk, name});
   keep_as_snapshot(client, name, *about.snapshot, reader);
   return bytes;
@@ -285,6 +298,8 @@ std::uint64_t restore_vdi(const Context& context, VdiClient& client, BackupReade
   if (about.since && (arguments.redundancy.copies != 0 || arguments.redundancy.policy != 0))
     throw CommandError(exit_code::usage,
                        "an incremental backup cannot change the redundancy; use `dog vdi alter-copy`");
+  if (!arguments.pool.empty()) require_pool(client, arguments.pool);
+  if (about.since && look_for(client, name)) expect_same_pool(client, name, arguments);
   if (about.snapshot && look_for(client, name + "@" + about.snapshot->tag))
     throw CommandError(exit_code::exists, fmt::format("the snapshot '{}@{}' already exists; nothing was changed", name,
                                                       about.snapshot->tag));

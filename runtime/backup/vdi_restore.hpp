@@ -15,6 +15,7 @@ struct RestoreOptions {
   RedundancyWish redundancy{};  // default: as saved
   bool resume = false;          // continue a partial full restore, and keep it on failure
   bool read_all = false;        // after an incremental backup, verify the whole VDI
+  std::string pool{};           // default: as saved
 };
 
 // Both read to the end of the backup, whose parsed header is `about`, and return the bytes of data. They throw
