@@ -24,6 +24,7 @@ const cluster::MirrorCut* sendable_cut(const cluster::State& state, const cluste
 
 cluster::MirroredVdi describe_for_mirror(const cluster::State& state, const cluster::Vdi& snapshot, bool incremental) {
   cluster::MirroredVdi vdi{snapshot.name, snapshot.size, snapshot.copies, snapshot.policy, incremental};
+  vdi.pool = {state.pools.at(snapshot.pool).name};
   if (const access::DiskList* list = state.list_of(snapshot)) {
     vdi.has_acl = true;
     vdi.acl = *list;

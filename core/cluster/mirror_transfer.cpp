@@ -35,18 +35,41 @@ Objection manifest_objection(const Mirror& mirror, const MirrorManifest& manifes
   return member_names_objection(names_in(manifest));
 }
 
-// A copy keeps its redundancy. A new one gets the original's, or the default if there are too few zones for that.
+// A copy keeps its pool and redundancy. A new one gets the original's where the target has them, or else the defaults.
 std::expected<Vdi, Status> redundancy_of_copy(const State& state, const MirroredVdi& original) {
   const Vdi* copy = state.find(original.name);
   if (copy && copy->successor != 0) copy = state.find(copy->successor);
-  const auto wanted = copy ? redundancy_for(state, copy->copies, copy->policy)
-                           : redundancy_for(state, original.copies, original.policy);
-  return wanted ? wanted : redundancy_for(state, 0, 0);
+  const Pool* named = find_pool(state, original.pool.text);
+  const PoolId pool = copy ? copy->pool : named ? named->id : default_pool;
+  const auto wanted = copy ? redundancy_for(state, copy->copies, copy->policy, pool)
+                           : redundancy_for(state, original.copies, original.policy, pool);
+  return wanted ? wanted : redundancy_for(state, 0, 0, pool);
 }
 
 auto attributes_of_copy(const State& state, const Vdi& vdi) {
   return std::ranges::subrange(state.attributes.lower_bound({vdi.known_as, {}}),
                                state.attributes.lower_bound({vdi.known_as + 1, {}}));
+}
+
+bool resumes_transfer(const MirrorManifest& next, const MirrorManifest& begun) {
+  const auto fits = [](const MirroredVdi& a, const MirroredVdi& b) {
+    return a.name == b.name && a.size == b.size && (a.incremental || !b.incremental);
+  };
+  return next.serial == begun.serial && next.base == begun.base && std::ranges::equal(next.vdis, begun.vdis, fits);
+}
+
+// Staging VDIs do not count against a quota, so only the growth of the copies must fit.
+Objection copies_quota_objection(const State& state, const MirrorTransfer& transfer, const MirrorManifest& manifest) {
+  const bool staged = resumes_transfer(manifest, transfer.manifest);
+  PoolBytes needed;
+  for (std::size_t i = 0; i < manifest.vdis.size(); ++i) {
+    const MirroredVdi& vdi = manifest.vdis[i];
+    if (const Vdi* copy = state.find(vdi.name))
+      add_growth(state, *copy, vdi.size, needed);
+    else
+      needed[staged ? state.find(transfer.staging_name(i))->pool : redundancy_of_copy(state, vdi)->pool] += vdi.size;
+  }
+  return quota_objection(state, needed);
 }
 
 // Checked before the first byte is sent, and again at the switch.
@@ -58,31 +81,25 @@ Objection switch_objection(const State& state, const Mirror& mirror, const Mirro
       return {Status::exists,
               "a VDI named " + in_quotes(vdi.name) + " already exists on the target; rename or delete it"};
     if (!redundancy_of_copy(state, vdi))
-      return {Status::not_enough_nodes, "the target has too few zones for VDI " + in_quotes(vdi.name)};
+      return {Status::not_enough_nodes, "the target has too few failure domains for VDI " + in_quotes(vdi.name)};
     const auto replaced = static_cast<std::size_t>(copy ? std::ranges::distance(attributes_of_copy(state, *copy)) : 0);
     needed.attributes += vdi.attributes.size() - std::min(vdi.attributes.size(), replaced);
     if (!copy && vdi.has_acl) ++needed.access_lists;
   }
+  if (Objection no = copies_quota_objection(state, mirror.transfer, manifest)) return no;
   return table_objection(state, needed);
 }
 
-bool resumes_transfer(const MirrorManifest& next, const MirrorManifest& begun) {
-  const auto fits = [](const MirroredVdi& a, const MirroredVdi& b) {
-    return a.name == b.name && a.size == b.size && (a.incremental || !b.incremental);
-  };
-  return next.serial == begun.serial && next.base == begun.base && std::ranges::equal(next.vdis, begun.vdis, fits);
-}
-
 bool was_converted_since(const State& state, const Vdi& copy, const Vdi& base) {
-  return copy.successor != 0 || requested_redundancy(copy) != requested_redundancy(base) ||
+  return copy.successor != 0 || !is_stored_alike(copy, base) || shared_pool(state, copy) != shared_pool(state, base) ||
          effective_redundancy(state, copy) != effective_redundancy(state, base);
 }
 
 Objection staging_objection(const State& state, const MirrorTransfer& transfer) {
   for (std::size_t i = 0; i < transfer.manifest.vdis.size(); ++i)
     if (freeze_objection(*state.find(transfer.staging_name(i))))
-      return {Status::busy,
-              "the target is converting VDI " + in_quotes(transfer.manifest.vdis[i].name) + " to another redundancy"};
+      return {Status::busy, "the target is converting VDI " + in_quotes(transfer.manifest.vdis[i].name) +
+                                " to another redundancy or pool"};
   return {};
 }
 
@@ -104,11 +121,12 @@ void add_staging_vdi(State& state, MirrorTransfer& transfer, std::size_t positio
   }
   // The base is a snapshot, so it lacks a later conversion of the copy. The switch must not undo that.
   const AlterVdi conversion{vdi.disk(), vdi.copies, vdi.policy};
+  const Pool& pool = state.pools.at(vdi.pool);
   const bool converts = base && was_converted_since(state, *state.find(original.name), *base);
-  if (converts) std::tie(vdi.copies, vdi.policy) = std::pair(base->copies, base->policy);
+  if (converts) std::tie(vdi.copies, vdi.policy, vdi.pool) = std::tuple(base->copies, base->policy, base->pool);
   state.lookup.add(vdi);
   state.vdis.emplace(vdi.vid, vdi);
-  if (converts) perform(state, transfer.index, conversion);
+  if (converts) perform(state, transfer.index, conversion, &pool);
 }
 
 // The staging VDI becomes a snapshot of the copy, and the copy is rolled back to it.
