@@ -57,7 +57,7 @@ install -D "$plugin/test/bin/dog" "$work/bin/dog"  # taint mode rejects a world-
 mkfifo "$work/replies"
 exec {replies}<>"$work/replies"
 
-for name in volumes snapshots streams devices failures; do run_test $name; done
+for name in volumes snapshots streams pools devices failures; do run_test $name; done
 (( long && ! failed )) || { summary; exit; }
 kill_all
 

@@ -5,7 +5,7 @@ package PVE::Storage::Custom::SheepdogPlugin;
 use strict;
 use warnings;
 
-use List::Util qw(any min);
+use List::Util qw(any max min);
 use POSIX qw(ceil);
 
 use PVE::Storage::Custom::Sheepdog::Command qw(dog);
@@ -50,6 +50,17 @@ sub properties {
             maxLength => 64,
             description => 'Prefix of the VDI names. The default is the storage ID.',
         },
+        'sheepdog-pool' => {
+            type => 'string',
+            pattern => '[A-Za-z0-9][A-Za-z0-9_.-]*',
+            description => 'Pool of new volumes and linked clones.',
+        },
+        'sheepdog-iops' => { type => 'integer', minimum => 1, description => 'IOPS limit of each new volume.' },
+        'sheepdog-bandwidth' => {
+            type => 'string',
+            pattern => '[1-9][0-9]*[KMG]',
+            description => 'Bandwidth limit of each new volume, per second.',
+        },
         'sheepdog-redundancy' => {
             type => 'string',
             pattern => '[1-9][0-9]?(?::[1-9][0-9]?)?',
@@ -85,8 +96,10 @@ sub activate_storage {
 # Returns the total, free and used bytes as guests see them, and whether the storage is active.
 sub status {
     my ($class, $storeid, $scfg) = @_;
-    my $space = dog($scfg, [qw(cluster df --timeout 1)], timeout_s => $STATUS_TIMEOUT_S);
-    my $free = $space->{writable} // die "storage '$storeid': the cluster is not formatted; run 'dog cluster format'\n";
+    my $pool = $scfg->{'sheepdog-pool'} // 'default';
+    my $space = dog($scfg, [qw(pool info --timeout 1), $pool], timeout_s => $STATUS_TIMEOUT_S);
+    my $free = $space->{writable} // die "storage '$storeid': its free space is unknown; run 'dog cluster check'\n";
+    $free = min($free, max(0, $space->{quota} - $space->{provisioned})) if $space->{quota};
     my $used = $space->{used_at_least} // 0;
     return ($free + $used, $free, $used, 1);
 }
@@ -189,6 +202,22 @@ sub whole_sectors {
     return sprintf '%.0f', ceil($bytes / 512) * 512;
 }
 
+# The arguments of dog for those of these storage options that are set.
+sub flags {
+    my ($scfg, @names) = @_;
+    return map { ("--$_", $scfg->{"sheepdog-$_"}) } grep { defined $scfg->{"sheepdog-$_"} } @names;
+}
+
+# Deletes the VDI if its limits are refused.
+sub limit_new_vdi {
+    my ($scfg, $vdi) = @_;
+    my @limits = flags($scfg, qw(iops bandwidth)) or return;
+    return if eval { dog($scfg, [qw(vdi limit), $vdi, @limits]); 1 };
+    chomp(my $problem = $@);
+    dog($scfg, [qw(vdi delete), $vdi]);
+    die "$problem\n";
+}
+
 sub alloc_image {
     my ($class, $storeid, $scfg, $vmid, $format, $volname, $size_kib) = @_;
     die "unsupported format '$format': Sheepdog volumes are raw\n" if $format ne 'raw';
@@ -200,7 +229,9 @@ sub alloc_image {
     }
     $volname ||= $class->find_free_diskname($storeid, $scfg, $vmid);
     my @redundancy = map { (/:/ ? '--copy-policy' : '--copies', $_) } $scfg->{'sheepdog-redundancy'} // ();
-    dog($scfg, [qw(vdi create), vdi_name($scfg, $storeid, $volname), whole_sectors($size_kib * 1024), @redundancy]);
+    my $vdi = vdi_name($scfg, $storeid, $volname);
+    dog($scfg, [qw(vdi create), $vdi, whole_sectors($size_kib * 1024), @redundancy, flags($scfg, 'pool')]);
+    limit_new_vdi($scfg, $vdi);
     return $volname;
 }
 
@@ -327,7 +358,9 @@ sub clone_image {
         if !$class->volume_has_feature($scfg, 'clone', $storeid, $volname, $snapname);
     my $source = contents_name($scfg, $storeid, $volname, $snapname);
     my $clone = $class->find_free_diskname($storeid, $scfg, $vmid);
-    dog($scfg, [qw(vdi clone), $source, vdi_name($scfg, $storeid, $clone)]);
+    my $vdi = vdi_name($scfg, $storeid, $clone);
+    dog($scfg, [qw(vdi clone), $source, $vdi, flags($scfg, 'pool')]);
+    limit_new_vdi($scfg, $vdi);
     return $clone;
 }
 
