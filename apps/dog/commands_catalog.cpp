@@ -6,8 +6,13 @@
 #include <algorithm>
 #include <memory>
 
+#include "apps/dog/conversion.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/service_admin.hpp"
+#include "core/client/internal_vdis.hpp"
 #include "core/client/printable_text.hpp"
+#include "core/services/nfs/label.hpp"
+#include "runtime/backup/vdi_settings.hpp"
 #include "runtime/services/rescue/inspect.hpp"
 #include "runtime/services/rescue/salvage.hpp"
 #include "runtime/services/rescue/saves.hpp"
@@ -26,7 +31,7 @@ rescue::Service service_named(const Options& options, Client& client, const std:
 struct CatalogCommand {
   const Options& options;
   Client& client;
-  std::string service_name{}, name{}, directory{};
+  std::string service_name{}, name{}, directory{}, pool{};
   std::optional<services::CatalogId> catalog{};
   bool data = false, yes = false;
 
@@ -63,6 +68,7 @@ struct CatalogCommand {
 
   void list() const;
   void check() const;
+  void move() const;
   void save() const;
   void saves() const;
   void delete_save() const;
@@ -80,6 +86,7 @@ void CatalogCommand::list() const {
       out.push_back({{"service", each.name},
                      {"catalog", status.catalog},
                      {"vdi", each.catalog_vdi(status.catalog)},
+                     {"pool", settings_of(client, each.catalog_vdi(status.catalog)).pool},
                      {"holder", or_null(status.holder)},
                      {"operations", status.operations},
                      {"contents", status.names},
@@ -109,6 +116,22 @@ void CatalogCommand::check() const {
        fmt::format("{}Checked {}: {}{}.", text, counted(checked, "entry", "entries"), complete ? "" : "stopped after ",
                    counted(problems.size(), "problem", "problems")));
   if (!problems.empty()) throw CommandError(exit_code::unhealthy, "");
+}
+
+void CatalogCommand::move() const {
+  pool_named(client, pool);
+  const rescue::Service moving = service();
+  const std::string first = moving.catalog_vdi(services::first_catalog);
+  if (moving.catalogs().empty())
+    throw CommandError(exit_code::missing, fmt::format("this cluster has no catalog of {}", service_name));
+  // New catalogs and labels follow the first catalog, so the others are listed after it has moved.
+  std::vector<std::string> moved{move_to_pool(options, client, {first, pool}).name};
+  for (const client::VdiEntry& vdi : moving.vdis())
+    if (vdi.name != first && !vdi.snapshot &&
+        (client::catalog_of_vdi(moving.prefix, vdi.name) || nfs::filesystem_on(vdi.name)))
+      moved.push_back(move_to_pool(options, client, {vdi.name, pool}).name);
+  show({{"service", service_name}, {"pool", pool}, {"vdis", moved}},
+       fmt::format("The catalogs of {} are in pool '{}'.", service_name, pool));
 }
 
 void CatalogCommand::save() const {
@@ -206,6 +229,14 @@ void add_catalog_findings(const Options& options, Client& client, client::CheckR
   }
 }
 
+void note_catalog_domain(Client& client, const std::string& service) try {
+  for (const client::Finding& finding : client.report<client::CheckReport>(client::ClusterCheck{}).findings)
+    if (finding.code == "CATALOG_DOMAIN" && finding.text.starts_with(service))
+      fmt::print(stderr, "note: {}\n", client::printable(finding.text));
+} catch (const CommandError&) {
+  return;  // the caller's change has succeeded
+}
+
 void add_catalog_commands(CLI::App& app, const Options& options, Client& client) {
   auto* group = app.add_subcommand("catalog", "Check, save, restore and salvage the S3 gateway and the NFS server");
   group->require_subcommand(1);
@@ -225,6 +256,9 @@ void add_catalog_commands(CLI::App& app, const Options& options, Client& client)
   add("check", "Name damaged buckets, objects and files; exit code 6 if there are any", &CatalogCommand::check, false,
       {"dog catalog check --data", "read everything; safe while clients work"})
       ->add_flag("--data", state->data, "Also read the data of large objects and files");
+  auto* moving = add("move", "Move a service's catalogs to another pool", &CatalogCommand::move, true,
+                     {"dog catalog move s3 --pool fast", "names and small objects; clients go on working"});
+  add_pool_option(moving, state->pool, "The new pool")->required();
   auto* saving = add("save", "Save a service's catalogs and data as of one moment", &CatalogCommand::save, true,
                      {"dog catalog save s3 monday --to /mnt/backup", "save outside the cluster"});
   saving->add_option("save", state->name, "Name of the save; default: the date and time")->type_name("SAVE");

@@ -10,18 +10,20 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_catalog.hpp"
 #include "apps/dog/service_admin.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/services/nfs/label.hpp"
+#include "runtime/backup/vdi_settings.hpp"
 
 namespace sd::dog {
 
 namespace {
 
 struct FsArguments {
-  std::string name, tag, quota, policy;
+  std::string name, tag, quota, policy, pool = "default";
   unsigned copies = 0;
   std::vector<std::string> clients;
   std::string access, root;  // "ro" or "rw"; "squash" or "trust"
@@ -32,7 +34,7 @@ constexpr std::chrono::milliseconds answer_interval{50};
 constexpr int optional_timeout_s = 5;  // of requests that a command can do without
 
 struct Found : nfs::Blocks {
-  std::string name;
+  std::string name, pool;
   // A snapshot that is taken has a root at least.
   bool ready() const { return !nfs::is_snapshot(name) || (answer.request > 0 && used.files > 0); }
 };
@@ -86,6 +88,14 @@ std::optional<nfs::Blocks> read_blocks(Client& client, const std::string& name,
   throw CommandError(error.code, fmt::format("file system '{}' not found; see `dog fs list`", name));
 }
 
+// A snapshot stays in its pool when its file system is moved.
+std::string pool_of_data(Client& client, const std::string& name) try {
+  const auto page = client.report_until_done<client::VdiDetailsPage>(client::VdiDetails{nfs::data_disk_of(name)});
+  return page.entries.empty() ? "-" : page.entries.front().pool;
+} catch (const NotSupported&) {
+  return "default";
+}
+
 Found read(Client& client, const std::string& name) {
   auto blocks = read_blocks(client, name);
   if (!blocks)
@@ -95,7 +105,7 @@ Found read(Client& client, const std::string& name) {
                     nfs::disk_of(name), name));
   if (nfs::is_snapshot(name))
     blocks->label = nfs::snapshot_label(read(client, nfs::origin_of(name)).label, blocks->label.id);
-  return {*blocks, name};
+  return {*blocks, name, pool_of_data(client, name)};
 }
 
 // Each file system, and behind it its snapshots.
@@ -151,6 +161,7 @@ json as_json(const Found& found) {
           {"files", found.used.files},
           {"pending_objects", found.used.pending},
           {"catalog", found.label.catalog},
+          {"pool", found.pool},
           {"quota", found.label.quota == 0 ? json() : json(found.label.quota)},
           {"read_only", found.label.read_only},
           {"squash_root", found.label.squash_root},
@@ -186,6 +197,12 @@ void write(Client& client, const std::string& name, const nfs::Label& label) {
   client.call_until_done(client::VdiWrite{nfs::disk_of(name), 0, true, {}}, encode(label));
 }
 
+// Labels are in the pool of the catalogs, because every holder reads all of them.
+void create_label_vdi(Client& client, const std::string& name) {
+  const std::string catalog = services::catalog_vdi(services::nfs_prefix, services::first_catalog);
+  create_in_pool(client, nfs::disk_of(name), nfs::label_disk_size, settings_of(client, catalog).pool, {});
+}
+
 bool has_orphaned_data(Client& client, const std::string& name) {
   const auto all = all_vdis(client);
   const auto exists = [&](const std::string& vdi) { return std::ranges::count(all, vdi, &client::VdiEntry::name) > 0; };
@@ -205,16 +222,17 @@ void create_filesystem(const Options& options, Client& client, const FsArguments
                                    "dog vdi delete {}",
                                    nfs::data_disk_of(arguments.name)));
   // The data disk first: its redundancy may be refused, and then nothing is left behind.
-  client.call(client::VdiCreate{nfs::data_disk_of(arguments.name), nfs::data_disk_size, wish.copies, wish.policy});
-  client.call(client::VdiCreate{nfs::disk_of(arguments.name), nfs::label_disk_size, 0, 0});
+  create_in_pool(client, nfs::data_disk_of(arguments.name), nfs::data_disk_size, arguments.pool, wish);
+  create_label_vdi(client, arguments.name);
   label.catalog = try_holder(options, client, {{"do", "place"}}).value("catalog", services::first_catalog);
   write(client, arguments.name, label);
   try_holder(options, client, {{"do", "contents"}, {"catalog", label.catalog}});  // returns once the holder has seen it
   if (options.json)
-    fmt::print("{}\n", as_json({{label, {}, 0, {}}, arguments.name}).dump(2));
+    fmt::print("{}\n", as_json({{label, {}, 0, {}}, arguments.name, arguments.pool}).dump(2));
   else
     fmt::print("Created file system '{}'. Nodes that run with --nfs serve it within seconds:\n  {}\n", arguments.name,
                mount_command(options, client, arguments.name));
+  if (arguments.pool != "default") note_catalog_domain(client, "nfs");
 }
 
 // Only the label says which catalog has the file system, so each is asked. False if nothing was restored.
@@ -253,15 +271,22 @@ void list_filesystems(const Options& options, Client& client) {
     return;
   }
   using Align = Table::Align;
-  Table table(
+  const bool pools = options.output != "plain" &&
+                     std::ranges::any_of(all, [](const Found& each) { return each.pool != "default" && each.ready(); });
+  std::vector<Table::Column> columns(
       {{"NAME"}, {"USED", Align::right}, {"FILES", Align::right}, {"QUOTA", Align::right}, {"ACCESS"}, {"CLIENTS"}});
-  for (const Found& found : all)
-    table.add({{found.name},
-               {client::format_size(found.used.bytes)},
-               {std::to_string(found.used.files)},
-               {found.label.quota == 0 ? "-" : client::format_size(found.label.quota)},
-               {access_text(options, found)},
-               {clients_text(found.label)}});
+  if (pools) columns.push_back({"POOL"});
+  Table table(columns);
+  for (const Found& found : all) {
+    std::vector<Table::Cell> row({{found.name},
+                                  {client::format_size(found.used.bytes)},
+                                  {std::to_string(found.used.files)},
+                                  {found.label.quota == 0 ? "-" : client::format_size(found.label.quota)},
+                                  {access_text(options, found)},
+                                  {clients_text(found.label)}});
+    if (pools) row.push_back({found.pool});
+    table.add(row);
+  }
   fmt::print("{}", table.text());
   for (const Found& found : all)
     if (found.used.pending > 0 && options.output != "plain")
@@ -287,6 +312,7 @@ void info_filesystem(const Options& options, Client& client, const FsArguments& 
   line("Clients", clients_text(found.label));
   line("VDI", nfs::data_disk_of(found.name));
   if (options.output == "plain") return;
+  line("Pool", found.pool);
   line("Catalog", services::catalog_vdi(services::nfs_prefix, found.label.catalog));
   line("Freeing", counted(found.used.pending, "object", "objects"));
 }
@@ -330,7 +356,7 @@ void snapshot_filesystem(const Options& options, Client& client, const FsArgumen
   if (count_snapshots(client, arguments.name) >= nfs::max_snapshots)
     throw CommandError(exit_code::full, fmt::format("a file system can have at most {} snapshots; delete one first",
                                                     nfs::max_snapshots));
-  client.call(client::VdiCreate{nfs::disk_of(name), nfs::label_disk_size, 0, 0});
+  create_label_vdi(client, name);
   write(client, name, nfs::snapshot_label(origin.label, drawn_id()));
   std::string problem;
   try {
@@ -431,6 +457,7 @@ void add_fs_commands(CLI::App& app, const Options& options, Client& client) {
   auto* sub = add("create", "Create a file system", create_filesystem);
   sub->add_option("NAME", arguments->name, "File system name; clients mount NODE:/NAME")->required();
   add_settings(sub, *arguments);
+  sub->add_option("--pool", arguments->pool, "Pool for the contents of its files")->type_name("POOL");
   add_redundancy_options(sub, arguments->copies, arguments->policy);
   sub->footer(
       examples({{"dog fs create home --quota 100G", "any client may mount it"},

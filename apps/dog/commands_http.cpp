@@ -2,16 +2,19 @@
 // disk of the cluster.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 #include <nlohmann/json.hpp>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_catalog.hpp"
 #include "apps/dog/service_admin.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/services/http/disks.hpp"
 #include "core/services/http/text.hpp"
+#include "runtime/backup/vdi_settings.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::dog {
@@ -23,7 +26,7 @@ struct HttpArguments {
   std::string max_bytes;
   std::uint64_t max_buckets = 0, max_objects = 0;
   unsigned copies = 0;
-  std::string policy;
+  std::string policy, pool = "default";
   bool member = false;
 };
 
@@ -103,23 +106,31 @@ void print_buckets(const Options& options, const json& buckets) {
     return;
   }
   using Align = Table::Align;
-  Table table({{"BUCKET"},
-               {"OWNER"},
-               {"OBJECTS", Align::right},
-               {"BYTES", Align::right},
-               {unless_plain(options, "MAX OBJECTS", "MOST OBJECTS"), Align::right},
-               {unless_plain(options, "MAX BYTES", "MOST BYTES"), Align::right},
-               {"VERSIONS"},
-               {unless_plain(options, "VDI", "DISK")}});
-  for (const json& bucket : buckets)
-    table.add({{bucket["name"].get<std::string>()},
-               {bucket["owner"].get<std::string>()},
-               {std::to_string(bucket["objects"].get<std::uint64_t>())},
-               {client::format_size(bucket["bytes"].get<std::uint64_t>())},
-               {bound(bucket["max_objects"], false)},
-               {bound(bucket["max_bytes"], true)},
-               {bucket["versioning"].get<std::string>()},
-               {bucket["disk"].get<std::string>()}});
+  const auto pool_of = [](const json& bucket) { return bucket.value("pool", "default"); };
+  const bool pools = options.output != "plain" &&
+                     std::ranges::any_of(buckets, [&](const json& each) { return pool_of(each) != "default"; });
+  std::vector<Table::Column> columns({{"BUCKET"},
+                                      {"OWNER"},
+                                      {"OBJECTS", Align::right},
+                                      {"BYTES", Align::right},
+                                      {unless_plain(options, "MAX OBJECTS", "MOST OBJECTS"), Align::right},
+                                      {unless_plain(options, "MAX BYTES", "MOST BYTES"), Align::right},
+                                      {"VERSIONS"},
+                                      {unless_plain(options, "VDI", "DISK")}});
+  if (pools) columns.push_back({"POOL"});
+  Table table(columns);
+  for (const json& bucket : buckets) {
+    std::vector<Table::Cell> row({{bucket["name"].get<std::string>()},
+                                  {bucket["owner"].get<std::string>()},
+                                  {std::to_string(bucket["objects"].get<std::uint64_t>())},
+                                  {client::format_size(bucket["bytes"].get<std::uint64_t>())},
+                                  {bound(bucket["max_objects"], false)},
+                                  {bound(bucket["max_bytes"], true)},
+                                  {bucket["versioning"].get<std::string>()},
+                                  {bucket["disk"].get<std::string>()}});
+    if (pools) row.push_back({pool_of(bucket)});
+    table.add(row);
+  }
   fmt::print("{}", table.text());
 }
 
@@ -216,13 +227,21 @@ void add_http_commands(CLI::App& app, const Options& options, Client& client) {
   sub = bucket->add_subcommand("create", "Create a bucket for a user");
   sub->add_option("NAME", a->name, "Bucket name")->required();
   sub->add_option("--owner", a->owner, "User who owns the bucket")->required();
-  add_redundancy_options(sub, a->copies, a->policy, " (default: the cluster's)");
+  add_redundancy_options(sub, a->copies, a->policy, " (default: the pool's)");
+  sub->add_option("--pool", a->pool, "Pool for its objects")->type_name("POOL");
   sub->footer(examples({{"dog bucket create photos --owner alice", "same as creating it through S3"},
                         {"dog bucket create archive --owner alice --copy-policy 4:2", "with erasure coding"}}));
   sub->callback([&options, &client, a, print_one] {
     json request{{"do", "bucket-create"}, {"name", a->name}, {"owner", a->owner}};
-    if (a->copies > 0 || !a->policy.empty()) request["disk"] = make_data_disk(client, a->copies, a->policy);
+    if (a->pool != "default") {
+      require_pool(client, a->pool);
+      const RedundancyWish wish = redundancy_wish(a->copies, a->policy);
+      request.update({{"pool", a->pool}, {"copies", wish.copies}, {"policy", wish.policy}});
+    } else if (a->copies > 0 || !a->policy.empty()) {
+      request["disk"] = make_data_disk(client, a->copies, a->policy);
+    }
     run(options, client, request, print_one);
+    if (a->pool != "default") note_catalog_domain(client, "s3");
   });
   sub = bucket->add_subcommand("remove", "Remove an empty bucket");
   sub->add_option("NAME", a->name, "Bucket name")->required();

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/client/protocol.hpp"
 #include "core/cluster/state.hpp"
 #include "core/services/host/names.hpp"
 
@@ -25,5 +26,8 @@ std::optional<services::CatalogId> catalog_of_vdi(std::string_view prefix, std::
 std::string required_vdi(std::string_view name);
 // Sorted by name.
 std::vector<std::string> orphaned_vdis(const cluster::State& state);
+
+// CATALOG_DOMAIN: a service has data in a pool whose failure domain its catalogs do not respect.
+void add_catalog_domain_findings(const cluster::State& state, std::vector<Finding>& findings);
 
 }  // namespace sd::client

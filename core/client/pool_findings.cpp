@@ -5,6 +5,7 @@
 
 #include "core/base/name_list.hpp"
 #include "core/base/size_format.hpp"
+#include "core/client/internal_vdis.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/quota.hpp"
 
@@ -117,6 +118,7 @@ void add_pool_findings(const cluster::State& state, const NodeStatus& status, st
     pool_checks::quota(pool, provisioned[id], findings);
   }
   pool_checks::shared_data(state, findings);
+  add_catalog_domain_findings(state, findings);
 }
 
 }  // namespace sd::client

@@ -1,6 +1,7 @@
 #include "proptests/services/faults.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 #include "proptests/services/attachment.hpp"
 #include "proptests/services/content.hpp"
@@ -19,6 +20,7 @@ std::span<const Faults::Kind> Faults::kinds() {
                                  {"lost attachment", &Faults::detach},
                                  {"failing calls", &Faults::fail_calls},
                                  {"full cluster", &Faults::fill},
+                                 {"quota taken", &Faults::take_quota},
                                  {"data damage", &Faults::damage_data},
                                  {"catalog damage", &Faults::damage_catalog},
                                  {"save", &Faults::save}};
@@ -31,6 +33,8 @@ std::vector<std::string_view> Faults::goals() {
                                       "change with a lost reply",
                                       "lost message",
                                       "late message",
+                                      "late command",
+                                      "refused for the pool's quota",
                                       "write refused for space",
                                       "damaged data read",
                                       "damaged catalog read",
@@ -167,6 +171,12 @@ void Faults::fill(Fiber& fiber, Attachment&) {
   sim_.sleep(fiber, duration);
 }
 
+void Faults::take_quota(Fiber& fiber, Attachment&) {
+  const Time duration = sim_.below(seconds(4));
+  world_.quota_taken_until = std::max(world_.quota_taken_until, sim_.now() + duration);
+  sim_.sleep(fiber, duration);
+}
+
 void Faults::damage_data(Fiber& fiber, Attachment&) { damage(fiber, ".data"); }
 
 // A holder reads from its cache, so most damage shows only after a takeover.
@@ -218,7 +228,8 @@ void Faults::save(Fiber& fiber, Attachment& at) {
       sim_.sleep(fiber, world_.latency());
       vdis.emplace(name, world_.catalog_on(name) ? Volume(vdi->volume.size()) : vdi->volume.snapshot());
     }
-  if (vdis.size() != world_.vdis.size() || catalogs != world_.catalogs()) complete = false;
+  if (!std::ranges::equal(std::views::keys(vdis), std::views::keys(world_.vdis)) || catalogs != world_.catalogs())
+    complete = false;
   for (const auto& [catalog, pause] : pauses)
     if (world_.admin(fiber, catalog, {{"do", "catalog-resume"}, {"pause", pause}}).contains("error")) complete = false;
   for (const auto& [id, pause] : pauses) {

@@ -31,6 +31,7 @@ class Faults {
   void detach(Fiber& fiber, Attachment& at);
   void fail_calls(Fiber& fiber, Attachment& at);
   void fill(Fiber& fiber, Attachment& at);
+  void take_quota(Fiber& fiber, Attachment& at);
   void damage_data(Fiber& fiber, Attachment& at);
   void damage_catalog(Fiber& fiber, Attachment& at);
   void save(Fiber& fiber, Attachment& at);

@@ -22,14 +22,12 @@ struct ServiceBug {
   SimBug bug;
   std::string_view only{};  // the service that has it; empty: both
 };
-constexpr ServiceBug service_bugs[] = {{SimBug::stale_holder_replies},
-                                       {SimBug::holder_skips_lease_wait},
-                                       {SimBug::extent_reused_under_reader},
-                                       {SimBug::row_commits_before_data},
-                                       {SimBug::body_freed_after_unknown_commit, "s3"},
-                                       {SimBug::stale_access_key, "s3"},
-                                       {SimBug::extent_reused_before_trim_is_durable, "nfs"},
-                                       {SimBug::nfs_verifier_kept, "nfs"}};
+constexpr ServiceBug service_bugs[] = {
+    {SimBug::stale_holder_replies},       {SimBug::holder_skips_lease_wait},
+    {SimBug::extent_reused_under_reader}, {SimBug::row_commits_before_data},
+    {SimBug::pool_service_skips_charge},  {SimBug::body_freed_after_unknown_commit, "s3"},
+    {SimBug::stale_access_key, "s3"},     {SimBug::extent_reused_before_trim_is_durable, "nfs"},
+    {SimBug::nfs_verifier_kept, "nfs"}};
 
 std::string_view bug_name(SimBug bug) { return sim_bugs[static_cast<std::size_t>(bug)].name; }
 

@@ -12,8 +12,13 @@ NfsReply NfsWorkload::call_on(Fiber& fiber, const File& file, NfsCall call, cons
   call.title = fmt::format("{} file{}: {}", file.filesystem->name, file.number, call.title);
   call.needs.catalog = file.filesystem->catalog;
   if (call.procedure != Procedure::getattr) call.needs.contents = &file.contents;
-  const bool limited = call.procedure == Procedure::write && file.filesystem->quota != 0;
+  const bool limited = call.procedure == Procedure::write;
+  const Time begin = sim_.now();
   NfsReply reply = client_.call(fiber, call, {Error::stale, limited ? Error::dquot : Error::ok});
+  if (reply.error == Error::dquot && file.filesystem->quota == 0) {
+    if (begin >= world_.quota_taken_until) sim_.fail("no quota explains the reply to {}", reply.title);
+    sim_.reach("refused for the pool's quota");
+  }
   const bool stale = reply.error == Error::stale;
   if ((stale || reply.ok()) && !file.removed.values(view_of(reply, past)).contains(stale))
     sim_.fail("{} finds {}", reply.title, stale ? "an existing file stale" : "a removed file");

@@ -90,6 +90,33 @@ class NfsService : public testing::Test {
 
 const std::string zeros(100, '\0');
 
+TEST_F(NfsService, FileSystemsShareThePoolsQuota) {
+  world.quota = 2 * large;
+  run([&] {
+    const std::string other = create(mount("/other"), "g");
+    EXPECT_EQ(write(file, 0, 2 * large), Error::ok);
+    EXPECT_EQ(write(other, 0, 1), Error::dquot);
+    EXPECT_EQ(write(file, 2 * large, 1), Error::dquot);
+    EXPECT_EQ(write(file, 0, large, 'y'), Error::ok);
+    EXPECT_EQ(size(), 2 * large);
+    EXPECT_EQ(truncate(0), Error::ok);
+    settle();
+    EXPECT_EQ(write(other, 0, 2 * large), Error::ok);
+  });
+}
+
+TEST_F(NfsService, TheHolderCorrectsAChargeThatItDidNotSet) {
+  run([&] {
+    EXPECT_EQ(write(file, 0, large), Error::ok);
+    for (const std::uint64_t wrong : {0u, 1u << 30}) {
+      settle();
+      world.find(data_disk_of("home"))->charged = wrong;
+      sim.sleep(sim.current(), seconds(12));
+      EXPECT_EQ(world.find(data_disk_of("home"))->charged, 1u << 20);
+    }
+  });
+}
+
 TEST_F(NfsService, ARefusedWriteChangesNoSizeAndLeavesNoBytes) {
   run([&] {
     ASSERT_EQ(write(file, piece_size, 1), Error::ok);

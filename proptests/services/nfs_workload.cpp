@@ -185,4 +185,12 @@ void NfsWorkload::delete_all(Fiber& fiber) {
   }
 }
 
+bool NfsWorkload::fits(Fiber& fiber, std::uint32_t size) {
+  const Arguments name = Arguments().opaque(filesystems_.front().directories[0]).opaque(std::to_string(++last_id_));
+  client_.must(fiber, {"create", Procedure::create, Arguments(name).words({1}).attributes(0, {})});
+  const std::string handle = Results(client_.must(fiber, {"lookup", Procedure::lookup, name})).handle();
+  const Arguments arguments = Arguments().opaque(handle).hyper(0).words({size, 2}).opaque(content(1, 0, size));
+  return client_.must(fiber, {"write", Procedure::write, arguments, {}, &world_.any_node(fiber)}, {Error::dquot}).ok();
+}
+
 }  // namespace sd::servicesim

@@ -18,6 +18,7 @@ class NfsWorkload final : public Workload {
   void probe_stale(Fiber& fiber, Process& former) override;
   void verify(Fiber& fiber, std::optional<Interval> saved) override;
   void delete_all(Fiber& fiber) override;
+  bool fits(Fiber& fiber, std::uint32_t size) override;
 
  private:
   static constexpr std::uint64_t slot = Volume::object;

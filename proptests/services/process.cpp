@@ -238,7 +238,64 @@ Outcome<void> Process::write(Fiber& fiber, const std::string& vdi, std::uint64_t
 Outcome<std::vector<services::Cluster::Space>> Process::space(Fiber& fiber, const std::vector<std::string>& vdis) {
   const bool full = sim_.now() < world_.full_until && world_.reports_full;
   std::vector<Space> spaces(vdis.size(), {cluster_capacity, full ? 0 : cluster_capacity / 2});
+  for (std::size_t i = 0; i < vdis.size(); ++i)
+    if (const auto stored = world_.find(vdis[i])) spaces[i].limit = world_.limit_of(*stored);
   return with_value(ask(fiber, [] { return Status::ok; }), spaces);
+}
+
+// --- Pools
+
+Outcome<void> Process::propose(Fiber& fiber, const std::function<Status()>& effect) {
+  if (world_.level < services::services_level) sim_.fail("{} uses pools at format level {}", name, world_.level);
+  if (crashed_ || !drops_message()) return ask(fiber, effect);
+  sim_.reach("late command");
+  sim_.after(sim_.below(services::Election::failure_delay), [effect] { effect(); });
+  return ask(fiber, [] { return Status::unavailable; });
+}
+
+Outcome<void> Process::create_vdi_in(Fiber& fiber, const std::string& vdi, std::uint64_t size, const Storage&) {
+  return propose(fiber, [this, vdi, size] {
+    world_.create(vdi, Volume(size));
+    return Status::ok;
+  });
+}
+
+Outcome<void> Process::delete_vdi(Fiber& fiber, const std::string& vdi) {
+  return propose(fiber, [this, vdi] {
+    const auto stored = world_.find(vdi);
+    if (!stored || stored->lock) return stored ? Status::locked : Status::not_found;
+    sim_.trace("  {} deletes {}", name, vdi);
+    sim_.reach("data VDI deleted");
+    world_.remove(vdi);
+    return Status::ok;
+  });
+}
+
+Outcome<std::vector<std::string>> Process::pools(Fiber& fiber) {
+  std::vector<std::string> names{"default"};
+  if (world_.level >= services::services_level) names.insert(names.end(), {"fast", "fast.0"});
+  return with_value(ask(fiber, [] { return Status::ok; }), names);
+}
+
+Outcome<services::Cluster::Allowance> Process::allowance(Fiber& fiber, const std::string& vdi) {
+  Allowance found;
+  const auto effect = [&] {
+    const auto stored = world_.find(vdi);
+    if (stored) found = {stored->charged, world_.limit_of(*stored)};
+    return stored ? Status::ok : Status::not_found;
+  };
+  return with_value(ask(fiber, effect), found);
+}
+
+Outcome<void> Process::charge(Fiber& fiber, const std::string& vdi, std::uint64_t bytes, bool force) {
+  return propose(fiber, [this, vdi, bytes, force] {
+    const auto stored = world_.find(vdi);
+    if (!stored) return Status::not_found;
+    if (!force && bytes > std::max(stored->charged, world_.limit_of(*stored).value_or(bytes))) return Status::no_space;
+    sim_.trace("  {} charges {} bytes for {}", name, bytes, vdi);
+    stored->charged = bytes;
+    return Status::ok;
+  });
 }
 
 }  // namespace sd::servicesim

@@ -40,7 +40,14 @@ class Process final : public services::Environment, private services::Cluster {
   Result<std::string> read(Fiber& fiber, const std::string& vdi, std::uint64_t offset, std::uint32_t size) override;
   Result<void> write(Fiber& fiber, const std::string& vdi, std::uint64_t offset, const std::string& bytes) override;
   Result<std::vector<Space>> space(Fiber& fiber, const std::vector<std::string>& vdis) override;
+  Result<void> create_vdi_in(Fiber& fiber, const std::string& vdi, std::uint64_t size, const Storage& storage) override;
+  Result<void> delete_vdi(Fiber& fiber, const std::string& vdi) override;
+  Result<std::vector<std::string>> pools(Fiber& fiber) override;
+  Result<Allowance> allowance(Fiber& fiber, const std::string& vdi) override;
+  Result<void> charge(Fiber& fiber, const std::string& vdi, std::uint64_t bytes, bool force) override;
 
+  // As ask(), for a command of format level 4. It may also take effect after it has timed out.
+  Result<void> propose(Fiber& fiber, const std::function<Status()>& effect);
   Result<void> ask(Fiber& fiber, const std::function<Status()>& effect);
   Result<std::shared_ptr<Attachment>> open(Fiber& fiber, const std::string& vdi, services::Access access,
                                            const std::function<bool()>& cancelled);

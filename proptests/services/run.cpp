@@ -51,9 +51,12 @@ std::string spread_problem(const World& world) {
 }
 
 std::string space_problem(const World& world) {
-  for (const auto& [name, vdi] : world.vdis)
+  for (const auto& [name, vdi] : world.vdis) {
+    if (name.contains(".pool.")) return "all buckets are deleted, but " + name + " remains";
+    if (vdi->charged > 0) return fmt::format("everything is deleted, but {} is charged {} bytes", name, vdi->charged);
     if (name.contains(".data") && !name.contains('@') && vdi->volume.image().stored() > 0)
       return fmt::format("everything is deleted, but {} holds {} bytes", name, vdi->volume.image().stored());
+  }
   return {};
 }
 
@@ -67,9 +70,26 @@ void check_catalogs(Fiber& fiber, World& world) {
     }
 }
 
+// Whatever happened before, an empty service takes exactly the quota, also across a change of holder.
+void check_pool_quota(Fiber& fiber, World& world, Workload& workload) {
+  constexpr std::uint32_t large = 80u << 10, small = 4096;
+  Scheduler& sim = world.sim;
+  world.set_quota(fiber, large + small);
+  if (!workload.fits(fiber, large)) sim.fail("an empty pool refuses data within its quota");
+  if (sim.one_in(2)) world.replace_holders(fiber);
+  eventually(fiber, sim, seconds(15), [&] {
+    const auto covers = [](const auto& each) { return each.second->charged >= large; };
+    return std::ranges::any_of(world.vdis, covers) ? "" : "stored data are not charged";
+  });
+  if (!workload.fits(fiber, small)) sim.fail("a pool refuses the rest of its quota");
+  if (workload.fits(fiber, small)) sim.fail("a pool takes more than its quota");
+  sim.reach("pool filled");
+}
+
 void run_phases(Fiber& fiber, World& world, Workload& workload, Faults& faults) {
   Scheduler& sim = world.sim;
   if (sim.one_in(5)) world.level = services::services_level - 1;
+  if (sim.one_in(2)) world.quota = 1ull << 30;
   sim.trace("{} nodes at format level {}", world.nodes.size(), world.level);
   for (std::size_t node = 0; node < world.nodes.size(); ++node) world.start(node);
   sim.sleep(fiber, sim.below(seconds(4)));
@@ -87,6 +107,7 @@ void run_phases(Fiber& fiber, World& world, Workload& workload, Faults& faults) 
   }
   workload.delete_all(fiber);
   eventually(fiber, sim, seconds(30), [&] { return space_problem(world); });
+  if (world.level >= services::services_level && sim.one_in(8)) check_pool_quota(fiber, world, workload);
   check_catalogs(fiber, world);
   sim.trace("all nodes stop");
   for (Process* process : world.nodes) process->stop();
@@ -110,7 +131,7 @@ Report run_seed(const Subject& subject, std::uint64_t seed, bool tracing) {
 
 std::vector<std::string_view> goals_of(const Subject& subject) {
   std::vector<std::string_view> goals = Faults::goals();
-  goals.insert(goals.end(), {"upgrade", "several catalogs"});
+  goals.insert(goals.end(), {"upgrade", "several catalogs", "pool filled"});
   goals.insert(goals.end(), subject.goals.begin(), subject.goals.end());
   return goals;
 }

@@ -30,6 +30,7 @@ struct HttpReply {
   Interval when;
 
   bool ok() const { return complete && status / 100 == 2; }
+  bool over_quota() const { return status == 413 || (status == 403 && body.contains("QuotaExceeded")); }
   bool unknown() const { return !complete || status >= 500; }  // the request may or may not have taken effect
 };
 

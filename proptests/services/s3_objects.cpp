@@ -49,7 +49,8 @@ void S3Workload::match_etag(std::string_view etag, std::uint32_t body) {
 void S3Workload::end_write(const Key& key, std::size_t write, std::uint32_t body, const HttpReply& reply) {
   if (reply.unknown()) return sim_.reach("unknown outcome");
   if (!reply.ok()) {
-    if (!key.bucket->transient) sim_.fail("a write of {} is refused: {} {}", key.path(), reply.status, reply.body);
+    if (!key.bucket->transient && !reply.over_quota())
+      sim_.fail("a write of {} is refused: {} {}", key.path(), reply.status, reply.body);
     return history(key).cancel(write);
   }
   history(key).confirm(write, reply.when.end);
@@ -146,7 +147,7 @@ void S3Workload::copy(Fiber& fiber, const Key& from, const Key& to) {
   if (reply.unknown() || (reply.ok() && known == etags_.end())) return;
   for (const auto& [body, write] : writes) history(to).cancel(write);
   if (!reply.ok()) {
-    if (!to.bucket->transient) observe(history(from), reply, 0);
+    if (!to.bucket->transient && !reply.over_quota()) observe(history(from), reply, 0);
     return;
   }
   observe(history(from), reply, known->second);

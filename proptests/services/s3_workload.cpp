@@ -28,6 +28,7 @@ Subject s3_subject() {
            "aborted upload",
            "bucket created",
            "bucket deleted",
+           "data VDI deleted",
            "removed key refused",
            "Swift put",
            "Swift get",
@@ -37,6 +38,8 @@ Subject s3_subject() {
 
 void S3Workload::expect(const HttpReply& reply, const Needs& needs, std::initializer_list<int> refusals) {
   if (reply.ok() || std::ranges::count(refusals, reply.status) > 0) return;
+  if (reply.over_quota() && needs.space && reply.when.begin < world_.quota_taken_until)
+    return sim_.reach("refused for the pool's quota");
   if (reply.unknown() && world_.explains_error(reply.when.begin, needs, !reply.complete || reply.status == 503)) return;
   sim_.fail("no fault explains the reply to {}: {} {}", reply.request, reply.status,
             !reply.complete                    ? "(cut off)"
@@ -132,7 +135,12 @@ void S3Workload::list(Fiber& fiber, const Bucket& bucket) {
 
 void S3Workload::change_bucket(Fiber& fiber, const Bucket& bucket, bool create) {
   const std::size_t write = history(bucket).begin_write(sim_.now(), create);
-  const HttpReply reply = client_.send(fiber, {create ? "PUT" : "DELETE", "/" + bucket.name});
+  HttpCall call{create ? "PUT" : "DELETE", "/" + bucket.name};
+  if (create && sim_.one_in(2))
+    call.body = fmt::format(
+        "<CreateBucketConfiguration><LocationConstraint>:{}</LocationConstraint></CreateBucketConfiguration>",
+        sim_.one_in(3) ? "fast.0" : "fast");
+  const HttpReply reply = client_.send(fiber, std::move(call));
   create ? expect(reply, {.space = true}, {409}) : expect(reply, {}, {404, 409});
   if (reply.unknown()) return;
   if (!reply.ok()) {
@@ -193,6 +201,14 @@ void S3Workload::delete_all(Fiber& fiber) {
         must(fiber, {"DELETE", path + "/" + xml_first(entry, "Key"), "versionId=" + xml_first(entry, "VersionId")});
     must(fiber, {"DELETE", path});  // also ends its unfinished uploads
   }
+}
+
+bool S3Workload::fits(Fiber& fiber, std::uint32_t size) {
+  must(fiber, {"PUT", "/filled"});
+  const HttpReply reply =
+      client_.send(fiber, {"PUT", fmt::format("/filled/{}", sim_.random()), "", {}, std::string(size, 'x')});
+  if (!reply.over_quota()) expect(reply, {}, {});
+  return reply.ok();
 }
 
 }  // namespace sd::servicesim

@@ -1,6 +1,7 @@
 // S3 and Swift clients. Every body has a size of its own, which is also its content ID and its value in a History.
 //
-// Not checked: that a listing shows one moment for all keys; policies, lifecycle rules, object lock and quotas.
+// Not checked: that a listing shows one moment for all keys; policies, lifecycle rules, object lock, and the quotas of
+// buckets and users.
 #pragma once
 #include <list>
 
@@ -18,6 +19,7 @@ class S3Workload final : public Workload {
   void probe_stale(Fiber& fiber, Process& former) override;
   void verify(Fiber& fiber, std::optional<Interval> saved) override;
   void delete_all(Fiber& fiber) override;
+  bool fits(Fiber& fiber, std::uint32_t size) override;
 
  private:
   struct Bucket {

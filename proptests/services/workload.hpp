@@ -18,6 +18,8 @@ class Workload {
   // These run alone, after all faults. With `saved`, the state must be one from that interval.
   virtual void verify(Fiber& fiber, std::optional<Interval> saved) = 0;
   virtual void delete_all(Fiber& fiber) = 0;
+  // Afterwards: stores a new object or file, always in the same place. False if a quota refuses it.
+  virtual bool fits(Fiber& fiber, std::uint32_t size) = 0;
 };
 
 struct Subject {

@@ -106,6 +106,26 @@ std::optional<CatalogId> World::catalog_on(const std::string& vdi) const {
   return std::nullopt;
 }
 
+std::optional<std::uint64_t> World::limit_of(const StoredVdi& vdi) const {
+  if (sim.now() < quota_taken_until) return 0;
+  if (quota == 0) return std::nullopt;
+  std::uint64_t others = 0;
+  for (const auto& [name, other] : vdis) others += other.get() == &vdi ? 0 : other->charged;
+  return quota - std::min(quota, others);
+}
+
+void World::set_quota(Fiber& fiber, std::uint64_t bytes) {
+  quota = bytes;
+  sim.sleep(fiber, seconds(15));
+}
+
+void World::replace_holders(Fiber& fiber) {
+  disturb(seconds(3));
+  end_attachments();
+  for (const auto& [name, vdi] : vdis) vdi->charged = 0;
+  await_calm(fiber);
+}
+
 void World::disturb(Time duration) {
   disturbed_until_ = std::max(disturbed_until_, sim.now() + duration + notice_time);
 }

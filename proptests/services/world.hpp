@@ -18,6 +18,7 @@ struct StoredVdi {
   Volume volume;
   Attachment* lock = nullptr;
   std::vector<Latch> awaiting_lock{};
+  std::uint64_t charged = 0;
 };
 
 // What a request needs of the cluster, and so which faults may fail it.
@@ -50,6 +51,11 @@ class World {
   void end_attachments(const Process* of = nullptr);  // null: of all
   CatalogId catalogs() const;
   std::optional<CatalogId> catalog_on(const std::string& vdi) const;
+  // The most that the VDI may be charged. All VDIs share one quota.
+  std::optional<std::uint64_t> limit_of(const StoredVdi& vdi) const;
+  // Sets the quota, and waits until the holders have returned what they do not use.
+  void set_quota(Fiber& fiber, std::uint64_t bytes);
+  void replace_holders(Fiber& fiber);  // and forgets the charges, as a restore does
 
   // --- Which errors are allowed
   void disturb(Time duration = 0);  // any request may fail until shortly after that
@@ -68,6 +74,8 @@ class World {
   std::vector<std::shared_ptr<Attachment>> attachments;    // that have not ended
   std::vector<Process*> nodes;                             // the latest process of each
 
+  std::uint64_t quota = 0;     // 0: none
+  Time quota_taken_until = 0;  // by other VDIs of the pool
   Time full_until = 0, calls_fail_until = 0;
   bool reports_full = true;                     // false: one drive is full, which the total does not show
   std::map<std::uint32_t, Time> damaged_until;  // by content ID

@@ -1,5 +1,5 @@
-// The cluster's free space, computed as for `dog node info` and sheepfs. The nodes are asked in the background, so that
-// one that hangs delays no takeover.
+// The free space and the quotas of pools. The nodes are asked in the background, so that one that hangs delays no
+// takeover.
 #include <algorithm>
 
 #include "runtime/services/driver/node_cluster.hpp"
@@ -11,6 +11,11 @@ constexpr int survey_timeout_ms = 1000;
 constexpr Time survey_wait = milliseconds(200), survey_poll = milliseconds(2),
                survey_pause_per_node = milliseconds(100);
 constexpr std::uint64_t node_reserve = 64u << 20;  // the default of `reserve_bytes`: a node with less refuses writes
+
+std::optional<std::uint64_t> limit_in(const client::PoolEntry& pool, std::uint64_t charged) {
+  if (pool.quota == 0) return std::nullopt;
+  return pool.quota - std::min(pool.quota, pool.provisioned - std::min(pool.provisioned, charged));
+}
 }  // namespace
 
 void NodeCluster::survey_space(Fiber& fiber) {
@@ -18,7 +23,7 @@ void NodeCluster::survey_space(Fiber& fiber) {
     return node.report<client::ClusterReport>(client::ClusterStatus{}, reconnect);
   });
   if (!status) return;
-  std::map<std::uint64_t, SpaceSurvey::Node> found;
+  client::NodeSpaces found;
   for (const client::NodeEntry& node : status->nodes) {
     const auto address = runtime::split_address(node.address, {});
     if (!address || !node.up || node.vnodes == 0 || node.draining || env_.stopping()) continue;
@@ -32,7 +37,7 @@ void NodeCluster::survey_space(Fiber& fiber) {
     });
     if (report && report->space_total > 0) {
       const std::uint64_t free = report->full ? 0 : report->space_free - std::min(report->space_free, node_reserve);
-      found[node.id] = {{node.zone, node.vnodes, free}, report->space_total};
+      found[node.id] = {free, report->space_total};
     } else if (const auto known = survey_.nodes.find(node.id); known != survey_.nodes.end()) {
       found.insert(*known);
     }
@@ -51,19 +56,48 @@ Cluster::Result<std::vector<Cluster::Space>> NodeCluster::space(Fiber& fiber, co
   }
   for (const Time end = env_.now() + survey_wait; survey_.due == never && env_.now() < end;)
     if (!env_.sleep(fiber, survey_poll)) break;
-  std::vector<client::NodeRoom> now, empty;
-  for (const auto& [id, node] : survey_.nodes) {
-    now.push_back(node.room);
-    empty.push_back({node.room.zone, node.room.vnodes, node.total});
-  }
+  const auto report = pool_report(fiber);
+  if (!report) return std::unexpected(report.error());
   std::vector<Space> spaces;
   for (const std::string& name : vdis) {
     const auto vdi = find_vdi(fiber, name);
     if (!vdi) return std::unexpected(vdi.error());
-    const Redundancy redundancy = redundancy_of(vdi->copies, vdi->policy);
-    spaces.push_back({client::writable_space(empty, redundancy), client::writable_space(now, redundancy)});
+    const auto details = details_of(fiber, name);
+    if (!details) return std::unexpected(details.error());
+    const auto pool = std::ranges::find(report->pools, details->pool, &client::PoolEntry::name);
+    if (pool == report->pools.end()) return std::unexpected(Failure{.text = "the pools have changed"});
+    const auto found = client::pool_space(*pool, survey_.nodes, redundancy_of(vdi->copies, vdi->policy));
+    spaces.push_back({found.capacity, found.writable, limit_in(*pool, details->charged)});
   }
   return spaces;
+}
+
+Cluster::Result<client::PoolReport> NodeCluster::pool_report(Fiber& fiber) {
+  return ask<client::PoolReport>(fiber, [](runtime::ClusterClient& node) {
+    return node.report<client::PoolReport>(client::PoolList{}, reconnect);
+  });
+}
+
+Cluster::Result<std::vector<std::string>> NodeCluster::pools(Fiber& fiber) {
+  const auto report = pool_report(fiber);
+  if (!report) return std::unexpected(report.error());
+  std::vector<std::string> names;
+  for (const client::PoolEntry& pool : report->pools) names.push_back(pool.name);
+  return names;
+}
+
+Cluster::Result<Cluster::Allowance> NodeCluster::allowance(Fiber& fiber, const std::string& vdi) {
+  const auto details = details_of(fiber, vdi);
+  if (!details) return std::unexpected(details.error());
+  const auto report = pool_report(fiber);
+  if (!report) return std::unexpected(report.error());
+  const auto pool = std::ranges::find(report->pools, details->pool, &client::PoolEntry::name);
+  if (pool == report->pools.end()) return std::unexpected(Failure{.text = "the pools have changed"});
+  return Allowance{details->charged, limit_in(*pool, details->charged)};
+}
+
+Cluster::Result<void> NodeCluster::charge(Fiber& fiber, const std::string& vdi, std::uint64_t bytes, bool force) {
+  return command(fiber, client::VdiCharge{vdi, bytes, force});
 }
 
 }  // namespace sd::services

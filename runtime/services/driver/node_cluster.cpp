@@ -1,5 +1,7 @@
 #include "runtime/services/driver/node_cluster.hpp"
 
+#include "core/cluster/pools.hpp"
+
 namespace sd::services {
 
 using runtime::ClusterClient;
@@ -34,6 +36,7 @@ Cluster::Failure NodeCluster::failure_of(const runtime::ClusterError& error) {
     case client::SdError::no_tag: return {Status::not_found, error.message};
     case client::SdError::vdi_exist: return {Status::exists, error.message};
     case client::SdError::no_space: return {Status::no_space, error.message};
+    case client::SdError::halt: return {Status::not_enough_nodes, error.message};
     case client::SdError::eio: return {Status::io_error, error.message};
     default: return {Status::unavailable, error.message};
   }
@@ -53,6 +56,15 @@ Cluster::Result<client::VdiEntry> NodeCluster::find_vdi(Fiber& fiber, const std:
   const auto found = std::ranges::find(page->vdis, false, &client::VdiEntry::deleting);
   if (found == page->vdis.end()) return std::unexpected(Failure{Status::not_found, "no such VDI: " + name});
   return *found;
+}
+
+Cluster::Result<client::VdiDetailsEntry> NodeCluster::details_of(Fiber& fiber, const std::string& name) {
+  const auto page = ask<client::VdiDetailsPage>(fiber, [&](ClusterClient& node) {
+    return node.report<client::VdiDetailsPage>(client::VdiDetails{name}, reconnect);
+  });
+  if (!page) return std::unexpected(page.error());
+  if (page->entries.empty()) return std::unexpected(Failure{Status::not_found, "no such VDI: " + name});
+  return page->entries.front();
 }
 
 Cluster::Result<Level> NodeCluster::level(Fiber& fiber) {
@@ -83,10 +95,23 @@ Cluster::Result<std::vector<std::string>> NodeCluster::list_vdis(Fiber& fiber, c
 Cluster::Result<void> NodeCluster::create_vdi(Fiber& fiber, const std::string& name, std::uint64_t size,
                                               const std::string& like) {
   if (find_vdi(fiber, name)) return {};
-  const auto model = like.empty() ? client::VdiEntry() : find_vdi(fiber, like);
+  if (like.empty()) return create_vdi_in(fiber, name, size, {std::string(cluster::default_pool_name)});
+  const auto model = find_vdi(fiber, like);
   if (!model) return std::unexpected(model.error());
-  const auto made = command(fiber, client::VdiCreate{name, size, model->copies, model->policy});
+  const auto details = details_of(fiber, like);
+  if (!details) return std::unexpected(details.error());
+  return create_vdi_in(fiber, name, size, {details->pool, model->copies, model->policy});
+}
+
+Cluster::Result<void> NodeCluster::create_vdi_in(Fiber& fiber, const std::string& name, std::uint64_t size,
+                                                 const Storage& storage) {
+  if (find_vdi(fiber, name)) return {};
+  const auto made = command(fiber, client::VdiCreateInPool{name, storage.pool, size, storage.copies, storage.policy});
   return made || made.error().status == Status::exists ? Result<void>() : made;
+}
+
+Cluster::Result<void> NodeCluster::delete_vdi(Fiber& fiber, const std::string& name) {
+  return command(fiber, client::VdiDelete{name});
 }
 
 Cluster::Result<void> NodeCluster::snapshot_vdi(Fiber& fiber, const std::string& name, const std::string& tag) {

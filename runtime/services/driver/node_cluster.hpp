@@ -21,6 +21,12 @@ class NodeCluster final : public Cluster {
   Result<std::string> read(Fiber& fiber, const std::string& name, std::uint64_t offset, std::uint32_t size) override;
   Result<void> write(Fiber& fiber, const std::string& name, std::uint64_t offset, const std::string& bytes) override;
   Result<std::vector<Space>> space(Fiber& fiber, const std::vector<std::string>& vdis) override;
+  Result<void> create_vdi_in(Fiber& fiber, const std::string& name, std::uint64_t size,
+                             const Storage& storage) override;
+  Result<void> delete_vdi(Fiber& fiber, const std::string& name) override;
+  Result<std::vector<std::string>> pools(Fiber& fiber) override;
+  Result<Allowance> allowance(Fiber& fiber, const std::string& vdi) override;
+  Result<void> charge(Fiber& fiber, const std::string& vdi, std::uint64_t bytes, bool force) override;
 
  private:
   struct Line {  // a blocking client and its thread
@@ -42,6 +48,8 @@ class NodeCluster final : public Cluster {
   }
   Result<void> command(Fiber& fiber, const client::SdRequest& request, std::string_view data = {});
   Result<client::VdiEntry> find_vdi(Fiber& fiber, const std::string& name);
+  Result<client::VdiDetailsEntry> details_of(Fiber& fiber, const std::string& name);
+  Result<client::PoolReport> pool_report(Fiber& fiber);
 
   // For requests that may run twice: the node may have closed an idle connection.
   static constexpr runtime::RetryPolicy reconnect{.timeout_ms = 1000, .max_attempts = 2};

@@ -4,6 +4,7 @@
 #include <expected>
 #include <memory>
 #include <nlohmann/json_fwd.hpp>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -41,23 +42,40 @@ class Cluster {
   template <typename T>
   using Result = std::expected<T, Failure>;
   struct Space {
-    std::uint64_t total = 0, free = 0;  // bytes of user data
+    std::uint64_t total = 0, free = 0;     // bytes of user data
+    std::optional<std::uint64_t> limit{};  // as in Allowance
+  };
+  struct Allowance {  // of a data VDI
+    std::uint64_t charged = 0;
+    std::optional<std::uint64_t> limit{};  // its pool's quota, less what the other VDIs count
+  };
+  struct Storage {
+    std::string pool;
+    std::uint8_t copies = 0, policy = 0;  // 0 and 0: the pool's redundancy
   };
 
   virtual ~Cluster() = default;
   virtual Result<Level> level(Fiber& fiber) = 0;
   virtual Result<bool> has_vdi(Fiber& fiber, const std::string& name) = 0;
   virtual Result<std::vector<std::string>> list_vdis(Fiber& fiber, const std::string& prefix) = 0;
-  // Succeeds if the VDI exists. It gets the redundancy of the VDI `like`, or the cluster's if that is empty.
+  // Succeeds if the VDI exists. It gets the pool and redundancy of the VDI `like`, or the defaults if that is empty.
   virtual Result<void> create_vdi(Fiber& fiber, const std::string& name, std::uint64_t size,
                                   const std::string& like) = 0;
+  // Likewise. Fails with `not_enough_nodes` if the pool cannot provide the redundancy.
+  virtual Result<void> create_vdi_in(Fiber& fiber, const std::string& name, std::uint64_t size,
+                                     const Storage& storage) = 0;
+  virtual Result<void> delete_vdi(Fiber& fiber, const std::string& name) = 0;  // refused while it is attached
   // Replaces any snapshot with that tag, and returns when the new one is durable.
   virtual Result<void> snapshot_vdi(Fiber& fiber, const std::string& name, const std::string& tag) = 0;
   // These need no attachment. A read also works while another node has the lock.
   virtual Result<std::string> read(Fiber& fiber, const std::string& name, std::uint64_t offset, std::uint32_t size) = 0;
   virtual Result<void> write(Fiber& fiber, const std::string& name, std::uint64_t offset, const std::string& bytes) = 0;
-  // What the cluster can store with the redundancy of each of these VDIs.
+  // What the pool of each of these VDIs can store with its redundancy.
   virtual Result<std::vector<Space>> space(Fiber& fiber, const std::vector<std::string>& vdis) = 0;
+  virtual Result<std::vector<std::string>> pools(Fiber& fiber) = 0;  // the default pool is the first
+  virtual Result<Allowance> allowance(Fiber& fiber, const std::string& vdi) = 0;
+  // Sets Allowance::charged. Without `force`, raising it above the limit fails with `no_space`.
+  virtual Result<void> charge(Fiber& fiber, const std::string& vdi, std::uint64_t bytes, bool force) = 0;
 };
 
 enum class Access : std::uint8_t { exclusive, read_only };

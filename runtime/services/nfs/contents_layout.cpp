@@ -40,11 +40,18 @@ Error Service::read_contents(Fiber& fiber, File& file, std::uint64_t offset, std
 Error Service::write_contents(Fiber& fiber, const FilePtr& file, std::uint64_t offset, const Slice& data) {
   const std::uint64_t end = offset + data.size();
   Volume& on = *file->volume;
-  file->await_unlocked(fiber);
-  if (file->gone) return Error::ok;
+  std::uint64_t growth = 0;
+  while (true) {
+    file->await_unlocked(fiber);
+    if (file->gone) return Error::ok;
+    growth = file->growth(offset, end);
+    const std::uint64_t total = on.filesystem.used.bytes + on.reserved + growth, quota = on.filesystem.label.quota;
+    if (growth > 0 && quota != 0 && total > quota) return Error::dquot;
+    if (growth == 0 || on.charge->admits(total)) break;
+    if (const Status status = on.charge->raise(fiber, total); status != Status::ok)
+      return status == Status::forbidden ? Error::dquot : Error::jukebox;
+  }
   const bool stays_small = file->small && end <= small_file;
-  const std::uint64_t growth = file->growth(offset, end), quota = on.filesystem.label.quota;
-  if (growth > 0 && quota != 0 && on.filesystem.used.bytes + on.reserved + growth > quota) return Error::dquot;
   if (growth > on.free.value_or(growth) || (stays_small && catalog_full_ && small_bytes_ > max_small_bytes))
     return Error::nospc;
   if (on.free) *on.free -= growth;  // until the next measurement

@@ -233,6 +233,7 @@ Usage DatabaseStore::usage(std::uint32_t filesystem) {
   const std::uint64_t quota = decode_label(row.blob(0)).value_or(Label{}).quota, used = number_in(row, 1);
   std::uint64_t free = context_.free.value_or(quota);
   if (quota != 0) free = std::min(free, quota - std::min(quota, used));
+  if (const auto limit = context_.pool_limit) free = std::min(free, *limit - std::min(*limit, used));
   const Error full = quota != 0 && used >= quota ? Error::dquot : context_.free == 0u ? Error::nospc : Error::ok;
   return {used + free, free, number_in(row, 2), full};
 }

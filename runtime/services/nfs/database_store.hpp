@@ -78,11 +78,12 @@ struct Walk {  // how far work on all rows of a file system has come
 
 class DatabaseStore final : public Store {
  public:
-  struct Context {                             // what the service knows and the rows do not
-    std::optional<std::uint64_t> free{};       // bytes that the cluster can take for the file system of the call
-    std::optional<std::uint64_t> locked{};     // if set, only this inode may be resized
-    std::map<std::uint64_t, Inode> unsaved{};  // files whose size and times could not be saved
-    bool removes = false;                      // the call is a REMOVE or RMDIR, which must work on a full cluster
+  struct Context {                              // what the service knows and the rows do not
+    std::optional<std::uint64_t> free{};        // bytes that the cluster can take for the file system of the call
+    std::optional<std::uint64_t> locked{};      // if set, only this inode may be resized
+    std::map<std::uint64_t, Inode> unsaved{};   // files whose size and times could not be saved
+    bool removes = false;                       // the call is a REMOVE or RMDIR, which must work on a full cluster
+    std::optional<std::uint64_t> pool_limit{};  // the most that the quota of its pool lets the file system use
   };
 
   explicit DatabaseStore(catalog::Database& db) : db_(db) {}

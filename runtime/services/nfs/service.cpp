@@ -121,6 +121,7 @@ std::expected<Service::Performed, Error> Service::perform(Fiber& fiber, const Re
   const auto procedure = call.program == nfs_program ? static_cast<Procedure>(call.procedure) : Procedure::null;
   const When when = is_change(procedure) ? When::durable : When::stored;
   DatabaseStore::Context context{request.volume ? request.volume->free : std::nullopt, locked ? locked->inode.id : 0};
+  if (request.volume) context.pool_limit = request.volume->pool_limit;
   context.removes = procedure == Procedure::remove || procedure == Procedure::rmdir;
   bool names_only = false;
   const auto work = [&, exports = exports_, now = time_of_day()](DatabaseStore& store) -> Performed {

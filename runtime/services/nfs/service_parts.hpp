@@ -2,6 +2,7 @@
 #pragma once
 #include <utility>
 
+#include "runtime/services/host/charge.hpp"
 #include "runtime/services/host/data_vdi.hpp"
 #include "runtime/services/nfs/service.hpp"
 
@@ -10,7 +11,9 @@ namespace sd::nfs {
 struct Service::Volume {
   Filesystem filesystem;                    // `used.bytes` includes writes that the catalog has not got yet
   std::uint64_t reserved = 0;               // bytes that writes in flight will add
-  std::optional<std::uint64_t> free;        // bytes that the cluster can still take, once known
+  std::optional<std::uint64_t> free;        // bytes that the pool can still take, once known
+  std::optional<std::uint64_t> pool_limit;  // the most that the pool's quota lets it use
+  std::shared_ptr<services::Charge> charge;
   std::shared_ptr<services::DataVdi> data;  // null while it is not attached
   Time measured_at = 0;                     // of `free`
   Time rescan_at = never;                   // set while damage hides which slots are in use

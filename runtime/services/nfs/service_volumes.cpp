@@ -66,6 +66,7 @@ Labels Service::refresh(Fiber& fiber) {
     if (!on || !blocks || lost() || blocks->label.id != on->filesystem.label.id) continue;
     reattach_if_repaired(fiber, on);
     const Filesystem& now = on->filesystem;
+    if (!is_snapshot(name)) on->charge->on_measured(now.used.bytes + on->reserved);
     if (blocks->used != now.used || blocks->anchor != now.anchor)
       (void)env_.cluster().write(fiber, disk_of(name), used_offset, encode(now.used, now.anchor));
   }
@@ -87,6 +88,7 @@ bool Service::load_volumes(Fiber& fiber) {
     const auto known = before.extract(row.anchor.number);
     const VolumePtr on = volumes_[row.anchor.number] = known ? known.mapped() : std::make_shared<Volume>();
     on->filesystem = row;
+    if (!known) on->charge = std::make_shared<services::Charge>(host_, data_disk_of(row.name));
     if (on->data) on->filesystem.used.pending = on->data->pending_slots();
     exports.all.push_back(
         {row.anchor.number, row.name, row.anchor.root, row.label.read_only, row.label.squash_root, row.label.clients});
@@ -111,7 +113,8 @@ void Service::measure_space(Fiber& fiber) {
   const Time began = env_.now();
   const auto spaces = env_.cluster().space(fiber, vdis);
   for (std::size_t i = 0; spaces && i < measured.size(); ++i) {
-    const auto [total, free] = (*spaces)[i];
+    const auto [total, free, limit] = (*spaces)[i];
+    measured[i]->pool_limit = limit;
     measured[i]->measured_at = began;
     measured[i]->free = total == 0 ? std::nullopt : std::optional(free - std::min({free, headroom, total / 8}));
   }

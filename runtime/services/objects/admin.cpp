@@ -1,10 +1,12 @@
 #include "runtime/services/objects/admin.hpp"
 
+#include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
 
 #include "core/services/http/disks.hpp"
 #include "core/services/s3/documents.hpp"
+#include "runtime/services/objects/bucket_pool.hpp"
 #include "runtime/services/objects/check.hpp"
 #include "runtime/services/objects/procedures.hpp"
 
@@ -49,6 +51,7 @@ json as_json(const Bucket& bucket) {
           {"max_objects", bucket.max_objects},
           {"max_bytes", bucket.max_bytes},
           {"disk", data_vdi_of(bucket)},
+          {"pool", pool_of(bucket)},
           {"catalog", bucket.catalog},
           {"versioning", bucket.versioning == Versioning::on          ? "on"
                          : bucket.versioning == Versioning::suspended ? "suspended"
@@ -157,9 +160,16 @@ json create_bucket(Fiber& fiber, ObjectStore& store, const json& request) {
   bucket.acl = *s3::canned_acl("private", owner->account, owner->account);
   // dog has made the disk for a bucket's own redundancy.
   if (!disk.empty()) bucket.settings["disk"] = disk;
-  const auto [outcome, made] = disk.empty() || disk.starts_with(std::string(data_disk) + ".")
-                                   ? call::create(store, fiber, first_catalog, bucket, 0)
-                                   : Created(Creation::no_data_vdi, {});
+  if (const std::string pool = text_of(request, "pool"); !pool.empty()) {
+    if (std::ranges::count(pool_names(fiber, store.host()), pool) == 0)
+      return services::failure(404, "no such pool; see `dog pool list`");
+    choose_pool(bucket, {pool, static_cast<std::uint8_t>(number_of(request, "copies", 0)),
+                         static_cast<std::uint8_t>(number_of(request, "policy", 0))});
+  }
+  const auto [outcome, made] =
+      disk.empty() || (disk.starts_with(std::string(data_disk) + ".") && !disk.starts_with(pool_disk_prefix))
+          ? call::create(store, fiber, first_catalog, bucket, 0)
+          : Created(Creation::no_data_vdi, {});
   if (outcome == Creation::exists) return services::failure(409, "bucket " + name + " already exists");
   if (outcome != Creation::created)
     return services::failure(

@@ -4,6 +4,7 @@
 #include "core/base/crc32c.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/services/http/disks.hpp"
+#include "runtime/services/objects/bucket_pool.hpp"
 #include "runtime/services/objects/object_store.hpp"
 #include "runtime/services/objects/store_contents.hpp"
 
@@ -17,13 +18,6 @@ namespace {
 constexpr std::uint64_t unknown_length_slots = 16;  // taken at a time for a body of unknown length
 constexpr Run all_slots{0, services::data_vdi_size / slot_size};
 static_assert(slot_size % transfer_size == 0 && transfer_size % checksum_block == 0);
-
-std::string setting_of(const Bucket& bucket) { return bucket.setting("disk") ? *bucket.setting("disk") : ""; }
-
-std::string data_vdi_name(services::CatalogId catalog, const std::string& setting) {
-  const std::string_view in_first = setting.empty() ? data_disk : setting.c_str();
-  return services::vdi_name(services::s3_prefix, catalog, in_first.substr(services::s3_prefix.size()));
-}
 
 std::size_t fill(const Bodies::Source& source, std::span<std::byte> to) {
   std::size_t filled = 0;
@@ -50,7 +44,12 @@ struct Writes {
 
 }  // namespace
 
-std::string data_vdi_of(const Bucket& bucket) { return data_vdi_name(bucket.catalog, setting_of(bucket)); }
+std::string data_vdi_name(services::CatalogId catalog, const std::string& setting) {
+  const std::string_view in_first = setting.empty() ? data_disk : setting.c_str();
+  return services::vdi_name(services::s3_prefix, catalog, in_first.substr(services::s3_prefix.size()));
+}
+
+std::string data_vdi_of(const Bucket& bucket) { return data_vdi_name(bucket.catalog, bucket.disk()); }
 
 // --- Data VDIs
 
@@ -63,15 +62,22 @@ std::expected<void, std::string> Bodies::start(Fiber& fiber) {
     if (!vdi) return std::unexpected(vdi.error());
     add(fiber, number, setting, std::move(*vdi));
   }
+  update_charges(fiber);
   return {};
 }
 
-std::expected<std::unique_ptr<services::Vdi>, std::string> Bodies::attach(Fiber& fiber, const std::string& setting) {
+services::Cluster::Result<void> Bodies::create(Fiber& fiber, const std::string& setting) {
+  services::Cluster& cluster = store_.env().cluster();
   const std::string name = data_vdi_name(store_.id(), setting);
-  const std::string like = name == data_disk ? "" : data_vdi_name(services::first_catalog, setting);
-  if (const auto made = store_.env().cluster().create_vdi(fiber, name, services::data_vdi_size, like); !made)
-    return std::unexpected(made.error().text);
-  auto vdi = store_.env().attach(fiber, name, services::Access::exclusive);
+  if (const auto storage = storage_of(setting))
+    return cluster.create_vdi_in(fiber, name, services::data_vdi_size, *storage);
+  return cluster.create_vdi(fiber, name, services::data_vdi_size,
+                            name == data_disk ? "" : data_vdi_name(services::first_catalog, setting));
+}
+
+std::expected<std::unique_ptr<services::Vdi>, std::string> Bodies::attach(Fiber& fiber, const std::string& setting) {
+  if (const auto made = create(fiber, setting); !made) return std::unexpected(made.error().text);
+  auto vdi = store_.env().attach(fiber, data_vdi_name(store_.id(), setting), services::Access::exclusive);
   if (!vdi) return std::unexpected(vdi.error().text);
   return std::move(*vdi);
 }
@@ -88,8 +94,10 @@ void Bodies::add(Fiber& fiber, std::uint64_t number, const std::string& setting,
   }
   if (!has_mark) rescan_at_ = 0;
   if (stopped_) throw Unavailable(Status::unavailable);
-  disks_.emplace(
-      number, Disk{setting, services::DataVdi::make(store_.env(), std::move(vdi), {all_slots, mark, used}), has_mark});
+  auto usage = std::make_shared<DiskUsage>();
+  usage->charge = std::make_shared<services::Charge>(store_.host(), data_vdi_name(store_.id(), setting));
+  disks_.emplace(number, Disk{setting, services::DataVdi::make(store_.env(), std::move(vdi), {all_slots, mark, used}),
+                              has_mark, std::move(usage)});
 }
 
 bool Bodies::use_disk(Fiber& fiber, const std::string& setting) {
@@ -137,7 +145,8 @@ services::DataVdi* Bodies::vdi_of(std::uint64_t slot) const {
 
 std::uint64_t Bodies::disk_for(const Bucket& bucket) const {
   for (const auto& [number, disk] : disks_)
-    if (disk.setting == setting_of(bucket) && disk.allocates) return number;
+    if (disk.setting == bucket.disk() && disk.allocates) return number;
+  if (rescan_at_ == never && storage_of(bucket.disk())) throw s3::Error{"NoSuchBucket", {}};
   throw Unavailable(Status::damaged);
 }
 
@@ -164,10 +173,12 @@ Incoming Bodies::receive(Fiber& fiber, const Bucket& bucket, const Source& sourc
                          std::optional<std::uint64_t> length) {
   Incoming incoming;
   Body& body = incoming.body;
+  Claim& claimed = *incoming.claims.emplace_back(claim(fiber, bucket, length.value_or(0)));
   Slice slice =
       store_.env().pool().allocate(std::min<std::uint64_t>(length.value_or(transfer_size), transfer_size - 1) + 1);
   std::size_t size = fill(source, {slice.mutable_data(), slice.size()});
   if (size <= max_inline) {
+    extend(fiber, claimed, size);
     body.text.assign(reinterpret_cast<const char*>(slice.data()), size);
     body.size = size;
     return incoming;
@@ -177,6 +188,7 @@ Incoming Bodies::receive(Fiber& fiber, const Bucket& bucket, const Source& sourc
   const auto writes = std::make_shared<Writes>();
   const bool with_checksums = store_.host().level() >= services::services_level;
   while (size > 0) {
+    extend(fiber, claimed, body.size + size);
     if (body.pieces.empty() || body.pieces.back().size == reserved->runs.back().count * slot_size) {
       const std::uint64_t count = length > body.size ? store::slots_for(*length - body.size) : unknown_length_slots;
       reserved->runs.push_back(take(fiber, disk, count));

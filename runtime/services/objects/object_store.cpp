@@ -24,6 +24,8 @@ std::shared_ptr<const Bucket> loaded(std::optional<Bucket> bucket, CatalogId cat
 
 s3::Error Unavailable::error() const {
   if (is_damage()) return {"InternalError", "Stored data are damaged; an administrator can run `dog catalog check`"};
+  if (status == Status::forbidden) return {"QuotaExceeded", "The quota of the bucket's pool is exceeded"};
+  if (status == Status::not_enough_nodes) return {"InvalidRequest", text};
   const std::string_view code = status == Status::no_space ? "InsufficientStorage" : "ServiceUnavailable";
   return {code, text.empty() ? std::string(s3::message_of(code)) : text};
 }
@@ -43,6 +45,8 @@ std::expected<void, std::string> ObjectStore::start(Fiber& fiber) {
 void ObjectStore::maintain(Fiber& fiber) {
   try {
     bodies_.restart_if_repaired(fiber);
+    bodies_.update_charges(fiber);
+    bodies_.delete_unused_disks(fiber);
     expiry_.step(fiber);
   } catch (const Unavailable& failure) {  // the next round tries again
     if (failure.is_damage())
@@ -103,6 +107,13 @@ Bucket ObjectStore::with_quota(Fiber& fiber, Bucket bucket) {
 Object ObjectStore::put(Fiber& fiber, const Bucket& bucket, Object object, const Incoming* incoming,
                         const store::WriteConditions& conditions) {
   const Bucket limited = with_quota(fiber, bucket);
+  // Quotas count a shared body again, and a manifest with the size of its segments.
+  std::uint64_t unclaimed =
+      object.size - (incoming && !incoming->claims.empty() ? std::min(object.size, incoming->body.size) : 0);
+  if (!incoming && bucket.versioning == Versioning::off)
+    if (const auto old = call::find_object(*this, fiber, id_, bucket.id, object.key, std::nullopt))
+      unclaimed -= std::min(unclaimed, old->size);
+  const auto claim = unclaimed > 0 ? bodies_.claim(fiber, bucket, unclaimed) : nullptr;
   store::FreedList freed;
   auto stored = run(fiber, [&](catalog::Database& db) {
     return store::put_object(db, limited, std::move(object), incoming ? &incoming->body : nullptr, conditions, now(),
@@ -110,6 +121,7 @@ Object ObjectStore::put(Fiber& fiber, const Bucket& bucket, Object object, const
   });
   if (!stored) throw stored.error();
   if (incoming) incoming->keep();
+  if (claim) claim->keep();
   free(freed);
   return std::move(*stored);
 }
@@ -186,6 +198,7 @@ std::unique_ptr<Incoming> ObjectStore::copy_body(Fiber& fiber, const Bucket& fro
       all->body.size += part.size;
       all->body.parts.push_back({std::move(part), std::move(one.body)});
       std::ranges::move(one.reservations, std::back_inserter(all->reservations));
+      std::ranges::move(one.claims, std::back_inserter(all->claims));
     }
     if (all->body.parts.size() != source.parts) throw Unavailable(Status::busy);
   }

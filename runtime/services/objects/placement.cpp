@@ -1,5 +1,6 @@
 #include "runtime/services/objects/placement.hpp"
 
+#include "runtime/services/objects/bucket_pool.hpp"
 #include "runtime/services/objects/procedures.hpp"
 
 namespace sd::http {
@@ -112,13 +113,17 @@ std::optional<Bucket> placement::fence(Database& db, const std::string& name, st
 }
 
 Created placement::add_row(ObjectStore& store, Fiber& fiber, const Bucket& bucket, std::int64_t ticket) {
-  if (const std::string* disk = bucket.setting("disk"); disk && !store.bodies().use_disk(fiber, *disk))
+  const auto lock = store.bodies().lock_disks(fiber);
+  Bucket made = bucket;
+  if (storage_of(bucket.disk()))
+    made.settings["disk"] = store.bodies().use_pool_disk(fiber, bucket.disk());
+  else if (!store.bodies().use_disk(fiber, bucket.disk()))
     return {Creation::no_data_vdi, {}};
   const bool added = store.run(fiber, [&](Database& db) {
-    return ticket >= highest_ticket(db) && !fence(db, bucket.name, ticket) && store::create_bucket(db, bucket) != 0;
+    return ticket >= highest_ticket(db) && !fence(db, bucket.name, ticket) && store::create_bucket(db, made) != 0;
   });
   if (!added) throw Unavailable(Status::busy);
-  return {Creation::created, bucket};
+  return {Creation::created, std::move(made)};
 }
 
 int placement::remove_row(ObjectStore& store, Fiber& fiber, std::int64_t bucket) {
@@ -126,6 +131,7 @@ int placement::remove_row(ObjectStore& store, Fiber& fiber, std::int64_t bucket)
   const auto error = store.run(fiber, [&](Database& db) { return store::remove_bucket(db, bucket, freed); });
   store.free(freed);
   store.forget();
+  if (!error) store.bodies().on_bucket_removed(fiber);
   return error ? s3::status_of(error->code) : 204;
 }
 

@@ -53,6 +53,8 @@ struct Bucket {
     const auto at = settings.find(which);
     return at == settings.end() ? nullptr : &at->second;
   }
+  // Names the data VDI; empty for the default one.
+  std::string disk() const { return setting("disk") ? *setting("disk") : std::string(); }
 };
 
 void parse_settings(Bucket& bucket);

@@ -115,6 +115,33 @@ std::optional<std::uint64_t> add_disk(Database& db, const std::string& name) {
   return std::nullopt;
 }
 
+bool is_disk_used(Database& db, const std::string& name) {
+  // After a salvage, bodies may have lost their bucket's setting.
+  return db.query("SELECT 1 FROM settings JOIN buckets ON id = bucket WHERE settings.name = 'disk' AND value = ?", name)
+             .next() ||
+         db.query("SELECT 1 FROM disks CROSS JOIN pieces WHERE name = ? AND slot / ? = disks.number", name,
+                  slots_of_disk)
+             .next();
+}
+
+void remove_disk(Database& db, const std::string& name) {
+  for (const auto& [number, known] : data_disks(db))
+    if (known == name) db.run("DELETE FROM state WHERE name = ?", mark_name(number));
+  db.run("DELETE FROM disks WHERE name = ?", name);
+  db.run("INSERT INTO state VALUES ('removed_disks', 1) ON CONFLICT (name) DO UPDATE SET value = value + 1");
+}
+
+std::map<std::string, std::uint64_t> bytes_by_disk(Database& db) {
+  std::map<std::string, std::uint64_t> bytes;
+  for (auto row =
+           db.query("WITH sizes (id, size) AS (SELECT id, bytes FROM buckets UNION ALL"
+                    " SELECT bucket, (SELECT sum(size) FROM parts WHERE upload = uploads.id) FROM uploads)"
+                    " SELECT coalesce(value, ''), size FROM sizes LEFT JOIN settings ON bucket = id AND name = 'disk'");
+       row.next();)
+    bytes[std::string(row.text(0))] += static_cast<std::uint64_t>(row.integer(1));
+  return bytes;
+}
+
 std::vector<services::Run> used_slots(Database& db, std::uint64_t disk) {
   std::vector<services::Run> used;
   for (auto row = db.query("SELECT slot, size FROM pieces WHERE slot / ? = ?", slots_of_disk, disk); row.next();)

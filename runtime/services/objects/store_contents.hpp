@@ -14,6 +14,10 @@ inline services::Run slots_of(const Piece& piece) { return {piece.slot % slots_o
 std::map<std::uint64_t, std::string> data_disks(Database& db);
 // Its number. Nothing if there are too many.
 std::optional<std::uint64_t> add_disk(Database& db, const std::string& name);
+bool is_disk_used(Database& db, const std::string& name);  // by a bucket or a body
+void remove_disk(Database& db, const std::string& name);   // always writes
+// The bytes of objects and unfinished uploads, by Bucket::disk().
+std::map<std::string, std::uint64_t> bytes_by_disk(Database& db);
 
 // The durable state of a VDI's services::Extents.
 std::vector<services::Run> used_slots(Database& db, std::uint64_t disk);

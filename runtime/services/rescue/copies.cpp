@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "runtime/backup/vdi_settings.hpp"
 #include "runtime/services/rescue/vdi_device.hpp"
 
 namespace sd::rescue {
@@ -14,10 +15,14 @@ void require_written(const VdiDevice& device, const std::string& vdi, Status sta
 }
 }  // namespace
 
+void create_like(backup::VdiClient& cluster, const client::VdiEntry& model, const std::string& name) {
+  backup::create_in_pool(cluster, name, model.size, backup::settings_of(cluster, model.name).pool,
+                         {model.copies, model.policy});
+}
+
 bool copy_catalog_vdi(backup::VdiClient& cluster, const std::string& source, const std::string& target,
                       catalog::CopyOf state) {
-  const client::VdiEntry entry = backup::find_vdi(cluster, source);
-  cluster.call(client::VdiCreate{target, entry.size, entry.copies, entry.policy});
+  create_like(cluster, backup::find_vdi(cluster, source), target);
   VdiDevice from(cluster, source), to(cluster, target);
   const Status status = catalog::copy_catalog(from, to, state);
   from.rethrow();

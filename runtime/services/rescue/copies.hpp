@@ -5,6 +5,9 @@
 
 namespace sd::rescue {
 
+// Creates an empty VDI with the size, pool and redundancy of `model`.
+void create_like(backup::VdiClient& cluster, const client::VdiEntry& model, const std::string& name);
+
 // Creates `target`. False, and no target, if the source is damaged.
 bool copy_catalog_vdi(backup::VdiClient& cluster, const std::string& source, const std::string& target,
                       catalog::CopyOf state);

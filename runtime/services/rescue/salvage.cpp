@@ -20,7 +20,7 @@ void rebuild(const Service& service, CatalogId id, SalvageResult& result) {
   const std::string vdi = service.catalog_vdi(id), target = rebuilt_vdi(service, id);
   const client::VdiEntry source = backup::find_vdi(service.cluster, saved_vdi(service, result.save, vdi));
   delete_if_present(service.cluster, target);
-  service.cluster.call(client::VdiCreate{target, source.size, source.copies, source.policy});
+  create_like(service.cluster, source, target);
   VdiDevice from(service.cluster, source.name), to(service.cluster, target);
   const auto salvaged = catalog::salvage(from, to);
   from.rethrow();

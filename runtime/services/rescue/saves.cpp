@@ -288,10 +288,16 @@ void restore_from(const Service& service, const std::string& name, const backup:
   if (!archive.has(archived)) throw no_save(service, name);
   const backup::Save saved = backup::read_save(archive, archived);
   backup::LoadWish wish;
-  wish.prefix = ".import";  // the cluster may have a save of this name
+  wish.prefix = ".import";                  // the cluster may have a save of this name
+  wish.temporary_prefix = ".import.load-";  // such names do not count against quotas
   wish.disks = {marker};
-  for (const backup::SavedDisk& disk : saved.disks)
-    if (disk.name.starts_with(marker + "+")) wish.disks.push_back(disk.name);
+  for (const backup::SavedDisk& disk : saved.disks) {
+    if (!disk.name.starts_with(marker + "+")) continue;
+    wish.disks.push_back(disk.name);
+    // The rows of buckets name their pools.
+    if (client::is_s3_data_vdi(disk.name.substr(marker.size() + 1)))
+      backup::require_pool(service.cluster, disk.settings.pool);
+  }
   confirm();
   const auto discard_import = [&] { discard(service, wish.prefix + marker); };
   discard_import();

@@ -1,5 +1,11 @@
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
 #include "core/services/s3/cors.hpp"
 #include "core/services/s3/xml.hpp"
+#include "runtime/services/objects/bucket_pool.hpp"
 #include "runtime/services/objects/procedures.hpp"
 #include "runtime/services/s3/s3.hpp"
 
@@ -7,6 +13,26 @@ namespace sd::http {
 
 using s3::Error;
 using s3::Permission;
+
+namespace {
+
+// Removes the pool from a constraint REGION:POOL, and returns it. A cluster with only one pool accepts any constraint.
+std::string take_pool(Fiber& fiber, services::Host& host, std::string& location) {
+  const std::size_t colon = location.find(':');
+  std::string pool = colon == location.npos ? "" : location.substr(colon + 1);
+  if (pool.empty()) return {};
+  const std::vector<std::string> pools = pool_names(fiber, host);
+  if (pools.size() == 1) return {};
+  if (std::ranges::count(pools, pool) > 0) {
+    location.resize(colon);
+    return pool;
+  }
+  if (pool == "default-placement") return {};  // Ceph's name for the default
+  throw Error{"InvalidLocationConstraint",
+              fmt::format("There is no such pool; the pools are {}", fmt::join(pools, ", "))};
+}
+
+}  // namespace
 
 void S3::list_buckets() {
   const std::string after(query_.get("continuation-token"));
@@ -30,13 +56,15 @@ void S3::list_buckets() {
 void S3::create_bucket() {
   if (user_.account.empty() || !user_.owner) throw Error{"AccessDenied", {}};
   if (!s3::is_bucket_name(bucket_name_)) throw Error{"InvalidBucketName", {}};
-  const auto location = s3::parse_create_bucket(document_);
+  auto location = s3::parse_create_bucket(document_);
   if (!location) throw location.error();
   Bucket bucket;
   bucket.name = bucket_name_;
   bucket.owner = user_.account;
   bucket.created = store_->now();
   bucket.acl = acl_of_request(bucket, user_.account, false);
+  const std::string pool = take_pool(exchange_, store_->host(), *location);
+  choose_pool(bucket, {pool});
   if (!location->empty()) bucket.settings["location"] = *location;
   if (const auto rule = request_.headers.find("x-amz-object-ownership")) {
     if (!s3::is_ownership(*rule)) throw Error{"InvalidArgument", "The object ownership setting is not valid"};
@@ -60,6 +88,8 @@ void S3::create_bucket() {
     throw Error{"BucketAlreadyExists", {}};
   if (outcome == Creation::exists && locked == "true" && !made.setting("object-lock"))
     throw Error{"BucketAlreadyOwnedByYou", "You already own a bucket with this name, and it has no object lock"};
+  if (!pool.empty() && pool != pool_of(made))
+    throw Error{"BucketAlreadyOwnedByYou", "You already own a bucket with this name, in the pool " + pool_of(made)};
   answer(200, {{"location", "/" + bucket_name_}});
 }
 

@@ -6,6 +6,7 @@
 
 #include "core/services/http/digest.hpp"
 #include "core/services/swift/access.hpp"
+#include "runtime/services/objects/bucket_pool.hpp"
 #include "runtime/services/objects/procedures.hpp"
 
 namespace sd::http {
@@ -63,7 +64,8 @@ void Swift::serve() {
     refusal =
         Refusal{s3::status_of(e.code), e.message.empty() ? std::string(s3::message_of(e.code)) : xml_escape(e.message)};
   } catch (const Unavailable& e) {
-    refusal = Refusal{s3::status_of(e.error().code), xml_escape(e.error().message)};
+    refusal =
+        Refusal{e.status == Status::forbidden ? 413 : s3::status_of(e.error().code), xml_escape(e.error().message)};
   }
   if (!refusal) return;
   if (exchange_.status() != 0) throw Disconnected();
@@ -87,39 +89,43 @@ void Swift::answer(int status, Headers headers, std::string_view body) {
 
 void Swift::info() {
   using nlohmann::json;
-  const json limits = {
-      {"swift",
-       {{"version", "2.0"},
-        {"max_file_size", 5ull << 30},
-        {"max_object_name_length", s3::max_key},
-        {"max_container_name_length", 256},
-        {"max_account_name_length", 256},
-        {"max_meta_count", 90},
-        {"max_meta_name_length", 128},
-        {"max_meta_value_length", 256},
-        {"max_meta_overall_size", 4096},
-        {"max_header_size", 8192},
-        {"extra_header_count", 0},
-        {"account_listing_limit", 10000},
-        {"container_listing_limit", 10000},
-        {"allow_account_management", false},
-        {"account_autocreate", true},
-        {"strict_cors_mode", true},
-        {"policies", json::array({{{"name", "default"}, {"default", true}, {"aliases", "default"}}})}}},
-      {"slo",
-       {{"max_manifest_segments", swift::max_segments},
-        {"max_manifest_size", swift::max_manifest},
-        {"min_segment_size", 1}}},
-      {"dlo", {{"max_segments", 10000}}},
-      {"bulk_delete", {{"max_deletes_per_request", 10000}, {"max_failed_deletes", 1000}}},
-      {"tempurl",
-       {{"methods", {"GET", "HEAD", "PUT", "POST", "DELETE"}},
-        {"allowed_digests", {"sha1", "sha256", "sha512"}},
-        {"incoming_remove_headers", {"x-timestamp"}},
-        {"incoming_allow_headers", json::array()},
-        {"outgoing_remove_headers", {"x-object-meta-*"}},
-        {"outgoing_allow_headers", {"x-object-meta-public-*"}}}},
-      {"tempauth", {{"account_acls", false}}}};
+  json policies = json::array();
+  for (const std::string& pool : pool_names(exchange_, store_->host())) {
+    policies.push_back({{"name", pool}, {"aliases", pool}});
+    if (pool == default_pool_name) policies.back()["default"] = true;
+  }
+  const json limits = {{"swift",
+                        {{"version", "2.0"},
+                         {"max_file_size", 5ull << 30},
+                         {"max_object_name_length", s3::max_key},
+                         {"max_container_name_length", 256},
+                         {"max_account_name_length", 256},
+                         {"max_meta_count", 90},
+                         {"max_meta_name_length", 128},
+                         {"max_meta_value_length", 256},
+                         {"max_meta_overall_size", 4096},
+                         {"max_header_size", 8192},
+                         {"extra_header_count", 0},
+                         {"account_listing_limit", 10000},
+                         {"container_listing_limit", 10000},
+                         {"allow_account_management", false},
+                         {"account_autocreate", true},
+                         {"strict_cors_mode", true},
+                         {"policies", policies}}},
+                       {"slo",
+                        {{"max_manifest_segments", swift::max_segments},
+                         {"max_manifest_size", swift::max_manifest},
+                         {"min_segment_size", 1}}},
+                       {"dlo", {{"max_segments", 10000}}},
+                       {"bulk_delete", {{"max_deletes_per_request", 10000}, {"max_failed_deletes", 1000}}},
+                       {"tempurl",
+                        {{"methods", {"GET", "HEAD", "PUT", "POST", "DELETE"}},
+                         {"allowed_digests", {"sha1", "sha256", "sha512"}},
+                         {"incoming_remove_headers", {"x-timestamp"}},
+                         {"incoming_allow_headers", json::array()},
+                         {"outgoing_remove_headers", {"x-object-meta-*"}},
+                         {"outgoing_allow_headers", {"x-object-meta-public-*"}}}},
+                       {"tempauth", {{"account_acls", false}}}};
   answer(200, {{"content-type", "application/json; charset=UTF-8"}}, limits.dump());
 }
 

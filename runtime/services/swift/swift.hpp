@@ -62,6 +62,7 @@ class Swift {
 
   // --- swift_container.cpp
   void serve_account();
+  std::string requested_pool();
   void serve_container();
   void list_containers();
   void list_objects();

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/services/swift/access.hpp"
+#include "runtime/services/objects/bucket_pool.hpp"
 #include "runtime/services/objects/procedures.hpp"
 #include "runtime/services/swift/swift.hpp"
 
@@ -184,8 +185,8 @@ void Swift::list_containers() {
     if (format == "xml")
       text += bucket ? "<container><name>" + xml_escape(name) + "</name><count>" + std::to_string(bucket->objects) +
                            "</count><bytes>" + std::to_string(bucket->bytes) + "</bytes><last_modified>" +
-                           listing_date(modified_of(*bucket)) +
-                           "</last_modified><storage_policy>default</storage_policy></container>"
+                           listing_date(modified_of(*bucket)) + "</last_modified><storage_policy>" + pool_of(*bucket) +
+                           "</storage_policy></container>"
                      : "<subdir name=\"" + xml_escape(name) + "\" />";
   }
   if (format == "json") text = dump(list);
@@ -249,7 +250,7 @@ Headers Swift::container_headers(const Bucket& bucket) {
                   {"x-container-bytes-used", std::to_string(bucket.bytes)},
                   {"x-timestamp", timestamp(bucket.created)},
                   {"last-modified", header_date(modified_of(bucket))},
-                  {"x-storage-policy", "default"},
+                  {"x-storage-policy", pool_of(bucket)},
                   {"accept-ranges", "bytes"}};
   for (const auto& [name, value] : bucket.headers) {
     const bool secret = name == "x-container-read" || name == "x-container-write" || name == "x-container-sync-key" ||
@@ -259,15 +260,29 @@ Headers Swift::container_headers(const Bucket& bucket) {
   return headers;
 }
 
+// Policy names are not case sensitive. Empty if the request names none.
+std::string Swift::requested_pool() {
+  std::string policy(request_.headers.get("x-storage-policy"));
+  if (policy.empty()) return {};
+  const std::vector<std::string> pools = pool_names(exchange_, store_->host());
+  if (std::ranges::count(pools, policy) > 0) return policy;
+  for (const std::string& pool : pools)
+    if (equal_ignoring_case(pool, policy)) return pool;
+  throw Refusal{400, "Invalid X-Storage-Policy \"" + policy + "\""};
+}
+
 void Swift::serve_container() {
   const std::string& method = request_.method;
   if (method == "PUT" || method == "POST") {
     if (!owns_account()) refuse_access();
     if (container_.size() > 256)
       throw Refusal{400, "Container name length of " + std::to_string(container_.size()) + " longer than 256"};
-    if (const auto policy = request_.headers.find("x-storage-policy");
-        policy && !policy->empty() && !equal_ignoring_case(*policy, "default") && method == "PUT")
-      throw Refusal{400, "Invalid X-Storage-Policy \"" + std::string(*policy) + "\""};
+    const std::string pool = method == "PUT" ? requested_pool() : "";
+    const auto expect_pool = [&](const Bucket& existing) {
+      if (!pool.empty() && pool != pool_of(existing))
+        throw Refusal{409, "The container exists with another storage policy"};
+    };
+    if (bucket_) expect_pool(*bucket_);
     Headers changed;
     const auto apply = [&](Headers& kept) {
       change_metadata(kept, "x-container-meta-");
@@ -294,9 +309,11 @@ void Swift::serve_container() {
       bucket.owner = account_;
       bucket.created = store_->now();
       bucket.acl = *s3::canned_acl("private", account_, account_);
+      choose_pool(bucket, {pool});
       const auto [outcome, made] = call::create(*store_, exchange_, first_catalog, bucket, 0);
       if (outcome == Creation::created || made.owner != account_)
         return answer(outcome == Creation::created ? 201 : 409);
+      expect_pool(made);
       bucket.catalog = made.catalog;
       bucket.id = made.id;
     }
