@@ -13,6 +13,7 @@
 #include "core/store/opening.hpp"
 #include "core/store/operations.hpp"
 #include "core/store/store_invariants.hpp"
+#include "core/store/write_back_pacer.hpp"
 
 namespace sd {
 
@@ -83,9 +84,12 @@ struct Store::Impl {
     SD_ASSERT(context.fx == nullptr, "the store is not entered from within");
     context.now = now;
     context.fx = &effects;
+    const std::size_t first_op = effects.disk.size();
     work();
     pump();
     note_failure();
+    if (context.failed()) context.disk_in_flight -= static_cast<std::uint32_t>(pacer.drop_held());
+    pacer.pace(now, write_back_is_urgent(), effects.disk, first_op);
     context.fx = nullptr;
   }
 
@@ -99,6 +103,7 @@ struct Store::Impl {
   }
 
   void begin_open(std::uint64_t limit);
+  bool write_back_is_urgent() const;
   void pump();
   void run_rounds();
   void note_failure();
@@ -113,6 +118,7 @@ struct Store::Impl {
   std::uint64_t opened = 0;
   std::unique_ptr<Parts> parts;
   std::optional<Opening> opening;
+  store_detail::WriteBackPacer pacer;
 };
 
 bool Store::Impl::is_valid(const Op& op) const {
@@ -143,6 +149,12 @@ void Store::Impl::begin_open(std::uint64_t limit) {
   opening.emplace(context, parts->cache, parts->journal, parts->pending, parts->changes, parts->write_back, earlier,
                   limit);
   opening->start();
+}
+
+bool Store::Impl::write_back_is_urgent() const {
+  return !running() || parts->changes.bytes() > context.options.max_dirty_bytes / 8 * 7 ||
+         parts->changes.dirty_objects() >= context.options.max_dirty_objects ||
+         parts->journal.used() > parts->journal.super().capacity / 8 * 7;
 }
 
 // Does whatever the last input made possible.
@@ -307,6 +319,8 @@ void Store::call(Time now, StoreCall&& op, StoreEffects& effects) {
     if (op.kind == OpKind::list) return impl_->parts->cache.versions().list(op, impl_->parts->journal.completed());
     if (op.kind == OpKind::flush) return impl_->parts->journal.flush(op.ticket);
     if (op.length == 0 && (op.kind == OpKind::write || op.kind == OpKind::prepare)) op.offset = 0;
+    if (op.kind == OpKind::read || op.kind == OpKind::write || op.kind == OpKind::prepare)
+      impl_->pacer.on_use(now, op.key.oid.vid());
     impl_->parts->operations.submit(std::move(op));
   });
 }
@@ -388,10 +402,11 @@ Time Store::next_deadline() const {
 void Store::on_disk(Time now, DiskDone&& done, StoreEffects& effects) {
   impl_->enter(now, effects, [&] {
     Context& context = impl_->context;
+    const Tag tag = store_detail::kind_of_tag(done.tag);
+    if (tag == Tag::apply && !impl_->pacer.on_done(done)) return;
     SD_ASSERT((done.tag & 0xffull << 56) == store_disk_tag && context.disk_in_flight > 0,
               "the store gets its own results only");
     --context.disk_in_flight;
-    const Tag tag = store_detail::kind_of_tag(done.tag);
     if (failed()) return;
     if (impl_->state == Impl::State::restarting && tag != Tag::batch) {
       // The error is reported only once, and opening again would silently drop acknowledged updates.

@@ -1,0 +1,42 @@
+// Feeds write-back to the drive in small portions while several VDIs use the store.
+//
+// A round of write-back has tens of megabytes. Sent at once, they would delay every read and journal write that
+// follows, also those of VDIs that have written nothing. To the rest of the store, a held operation is merely slow.
+#pragma once
+#include <deque>
+#include <map>
+#include <vector>
+
+#include "core/base/time.hpp"
+#include "core/disk/disk.hpp"
+
+namespace sd::store_detail {
+
+class WriteBackPacer {
+ public:
+  void on_use(Time now, Vid vid) {
+    if (last_vid_ != vid && last_vid_ != 0) shared_until_ = now + milliseconds(500);
+    last_vid_ = vid;
+  }
+  // Takes the write-back among ops[first...], and appends what may start. `urgent`: updates would soon have to wait.
+  void pace(Time now, bool urgent, std::vector<DiskOp>& ops, std::size_t first);
+  // For each result of write-back. False if it is one more than the store expects, because a write was split.
+  bool on_done(DiskDone& done);
+  // Returns the number of operations that will never complete.
+  std::size_t drop_held();
+
+ private:
+  // Writes with the same tag cannot be told apart, and the store only counts them.
+  struct Split {
+    std::size_t extra = 0;
+    Status status = Status::ok;
+  };
+
+  Vid last_vid_ = 0;
+  Time shared_until_ = 0;
+  std::deque<DiskOp> held_;
+  std::size_t in_flight_ = 0;
+  std::map<std::uint64_t, Split> splits_;  // by tag
+};
+
+}  // namespace sd::store_detail

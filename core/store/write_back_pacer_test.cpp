@@ -1,0 +1,48 @@
+#include "core/store/write_back_pacer.hpp"
+
+#include <gtest/gtest.h>
+
+#include "core/store/context.hpp"
+
+namespace sd::store_detail {
+namespace write_back_pacer_test {
+
+struct PacedWriteBack : testing::Test {
+  PacedWriteBack() {
+    for (int block = 0; block < 250; ++block) data.append(4096, static_cast<char>(block));
+    const Slice all = pool.copy_of(data);
+    ops.push_back({DiskOp::Kind::write, {}, make_tag(Tag::apply, 1), 0, 0, {all.part(0, 8192), all.from(8192)}});
+    pacer.on_use(0, 1);
+  }
+  BufferPool pool;
+  std::string data;
+  std::vector<DiskOp> ops;
+  WriteBackPacer pacer;
+};
+
+TEST_F(PacedWriteBack, OneVdiAloneIsNotPaced) {
+  pacer.on_use(0, 1);
+  pacer.pace(0, false, ops, 0);
+  EXPECT_EQ(ops.size(), 1u);
+}
+
+TEST_F(PacedWriteBack, ASplitWriteCompletesOnceWithTheErrorOfAnyPortion) {
+  pacer.on_use(0, 2);
+  pacer.pace(0, false, ops, 0);
+  EXPECT_EQ(ops.size(), 4u);
+  std::string written;
+  for (std::size_t i = 0; i < ops.size(); ++i) {
+    EXPECT_EQ(ops[i].offset, written.size());
+    for (const Slice& slice : ops[i].slices) written.append(reinterpret_cast<const char*>(slice.data()), slice.size());
+    DiskDone done{ops[i].tag, ops[i].kind, i == 1 ? Status::no_space : Status::ok, 0, {}, {}};
+    const bool last = written.size() == data.size();
+    EXPECT_EQ(pacer.on_done(done), last);
+    EXPECT_TRUE(!last || done.status == Status::no_space);
+    pacer.pace(0, i == 5, ops, ops.size());
+  }
+  EXPECT_EQ(ops.size(), 10u) << "urgency sends the rest at once";
+  EXPECT_TRUE(written == data);
+}
+
+}  // namespace write_back_pacer_test
+}  // namespace sd::store_detail
