@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_limit.hpp"
 #include "apps/dog/commands_move.hpp"
 #include "apps/dog/conversion.hpp"
 #include "apps/dog/health.hpp"
@@ -477,6 +478,7 @@ void add_vdi_commands(CLI::App& app, const Options& options, Client& client) {
   alter_command->callback([&options, &client, arguments] { alter_copy(options, client, *arguments); });
 
   add_move_command(*vdi, options, client);
+  add_limit_command(*vdi, options, client);
 
   add_delete_commands(*vdi, options, client);
   auto* list_command = vdi->add_subcommand("list", "List VDIs")->alias("ls");

@@ -1,0 +1,79 @@
+#!/usr/bin/env bash
+# `dog vdi limit` and fair shares on two real nodes. Only the least time that a limit implies is checked, never a speed.
+#
+#   scripts/test-limits.sh [--keep] [--preset NAME]
+set -uo pipefail
+# shellcheck source=scripts/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+read_options '' "$@"
+need_binaries
+command -v fio >/dev/null || not_here "fio is missing (scripts/setup.sh installs it)"
+SD_NODES=2
+SD_SHEEP_ARGS+=' --poll-us 0 --journal-size 32 --heartbeat-timeout 10000'
+private_cluster limits
+export NO_COLOR=1
+
+limit() { dog_on 0 vdi limit "$@"; }
+limits_json() { dog_on 1 --json vdi limit vm | tr -d ' \n'; }
+fio_options=(--ioengine=nbd --thread --size=16M --verify_state_save=0)
+load() { fio --name=load "${fio_options[@]}" --uri="$(nbd_uri "$1" vm)" "${@:2}"; }
+takes_at_least() {  # MILLISECONDS COMMAND...
+  local began took
+  began=$(now_ms)
+  "${@:2}" || return 1
+  took=$(( $(now_ms) - began ))
+  echo "it took $took ms"
+  (( took >= $1 ))
+}
+# 600 requests, through both nodes.
+load_while_moving() {
+  local node pids=()
+  for node in 0 1; do
+    load "$node" --rw=randrw --bs=4k --iodepth=128 --io_size=1200k &
+    pids+=($!)
+  done
+  dog_on 0 vdi move vm "$SD_BIND:$(node_port 1)" && wait "${pids[0]}" && wait "${pids[1]}"
+}
+
+start_cluster || die "the nodes do not start"
+format_cluster 2 >/dev/null || die "the cluster cannot be formatted"
+for vdi in vm quiet; do dog_on 0 vdi create $vdi 16M >/dev/null || die "cannot create $vdi"; done
+
+phase "The command"
+check_exit 0 'has no limits' "a new VDI has no limits" limit vm
+for bad in --iops={0,-5,1.5,many,99999999999999999999} --bandwidth={0,0M,fast} --burst-iops=0; do
+  check_exit 64 'such as .* none` to remove' "$bad is refused" limit vm "$bad"
+done
+check_exit 64 'between 4K and 1T' "a bandwidth without its unit is refused" limit vm --bandwidth 100
+check_exit 64 'add --iops' "a burst needs a limit" limit vm --burst-iops 100
+check_exit 64 'must be above --iops' "a burst is above its limit" limit vm --iops 100 --burst-iops 100
+check_exit 64 'add --burst-iops' "a burst time needs a burst" limit vm --iops 100 --burst-seconds 5
+check_exit '[1-9]' 'nobody' "an unknown VDI is refused" limit nobody --iops 5
+check "a snapshot" dog_on 0 vdi snapshot -s first vm
+check_exit '[1-9]' 'is a snapshot' "a snapshot has no limits" limit vm@first --iops 5
+check "limits are set" limit vm --iops 500 --bandwidth 2M
+check_exit 0 '500 IOPS, 2.*B/s; bursts of 900 IOPS for 10 s' "other limits stay" limit vm --burst-iops 900
+check "one limit is removed" limit vm --iops none
+check_exit 0 '"iops":null,"bandwidth":2097152,"burst_iops":null' "its burst is gone too" limits_json
+
+phase "Enforcement"
+check "the nodes stop" stop_all
+check "the nodes start" start_cluster
+check "the cluster is healthy" wait_healthy
+check "NBD: 4 MB at 2 MB/s" takes_at_least 1800 load 0 --rw=write --bs=64k --iodepth=32 --io_size=4M
+check "a higher limit" limit vm --bandwidth 8M
+head -c 16M /dev/urandom >"$work/data"
+check "client port, forwarded: 16 MB at 8 MB/s" takes_at_least 1300 dog_on 1 vdi write vm <"$work/data"
+check "an IOPS limit instead" limit vm --clear --iops 200
+check "two clients share it through a change of owner" takes_at_least 2800 load_while_moving
+check_exit 0 'has no limits' "all limits are removed" limit vm --clear
+
+phase "Fair shares"
+fio --name=quiet "${fio_options[@]}" --uri="$(nbd_uri 0 quiet)" --rw=randread --thinktime=5ms --time_based --runtime=300 >/dev/null &
+quiet=$!
+check "large unaligned writes beside a quiet guest read back" \
+  load 1 --startdelay=1 --rw=write --bsrange=512-2M --iodepth=32 --verify=crc32c --loops=3
+kill "$quiet"
+wait "$quiet"
+check "the nodes stop" stop_all
+summary
