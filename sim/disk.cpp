@@ -451,7 +451,7 @@ SimDisk::Started SimDisk::start(Time now, DiskOp&& op) {
   }
   ++in_flight_;
   ++stats_.operations;
-  Time done_at = now + latency(op.kind);
+  Time done_at = queue.done_at(now, op, latency(op.kind));
   Slot& slot = slots_[number];
   slot.busy = true;
   slot.began = now;

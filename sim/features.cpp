@@ -232,6 +232,9 @@ std::vector<Feature> make_rows() { return {
    .flag = &Config::pools},
   {.name = "rack_loss", .odds = one_in(Site::pools, 2), .needs = has_labels_and_faults, .excludes = "rot"},
   {.name = "relabel", .odds = one_in(Site::pools, 2), .needs = has_labels_and_faults, .excludes = "rot"},
+  // The check needs level 4 from the start, and a log that forgets no limit.
+  {.name = "io_limits", .odds = one_in(Site::io_limits, 6), .excludes = "upgrade break_plan evil lose_majority",
+   .avoids = "AIMED", .flag = &Config::io_limits},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

@@ -5,6 +5,7 @@
 #include "sim/checkers.hpp"
 #include "sim/evil.hpp"
 #include "sim/guest_errors.hpp"
+#include "sim/limit_checker.hpp"
 #include "sim/node_machine.hpp"
 #include "sim/world.hpp"
 
@@ -412,6 +413,7 @@ void Guest::complete(nbd::Completion& completion) {
       if (op.kind == OpClass::flush) blocks->on_flushed(world_.now, op.began);
     }
     succeeded_as_holder(op);
+    if (world_.limit_checker) world_.limit_checker->on_done(export_name_, op.kind, op.count, op.began);
     if (op.asked != no_ask) extents_ = completion.extents;
     if (op.asked != no_ask) answers_[op.asked] = Answer::ok;
     return;

@@ -12,6 +12,7 @@
 #include "sim/findings_check.hpp"
 #include "sim/guest.hpp"
 #include "sim/ha_manager.hpp"
+#include "sim/limit_checker.hpp"
 #include "sim/node_machine.hpp"
 #include "sim/operator.hpp"
 #include "sim/pool_checker.hpp"
@@ -185,6 +186,7 @@ World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remem
   }
   if (config.snapshots) snapshots = std::make_unique<Snapshots>(*this, network.add_machine());
   if (config.moves) mover = std::make_unique<VdiMover>(*this);
+  if (config.io_limits) limit_checker = std::make_unique<LimitChecker>(*this);
   if (config.holders) ha = std::make_unique<HaManager>(*this);
   if (config.upgrade != Config::Upgrade::none) upgrade = std::make_unique<Upgrade>(*this);
   if (config.faults & bit(FaultClass::evil)) evil = std::make_unique<Evil>(*this);
@@ -338,6 +340,7 @@ void World::on_phase() {
   if (snapshots) snapshots->poll();
   if (ha) ha->poll();
   if (mover && phase_ == Phase::chaos) mover->poll();
+  if (limit_checker && phase_ != Phase::setup) limit_checker->poll();
   if (upgrade && phase_ != Phase::setup) upgrade->poll();
   if (pool_operator && phase_ != Phase::setup) pool_operator->poll();
   if (evil && phase_ == Phase::chaos) evil->poll();
