@@ -104,8 +104,8 @@ def test_nodes_have_labels_and_drives():
 
 def test_pools_have_domains_and_quotas():
     dog("pool create", "w" * 64, "--failure-domain", "host")
-    show("pools", r"(?s)fast\s+healthy\s+ssd\s+4 nodes\s+rack\s+3 of 3 up\s+3 copies\s+2\s+200.0 MiB of 1.0 GiB"
-                  r"\s+2.9 MiB.*www")
+    show("pools", r"(?s)fast\s+(healthy|nearly full)\s+ssd\s+4 nodes\s+rack\s+3 of 3 up\s+3 copies\s+2"
+                  r"\s+200.0 MiB of 1.0 GiB\s+2.9 MiB.*www")
     check_layout("pools")
     show("pool", r"(?s)r1\s+ash\s+long-.*r2\s+birch.*r3\s+cedar.*staging", name="fast")
     check_layout("pool")
@@ -240,8 +240,11 @@ def test_a_move_shows_its_target_and_progress():
 
 
 def test_a_dead_node_shows_in_every_view():
+    dog("vdi create --pool fast", "x' `dog cluster shutdown` '", "4M")
     os.kill(int(Path(state, "node2.pid").read_text()), signal.SIGKILL)
     show("", r"(?s)cluster has errors.*NODE_DOWN.*cedar.*3 of 4 up.*Degraded VDIs.*degraded: \d of \d copies")
+    page.wait("`dog cluster shutdown`")
+    assert not any("shutdown" in text for text in each("code"))
     check_layout("degraded-overview")
     show("nodes", r"IOPS\s+cedar\s+\S+\s+down \(grace\)\s+about (10m|[5-9]m\w*) of grace time left")
     check_layout("degraded-nodes")

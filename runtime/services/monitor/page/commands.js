@@ -30,8 +30,10 @@ export const actionList = actions => html('ul', {class: 'rows'}, actions.map(([p
   command && html('li', {'data-key': command.textContent}, html('span', {}, purpose), command)));
 
 /** @param {Record<string, Element | false>} actions By purpose. */
-export const commandCard = actions => card('Commands',
-  aside('Run these on a node. Replace the words in italics.'), actionList(Object.entries(actions)));
+export function commandCard(actions) {
+  const list = actionList(Object.entries(actions));
+  return card('Commands', list.querySelector('var') && aside('Replace the words in italics.'), list);
+}
 
 let noticeTimer = 0;
 

@@ -2,6 +2,7 @@
 import {dog} from './commands.js';
 import {html} from './dom.js';
 import {age, time} from './format.js';
+import {graceLeft} from './view_nodes.js';
 import {aside, card, faint, nodeLink, remark, state} from './widgets.js';
 
 /** @typedef {import('./api.js').Finding} Finding */
@@ -35,11 +36,11 @@ function firstCommand({code}, node) {
 }
 
 /**
- * Sets commands in backticks as code, except inside quoted names.
+ * Sets commands in backticks as code, except from the first quote to the last: names there may contain both.
  * @param {string} text
  */
 function prose(text) {
-  return html('p', {}, text.split(/(\s'[^']*'|`(?:dog |sheep |--)[^`]*`)/).map((part, i) =>
+  return html('p', {}, text.split(/(\s'.*'|`(?:dog|sheep|--)[^`]*`)/).map((part, i) =>
     i % 2 === 1 && part.startsWith('`') ? html('code', {}, part.slice(1, -1)) : part));
 }
 
@@ -63,7 +64,8 @@ export function findingsCard(findings, nodes, now) {
       html('div', {}, state(finding.severity, finding.code),
         aside(`${finding.severity}, first seen ${age((now - finding.since) / 1000)} ago`),
         node ? nodeLink(node) : null),
-      html('div', {}, prose(finding.text), firstCommand(finding, node)));
+      html('div', {}, prose(finding.text), node && finding.code === 'NODE_DOWN' ? graceLeft(node) : null,
+        firstCommand(finding, node)));
   }));
 }
 

@@ -8,10 +8,11 @@ import {aside, card, clipped, faint, heading, known, nodeLink, spaceUsed, state}
 /** @typedef {import('./api.js').NodeRow} NodeRow */
 
 /** @param {NodeRow} node */
-export function nodeState({tone, state: text, grace}) {
-  return [state(tone, text),
-    grace && aside(`${grace.at_most ? 'at most' : 'about'} ${age(grace.seconds_left)} of grace time left`)];
-}
+export const graceLeft = ({grace}) =>
+  grace && aside(`${grace.at_most ? 'at most' : 'about'} ${age(grace.seconds_left)} of grace time left`);
+
+/** @param {NodeRow} node */
+export const nodeState = node => [state(node.tone, node.state), graceLeft(node)];
 
 /** @type {import('./table.js').Column<NodeRow>[]} */
 const nodeColumns = [

@@ -29,7 +29,7 @@ function writableTile(pools) {
   if (!least) return tile('Clients can write', known(null));
   return tile('Clients can write', known(least.writable, size),
     pools.length > 1 && ['in ', poolLink(least.name), ' '], `with ${least.redundancy}`,
-    candidates.length > 1 && ', the least of the pools');
+    candidates.length > 1 && ' (lowest pool)');
 }
 
 /**
@@ -42,7 +42,8 @@ function summary(overview, nodes, pools, vdis) {
   const uncounted = nodes.filter(node => node.vnodes > 0 && !node.replies).length;
   return tiles(
     tile('Nodes', `${nodes.filter(node => node.replies).length} of ${nodes.length} up`,
-      unwell > 0 ? html('a', {href: '#/nodes'}, `${counted(unwell, 'node')} to look at`) : 'no problems'),
+      unwell === 0 ? 'no problems' :
+        html('a', {href: '#/nodes'}, `${unwell} ${unwell === 1 ? 'needs' : 'need'} attention`)),
     vdis.time ? tile('VDIs', vdis.vdis, `and ${counted(vdis.snapshots, 'snapshot')}`) : tile('VDIs', known(null)),
     writableTile(pools),
     tile('Raw space used', overview.size ? percent(used, overview.size) : known(null),

@@ -33,8 +33,8 @@ export const poolTable = pools => table('Pools', pools, pool => pool.name, [
   {title: 'VDIs', style: 'right', cell: p => p.vdis},
   {title: 'Provisioned', cell: provisioned},
   {title: 'Used', style: 'right', cell: p => known(p.used, size)},
-  {title: 'Space of its nodes', cell: rawUsed},
   {title: 'Writable', style: 'right', cell: p => known(p.writable, size)},
+  {title: 'Space of its nodes', cell: rawUsed},
 ]);
 
 export async function poolsView() {
@@ -58,7 +58,7 @@ const sum = (nodes, figure) => nodes.reduce((total, node) => total + (node[figur
 
 /** @param {import('./api.js').PoolDetails} pool @param {NodeRow[]} allNodes */
 function domainsCard(pool, allNodes) {
-  const rows = pool.members.map(({domain, nodes}) => ({domain, nodes: allNodes.filter(node => nodes.includes(node.id))}));
+  const rows = pool.members.map(({domain, nodes}) => ({domain, nodes: allNodes.filter(({id}) => nodes.includes(id))}));
   return card('Failure domains', table('Failure domains', rows, row => row.domain, [
     {title: 'Domain', cell: row => clipped(row.domain)},
     {title: 'Nodes', style: 'wrap', cell: row => html('ul', {class: 'list'}, row.nodes.map(node =>

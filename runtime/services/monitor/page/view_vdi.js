@@ -2,7 +2,7 @@
 import {get} from './api.js';
 import {ask, commandCard, dog} from './commands.js';
 import {html} from './dom.js';
-import {age, counted, duration, rate, size, time} from './format.js';
+import {age, counted, rate, size, time} from './format.js';
 import {mirrorsCard} from './protection.js';
 import {table} from './table.js';
 import {freshness, poolNow, redundancyNow} from './view_vdis.js';
@@ -49,7 +49,7 @@ const accessCard = vdi => card('Access', facts({
   Limits: known(vdi.limits, limits => [
     limitText(limits.iops, limits.bandwidth) || 'none',
     limits.burst_seconds > 0 &&
-      aside(`bursts of ${limitText(limits.burst_iops, limits.burst_bandwidth)} for ${duration(limits.burst_seconds)}`),
+      aside(`bursts of ${limitText(limits.burst_iops, limits.burst_bandwidth)} for ${limits.burst_seconds} s`),
   ]),
 }));
 

@@ -53,7 +53,7 @@ const vdiColumns = [
  */
 export const vdiExcerpt = (title, list, query) => card(title,
   table(title, list.rows, vdi => vdi.name, vdiColumns),
-  list.rows.length < list.total && remark(html('a', {href: href('vdis', query)}, 'Show all')));
+  list.rows.length < list.total && remark(html('a', {href: href('vdis', query)}, `Show all ${list.total}`)));
 
 /** @param {Query} query */
 export async function vdisView(query) {

@@ -78,7 +78,8 @@ export function fillBar(used, total) {
 }
 
 /** @param {number} used @param {number} total */
-export const share = (used, total) => [`${size(used)} of ${size(total)}`, fillBar(used, total)];
+export const share = (used, total) =>
+  [size(used), html('span', {class: 'of'}, ` of ${size(total)}`), fillBar(used, total)];
 
 /** @param {{size: ?number, free: ?number}} space */
 export const spaceUsed = ({size: total, free}) => total && free !== null ? share(total - free, total) : known(null);
