@@ -43,17 +43,21 @@ PoolChecker::PoolChecker(World& world) : world_(world), model_(world) {
   log_.observers.emplace_back([this](const Transition& change) { on_change(change); });
 }
 
-void PoolChecker::on_step(const NodeMachine& machine) { log_.on_step(world_.now, machine); }
+void PoolChecker::on_step(const NodeMachine& machine) {
+  const std::uint64_t applied = state().applied;
+  log_.on_step(world_.now, machine);
+  if (state().applied != applied && !world_.failed()) world_.checkers->check_write_path(state());
+}
 
 void PoolChecker::on_change(const Transition& change) {
   if (world_.failed()) return;
+  world_.checkers->check_write_path(change.before);
   const PoolModel before = model_;
   model_.follow(change);
   if (world_.tracing() && model_text(before) != model_text(model_)) world_.trace("pools", model_text(model_));
   for (const std::string& wrong : {check_names(change.after), check_entries(change.after), check_quotas(change, before),
                                    check_domains(change, before)})
     if (!wrong.empty()) return world_.fail(Violation::Class::safety, wrong);
-  world_.checkers->check_write_path(change.after);
 }
 
 std::string PoolChecker::check_entries(const cluster::State& state) const {
@@ -111,18 +115,26 @@ std::string PoolChecker::crowded_rack() const {
     if (!member.up || member.draining) return {};
   std::map<std::string, std::size_t> voters;
   std::set<std::string> with_learner;
+  std::set<std::pair<std::string, std::uint32_t>> racks_in_zones;
+  std::size_t all = 0;
   for (const auto& machine : world_.nodes) {
     if (!machine->running()) continue;
     const std::string rack = model_.machines[machine->id()].located("rack");
     const bool votes = machine->node()->status(machine->local_time()).voter;
     voters[rack] += votes;
+    all += votes;
+    racks_in_zones.emplace(rack, machine->options().zone);
     if (!votes) with_learner.insert(rack);
   }
-  for (const auto& [rack, count] : voters)
+  if (voters.size() < 3) return {};
+  for (const auto& [rack, count] : voters) {
+    if (2 * count >= all) return "the voters have no majority without rack " + rack;
+    if (racks_in_zones.size() == voters.size()) continue;  // zones are the larger domain, and votes follow them
     for (const std::string& other : with_learner)
-      if (voters.size() >= 3 && count >= voters.at(other) + 2)
+      if (count >= voters.at(other) + 2)
         return "rack " + rack + " has " + std::to_string(count) + " voters, and rack " + other + " has " +
                std::to_string(voters.at(other));
+  }
   return {};
 }
 
