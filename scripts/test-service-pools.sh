@@ -53,16 +53,20 @@ check "all protocols then get their quota error" client refused
 check_exit '[1-9]' 'quota' "and so does a VDI" admin vdi create vm 1M --pool fast
 
 phase "Catalogs"
-for service in s3 nfs; do
-  check "the $service catalogs move to the full pool" admin catalog move $service --pool fast
-done
+move_catalogs() {
+  admin pool create meta --class ssd --failure-domain rack --quota 1M || return 1
+  admin catalog move s3 --pool meta &
+  admin catalog move nfs --pool meta && wait $!
+}
+check "they move to a rack-safe pool, whatever its quota" move_catalogs
 check "which ends the finding" no_note
 check "S3 is saved and restored" eval 'admin catalog save s3 a && admin catalog restore s3 a -y && admin catalog delete-save s3 a'
 check "NFS too, with an archive" eval "admin catalog save nfs a --to $work/saves && admin catalog restore nfs a -y --from $work/saves"
 check "everything is back in its pool" eval 'served && no_note && shows pool fast fs info home'
 check "the new holders keep the data and the quota" eval 'charged 16 && client verify refused'
-check "a file system moves" eval 'admin vdi move .fs..data.home --pool default && shows pool default fs info home'
-check "with its data and its charge" eval 'client verify && charged 12'
+check "a file system begins to move" admin vdi move .fs..data.home --pool default --no-wait
+check "it works meanwhile, within the quota" client refused verify
+check "deleting it returns its quota" eval 'admin fs delete -y home && charged 12'
 
 phase "Backups"
 check "a VDI is backed up" eval "admin vdi create vm 1M --pool fast && admin vdi limit vm --iops 500 &&
@@ -75,7 +79,6 @@ check "--pool overrides the pool" eval "admin vdi restore $work/backup slow --po
 
 phase "Deleting"
 check "deletions return the quota" eval 'admin vdi delete vm copy old-vm && client delete && charged 0'
-check "the catalogs move back" eval 'admin catalog move s3 --pool default && admin catalog move nfs --pool default'
 check "the pool can then be deleted" wait_until 60 "the pool to be unused" admin pool delete fast
 check "the catalogs are consistent" admin catalog check --data
 check "all nodes stop" stop_all

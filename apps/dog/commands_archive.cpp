@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/pools.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/printable_text.hpp"
@@ -267,8 +268,7 @@ void add_archive_commands(CLI::App& app, const Options& options, Client& client)
   sub->add_option("--prefix", arguments->prefix, "Prefix for the names of the loaded VDIs")->type_name("TEXT");
   sub->add_flag("--force", arguments->force, "Replace VDIs of the same name, deleting their snapshots (asks first)");
   sub->add_flag("--yes", arguments->yes, "Do not ask for confirmation");
-  sub->add_option("--pool", arguments->pool, "Pool to restore into, with its redundancy; default: as saved")
-      ->type_name("POOL");
+  add_pool_option(sub, arguments->pool, "Pool to restore into, with its redundancy; default: as saved");
   add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as saved");
   sub->callback([&options, &client, arguments] { load(options, client, *arguments); });
 

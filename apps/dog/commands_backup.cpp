@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 #include "apps/dog/commands.hpp"
+#include "apps/dog/pools.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "runtime/backup/file_io.hpp"
@@ -115,8 +116,7 @@ void add_backup_commands(CLI::App& app, const Options& options, Client& client) 
                 "Continue an interrupted full restore, and keep partial data on failure");
   sub->add_flag("--read-all", arguments->read_all,
                 "After an incremental backup, verify the whole VDI, not only changes");
-  sub->add_option("--pool", arguments->pool, "Pool to restore into, with its redundancy; default: as saved")
-      ->type_name("POOL");
+  add_pool_option(sub, arguments->pool, "Pool to restore into, with its redundancy; default: as saved");
   add_redundancy_options(sub, arguments->copies, arguments->policy, "; default: as saved");
   sub->callback([&options, &client, arguments] { restore(options, client, *arguments); });
 }

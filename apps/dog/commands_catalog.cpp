@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 
 #include "apps/dog/conversion.hpp"
 #include "apps/dog/pools.hpp"
@@ -121,15 +122,20 @@ void CatalogCommand::check() const {
 void CatalogCommand::move() const {
   pool_named(client, pool);
   const rescue::Service moving = service();
-  const std::string first = moving.catalog_vdi(services::first_catalog);
   if (moving.catalogs().empty())
     throw CommandError(exit_code::missing, fmt::format("this cluster has no catalog of {}", service_name));
-  // New catalogs and labels follow the first catalog, so the others are listed after it has moved.
-  std::vector<std::string> moved{move_to_pool(options, client, {first, pool}).name};
-  for (const client::VdiEntry& vdi : moving.vdis())
-    if (vdi.name != first && !vdi.snapshot &&
-        (client::catalog_of_vdi(moving.prefix, vdi.name) || nfs::filesystem_on(vdi.name)))
-      moved.push_back(move_to_pool(options, client, {vdi.name, pool}).name);
+  std::set<std::string> moved;
+  // Until the first catalog has moved, new catalogs and labels appear in its old pool. The second pass finds them.
+  for (int pass = 0; pass < 2; ++pass) {
+    std::vector<std::string> started;
+    for (const client::VdiEntry& vdi : moving.vdis()) {
+      const bool is_metadata = client::catalog_of_vdi(moving.prefix, vdi.name) || nfs::filesystem_on(vdi.name);
+      if (!is_metadata || vdi.snapshot || !moved.insert(vdi.name).second) continue;
+      if (is_changing(move_to_pool(options, client, {.name = vdi.name, .pool = pool, .no_wait = true})))
+        started.push_back(vdi.name);
+    }
+    for (const std::string& vdi : started) follow_conversion(options, client, vdi, true);
+  }
   show({{"service", service_name}, {"pool", pool}, {"vdis", moved}},
        fmt::format("The catalogs of {} are in pool '{}'.", service_name, pool));
 }

@@ -11,6 +11,7 @@
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/commands_catalog.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/service_admin.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
@@ -457,7 +458,7 @@ void add_fs_commands(CLI::App& app, const Options& options, Client& client) {
   auto* sub = add("create", "Create a file system", create_filesystem);
   sub->add_option("NAME", arguments->name, "File system name; clients mount NODE:/NAME")->required();
   add_settings(sub, *arguments);
-  sub->add_option("--pool", arguments->pool, "Pool for the contents of its files")->type_name("POOL");
+  add_pool_option(sub, arguments->pool, "Pool for the contents of its files");
   add_redundancy_options(sub, arguments->copies, arguments->policy);
   sub->footer(
       examples({{"dog fs create home --quota 100G", "any client may mount it"},

@@ -8,13 +8,13 @@
 
 #include "apps/dog/commands.hpp"
 #include "apps/dog/commands_catalog.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/service_admin.hpp"
 #include "apps/dog/table.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/services/http/disks.hpp"
 #include "core/services/http/text.hpp"
-#include "runtime/backup/vdi_settings.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::dog {
@@ -228,13 +228,13 @@ void add_http_commands(CLI::App& app, const Options& options, Client& client) {
   sub->add_option("NAME", a->name, "Bucket name")->required();
   sub->add_option("--owner", a->owner, "User who owns the bucket")->required();
   add_redundancy_options(sub, a->copies, a->policy, " (default: the pool's)");
-  sub->add_option("--pool", a->pool, "Pool for its objects")->type_name("POOL");
+  add_pool_option(sub, a->pool, "Pool for its objects");
   sub->footer(examples({{"dog bucket create photos --owner alice", "same as creating it through S3"},
                         {"dog bucket create archive --owner alice --copy-policy 4:2", "with erasure coding"}}));
   sub->callback([&options, &client, a, print_one] {
     json request{{"do", "bucket-create"}, {"name", a->name}, {"owner", a->owner}};
     if (a->pool != "default") {
-      require_pool(client, a->pool);
+      pool_named(client, a->pool);
       const RedundancyWish wish = redundancy_wish(a->copies, a->policy);
       request.update({{"pool", a->pool}, {"copies", wish.copies}, {"policy", wish.policy}});
     } else if (a->copies > 0 || !a->policy.empty()) {
