@@ -259,7 +259,7 @@ sd_folder(runtime_rescue runtime/services/rescue core_client core_host core_nfs 
 sd_folder(runtime_host runtime/services/host core_base core_host core_http runtime_catalog runtime_env)
 sd_folder(runtime_relay runtime/services/relay core_base core_host core_http runtime_env runtime_net secure)
 sd_folder(runtime_mirror runtime/mirror core_base core_client core_mirror runtime_net runtime_os runtime_relay secure)
-sd_folder(runtime_driver runtime/services/driver core_base core_client core_http runtime_catalog runtime_client runtime_env runtime_host runtime_http runtime_node runtime_os runtime_relay)
+sd_folder(runtime_driver runtime/services/driver core_base core_client core_cluster core_http runtime_catalog runtime_client runtime_env runtime_host runtime_http runtime_node runtime_os runtime_relay)
 sd_folder(runtime_nfs runtime/services/nfs core_base core_client core_nfs runtime_catalog runtime_driver runtime_env runtime_host runtime_net runtime_node runtime_os runtime_relay)
 sd_folder(runtime_http runtime/services/http core_host core_http runtime_env runtime_relay)
 sd_folder(runtime_objects runtime/services/objects core_base core_host core_http core_s3 core_swift runtime_catalog runtime_env runtime_host runtime_http)
