@@ -19,9 +19,9 @@ Need need_of(const SdRequest& request) {
     Need need;
     if constexpr (only_observes<T> || requires { T::observes; }) need.operation = access::Operation::observe;
     if constexpr (requires { T::from_peer; }) need.operation = access::Operation::mirror;
-    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList>) need.use = access::Use::read;
+    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiDetails>) need.use = access::Use::read;
     if constexpr (among<T, VdiWrite, VdiDiscard>) need.use = access::Use::write;
-    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiWrite, VdiDiscard>)
+    if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiDetails, VdiWrite, VdiDiscard>)
       need.disk = &body.name;
     return need;
   });

@@ -7,6 +7,7 @@
 
 #include <thread>
 
+#include "core/client/permission.hpp"
 #include "runtime/backup/interruption.hpp"
 #include "runtime/backup/memory_cluster_test.hpp"
 #include "runtime/backup/vdi_restore.hpp"
@@ -69,6 +70,16 @@ TEST_F(VdiBackup, RestoresThePoolAndTheLimits) {
   cluster.old_release = true;
   EXPECT_EQ(restore("a"), 0);
   EXPECT_EQ(warnings, 3);
+}
+
+TEST_F(VdiBackup, NeedsOnlyTheRightToReadTheVdi) {
+  create("v", 4096);
+  write("v", 0, "data");
+  cluster.before_request = [](const client::SdRequest& request) {
+    const client::Need need = client::need_of(request);
+    EXPECT_TRUE(need.disk && *need.disk == "v" && need.use == access::Use::read);
+  };
+  EXPECT_EQ(back_up_vdi(context, vdis, {.name = "v", .file = path("v")}).size, 4096u);
 }
 
 TEST_F(VdiBackup, RefusesAHeaderWithAnInvalidPoolOrLimit) {
