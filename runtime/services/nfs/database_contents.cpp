@@ -97,8 +97,8 @@ bool DatabaseStore::may_resize(const Inode& file, std::uint64_t size) {
 
 void DatabaseStore::resize(const Inode& file, std::uint64_t size) {
   Contents left = contents(file);
+  if (size < file.size || size == 0) db_.use_reserve();  // O_TRUNC also works on an empty file in a full cluster
   if (size < file.size) {
-    db_.use_reserve();
     left.truncate(size);
     if (left.small) db_.run("UPDATE small SET bytes = ? WHERE inode = ?", blob(*left.small), file.id);
     release(file, pieces_of(size));
