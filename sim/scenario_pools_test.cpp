@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "sim/scenario.hpp"
+#include "sim/with_bug_test.hpp"
 
 namespace sd::sim {
 namespace scenario_pools_test {
@@ -81,6 +82,19 @@ TEST(Pools, AnotherClassForAPoolThatIsDownWaitsForItsData) {
   s.start(s.hdds);
   EXPECT_TRUE(s.until([&] { return s.redundant(); }));
   EXPECT_EQ(s.settle(), "");
+}
+
+std::string change_to_other_nodes() {
+  TwoPools s;
+  EXPECT_EQ(s.order(client::PoolSet{"fast", false, "hdd"}), "");
+  return s.settle();
+}
+
+TEST(Pools, DataFollowsItsPoolToAnotherClass) {
+  EXPECT_EQ(change_to_other_nodes(), "");
+#ifdef SD_SIM_BUGS
+  EXPECT_NE(with_bug(SimBug::pool_forgets_old_layout, change_to_other_nodes), "");
+#endif
 }
 
 TEST(Pools, ANodeIsSlowOnlyComparedWithItsClass) {
