@@ -153,7 +153,7 @@ void Store::Impl::begin_open(std::uint64_t limit) {
 
 bool Store::Impl::write_back_is_urgent() const {
   return !running() || parts->changes.bytes() > context.options.max_dirty_bytes / 8 * 7 ||
-         parts->changes.dirty_objects() >= context.options.max_dirty_objects ||
+         parts->changes.dirty_objects() > context.options.max_dirty_objects / 2 ||
          parts->journal.used() > parts->journal.super().capacity / 8 * 7;
 }
 
@@ -402,11 +402,11 @@ Time Store::next_deadline() const {
 void Store::on_disk(Time now, DiskDone&& done, StoreEffects& effects) {
   impl_->enter(now, effects, [&] {
     Context& context = impl_->context;
-    const Tag tag = store_detail::kind_of_tag(done.tag);
-    if (tag == Tag::apply && !impl_->pacer.on_done(done)) return;
+    if (!impl_->pacer.on_done(done)) return;
     SD_ASSERT((done.tag & 0xffull << 56) == store_disk_tag && context.disk_in_flight > 0,
               "the store gets its own results only");
     --context.disk_in_flight;
+    const Tag tag = store_detail::kind_of_tag(done.tag);
     if (failed()) return;
     if (impl_->state == Impl::State::restarting && tag != Tag::batch) {
       // The error is reported only once, and opening again would silently drop acknowledged updates.

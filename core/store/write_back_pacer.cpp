@@ -9,9 +9,12 @@ namespace sd::store_detail {
 
 namespace {
 
-constexpr std::size_t portion_bytes = 64u << 10, portions_in_flight = 4;
+constexpr std::size_t portion_bytes = 64u << 10, portions_in_flight = 3;
 
-bool is_write_back(const DiskOp& op) { return kind_of_tag(op.tag) == Tag::apply; }
+// Of an operation or its result.
+constexpr auto is_write_back = [](const auto& op) {
+  return kind_of_tag(op.tag) == Tag::apply || (kind_of_tag(op.tag) == Tag::job && op.kind == DiskOp::Kind::sync);
+};
 
 bool exceeds_portion(const DiskOp& op) {
   std::size_t bytes = 0;
@@ -62,6 +65,7 @@ void WriteBackPacer::pace(Time now, bool urgent, std::vector<DiskOp>& ops, std::
 }
 
 bool WriteBackPacer::on_done(DiskDone& done) {
+  if (!is_write_back(done)) return true;
   --in_flight_;
   const auto found = splits_.find(done.tag);
   if (found == splits_.end() || done.kind != DiskOp::Kind::write) return true;

@@ -1,4 +1,4 @@
-// Feeds write-back to the drive in small portions while several VDIs use the store.
+// Feeds write-back and the syncs of checkpoints to the drive in small portions while several VDIs use the store.
 //
 // A round of write-back has tens of megabytes. Sent at once, they would delay every read and journal write that
 // follows, also those of VDIs that have written nothing. To the rest of the store, a held operation is merely slow.
@@ -20,7 +20,7 @@ class WriteBackPacer {
   }
   // Takes the write-back among ops[first...], and appends what may start. `urgent`: updates would soon have to wait.
   void pace(Time now, bool urgent, std::vector<DiskOp>& ops, std::size_t first);
-  // For each result of write-back. False if it is one more than the store expects, because a write was split.
+  // For each result. False if it is one more than the store expects, because a write was split.
   bool on_done(DiskDone& done);
   // Returns the number of operations that will never complete.
   std::size_t drop_held();

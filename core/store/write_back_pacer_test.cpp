@@ -29,7 +29,7 @@ TEST_F(PacedWriteBack, OneVdiAloneIsNotPaced) {
 TEST_F(PacedWriteBack, ASplitWriteCompletesOnceWithTheErrorOfAnyPortion) {
   pacer.on_use(0, 2);
   pacer.pace(0, false, ops, 0);
-  EXPECT_EQ(ops.size(), 4u);
+  EXPECT_EQ(ops.size(), 3u);
   std::string written;
   for (std::size_t i = 0; i < ops.size(); ++i) {
     EXPECT_EQ(ops[i].offset, written.size());
@@ -40,7 +40,7 @@ TEST_F(PacedWriteBack, ASplitWriteCompletesOnceWithTheErrorOfAnyPortion) {
     EXPECT_TRUE(!last || done.status == Status::no_space);
     pacer.pace(0, i == 5, ops, ops.size());
   }
-  EXPECT_EQ(ops.size(), 10u) << "urgency sends the rest at once";
+  EXPECT_EQ(ops.size(), 9u) << "urgency sends the rest at once";
   EXPECT_TRUE(written == data);
 }
 
