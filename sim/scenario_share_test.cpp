@@ -102,6 +102,25 @@ TEST(FairShares, BesideTwoNeighbours) {
   EXPECT_LE(result.beside, 3 * result.alone);
 }
 
+// A guest that waits for each reply would count a long stall only once.
+TEST(FairShares, AGuestThatArrivesLaterAndSendsAtAFixedRate) {
+  Busy c;
+  const auto p99 = [&] {
+    LoadClient guest(c.s.world(), {.depth = 0});
+    for (int ms = 0; ms < 1500; ++ms) {
+      if (ms == 700) guest.reset();
+      guest.send_one();
+      c.s.run(milliseconds(1));
+    }
+    return guest.p99();
+  };
+  const Time alone = p99();
+  c.s.run(seconds(1));
+  const LoadClient neighbour(c.s.world(), Busy::neighbour(1, Command::write, large));
+  c.s.run(milliseconds(100));
+  EXPECT_LE(p99(), 3 * alone);
+}
+
 // A guest keeps vol1 active with few requests.
 struct Quiet {
   explicit Quiet(const Shape& shape) : s(shape), guest(s.world(), {.vdi = "vol1", .node = 1, .depth = 0}) { work(); }

@@ -11,6 +11,7 @@
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/cluster/io_limits_rates.hpp"
+#include "runtime/backup/transfer.hpp"
 
 namespace sd::dog {
 
@@ -77,6 +78,14 @@ void limit_vdi(const Options& options, Client& client, const LimitArguments& arg
 }
 
 }  // namespace
+
+Options allowing_for_limits(Options options, const std::string& name) {
+  Client client(options);
+  const cluster::IoLimits set = Details(client, name).of(find_vdi(client, name)).limits;
+  const cluster::IoWork in_flight{Workers::count, Workers::count * limits::object_size};
+  options.timeout_s += static_cast<int>(2 * cluster::time_for(set, in_flight) / seconds(1));  // a guest may get half
+  return options;
+}
 
 void add_limit_command(CLI::App& vdi, const Options& options, Client& client) {
   auto arguments = std::make_shared<LimitArguments>();

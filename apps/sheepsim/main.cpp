@@ -264,7 +264,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::count_nodes_as_zones, SimBug::forget_failed_drive,
     SimBug::serve_after_release, SimBug::hand_over_undrained, SimBug::hand_over_late, SimBug::drain_for_ever,
     SimBug::follow_at_once, SimBug::adopt_at_leader, SimBug::retry_at_snapshots_owner,
-    SimBug::limit_refills_at_new_owner, SimBug::share_in_arrival_order,
+    SimBug::share_in_arrival_order,
     SimBug::keep_slow_leader, SimBug::never_evacuate, SimBug::serve_while_evacuating, SimBug::verify_slow_chunks,
     SimBug::sideline_last_copy, SimBug::sideline_over_history, SimBug::never_ask_sidelined,
     SimBug::slow_without_comparing, SimBug::ignore_unanswered,

@@ -27,6 +27,8 @@ void Window::on_done(Time now, Time started, std::uint64_t load) {
       size_ = std::clamp(fitting, size_ + 1, size_ + 1 + size_ / 4);
   }
   end_round(now);
+  // The first probes may have measured the backlog from before the pacing.
+  if (probes_.back() == never) probe(now);
 }
 
 void Window::probe(Time now) {
@@ -41,7 +43,8 @@ void Window::on_stall(Time now, std::uint64_t in_flight) {
 }
 
 void Window::end_round(Time now) {
-  if (probing_) next_probe_ = now + 9 * (now - std::min(now, round_began_));
+  const Time took = samples_ >= round_samples ? latency_sum_ : now - std::min(now, round_began_);
+  if (probing_) next_probe_ = now + (probes_.back() == never ? 2 : 9) * took;
   probing_ = false;
   round_began_ = now;
   latency_sum_ = samples_ = 0;

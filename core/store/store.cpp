@@ -89,7 +89,8 @@ struct Store::Impl {
     pump();
     note_failure();
     if (context.failed()) context.disk_in_flight -= static_cast<std::uint32_t>(pacer.drop_held());
-    pacer.pace(now, write_back_is_urgent(), effects.disk, first_op);
+    pacer.take(now, effects.disk, first_op);
+    if (pacer.holds()) pacer.release(now, backlog_percent(), effects.disk);
     context.fx = nullptr;
   }
 
@@ -103,7 +104,7 @@ struct Store::Impl {
   }
 
   void begin_open(std::uint64_t limit);
-  bool write_back_is_urgent() const;
+  std::uint64_t backlog_percent() const;
   void pump();
   void run_rounds();
   void note_failure();
@@ -151,10 +152,12 @@ void Store::Impl::begin_open(std::uint64_t limit) {
   opening->start();
 }
 
-bool Store::Impl::write_back_is_urgent() const {
-  return !running() || parts->changes.bytes() > context.options.max_dirty_bytes / 8 * 7 ||
-         parts->changes.dirty_objects() > context.options.max_dirty_objects / 2 ||
-         parts->journal.used() > parts->journal.super().capacity / 8 * 7;
+// Of the fullest of the things that write-back frees. At 100, updates wait.
+std::uint64_t Store::Impl::backlog_percent() const {
+  if (!running()) return 100;
+  return std::max({100 * parts->changes.bytes() / std::max<std::uint64_t>(context.options.max_dirty_bytes, 1),
+                   std::uint64_t{100} * parts->changes.dirty_objects() / context.options.max_dirty_objects,
+                   100 * parts->journal.used() / parts->journal.super().capacity});
 }
 
 // Does whatever the last input made possible.

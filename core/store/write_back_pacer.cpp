@@ -9,7 +9,12 @@ namespace sd::store_detail {
 
 namespace {
 
-constexpr std::size_t portion_bytes = 64u << 10, portions_in_flight = 3;
+constexpr std::size_t portion_bytes = 64u << 10;
+
+// If write-back falls behind, it takes more of the drive. That also slows the writers (core/qos/window.hpp).
+std::size_t portions_in_flight(std::uint64_t backlog_percent) {
+  return backlog_percent < 70 ? 3 : backlog_percent < 95 ? 6 : 32;
+}
 
 // Of an operation or its result.
 constexpr auto is_write_back = [](const auto& op) {
@@ -41,18 +46,21 @@ DiskOp split_off_portion(DiskOp& rest) {
 
 }  // namespace
 
-void WriteBackPacer::pace(Time now, bool urgent, std::vector<DiskOp>& ops, std::size_t first) {
-  const bool paces = now < shared_until_ && !urgent && !SD_BUG(share_in_arrival_order);
+void WriteBackPacer::take(Time now, std::vector<DiskOp>& ops, std::size_t first) {
   const auto fresh = ops.begin() + static_cast<std::ptrdiff_t>(first);
   const auto count = std::count_if(fresh, ops.end(), is_write_back);
-  if (paces && count > 0) {
+  if (count > 0 && now < shared_until_ && !SD_BUG(share_in_arrival_order)) {
     const auto taken = std::stable_partition(fresh, ops.end(), [](const DiskOp& op) { return !is_write_back(op); });
     std::move(taken, ops.end(), std::back_inserter(held_));
     ops.erase(taken, ops.end());
   } else {
     in_flight_ += static_cast<std::size_t>(count);
   }
-  for (; !held_.empty() && (!paces || in_flight_ < portions_in_flight); ++in_flight_) {
+}
+
+void WriteBackPacer::release(Time now, std::uint64_t backlog_percent, std::vector<DiskOp>& ops) {
+  const bool paces = now < shared_until_;
+  for (; !held_.empty() && (!paces || in_flight_ < portions_in_flight(backlog_percent)); ++in_flight_) {
     DiskOp& next = held_.front();
     if (paces && exceeds_portion(next)) {
       ++splits_[next.tag].extra;

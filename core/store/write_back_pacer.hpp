@@ -18,8 +18,11 @@ class WriteBackPacer {
     if (last_vid_ != vid && last_vid_ != 0) shared_until_ = now + milliseconds(500);
     last_vid_ = vid;
   }
-  // Takes the write-back among ops[first...], and appends what may start. `urgent`: updates would soon have to wait.
-  void pace(Time now, bool urgent, std::vector<DiskOp>& ops, std::size_t first);
+  // Must see every operation once: those from ops[first] on. Removes the ones that it holds.
+  void take(Time now, std::vector<DiskOp>& ops, std::size_t first);
+  bool holds() const { return !held_.empty(); }
+  // Appends what may start. At a backlog of 100, updates wait for write-back.
+  void release(Time now, std::uint64_t backlog_percent, std::vector<DiskOp>& ops);
   // For each result. False if it is one more than the store expects, because a write was split.
   bool on_done(DiskDone& done);
   // Returns the number of operations that will never complete.

@@ -22,14 +22,17 @@ struct PacedWriteBack : testing::Test {
 
 TEST_F(PacedWriteBack, OneVdiAloneIsNotPaced) {
   pacer.on_use(0, 1);
-  pacer.pace(0, false, ops, 0);
+  pacer.take(0, ops, 0);
   EXPECT_EQ(ops.size(), 1u);
 }
 
 TEST_F(PacedWriteBack, ASplitWriteCompletesOnceWithTheErrorOfAnyPortion) {
   pacer.on_use(0, 2);
-  pacer.pace(0, false, ops, 0);
+  pacer.take(0, ops, 0);
+  pacer.release(0, 0, ops);
   EXPECT_EQ(ops.size(), 3u);
+  pacer.release(0, 80, ops);
+  EXPECT_EQ(ops.size(), 6u);
   std::string written;
   for (std::size_t i = 0; i < ops.size(); ++i) {
     EXPECT_EQ(ops[i].offset, written.size());
@@ -38,9 +41,9 @@ TEST_F(PacedWriteBack, ASplitWriteCompletesOnceWithTheErrorOfAnyPortion) {
     const bool last = written.size() == data.size();
     EXPECT_EQ(pacer.on_done(done), last);
     EXPECT_TRUE(!last || done.status == Status::no_space);
-    pacer.pace(0, i == 5, ops, ops.size());
+    pacer.release(i < 5 ? 0 : seconds(1), 0, ops);
   }
-  EXPECT_EQ(ops.size(), 9u) << "urgency sends the rest at once";
+  EXPECT_EQ(ops.size(), 9u) << "the rest goes at once when one VDI is left";
   EXPECT_TRUE(written == data);
 }
 
