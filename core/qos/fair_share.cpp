@@ -11,7 +11,7 @@ namespace sd::qos {
 namespace {
 
 constexpr std::uint64_t started_bit = 1ull << 63;  // of a gateway ticket that names a FairShare::Started
-constexpr std::uint64_t max_quiet_load = 16, min_paced_load = 8;
+constexpr std::uint64_t min_paced_load = 8;
 constexpr std::uint64_t load_ratio = 4;  // from which the deeper of two queues yields
 
 // A large request is split at multiples of the piece size.
@@ -149,14 +149,14 @@ void FairShare::on_report(Time now, NodeId from, const peer::QuietVdis& report) 
     if (flow.window) flow.window->probe(now);
 }
 
-// A stray request does not make a VDI active.
+// A stray request does not make a VDI active. No load is too high: the requests of a starved guest pile up.
 QuietBoard::ByPool FairShare::quietest_flows() const {
   QuietBoard::ByPool found;
   if (state_.vdis.size() < 2) return found;
   for (const auto& [known_as, flow] : flows_) {
     const std::uint64_t load = std::ranges::max(flow.peaks);
     const auto busy_ticks = std::ranges::count_if(flow.peaks, [](std::uint64_t peak) { return peak > 0; });
-    if (!flow.of_guest || load > max_quiet_load || busy_ticks < 2) continue;
+    if (!flow.of_guest || busy_ticks < 2) continue;
     QuietBoard::Entry& entry = found[flow.pool];
     if (entry.load == 0 || load < entry.load) entry = {flow.pool, known_as, static_cast<std::uint32_t>(load)};
   }
