@@ -1,5 +1,7 @@
 #include "core/qos/quiet_board.hpp"
 
+#include <algorithm>
+
 namespace sd::qos {
 
 namespace {
@@ -17,8 +19,11 @@ void QuietBoard::tick(Time now, const ByPool& own, Effects& out) {
 }
 
 void QuietBoard::publish(Time now, const ByPool& own, Effects& out) {
-  if (own.size() == published_ && (own.empty() || now < publish_at_)) return;
-  published_ = own.size();
+  const bool no_news = std::ranges::equal(own, published_, [](const auto& current, const auto& told) {
+    return current.first == told.first && 2 * current.second.load > told.second.load;
+  });
+  if (no_news && (own.empty() || now < publish_at_)) return;
+  published_ = own;
   publish_at_ = now + quiet_report_interval;
   peer::QuietVdis report;
   for (const auto& [pool, entry] : own) report.vdis.push_back(entry);

@@ -1,5 +1,5 @@
 // Which VDIs with short queues are active in the cluster. Each node tells all others about its own, once a second and
-// when one appears. A lost or wrong report affects only speed.
+// when one appears, leaves or halves its load. A lost or wrong report affects only speed.
 #pragma once
 #include <array>
 #include <map>
@@ -35,7 +35,7 @@ class QuietBoard {
 
   NodeId self_;
   const cluster::State& state_;
-  std::size_t published_ = 0;  // entries in the last report
+  ByPool published_;
   Time publish_at_ = 0;
   std::map<NodeId, Report> reports_;                        // this node's too
   std::map<std::uint32_t, std::array<Entry, 2>> quietest_;  // by pool: two different VDIs; load 0: none
