@@ -78,6 +78,6 @@ picture vdi '#/vdi?name=orders-db' orders-staging light
 picture node "#/node?id=$(dog_on 3 --json node info | jq -r .id)" drive2 dark
 kill_node 5 || true
 picture nodes '#/nodes' 'grace time left' light
-picture node-down '#/' 'Degraded VDIs' light 1000
+picture node-down '#/' 'Degraded VDIs' light 762
 picture pool '#/pool?name=fast' degraded light
 close_page
