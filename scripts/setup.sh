@@ -23,7 +23,7 @@ everything=(
   "${packaging[@]}"
   # a second compiler, which also fuzzes; a faster linker; linters
   clang-19 clang-format-19 libclang-rt-19-dev llvm-19 mold git ca-certificates clang-tidy-19 shellcheck flake8 mypy
-  perl libperl-critic-perl
+  perl libperl-critic-perl eslint node-typescript
   # libraries of the tests
   libgtest-dev libgmock-dev librapidcheck-dev
   # real clients to test with, servers to compare with, and what the scripts call
