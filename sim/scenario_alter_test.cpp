@@ -43,6 +43,17 @@ TEST(AlteredDisk, KeepsItsDataAndItsClients) {
   EXPECT_EQ(s.settle(), "");
 }
 
+TEST(AlteredDisk, SpeedsUpWhenTheThrottleIsLifted) {
+  Scenario s({.nodes = 3, .copies = 2});
+  ASSERT_TRUE(s.write_all(0, 8));
+  s.machine(0).order(cluster::SetThrottle{{4096, 4096}});
+  ASSERT_EQ(alter(s, Redundancy::copies(3)), "");
+  const auto converted = [&] { return redundancy_of_disk(s, 0) == Redundancy::copies(3); };
+  EXPECT_FALSE(s.until(converted, seconds(20)));
+  s.machine(0).order(cluster::SetThrottle{{0, 0}});
+  EXPECT_TRUE(s.until(converted, seconds(20)));
+}
+
 TEST(AlteredDisk, OutlivesItsOwnersOnTheWay) {
   for (std::uint32_t moment = 0; moment < 12; ++moment) {
     Scenario s({.nodes = 5, .copies = 3, .zones = 5, .seed = moment + 1});

@@ -423,6 +423,10 @@ void Conversion::on_state(Time now, ConversionEffects& out) {
     over_ = true;
     return;
   }
+  if (std::exchange(rates_, state_.recovery_rates) != state_.recovery_rates) {
+    if (stage_ == Stage::resting && next_ == throttle_.free_at()) next_ = now;
+    throttle_ = {};
+  }
   if (vdi->moved == moved_) return;
   next_ = std::max(now, throttle_.free_at());
   for (const Copy& copy : copies_)

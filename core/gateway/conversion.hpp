@@ -150,6 +150,7 @@ class Conversion {
   SlotTable<Part> parts_;
   std::deque<Held> held_;
   Throttle throttle_;
+  cluster::RecoveryRates rates_ = state_.recovery_rates;  // at which the throttle has counted
 
   Stage stage_ = Stage::resting;
   Time since_ = 0;  // of the stage
