@@ -17,7 +17,7 @@ client::CheckReport ask_for_findings(const Options& options, Client& client) {
   add_certificate_findings(options, cluster, report);
   std::vector<client::NodeFindings> others;
   for (auto& answer : ask_all_nodes<client::CheckReport>(options, cluster, client::ClusterCheck{}))
-    others.push_back({answer.node.address, std::move(answer.report)});
+    others.push_back({answer.node.address, std::move(answer.report), client.names().text(answer.node)});
   return client::join_findings(std::move(report), others);
 }
 

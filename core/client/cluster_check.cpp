@@ -200,18 +200,19 @@ void Check::redundancy() {
 void Check::write_floor() {
   if (state_.epochs.empty()) return;
   std::map<std::pair<cluster::PoolId, std::uint8_t>, std::size_t> writers;  // by pool and the number of replicas
-  NameList waiting;
+  std::map<cluster::PoolId, NameList> waiting;
   for (const auto& [name, vid] : state_.live_disks()) {
     const cluster::Vdi& vdi = *state_.find(vid);
     if (cluster::spare_replicas(state_, vdi) == 0) continue;
     const auto [known, first] = writers.try_emplace({vdi.pool, vdi.copies});
     if (first) known->second = cluster::fewest_writers(pool_view(state_.epochs.back(), vdi.pool), vdi.copies);
     if (const std::size_t floor = cluster::min_replicas(state_, vdi); known->second < floor)
-      waiting.add("'" + name + "' (" + std::to_string(known->second) + " of " + std::to_string(floor) + ")");
+      waiting[vdi.pool].add("'" + name + "' (" + std::to_string(known->second) + " of " + std::to_string(floor) + ")");
   }
-  if (waiting.count() > 0)
+  for (const auto& [pool, vdis] : waiting)
     add(Severity::error, "BELOW_MIN_COPIES",
-        "writes wait, because fewer replicas are available than --min-copies requires: " + waiting.text() +
+        "writes wait" + in_pool_text(state_, state_.pools.at(pool)) +
+            ", because fewer replicas are available than --min-copies requires: " + vdis.text() +
             "; bring the nodes back, or accept the risk with `dog vdi alter-copy NAME --min-copies N`");
 }
 
@@ -374,7 +375,7 @@ CheckReport join_findings(CheckReport first, std::span<const NodeFindings> other
     if (!other.report) {
       joined.findings.push_back(
           {Severity::warning, "NODE_SILENT",
-           "node " + other.address +
+           "node " + other.text +
                " does not reply to `dog`: it may have just gone down, and the state of its drives is unknown",
            other.address});
       continue;

@@ -17,6 +17,7 @@ CheckReport check_cluster(const cluster::State& state, const NodeStatus& status,
 struct NodeFindings {
   std::string address;
   std::optional<CheckReport> report;  // none: it does not answer
+  std::string text = address;         // how messages name the node
 };
 // What one node says of the cluster and itself, and each of the others of itself alone; the gravest first.
 CheckReport join_findings(CheckReport first, std::span<const NodeFindings> others);

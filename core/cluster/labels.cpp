@@ -37,15 +37,19 @@ bool default_pool_takes(const State& state, const Member& member) {
 Objection lost_domain_objection(const State& state, const Member& changed) {
   Members after = state.members;
   after[changed.id] = changed;
-  for (const auto& [id, pool] : state.pools) {
-    const std::size_t left = count_domains(after, pool, is_kept);
-    if (left >= count_domains(state.members, pool, is_kept)) continue;
-    if (const std::size_t needed = domains_needed(state, pool); left < needed)
-      return {Status::not_enough_nodes,
-              "pool " + in_quotes(pool.name) + " needs " + domains_text(pool, needed) +
-                  ", and this class and location would leave it " + std::to_string(left) +
-                  "; start or add a node of the pool first, or change it with `dog pool set`"};
-  }
+  for (const auto& [id, pool] : state.pools)
+    for (const bool also_down : {true, false}) {
+      const auto counts = [&](const Member& member) {
+        return (member.up || also_down) && is_storage_node(state, member);
+      };
+      const std::size_t left = count_domains(after, pool, counts);
+      if (left >= count_domains(state.members, pool, counts)) continue;
+      if (const std::size_t needed = domains_needed(state, pool); left < needed)
+        return {Status::not_enough_nodes,
+                "pool " + in_quotes(pool.name) + " needs " + domains_text(pool, needed) +
+                    ", and this class and location would leave it " + std::to_string(left) +
+                    "; start or add a node of the pool first, or change it with `dog pool set`"};
+    }
   return {};
 }
 

@@ -111,6 +111,8 @@ TEST_F(Pools, TheLastNodeOfANeededRackStays) {
   expect_refused(SetLabels{11, 1, {{"", "hdd"}}}, Status::not_enough_nodes);
   expect_refused(SetLabels{11, 1, {{"", "", "rack=r6"}}}, Status::not_enough_nodes);
   EXPECT_EQ(run(SetLabels{11, 1, {{"", "", "rack=new"}}}), Status::ok);
+  run(Remove{12, 1, false, {{13, 1}}});
+  expect_refused(SetLabels{11, 1, {{"", "", "rack=r6"}}}, Status::not_enough_nodes);
 }
 
 TEST_F(Pools, RefusalsSayWhatWouldWork) {
