@@ -187,7 +187,7 @@ real_programs() {
     for name in "${on_extents[@]}"; do step "test-$name, $store" env SD_STORE="$store" "scripts/test-$name.sh"; done
   done
   step 'test-docs' scripts/test-docs.py
-  for name in owners slow-node health usage reclaim trim reserve absence min-copies; do step "test-$name" "scripts/test-$name.sh"; done
+  for name in owners slow-node health usage reclaim trim reserve absence min-copies pools service-pools limits; do step "test-$name" "scripts/test-$name.sh"; done
   for name in fixtures migrate interface certificates advice listeners dog-defaults old-release build cluster lint; do step "test-$name" "scripts/test-$name.sh"; done
   step 'reference' scripts/reference.py --check
   for name in nfs package map proxmox; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
