@@ -221,7 +221,7 @@ sd_folder(core_node core/node core_access core_background core_base core_client 
 sd_folder(core_monitor core/services/monitor core_base core_client core_node nlohmann_json::nlohmann_json)
 
 sd_folder(sim sim core_access core_background core_base core_client core_cluster core_datagram core_disk core_disks core_ec core_gateway core_member core_nbd core_node core_peer core_raft core_store core_vhost core_volume)
-sd_folder(sim_protection sim/protection sim core_backup core_client core_cluster core_mirror core_nbd core_node core_raft)
+sd_folder(sim_protection sim/protection sim core_backup core_client core_cluster core_mirror core_nbd)
 sd_folder(secure runtime/secure core_access core_base core_datagram OpenSSL::SSL fmt::fmt)
 sd_folder(runtime_os runtime/os core_base core_node Boost::headers Boost::context spdlog::spdlog fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 sd_folder(runtime_net runtime/net core_base core_client core_datagram core_node runtime_os secure)
@@ -294,7 +294,7 @@ endif()
 add_custom_target(programs)
 sd_folder(options apps/options core_client CLI11::CLI11 fmt::fmt)
 target_link_libraries(options PRIVATE tomlplusplus::tomlplusplus)
-sd_folder(daemon apps/daemon options runtime_net runtime_node runtime_os)
+sd_folder(daemon apps/daemon options core_base runtime_net runtime_node runtime_os)
 sd_folder(legacy apps/legacy core_base fmt::fmt)  # reads the data directories of release 1739b1e
 sd_folder(node_client apps/node_client options runtime_net)
 foreach(target options daemon node_client legacy)
