@@ -110,6 +110,9 @@ pools_verify() {
   vdi_equals web1 web1.data
 }
 
+limits_setup() { start_site 3; }
+limits_verify() { json_holds '.limits | all(. == null)' vdi info batch; }
+
 configuration_setup() { start_site 3; }
 configuration_verify() {
   stop_daemon sheep

@@ -24,7 +24,7 @@ from test_docs_markdown import Page  # noqa: E402
 
 ROOT = Path(__file__).resolve().parent.parent
 USER_PAGES = ["operations", "volumes", "backups", "s3", "files", "monitoring", "troubleshooting", "configuration",
-              "locks", "catalogs", "vhost-user", "stores", "protection", "pools"]
+              "locks", "catalogs", "vhost-user", "stores", "protection", "pools", "limits"]
 README_SECTION = "try-it-by-hand"
 PAGE_TIMEOUT_S = 400
 CANNOT_RUN_HERE = 77

@@ -27,8 +27,8 @@ eventually() { wait_until "$SD_HEALTH_TIMEOUT" "$*" "$@" || "$@"; }
 healthy() { d cluster wait healthy --for "$SD_HEALTH_TIMEOUT"; }
 abort() { summary; exit 1; }
 
-# A little data in each of 16 objects.
-for i in {0..15}; do dd if=/dev/urandom of="$work/image" bs=16K count=1 seek=$(( i * 256 + 255 )) conv=notrunc status=none; done
+# Data in every strip of 16 objects.
+for i in {0..15}; do dd if=/dev/urandom of="$work/image" bs=256K count=1 seek=$(( i * 16 + 15 )) conv=notrunc status=none; done
 intact() { d vdi read "$1" | cmp - "$work/image"; }
 # placed VDI CLASS: each of its 16 data objects has one copy or strip in each rack, on nodes of that class only.
 placed() {
@@ -96,10 +96,16 @@ check "an empty pool is deleted" eval 'd vdi delete small --permanent && d pool 
 
 phase "Placement"
 check "an image is imported into the other pool" d vdi import "$work/image" cold --pool bulk
+d vdi limit cold --iops 9000 >/dev/null || exit 1
+for command in 'vdi list' 'top 1 1'; do
+  read -ra words <<<"$command"
+  check_exit 0 '^cold .* bulk .*9000 IOPS' "dog $command shows pool and limit" d "${words[@]}"
+done
+check_exit 5 '\[hot,cold\]' "a name in brackets is not a list" d vdi delete '[hot,cold]'
 check "the list filters by pool" holds 'map([.name, .pool, .policy]) == [["cold", "bulk", "2:1"]]' vdi list --pool bulk
 check "copies are on SSD nodes, one per rack" eventually placed hot ssd
 check "strips are on HDD nodes, one per rack" eventually placed cold hdd
-check "space is counted by pool" holds '.pools | length == 2 and all(.used == 16 * 16384 and .writable > 0)' cluster df
+check "space is counted by pool" holds '.pools | length == 2 and all(.used == 16 * 256 * 1024 and .writable > 0)' cluster df
 check_exit 64 'moves data.*--yes' "a change that moves data asks" d pool set default --failure-domain host </dev/null
 check_exit 0 'No data moves' "another does not" d pool set bulk --quota 1T </dev/null
 

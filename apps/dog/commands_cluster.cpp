@@ -23,7 +23,7 @@ namespace sd::dog {
 
 namespace {
 
-std::string state_text(const client::ClusterReport& report) {
+std::string cluster_state_text(const client::ClusterReport& report) {
   if (report.leader == 0) return report.starting ? "starting" : "no majority";
   if (!report.formatted) return "waiting for format";
   if (report.shut_down) return "shut down";
@@ -55,7 +55,7 @@ void info(const Options& options, Client& client) {
   const MinCopies floor(client, {});
   const std::vector<std::string> degraded = report.leader != 0 ? degradation_texts(client) : std::vector<std::string>();
   if (options.json) {
-    const json out = {{"status", state_text(report)},
+    const json out = {{"status", cluster_state_text(report)},
                       {"code", state_code(report)},
                       {"formatted", report.formatted},
                       {"shut_down", report.shut_down},
@@ -84,7 +84,7 @@ void info(const Options& options, Client& client) {
     return;
   }
   const bool running = state_code(report) == "RUNNING" && up == report.nodes.size() && !recovering && degraded.empty();
-  fmt::print("Cluster status: {}\n", toned(running ? Tone::good : Tone::warning, state_text(report)));
+  fmt::print("Cluster status: {}\n", toned(running ? Tone::good : Tone::warning, cluster_state_text(report)));
   if (report.formatted) {
     fmt::print("Cluster id:     {}\n", id_text(report.uuid));
     fmt::print("Redundancy:     {}{}\n", to_string(redundancy_of(report.copies, report.policy)),
@@ -175,7 +175,7 @@ void wait(const Options& options, Client& client, const WaitArguments& arguments
   else if (arguments.what == "formatted")
     wait_until(client, arguments.limit_s, [](Client& c) {
       const auto report = cluster_report(c);
-      return report.formatted && report.serving ? "" : state_text(report);
+      return report.formatted && report.serving ? "" : cluster_state_text(report);
     });
   else
     wait_until(client, arguments.limit_s, [&](Client& c) { return ill(options, c); });

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "apps/dog/commands.hpp"
+#include "apps/dog/commands_limit.hpp"
 #include "apps/dog/image_format.hpp"
 #include "apps/dog/internal_guard.hpp"
 #include "apps/dog/output_file.hpp"
@@ -62,7 +63,8 @@ Range range_of(const client::VdiEntry& vdi, const DataArguments& arguments) {
 
 void copy_out(const Options& options, const std::string& name, const Range& range, int fd, bool skip_lost = false) {
   Progress progress("Reading", range.end - range.begin);
-  DiskReader reader(context_of(options), name, range.begin, range.end);
+  const Options patient = allowing_for_limits(options, name);
+  DiskReader reader(context_of(patient), name, range.begin, range.end);
   std::atomic<std::uint64_t> lost = 0;
   if (skip_lost) reader.skip_lost(lost);
   SparseFile file(fd);
@@ -91,7 +93,8 @@ std::uint64_t copy_in(const Options& options, Client& client, const client::VdiE
                       std::uint64_t expected, std::string head = {}) {
   using Clock = std::chrono::steady_clock;
   Progress progress("Writing", expected);
-  DiskWriter writer(context_of(options), vdi.name);
+  const Options patient = allowing_for_limits(options, vdi.name);
+  DiskWriter writer(context_of(patient), vdi.name);
   // A disk that has taken the name meanwhile must not get all the rest.
   auto looked = Clock::now();
   const auto look_now_and_then = [&] {

@@ -247,6 +247,28 @@ void add_options(CLI::App& app, sd::options::Settings& settings, Options& option
   settings.rule(app.get_option("--output")) = {.kind = Kind::choice, .words = forms};
 }
 
+// CLI11 reads "[a,b]" as a list of two values, but it is a valid name. Such words pass the parser with a suffix that
+// UTF-8 cannot contain.
+constexpr char literal_mark = '\xff';
+
+std::string without_marks(std::string text) {
+  std::erase(text, literal_mark);
+  return text;
+}
+
+void remove_marks_from_values(CLI::App& command) {
+  for (CLI::Option* option : command.get_options()) option->transform(without_marks);
+  for (CLI::App* sub : command.get_subcommands({})) remove_marks_from_values(*sub);
+}
+
+void keep_brackets_literal(CLI::App& app, std::vector<std::string>& words) {
+  const auto looks_like_list = [](const std::string& word) { return word.ends_with(']'); };
+  if (std::ranges::none_of(words, looks_like_list)) return;
+  for (std::string& word : words)
+    if (looks_like_list(word)) word += literal_mark;
+  remove_marks_from_values(app);
+}
+
 int run(int argc, char** argv) {
   CLI::App app("dog: manages a Sheepdog cluster through one of its nodes", "dog");
   app.formatter(help_formatter());  // commands inherit it
@@ -302,13 +324,14 @@ int run(int argc, char** argv) {
       if (!client::bincode::valid_utf8(word))
         throw CommandError(exit_code::usage, fmt::format("'{}' is not valid UTF-8", word));
     sd::options::refuse_empty_assignments({argv, argv + argc});
+    keep_brackets_literal(app, words);
     std::ranges::reverse(words);  // as the parser wants them
     app.parse(std::move(words));
     if (std::fflush(stdout) != 0) throw CommandError(exit_code::system, "cannot write to standard output");
     return exit_code::ok;
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app.exit(error);  // --help, --version
-    return report(as_json, exit_code::usage, usage_problem(app, settings, error));
+    return report(as_json, exit_code::usage, without_marks(usage_problem(app, settings, error)));
   } catch (const CommandError& error) {
     return report(as_json || options.json, error.code, error.what());
   } catch (const std::exception& error) {
