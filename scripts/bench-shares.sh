@@ -12,6 +12,7 @@
 #     --sheep-args S more options for every sheep, such as "--store extent --store-size 2G"
 #     --keep
 set -uo pipefail
+# shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 seconds=5 depth=128 guest=read,write loads=read-4k,write-4k,read-1m,write-1m owners=same,other think_us=0
 read_options "--seconds=seconds --depth=depth --guest=guest --loads=loads --owners=owners --think-us=think_us --sheep-args=SD_SHEEP_ARGS" "$@"
@@ -41,6 +42,7 @@ print(round(side['iops']), side['clat_ns']['percentile']['99.000000'] // 1000)
 PY
 }
 
+# shellcheck disable=SC2119
 start_cluster || die "the nodes do not start"
 format_cluster 3 >/dev/null || die "the cluster cannot be formatted"
 for vdi in guest ${owners//,/ }; do

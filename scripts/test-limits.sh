@@ -9,7 +9,7 @@ read_options '' "$@"
 need_binaries
 command -v fio >/dev/null || not_here "fio is missing (scripts/setup.sh installs it)"
 SD_NODES=2
-SD_SHEEP_ARGS+=' --poll-us 0 --journal-size 32 --heartbeat-timeout 10000'
+SD_SHEEP_ARGS+=' --journal-size 32 --heartbeat-timeout 10000'
 private_cluster limits
 export NO_COLOR=1
 
@@ -35,7 +35,7 @@ load_while_moving() {
   dog_on 0 vdi move vm "$SD_BIND:$(node_port 1)" && wait "${pids[0]}" && wait "${pids[1]}"
 }
 
-start_cluster || die "the nodes do not start"
+start_cluster --poll-us 0 || die "the nodes do not start"
 format_cluster 2 >/dev/null || die "the cluster cannot be formatted"
 for vdi in vm quiet; do dog_on 0 vdi create $vdi 16M >/dev/null || die "cannot create $vdi"; done
 
@@ -58,7 +58,7 @@ check_exit 0 '"iops":null,"bandwidth":2097152,"burst_iops":null' "its burst is g
 
 phase "Enforcement"
 check "the nodes stop" stop_all
-check "the nodes start" start_cluster
+check "the nodes start" start_cluster --poll-us 0
 check "the cluster is healthy" wait_healthy
 check "NBD: 4 MB at 2 MB/s" takes_at_least 1800 load 0 --rw=write --bs=64k --iodepth=32 --io_size=4M
 check "a higher limit" limit vm --bandwidth 8M
