@@ -324,7 +324,7 @@ json ClusterStory::disks(const std::string& search, std::size_t first) const {
   auto clients = look_.client_counts();
   for (const client::VdiEntry& disk : look_.disks) {
     if (!disk.name.contains(search) || matching++ < first || found.size() == disks_at_once) continue;
-    const client::VdiSpace space = look_.space_of(disk);
+    const client::VdiSpace space = look_.space.of(disk);
     const Rates of = rates_of(disk).value_or(Rates{});
     found.push_back({{"name", disk.name},
                      {"size", disk.size},
