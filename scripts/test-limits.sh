@@ -64,6 +64,11 @@ check "NBD: 4 MB at 2 MB/s" takes_at_least 1800 load 0 --rw=write --bs=64k --iod
 check "a higher limit" limit vm --bandwidth 8M
 head -c 16M /dev/urandom >"$work/data"
 check "client port, forwarded: 16 MB at 8 MB/s" takes_at_least 1300 dog_on 1 vdi write vm <"$work/data"
+check "a very low limit" limit vm --bandwidth 4K
+head -c 4M /dev/urandom >"$work/late"
+check_exit 137 '' "a writer is killed while it waits" timeout -s KILL 1 "$dog" -a "$SD_BIND" -p "$(node_port 1)" vdi write vm <"$work/late"
+check "the limit is lifted" dog_on 1 vdi limit vm --clear
+check "its write never starts" cmp "$work/data" <(dog_on 1 vdi read vm)
 check "an IOPS limit instead" limit vm --clear --iops 200
 check "two clients share it through a change of owner" takes_at_least 2800 load_while_moving
 check_exit 0 'has no limits' "all limits are removed" limit vm --clear

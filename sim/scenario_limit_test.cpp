@@ -173,6 +173,23 @@ TEST(Limits, TheWaitingWritesOfAClosedConnectionNeverStart) {
   EXPECT_EQ(c.s.settle(), "");
 }
 
+TEST(Limits, AWaitingWriteFailsWhenAnotherClientLocksTheVdi) {
+  Limited c({.bandwidth = 4096});
+  ASSERT_EQ(c.s.read(0, 0, 8), Answer::ok);
+  const auto waiting = c.s.ask(OpClass::write, 1, 0, 512);
+  c.s.run(seconds(1));
+  ASSERT_TRUE(c.s.attach_exclusively(2));
+  EXPECT_EQ(c.s.wait(waiting, seconds(1)), Answer::error);
+}
+
+TEST(Limits, NoVdiYieldsToOneThatIsAtItsLimit) {
+  Limited c({.iops = 100});
+  c.add({.depth = 128});
+  c.s.run(seconds(2));
+  ASSERT_EQ(c.s.read(0, 0, 4096, 1), Answer::ok);
+  EXPECT_EQ(c.s.machine(0).node()->metrics(c.s.machine(0).local_time()).paced_requests, 0u);
+}
+
 TEST(Limits, TheNbdTimeoutRunsOnlyWhileTheOwnerIsSilent) {
   Limited c({.bandwidth = 4096});
   c.s.stop({1});

@@ -41,7 +41,9 @@ class Backend {
   virtual std::uint64_t propose(cluster::CommandBody body) = 0;  // then Service::on_proposed
   // Whoever asked is gone, and may ask elsewhere: what was proposed is not repeated.
   virtual void forget_proposal(std::uint64_t) {}
-  virtual std::uint64_t io(IoRequest request) = 0;                 // then Service::on_io
+  virtual std::uint64_t io(IoRequest request) = 0;  // then Service::on_io
+  // Its client is gone. If it still waits for an I/O limit, it fails instead of starting.
+  virtual void drop_throttled(std::uint64_t /*ticket*/) {}
   virtual std::vector<DiskUser> disk_users() const { return {}; }  // NBD and vhost-user clients of this node
   virtual access::Principal principal_of(const DiskUser&) const { return {}; }
   // Of a vhost-user socket: why it cannot be created, or nothing; and its status.

@@ -197,6 +197,7 @@ void Service::on_closed(StreamId stream, Backend& backend, ServiceEffects& effec
     const std::size_t bytes = found->second.session.reserved(entry.second.slot);
     left_behind += bytes;
     abandoned_ios_.emplace(entry.first, bytes);
+    backend.drop_throttled(entry.first);
     return true;
   });
   std::erase_if(proposals_, [&](const auto& entry) {

@@ -133,7 +133,11 @@ void VhostFront::follow_state(Time now, Guest& guest) {
   if (guest.stage == Guest::Stage::revoked) return;
   const cluster::Vdi* vdi = host_.state().disk(guest.vid, guest.known_as);
   if (!vdi || !socket_of(guest)) return revoke(guest, "the VDI was detached, deleted or rolled back");
-  guest.device->set_memory_limit(memory_ / std::max<std::size_t>(guests_.size(), 8));
+  // A queue stops only when it has drained, so no more is taken from it than the VDI's limits allow in 250 ms.
+  const cluster::IoLimits limits = cluster::io_limits_of(host_.state(), *vdi);
+  const auto ahead = [](std::uint64_t rate) { return rate == 0 ? UINT64_MAX : rate / 4 + 1; };
+  guest.device->set_request_limit(ahead(limits.iops));
+  guest.device->set_memory_limit(std::min(ahead(limits.bandwidth), memory_ / std::max<std::size_t>(guests_.size(), 8)));
   guest.device->set_size(vdi->size);
   guest.session->announce_size();
   if (guest.stage == Guest::Stage::attaching) attach(now, guest, *vdi);

@@ -80,6 +80,7 @@ struct Node::Impl final : Peers::Sink {
     }
     void forget_proposal(std::uint64_t number) override { node_.control.forget_proposal(number); }
     std::uint64_t io(client::IoRequest request) override;
+    void drop_throttled(std::uint64_t ticket) override;
     std::vector<client::DiskUser> disk_users() const override;
     access::Principal principal_of(const client::DiskUser& user) const override { return nbd.principal_of(user.id); }
     std::string check_socket(const std::string& name) override;

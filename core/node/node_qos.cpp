@@ -22,6 +22,11 @@ void Node::Impl::abandon(Time now, std::uint64_t known_as, std::uint64_t ticket)
   carry_qos(now);
 }
 
+void Node::Impl::Fronts::drop_throttled(std::uint64_t ticket) {
+  if (const front::Ticket* known = tickets_.find(ticket)) node_.throttle->abandon(known->disk, ticket, node_.qos_fx);
+  node_.carry_qos(node_.now_);
+}
+
 void Node::Impl::follow_limits(Time now) {
   permits->on_state(now, serving, qos_fx);
   throttle->tick(now, qos_fx);
@@ -59,6 +64,8 @@ void Node::Impl::carry_qos(Time now) {
   qos_fx.messages.clear();
   for (auto& [ticket, io] : qos_fx.permitted) start_permitted(now, ticket, std::move(io));
   qos_fx.permitted.clear();
+  for (const std::uint64_t known_as : qos_fx.at_limit) shares->on_limit_reached(now, known_as);
+  qos_fx.at_limit.clear();
   for (auto& [ticket, io] : qos_fx.pieces) gateway->submit(now, ticket, std::move(io), gateway_fx);
   qos_fx.pieces.clear();
   for (const std::uint64_t ticket : qos_fx.dropped) gateway_fx.done.push_back({ticket, Status::unavailable, {}});

@@ -19,6 +19,7 @@ struct Effects {
   std::vector<Submission> permitted;                       // for FairShare::admit
   std::vector<Submission> pieces;                          // for the gateway
   std::vector<std::uint64_t> dropped;                      // tickets of abandoned requests, which fail now
+  std::vector<std::uint64_t> at_limit;                     // for FairShare::on_limit_reached
   std::vector<Vid> unowned;                                // requests wait for these VDIs to get an owner
   std::vector<std::pair<NodeId, peer::Message>> messages;  // also to this node itself
 };

@@ -20,6 +20,13 @@ std::uint64_t count_pieces(const IoRequest& io) {
   return bytes_moved(io) <= size ? 1 : (io.offset % size + io.length + size - 1) / size;
 }
 
+// Such a request must fail whole, and at once.
+bool will_be_refused(const cluster::State& state, const IoRequest& io) {
+  const cluster::Vdi* vdi = state.disk(io.vid, io.created_index);
+  return !vdi || io.offset + io.length > vdi->size ||
+         (vdi->lock.held() && io.lock == 0 && io.kind != IoRequest::Kind::read);
+}
+
 IoRequest split_off_piece(IoRequest& rest) {
   const Payload data = std::exchange(rest.payload, {});
   IoRequest piece = rest;
@@ -68,7 +75,7 @@ std::uint64_t FairShare::admit(Time now, std::uint64_t ticket, IoRequest& io, Ef
   flow.load += pieces;
   flow.peaks[0] = std::max(flow.peaks[0], flow.load);
   if (!flow.window && must_yield(flow)) flow.window.emplace(now);
-  if (!flow.window) {
+  if (!flow.window || will_be_refused(state_, io)) {
     flow.in_flight += pieces;
     return started_.insert({ticket, &flow, pieces, now}) | started_bit;
   }
@@ -149,14 +156,19 @@ void FairShare::on_report(Time now, NodeId from, const peer::QuietVdis& report) 
     if (flow.window) flow.window->probe(now);
 }
 
-// A stray request does not make a VDI active. No load is too high: the requests of a starved guest pile up.
-QuietBoard::ByPool FairShare::quietest_flows() const {
+void FairShare::on_limit_reached(Time now, std::uint64_t known_as) {
+  if (const auto found = flows_.find(known_as); found != flows_.end()) found->second.at_limit_until = now + seconds(1);
+}
+
+// A stray or stuck request does not make a VDI active. No load is too high: a starved guest's requests pile up.
+QuietBoard::ByPool FairShare::quietest_flows(Time now) const {
   QuietBoard::ByPool found;
   if (state_.vdis.size() < 2) return found;
   for (const auto& [known_as, flow] : flows_) {
     const std::uint64_t load = std::ranges::max(flow.peaks);
     const auto busy_ticks = std::ranges::count_if(flow.peaks, [](std::uint64_t peak) { return peak > 0; });
-    if (!flow.of_guest || busy_ticks < 2) continue;
+    if (!flow.of_guest || busy_ticks < 2 || now < flow.at_limit_until || now > flow.progressed_at + seconds(5))
+      continue;
     QuietBoard::Entry& entry = found[flow.pool];
     if (entry.load == 0 || load < entry.load) entry = {flow.pool, known_as, static_cast<std::uint32_t>(load)};
   }
@@ -164,10 +176,11 @@ QuietBoard::ByPool FairShare::quietest_flows() const {
 }
 
 void FairShare::tick(Time now, Effects& out) {
-  board_.tick(now, quietest_flows(), out);
+  board_.tick(now, quietest_flows(now), out);
   for (auto& [known_as, flow] : flows_) {
     look_up(known_as, flow);
     if (!must_yield(flow)) flow.window.reset();
+    if (flow.progressed) flow.progressed_at = now;
     if (!std::exchange(flow.progressed, false) && flow.window) flow.window->on_stall(now, flow.in_flight);
     start_pieces(now, flow, out);
     std::shift_right(flow.peaks.begin(), flow.peaks.end(), 1);

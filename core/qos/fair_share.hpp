@@ -33,6 +33,8 @@ class FairShare {
   // No more of the request starts. Returns the tickets under which the gateway may have it.
   std::vector<std::uint64_t> abandon(std::uint64_t ticket, Effects& out);
   void on_report(Time now, NodeId from, const peer::QuietVdis& report);
+  // The VDI waits for its own limit, so it gains nothing if others yield.
+  void on_limit_reached(Time now, std::uint64_t known_as);
   // About every 100 ms.
   void tick(Time now, Effects& out);
 
@@ -51,8 +53,9 @@ class FairShare {
     std::array<std::uint64_t, 4> peaks = {};  // of the load in the last ticks, newest first
     std::uint64_t quietest = 0;               // see QuietBoard::quietest_beside
     bool progressed = false;                  // since the last tick
-    std::optional<Window> window;             // while it is paced
-    std::deque<std::uint64_t> queue;          // requests with pieces to start
+    Time progressed_at = 0, at_limit_until = 0;
+    std::optional<Window> window;     // while it is paced
+    std::deque<std::uint64_t> queue;  // requests with pieces to start
   };
   struct Request {
     std::uint64_t ticket = 0;
@@ -78,7 +81,7 @@ class FairShare {
   void start_pieces(Time now, Flow& flow, Effects& out);
   bool on_piece(const Started& piece, IoDone& done);
   static void fail(std::uint64_t id, Request& request, Status status);
-  QuietBoard::ByPool quietest_flows() const;
+  QuietBoard::ByPool quietest_flows(Time now) const;
 
   const cluster::State& state_;
   bool paces_;

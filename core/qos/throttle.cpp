@@ -39,8 +39,27 @@ void Throttle::on_reply(Time now, const peer::PermitReply& reply, Effects& out) 
 }
 
 void Throttle::tick(Time now, Effects& out) {
-  for (auto& [known_as, queue] : queues_) ask(now, queue, out);
+  for (auto& [known_as, queue] : queues_) {
+    release_locked_out(queue, out);
+    ask(now, queue, out);
+  }
   std::erase_if(queues_, [](const auto& entry) { return entry.second.requests.empty(); });
+}
+
+// The gateway must refuse these writes now. After the lock has ended, they would overwrite its holder's data.
+void Throttle::release_locked_out(Queue& queue, Effects& out) const {
+  for (auto at = queue.requests.begin(); at != queue.requests.end();) {
+    const IoRequest& io = at->request.io;
+    const cluster::Vdi* vdi = state_.disk(io.vid, io.created_index);
+    if (!vdi || !vdi->lock.held()) return;
+    if (io.lock != 0 || io.kind == IoRequest::Kind::read) {
+      ++at;
+      continue;
+    }
+    out.permitted.push_back(std::move(at->request));
+    at = queue.requests.erase(at);
+    queue.batch = 0;
+  }
 }
 
 void Throttle::ask(Time now, Queue& queue, Effects& out) {
@@ -76,6 +95,7 @@ void Throttle::make_batch(Queue& queue, const cluster::IoLimits& limits) {
 }
 
 void Throttle::release(Time now, Queue& queue, std::size_t count, Effects& out) {
+  if (count > 0 && now >= queue.requests.front().since + batch_time) out.at_limit.push_back(queue.asked.known_as);
   for (; count > 0; --count) {
     Waiting& next = queue.requests.front();
     if (now >= next.since + counted_delay) ++delayed_;

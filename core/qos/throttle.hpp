@@ -56,6 +56,7 @@ class Throttle {
   };
 
   void ask(Time now, Queue& queue, Effects& out);
+  void release_locked_out(Queue& queue, Effects& out) const;
   void make_batch(Queue& queue, const cluster::IoLimits& limits);
   void release(Time now, Queue& queue, std::size_t count, Effects& out);
 

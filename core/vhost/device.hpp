@@ -28,6 +28,7 @@ class Device {
   void reject_requests() { revoked_ = policy_.reject = true; }  // permanently
   void set_size(std::uint64_t bytes) { disk_.size = bytes; }
   void set_memory_limit(std::uint64_t bytes) { policy_.memory = bytes; }
+  void set_request_limit(std::uint64_t requests) { policy_.requests = requests; }
 
   void on_kick(std::uint32_t index);
   void on_done(std::uint32_t id, Status status, const Payload& data);

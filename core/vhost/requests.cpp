@@ -17,6 +17,7 @@ std::uint64_t Requests::Request::piece() const {
 std::uint64_t Requests::Request::memory() const { return std::min(command.length, piece_bytes); }
 
 bool Requests::may_start(const Request& request) const {
+  if (in_flight() >= policy_.requests) return false;
   if (held_ > 0 && held_ + request.memory() > policy_.memory) return false;
   const BlockCommand& command = request.command;
   if (!command.changes_data() || SD_BUG(vhost_overlapping_writes)) return true;

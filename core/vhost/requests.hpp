@@ -32,9 +32,10 @@ class Requests {
   static constexpr std::uint64_t piece_bytes = limits::object_size;
 
   struct Policy {
-    std::uint64_t memory = 32u << 20;  // for data in flight; a single request may always run
-    bool write_through = true;         // the guest does not flush
-    bool reject = false;               // every request fails
+    std::uint64_t memory = 32u << 20;        // for data in flight; a single request may always run
+    std::uint64_t requests = max_in_flight;  // in flight
+    bool write_through = true;               // the guest does not flush
+    bool reject = false;                     // every request fails
   };
 
   Requests(const Disk& disk, const Policy& policy, GuestMemory& memory, Link& link, Backend& backend, BufferPool& pool)
