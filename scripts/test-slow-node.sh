@@ -56,7 +56,7 @@ for _ in $(seq 3000); do writes+=(-c 'write 0 32k' -c 'sleep 50'); done
 qemu-io -f raw "$(nbd_uri 0 v)" "${writes[@]}" >"$work/guest.log" 2>&1 &
 writer=$!
 check "cluster check names it" wait_until 30 "a finding" is_named
-check "the owner's log names it" grep -F "node $slow is slow" "$(node_log 0)"
+check "the owner's log names it" grep -F "($slow) is slow" "$(node_log 0)"
 check "the metrics name it" has_metric "sheepdog_replica_slow{peer=\"$slow\"} 1"
 check "node list shows it" listed_as 'up, slow  '
 check_exit 0 '^$' "no other node is named" eval "dog_on 0 cluster check | grep 'is slow' | grep -vF '($slow) is slow'; :"
