@@ -26,6 +26,7 @@
 #include "core/client/size_text.hpp"
 #include "runtime/backup/interruption.hpp"
 #include "runtime/backup/transfer.hpp"
+#include "runtime/backup/vdi_settings.hpp"
 
 namespace sd::dog {
 
@@ -309,7 +310,7 @@ void import_image(const Options& options, Client& client, const DataArguments& a
 
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   const Interruptible interruptible;
-  client.call(create_request(arguments.name, size, arguments.pool, wish));
+  create_in_pool(client, arguments.name, size, arguments.pool, wish);
   const auto vdi = find_changed(client, arguments.name, "the VDI was created");
   try {
     if (is_raw(format)) {

@@ -29,6 +29,7 @@
 #include "core/cluster/time_text.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "core/ec/policy.hpp"
+#include "runtime/backup/vdi_settings.hpp"
 
 namespace sd::dog {
 
@@ -115,7 +116,7 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   expect_disk_size(size);
   const RedundancyWish wish = redundancy_wish(arguments.copies, arguments.policy);
   expect_min_copies(client, arguments.min_copies, wish, arguments.pool);
-  client.call(create_request(arguments.name, size, arguments.pool, wish));
+  create_in_pool(client, arguments.name, size, arguments.pool, wish);
   if (arguments.min_copies) set_min_copies(client, arguments.name, *arguments.min_copies);
   const auto made = find_changed(client, arguments.name, "the VDI was created");
   warn_if_degraded(options, client, made);

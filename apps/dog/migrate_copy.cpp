@@ -7,12 +7,12 @@
 #include <random>
 
 #include "apps/dog/commands.hpp"
-#include "apps/dog/pools.hpp"
 #include "apps/dog/progress.hpp"
 #include "core/base/limits.hpp"
 #include "core/client/printable_text.hpp"
 #include "runtime/backup/interruption.hpp"
 #include "runtime/backup/transfer.hpp"
+#include "runtime/backup/vdi_settings.hpp"
 
 namespace sd::dog::migrate {
 
@@ -91,7 +91,7 @@ bool copy(const Options& options, Client& client, const legacy::Cluster& old, Jo
   const auto has_failed = [&] { return !skip_lost && !losses.damaged.empty(); };
   // The random part keeps two concurrent runs from writing to the same VDI.
   TemporaryVdi vdi(client, fmt::format("{}{:08x}", temporary_prefix(old, job), std::random_device()()));
-  client.call(create_request(vdi.name(), job.vdi->size, job.pool, job.redundancy));
+  create_in_pool(client, vdi.name(), job.vdi->size, job.pool, job.redundancy);
   DiskWriter writer(context_of(options), vdi.name());
   bool wrote = false;
   for_each_piece("Copying", old, job,

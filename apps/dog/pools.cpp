@@ -64,10 +64,4 @@ client::NodeSpaces node_spaces(const Options& options, const client::ClusterRepo
   return spaces;
 }
 
-client::SdRequest create_request(const std::string& name, std::uint64_t size, const std::string& pool,
-                                 RedundancyWish wish) {
-  if (pool == cluster::default_pool_name) return client::VdiCreate{name, size, wish.copies, wish.policy};
-  return client::VdiCreateInPool{name, pool, size, wish.copies, wish.policy};
-}
-
 }  // namespace sd::dog

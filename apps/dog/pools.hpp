@@ -28,8 +28,4 @@ std::string domains_text(const client::PoolEntry& pool, std::size_t count);  // 
 client::NodeSpace space_of(const client::NodeReport& node);
 client::NodeSpaces node_spaces(const Options& options, const client::ClusterReport& cluster);
 
-// For the default pool this is a request that older releases know.
-client::SdRequest create_request(const std::string& name, std::uint64_t size, const std::string& pool,
-                                 RedundancyWish wish);
-
 }  // namespace sd::dog
