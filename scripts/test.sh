@@ -203,7 +203,7 @@ real_programs() {
 # Sanitizers make these take minutes. Without --long they run only where the simulator is optimised.
 slow='.*DailySnapshots|Scale\.|ColdStart\.|Evil\.|Datagrams\.|World\.(EveryRegression|TheFirstSeeds)|AlteredDisk\.Outlives'
 slow+='|DataPlaneChaos\.PlantedBugsAreFound|PlantedBugs\.(ShowInSnapshots|MetadataThatRot|AnObjectThatNoIndex|AFirstWriteThat)'
-slow+='|Owners\.(AVdiFollowsItsOnlyClient|AfterARollingRestart)'
+slow+='|Owners\.(AVdiFollowsItsOnlyClient|AfterARollingRestart)|AddedNode\.|Pools\.ANodeIsSlow|FairShares\.|Limits\.'
 slow="^sim/($slow)|^core_store/(StoreCrash\.PlantedBugs|ExtentCounts\.)|^core_raft/Raft(Chaos|BugDeathTest)\."
 # These have sockets, threads and clocks.
 timed='^(runtime|secure)'
@@ -221,6 +221,7 @@ builds_and_seeds() {
   step "sim $lasting seeds, persisting faults" $sim --seeds 1..$lasting --jobs "$jobs" persists=1
   step "sim $some seeds, shared data" $sim --seeds 1..$some --jobs "$jobs" faults=tight,kill snapshots=1 chains=1 trims=1 moves=1
   step "sim $lasting seeds, vhost-user" $sim --seeds 1..$lasting --jobs "$jobs" holders=0 upgrade=0 vhost=1
+  step "sim $((2 * some)) seeds, pools" $sim --seeds 1..$((2 * some)) --jobs "$jobs" pools=1 rack_loss=1 relabel=1
   step "sim $some seeds, upgrades" $sim --seeds 1..$some --jobs "$jobs" upgrade=1
   step "sim $some seeds, a node that lies" $sim --seeds 1..$some --jobs "$jobs" faults=evil
   local first new_seeds
