@@ -35,7 +35,7 @@ void respond_file(http::Exchange& exchange, const PageFile& file) {
       {"x-content-type-options", "nosniff"},
       {"content-security-policy",
        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
-       "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"}};
+       "form-action 'none'; require-trusted-types-for 'script'"}};
   exchange.respond(200, headers, file.text);
 }
 
