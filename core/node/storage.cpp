@@ -27,6 +27,7 @@ StoreOptions store_options(const NodeOptions& options) {
   s.max_batch_records = options.limits.batch_records;
   s.max_batches_in_flight = options.limits.batches_in_flight;
   s.max_apply_ops = options.limits.disk_ops;
+  s.paces_write_back = options.fair_shares;
   s.max_dirty_objects = options.limits.dirty_objects;
   s.max_all_pending = options.limits.pending_updates;
   return s;

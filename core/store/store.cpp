@@ -322,8 +322,8 @@ void Store::call(Time now, StoreCall&& op, StoreEffects& effects) {
     if (op.kind == OpKind::list) return impl_->parts->cache.versions().list(op, impl_->parts->journal.completed());
     if (op.kind == OpKind::flush) return impl_->parts->journal.flush(op.ticket);
     if (op.length == 0 && (op.kind == OpKind::write || op.kind == OpKind::prepare)) op.offset = 0;
-    if (op.kind == OpKind::read || op.kind == OpKind::write || op.kind == OpKind::prepare)
-      impl_->pacer.on_use(now, op.key.oid.vid());
+    const bool moves_data = op.kind == OpKind::read || op.kind == OpKind::write || op.kind == OpKind::prepare;
+    if (moves_data && impl_->context.options.paces_write_back) impl_->pacer.on_use(now, op.key.oid.vid());
     impl_->parts->operations.submit(std::move(op));
   });
 }

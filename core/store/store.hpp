@@ -83,6 +83,7 @@ struct StoreOptions {
   std::uint64_t max_placed_bytes = 64u << 20;   // begin to sync what went there when it is so much
   Time checkpoint_delay = seconds(5);           // after the first change since the last checkpoint
   std::uint32_t max_dirty_objects = 4096;       // changed since the last checkpoint; half of it starts one
+  bool paces_write_back = true;                 // see WriteBackPacer
   std::uint32_t meta_cache = 2048;              // unchanged objects whose metadata stays in memory (5.5 KB each)
   std::uint64_t version_table_objects = 4096;   // a store with fewer objects keeps no version table
   std::size_t remembered_writes = max_recent;   // to each object, by whose they were; at most max_recent
