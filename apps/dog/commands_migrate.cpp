@@ -98,9 +98,13 @@ Jobs plan_jobs(const legacy::Cluster& old, const Request& request) {
   const RedundancyWish wish = redundancy_wish(request.copies, request.policy);
   const bool keep_copies = wish.copies == 0 && wish.policy == 0;
   Jobs jobs;
-  for (const auto& [vid, vdi] : old.state().vdis)
-    if (!vdi.deleted)
-      jobs.push_back({&vdi, {}, keep_copies ? RedundancyWish{vdi.copies, 0} : wish, {}, Result::ready, request.pool});
+  for (const auto& [vid, vdi] : old.state().vdis) {
+    if (vdi.deleted) continue;
+    Job& job = jobs.emplace_back();
+    job.vdi = &vdi;
+    job.redundancy = keep_copies ? RedundancyWish{vdi.copies, 0} : wish;
+    job.pool = request.pool;
+  }
   std::ranges::sort(jobs, [](const Job& a, const Job& b) { return a.vdi->name < b.vdi->name; });
   choose_names(jobs, request.prefix);
   for (const std::string& name : request.vdis)
