@@ -175,6 +175,7 @@ std::string manual(const CLI::App& app) {
 }
 
 std::size_t distance(std::string_view a, std::string_view b) {
+  if (a != b && std::ranges::is_permutation(a, b)) return 1;  // swapped letters
   std::vector<std::size_t> row(b.size() + 1);
   std::iota(row.begin(), row.end(), std::size_t{0});
   for (std::size_t i = 0; i < a.size(); ++i) {
