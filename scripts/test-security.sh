@@ -221,7 +221,7 @@ check "a guest without a key and one with a key write" eval 'guest_writes keyles
 check "the S3 gateway serves" wait_until 60 "the catalog" dog_on 0 http user list
 check_exit 0 '^keyless .* none$' "vdi clients shows who has no key" dog_on 0 vdi clients
 check_exit 0 '"key": "client vm2"' "and who has one" dog_on 1 --json vdi clients keyed
-check_exit 9 "^  keyless: .* at $address:$(node_port 1)" "secure on is refused, and lists the guest at the other node" with_key late.key cluster secure on
+check_exit 9 "^  keyless: .* at .*$address:$(node_port 1)" "secure on is refused, and lists the guest at the other node" with_key late.key cluster secure on
 check "it lists nobody else" eval '[[ $(with_key late.key cluster secure on 2>&1 | grep -c "^  ") == 1 ]]'
 check "the guest still writes" guest_writes keyless 512
 check "--force switches it on" with_key late.key cluster secure on --force

@@ -161,7 +161,8 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   member.newest = request.newest;
   // A new node sees the objection in its own copy of the state: see Labeller.
   const bool with_labels = !known && state.level >= pools_level;
-  if (with_labels && (!request.has_labels || labels_objection(state, member, request.labels))) return;
+  if (with_labels && !request.has_labels && !SD_BUG(promote_unheard)) return;  // it has not applied the log yet
+  if (with_labels && labels_objection(state, member, request.labels)) return;
   if (!leadership_->may_let_in(now, request.id)) return;
   if (with_labels) return context_.propose(now, cluster::JoinWithLabels{member, request.labels});
   context_.propose(now, cluster::Join{member, known ? known->incarnation : 0});
