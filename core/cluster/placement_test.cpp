@@ -28,10 +28,10 @@ class FollowedPlacement : public ::testing::Test {
   void check() {
     followed.follow(state);
     const Placement anew(state);
-    ASSERT_EQ(followed.periods().size(), state.epochs.size());
-    for (std::size_t i = 0; i < anew.periods().size(); ++i) {
-      const auto& a = anew.periods()[i];
-      const auto& b = followed.periods()[i];
+    ASSERT_EQ(followed.of(default_pool).periods().size(), state.epochs.size());
+    for (std::size_t i = 0; i < anew.of(default_pool).periods().size(); ++i) {
+      const auto& a = anew.of(default_pool).periods()[i];
+      const auto& b = followed.of(default_pool).periods()[i];
       EXPECT_EQ(b.record, state.epochs[i]);
       for (std::uint32_t object = 0; object < 50; ++object)
         ASSERT_EQ(b.acting(Oid::data(7, object), 2), a.acting(Oid::data(7, object), 2)) << "epoch " << a.record.epoch;
