@@ -76,7 +76,7 @@ picture healthy '#/' 'The cluster is healthy' light 980
 picture vdis '#/vdis' orders-db light
 picture vdi '#/vdi?name=orders-db' orders-staging light
 picture node "#/node?id=$(dog_on 3 --json node info | jq -r .id)" drive2 dark
-kill_node 5 || true
+kill_node 5 || true  # it waits for the killed process, whose exit status would trigger set -e
 picture nodes '#/nodes' 'grace time left' light
 picture node-down '#/' 'Degraded VDIs' light 762
 picture pool '#/pool?name=fast' degraded light
