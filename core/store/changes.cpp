@@ -65,6 +65,10 @@ void Changes::before_change(Object& o) {
   if (o.dirty) return;
   o.dirty = true;
   dirty_.push_back(&o);
+  schedule_checkpoint();
+}
+
+void Changes::schedule_checkpoint() {
   if (checkpoint_deadline_ == never) checkpoint_deadline_ = context_.now + context_.options.checkpoint_delay;
 }
 

@@ -44,6 +44,7 @@ class Changes {
   // When the oldest change wants a round, or a checkpoint.
   Time apply_deadline() const { return apply_deadline_; }
   Time checkpoint_deadline() const { return checkpoint_deadline_; }
+  void schedule_checkpoint();  // unless one is scheduled
   void forget_apply_deadline() { apply_deadline_ = never; }
   void forget_checkpoint_deadline() { checkpoint_deadline_ = never; }
 

@@ -61,6 +61,16 @@ TEST_P(FreshWrites, WhoWritesADiskInOrderWritesEveryByteOnce) {
   for (std::uint32_t i = 0; i <= 8; ++i) EXPECT_TRUE(holds(i, 0));
 }
 
+// The checkpoint's own sync appends a batch that changes no object.
+TEST_P(FreshWrites, TheJournalEmptiesIfACheckpointBeginsBeforeTheirSync) {
+  fill(0, 1);
+  t.flush();
+  fill(1, 2);
+  t.checkpoint();
+  t.drain();
+  EXPECT_EQ(t.store->stats().journal_used, 0u);
+}
+
 TEST_P(FreshFiles, PassThePageCacheOnlyWhileOthersWait) {
   constexpr std::uint32_t size = 1u << 20;
   fill(0, 1);

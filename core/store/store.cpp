@@ -178,6 +178,9 @@ void Store::Impl::pump() {
     if (scanning) return;
   }
   run_rounds();
+  // Some batches leave no object dirty, such as the one that a checkpoint's own sync appends.
+  if (running() && parts->write_back.idle() && parts->journal.used() > 0 && parts->pending.none())
+    parts->changes.schedule_checkpoint();
 }
 
 void Store::Impl::run_rounds() {

@@ -149,6 +149,7 @@ class CrashRun {
         settle(i, objects_[i].history.back().pending.back()->version, false);
     if (!error_) drain();
     if (!error_) verify_all(true);
+    if (!error_) verify_journal_empties();
     if (!error_ && on_extents()) verify_cold_objects();
     if (!error_ && on_extents()) verify_nothing_leaked();
     return error_;
@@ -192,6 +193,11 @@ class CrashRun {
       if (d.status != Status::ok || StoreBench::text(d) != bench_.pattern(cold_sizes_[i], ~i).text())
         fail("a cold object changed");
     }
+  }
+  void verify_journal_empties() {
+    bench_.drain();
+    const StoreStats s = bench_.store->stats();
+    if (bench_.store->ready() && s.pending_updates == 0 && s.journal_used > 0) fail("an idle journal is not empty");
   }
   void verify_nothing_leaked() {
     for (const ObjectKey key : bench_.store->keys())
