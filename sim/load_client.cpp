@@ -10,7 +10,7 @@ LoadClient::LoadClient(World& world, Load load)
     : world_(world),
       load_(std::move(load)),
       id_(world.network.add_machine()),
-      client_({.export_name = load_.vdi}, world.pool),
+      client_({.export_name = load_.vdi, .keepalives = load_.keepalives}, world.pool),
       random_(id_) {
   if (load_.command == nbd::Command::write) data_ = world_.pool.copy_of(std::string(load_.bytes, 'x'));
   world_.network.set_now(world_.now);
@@ -43,6 +43,7 @@ void LoadClient::send_one() {
 void LoadClient::received(StreamId, std::size_t bytes) {
   nbd::ClientEffects effects;
   client_.on_received(bytes, effects);
+  if (effects.keepalive) ++keepalives_;
   for (const nbd::Completion& completion : effects.completions) {
     if (completion.status == Status::ok)
       latencies_.push_back(world_.now - began_.at(completion.handle));

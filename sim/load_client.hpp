@@ -20,6 +20,7 @@ struct Load {
   std::uint32_t bytes = 4096;
   std::uint32_t depth = 1;  // 0: requests are sent only by `send_one`
   bool sequential = false;
+  bool keepalives = false;
 };
 
 class LoadClient final : public Host {
@@ -31,6 +32,7 @@ class LoadClient final : public Host {
   void send_one();
   std::size_t in_flight() const { return began_.size(); }
   std::size_t errors() const { return errors_; }
+  std::size_t keepalives() const { return keepalives_; }
   // Of the successful requests since `reset`.
   std::size_t done() const { return latencies_.size(); }
   Time p99() const;  // never if there are none
@@ -57,7 +59,7 @@ class LoadClient final : public Host {
   std::uint64_t sent_ = 0;
   std::map<std::uint64_t, Time> began_;  // by handle
   std::vector<Time> latencies_;
-  std::size_t errors_ = 0;
+  std::size_t errors_ = 0, keepalives_ = 0;
 };
 
 }  // namespace sd::sim

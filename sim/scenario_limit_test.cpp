@@ -202,6 +202,18 @@ TEST(Limits, TheNbdTimeoutRunsOnlyWhileTheOwnerIsSilent) {
   EXPECT_TRUE(c.s.until([&] { return client.errors() > 0; }, seconds(2)));
 }
 
+TEST(Limits, KeepalivesGoToClientsThatAskWhileTheOwnerReplies) {
+  Limited c({.bandwidth = 4096});
+  ASSERT_EQ(c.s.read(0, 0, 8), Answer::ok);
+  const LoadClient& asks = c.add({.node = 1, .bytes = 1u << 20, .keepalives = true});
+  c.add({.node = 1, .bytes = 1u << 20});  // would fail on a chunk that it does not know
+  EXPECT_EQ(c.count(seconds(10)), 0);
+  EXPECT_NEAR(static_cast<double>(asks.keepalives()), 10, 1);
+  c.s.partition({1}, {0, 2});
+  c.s.run(seconds(10));
+  EXPECT_LE(asks.keepalives(), 12u);
+}
+
 #ifdef SD_SIM_BUGS
 TEST(PlantedBugs, ALimitIsExceeded) {
   const auto exceeds = [](SimBug bug, const IoLimits& limits) {

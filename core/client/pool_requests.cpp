@@ -70,9 +70,16 @@ void PoolRequests::on(VdiCharge& request) {
 }
 
 void PoolRequests::on(VdiLimit& request) {
-  if (const cluster::Vdi* vdi = call_.changeable(request.name))
-    call_.propose_checked(cluster::SetIoLimits{call_.target(*vdi), request.limits},
-                          "set the limits of VDI " + quoted(request.name));
+  const cluster::Vdi* vdi = call_.changeable(request.name);
+  if (!vdi) return;
+  const bool is_catalog =
+      catalog_of_vdi(services::s3_prefix, vdi->name) || catalog_of_vdi(services::nfs_prefix, vdi->name);
+  if (is_catalog && request.limits != cluster::IoLimits{})
+    return call_.fail(
+        SdError::invalid_parms,
+        "a limit on a catalog would stall its whole service; limit a data VDI instead, such as .fs..data.NAME");
+  call_.propose_checked(cluster::SetIoLimits{call_.target(*vdi), request.limits},
+                        "set the limits of VDI " + quoted(request.name));
 }
 
 }  // namespace sd::client

@@ -123,12 +123,21 @@ void NbdFront::serve(Time now, StreamEffects& fx) {
   serving_ = false;
 }
 
+// Waiting for an I/O limit is no timeout, neither here nor at a client that takes keepalives.
+void NbdFront::note_throttled(Time now, StreamEffects& fx) {
+  for (auto& [stream, connection] : connections_) {
+    nbd::Session& session = connection.session;
+    if (session.in_flight() == 0 || !host_.is_throttled(session.export_info().identity)) continue;
+    const bool new_second = std::exchange(connection.throttled_at, now) / seconds(1) != now / seconds(1);
+    if (new_second && session.send_keepalive()) fx.output.push_back(stream);
+  }
+}
+
 void NbdFront::give_up_requests(Time now, StreamEffects& fx) {
   for (auto& [stream, connection] : connections_) {
     auto& waiting = connection.waiting;
     while (!waiting.empty() && !connection.session.is_in_flight(waiting.front().second)) waiting.pop_front();
     if (waiting.empty()) continue;
-    if (host_.is_throttled(connection.session.export_info().identity)) connection.throttled_at = now;
     if (now < std::max(waiting.front().first, connection.throttled_at) + patience_) continue;
     fx.log.push_back({LogLine::Level::warning,
                       "requests of an NBD client failed: the cluster did not serve them within --nbd-timeout"});
@@ -522,6 +531,7 @@ void NbdFront::tick(Time now, StreamEffects& fx) {
   }
   judge_anew(fx);
   close_idlers(now, fx);
+  if (!host_.state().io_limits.empty()) note_throttled(now, fx);
   if (patience_ > 0) give_up_requests(now, fx);
 }
 

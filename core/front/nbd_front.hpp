@@ -132,6 +132,7 @@ class NbdFront final : public Front {
   bool has_backlog(const Connection& connection, std::size_t bytes) const;
   void account(const Connection& connection);  // after anything that may change what the session holds
   void serve(Time now, StreamEffects& fx);     // after anything that may have freed memory
+  void note_throttled(Time now, StreamEffects& fx);
   void give_up_requests(Time now, StreamEffects& fx);
   void close_idlers(Time now, StreamEffects& fx);
   void close(Connection& connection, StreamEffects& fx);

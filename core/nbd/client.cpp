@@ -112,9 +112,10 @@ void Client::send_go() {
   std::string data;
   BigEndianWriter out(data);
   out.string(options_.export_name);
-  out.u16(static_cast<std::uint16_t>(options_.block_size + options_.identity));
+  out.u16(static_cast<std::uint16_t>(options_.block_size + options_.identity + options_.keepalives));
   if (options_.block_size) out.u16(static_cast<std::uint16_t>(Info::block_size));
   if (options_.identity) out.u16(static_cast<std::uint16_t>(Info::identity));
+  if (options_.keepalives) out.u16(static_cast<std::uint16_t>(Info::keepalives));
   send_option(Option::go, data);
 }
 
@@ -269,6 +270,11 @@ bool Client::on_reply_header(ClientEffects& effects) {
   handle_ = in.u64();
   chunk_left_ = in.u32();
   chunk_last_ = flags & chunk_done;
+  if (chunk_type_ == Chunk::keepalive && chunk_left_ == 0 && options_.keepalives) {
+    staging_.consume(chunk_header_size);
+    effects.keepalive = true;
+    return true;
+  }
   const Slot* slot = slots_.find(handle_);
   if (!slot) return fail("a reply that matches no request", effects);
   const bool is_read = slot->command == Command::read;

@@ -33,7 +33,8 @@ struct ClientOptions {
   bool block_status = true;  // needs structured_replies
   bool block_size = true;    // ask for block sizes, and so promise to keep to them
   std::uint32_t max_in_flight_requests = 256;
-  bool identity = false;  // ask for ServedExport::identity
+  bool identity = false;    // ask for ServedExport::identity
+  bool keepalives = false;  // ask for ClientEffects::keepalive
 };
 
 struct ServedExport {
@@ -61,12 +62,13 @@ struct ClientEffects {
   std::optional<ServedExport> ready;  // requests may be made from now on
   std::optional<std::string> failed;  // nothing more will come: close the stream
   bool no_such_export = false;        // with `failed`: to ask again is of no use
+  bool keepalive = false;             // requests are waiting for the VDI's I/O limit
   std::vector<Completion> completions;
 
   void clear() {
     ready.reset();
     failed.reset();
-    no_such_export = false;
+    no_such_export = keepalive = false;
     completions.clear();
   }
 };

@@ -85,7 +85,15 @@ enum class OptionReply : std::uint32_t {
 };
 
 // `identity` is this server's extension, sent only on request: 64 bits, ExportInfo::identity.
-enum class Info : std::uint16_t { export_ = 0, name = 1, description = 2, block_size = 3, identity = 0x5344 };
+// `keepalives` is another: it has no reply, and asks for Chunk::keepalive.
+enum class Info : std::uint16_t {
+  export_ = 0,
+  name = 1,
+  description = 2,
+  block_size = 3,
+  identity = 0x5344,
+  keepalives = 0x5345
+};
 
 // The numbers are the wire's; `disconnect` never reaches a driver.
 enum class Command : std::uint8_t {
@@ -110,6 +118,7 @@ enum class Chunk : std::uint16_t {
   offset_hole = 2,
   block_status = 5,
   block_status_extended = 6,
+  keepalive = 0x5344,  // empty, and of no request: requests are waiting for the VDI's I/O limit
   error = 0x8001,
   error_offset = 0x8002
 };

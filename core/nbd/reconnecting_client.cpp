@@ -56,7 +56,8 @@ void ReconnectingClient::on_connected(Time now, bool connected, const std::strin
   client_.emplace(ClientOptions{.export_name = options_.export_name,
                                 .block_size = false,  // so that any byte may be written on its own
                                 .max_in_flight_requests = options_.max_in_flight_requests,
-                                .identity = true},
+                                .identity = true,
+                                .keepalives = true},
                   pool_);
 }
 
@@ -99,6 +100,7 @@ void ReconnectingClient::carry_on(Time now, ReconnectingEffects& fx) {
       answered_at_ = now;
     }
   }
+  if (done.keepalive) answered_at_ = now;
   bool leaves = false;
   for (Completion& completion : done.completions) {
     // A node that stops says so to each request; others go on.

@@ -2,7 +2,8 @@
 // gateways, goes on with another one when a connection ends, and asks there again for what was not answered.
 //
 // What it promises
-//  - Each request is answered exactly once: by a gateway, or with Status::unavailable after `patience`.
+//  - Each request is answered exactly once: by a gateway, or with Status::unavailable after `patience`. Waiting for
+//    an I/O limit does not count.
 //  - Requests that overlap, of which one changes the disk, take effect in the order in which they were made: the later
 //    one is sent when the earlier one is answered. So a repeated write never undoes a later write of this client, and a
 //    read shows all that was asked for before it.

@@ -251,6 +251,25 @@ TEST(ReconnectingClient, RequestsFailAfterThePatienceAndLaterOnesAreServed) {
   EXPECT_EQ(world.content.substr(0, 4), "kept");
 }
 
+TEST(ReconnectingClient, WaitsForAnIoLimitAsLongAsKeepalivesArrive) {
+  World world({.export_name = "disk", .reconnect = false});
+  world.open();
+  world.stopped = true;
+  const auto id = world.read(0, 100);
+  world.step();
+  world.server->effects.requests.clear();
+  world.stopped = false;
+  for (int second = 0; second < 300; ++second) {
+    ASSERT_TRUE(world.server->session.send_keepalive());
+    EXPECT_FALSE(world.server->session.send_keepalive()) << "unread keepalives do not pile up";
+    world.step();
+    world.client.tick(world.now += seconds(1), world.fx);
+    ASSERT_TRUE(world.client.serving()) << second;
+  }
+  world.wait();
+  EXPECT_EQ(world.answers.at(id).status, Status::unavailable);
+}
+
 TEST(ReconnectingClient, LeavesAGatewayThatDoesNotAnswer) {
   World world({.export_name = "disk", .gateways = 2});
   world.open();

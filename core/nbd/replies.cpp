@@ -48,6 +48,11 @@ void Replies::status(const Slot& slot, Error error, std::string_view message) {
   flush_scratch();
 }
 
+void Replies::keepalive() {
+  chunk_header({}, Chunk::keepalive, 0, 0);
+  flush_scratch();
+}
+
 void Replies::put_zeros(std::uint64_t size) {
   if (zeros_.empty()) zeros_ = pool_.zeros(zeros_size);
   while (size > 0) {

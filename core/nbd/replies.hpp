@@ -15,6 +15,7 @@ struct Agreement {
   bool extended = false;            // headers; replies are structured then
   std::uint32_t minimum_block = 1;  // offsets and lengths are multiples of it
   bool block_size_told = false;
+  bool keepalives = false;
   bool tells_allocation = false, tells_changes = false, tells_depth = false;  // of blocks
 
   unsigned contexts() const { return unsigned{tells_allocation} + unsigned{tells_changes} + unsigned{tells_depth}; }
@@ -44,6 +45,7 @@ class Replies {
   // As Session::reply_extents is given them.
   void blocks(const Slot& slot, std::span<const Extent> extents, std::span<const Extent> changes,
               std::span<const Extent> depths);
+  void keepalive();
 
  private:
   void chunk_header(const Slot& slot, Chunk type, std::uint16_t flags, std::uint32_t length);

@@ -178,6 +178,12 @@ void Session::after_handshake() {
   export_ = handshake_.served();
 }
 
+bool Session::send_keepalive() {
+  if (!in_transmission() || !handshake_.agreement().keepalives || !output_.empty()) return false;
+  replies_.keepalive();
+  return true;
+}
+
 void Session::on_tls(Effects& effects) {
   if (!awaits_tls()) return;
   handshake_.on_tls();

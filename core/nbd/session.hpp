@@ -108,6 +108,9 @@ class Session {
   void reply_extents(std::uint64_t id, std::span<const Extent> extents, Effects& effects,
                      std::span<const Extent> changes = {}, std::span<const Extent> depths = {});
 
+  // Tells the client that its requests wait for an I/O limit, if it asked for that and has no replies to read.
+  bool send_keepalive();
+
   // New requests are checked against the new size. Clients learn it when they connect again; the standard has no
   // message for it.
   void on_resized(std::uint64_t size) { export_.size = size; }
