@@ -1,4 +1,4 @@
-// Deleted snapshots of VDIs that are mostly holes, as the data VDIs of S3 and NFS are.
+// Deleted snapshots and conversions of VDIs that are mostly holes, as the data VDIs of S3 and NFS are.
 #include <gtest/gtest.h>
 
 #include <vector>
@@ -29,6 +29,32 @@ TEST(SparseVdi, ReclaimingFindsTheDataAfterAbsentIndexObjects) {
   user.read(kept, found);
   ASSERT_TRUE(done());
   EXPECT_EQ(found, data);
+}
+
+TEST(SparseVdi, AConversionTakesLongStepsAndFindsAllData) {
+  constexpr std::uint64_t per_index_object = std::uint64_t{limits::index_entries_per_object} * limits::object_size;
+  const std::vector<std::uint64_t> offsets{0, per_index_object - limits::block_size, 5 * per_index_object / 2};
+  for (const bool shared : {false, true}) {
+    Scenario s({.nodes = 2, .copies = 1, .objects = 1});
+    ASSERT_EQ(s.order(client::VdiCreate{"sparse", 3 * per_index_object}), "");
+    DiskUser user(s, 0, "sparse");
+    const auto done = [&] { return s.until([&] { return user.idle(); }) && user.status() == Status::ok; };
+    const std::vector<std::byte> data(limits::block_size, std::byte{7});
+    ASSERT_TRUE(done());
+    for (const std::uint64_t offset : offsets) user.write(offset, data);
+    ASSERT_TRUE(done());
+    ASSERT_EQ(shared ? s.order(client::VdiSnapshot{"sparse", "old"}) : "", "");
+    const std::uint64_t began = s.state(0).applied;
+    ASSERT_EQ(s.order(client::VdiAlterCopy{"sparse", 2, 0}), "");
+    ASSERT_TRUE(s.until([&] { return s.state(0).find("sparse")->copies == 2; })) << s.troubles();
+    EXPECT_LT(s.state(0).applied - began, 50u) << "log entries";
+    for (const std::uint64_t offset : offsets) {
+      std::vector<std::byte> found(data.size());
+      user.read(offset, found);
+      ASSERT_TRUE(done());
+      EXPECT_EQ(found, data) << offset;
+    }
+  }
 }
 
 }  // namespace scenario_sparse_test

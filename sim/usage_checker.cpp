@@ -147,8 +147,8 @@ std::string UsageChecker::check_models(const cluster::State& state) const {
     if (!vdi || vdi->parent != 0 || !all_.covers(redundancy_of(vdi->copies, vdi->policy), vdi->vid)) continue;
     const auto [live, touched] = world_.models[i]->live_blocks();
     const std::uint64_t used = surveyed_entry(all_, vdi->vid).used / limits::block_size;
-    // A rebuilt strip may have blocks that only other strips of its row had. A conversion copies whole chunks.
-    if (used < live || (used > touched * (vdi->moved_all != 0 ? limits::blocks_per_chunk : 1) && vdi->policy == 0))
+    // A rebuilt strip may have blocks that only other strips of its row had.
+    if (used < live || (used > touched && vdi->policy == 0))
       return vdi->name + " uses " + std::to_string(used) + " blocks, but its guests have between " +
              std::to_string(live) + " and " + std::to_string(touched);
   }

@@ -1,6 +1,7 @@
 #include "core/gateway/conversion.hpp"
 
 #include <algorithm>
+#include <bit>
 
 #include "core/base/limits.hpp"
 #include "core/base/runs.hpp"
@@ -12,8 +13,8 @@ namespace sd {
 
 namespace {
 
-constexpr std::uint64_t most_objects = 8;       // of a window, that exist
-constexpr std::uint64_t most_looked_at = 4096;  // whether they do or not
+constexpr std::uint64_t most_objects = 8;        // of a window, that exist
+constexpr std::uint64_t most_looked_at = 65536;  // whether they do or not
 constexpr std::size_t copies_at_once = 4;
 constexpr std::size_t pieces_at_once = 2;  // of an object
 // Fits into the smallest journals, and leaves slow paths to others in between.
@@ -35,6 +36,19 @@ bool bit(const Payload& payload, std::uint64_t i) {
   return false;
 }
 
+// The positions of the first `most` set bits.
+std::vector<std::uint64_t> set_bits(const Payload& payload, std::size_t most = SIZE_MAX) {
+  std::vector<std::uint64_t> found;
+  std::uint64_t first = 0;
+  for (const Slice& slice : payload)
+    for (const std::byte byte : slice.bytes()) {
+      for (auto bits = std::to_integer<unsigned>(byte); bits != 0 && found.size() < most; bits &= bits - 1)
+        found.push_back(first + static_cast<unsigned>(std::countr_zero(bits)));
+      first += 8;
+    }
+  return found;
+}
+
 }  // namespace
 
 Conversion::Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, const cluster::State& state)
@@ -44,6 +58,7 @@ Conversion::Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, con
       successor_(disk.successor),
       known_as_(disk.known_as),
       created_index_(disk.created_index),
+      smallest_hole_(state.vdis.at(disk.successor).policy == 0 ? limits::block_size : limits::chunk_size),
       since_(now),
       // Requests that an earlier owner was asked come again within this time, while the disk still has what they are
       // about.
@@ -279,24 +294,20 @@ void Conversion::scout(Time now, ConversionEffects& out) {
   scouted_ = std::min(entry()->objects() - moved_, most_looked_at);
   failed_ = Status::ok;
   enter(now, Stage::scouting);
-  internal(For::scout, false, IoRequest::Kind::map, moved_, 0, scouted_, {}, out);
+  // The successor first: that only loads its index, which would otherwise happen while writes are held.
+  internal(For::scout, true, IoRequest::Kind::map, moved_, 0, scouted_, {}, out);
 }
 
 void Conversion::begin_window(Time now, const Payload& map) {
-  std::uint64_t count = 0, existing = 0;
-  for (; count < scouted_; ++count) {
-    const bool exists = bit(map, count);
-    if (exists && existing == window_objects_) break;
-    existing += exists;
-  }
-  throttle_.take(now, existing * limits::object_size, state_.recovery_rates);
+  const auto existing = set_bits(map, window_objects_ + 1);
+  const std::uint64_t count = existing.size() > window_objects_ ? existing.back() : scouted_;
+  throttle_.take(now, std::min(existing.size(), window_objects_) * limits::object_size, state_.recovery_rates);
   window_began_ = now;
   window_end_ = moved_ + count;
   size_ = entry()->size;
   generation_ = state_.generation(disk_);
   told_ = looked_ = false;
   copies_.clear();
-  for (std::uint64_t index = moved_; index < window_end_; ++index) copies_.push_back({index});
   enter(now, Stage::draining);
 }
 
@@ -334,15 +345,17 @@ void Conversion::on_work_done(Time now, const Part& part, IoDone&& done, Convers
   }
   if (failed_ != Status::ok) return;
   if (part.purpose == For::scout) {
-    begin_window(now, done.payload);
-    return;
+    if (part.at_disk) return begin_window(now, done.payload);
+    return internal(For::scout, false, IoRequest::Kind::map, moved_, 0, scouted_, {}, out);
   }
   if (part.purpose == For::look) {
-    for (Copy& copy : copies_) (part.at_disk ? copy.exists : copy.garbage) = bit(done.payload, copy.index - moved_);
-    if (!std::exchange(looked_, true)) return;
-    // A window of a sparse disk spans thousands of objects, and the list is walked after each answer.
-    std::erase_if(copies_, [](const Copy& copy) { return !copy.exists && !copy.garbage; });
-    enter(now, Stage::copying);
+    for (const std::uint64_t position : set_bits(done.payload)) {
+      const std::uint64_t index = moved_ + position;
+      auto copy = std::ranges::lower_bound(copies_, index, {}, &Copy::index);
+      if (copy == copies_.end() || copy->index != index) copy = copies_.insert(copy, {index});
+      (part.at_disk ? copy->exists : copy->garbage) = true;
+    }
+    if (std::exchange(looked_, true)) enter(now, Stage::copying);
     return;
   }
   const auto copy = std::ranges::find(copies_, part.first, &Copy::index);
@@ -379,7 +392,7 @@ void Conversion::begin_copy(Copy& copy, ConversionEffects& out) {
 // What is all zeros stays a hole.
 void Conversion::store(Copy& copy, const Part& part, const Payload& payload, ConversionEffects& out) {
   const Slice data = joined(payload, pool_);
-  for (const Run& run : runs_of_data(data.bytes(), limits::chunk_size, piece_size)) {
+  for (const Run& run : runs_of_data(data.bytes(), smallest_hole_, piece_size)) {
     Payload piece;
     piece.push_back(data.part(run.offset, run.length));
     ++copy.left;

@@ -146,6 +146,7 @@ class Conversion {
   const cluster::State& state_;
   Vid disk_, successor_;
   std::uint64_t known_as_, created_index_;
+  std::size_t smallest_hole_;  // that is kept; small writes to an erasure-coded object would each read their stripe
   SlotTable<Request> requests_;
   SlotTable<Part> parts_;
   std::deque<Held> held_;

@@ -39,6 +39,11 @@ bool Index::load(std::uint32_t page) {
   return map_.want(page);  // the load may have ended at once, or failed: then tick tries again
 }
 
+bool Index::is_blank(std::uint32_t index) const {
+  const auto* entries = objects_.find(Oid::index_object(context_.vid, index / limits::index_entries_per_object));
+  return context_.serving && entries && entries->holds_nothing();
+}
+
 void Index::load_wanted() {
   for (const std::uint32_t page : map_.unknown_pages()) load(page);
 }

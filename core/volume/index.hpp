@@ -62,6 +62,8 @@ class Index final : private CopyUps::Host {
     return map_.empty(page) &&
            !copies_.has_any(page * ObjectMap::page_entries, (page + 1) * std::uint64_t{ObjectMap::page_entries});
   }
+  // Nothing was ever written to the index object that has this entry. False if that is not known.
+  bool is_blank(std::uint32_t index) const;
   // Its members are losing the object, one by one: a peering would bring it back.
   bool drops(std::uint32_t index) const { return dropping_.contains(index); }
   // True if the object is being dropped: the operation is admitted again afterwards.

@@ -160,6 +160,18 @@ ObjectMap::Object ObjectMap::object(std::uint32_t index) const {
   return object;
 }
 
+void ObjectMap::mark_existing(std::uint32_t first, std::uint32_t count, std::byte* bits) const {
+  const std::uint64_t end = std::uint64_t{first} + count;
+  for (auto at = pages_.lower_bound(page_of(first)); at != pages_.end(); ++at) {
+    const auto& [number, page] = *at;
+    const std::uint64_t begin = std::uint64_t{number} * page_entries;
+    if (begin >= end) break;
+    if (!page.loaded) continue;
+    for (auto i = std::max<std::uint64_t>(begin, first); i < std::min(end, begin + page.owners.size()); ++i)
+      if (page.owners[i - begin] != 0) bits[(i - first) / 8] |= std::byte{1} << ((i - first) % 8);
+  }
+}
+
 void ObjectMap::set(Page& page, std::uint32_t index, const Object& object) {
   if (page.loading) page.written.emplace_back(index, object);
   if (!page.loaded) return;

@@ -109,6 +109,8 @@ class ObjectMap {
   // No object if there is none, or if the page is not loaded.
   Object object(std::uint32_t index) const;
   Vid owner(std::uint32_t index) const { return object(index).owner; }
+  // Sets bit i, for each i below `count`, if object `first` + i has an owner.
+  void mark_existing(std::uint32_t first, std::uint32_t count, std::byte* bits) const;
   // An operation waits for the entry to be written. True if it is the first: the caller has to write it now.
   bool begin_write(std::uint32_t index, std::uint64_t operation);
   bool is_writing(std::uint32_t index) const { return writing_.contains(index); }

@@ -305,13 +305,11 @@ void Volume::answer_map(std::uint64_t id) {
   const auto first = static_cast<std::uint32_t>(io.offset / limits::object_size);
   const auto count = static_cast<std::uint32_t>(io.length);
   // With `fua`, an empty reply says that this entry has nothing of its own in the whole index object.
-  if (io.kind == IoRequest::Kind::owners && io.fua && context_.serving) {
-    const auto* entries = objects_.find(Oid::index_object(context_.vid, first / limits::index_entries_per_object));
-    if (entries && entries->holds_nothing()) return finish_io(id);
-  }
+  if (io.kind == IoRequest::Kind::owners && io.fua && index_.is_blank(first)) return finish_io(id);
+  const bool skips_blank = io.kind == IoRequest::Kind::map && !ancestors_.any();
   for (std::uint32_t page = ObjectMap::page_of(first); count > 0 && page <= ObjectMap::page_of(first + count - 1);
        ++page) {
-    if (index_.load(page)) continue;
+    if ((skips_blank && index_.is_blank(page * ObjectMap::page_entries)) || index_.load(page)) continue;
     index_.wait_for_map(page, id);
     io.parts_left = 1;
     return;
@@ -323,8 +321,7 @@ void Volume::answer_map(std::uint64_t id) {
     io.payload.push_back(context_.pool.copy_of(ObjectMap::encode_answer(objects)));
   } else {
     Slice bits = context_.pool.zeros((count + 7) / 8);
-    for (std::uint32_t i = 0; i < count; ++i)
-      if (index_.map().owner(first + i) != 0) bits.mutable_data()[i / 8] |= std::byte{1} << (i % 8);
+    index_.map().mark_existing(first, count, bits.mutable_data());
     if (!bits.empty()) io.payload.push_back(std::move(bits));
   }
   finish_io(id);
