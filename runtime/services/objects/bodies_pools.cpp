@@ -58,7 +58,9 @@ std::string Bodies::use_pool_disk(Fiber& fiber, const std::string& wish) {
   scan_at_ = 0;  // in case the bucket is not created
   for (const auto& [number, disk] : disks_)
     if (disk.setting.starts_with(wish) && disk.setting.find('.', wish.size()) == std::string::npos) return disk.setting;
-  std::string setting = wish + store_.env().random_text(8);
+  const std::string fresh = store_.env().random_text(8);
+  const std::string stamp = store_.run(fiber, [&](catalog::Database& db) { return store::disk_stamp(db, fresh); });
+  std::string setting = wish + store_.env().random_text(8) + stamp;
   if (const auto made = create(fiber, setting); !made) throw Unavailable(made.error().status, made.error().text);
   if (!use_disk(fiber, setting)) throw Unavailable(Status::unavailable);
   return setting;
@@ -86,7 +88,9 @@ void Bodies::scan_disks(Fiber& fiber) {
 // False if it should be tried again soon.
 bool Bodies::delete_if_unused(Fiber& fiber, const std::string& setting) {
   bool used = true;
-  const Status status = store_.submit(fiber, [&](catalog::Database& db) { used = store::is_disk_used(db, setting); });
+  const Status status = store_.submit(fiber, [&](catalog::Database& db) {
+    used = !store::is_own_disk(db, setting) || store::is_disk_used(db, setting);
+  });
   if (status != Status::ok || used) return true;
   const auto disk = std::ranges::find(disks_, setting, [](const auto& each) { return each.second.setting; });
   if (disk != disks_.end()) {

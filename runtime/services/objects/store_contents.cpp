@@ -115,6 +115,14 @@ std::optional<std::uint64_t> add_disk(Database& db, const std::string& name) {
   return std::nullopt;
 }
 
+std::string disk_stamp(Database& db, const std::string& fresh) { return constant(db, "disk_stamp", fresh); }
+
+bool is_own_disk(Database& db, const std::string& name) {
+  if (db.query("SELECT 1 FROM disks WHERE name = ?", name).next()) return true;
+  auto stamp = db.query("SELECT value FROM state WHERE name = 'disk_stamp'");
+  return stamp.next() && name.ends_with(stamp.text(0));
+}
+
 bool is_disk_used(Database& db, const std::string& name) {
   // After a salvage, bodies may have lost their bucket's setting.
   return db.query("SELECT 1 FROM settings JOIN buckets ON id = bucket WHERE settings.name = 'disk' AND value = ?", name)
