@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "apps/dog/internal_guard.hpp"
+#include "apps/dog/pools.hpp"
 #include "apps/dog/protection.hpp"
 #include "core/cluster/groups.hpp"
 
@@ -17,7 +18,7 @@ namespace {
 using GroupAction = cluster::EditGroup::Action;
 
 struct GroupArguments {
-  std::string name, new_name, tag;
+  std::string name, new_name, tag, pool;
   std::vector<std::string> vdis;
   bool force = false;
   TrashChoice trash;
@@ -82,7 +83,7 @@ void clone_group(const Options& options, Client& client, const GroupArguments& a
   const auto vdis = group_members(client, arguments.name, true);
   const auto clones = arguments.vdis.empty() ? clone_names(arguments, vdis) : arguments.vdis;
   for (const std::string& clone : clones) expect_name(clone);
-  client.call(client::GroupClone{vdis, arguments.tag, clones, arguments.new_name});
+  client.call(client::GroupClone{vdis, arguments.tag, clones, arguments.new_name, arguments.pool});
   print_group(options, arguments.new_name, clones);
 }
 
@@ -156,6 +157,7 @@ void add_group_commands(CLI::App& app, const Options& options, Client& client) {
   cloner->add_option("new", arguments->new_name, "Name of the new group")->required()->type_name("NEW");
   cloner->add_option("vdis", arguments->vdis, "Names of the clones, in the order of the members; default: NEW-MEMBER")
       ->type_name("CLONE");
+  add_pool_option(cloner, arguments->pool, "Pool of the clones, with its redundancy; default: each snapshot's");
 }
 
 }  // namespace sd::dog

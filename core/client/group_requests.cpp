@@ -84,8 +84,9 @@ void GroupRequests::roll_back(const GroupRollback& request, Waiting::Answer answ
 
 void GroupRequests::on(GroupClone& request) {
   if (auto snapshots = targets(request.vdis, "@" + request.tag))
-    call_.propose_checked(cluster::CloneGroup{std::move(*snapshots), group_named(request.group, request.clones)},
-                          "clone " + quoted_vdis(request.vdis));
+    call_.propose_checked(
+        cluster::CloneGroup{std::move(*snapshots), group_named(request.group, request.clones), request.pool},
+        "clone " + quoted_vdis(request.vdis));
 }
 
 }  // namespace sd::client

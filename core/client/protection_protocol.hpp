@@ -133,7 +133,8 @@ struct GroupClone {
   std::string tag;
   std::vector<std::string> clones;
   std::string group = {};  // to create for the clones
-  static void fields(auto& s, auto&& f) { f(s.vdis, s.tag, s.clones, s.group); }
+  std::string pool = {};   // empty: each snapshot's
+  static void fields(auto& s, auto&& f) { f(s.vdis, s.tag, s.clones, s.group, s.pool); }
 };
 
 // --- Trash

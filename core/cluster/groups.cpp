@@ -215,12 +215,17 @@ Objection objection(const State& state, const CloneGroup& clone) {
     if (std::ranges::count(names, name) > 1)
       return {Status::invalid, "VDI " + in_quotes(name.text) + " is named twice"};
   }
+  const Pool* pool = clone.pool.empty() ? nullptr : find_pool(state, clone.pool);
+  if (!clone.pool.empty() && !pool) return no_such_pool(state, clone.pool);
   TableSpace needed{.entries = names.size()};
   PoolBytes growth;
   for (std::size_t i = 0; i < names.size(); ++i) {
     const Vdi& snapshot = *find_target(state, clone.snapshots[i]);
     if (state.list_of(snapshot)) ++needed.access_lists;
-    growth[snapshot.pool] += counted_bytes(snapshot, names[i].text);
+    const auto stored = clone_storage(state, snapshot, pool);
+    if (!stored)
+      return {stored.error(), "pool " + in_quotes(clone.pool) + " has too few failure domains; see `dog pool info`"};
+    growth[stored->pool] += counted_bytes(snapshot, names[i].text);
   }
   if (Objection no = quota_objection(state, growth)) return no;
   return table_objection(state, needed);
@@ -228,9 +233,10 @@ Objection objection(const State& state, const CloneGroup& clone) {
 
 Result perform(State& state, std::uint64_t index, const CloneGroup& clone) {
   if (const Objection no = objection(state, clone)) return {no.status};
+  const Pool* pool = clone.pool.empty() ? nullptr : find_pool(state, clone.pool);
   for (std::size_t i = 0; i < clone.snapshots.size(); ++i) {
     next_identity(state);
-    add_clone(state, index, *entry_of(state, clone.snapshots[i]), clone.clones.members[i].text);
+    add_clone(state, index, *entry_of(state, clone.snapshots[i]), clone.clones.members[i].text, pool);
   }
   if (!clone.clones.name.empty()) state.groups.emplace(clone.clones.name, clone.clones);
   return {};

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "core/base/node_labels.hpp"
 #include "core/cluster/objection.hpp"
 #include "core/cluster/records.hpp"
 
@@ -68,10 +69,12 @@ struct RollbackGroup {
 
 struct CloneGroup {
   std::vector<DiskId> snapshots;
-  Group clones;  // one member for each snapshot; without a name no group is created
+  Group clones;           // one member for each snapshot; without a name no group is created
+  std::string pool = {};  // empty: each snapshot's
   static void fields(auto& c, auto& f) {
     f.list(c.snapshots, max_group_members);
     f(c.clones);
+    f.text(c.pool, max_label);
   }
 };
 

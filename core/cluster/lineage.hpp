@@ -1,5 +1,6 @@
 // The parts of which commands about VDIs are made. A command first makes all its checks, and then takes its steps.
 #pragma once
+#include <expected>
 #include <span>
 
 #include "core/cluster/state.hpp"
@@ -39,7 +40,9 @@ Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag)
 std::vector<DiskId> cut_together(State& state, std::uint64_t index, std::span<const Vdi* const> vdis,
                                  const std::string& tag);
 // With the source's access list. A source that is no snapshot is frozen.
-Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string& name);
+Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string& name, const Pool* pool = nullptr);
+// The pool and redundancy of a clone in `pool`, which may be null. Must succeed before add_clone is given a pool.
+std::expected<Vdi, Status> clone_storage(const State& state, const Vdi& source, const Pool* pool);
 // Returns the VDI's new entry.
 Vdi& roll_back(State& state, std::uint64_t index, Vdi& vdi, const Vdi& snapshot);
 // Of a VDI without its snapshots, or of a snapshot.

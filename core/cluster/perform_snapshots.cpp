@@ -82,7 +82,12 @@ Vdi& freeze(State& state, std::uint64_t index, Vdi& vdi, const std::string& tag)
   return state.vdis.emplace(vid, std::move(next)).first->second;
 }
 
-Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string& name) {
+std::expected<Vdi, Status> clone_storage(const State& state, const Vdi& source, const Pool* pool) {
+  return pool && pool->id != source.pool ? redundancy_for(state, 0, 0, pool->id) : source;
+}
+
+Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string& name, const Pool* pool) {
+  const Vdi stored = *clone_storage(state, source, pool);
   // The clone inherits the access list, so that it exposes the source's data to no other client.
   const access::DiskList* list = state.list_of(source);
   if (source.is_disk()) {
@@ -90,6 +95,9 @@ Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string
     if (state.level >= protection_level) next_identity(state);
   }
   Vdi& clone = add_child(state, index, source, name);
+  clone.pool = stored.pool;
+  clone.copies = stored.copies;
+  clone.policy = stored.policy;
   if (list) state.grants.emplace(clone.known_as, *list);
   if (source.hidden && source.owner == 0)
     perform(state, index, ReleaseVdi{source.disk()});  // it holds nothing to share
@@ -145,14 +153,10 @@ Result perform(State& state, std::uint64_t index, const CloneVdi& clone, const P
   if (const Vdi* taken = state.find(clone.name)) return {Status::exists, taken->vid};
   if (state.list_of(*source) && state.grants.size() >= limits::max_disk_lists) return {Status::no_space};
   if (const Status status = freezable(state, *source, source->is_disk() ? 2 : 1); status != Status::ok) return {status};
-  const auto stored = pool && pool->id != source->pool ? redundancy_for(state, 0, 0, pool->id) : *source;
+  const auto stored = clone_storage(state, *source, pool);
   if (!stored) return {stored.error()};
   if (const Objection no = new_vdi_objection(state, clone.name, source->size, stored->pool)) return {no.status};
-  Vdi& made = add_clone(state, index, *source, clone.name);
-  made.pool = stored->pool;
-  made.copies = stored->copies;
-  made.policy = stored->policy;
-  return {Status::ok, made.vid};
+  return {Status::ok, add_clone(state, index, *source, clone.name, pool).vid};
 }
 
 Result perform(State& state, std::uint64_t index, const RollbackVdi& back) {

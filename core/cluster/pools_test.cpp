@@ -146,6 +146,19 @@ TEST_F(Pools, AMoveLeavesSnapshotsBehind) {
   EXPECT_EQ(shared_pool(state, vdi("a")), find_pool(state, "default"));
 }
 
+TEST_F(Pools, AGroupIsClonedIntoAPoolWholeOrNotAtAll) {
+  run(SetPool{.name = "fast", .quota = unit});
+  run(SnapshotGroup{{id("a"), id("b")}, "s"});
+  CloneGroup clone{{id("a@s"), id("b@s")}, {"", {{"x"}, {"y"}}}, "fsat"};
+  expect_refused(clone, Status::not_found);
+  clone.pool = "fast";
+  expect_refused(clone, Status::no_space);
+  run(SetPool{.name = "fast", .quota = 3 * unit});
+  ASSERT_EQ(run(clone), Status::ok);
+  run(fast_vdi("new"));
+  for (const char* name : {"x", "y"}) EXPECT_TRUE(is_stored_alike(vdi(name), vdi("new")));
+}
+
 TEST_F(Pools, APoolIsInUseWhileAnotherSharesItsData) {
   run(fast_vdi("image"));
   run(TakeOwnership{vdi("image").vid, 1, 1, 0});
