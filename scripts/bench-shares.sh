@@ -9,13 +9,15 @@
 #     --loads LIST   of the neighbour (default: read-4k,write-4k,read-1m,write-1m)
 #     --owners LIST  of same,other: the node that owns the neighbour's VDI (default: both)
 #     --think-us N   the guest's pause between requests (default 0)
+#     --guest-priority N  real-time priority of the guest's fio, so that it does not wait for a CPU (default: none; needs root)
 #     --sheep-args S more options for every sheep, such as "--store extent --store-size 2G"
 #     --keep
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-seconds=5 depth=128 guest=read,write loads=read-4k,write-4k,read-1m,write-1m owners=same,other think_us=0
-read_options "--seconds=seconds --depth=depth --guest=guest --loads=loads --owners=owners --think-us=think_us --sheep-args=SD_SHEEP_ARGS" "$@"
+seconds=5 depth=128 guest=read,write loads=read-4k,write-4k,read-1m,write-1m owners=same,other think_us=0 priority=''
+read_options "--seconds=seconds --depth=depth --guest=guest --loads=loads --owners=owners --think-us=think_us
+  --guest-priority=priority --sheep-args=SD_SHEEP_ARGS" "$@"
 need_binaries
 command -v fio >/dev/null || die "fio is missing; run scripts/setup.sh"
 SD_NODES=3
@@ -24,8 +26,9 @@ size=256M
 declare -A node_of=([guest]=0 [same]=0 [other]=1)
 
 run_fio() {  # VDI OPTIONS...
-  local vdi=$1; shift
-  fio --name="$vdi" --ioengine=nbd --uri="$(nbd_unix_uri "${node_of[$vdi]}" "$vdi")" --size=$size --thread \
+  local vdi=$1 fio=(fio); shift
+  [[ $vdi != guest || -z $priority ]] || fio=(chrt --fifo "$priority" fio)
+  "${fio[@]}" --name="$vdi" --ioengine=nbd --uri="$(nbd_unix_uri "${node_of[$vdi]}" "$vdi")" --size=$size --thread \
     --output-format=json --output="$work/$vdi.json" "$@" >/dev/null || die "fio failed on $vdi"
 }
 timed() { run_fio "$@" --time_based --ramp_time=500ms --runtime="$seconds"; }
