@@ -111,6 +111,15 @@ def verify():
     assert b"".join(files.read(file, at, MB) for at in range(0, len(DATA) + MB, MB)) == DATA
 
 
+def limited():
+    file = files.lookup(files.mount("/home"), "data")
+    files.socket.settimeout(60)
+    began = time.monotonic()
+    assert files.read(file, 0, 4096) == DATA[:4096]
+    assert files.read(file, MB, MB) == DATA[MB:2 * MB]
+    assert time.monotonic() - began > 12
+
+
 def delete():
     for name in BUCKETS:
         s3.delete_object(Bucket=name, Key="data")

@@ -52,6 +52,12 @@ check "a file takes the other 4 MiB" eval 'client write && charged 16'
 check "all protocols then get their quota error" client refused
 check_exit '[1-9]' 'quota' "and so does a VDI" admin vdi create vm 1M --pool fast
 
+phase "Limits"
+check_exit 64 'fs..data.NAME' "a catalog cannot be limited" admin vdi limit .http.catalog --iops 1
+check "a file system is limited" admin vdi limit .fs..data.home --bandwidth 80K
+check "its requests may wait longer than the service's timeout" client limited
+check "the limit is removed" admin vdi limit .fs..data.home --clear
+
 phase "Catalogs"
 move_catalogs() {
   admin pool create meta --class ssd --failure-domain rack --quota 1M || return 1
@@ -77,9 +83,15 @@ for name in copy old-vm; do
 done
 check "--pool overrides the pool" eval "admin vdi restore $work/backup slow --pool default && shows pool default vdi info slow"
 
+check "a group is cloned into another pool" eval "admin group create g vm && admin group snapshot g -s s &&
+  admin group clone g h -s s --pool default && shows pool default vdi info h-vm && admin vdi delete h-vm vm@s"
+
 phase "Deleting"
+foreign=.http.data.pool.meta.0.0123456789abcdef
+check "a former catalog has left a data VDI" admin vdi create $foreign 1M --pool meta
 check "deletions return the quota" eval 'admin vdi delete vm copy old-vm && client delete && charged 0'
 check "the pool can then be deleted" wait_until 60 "the pool to be unused" admin pool delete fast
+check "the other catalog's VDI is kept" admin vdi info $foreign
 check "the catalogs are consistent" admin catalog check --data
 check "all nodes stop" stop_all
 summary

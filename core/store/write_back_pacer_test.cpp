@@ -3,11 +3,12 @@
 #include <gtest/gtest.h>
 
 #include "core/store/context.hpp"
+#include "core/store/store_bench.hpp"
 
 namespace sd::store_detail {
 namespace write_back_pacer_test {
 
-struct PacedWriteBack : testing::Test {
+struct PacedWriteBack : ::testing::Test {
   PacedWriteBack() {
     for (int block = 0; block < 250; ++block) data.append(4096, static_cast<char>(block));
     const Slice all = pool.copy_of(data);
@@ -45,6 +46,19 @@ TEST_F(PacedWriteBack, ASplitWriteCompletesOnceWithTheErrorOfAnyPortion) {
   }
   EXPECT_EQ(ops.size(), 9u) << "the rest goes at once when one VDI is left";
   EXPECT_TRUE(written == data);
+}
+
+TEST(WriteBackOfTwoVdis, IsPacedUnlessThatIsTurnedOff) {
+  for (const bool paces : {true, false}) {
+    StoreOptions options;
+    options.preallocate_journal = false;
+    options.paces_write_back = paces;
+    sd::testing::StoreBench t(options);
+    for (std::uint32_t i = 0; i < 16; ++i) t.write(Oid::data(1 + i % 2, i), {1, 1}, {}, 0, t.pattern(4096, i));
+    std::size_t most = 0;
+    while (t.store->stats().applies < 16 && t.step()) most = std::max<std::size_t>(most, t.disk.in_flight());
+    EXPECT_EQ(most, paces ? 3u : 16u);
+  }
 }
 
 }  // namespace write_back_pacer_test
