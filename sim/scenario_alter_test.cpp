@@ -54,6 +54,24 @@ TEST(AlteredDisk, SpeedsUpWhenTheThrottleIsLifted) {
   EXPECT_TRUE(s.until(converted, seconds(20)));
 }
 
+TEST(AlteredDisk, ThatIsBlockedHoldsWritesOnlyBriefly) {
+  for (const std::uint32_t down : {1u, 2u}) {
+    Scenario s({.nodes = 3, .copies = 3});
+    ASSERT_TRUE(s.write_all(0, 8));
+    ASSERT_TRUE(s.machine(0).order(cluster::SetGrace{600'000}));
+    s.run(seconds(1));
+    s.kill({down});
+    s.run(seconds(5));
+    ASSERT_EQ(alter(s, Redundancy::copies(1)), "");
+    s.run(seconds(2));
+    EXPECT_EQ(s.wait(s.ask(OpClass::write, 0, 0, 8), seconds(6)), Answer::ok);
+    EXPECT_EQ(s.state(0).find("vol0")->moved, 0u);
+    s.start({down});
+    ASSERT_TRUE(s.until([&] { return redundancy_of_disk(s, 0) == Redundancy::copies(1); }, seconds(90)));
+    EXPECT_TRUE(s.read_all(0));
+  }
+}
+
 TEST(AlteredDisk, OutlivesItsOwnersOnTheWay) {
   for (std::uint32_t moment = 0; moment < 12; ++moment) {
     Scenario s({.nodes = 5, .copies = 3, .zones = 5, .seed = moment + 1});

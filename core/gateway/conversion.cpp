@@ -315,6 +315,9 @@ void Conversion::begin_window(Time now, const Payload& map) {
 void Conversion::advance(Time now, ConversionEffects& out) {
   if (over_ || !entry()) return;
   if (failed_ != Status::ok && !told_) {
+    // Its requests in flight can take long to fail. Their results are ignored, so writes need not wait for them.
+    window_end_ = moved_;
+    release(out);
     if (!works()) window_failed(now, failed_, out);
     return;
   }
