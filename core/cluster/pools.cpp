@@ -102,8 +102,9 @@ Objection domain_objection(const State& state, const Pool& pool, bool new_nodes)
                                     : ", or use --copies " + std::to_string(found);
   return {Status::not_enough_nodes, "pool " + in_quotes(pool.name) + " needs " + domains_text(pool, wanted.size()) +
                                         " for " + to_string(wanted) + ", and would have " + std::to_string(found) +
-                                        "; " + how_to_add_domain(pool) + (found > 0 ? fewer : "") +
-                                        other_domains(state, pool, needed)};
+                                        "; " + how_to_add_domain(pool) +
+                                        (needed > found + 1 ? " for each one that is missing" : "") +
+                                        (found > 0 ? fewer : "") + other_domains(state, pool, needed)};
 }
 
 // Entries that are being purged need no ring.
@@ -147,8 +148,10 @@ Objection objection(const State& state, const SetPool& set) {
   if (Objection no = pool_rules::syntax_objection(set)) return no;
   const Pool* old = find_pool(state, set.name);
   if (!old && !set.create) return no_such_pool(state, set.name);
-  if (old && set.create)
-    return {Status::exists, "a pool named " + in_quotes(set.name) + " already exists; change it with `dog pool set`"};
+  for (const auto& [id, each] : state.pools)  // Swift ignores the case of a storage policy
+    if (set.create && lower_case_label(each.name) == lower_case_label(set.name))
+      return {Status::exists,
+              "a pool named " + in_quotes(each.name) + " already exists; change it with `dog pool set`"};
   if (set.create && state.pools.size() >= max_pools)
     return {Status::no_space, "a cluster has at most " + std::to_string(max_pools) + " pools; delete one first"};
   const Pool pool = pool_rules::after(state, set);

@@ -197,6 +197,15 @@ TEST_F(Pools, EveryWayIntoAPoolRespectsItsQuota) {
   EXPECT_EQ(run(fast_vdi("more")), Status::ok);
 }
 
+TEST_F(Pools, AMoveIsRefusedIfSomeObjectsCouldNotBeWritten) {
+  run(Remove{10, 1});
+  ASSERT_TRUE(state.member(10)->placed);
+  expect_refused(InPool<AlterVdi>{"fast", {id("a"), 1}}, Status::not_enough_nodes);
+  EXPECT_EQ(run(InPool<AlterVdi>{"fast", {id("a"), 3}}), Status::ok);
+}
+
+TEST_F(Pools, NamesMustDifferByMoreThanCase) { expect_refused(SetPool{"Fast", true, "ssd"}, Status::exists); }
+
 TEST_F(Pools, ALostRackDegradesOnlyItsPool) {
   run(fast_vdi("f"));
   run(Remove{10, 1, false, {{11, 1}}});

@@ -1,6 +1,7 @@
 #include "core/cluster/redundancy.hpp"
 
 #include "core/cluster/domains.hpp"
+#include "core/cluster/min_copies.hpp"
 #include "core/cluster/quota.hpp"
 
 namespace sd::cluster {
@@ -54,7 +55,16 @@ Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter,
 Objection move_objection(const State& state, const Vdi& vdi, const Vdi& target) {
   if (target.pool == vdi.pool) return {};
   if (Objection no = arrival_objection(state, vdi, target.pool)) return no;
-  return outage_objection(state, state.pools.at(target.pool), requested_redundancy(target).size());
+  const Pool& pool = state.pools.at(target.pool);
+  const Redundancy wanted = requested_redundancy(target);
+  if (Objection no = outage_objection(state, pool, wanted.size())) return no;
+  // A node that is down keeps its place on the ring during the grace time.
+  if (fewest_writers(pool_view(state.epochs.back(), pool.id), wanted.size()) >=
+      min_replicas(wanted, spare_replicas(state, vdi)))
+    return {};
+  return {Status::not_enough_nodes, "nodes of pool " + in_quotes(pool.name) +
+                                        " are down, so some objects could not be written with " + to_string(wanted) +
+                                        "; start the missing nodes first"};
 }
 
 }  // namespace sd::cluster
