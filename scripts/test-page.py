@@ -249,6 +249,7 @@ def test_a_dead_node_shows_in_every_view():
     show("nodes", r"IOPS\s+cedar\s+\S+\s+down \(grace\)\s+about (10m|[5-9]m\w*) of grace time left")
     check_layout("degraded-nodes")
     show("pools", r"fast\s+degraded\s+ssd\s+4 nodes\s+rack\s+2 of 3 up")
+    show("pool", r"(?s)Findings.*FEW_COPIES.*in pool 'fast'", name="fast")
     show("vdi", r"degraded: 2 of 3 copies\s+Cause: ", name="db")
     show("vdis", "degraded: 2 of 3", degraded=1)
     check_layout("degraded-vdis")

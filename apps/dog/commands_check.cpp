@@ -13,6 +13,7 @@
 #include "apps/dog/progress.hpp"
 #include "apps/dog/protection.hpp"
 #include "apps/dog/table.hpp"
+#include "core/client/finding_subject.hpp"
 #include "core/client/printable_text.hpp"
 #include "core/client/size_text.hpp"
 #include "core/client/space_account.hpp"
@@ -187,6 +188,7 @@ json as_json(const client::CheckReport& report) {
     findings.push_back({{"code", finding.code},
                         {"severity", severity_names[static_cast<std::size_t>(finding.severity)]},
                         {"node", finding.node.empty() ? json() : json(finding.node)},
+                        {"pool", pool_of(finding).empty() ? json() : json(pool_of(finding))},
                         {"text", finding.text}});
   return findings;
 }
@@ -246,7 +248,7 @@ client::CheckReport findings_for(const Options& options, Client& client, const s
     if (!finding.node.empty())
       return !relevant.contains(finding.node) &&
              (finding.code.starts_with("NODE_") || finding.code.starts_with("DISK_"));
-    return finding.text.contains("pool '") && !finding.text.contains("pool '" + name + "'");
+    return !pool_of(finding).empty() && pool_of(finding) != name && finding.code != "CATALOG_DOMAIN";
   });
   return report;
 }

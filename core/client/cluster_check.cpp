@@ -104,7 +104,8 @@ std::string Check::how_to_remove(const cluster::Member& member) const {
   const auto [pool, zones] = cluster::shortage_without(state_, member);
   if (zones == 0) return "if it is permanently lost, " + drain;
   return "if it is permanently lost, first start a storage node in " + std::to_string(zones) + " more " + pool->domain +
-         (zones == 1 ? "" : "s") + in_pool_text(state_, *pool) + " to take its copies, and then " + drain;
+         (zones == 1 ? "" : "s") + in_pool_text(state_, *pool) +
+         ", for example in its place, to take its copies, and then " + drain;
 }
 
 bool Check::others_can_take_data_of(const cluster::Member& member) const {
@@ -178,23 +179,24 @@ void Check::redundancy() {
     report_.findings.push_back(std::move(finding));
   }
   const char* finalize = state_.level < shared_redundancy_level ? "run `dog upgrade finalize`, then " : "";
-  NameList vdis, snapshots;
+  std::map<cluster::PoolId, NameList> weak_vdis, weak_snapshots;
   for (const auto& [vid, effective] : cluster::weak_vdis(state_)) {
     const cluster::Vdi& vdi = *state_.find(vid);
-    (vdi.is_disk() ? vdis : snapshots)
-        .add("'" + vdi.full_name() + "' (" + to_string(effective) + " instead of " +
-             to_string(cluster::requested_redundancy(vdi)) + ")");
+    (vdi.is_disk() ? weak_vdis : weak_snapshots)[vdi.pool].add("'" + vdi.full_name() + "' (" + to_string(effective) +
+                                                               " instead of " +
+                                                               to_string(cluster::requested_redundancy(vdi)) + ")");
   }
-  if (vdis.count() > 0)
+  for (const auto& [pool, vdis] : weak_vdis)
     add(Severity::warning, "WEAK_VDI",
-        counted(vdis.count(), "VDI shares", "VDIs share") +
-            " data that has less redundancy than requested: " + vdis.text() + "; " + finalize +
+        counted(vdis.count(), "VDI shares", "VDIs share") + " data that has less redundancy than requested" +
+            in_pool_text(state_, state_.pools.at(pool)) + ": " + vdis.text() + "; " + finalize +
             "run `dog vdi alter-copy NAME` with the requested --copies or --copy-policy");
-  if (snapshots.count() > 0)
+  for (const auto& [pool, snapshots] : weak_snapshots)
     add(Severity::note, "WEAK_SNAPSHOT",
         counted(snapshots.count(), "snapshot shares", "snapshots share") +
-            " data that has less redundancy than requested: " + snapshots.text() + "; to protect its contents, " +
-            finalize + "clone it and run `dog vdi alter-copy` on the clone");
+            " data that has less redundancy than requested" + in_pool_text(state_, state_.pools.at(pool)) + ": " +
+            snapshots.text() + "; to protect its contents, " + finalize +
+            "clone it and run `dog vdi alter-copy` on the clone");
 }
 
 void Check::write_floor() {

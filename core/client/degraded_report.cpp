@@ -23,7 +23,8 @@ class DegradedGroup {
   Redundancy widest() const { return widest_; }
   NameList names() {
     std::ranges::stable_sort(vdis_, {}, [](const auto& each) {
-      return std::pair(each.second.available - each.second.wanted.data, !each.first->is_disk());
+      return std::pair(each.second.available - each.second.wanted.data,
+                       !each.first->is_disk() || cluster::is_in_trash(each.first->name));
     });
     NameList list;
     for (const auto& [vdi, shortfall] : vdis_) list.add("'" + vdi->full_name() + "' (" + to_string(shortfall) + ")");
@@ -38,10 +39,12 @@ class DegradedGroup {
 void add_pool_degradation(const cluster::State& state, const cluster::Pool& pool,
                           const std::map<Vid, cluster::Shortfall>& degraded, std::vector<Finding>& findings) {
   const std::size_t zones = cluster::usable_zones(state, pool);
-  DegradedGroup every_object, some_objects;
+  DegradedGroup every_object, some_objects, elsewhere;
   for (const auto& [vid, shortfall] : degraded)
     if (shortfall.pool == pool.id)
       (shortfall.wanted.size() > zones ? every_object : some_objects).add(state.vdis.at(vid), shortfall);
+    else if (state.vdis.at(vid).pool == pool.id)
+      elsewhere.add(state.vdis.at(vid), shortfall);
   const auto cause = [&](const DegradedGroup& group) {
     return ". Cause: " + explain(causes_of_degradation(state, pool, group.widest(), Horizon::after_recovery));
   };
@@ -62,6 +65,12 @@ void add_pool_degradation(const cluster::State& state, const cluster::Pool& pool
                             ". Degraded, at worst: " + names.text() + cause(some_objects),
                         {}});
   }
+  if (!elsewhere.empty())
+    findings.push_back({Severity::warning,
+                        "DEGRADED_ELSEWHERE",
+                        "VDIs" + in_pool_text(state, pool) + " depend on degraded data in another pool: " +
+                            elsewhere.names().text() + "; `dog cluster check` without --pool gives the cause",
+                        {}});
 }
 
 }  // namespace

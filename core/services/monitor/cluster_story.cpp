@@ -8,6 +8,7 @@
 #include "core/base/ids.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/client/drive_findings.hpp"
+#include "core/client/finding_subject.hpp"
 #include "core/services/monitor/pool_status.hpp"
 #include "core/services/monitor/protection_status.hpp"
 
@@ -90,6 +91,8 @@ void add_limits(Samples& samples, const Look& look, std::uint64_t cluster::IoLim
 }  // namespace
 
 std::string key_of(const client::Finding& finding) {
+  if (const auto [kind, name] = client::subject_of(finding); !kind.empty())
+    return finding.code + " " + kind + " " + name;
   return finding.node.empty() ? finding.code : finding.code + " " + finding.node;
 }
 
@@ -107,6 +110,7 @@ json alert_message(std::span<const Alert> alerts, std::int64_t time_ms) {
     list.push_back({{"status", alert.resolved ? "resolved" : "firing"},
                     {"code", alert.finding.code},
                     {"node", alert.finding.node},
+                    {"key", key_of(alert.finding)},
                     {"severity", text_of(alert.finding.severity)},
                     {"text", alert.finding.text},
                     {"since", alert.since_ms}});
@@ -251,6 +255,7 @@ json ClusterStory::overview() const {
     findings.push_back({{"severity", text_of(finding.severity)},
                         {"code", finding.code},
                         {"node", finding.node},
+                        {"pool", client::pool_of(finding)},
                         {"text", finding.text},
                         {"since", past_.open.at(key_of(finding)).since_ms}});
   for (const Look::Node& node : look_.nodes) {
@@ -360,7 +365,7 @@ std::span<const Metric<Look>> cluster_metrics() {
        [](const Look& l, Samples& s) {
          std::set<std::pair<Severity, std::string>> seen;  // two mirrors, one series
          for (const client::Finding& f : l.findings.findings)
-           if (seen.emplace(f.severity, key_of(f)).second)
+           if (seen.emplace(f.severity, f.code + " " + f.node).second)
              s.add(1, {{"severity", text_of(f.severity)}, {"code", f.code}, {"subject", f.node}});
        }},
       {"sheepdog_cluster_node_up", gauge, "1 if the node is up",

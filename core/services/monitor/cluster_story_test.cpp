@@ -66,6 +66,22 @@ TEST(ClusterStory, ARefusedDriveAlertsUntilItIsDismissed) {
   EXPECT_EQ(story.trouble(), "");
 }
 
+TEST(ClusterStory, EachPoolMirrorAndScheduleHasItsOwnAlert) {
+  for (const std::string kind : {"pool", "mirror", "schedule"}) {
+    const auto about = [&](const std::string& name, const std::string& vdi) {
+      return client::Finding{Severity::warning, "X", "in " + kind + " '" + name + "': '" + vdi + "'", ""};
+    };
+    ClusterStory story;
+    Look look = look_at(1000, 0);
+    look.findings.findings = {about("a", "pool 'b'"), about("b", "vm")};
+    EXPECT_EQ(story.add(look).size(), 2u);
+    look.findings.findings = {about("a", "other")};
+    const std::vector<Alert> alerts = story.add(look);
+    ASSERT_EQ(alerts.size(), 1u);
+    EXPECT_EQ(to_string(alerts[0]), "resolved: X " + kind + " b");
+  }
+}
+
 TEST(ClusterStory, AFindingIsToldOnceAndAgainWhenItIsOver) {
   ClusterStory story;
   Look wrong = look_at(1000, 0);

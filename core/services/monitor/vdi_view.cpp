@@ -97,6 +97,7 @@ class VdiRows {
         {"redundancy", to_string(look_.redundancy_now(vdi))},
         {"requested", to_string(redundancy_of(vdi.copies, vdi.policy))},
         {"degraded", degraded != look_.degraded.end() ? json(degraded->second.text) : if_known(look_.health_known, "")},
+        {"unreadable", degraded != look_.degraded.end() && degraded->second.spare < 0},
         {"changing", conversion(look_, vdi)},
         {"owner", owner ? node_reference(*owner) : json()},
         {"clients", count_of(clients_, vdi)},

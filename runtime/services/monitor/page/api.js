@@ -17,7 +17,7 @@ import {queryText} from './route.js';
  * @property {number} warnings
  */
 
-/** @typedef {{severity: Tone, code: string, node: string, text: string, since: number}} Finding */
+/** @typedef {{severity: Tone, code: string, node: string, pool: string, text: string, since: number}} Finding */
 /**
  * @typedef {{under_way: boolean, enabled: boolean, done: number, all: number, rate: number,
  *   seconds_left: ?number}} Recovery
@@ -100,6 +100,7 @@ import {queryText} from './route.js';
  * @property {string} redundancy
  * @property {string} requested
  * @property {?string} degraded Such as "2 of 3 copies"; empty if the VDI is not degraded.
+ * @property {boolean} unreadable Some objects may have too few copies to read.
  * @property {?{pool: string, redundancy: string, percent: number}} changing Null unless it is moved or converted.
  * @property {?NodeRef} owner Null if no node serves it.
  * @property {number} clients

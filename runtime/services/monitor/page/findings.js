@@ -60,7 +60,7 @@ export function findingsCard(findings, nodes, now) {
   return findings.length > 0 && card('Findings', foldedList(findings, finding => {
     const candidates = nodes.filter(each => each.address === finding.node);
     const node = candidates.length === 1 ? candidates[0] : undefined;
-    return html('li', {'data-key': `${finding.code} ${finding.node}`},
+    return html('li', {'data-key': `${finding.code} ${finding.node} ${finding.pool}`},
       html('div', {}, state(finding.severity, finding.code),
         aside(`${finding.severity}, first seen ${age((now - finding.since) / 1000)} ago`),
         node ? nodeLink(node) : null),

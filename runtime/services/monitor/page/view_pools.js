@@ -2,6 +2,7 @@
 import {get} from './api.js';
 import {ask, commandCard, dog} from './commands.js';
 import {html} from './dom.js';
+import {findingsCard} from './findings.js';
 import {counted, size} from './format.js';
 import {table} from './table.js';
 import {vdiExcerpt} from './view_vdis.js';
@@ -70,11 +71,12 @@ function domainsCard(pool, allNodes) {
 /** @param {import('./route.js').Query} query */
 export async function poolView({name = ''}) {
   const largest = {pool: name, sort: '-used'};
-  const [pool, nodes, vdis] =
-    await Promise.all([get('pool', {name}), get('nodes'), get('vdis', {...largest, count: '10'})]);
+  const [pool, nodes, vdis, overview] =
+    await Promise.all([get('pool', {name}), get('nodes'), get('vdis', {...largest, count: '10'}), get('overview')]);
   if (!pool) return notFound('pool', name, 'pools');
   return [
     heading(name, 'Pool'),
+    findingsCard(overview.findings.filter(finding => finding.pool === name), nodes, overview.time),
     columns(
       card('Status', facts({
         Health: state(pool.tone, pool.health),

@@ -11,9 +11,10 @@ import {aside, card, clipped, faint, heading, known, nodeLink, poolLink, remark,
 /** @typedef {import('./route.js').Query} Query */
 
 /** @param {VdiRow} vdi */
-export function redundancyNow({redundancy, requested, changing, degraded}) {
+export function redundancyNow({redundancy, requested, changing, degraded, unreadable}) {
   return [
-    degraded ? state('warning', `degraded: ${degraded}`) : redundancy,
+    degraded ? state(unreadable ? 'error' : 'warning', `degraded: ${degraded}`) : redundancy,
+    unreadable && aside('reads may fail'),
     degraded === null && aside('health unknown'),
     changing ? changing.redundancy !== redundancy && aside(`→ ${changing.redundancy} (${changing.percent} %)`) :
       requested !== redundancy && aside(state('warning', `requested: ${requested}`)),
