@@ -159,6 +159,15 @@ TEST(VhostDevice, RunsALargeRequestPieceByPieceWithinItsMemory) {
   EXPECT_EQ(std::memcmp(r.guest.data(slot, size).data(), std::string(size, 'r').data(), size), 0);
 }
 
+TEST(VhostDevice, LeavesRequestsBeyondItsLimitInTheQueue) {
+  Rig r;
+  r.node->device.set_request_limit(2);
+  for (const std::uint64_t sector : {0, 8, 16}) r.write(sector);
+  ASSERT_THAT(r.sectors(), ElementsAre(0, 8));
+  r.node->complete(0);
+  EXPECT_THAT(r.sectors(), ElementsAre(8, 16));
+}
+
 TEST(VhostDevice, HoldsAWriteWhileTheClusterIsFullUnlessItMustStop) {
   Rig r;
   r.write(0);
