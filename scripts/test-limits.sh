@@ -44,6 +44,7 @@ check_exit 0 'has no limits' "a new VDI has no limits" limit vm
 for bad in --iops={0,-5,1.5,many,99999999999999999999} --bandwidth={0,0M,fast} --burst-iops=0; do
   check_exit 64 'such as .* none` to remove' "$bad is refused" limit vm "$bad"
 done
+for bad in 100Mb/s 1Gbit 10Mbps; do check_exit 64 'may mean bits' "$bad is refused" limit vm --bandwidth $bad; done
 check_exit 64 'between 4K and 1T' "a bandwidth without its unit is refused" limit vm --bandwidth 100
 check_exit 64 'add --iops' "a burst needs a limit" limit vm --burst-iops 100
 check_exit 64 'must be above --iops' "a burst is above its limit" limit vm --iops 100 --burst-iops 100
@@ -53,6 +54,7 @@ check "a snapshot" dog_on 0 vdi snapshot -s first vm
 check_exit '[1-9]' 'is a snapshot' "a snapshot has no limits" limit vm@first --iops 5
 check "limits are set" limit vm --iops 500 --bandwidth 2M
 check_exit 0 '500 IOPS, 2.*B/s; bursts of 900 IOPS for 10 s' "other limits stay" limit vm --burst-iops 900
+check_exit 64 'bursts of 900' "a refusal shows the stored burst" limit vm --iops 1000
 check "one limit is removed" limit vm --iops none
 check_exit 0 '"iops":null,"bandwidth":2097152,"burst_iops":null' "its burst is gone too" limits_json
 

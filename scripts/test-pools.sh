@@ -160,6 +160,7 @@ start 0 && start 3 && start 4 || exit 1
 check "the rack returns" healthy
 
 phase "Snapshots and clones"
+shares_degraded_data() { [[ $(d cluster check --pool bulk) == *"in pool 'bulk' depend on degraded data"*"'clone'"* ]]; }
 check_exit 0 "stays in pool 'default'" "a clone in another pool shares data" d vdi clone hot@old clone --pool bulk
 check "it reads that data" intact clone
 check_exit 5 'pass --pool bulk' "a pool is not taken for a node" d vdi move hot bulk
@@ -169,6 +170,12 @@ check "its snapshot is on SSD nodes" eventually placed hot@old ssd
 check "the VDI is intact" intact hot
 check "a pool's repair covers its VDIs and their ancestors" \
   holds '[.disks[].name] | sort == ["clone", "cold", "hot", "hot@old"]' cluster check --repair --pool bulk
+check_exit '[1-9]' 'snapshot stays in its pool' "a snapshot cannot be moved" d vdi move hot@old --pool bulk
+check_exit 0 "stays in pool 'default'" "a rollback says that the old pool is used again" d vdi rollback hot -s old
+kill_node 0
+check "a pool's check covers the data that it shares with another" eventually shares_degraded_data
+start 0 || exit 1
+check "the node returns" healthy
 
 phase "A small pool"
 rm -r "$(node_dir 8)"

@@ -18,6 +18,7 @@ constexpr std::array absent = {
     Absent{"dog vdi create", "--prealloc", "VDIs are always thin-provisioned"},
     Absent{"dog vdi create", "-y", "every VDI can be up to 16P"},
     Absent{"dog vdi create", "-z", "the object size is fixed at 4 MiB"},
+    Absent{"dog vdi rename", "--pool", "to change the pool, use: dog vdi move NAME --pool POOL"},
     Absent{"dog vdi", "cache", "nodes have no write-back object cache to flush or delete"},
     Absent{"dog vdi", "-s", by_name},
     Absent{"dog node", "format", "a node is formatted when it joins a formatted cluster"},

@@ -32,6 +32,9 @@ struct LimitArguments {
 // 0 for "none".
 std::uint64_t limit_argument(const std::string& option, const std::string& text, bool is_size) {
   if (text == "none") return 0;
+  if (is_size && (text.ends_with("b/s") || text.ends_with("bps") || text.contains("bit")))
+    throw CommandError(exit_code::usage, fmt::format("'{}' may mean bits: give bytes per second, such as `{} 100M`",
+                                                     client::printable(text), option));
   std::uint64_t value = 0;
   if (is_size)
     value = client::parse_size(text.substr(0, text.size() - (text.ends_with("/s") ? 2 : 0))).value_or(0);
@@ -39,9 +42,10 @@ std::uint64_t limit_argument(const std::string& option, const std::string& text,
     value = 0;
   if (value == 0)
     throw CommandError(exit_code::usage,
-                       fmt::format("'{1}' is not a limit: use a rate above zero, such as `{0} {2}`, or `{0} none` to "
+                       fmt::format("'{1}' is not a limit: use {3} above zero, such as `{0} {2}`, or `{0} none` to "
                                    "remove the limit",
-                                   option, client::printable(text), is_size ? "100M" : "500"));
+                                   option, client::printable(text), is_size ? "100M" : "500",
+                                   is_size ? "a size" : "a plain whole number"));
   return value;
 }
 
@@ -64,8 +68,10 @@ void limit_vdi(const Options& options, Client& client, const LimitArguments& arg
   const client::VdiEntry vdi = find_vdi(client, arguments.name);
   cluster::IoLimits limits = Details(client, arguments.name).of(vdi).limits;
   if (arguments.changes()) {
+    const std::string present = limits == cluster::IoLimits{} ? "" : ". Its present limits: " + limits_text(limits);
     limits = changed_limits(limits, arguments);
-    if (const cluster::Objection no = cluster::objection(limits)) throw CommandError(exit_code::usage, no.text);
+    if (const cluster::Objection no = cluster::objection(limits))
+      throw CommandError(exit_code::usage, no.text + present);
     client.call(client::VdiLimit{arguments.name, limits});
   }
   const std::string name = client::printable(arguments.name);

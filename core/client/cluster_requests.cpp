@@ -170,6 +170,7 @@ void ClusterRequests::on(NodeDrain& request) {
   if (const cluster::Pool* pool = shortage_without(state, *member).pool)
     waiting.without_nodes = "too few " + pool->domain + "s would remain for the required copies" +
                             in_pool_text(state, *pool) + "; " + how_to_add_domain(*pool) +
+                            (pool->domain == node_domain ? "" : " or in the same one") +
                             " first, or lower the redundancy of the " +
                             (state.pools.size() == 1 ? "cluster (`dog cluster alter-copy`)" : "pool (`dog pool set`)") +
                             " and of its VDIs (`dog vdi alter-copy`)";

@@ -90,6 +90,9 @@ void DiskRequests::on(AlterVdiCopy& request) {
 }
 
 void DiskRequests::on(VdiMoveToPool& request) {
+  if (const cluster::Vdi* named = call_.backend.state().find(request.name); named && named->is_snapshot())
+    return call_.fail(SdError::read_only,
+                      "a snapshot stays in its pool; to copy it, use `dog vdi clone --pool` and `dog vdi flatten`");
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (vdi && is_s3_data_vdi(vdi->name))
     return call_.fail(SdError::invalid_parms,
