@@ -9,6 +9,7 @@
 #include "core/cluster/log_test.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/cluster/quota.hpp"
+#include "core/cluster/redundancy.hpp"
 
 namespace sd::cluster::pools_test {
 
