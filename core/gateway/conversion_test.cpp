@@ -300,6 +300,7 @@ class ConversionRun {
   }
   // Another member begins a new incarnation; or the owner does, and what it was asked for comes again.
   void restart(NodeId id) {
+    if (state_.find(disk_)->successor == 0) return;
     cluster::Member member = *state_.member(id);
     const Incarnation before = member.incarnation++;
     apply(cluster::Join{member, before});
@@ -330,7 +331,9 @@ class ConversionRun {
       late_.push_back(std::move(write));
     }
   }
-  void lose_power() {
+  void cut_power() {
+    if (!late_.empty() || !writes_.empty() || state_.find(disk_)->successor == 0) return;
+    restart(1);
     for (const bool successor : {false, true}) volume(successor).content = volume(successor).durable;
     for (auto& [at, known] : blocks_) {
       if (busy_.contains(at)) known.since_flush.insert(known.possible.begin(), known.possible.end());
@@ -340,8 +343,10 @@ class ConversionRun {
   }
 
   void step(bool trouble) {
-    now_ += below(20) == 0 ? below(milliseconds(2000)) : below(milliseconds(2));
-    switch (below(trouble ? 24 : 20)) {
+    // Otherwise hardly any window would reach the log before a fault or a timeout.
+    const bool spared = spares_copies_ && !conversion_->rests() && proposals_.empty() && below(16) != 0;
+    now_ += !spared && below(20) == 0 ? below(milliseconds(2000)) : below(milliseconds(2));
+    switch (below(trouble && !spared ? 24 : 20)) {
       case 0:
       case 1:
         if (trouble) submit_write();
@@ -354,7 +359,10 @@ class ConversionRun {
         break;
       case 4: conversion_->tick(now_, fx_); break;
       case 5:
-        if (below(4) == 0) hear_from_log();
+        if (below(4) != 0 || proposals_.empty()) break;
+        hear_from_log();
+        take_effects();
+        if (trouble && below(4) == 0) cut_power();
         break;
       case 6:
         if (!late_.empty() && below(3) == 0 && !busy_.contains(late_.back().block)) {
@@ -371,10 +379,7 @@ class ConversionRun {
         if (below(40) == 0) restart(2);
         break;
       case 22:
-        if (below(10) == 0 && late_.empty() && writes_.empty()) {
-          restart(1);
-          lose_power();
-        }
+        if (below(10) == 0) cut_power();
         break;
       default: carry_out_one();
     }
@@ -391,6 +396,7 @@ class ConversionRun {
 
   static constexpr std::uint64_t objects_ = 12;
   Random random_;
+  const bool spares_copies_ = below(2) == 0;
   Time now_ = seconds(100);
   BufferPool pool_;
   cluster::State state_;
