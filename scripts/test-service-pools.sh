@@ -53,7 +53,7 @@ check "all protocols then get their quota error" client refused
 check_exit '[1-9]' 'quota' "and so does a VDI" admin vdi create vm 1M --pool fast
 
 phase "Limits"
-check_exit 64 'fs..data.NAME' "a catalog cannot be limited" admin vdi limit .http.catalog --iops 1
+check_exit 1 'fs..data.NAME' "a catalog cannot be limited" admin vdi limit .http.catalog --iops 1
 check "a file system is limited" admin vdi limit .fs..data.home --bandwidth 80K
 check "its requests may wait longer than the service's timeout" client limited
 check "the limit is removed" admin vdi limit .fs..data.home --clear
