@@ -31,9 +31,10 @@ bool is_converted(const Scenario& s, std::uint32_t node) {
 
 // Converts one node after the other while a guest overwrites data that a snapshot shares.
 void convert_cluster(const Shape& shape, ExtentDrive to) {
-  if (shape.objects == 0) FAIL() << "the guest needs objects to write";
+  const std::uint64_t objects = shape.objects;
+  if (objects == 0) FAIL() << "the guest needs objects to write";
   Scenario s(shape);
-  for (std::uint64_t i = 0; i < shape.objects; ++i) ASSERT_EQ(s.write(0, i * object, 256), Answer::ok);
+  for (std::uint64_t i = 0; i < objects; ++i) ASSERT_EQ(s.write(0, i * object, 256), Answer::ok);
   ASSERT_EQ(s.snapshot_disk(0, "before", 1), "");
   std::uint64_t writes = 0;
   for (std::uint32_t node = 0; node < shape.nodes; ++node) {
@@ -41,7 +42,7 @@ void convert_cluster(const Shape& shape, ExtentDrive to) {
     const Time limit = s.now() + seconds(60);
     for (; !is_converted(s, node); ++writes) {
       ASSERT_LT(s.now(), limit) << "node " << node;
-      ASSERT_EQ(s.write(0, writes % shape.objects * object + writes % 200, 24), Answer::ok) << s.trouble();
+      ASSERT_EQ(s.write(0, writes % objects * object + writes % 200, 24), Answer::ok) << s.trouble();
       s.run(milliseconds(20));
     }
   }
