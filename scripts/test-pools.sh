@@ -172,6 +172,9 @@ check "a pool's repair covers its VDIs and their ancestors" \
   holds '[.disks[].name] | sort == ["clone", "cold", "hot", "hot@old"]' cluster check --repair --pool bulk
 check_exit '[1-9]' 'snapshot stays in its pool' "a snapshot cannot be moved" d vdi move hot@old --pool bulk
 check_exit 0 "stays in pool 'default'" "a rollback says that the old pool is used again" d vdi rollback hot -s old
+check "the VDI joins a group" d group create guest hot
+check_exit 0 "stays in pool 'default'" "a group's rollback says so too" d group rollback guest -s old
+check_exit 0 "stays in pool 'default'" "and so does its clone" d group clone guest twin -s old --pool bulk
 kill_node 0
 check "a pool's check covers the data that it shares with another" eventually shares_degraded_data
 start 0 || exit 1

@@ -85,6 +85,7 @@ void clone_group(const Options& options, Client& client, const GroupArguments& a
   for (const std::string& clone : clones) expect_name(clone);
   client.call(client::GroupClone{vdis, arguments.tag, clones, arguments.new_name, arguments.pool});
   print_group(options, arguments.new_name, clones);
+  note_shared_pools(options, client, clones);
 }
 
 json vdi_summary(const client::VdiEntry& vdi) { return {{"name", vdi.name}, {"vid", vdi.vid}, {"size", vdi.size}}; }
@@ -120,6 +121,7 @@ void roll_back_together(const Options& options, Client& client, client::GroupRol
   print_result(options, out,
                fmt::format("{} {} back to '{}'.{}", dry_run ? "Would roll" : "Rolled", fmt::join(request.vdis, ", "),
                            request.tag, note));
+  if (!dry_run) note_shared_pools(options, client, request.vdis);
 }
 
 void add_group_commands(CLI::App& app, const Options& options, Client& client) {

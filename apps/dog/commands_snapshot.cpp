@@ -72,12 +72,6 @@ void snapshot(const Options& options, Client& client, const SnapshotArguments& a
   print_made(options, client, name, fmt::format("Created snapshot '{}'.", name));
 }
 
-void note_other_pool(const Options& options, const std::string& name, const std::string& pool) {
-  if (!options.json && !pool.empty())
-    fmt::print(stderr, "note: unchanged data stays in pool '{}' until you run `dog vdi flatten {}`\n",
-               client::printable(pool), name);
-}
-
 void clone(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.other);
   const std::string source = arguments.name + (arguments.tag.empty() ? "" : "@" + arguments.tag);
@@ -86,7 +80,7 @@ void clone(const Options& options, Client& client, const SnapshotArguments& argu
     client.call(client::VdiClone{source, arguments.other});
   } else {
     client.call(client::VdiCloneToPool{source, arguments.other, arguments.pool});
-    note_other_pool(options, arguments.other, source_pool);
+    note_shared_pools(options, client, {arguments.other});
   }
   print_made(options, client, arguments.other, fmt::format("Created VDI '{}' from '{}'.", arguments.other, source));
 }
@@ -103,21 +97,18 @@ void rollback(const Options& options, Client& client, const SnapshotArguments& a
     return print_made(options, client, arguments.name,
                       fmt::format("VDI '{}' would lose all writes since the snapshot '{}'.",
                                   find_vdi(client, arguments.name).name, arguments.tag));
-  const auto before = find_vdi(client, arguments.name);
-  const auto own_pool = Details(client, before.name).of(before).pool;
-  const auto snapshot_pool = Details(client, snapshot.name).of(snapshot).pool;
+  const std::uint64_t size = find_vdi(client, arguments.name).size;
   if (arguments.trash.is_explicit())
     client.call(client::GroupRollback{{arguments.name}, arguments.tag, arguments.force, keep_s});
   else
     call_destructive(client, client::VdiRollback{arguments.name, arguments.tag}, arguments.force,
                      client::VdiForceRollback{arguments.name, arguments.tag});
-  print_made(
-      options, client, arguments.name,
-      fmt::format("VDI '{}' was rolled back to '{}@{}'{}. Its clients must reconnect.{}", arguments.name,
-                  arguments.name, arguments.tag,
-                  before.size == snapshot.size ? "" : ", and to its size of " + client::format_size(snapshot.size),
-                  trash_note("the discarded data", keep_s)));
-  if (snapshot_pool != own_pool) note_other_pool(options, arguments.name, snapshot_pool);
+  print_made(options, client, arguments.name,
+             fmt::format("VDI '{}' was rolled back to '{}@{}'{}. Its clients must reconnect.{}", arguments.name,
+                         arguments.name, arguments.tag,
+                         size == snapshot.size ? "" : ", and to its size of " + client::format_size(snapshot.size),
+                         trash_note("the discarded data", keep_s)));
+  note_shared_pools(options, client, {arguments.name});
 }
 
 void rename(const Options& options, Client& client, const SnapshotArguments& arguments) {

@@ -87,4 +87,16 @@ void Details::add_to(json& out, const client::VdiEntry& vdi) const {
   out["limits"] = limits_json(entry.limits);
 }
 
+void note_shared_pools(const Options& options, Client& client, const std::vector<std::string>& vdis) {
+  if (options.json) return;
+  try {
+    for (const std::string& name : vdis)
+      if (const auto pool = Details(client, name).of(find_vdi(client, name)).shared_pool; !pool.empty())
+        fmt::print(stderr, "note: unchanged data stays in pool '{}' until you run `dog vdi flatten {}`\n",
+                   client::printable(pool), client::printable(name));
+  } catch (const CommandError&) {
+    return;  // the command itself has succeeded
+  }
+}
+
 }  // namespace sd::dog

@@ -69,4 +69,7 @@ class Details {
   std::map<Vid, std::uint64_t> times_;
 };
 
+// After a clone or rollback: prints a note for each VDI that now reads data from another pool.
+void note_shared_pools(const Options& options, Client& client, const std::vector<std::string>& vdis);
+
 }  // namespace sd::dog
