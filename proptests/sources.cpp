@@ -2,7 +2,7 @@
 // redundancy run on the real cluster state. Whenever same_view() calls an object unchanged, the model must agree.
 //
 // The model has the contents of each entry in quarters of objects, and the objects that each entry owns. It does not
-// move data; scripts/test-backup-model.py does that with real nodes.
+// move data; scripts/tests/protection/test-backup-model.py does that with real nodes.
 #include <gtest/gtest.h>
 
 #include <rapidcheck/gtest.h>

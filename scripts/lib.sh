@@ -2,6 +2,7 @@
 # shellcheck shell=bash
 # shellcheck source=scripts/defaults.sh
 source "$(dirname "${BASH_SOURCE[0]}")/defaults.sh"
+export PYTHONPATH=$SD_ROOT/scripts/tools${PYTHONPATH:+:$PYTHONPATH}
 
 # ---- reporting -----------------------------------------------------------------------------------------------------------------
 
@@ -173,7 +174,7 @@ extent_bytes_used() {
   dog_on "$1" --json node md info |
     "$SD_PYTHON" -c 'import json, sys; print(sum(e["size"] - e["free"] for e in json.load(sys.stdin) if e["store"] == "extent"))'
 }
-rot_extent() { "$SD_PYTHON" "$SD_ROOT/scripts/rot-extent.py" "$@"; }
+rot_extent() { "$SD_PYTHON" "$SD_ROOT/scripts/tools/rot-extent.py" "$@"; }
 
 # start_node I [OPTIONS...]: returns when the node accepts connections. More options also from $SD_SHEEP_ARGS.
 start_node() {
@@ -307,7 +308,7 @@ compare_copies() {
     files+=("$SD_STATE/objects$node")
   done
   # shellcheck disable=SC2086
-  "$SD_PYTHON" "$SD_ROOT/scripts/compare-copies.py" "$copies" $options "${files[@]}"
+  "$SD_PYTHON" "$SD_ROOT/scripts/tools/compare-copies.py" "$copies" $options "${files[@]}"
 }
 
 # home_with_certificate DIR: a home directory in which libnbd finds that certificate, for programs that cannot be told of one, such as fio.
@@ -347,7 +348,7 @@ start_load() {
   history=$1; shift 2
   for disk in $disks; do args+=(--disk "$(( ++number )):$disk"); done
   for i in $(all_nodes); do args+=(--node "$(node_address "$i"):$(node_nbd_port "$i")"); done
-  coproc LOAD { "$SD_PYTHON" "$SD_ROOT/scripts/nbd-load.py" "$history" "${args[@]}" --clients 6 "$@" 2>"$history.log"; }
+  coproc LOAD { "$SD_PYTHON" "$SD_ROOT/scripts/tools/nbd-load.py" "$history" "${args[@]}" --clients 6 "$@" 2>"$history.log"; }
   load_pid=$LOAD_PID load_in=${LOAD[1]} load_out=${LOAD[0]}
   load_says 30
 }

@@ -10,8 +10,8 @@
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-# shellcheck source=scripts/browser.sh
-source "$SD_ROOT/scripts/browser.sh"
+# shellcheck source=scripts/tools/browser.sh
+source "$SD_ROOT/scripts/tools/browser.sh"
 to=$SD_ROOT/docs/monitoring busy=90
 read_options '--to=to --busy=busy' "$@"
 need_binaries

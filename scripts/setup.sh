@@ -57,7 +57,7 @@ for package in "${packages[@]}"; do
   grep -qxF -- "$package" <<<"$installed" || missing+=("$package")
 done
 
-if (( unpack_boost )) && "$here/boost-headers.sh" --check; then unpack_boost=0; fi
+if (( unpack_boost )) && "$here/toolchain/boost-headers.sh" --check; then unpack_boost=0; fi
 
 if (( ${#missing[@]} == 0 && ! unpack_boost )); then
   echo "setup: all ${#packages[@]} packages are installed"
@@ -69,7 +69,7 @@ if (( check )); then
   exit 1
 fi
 
-if (( ${#missing[@]} == 0 )) && "$here/boost-headers.sh"; then exit 0; fi  # needs no root while apt's lists are current
+if (( ${#missing[@]} == 0 )) && "$here/toolchain/boost-headers.sh"; then exit 0; fi  # needs no root while apt's lists are current
 
 # shellcheck disable=SC1091
 if [[ "$(. /etc/os-release 2>/dev/null && echo "${ID-} ${VERSION_ID-}")" != "debian 12" ]]; then
@@ -89,5 +89,5 @@ echo "setup: installing ${#missing[@]} packages: ${missing[*]}"
 apt=("${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q -o DPkg::Lock::Timeout=300 -o Acquire::Retries=3)
 "${apt[@]}" update </dev/null
 "${apt[@]}" install -y --no-install-recommends "${missing[@]}" </dev/null
-(( ! unpack_boost )) || "$here/boost-headers.sh"
+(( ! unpack_boost )) || "$here/toolchain/boost-headers.sh"
 echo "setup: done"

@@ -174,26 +174,26 @@ longer=()
 
 # Real nodes and real clients, which mostly wait for each other. The longest come first.
 real_programs() {
-  step 'test-restarts' scripts/test-restarts.sh "${longer[@]}"
+  step 'test-restarts' scripts/tests/cluster/test-restarts.sh "${longer[@]}"
   step 'test-chaos short' scripts/test-chaos.sh --short
   local name
-  if (( long )); then step 'test-dpdk' scripts/test-dpdk.sh; else step 'test-dpdk short' scripts/test-dpdk.sh --only 'sealed memif'; fi
+  if (( long )); then step 'test-dpdk' scripts/tests/cluster/test-dpdk.sh; else step 'test-dpdk short' scripts/tests/cluster/test-dpdk.sh --only 'sealed memif'; fi
   for name in recovery ec vdi dog fencing vhost mirror backup backup-s3 protection md extent failover members http spread s3-features catalog nfs-routing nfs-space security flood upgrade full file-systems start config monitor page sheepfs internal-vdis ec-decode; do
-    step "test-$name" "scripts/test-$name.sh"
+    step "test-$name" scripts/tests/*/"test-$name.sh"
   done
   local store stores=(extent) on_extents=(ec full)
   (( ! long )) || stores+=(device) on_extents+=(io recovery md)
   for store in "${stores[@]}"; do
-    for name in "${on_extents[@]}"; do step "test-$name, $store" env SD_STORE="$store" "scripts/test-$name.sh"; done
+    for name in "${on_extents[@]}"; do step "test-$name, $store" env SD_STORE="$store" scripts/tests/*/"test-$name.sh"; done
   done
-  step 'test-docs' scripts/test-docs.py
-  for name in owners slow-node health usage reclaim trim reserve absence min-copies pools service-pools limits; do step "test-$name" "scripts/test-$name.sh"; done
-  for name in fixtures migrate interface certificates advice listeners dog-defaults old-release build cluster lint; do step "test-$name" "scripts/test-$name.sh"; done
+  step 'test-docs' scripts/tests/manual/test-docs.py
+  for name in owners slow-node health usage reclaim trim reserve absence min-copies pools service-pools limits; do step "test-$name" scripts/tests/*/"test-$name.sh"; done
+  for name in fixtures migrate interface certificates advice listeners dog-defaults old-release build cluster lint; do step "test-$name" scripts/tests/*/"test-$name.sh"; done
   step 'reference' scripts/reference.py --check
-  for name in nfs package map proxmox; do step "test-$name" "scripts/test-$name.sh" "${longer[@]}"; done
+  for name in nfs package map proxmox; do step "test-$name" scripts/tests/*/"test-$name.sh" "${longer[@]}"; done
   if (( long )); then
-    step 'test-mirror, guest' scripts/test-mirror.sh --long
-    for name in vm libvirt release-upgrade quickstart; do step "test-$name" "scripts/test-$name.sh"; done
+    step 'test-mirror, guest' scripts/tests/protection/test-mirror.sh --long
+    for name in vm libvirt release-upgrade quickstart; do step "test-$name" scripts/tests/*/"test-$name.sh"; done
   fi
   # Only that it runs: its figures mean nothing beside other tests.
   step 'bench' scripts/bench.sh --servers sheep1 --against build/release/bin --rows randread-1,seqwrite-8,fill-8,flushed1-32 \
@@ -283,8 +283,8 @@ last_steps() {
   local name
   for name in debug tsan; do step "test-services $name" scripts/sanitized.sh $name scripts/test-services.sh; done
   (( long )) || return 0
-  for name in http spread nfs sheepfs dog backup backup-s3 mirror; do step "test-$name debug" scripts/sanitized.sh debug "scripts/test-$name.sh"; done
-  for name in http spread nfs; do step "test-$name tsan" scripts/sanitized.sh tsan "scripts/test-$name.sh"; done
+  for name in http spread nfs sheepfs dog backup backup-s3 mirror; do step "test-$name debug" scripts/sanitized.sh debug scripts/tests/*/"test-$name.sh"; done
+  for name in http spread nfs; do step "test-$name tsan" scripts/sanitized.sh tsan scripts/tests/*/"test-$name.sh"; done
 }
 lane last_steps
 (( list )) || lane last_steps

@@ -1,4 +1,4 @@
-// Extent images in files. scripts/test-extent.sh has the cases that need a block device.
+// Extent images in files. scripts/tests/drives/test-extent.sh has the cases that need a block device.
 #include "runtime/node/extent_image.hpp"
 
 #include <fcntl.h>

@@ -48,7 +48,7 @@ def settings(programs: Programs, program: str, entries: set[str]) -> Iterator[st
 
 def scripts(source: Path) -> Iterator[str]:
     """Each script, with the flags and commands that its opening comment documents and its code handles."""
-    for path in sorted(source.glob("scripts/*.sh")):
+    for path in sorted(source.glob("scripts/**/*.sh")):
         parts = re.fullmatch(r"#!.*\n((?:#.*\n)*)((?s:.*))", path.read_text())
         if not parts:
             continue

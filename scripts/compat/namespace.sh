@@ -14,5 +14,5 @@ in_private_network() {
 
 # compat PROGRAM ARGUMENTS...: runs one of the Python programs in this directory.
 compat() {
-  AWS_EC2_METADATA_DISABLED=true PYTHONPATH=$SD_ROOT/scripts "$SD_PYTHON" -B "$SD_ROOT/scripts/compat/$1.py" "${@:2}"
+  AWS_EC2_METADATA_DISABLED=true "$SD_PYTHON" -B "$SD_ROOT/scripts/compat/$1.py" "${@:2}"
 }

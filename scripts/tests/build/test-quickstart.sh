@@ -1,0 +1,76 @@
+#!/usr/bin/env bash
+# Runs scripts/quickstart.sh from a clone on a minimal Debian 12, and prints its time, download size and installed size.
+# Fails if it installs more than 500 MB. Needs root and apt's mirror.
+#
+#   scripts/test-quickstart.sh [--system TARBALL] [--ccache] [--keep]
+#     --system TARBALL   reuse a pristine system (see scripts/toolchain/minimal-debian.sh)
+#     --ccache           compile with this machine's compiler cache and, so that it hits, this machine's headers.
+#                        Much faster, but the time is not a newcomer's, and a missing header goes unnoticed
+set -uo pipefail
+# shellcheck source=scripts/lib.sh
+source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../lib.sh"
+tarball='' use_ccache=0 limit_mb=500
+read_options '--system=tarball --ccache!=use_ccache' "$@"
+(( EUID == 0 )) || not_here "only root can install a system"
+unshare --mount --pid --fork true || not_here "mount and process namespaces are not allowed"
+private_cluster test-quickstart
+system=$SD_STATE/system clone=$SD_STATE/system/root/sheepdog log=$SD_STATE/quickstart.log
+
+copy_tree() {
+  if [[ -e $SD_ROOT/.git ]]; then
+    git clone -q --depth 1 "file://$SD_ROOT" "$clone"
+  else
+    mkdir "$clone" && tar -c -C "$SD_ROOT" --exclude=./build . | tar -x -C "$clone"
+  fi
+}
+
+# inside COMMAND...: runs it in the clone, and appends its output to the log. `shared` lists pairs of a directory of
+# this machine and its mount point. The mounts and all processes end with the command.
+shared=()
+inside() {
+  # shellcheck disable=SC2016
+  unshare --mount --pid --fork --kill-child bash -c '
+    system=$1; shift
+    mount -t proc proc "$system/proc" && mount -t devpts devpts "$system/dev/pts" || exit 1
+    while [[ $1 != -- ]]; do mkdir -p "$system$2" && mount --bind "$1" "$system$2" && shift 2 || exit 1; done
+    exec chroot "$system" env -i -C /root/sheepdog PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root "${@:2}"' \
+    - "$system" "${shared[@]}" -- SD_JOBS="$SD_JOBS" SD_SHEEP_ARGS="$SD_SHEEP_ARGS" "$@" </dev/null >>"$log" 2>&1 ||
+    { tail -n 30 "$log"; return 1; }
+}
+
+# The figure that apt reports as "additional disk space" is the growth of this sum.
+packages_kib() {
+  dpkg-query --admindir="$system/var/lib/dpkg" -W -f '${Installed-Size}\n' | awk '{ sum += $1 } END { print sum }'
+}
+measure() {
+  local headers_kib
+  headers_kib=$(du -sk "$clone/build/boost" | cut -f 1)
+  installed_mb=$(( (($(packages_kib) - before_kib + headers_kib) * 1024 + 999999) / 1000000 ))
+}
+downloaded_mb() {
+  awk '$1 == "Fetched" { gsub(",", "", $2); sum += $2 / ($3 == "MB" ? 1 : $3 == "kB" ? 1e3 : 1e6) }
+       END { printf "%.0f", sum }' "$log"
+}
+
+run_quietly "$SD_ROOT/scripts/toolchain/minimal-debian.sh" "$system" "$tarball"
+(( code != 77 )) || not_here "$output"
+(( code == 0 )) || die "cannot create a minimal system: $output"
+check "the tree is cloned into a minimal Debian 12" copy_tree || exit 1
+
+before_kib=$(packages_kib) begin=$SECONDS
+if (( use_ccache )); then
+  check "the minimal set is installed" inside scripts/setup.sh --minimal || exit 1
+  measure
+  shared=("$(ccache -k cache_dir)" /root/.cache/ccache /usr/include /usr/include)
+  # The locale is part of the cache's keys. With its default size limit, ccache would evict this machine's entries.
+  mapfile -t locale < <(env | grep -E '^(LANG|LC_ALL|LC_CTYPE|LC_MESSAGES)=')
+  check "the quickstart succeeds" inside "${locale[@]}" CCACHE_MAXSIZE=0 scripts/quickstart.sh || exit 1
+else
+  check "the quickstart succeeds" inside scripts/quickstart.sh || exit 1
+  measure
+fi
+step "$(( SECONDS - begin )) s with $SD_JOBS jobs, $(downloaded_mb) MB downloaded, $installed_mb MB installed"
+check "it ran to its end" grep -q 'All checks passed' "$log"
+check "it installs at most $limit_mb MB" test "$installed_mb" -le "$limit_mb"
+check "nothing is left to install" inside scripts/setup.sh --minimal --check
+summary

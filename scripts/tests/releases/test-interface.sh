@@ -1,0 +1,18 @@
+#!/usr/bin/env bash
+# Checks that the build still offers everything that a release offered to other programs: commands, flags, settings,
+# environment variables, exit codes, JSON keys, `-o plain` columns, finding codes, HTTP routes, metrics and scripts.
+# The lists are in scripts/compat/interface/, one for each release.
+#
+#   scripts/test-interface.sh [--keep] [--preset NAME]
+#   scripts/test-interface.sh --record RELEASE [--source DIR]
+#
+#     --record RELEASE   write the list of that release from the programs in $SD_BIN, instead of checking
+#     --source DIR       the source tree of those programs, for scripts and finding codes (default: this one)
+set -uo pipefail
+# shellcheck source=scripts/compat/namespace.sh
+source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../compat/namespace.sh"
+release='' tree=$SD_ROOT
+read_options "--record=release --source=tree" "$@"
+need_binaries
+in_private_network interface "$@"
+compat interface "$SD_BIN" "$tree" "$work" ${release:+--record "$release"}

@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# Unpacks Boost's headers from Debian's libboost1.81-dev into build/boost/, for `scripts/setup.sh --minimal`.
+# Installing the development packages takes 190 MB, most of it for libraries that Sheepdog does not use.
+# CMake prefers installed packages to this copy (scripts/toolchain/boost.cmake).
+#
+#   scripts/toolchain/boost-headers.sh           download with apt and unpack; needs no root
+#   scripts/toolchain/boost-headers.sh --check   exit 0 if the headers are installed or unpacked already
+set -euo pipefail
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+target=$root/build/boost
+unused=(accumulators bimap compute contract fusion geometry gil graph hana histogram icl interprocess log math metaparse
+  mpi msm multiprecision numeric phoenix polygon proto python qvm spirit test type_erasure typeof units vmd wave xpressive)
+
+case ${1-} in
+  '') ;;
+  --check)
+    [[ -d $target || $(dpkg-query -W -f '${db:Status-Abbrev}' libboost-context1.81-dev 2>/dev/null) == ii* ]]
+    exit ;;
+  *) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"; [[ $1 == -h || $1 == --help ]] && exit 0; exit 64 ;;
+esac
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+(( EUID != 0 )) || chown _apt "$work"  # apt downloads as this user
+(cd "$work" && apt-get -q -o Acquire::Retries=3 download libboost1.81-dev)
+
+# The rename at the end keeps an interrupted run from passing --check.
+rm -rf "$target.new"
+mkdir -p "$target.new"
+dpkg-deb --fsys-tarfile "$work"/*.deb |
+  tar -x -C "$target.new" --strip-components=3 "${unused[@]/#/--exclude=./usr/include/boost/}" ./usr/include/boost
+rm -rf "$target"
+mv "$target.new" "$target"
+if (( EUID == 0 )); then  # after sudo, the owner of the tree must still be able to build
+  chown --reference="$root" "$root/build"
+  chown -R --reference="$root" "$target"
+fi
