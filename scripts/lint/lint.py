@@ -57,7 +57,7 @@ def new_files() -> dict[str, list[Path]]:
     moved = {path.name for path in exempt if not path.exists()}
     files = defaultdict(list)
     for path in sorted(path for folder in FOLDERS for path in Path(folder).rglob("*") if path.is_file()):
-        if path not in exempt and path.name not in moved and (kind := language(path)):
+        if not path.is_symlink() and path not in exempt and path.name not in moved and (kind := language(path)):
             files[kind].append(path)
     return files
 
@@ -117,7 +117,7 @@ def checks(build: Path) -> dict[str, Callable[[], Result]]:
         found[f"perlcritic {path}"] = partial(run, "perlcritic", "--profile", HERE / "perlcritic.ini", path)
     for path in files["python"]:
         found[f"flake8 {path}"] = partial(run, sys.executable, "-m", "flake8", "--max-line-length=120", path)
-        if not path.name.startswith(("test-", "test_")):
+        if not path.name.startswith(("test-", "test_")) and not path.stem.endswith("_test"):
             found[f"mypy {path}"] = partial(run, sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent",
                                             "--ignore-missing-imports", f"--cache-dir={build}/mypy/{path}", path)
     if scripts := files["javascript"]:

@@ -1,0 +1,1 @@
+bench/bench-data-plane.sh

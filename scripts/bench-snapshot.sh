@@ -1,0 +1,1 @@
+bench/bench-snapshot.sh

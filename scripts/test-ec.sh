@@ -1,0 +1,1 @@
+tests/volumes/test-ec.sh

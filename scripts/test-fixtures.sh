@@ -1,0 +1,1 @@
+tests/releases/test-fixtures.sh

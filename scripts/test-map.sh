@@ -1,0 +1,1 @@
+tests/hypervisors/test-map.sh

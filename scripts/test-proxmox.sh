@@ -1,0 +1,1 @@
+tests/hypervisors/test-proxmox.sh

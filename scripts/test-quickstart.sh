@@ -1,0 +1,1 @@
+tests/build/test-quickstart.sh

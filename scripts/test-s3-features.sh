@@ -1,0 +1,1 @@
+tests/services/test-s3-features.sh
