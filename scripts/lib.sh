@@ -413,17 +413,21 @@ in_namespaces() {
   exit $?
 }
 
-# A range of ports below those that the kernel gives to outgoing connections, with nobody listening.
+# Reserves 64 ports below those that the kernel gives to outgoing connections. The lock lasts until the script ends, so
+# no other test takes the ports of a stopped node. tools/ports.py uses the same locks.
 use_free_ports() {
-  local base port busy
-  while :; do
-    base=$(( 12000 + (RANDOM * 32768 + RANDOM) % 19000 ))
-    busy=0
-    for (( port = base; port < base + 64; port++ )); do
-      if port_open "$port"; then busy=1; break; fi
-    done
-    (( busy )) || break
+  local base port lock locks=/tmp/sheepdog-ports-$UID
+  mkdir -p "$locks"
+  for (( base = 12000; base < 31000; base += 64 )); do
+    exec {lock}>"$locks/$base"
+    if flock --nonblock "$lock"; then
+      for (( port = base; port < base + 64; port++ )); do ! port_open "$port" || break; done
+      if (( port == base + 64 )); then
+        SD_BASE_PORT=$base SD_NBD_BASE_PORT=$(( base + 48 ))
+        return 0
+      fi
+    fi
+    exec {lock}>&-
   done
-  SD_BASE_PORT=$base
-  SD_NBD_BASE_PORT=$(( base + 48 ))
+  die "no range of 64 ports is free"
 }

@@ -28,7 +28,7 @@ everything=(
   libgtest-dev libgmock-dev librapidcheck-dev
   # real clients to test with, servers to compare with, and what the scripts call
   fuse3 dpdk qemu-system-x86 fio nbd-client libnbd-bin python3 python3-libnbd nbdkit libnfs-utils iproute2 iptables procps
-  btrfs-progs jq
+  btrfs-progs jq python3-pytest
   awscli s3cmd rclone python3-boto3 python3-swiftclient curl openssl zstd xz-utils bzip2
   # checking packages and their units, systems to install them on; a browser for the monitor's page
   lintian man-db systemd python3-seccomp debootstrap chromium-headless-shell
