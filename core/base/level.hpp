@@ -9,7 +9,7 @@
 // upgrade finalize`). From then on no node goes back.
 //
 // Promises, from level 1 on:
-// - What a level says stays as it is. core/peer/level1.txt and core/cluster/level1.txt have it in writing.
+// - What a level says stays as it is. core/peer/level*.txt and core/cluster/level*.txt have it in writing.
 // - What is new is left out below the level that brings it: `if (f.level >= 2) f(m.more);` in a list of fields. A new
 //   message or command comes behind the others, and nobody says it below that level.
 // - Whatever is written says its level first, so a program knows at once what it cannot read: each frame between nodes,
@@ -65,7 +65,8 @@ inline constexpr Level attachments_level = 4;
 inline constexpr Level protection_level = 4;
 // Node labels, pools and I/O limits: docs/design/pools.md.
 inline constexpr Level pools_level = 4;
-inline constexpr Level newest_level = 4;  // that this release can do
+// Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
+inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It
 // brings LeaseRequest::applied and State::level_since.
 inline constexpr Level next_level = newest_level + 1;

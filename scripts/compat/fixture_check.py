@@ -63,8 +63,8 @@ def write_everywhere(m: Model) -> None:
 
 
 def check_fixture(checks: Checks, name: str, m: Model) -> None:
-    m.start()
-    m.programs.wait_healthy()
+    m.open()
+    m.verify_holders()
     m.verify(checks, f"{name}, as stored")
     restore_backups(m)
     if m.objects:
@@ -74,8 +74,7 @@ def check_fixture(checks: Checks, name: str, m: Model) -> None:
         use_level_4_s3_features(m)
     write_everywhere(m)
     m.stop()
-    m.start()
-    m.programs.wait_healthy()
+    m.open()
     m.verify(checks, f"{name}, upgraded")
     m.stop()
 

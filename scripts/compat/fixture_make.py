@@ -1,26 +1,29 @@
 """Writes the fixtures of a release with its programs. See make-fixtures.sh."""
 import argparse
 import copy
+import hashlib
 import shutil
 import struct
 import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from typing import BinaryIO
 
+import fixture_features
 from clients import ACCESS_KEY, SECRET_KEY
 from fixture_model import Model
 from nodes import Checks, Failure, Programs, wait_until
 
 KB, MB = 1 << 10, 1 << 20
 OBJECT = 4 * MB
-FIRST_JOURNAL = "node0/journal/journal"
+JOURNAL_BYTES = 32 * MB
 LOG_COMPACTION_ENTRIES = 1000  # NodeLimits::snapshot_threshold
 
 
 def format_cluster(m: Model) -> None:
     m.start()
-    m.programs.dog(f"cluster format -c {len(m.nodes)}")
+    m.programs.dog(f"cluster format -c {min(len(m.nodes), 3)}")
     m.programs.wait_healthy()
     m.stored["level"] = m.programs.dog("upgrade status")["level"]
     m.programs.dog("cluster grace 2h")
@@ -137,8 +140,16 @@ def add_backups(m: Model) -> None:
                           "vdis": {name: copy.deepcopy(m.vdis[source]) for name, source in sources.items()}})
 
 
+def extent_region(image: Path) -> bytes:
+    """A digest of all that follows the journal. docs/design/extent-drive.md has the layout."""
+    with image.open("rb") as file:
+        file.seek(6 * MB + struct.unpack("<24xQ", file.read(32))[0])
+        return hashlib.file_digest(file, "sha1").digest()
+
+
 def object_files(work: Path) -> dict[Path, bytes]:
-    return {path: path.read_bytes() for path in work.glob("*/obj/**/*") if path.is_file()}
+    return ({path: path.read_bytes() for path in work.glob("*/obj/**/*") if path.is_file()}
+            | {path: extent_region(path) for path in work.glob("node*/extents")})
 
 
 def has_pending_strip(journal: Path, oid: int) -> bool:
@@ -153,6 +164,24 @@ def has_pending_strip(journal: Path, oid: int) -> bool:
     return pending
 
 
+def first_journal(m: Model) -> BinaryIO:
+    """The first node's file, opened at the start of its journal."""
+    image = m.programs.work / "node0/extents"
+    file = (image if image.exists() else m.programs.work / "node0/journal/journal").open("r+b")
+    file.seek(6 * MB if image.exists() else 0)
+    return file
+
+
+def clear_free_journal(m: Model, empty: bytes) -> None:
+    """An encrypted journal's free space is 32 MB of ciphertext. Replaces it with holes, which a node reads as zeros."""
+    with first_journal(m) as file:
+        start, journal = file.tell(), file.read(JOURNAL_BYTES)
+        for block in range(16 * KB, len(journal), 4 * KB):
+            if journal[block:block + 4 * KB] == empty[block:block + 4 * KB]:
+                file.seek(start + block)
+                file.write(bytes(4 * KB))
+
+
 def crash(m: Model, extents: dict[str, list[tuple[int, int]]], also: Callable[[], bool] = lambda: True) -> bytes:
     """Overwrites the extents, flushes, and kills the nodes. Repeats that until no object file has the new data.
 
@@ -162,16 +191,23 @@ def crash(m: Model, extents: dict[str, list[tuple[int, int]]], also: Callable[[]
         clients = {name: m.connect(name) for name in extents}
         wait_until("empty journals",
                    lambda: all(m.programs.dog("node info", node)["journal_used"] == 0 for node in range(len(m.nodes))))
-        before, journal = object_files(m.programs.work), (m.programs.work / FIRST_JOURNAL).read_bytes()
+        before = object_files(m.programs.work)
+        with first_journal(m) as file:
+            journal = file.read(JOURNAL_BYTES)
         for name, client in clients.items():
             m.write_unflushed(client, name, *((f"journal only {attempt}", *extent) for extent in extents[name]))
             client.flush()
         m.programs.kill_all()
         if object_files(m.programs.work) == before and also():
             return journal
-        m.start()
-        m.programs.wait_healthy()
+        m.open()
     raise Failure("the nodes always applied their journals before they were killed; use an idle machine")
+
+
+def compact_log(m: Model) -> None:
+    for count in range(LOG_COMPACTION_ENTRIES):
+        m.programs.dog(f"vdi setattr copies count {count}")
+    m.expect("vdi getattr copies", {"count": str(count)})
 
 
 def make_plain(m: Model) -> None:
@@ -200,29 +236,65 @@ def make_encrypted(m: Model) -> None:
     add_metadata(m)
     add_user(m)
     add_file_system(m, 10 * KB)
-    for count in range(LOG_COMPACTION_ENTRIES):
-        m.programs.dog(f"vdi setattr copies count {count}")
-    m.expect("vdi getattr copies", {"count": str(count)})
-    empty = crash(m, {"copies": [(OBJECT, 4 * KB)]})
-    # The journal's free space is 32 MB of ciphertext. Replace it with holes, which a node reads as zeros.
-    journal = bytearray((m.programs.work / FIRST_JOURNAL).read_bytes())
-    for block in range(16 * KB, len(journal), 4 * KB):
-        if journal[block:block + 4 * KB] == empty[block:block + 4 * KB]:
-            journal[block:block + 4 * KB] = bytes(4 * KB)
-    (m.programs.work / FIRST_JOURNAL).write_bytes(journal)
+    compact_log(m)
+    clear_free_journal(m, crash(m, {"copies": [(OBJECT, 4 * KB)]}))
 
 
-FIXTURES = {
+def make_extent(m: Model) -> None:
+    """One node with an extent store, so no replica can hide a misread. Large overwrites bypass its journal."""
+    m.programs.dog("security disk-key test-only.key")
+    format_cluster(m)
+    add_snapshots(m, "copies", "", 16 * KB)
+    add_metadata(m)
+    add_user(m)
+    m.create("overwritten", OBJECT)
+    m.write("overwritten", ("first", 0, 128 * KB))
+    m.write("overwritten", ("second", 64 * KB, 128 * KB), ("", 16 * KB, 32 * KB))
+    empty = crash(m, {"copies": [(OBJECT, 4 * KB)], "overwritten": [(512, 1024)]})
+    if "--disk-key" in m.nodes[0]:
+        clear_free_journal(m, empty)
+
+
+def make_pools(m: Model, compacted: bool) -> None:
+    """Five nodes with all stores in two pools, and a second cluster. The log has every command, or a state snapshot."""
+    format_cluster(m)
+    fixture_features.add_pools(m)
+    add_snapshots(m, "copies", "", 256 * KB)
+    add_snapshots(m, "coded", "--copy-policy 2:1", 256 * KB)
+    add_history(m)
+    add_metadata(m)
+    add_user(m)
+    add_file_system(m, 10 * KB)
+    add_backups(m)
+    fixture_features.add_catalogs(m)
+    fixture_features.add_holders(m)
+    fixture_features.add_group_and_schedule(m)
+    fixture_features.add_trash(m)
+    fixture_features.add_mirror(m)
+    if compacted:
+        compact_log(m)
+    m.write("coded", ("coded own", 0, 64 * KB))
+    crash(m, {"copies": [(OBJECT, 4 * KB)], "coded": [(0, 8 * KB)], "limited": [(OBJECT, 4 * KB)]})
+
+
+EXTENT = "--store extent --store-size 512M"
+POOL_NODES = [f"{store} --name n{node} --class {'hdd' if node < 3 else 'ssd'} --location rack=r{node}"
+              for node, store in enumerate(["--store plain", EXTENT, EXTENT, "--store tree", EXTENT])]
+FIXTURES: dict[str, tuple[Callable[[Model], None], list[str]]] = {
+    "pools": (lambda m: make_pools(m, compacted=False), POOL_NODES),
+    "pools-compacted": (lambda m: make_pools(m, compacted=True), POOL_NODES),
+    "extent": (make_extent, [EXTENT]),
+    "extent-encrypted": (make_extent, [EXTENT + " --disk-key {work}/test-only.key"]),
     "plain": (make_plain, ["--store plain", "--store tree --disk {work}/drive1",
                            "--store plain --disk {work}/drive2 --journal {work}/journal2"]),
     "encrypted": (make_encrypted, ["--disk-key {work}/test-only.key"])}
 
 
 def pack(work: Path, archive: Path) -> None:
-    for journal in work.glob("**/journal*/journal"):  # mostly zeros
+    for journal in [*work.glob("**/journal*/journal"), *work.glob("*/extents")]:  # mostly zeros
         subprocess.run(["fallocate", "--dig-holes", journal], check=True)
     subprocess.run(["tar", "--create", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
-                    "--exclude=./node?.log", "--exclude=nbd.sock", "--xz", "--file", archive, "-C", work, "."],
+                    "--exclude=./node?.log", "--warning=no-file-ignored", "--xz", "--file", archive, "-C", work, "."],
                    check=True)
 
 
@@ -235,13 +307,14 @@ def main() -> int:
     checks = Checks()
     for name, (make, nodes) in FIXTURES.items():
         archive = arguments.work / f"{name}.tar.xz"
+        if checks.failed or (arguments.output / archive.name).exists():
+            continue
         with Programs(arguments.binaries, arguments.work / name) as programs, checks.check(f"{name} is written"):
             model = Model(programs, {"nodes": nodes})
             make(model)
             model.save()
             pack(programs.work, archive)
-            model.start()
-            programs.wait_healthy()
+            model.open()
             model.verify(checks, f"{name}, read by its own release")
         if not checks.failed:
             shutil.copy(archive, arguments.output)

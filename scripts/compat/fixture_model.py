@@ -12,10 +12,11 @@ from collections.abc import Callable
 from typing import Any
 
 from clients import FileSystem, pattern, require_same, s3_client
-from nodes import HOST, Checks, Programs, client_port, http_port, nbd_port, nfs_port, service_options
+from nodes import HOST, Checks, Programs, client_port, http_port, nbd_port, nfs_port, service_options, wait_until
 
 nbd = importlib.import_module("nbd")
 Write = tuple[str, int, int]  # the arguments of pattern()
+SECONDARY = 9  # the only node of a second cluster, which receives the mirrors
 
 
 def content(size: int, writes: list[Write]) -> bytes:
@@ -45,10 +46,36 @@ class Model:
         self.trees: dict[str, Any] = stored.setdefault("trees", {})  # FileSystem.walk(), by export
         self.replies: dict[str, Any] = stored.setdefault("replies", {})  # by command of dog
         self.backups: list[dict[str, Any]] = stored.setdefault("backups", [])
+        self.holders: dict[str, str] = stored.setdefault("holders", {})  # by VDI
+        self.schedules: list[str] = stored.setdefault("schedules", [])
+        self.mirrors: dict[str, Any] = stored.setdefault("mirrors", {})  # the secondary's VDIs, by mirror
 
     @functools.cached_property
     def s3(self) -> Any:
         return s3_client(http_port(0))
+
+    def start_secondary(self) -> None:
+        port = client_port(SECONDARY)
+        self.programs.start(f"node{SECONDARY}", f"sheep -b {HOST} -p {port} --poll-us 0 --journal-size 32 "
+                            "--store extent --store-size 256M secondary", port)
+
+    def sync_mirrors(self) -> None:
+        for mirror, vdis in self.mirrors.items():
+            self.programs.dog(f"mirror sync {mirror}")
+            vdis.update({name: copy.deepcopy(self.vdis[name]) for name in vdis})
+        self.verify_secondary()
+
+    def open(self) -> None:
+        """Starts stopped nodes and waits for health. Schedules and mirrors are overdue, so it runs them."""
+        if self.mirrors:
+            self.start_secondary()
+            wait_until("the secondary to serve", lambda: self.programs.dog("node info", SECONDARY)["serving"])
+            self.verify_secondary()
+        self.start()
+        for schedule in self.schedules:
+            self.programs.dog(f"schedule run {schedule}")
+        self.sync_mirrors()
+        self.programs.wait_healthy()
 
     def start(self) -> None:
         for node, options in enumerate(self.nodes):
@@ -57,8 +84,9 @@ class Model:
         self.programs.wait_for_nodes(len(self.nodes))
 
     def stop(self) -> None:
-        codes = self.programs.stop(*(f"node{node}" for node in range(len(self.nodes))))
-        require_same("the exit codes", codes, [0] * len(self.nodes))
+        self.sync_mirrors()  # so that the model knows what the secondary has
+        codes = self.programs.stop(*self.programs.daemons)
+        require_same("the exit codes", codes, [0] * len(codes))
 
     def save(self) -> None:
         (self.programs.work / "model.json").write_text(json.dumps(self.stored, indent=1))
@@ -81,7 +109,7 @@ class Model:
 
     def connect(self, name: str) -> Any:
         client = nbd.NBD()
-        client.set_export_name(name)
+        client.set_export_name(f"{name}?exclusive={self.holders[name]}" if name in self.holders else name)
         client.connect_tcp(HOST, str(nbd_port(0)))
         return client
 
@@ -139,6 +167,12 @@ class Model:
         self.replies[command] = reply
         self.verify_replies()
 
+    def keep(self, command: str, *keys: str) -> None:
+        """The reply must stay as it is now: all of it, or these keys of each of its entries."""
+        reply = self.programs.dog(command)
+        require_same(f"{command} has a result", bool(reply), True)
+        self.expect(command, [{key: entry[key] for key in keys} for entry in reply] if keys else reply)
+
     def verify_replies(self) -> None:
         for command, expected in self.replies.items():
             require_same(command, restrict(self.programs.dog(command), expected), expected)
@@ -147,8 +181,23 @@ class Model:
         locks = [lock["name"] for lock in self.programs.dog("vdi lock list") if lock["by"] == "operator"]
         require_same("the operator's locks", locks, self.stored["locked"])
 
+    def verify_holders(self) -> None:
+        for name, holder in self.holders.items():
+            require_same(f"the holder of {name}", self.programs.dog(f"vdi lock show {name}")["holder"], holder)
+
+    def verify_secondary(self) -> None:
+        for vdis in self.mirrors.values():
+            for name, vdi in vdis.items():
+                found = self.programs.output(f"dog -a {HOST} -p {client_port(SECONDARY)} vdi read {name}")
+                require_same(f"the mirror of {name}", found, content(vdi["size"], vdi["writes"]))
+
+    def vdi_names(self) -> list[str]:
+        return self.programs.output(f"dog -a {HOST} -p {client_port(0)} vdi list -q").decode().splitlines()
+
     def verify_vdis(self) -> None:
-        names = self.programs.output(f"dog -a {HOST} -p {client_port(0)} vdi list -q").decode().splitlines()
+        automatic = (*self.schedules, *(f"mirror-{mirror}" for mirror in self.mirrors))  # they keep taking snapshots
+        names = [name for name in self.vdi_names()
+                 if name in self.vdis or not name.partition("@")[2].startswith(automatic)]
         require_same("the VDIs", sorted(names), sorted(self.vdis))
         for number, (name, vdi) in enumerate(self.vdis.items()):
             port = client_port(number % len(self.nodes))

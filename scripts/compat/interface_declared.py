@@ -47,7 +47,14 @@ def settings(programs: Programs, program: str, entries: set[str]) -> Iterator[st
 
 
 def scripts(source: Path) -> Iterator[str]:
-    """Each script, with the flags and commands that its opening comment documents and its code handles."""
+    """Each script, with the flags and commands that its opening comment documents and its code handles.
+
+    A script may move to another folder, unless the manual names it.
+    """
+    manual = "".join(page.read_text() for page in [source / "README.md", *source.glob("docs/**/*.md")])
+    for path in source.glob("scripts/*.*"):
+        if path.exists() and (path.is_symlink() or re.search(rf"(?<![\w-]){re.escape(path.name)}", manual)):
+            yield f"path scripts/{path.name}"
     for path in sorted(source.glob("scripts/**/*.sh")):
         parts = re.fullmatch(r"#!.*\n((?:#.*\n)*)((?s:.*))", path.read_text())
         if not parts:

@@ -8,6 +8,7 @@ import importlib
 import json
 import urllib.request
 
+import interface_features
 from interface_observer import Observer
 from nodes import HOST, TIMEOUT_S, address, nbd_port, service_options, wait_until
 
@@ -216,6 +217,18 @@ def no_majority(o: Observer) -> None:
     o.programs.wait_healthy()
 
 
+def features(o: Observer) -> None:
+    if "command dog pool" not in o.entries:
+        return
+    interface_features.create(o)
+    o.programs.wait_healthy()
+    o.programs.start("monitor", f"shepherd --seed {address(0)} --heartbeat-interval 0.2 monitor", MONITOR_PORT)
+    monitor_routes(o, "/api/status", "/api/pools", "/api/pool?name=fast", "/api/nodes", "/api/vdis", "/api/vdi?name=db",
+                   "/api/node?id=0", "/api/vdi?name=missing")
+    o.programs.stop("monitor")
+    interface_features.remove(o)
+
+
 def formatted_again(o: Observer) -> None:
     o.state = "formatted again"
     o.dog("cluster format -c 2 --force --yes", f"node drain {address(2)}",
@@ -250,6 +263,7 @@ def observe(o: Observer) -> None:
                          "--alert-command 'cat >>alerts' monitor", MONITOR_PORT)
     for situation in (environment, volumes, snapshots_and_locks, backups, services, nodes, node_down, no_majority):
         situation(o)
+    features(o)
     o.state = "healthy"
     witness(o, f"-l {HOST}:7100 --heartbeat-interval 100", 7100)
     witness(o, f"-l {HOST}:7110", 7110)

@@ -4,8 +4,9 @@
 #
 #   SD_BIN=DIR scripts/compat/make-fixtures.sh --release NAME [--keep]
 #
-# The result is scripts/fixtures/NAME/{plain,encrypted}.tar.xz: data directories, backups and model.json, which says
-# what they contain. The nodes were killed while flushed writes were only in their journals.
+# The result is scripts/fixtures/NAME/*.tar.xz, and those that exist are kept: data directories, backups and
+# model.json, which says what they contain.
+# The nodes were killed while flushed writes were only in their journals.
 set -uo pipefail
 # shellcheck source=scripts/compat/namespace.sh
 source "$(dirname "${BASH_SOURCE[0]}")/namespace.sh"

@@ -11,4 +11,6 @@ source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../compat/namespace.sh"
 read_options "" "$@"
 need_binaries
 in_private_network fixtures "$@"
-compat fixture_check "$SD_BIN" "$work" "$SD_ROOT"/scripts/fixtures/*/{plain,encrypted}.tar.xz
+# test-migrate.sh opens those of 1739b1e.
+mapfile -t archives < <(printf '%s\n' "$SD_ROOT"/scripts/fixtures/*/*.tar.xz | grep -v /1739b1e/)
+compat fixture_check "$SD_BIN" "$work" "${archives[@]}"

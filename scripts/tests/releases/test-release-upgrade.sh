@@ -3,15 +3,16 @@
 # goes back to the previous release and forward again before the upgrade is finalized. A second cluster, with more nodes
 # than copies, is upgraded and given labels and a pool; no object may move.
 #
-#   scripts/test-release-upgrade.sh [--old DIR] [--keep] [--preset NAME]
+#   scripts/test-release-upgrade.sh [--from COMMIT] [--old DIR] [--keep] [--preset NAME]
 #
+#     --from COMMIT  the release: d8b67ccc (0.2.0, the default) or 4e04082
 #     --old DIR   use the sheep and dog in DIR. By default the previous release is built from the Git history, once,
 #                 in build/release-COMMIT/; without that history the exit code is 77.
 set -uo pipefail
 # shellcheck source=scripts/compat/namespace.sh
 source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../compat/namespace.sh"
-commit=4e04082 old=''
-read_options "--old=old" "$@"
+commit=d8b67ccc old=''
+read_options "--from=commit --old=old" "$@"
 need_binaries
 new=$SD_BIN
 [[ -x $new/sheepsim ]] || die "$new/sheepsim is missing; it checks the clients' history"
@@ -24,7 +25,8 @@ build_previous_release() {
     not_here "commit $commit is not in this clone's history (run git fetch --unshallow, or pass --old DIR)"
   step "building $commit in $tree"
   mkdir -p "$tree" && git -C "$SD_ROOT" archive "$commit" | tar -x -C "$tree" || return 1
-  (cd "$tree" && cmake --preset release && cmake --build --preset release -j "$SD_JOBS" --target sheep dog) \
+  (cd "$tree" && cmake --preset release -DCMAKE_C_COMPILER=gcc -DCMAKE_CXX_COMPILER=g++ -DCMAKE_CXX_FLAGS=-w &&
+    cmake --build --preset release -j "$SD_JOBS" --target sheep dog) \
     >"$tree/build.log" 2>&1 || { tail -n 30 "$tree/build.log"; return 1; }
   touch "$tree/built"
 }
@@ -88,7 +90,7 @@ switch() {
 }
 
 phase "Three nodes of $commit"
-head -c 12M /dev/urandom >"$work/image"
+test_data 12M >"$work/image"
 check "the cluster has VDIs, snapshots, a bucket and a file system" with "$old" set_up || { summary; exit 1; }
 old_level=$(level)
 compat services_load "$work/services" --http "$(http_port 0)" "$(http_port 1)" "$(http_port 2)" \
@@ -133,6 +135,8 @@ done
 check "it reads the snapshots" with "$old" snapshots_intact 1
 check "all nodes stop cleanly" stop_all
 
+(( old_level < 4 )) || { summary; exit; }  # the rest is about the upgrade to pools
+
 phase "Names, racks and pools move no object"
 rm -rf "$SD_STATE"/node?
 SD_NODES=7
@@ -142,7 +146,7 @@ set_up_zones() {
   local node object
   for node in "${!zones[@]}"; do start_node "$node" --zone "${zones[node]}" || return 1; done
   for object in {0..23}; do
-    dd if=/dev/urandom of="$work/sparse" bs=16K count=1 seek=$(( object * 256 + 255 )) status=none || return 1
+    dd if=<(test_data 16K) iflag=fullblock of="$work/sparse" bs=16K count=1 seek=$(( object * 256 + 255 )) status=none || return 1
   done
   dog_on 0 cluster format --nodes 5 -c 2 && dog_on 0 vdi import "$work/sparse" copies --format raw &&
     dog_on 0 vdi import "$work/sparse" coded --format raw --copy-policy 2:1 && wait_healthy 0
