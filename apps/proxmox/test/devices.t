@@ -39,6 +39,7 @@ ok io($two, "ct:$disk", 'read -P 1 0 1M'), 'another host reads the data';
 
 $PLUGIN->volume_snapshot($one, 'ct', $disk, 'vzdump');
 ok device_io($PLUGIN->map_volume('ct', $one, $disk), 'write -P 2 0 1M'), 'the volume changes after a snapshot';
+ok $PLUGIN->volume_rollback_is_possible($one, 'ct', $disk, 'vzdump', []), 'its own mapping allows a rollback';
 $PLUGIN->volume_snapshot_rollback($one, 'ct', $disk, 'vzdump');
 ok device_io($PLUGIN->map_volume('ct', $one, $disk), 'read -P 1 0 1M'), 'a mapped volume is rolled back';
 ok device_io($PLUGIN->map_volume('ct', $one, $disk, 'vzdump'), 'read -P 1 0 1M'), 'a snapshot is mapped';
@@ -61,7 +62,11 @@ ok poll(60, sub { dog($one, [qw(vdi mapped)])->[0]{state} eq 'failed' }), 'fenci
 dog($one, [qw(vdi lock readmit), "ct.$clone", 'proxmox']);
 $PLUGIN->activate_volume('ct', $kernel, $clone);
 ok device_io($path, 'write -P 2 0 1M'), 'the next activation replaces it';
+refused 'a VM that was started without the device', qr/cannot grow/,
+    volume_resize => $kernel, 'ct', $clone, 16 * $MIB, 1;
+$user = IO::File->new($path, '<') or die "cannot open $path: $!\n";
 $PLUGIN->volume_resize($kernel, 'ct', $clone, 16 * $MIB, 1);
+close $user;
 ok device_io($path, 'write -P 3 15M 1M'), 'the disk of a running VM grows';
 $PLUGIN->deactivate_volume('ct', $kernel, $clone);
 ok !-e $path, 'deactivation removes the path';

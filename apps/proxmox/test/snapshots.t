@@ -27,6 +27,7 @@ for my $number (1, 2) {
     $PLUGIN->volume_snapshot($one, 'snap', $disk, "s$number");
 }
 ok $PLUGIN->volume_rollback_is_possible($one, 'snap', $disk, 's1', []), 'a newer snapshot does not block a rollback';
+refused_in_use volume_rollback_is_possible => $two, 'snap', $disk, 's1', [];
 stop_vm($vm);
 refused 'a name that is taken', qr/exists/, volume_snapshot => $one, 'snap', $disk, 's1';
 refused 'a missing snapshot', qr/not found/, volume_rollback_is_possible => $one, 'snap', $disk, 's3', [];

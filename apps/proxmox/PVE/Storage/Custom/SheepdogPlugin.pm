@@ -9,8 +9,9 @@ use List::Util qw(any max min);
 use POSIX qw(ceil);
 
 use PVE::Storage::Custom::Sheepdog::Command qw(dog);
-use PVE::Storage::Custom::Sheepdog::Device qw(device_link map_device mappings unmap_device);
-use PVE::Storage::Custom::Sheepdog::Export qw(expect_attachable nbd_blockdev nbd_path nbd_socket release_lock);
+use PVE::Storage::Custom::Sheepdog::Device qw(device_is_open device_link map_device mappings unmap_device);
+use PVE::Storage::Custom::Sheepdog::Export
+    qw(expect_attachable expect_no_other_host nbd_blockdev nbd_path nbd_socket release_lock);
 use PVE::Storage::Custom::Sheepdog::Names qw($BASE_TAG contents_name parse_volume snapshot_tag vdi_name volumes);
 
 use parent qw(PVE::Storage::Plugin);
@@ -269,7 +270,7 @@ sub volume_resize {
     my $vdi = vdi_name($scfg, $storeid, $volname);
     my $mapped = mappings($scfg)->{$vdi};
     die "QEMU cannot grow an NBD disk; shut the VM down first, or start it with sheepdog-map set on the storage\n"
-        if $running && !$mapped;
+        if $running && !($mapped && device_is_open($vdi));
     die "volume '$volname' cannot shrink\n" if $size < size_of($scfg, $vdi);
     dog($scfg, [qw(vdi resize), $vdi, whole_sectors($size)]);
     map_device($scfg, $vdi) if $mapped;    # waits for the new size, which resize2fs and block_resize need at once
@@ -317,6 +318,9 @@ sub volume_snapshot {
 sub volume_rollback_is_possible {
     my ($class, $scfg, $storeid, $volname, $snapname) = @_;
     expect_attachable($scfg, contents_name($scfg, $storeid, $volname, $_)) for snapshot_tag($snapname), undef;
+    expect_not_template($volname);
+    my $vdi = vdi_name($scfg, $storeid, $volname);
+    expect_no_other_host($scfg, $vdi, mappings($scfg)->{$vdi} // {});
     return 1;
 }
 

@@ -4,12 +4,14 @@ package PVE::Storage::Custom::Sheepdog::Device;
 use strict;
 use warnings;
 
+use Cwd qw(realpath);
 use Exporter qw(import);
+use List::Util qw(any);
 
 use PVE::Storage::Custom::Sheepdog::Command qw(dog);
 use PVE::Storage::Custom::Sheepdog::Export qw($HOLDER is_snapshot nbd_socket);
 
-our @EXPORT_OK = qw(device_link map_device mappings unmap_device);
+our @EXPORT_OK = qw(device_is_open device_link map_device mappings unmap_device);
 
 our $LINK_DIRECTORY = '/dev/sheepdog';
 
@@ -19,16 +21,24 @@ sub device_link {
     return "$LINK_DIRECTORY/$vdi";
 }
 
-# Returns { VDI name => state of its device }.
+# Returns { VDI name => its entry in `dog vdi mapped` }.
 sub mappings {
     my ($scfg) = @_;
-    return { map { $_->{name} => $_->{state} } dog($scfg, [qw(vdi mapped)])->@* };
+    return { map { $_->{name} => $_ } dog($scfg, [qw(vdi mapped)])->@* };
+}
+
+# Whether a process has the VDI's device open. udev, which probes each new device, does not count.
+sub device_is_open {
+    my ($vdi) = @_;
+    my $device = realpath(device_link($vdi)) // return 0;
+    my @processes = grep { (readlink("$_/exe") // '') !~ /udev/ } glob '/proc/[0-9]*';
+    return any { (readlink($_) // '') eq $device } map { glob "$_/fd/*" } @processes;
 }
 
 # Returns the device once it has the VDI's current size, also if the VDI is already mapped.
 sub map_device {
     my ($scfg, $vdi) = @_;
-    unmap_device($scfg, $vdi) if (mappings($scfg)->{$vdi} // '') eq 'failed';
+    unmap_device($scfg, $vdi) if (mappings($scfg)->{$vdi}{state} // '') eq 'failed';
     my @access = is_snapshot($vdi) ? '--read-only' : ('--holder', $HOLDER);
     return dog($scfg, [qw(vdi map), $vdi, @access, '--socket', nbd_socket($scfg)])->{device};
 }

@@ -8,11 +8,13 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
+use IO::Socket::IP;
 use List::Util qw(any uniq);
 
 use PVE::Storage::Custom::Sheepdog::Command qw(dog poll run);
 
-our @EXPORT_OK = qw($HOLDER expect_attachable is_snapshot nbd_blockdev nbd_path nbd_socket release_lock);
+our @EXPORT_OK = qw($HOLDER expect_attachable expect_no_other_host is_snapshot nbd_blockdev nbd_path nbd_socket
+    release_lock);
 
 our $HOLDER = 'proxmox';
 our $RELEASE_TIMEOUT_S = 10;    # for the cluster to record that a stopped guest has disconnected
@@ -66,6 +68,33 @@ sub expect_attachable {
     return;
 }
 
+sub is_on_this_host {
+    my ($node) = @_;
+    my ($ip) = $node =~ /\A\[?([[:xdigit:].:]+?)\]?:\d+\z/ or return 0;
+    return !!IO::Socket::IP->new(LocalHost => $ip, Proto => 'udp');
+}
+
+# Dies if the VDI has a connection that stopping this host's guest and removing its $mapping would not end.
+sub expect_no_other_host {
+    my ($scfg, $vdi, $mapping) = @_;
+    my $asked = dog($scfg, [qw(node info)])->{address};
+    my $is_local = is_on_this_host($asked) ? sub { $_[0] eq $asked } : \&is_on_this_host;
+    my @nodes;
+    my $alone = sub {
+        my %connections;
+        $connections{ $_->{node} }++ for own_lock($scfg, $vdi)->{connections}->@*;
+        $connections{ $mapping->{endpoint} // '' }--;    # this host's device may have failed over
+        @nodes = grep { $connections{$_} > 0 && !$is_local->($_) } sort keys %connections;
+        return !@nodes;
+    };
+    return poll($RELEASE_TIMEOUT_S, $alone) || refuse_in_use($vdi, @nodes);
+}
+
+sub refuse_in_use {
+    my ($vdi, @nodes) = @_;
+    die "VDI '$vdi' is in use through node @nodes; stop its guest, or run 'dog vdi unmap $vdi' on that host\n";
+}
+
 # Releases the lock that a killed QEMU or a failed host has left, or dies if the VDI is in use.
 #
 # It connects as the holder and disconnects cleanly, which ends the lock only if no other connection exists.
@@ -85,7 +114,7 @@ sub release_lock {
     };
     return if poll($RELEASE_TIMEOUT_S, $released);
     die "VDI '$vdi' is still locked; retry later\n" if !@nodes;
-    die "VDI '$vdi' is in use through node @nodes; stop its guest, or run 'dog vdi unmap $vdi' on that host\n";
+    return refuse_in_use($vdi, @nodes);
 }
 
 1;
