@@ -1,25 +1,31 @@
 #!/usr/bin/env bash
-# Runs Sheepdog's main job on a plain Debian 12: installs the build dependencies, builds, starts three nodes, creates a VDI
+# Runs Sheepdog's main job on a plain Debian 12 or 13: installs the build dependencies, builds, starts three nodes, creates a VDI
 # (virtual disk) with three copies, writes and reads it with QEMU's tools, kills a node, and verifies the data.
 #
 #   scripts/quickstart.sh           everything is stopped and deleted at the end
 #   scripts/quickstart.sh --keep    leaves the cluster running
 #   scripts/quickstart.sh --secure  the same with authentication and encryption
+#   scripts/quickstart.sh --installed   uses the programs of the installed packages, and builds nothing
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-keep=0 secure=0
+keep=0 secure=0 installed=0
 case ${1-} in
   '') ;;
   --keep) keep=1 ;;
   --secure) secure=1 ;;
+  --installed) installed=1 ;;
   *) usage; [[ $1 == -h || $1 == --help ]] && exit 0; exit 64 ;;
 esac
 
-"$SD_ROOT/scripts/setup.sh" --minimal || exit 1
-
-phase "Building (release, $SD_JOBS jobs)"
-(cd "$SD_ROOT" && cmake --preset "$SD_PRESET" >/dev/null && cmake --build --preset "$SD_PRESET" -j "$SD_JOBS" --target sheep dog) || die "the build failed"
+if (( installed )); then
+  use_binaries /usr/bin
+  [[ -x $sheep && -x $dog ]] || die "the packages sheepdog and sheepdog-tools are not installed; see docs/install.md"
+else
+  "$SD_ROOT/scripts/setup.sh" --minimal || exit 1
+  phase "Building (release, $SD_JOBS jobs)"
+  (cd "$SD_ROOT" && cmake --preset "$SD_PRESET" >/dev/null && cmake --build --preset "$SD_PRESET" -j "$SD_JOBS" --target sheep dog) || die "the build failed"
+fi
 
 if (( keep )); then
   # The place where scripts/cluster.sh finds it again.

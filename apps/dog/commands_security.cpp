@@ -174,10 +174,11 @@ void issue(const Options& options, const SecurityArguments& a) {
   }
   auto authority = must(secure::Authority::open(authority_path(a)));
   const secure::Issued* previous = authority.latest(*role, a.name);
-  const std::optional<NodeId> previous_id = previous ? std::optional(previous->node) : std::nullopt;
+  const bool existed = previous != nullptr;
+  const NodeId previous_id = existed ? previous->node : 0;
   const std::string directory = must(authority.issue(request));
   const secure::Issued& one = authority.issued().back();
-  const bool renewed = previous_id == one.node;
+  const bool renewed = existed && previous_id == one.node;
   say(options,
       {{"directory", directory},
        {"name", one.name},

@@ -86,7 +86,7 @@ constexpr unsigned most_vnodes = 1024;  // more cost time, and make nothing more
 
 void set_vnodes(const Options& options, Client& client, unsigned vnodes, const std::string& name) {
   const auto report = cluster_report(client);
-  const auto& node = find_node(options, client, report, name.empty() ? id_text(report.node) : name);
+  const auto node = find_node(options, client, report, name.empty() ? id_text(report.node) : name);
   client.call(client::SetNodeWeights{{{node.id, static_cast<std::uint16_t>(vnodes)}}});
   if (options.json)
     fmt::print("{}\n",

@@ -120,6 +120,9 @@ HttpFailure curl_failure(CURLcode code, std::string detail, bool sent) {
     case CURLE_UNSUPPORTED_PROTOCOL:
     case CURLE_WEIRD_SERVER_REPLY: return {"the reply is not HTTP; check the port and the scheme", sent, false};
     case CURLE_ABORTED_BY_CALLBACK: return {"the connection was closed without a reply", sent};
+#if CURL_AT_LEAST_VERSION(8, 6, 0)
+    case CURLE_TOO_LARGE:
+#endif
     case CURLE_WRITE_ERROR: return {"the headers of the reply are too long", sent, false};
     case CURLE_OPERATION_TIMEDOUT: return {"timed out: " + detail, sent};
     default: return {detail, sent};

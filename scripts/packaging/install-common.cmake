@@ -1,4 +1,4 @@
-# Shared by the scripts that run at install time. Sets `prefix`, and `root`, below which etc/ and lib/ are.
+# Shared by the scripts that run at install time. Sets `prefix`, and `root`, below which etc/ is.
 
 # `path` as one word of a unit's command line.
 function(unit_word result path)

@@ -14,11 +14,13 @@ function(install_unit unit program configuration_file runtime description)
     set(protect_home read-only)  # `yes` would hide the programs
   endif()
   set(devices "/dev/null rw")
+  set(oom_score 0)
   if(program STREQUAL "sheep")
+    set(oom_score -1000)
     set(devices "block-* rw")
     set(capabilities CAP_NET_BIND_SERVICE)  # for port 111, which NFS clients ask before they lock a file
   endif()
-  install_template(service.in "${root}/lib/systemd/system/${unit}.service")
+  install_template(service.in "${prefix}/lib/systemd/system/${unit}.service")
   set(CMAKE_INSTALL_MANIFEST_FILES ${CMAKE_INSTALL_MANIFEST_FILES} PARENT_SCOPE)
 endfunction()
 

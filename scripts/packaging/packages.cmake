@@ -14,7 +14,11 @@ set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "")  # each description begins with its ow
 set(CPACK_DEBIAN_NODE_PACKAGE_NAME sheepdog)
 set(CPACK_DEBIAN_NODE_PACKAGE_DEPENDS "adduser, procps")  # ExecReload runs /bin/kill
 # DPDK loads its memory pools and drivers as plug-ins, which shlibdeps cannot see. dpdk recommends the common drivers.
-set(CPACK_DEBIAN_NODE_PACKAGE_RECOMMENDS "sheepdog-tools, ca-certificates, curl, librte-mempool-ring23, librte-net-af-packet23")
+if(DPDK_FOUND)
+  file(REAL_PATH ${DPDK_LIBDIR}/librte_eal.so eal)
+  string(REGEX REPLACE ".*\\.so\\.([0-9]+).*" ", librte-mempool-ring\\1, librte-net-af-packet\\1" dpdk_plugins ${eal})
+endif()
+set(CPACK_DEBIAN_NODE_PACKAGE_RECOMMENDS "sheepdog-tools, ca-certificates, curl${dpdk_plugins}")
 set(CPACK_DEBIAN_NODE_PACKAGE_SUGGESTS "qemu-utils, rpcbind, dpdk, librte-meta-net")
 set(CPACK_COMPONENT_NODE_DESCRIPTION "distributed block storage for virtual machines (daemons)
 Sheepdog replicates or erasure-codes virtual disks (VDIs) across the nodes of

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Unpacks Boost's headers from Debian's libboost1.81-dev into build/boost/, for `scripts/setup.sh --minimal`.
+# Unpacks Boost's headers for the installed Boost.Context into build/boost/, for `scripts/setup.sh --minimal`.
 # Installing the development packages takes 190 MB, most of it for libraries that Sheepdog does not use.
 # CMake prefers installed packages to this copy (scripts/toolchain/boost.cmake).
 #
@@ -7,6 +7,11 @@
 #   scripts/toolchain/boost-headers.sh --check   exit 0 if the headers are installed or unpacked already
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+# shellcheck source=scripts/toolchain/packages.sh
+source "$root/scripts/toolchain/packages.sh"
+installed=$(installed_packages)
+# After an upgrade of the system, apt offers only the newest of the installed versions.
+version=$(grep -xE "$boost_library" <<<"$installed" | grep -o '1\.[0-9]*' | sort -V | tail -n 1) || true
 target=$root/build/boost
 unused=(accumulators bimap compute contract fusion geometry gil graph hana histogram icl interprocess log math metaparse
   mpi msm multiprecision numeric phoenix polygon proto python qvm spirit test type_erasure typeof units vmd wave xpressive)
@@ -14,7 +19,7 @@ unused=(accumulators bimap compute contract fusion geometry gil graph hana histo
 case ${1-} in
   '') ;;
   --check)
-    [[ -d $target || $(dpkg-query -W -f '${db:Status-Abbrev}' libboost-context1.81-dev 2>/dev/null) == ii* ]]
+    grep -qxE "$boost_development" <<<"$installed" || grep -qsF "VERSION \"${version/./_}\"" "$target/boost/version.hpp"
     exit ;;
   *) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"; [[ $1 == -h || $1 == --help ]] && exit 0; exit 64 ;;
 esac
@@ -22,7 +27,7 @@ esac
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 (( EUID != 0 )) || chown _apt "$work"  # apt downloads as this user
-(cd "$work" && apt-get -q -o Acquire::Retries=3 download libboost1.81-dev)
+(cd "$work" && apt-get -q -o Acquire::Retries=3 download "libboost$version-dev")
 
 # The rename at the end keeps an interrupted run from passing --check.
 rm -rf "$target.new"
