@@ -17,6 +17,7 @@ class FakeGuest {
     std::uint32_t slot_bytes = 8192;
     std::uint64_t features = feature::flush | feature::event_index | feature::indirect;
     std::uint16_t first_index = 65530;  // so that the indexes wrap
+    std::uint16_t announced = 8;        // the ring size for the in-flight record; as in QEMU 10.0, rings may be larger
   };
   struct Completion {
     std::uint32_t slot = 0;
@@ -39,7 +40,7 @@ class FakeGuest {
     headers_ = std::size_t{32} * size_ * options.queues;
     data_ = headers_ + header_bytes * options.slots;
     memory = fake_object(data_ + std::size_t{options.slots} * options.slot_bytes);
-    inflight = fake_object(*Inflight::bytes_for({{}, options.queues, size_}));
+    inflight = fake_object(*Inflight::bytes_for({{}, options.queues, options.announced}));
     for (std::size_t at = 0; Ring & ring : rings) {
       ring.descriptors = std::exchange(at, at + std::size_t{32} * size_);
       ring.available = ring.descriptors + sizeof(Descriptor) * size_;
@@ -56,8 +57,8 @@ class FakeGuest {
     link.send(Message::set_protocol_features, bytes_of(protocol_feature::all));
     link.send(Message::set_backend_req_fd, {}, {channel});
     send_features(link);
-    link.send(Message::set_inflight_fd, bytes_of(InflightArea{{inflight->memory.size(), 0}, options_.queues, size_}),
-              {inflight});
+    link.send(Message::set_inflight_fd,
+              bytes_of(InflightArea{{inflight->memory.size(), 0}, options_.queues, options_.announced}), {inflight});
     // The second region begins inside the first slot's data.
     const std::uint64_t cut = data_ + 100, rest = memory->memory.size() - cut;
     link.send(Message::set_mem_table, bytes_of(SingleRegion{1, {0, cut, user_base, 0}}), {memory});
@@ -93,17 +94,22 @@ class FakeGuest {
   // The back end has died, and its last interrupts with it. `while_completing`: it had published its last completions,
   // but not yet updated the in-flight record.
   void on_disconnected(bool while_completing = false) {
+    const std::size_t part_bytes = Inflight::queue_bytes(options_.announced);
+    std::size_t overflow = rings.size() * part_bytes + sizeof(std::uint64_t);
     for (std::byte* part = inflight->memory.data(); Ring & ring : rings) {
       ring.base = get<std::uint16_t>(ring.used + ring_index);
       ring.call->signalled = ring.kicked = false;
       const auto head = load<std::uint16_t>(part + InflightQueue::last_head_at);
-      std::byte* entry = part + InflightQueue::entry_bytes * (1u + head);
+      std::byte* entry = head < options_.announced
+                             ? part + InflightQueue::entry_bytes * (1u + head)
+                             : &inflight->memory[overflow + InflightQueue::entry_bytes * (head - options_.announced)];
       const bool completed_last = load<std::uint64_t>(entry + InflightQueue::counter_at) != 0 && *entry == std::byte{0};
       if (while_completing && completed_last) {
         *entry = std::byte{1};
         store(part + InflightQueue::used_index_at, static_cast<std::uint16_t>(ring.base - 1));
       }
-      part += Inflight::queue_bytes(size_);
+      part += part_bytes;
+      overflow += InflightQueue::entry_bytes * (max_queue_size - options_.announced);
     }
   }
 

@@ -3,6 +3,9 @@
 // Requests complete out of order, so the rings alone do not tell a new process which ones to replay. The layout is the
 // one that the vhost-user specification suggests for split rings, followed by the identity of the VDI. Running guests
 // carry it across upgrades, so it is a stored format.
+//
+// QEMU 10.0 starts rings that are larger than the size that it announces. An overflow area at the end therefore has
+// each queue's remaining entries. Release 0.2.0 ignores that area, and its own records have none.
 #pragma once
 #include <vector>
 
@@ -17,8 +20,11 @@ class InflightQueue {
   static constexpr std::size_t entry_bytes = 16, counter_at = 8;  // an entry begins with its flag
 
   InflightQueue() = default;
-  InflightQueue(std::byte* area, std::uint16_t size) : area_(area), size_(size) {}
+  // `overflow` is null, or has the entries from `announced` to max_queue_size.
+  InflightQueue(std::byte* area, std::uint16_t announced, std::byte* overflow)
+      : area_(area), overflow_(overflow), announced_(announced) {}
 
+  std::size_t size() const { return overflow_ ? max_queue_size : announced_; }
   bool has_requests() const;
   // Call it first, with the used ring's index. Returns the heads to replay, oldest last.
   std::vector<std::uint16_t> recover(std::uint16_t used_index);
@@ -28,10 +34,13 @@ class InflightQueue {
   void on_completed(std::uint16_t head, std::uint16_t used_index);
 
  private:
-  std::byte* entry(std::size_t head) const { return area_ + entry_bytes * (1 + head); }
+  std::byte* entry(std::size_t head) const {
+    return head < announced_ ? area_ + entry_bytes * (1 + head) : overflow_ + entry_bytes * (head - announced_);
+  }
 
   std::byte* area_ = nullptr;
-  std::uint16_t size_ = 0;
+  std::byte* overflow_ = nullptr;
+  std::uint16_t announced_ = 0;
   std::uint64_t counter_ = 0;
 };
 
@@ -44,8 +53,8 @@ class Inflight {
   // Binds a new record to a VDI. False: it belongs to another one.
   bool claim(std::uint64_t identity);
   std::uint32_t queues() const { return area_.queues; }
-  bool fits(std::uint32_t queue, std::uint32_t size) const { return queue < queues() && size <= area_.queue_size; }
-  InflightQueue queue(std::uint32_t index) const { return {part(index), area_.queue_size}; }
+  bool fits(std::uint32_t index, std::uint32_t size) const { return index < queues() && size <= queue(index).size(); }
+  InflightQueue queue(std::uint32_t index) const;
 
  private:
   std::byte* part(std::size_t index) const { return mapping_->bytes().data() + index * queue_bytes(area_.queue_size); }

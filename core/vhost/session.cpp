@@ -185,7 +185,8 @@ Result<> Session::set_log() {
   if (!log) return std::unexpected(std::move(log.error()));
   device_.memory().set_log(std::move(*log));
   device_.update_all();
-  return reply_number(0);
+  reply(bytes_of(range));  // rust-vmm's front end requires the range; QEMU ignores the payload
+  return {};
 }
 
 Result<> Session::configure_queue() {
@@ -233,7 +234,11 @@ Result<> Session::set_queue_file() {
 }
 
 Result<> Session::get_config() {
-  const auto range = payload<ConfigRange>();
+  auto range = payload<ConfigRange>();
+  // Up to version 50, cloud-hypervisor adds the offset that the configuration has in a virtio-mmio device.
+  constexpr std::uint32_t mmio_config_offset = 0x100;
+  static_assert(sizeof(BlockConfig) <= mmio_config_offset);
+  if (range.offset >= mmio_config_offset) range.offset -= mmio_config_offset;
   const BlockConfig config{.sectors = device_.disk().size / limits::sector_size, .queues = device_.disk().queues};
   if (range.offset > sizeof config || range.size > sizeof config - range.offset) {
     reply({});  // the protocol's way to refuse it
