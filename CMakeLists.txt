@@ -1,34 +1,38 @@
 cmake_minimum_required(VERSION 3.25)
-project(sheepdog VERSION 0.2.0 LANGUAGES C CXX)
+project(sheepdog VERSION 0.3.0 LANGUAGES C CXX)
 
 # One rule for the whole tree: a folder is a library, NAME_test.cpp beside a source is its test. New files are picked up by themselves.
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 option(SD_SIM_BUGS "Compile the planted bugs in (never for production)" OFF)
 option(SD_FUZZ "Build the fuzz targets (Clang)" OFF)
 option(SD_UNITY "Compile the files of a folder as one: a clean build takes far less time, a small change more" OFF)
+option(SD_WERROR "Treat warnings as errors" ON)
 set(SD_DPDK AUTO CACHE STRING "The DPDK transport: AUTO (if libdpdk is installed), ON or OFF")
 set(SD_SANITIZE "" CACHE STRING "Sanitizers for everything, as in -fsanitize=")
 
 find_program(CCACHE ccache)
 if(CCACHE)
   # Paths count from the top of the tree, so all checkouts of a machine share what was compiled.
+  # The compilers run faster with their heaps in huge pages.
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}
-      CCACHE_NOHASHDIR=1 ${CCACHE})
+      CCACHE_NOHASHDIR=1 GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ${CCACHE})
 endif()
 find_program(MOLD mold)
-if(MOLD)
+if(MOLD AND NOT CMAKE_CROSSCOMPILING)
   add_link_options(-fuse-ld=mold)
 endif()
 
-add_compile_options(-Wall -Wextra -Wshadow -Wnon-virtual-dtor -Werror)
+add_compile_options(-Wall -Wextra -Wshadow -Wnon-virtual-dtor $<$<BOOL:${SD_WERROR}>:-Werror>)
 add_compile_options($<$<CONFIG:RelWithDebInfo>:-fno-plt>)  # one jump less to memcpy and malloc
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  add_compile_options(-Wno-tsan -fpch-preprocess)
+  add_compile_options(-Wno-tsan -Wno-psabi -fpch-preprocess)
+  add_compile_options(--param=ggc-min-heapsize=786432)  # KB; GCC then collects its garbage less often
 else()
   # What stable_sort of this libstdc++ uses is deprecated by itself, and Clang blames whoever sorts.
   add_compile_options(-Wno-deprecated-declarations)
@@ -74,11 +78,10 @@ enable_testing()
 include(GoogleTest)
 
 # The headers that cost most to read are read once: those of the test libraries for all tests, those of the command lines
-# for all programs, unless each is one file. To save build time, tests are not optimised, nor are programs in debug builds.
+# for all programs, unless each is one file. To save build time, tests are not optimised.
 file(WRITE ${CMAKE_BINARY_DIR}/empty.cpp.new "")
 file(COPY_FILE ${CMAKE_BINARY_DIR}/empty.cpp.new ${CMAKE_BINARY_DIR}/empty.cpp ONLY_IF_DIFFERENT)
-set(SD_TEST_OPTIONS $<$<CONFIG:RelWithDebInfo>:-O0>)
-set(SD_APP_OPTIONS $<$<CONFIG:Debug>:-O0>)
+set(SD_TEST_OPTIONS -O0)
 
 # Debian's hardening flags, for the builds that are shipped. Fortification needs the optimiser, so tests go without it.
 if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT SD_SIM_BUGS)
@@ -101,7 +104,7 @@ if(have_tests)
   sd_common_headers(test_headers OPTIONS ${SD_TEST_OPTIONS} LIBRARIES GTest::gtest GTest::gmock
                     HEADERS <gtest/gtest.h> <gmock/gmock.h> <map> <string> <vector>)
 endif()
-sd_common_headers(app_headers OPTIONS ${SD_APP_OPTIONS} LIBRARIES CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json
+sd_common_headers(app_headers LIBRARIES CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json
                   HEADERS <CLI/CLI.hpp> <fmt/format.h> <nlohmann/json.hpp>)
 
 # All that tests run, and nothing else: what a build with sanitizers is for.
@@ -126,9 +129,9 @@ function(sd_unity target files)
   endif()
 endfunction()
 
-# sd_compile_with(HOST folders...): in optimised builds with SD_UNITY the files of these folders are compiled as a part of HOST's.
+# sd_compile_with(HOST folders...): with SD_UNITY the files of these folders are compiled as a part of HOST's.
 function(sd_compile_with host)
-  if(SD_UNITY AND CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
+  if(SD_UNITY)
     foreach(name ${ARGN})
       set(host_of_${name} ${host} PARENT_SCOPE)
     endforeach()
@@ -162,16 +165,20 @@ function(sd_folder name dir)
   endif()
   if(tests AND have_tests)
     add_executable(${name}_test ${tests})
-    target_link_libraries(${name}_test PRIVATE ${name} ${ARGN} GTest::gtest GTest::gmock GTest::gtest_main)
+    target_link_libraries(${name}_test PRIVATE ${name} ${ARGN} source_directory GTest::gtest GTest::gmock GTest::gtest_main)
     sd_use_common_headers(${name}_test test_headers)
-    sd_unity(${name}_test 8)
+    sd_unity(${name}_test 24)
     gtest_discover_tests(${name}_test TEST_PREFIX ${name}/ DISCOVERY_TIMEOUT 60)
     add_dependencies(tests ${name}_test)
   endif()
 endfunction()
 
-# Only the tests that read the tree know where it is: all other objects are the same in every checkout, and come from one compiler cache.
-set_source_files_properties(core/base/layering_test.cpp core/base/format_test.cpp core/base/messages_test.cpp core/base/sim_bug_test.cpp core/peer/level_test.cpp core/cluster/level_test.cpp core/raft/golden_test.cpp core/replication/golden_test.cpp core/services/monitor/node_metrics_test.cpp sim/world_test.cpp PROPERTIES COMPILE_DEFINITIONS SD_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+# Only this object knows where the tree is. All others are the same in every checkout, and come from one compiler cache.
+file(CONFIGURE OUTPUT source_directory.cpp CONTENT [[
+#include "core/base/source_directory_test.hpp"
+std::string sd::source_directory() { return R"(${CMAKE_SOURCE_DIR})"; }
+]])
+add_library(source_directory STATIC EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/source_directory.cpp)
 
 set_source_files_properties(core/base/program_version.cpp PROPERTIES COMPILE_DEFINITIONS SD_VERSION="${PROJECT_VERSION}")
 
@@ -179,7 +186,7 @@ set_source_files_properties(core/base/program_version.cpp PROPERTIES COMPILE_DEF
 sd_compile_with(core_cluster core_access core_ring core_peer core_datagram core_raft)
 sd_compile_with(core_member core_extent core_store core_disks core_background)
 sd_compile_with(core_gateway core_qos core_replication core_volume)
-sd_compile_with(core_node core_control core_nbd core_vhost core_client core_front)
+sd_compile_with(core_node core_control core_nbd core_vhost core_front)
 sd_compile_with(core_monitor core_s3 core_swift)
 sd_compile_with(runtime_node runtime_os runtime_net runtime_client runtime_vhost)
 sd_compile_with(runtime_catalog runtime_env)
@@ -273,23 +280,6 @@ include(runtime/services/monitor/embed_page.cmake)
 sd_embed_page(${CMAKE_BINARY_DIR}/page.cpp)
 target_sources(${library_of_runtime_monitor} PRIVATE ${CMAKE_BINARY_DIR}/page.cpp)
 
-# Under sanitizers these take far longer to optimise than their tests take to run.
-if(SD_FUZZ)
-  foreach(folder access background backup base client cluster disks front host http member mirror monitor nbd nfs node peer replication s3 swift volume)
-    target_compile_options(core_${folder}_test PRIVATE -O0 -fno-sanitize=fuzzer-no-link)
-  endforeach()
-  get_directory_property(runtime_targets BUILDSYSTEM_TARGETS)
-  list(FILTER runtime_targets INCLUDE REGEX "^runtime_")
-  list(REMOVE_ITEM runtime_targets runtime_backup runtime_bucket)
-  foreach(target core_monitor sim_protection sim_test secure secure_test ${runtime_targets})
-    target_compile_options(${target} PRIVATE -O0 -fno-sanitize=fuzzer-no-link)
-  endforeach()
-  foreach(target core_client core_s3 core_swift runtime_backup runtime_bucket)
-    target_compile_options(${target} PRIVATE -O0)
-  endforeach()
-  target_compile_options(sim PRIVATE -fno-sanitize=fuzzer-no-link)
-endif()
-
 # apps/NAME/ is the program NAME; apps/daemon/ is what the programs that run a node share, apps/options/ what all do.
 add_custom_target(programs)
 sd_folder(options apps/options core_client CLI11::CLI11 fmt::fmt)
@@ -297,18 +287,13 @@ target_link_libraries(options PRIVATE tomlplusplus::tomlplusplus)
 sd_folder(daemon apps/daemon options core_base runtime_net runtime_node runtime_os)
 sd_folder(legacy apps/legacy core_base fmt::fmt)  # reads the data directories of release 1739b1e
 sd_folder(node_client apps/node_client options runtime_net)
-foreach(target options daemon node_client legacy)
-  target_compile_options(${target} PRIVATE ${SD_APP_OPTIONS})
-endforeach()
 foreach(app sheep dog shepherd sheepfs sheepsim storedump ecstrip)
   file(GLOB sources CONFIGURE_DEPENDS apps/${app}/*.cpp)
   if(sources)
     add_executable(${app} ${sources})
     sd_unity(${app} 0)
     target_link_libraries(${app} PRIVATE options fmt::fmt nlohmann_json::nlohmann_json)
-    if(SD_UNITY)
-      target_compile_options(${app} PRIVATE ${SD_APP_OPTIONS})
-    else()
+    if(NOT SD_UNITY)
       sd_use_common_headers(${app} app_headers)
     endif()
     add_dependencies(programs ${app})
@@ -365,14 +350,10 @@ add_executable(servicesim proptests/services/main.cpp)
 target_link_libraries(servicesim PRIVATE simulated_services)
 file(GLOB sources CONFIGURE_DEPENDS proptests/services/*_test.cpp)
 add_executable(servicesim_test ${sources})
+sd_unity(servicesim_test 0)
 target_link_libraries(servicesim_test PRIVATE simulated_services GTest::gtest GTest::gtest_main)
 gtest_discover_tests(servicesim_test TEST_PREFIX servicesim/ DISCOVERY_TIMEOUT 60)
 add_dependencies(tests servicesim servicesim_test)
-if(SD_SIM_BUGS AND NOT SD_SANITIZE)  # its time goes into SQLite and hashes, so optimising more would not pay
-  foreach(folder node http objects)
-    target_compile_options(runtime_${folder} PRIVATE -Og)
-  endforeach()
-endif()
 
 # fuzz/NAME.cpp is one libFuzzer target; fuzz/corpus/NAME/ its seeds.
 if(SD_FUZZ)
@@ -386,9 +367,24 @@ if(SD_FUZZ)
   endforeach()
   target_sources(fuzz_backup_files PRIVATE apps/dog/image_format.cpp)
   target_link_libraries(fuzz_backup_files PRIVATE runtime_backup)
-  target_compile_options(fuzz_backup_files PRIVATE -O0)
   sd_unity(fuzz_backup_files 0)
   target_link_libraries(fuzz_s3_client PRIVATE runtime_bucket)
   target_link_libraries(fuzz_config_file PRIVATE options)
   target_link_libraries(fuzz_legacy_files PRIVATE legacy)
 endif()
+
+# The test builds optimise only what runs for longer than it takes to compile: the state machines and the simulator.
+# Only code that fuzzers reach gets their coverage counters.
+get_directory_property(targets BUILDSYSTEM_TARGETS)
+foreach(target ${targets})
+  get_target_property(type ${target} TYPE)
+  if(NOT SD_SIM_BUGS OR NOT SD_UNITY OR NOT type MATCHES "STATIC_LIBRARY|EXECUTABLE" OR target MATCHES "_test$")
+    continue()
+  endif()
+  if(target MATCHES "^(core_.*|sim)$" AND NOT target MATCHES "^core_(backup|client|http|monitor)$")
+    target_compile_options(${target} PRIVATE $<IF:$<CONFIG:Debug>,-O1,-O2>)
+  endif()
+  if(SD_FUZZ AND target MATCHES "^(core_.*|fuzz_.*|runtime_backup|runtime_bucket|options|legacy)$")
+    target_compile_options(${target} PRIVATE -fsanitize=fuzzer-no-link)
+  endif()
+endforeach()

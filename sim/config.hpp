@@ -158,14 +158,15 @@ struct Config {
   std::uint32_t min_copies = 0;  // the cluster's floor on redundancy
   bool moves = false;            // VDIs follow their guests within a second, and an operator pins them (vdi_mover.hpp)
   bool vhost = false;            // guests use vhost-user instead of NBD
-  bool trims = false;            // guests often empty whole objects, and owners remove those almost at once
-  bool keys = false;             // nodes prove to each other who they are
-  std::uint32_t disks = 1;       // of each node that stores anything
-  std::uint32_t loops = 1;       // of each node
-  bool cache_file = false;       // every node has a cache, in a file; else some have one in memory
-  bool baselines = false;        // small stores keep version tables, and small VDIs baselines, as large ones do
-  bool extents = false;          // drives may have extent stores
-  std::uint32_t extent_percent = 100;            // the chance that a drive has one
+  bool guests_wait_for_space = false;  // as mapped devices do; scenarios set it
+  bool trims = false;                  // guests often empty whole objects, and owners remove those almost at once
+  bool keys = false;                   // nodes prove to each other who they are
+  std::uint32_t disks = 1;             // of each node that stores anything
+  std::uint32_t loops = 1;             // of each node
+  bool cache_file = false;             // every node has a cache, in a file; else some have one in memory
+  bool baselines = false;              // small stores keep version tables, and small VDIs baselines, as large ones do
+  bool extents = false;                // drives may have extent stores
+  std::uint32_t extent_percent = 100;  // the chance that a drive has one
   std::uint64_t extent_spare_bytes = 64u << 20;  // its size beyond what the workload can store
   std::uint64_t store_memory = 1u << 20;
   // Nodes that start anew may be the next release, and somebody raises the cluster's level as soon as that is possible,

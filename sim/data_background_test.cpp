@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "core/base/random.hpp"
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 
 namespace sd::sim {
 namespace data_background_test {
@@ -100,7 +100,7 @@ TEST(AimedFaults, FindPlantedBugsWithinOneRound) {
     planted_bug = bug;
     while (seed < seeds_per_round(work) && run_background_work(options_of(work, seed)).error.empty()) ++seed;
     planted_bug = SimBug::count;
-    EXPECT_LT(seed, seeds_per_round(work)) << sim_bugs[static_cast<std::size_t>(bug)].name;
+    EXPECT_LT(seed, seeds_per_round(work)) << bug_name(bug);
   }
 }
 #endif

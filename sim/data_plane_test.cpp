@@ -8,7 +8,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 
 namespace sd::sim {
 namespace data_plane_test {
@@ -113,10 +113,8 @@ std::uint64_t first_seed_that_notices(SimBug bug, std::uint64_t seeds, bool code
 }
 
 TEST(DataPlaneChaos, PlantedBugsAreFound) {
-  for (const SimBug bug : common_bugs)
-    EXPECT_NE(first_seed_that_notices(bug, 1000), 0u) << sim_bugs[static_cast<std::size_t>(bug)].name;
-  for (const SimBug bug : coded_bugs)
-    EXPECT_NE(first_seed_that_notices(bug, 1000, true), 0u) << sim_bugs[static_cast<std::size_t>(bug)].name;
+  for (const SimBug bug : common_bugs) EXPECT_NE(first_seed_that_notices(bug, 1000), 0u) << bug_name(bug);
+  for (const SimBug bug : coded_bugs) EXPECT_NE(first_seed_that_notices(bug, 1000, true), 0u) << bug_name(bug);
 }
 
 TEST(DataPlaneChaos, OnePlantedBug) {
@@ -125,7 +123,7 @@ TEST(DataPlaneChaos, OnePlantedBug) {
   const auto bug = std::ranges::find(sim_bugs, std::string_view(name), &SimBugInfo::name);
   ASSERT_NE(bug, std::end(sim_bugs));
   const bool coded = std::getenv("SD_DATA_PLANE_CODED") != nullptr;
-  const auto seed = first_seed_that_notices(static_cast<SimBug>(bug - std::begin(sim_bugs)), runs(), coded);
+  const auto seed = first_seed_that_notices(bug->id, runs(), coded);
   EXPECT_NE(seed, 0u);
   std::printf("%s falls at seed %llu\n", name, static_cast<unsigned long long>(seed));
 }

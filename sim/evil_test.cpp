@@ -1,7 +1,7 @@
 // One node that has a valid key, and lies to the others.
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim {

@@ -115,6 +115,7 @@ void Guest::connect() {
   options.export_name = export_name_;
   options.structured_replies = choose(2) == 0 || pinned_;
   options.block_status = options.structured_replies && (world_.config.workload.all_commands || pinned_);
+  options.wait_for_space = world_.config.guests_wait_for_space;
   client_ = std::make_unique<nbd::Client>(options, world_.pool);
   stream_ = ++last_stream_;
   connecting_since_ = world_.now;
@@ -176,13 +177,15 @@ bool Guest::script_done() const {
   return script_.empty() && std::ranges::none_of(open_, [](const Op& op) { return op.scripted; });
 }
 
+void Guest::disconnect_cleanly() {
+  client_->disconnect();
+  world_.network.send(id_, stream_);
+}
+
 void Guest::change_gateway() {
   if (vhost_ && world_.nodes[vhost_->host()]->responds()) vhost_->disconnect();
   if (stream_ == 0) return;
-  if (world_.config.workload.all_commands && client_->ready() && choose(2) == 0) {  // politely, whatever is in flight
-    client_->disconnect();
-    world_.network.send(id_, stream_);
-  }
+  if (world_.config.workload.all_commands && client_->ready() && choose(2) == 0) disconnect_cleanly();
   if (stream_ != 0) drop("told to change its gateway");
 }
 

@@ -38,6 +38,7 @@ class Guest final : public Host {
   }
   void change_gateway();  // drops the connection, whatever is in flight
   void change_gateway(MachineId to);
+  void disconnect_cleanly();   // sends NBD_CMD_DISC, whatever is in flight
   void take_nothing(bool on);  // of what is sent to it, while on
 
   // What its closed connections left unanswered can happen until the disk has another owner than their gateways knew:

@@ -18,10 +18,7 @@ void Guest::run_as(const std::string& holder) {
 }
 
 void Guest::switch_off() {
-  if (stream_ != 0 && client_->ready() && open_.empty() && choose(2) == 0) {
-    client_->disconnect();
-    world_.network.send(id_, stream_);
-  }
+  if (stream_ != 0 && client_->ready() && open_.empty() && choose(2) == 0) disconnect_cleanly();
   if (stream_ != 0) drop("it is switched off");
   vm_.standing = Vm::Standing::off;
   vm_.resends.clear();

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/control/identity.hpp"
 #include "core/raft/raft_log.hpp"
 #include "sim/disk.hpp"
@@ -122,7 +122,7 @@ TEST(FailedSyncs, PlantedBugsAreFound) {
     const std::string error =
         first_error(bug == SimBug::cached_identity ? &Machine::identity_process : &Machine::log_process);
     planted_bug = SimBug::count;
-    EXPECT_NE(error, "") << sim_bugs[static_cast<std::size_t>(bug)].name;
+    EXPECT_NE(error, "") << bug_name(bug);
   }
 }
 #endif

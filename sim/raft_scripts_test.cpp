@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 
 namespace sd::sim {
 namespace raft_scripts_test {

@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "core/base/sim_bug_list.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/client/protocol.hpp"
 #include "sim/guest.hpp"

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/ec/geometry.hpp"
 #include "sim/scenario.hpp"
 

@@ -1,7 +1,7 @@
 // Gateways: several for one disk, and what becomes of a write when one dies in the middle of it.
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "sim/scenario.hpp"
 
 namespace sd::sim {

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "core/base/random.hpp"
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
@@ -355,7 +355,7 @@ TEST(PlantedBugs, ShowWhenSnapshotsAreDeletedOrFlattened) {
     planted_bug = bug;
     const std::string outcome = script();
     planted_bug = SimBug::count;
-    EXPECT_NE(outcome, "") << sim_bugs[static_cast<std::size_t>(bug)].name;
+    EXPECT_NE(outcome, "") << bug_name(bug);
   }
 }
 #endif

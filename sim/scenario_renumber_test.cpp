@@ -1,7 +1,7 @@
 // Nodes come back at other addresses, so many at once that the cluster log cannot learn of it first.
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "sim/scenario.hpp"
 
 namespace sd::sim {

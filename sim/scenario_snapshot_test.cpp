@@ -1,7 +1,7 @@
 // Snapshots and clones of disks that are in use, while nodes come and go.
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "sim/scenario.hpp"
 
 namespace sd::sim {
@@ -294,7 +294,7 @@ TEST(PlantedBugs, ShowJustAfterACut) {
       caught = !script(seed).empty();
       planted_bug = SimBug::count;
     }
-    EXPECT_TRUE(caught) << sim_bugs[static_cast<std::size_t>(bug)].name;
+    EXPECT_TRUE(caught) << bug_name(bug);
   }
 }
 
@@ -314,7 +314,7 @@ TEST(PlantedBugs, ShowInSnapshots) {
       planted_bug = SimBug::count;
       caught = fails && run_seed(seed, words).outcome == Outcome::ok;
     }
-    EXPECT_TRUE(caught) << sim_bugs[static_cast<std::size_t>(bug.id)].name;
+    EXPECT_TRUE(caught) << bug_name(bug.id);
   }
 }
 #endif

@@ -1,7 +1,7 @@
 // From one release to the next, one node after the other, and back.
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "sim/scenario.hpp"
 
 namespace sd::sim {

@@ -4,7 +4,7 @@
 #include <functional>
 #include <string>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 
 namespace sd::sim {
 

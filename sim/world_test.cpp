@@ -11,6 +11,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
+#include "core/base/source_directory_test.hpp"
 
 namespace sd::sim {
 namespace world_test {
@@ -34,7 +35,7 @@ TEST(World, ARunIsAFunctionOfItsSeed) {
 
 TEST(World, OtherSeedsAreOtherRuns) { EXPECT_NE(run_seed(1, {"ops=20"}).hash, run_seed(2, {"ops=20"}).hash); }
 
-const std::filesystem::path regressions = std::filesystem::path(SD_SOURCE_DIR) / "sim" / "regressions";
+const std::filesystem::path regressions = std::filesystem::path(source_directory()) / "sim" / "regressions";
 
 struct Regression {
   std::uint64_t seed = 0;
@@ -100,7 +101,7 @@ TEST(World, EveryRegressionPasses) {
 // So that a path on that list is not one that nothing takes.
 TEST(World, EachProbeLeftToScenariosIsAssertedByOne) {
   std::string scenarios;
-  for (const auto& entry : std::filesystem::directory_iterator(std::filesystem::path(SD_SOURCE_DIR) / "sim")) {
+  for (const auto& entry : std::filesystem::directory_iterator(std::filesystem::path(source_directory()) / "sim")) {
     const std::string name = entry.path().filename().string();
     if (!name.starts_with("scenario_") || !name.ends_with("_test.cpp")) continue;
     std::ifstream in(entry.path());

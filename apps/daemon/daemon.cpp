@@ -218,7 +218,7 @@ static void grow_heap_in_huge_pages([[maybe_unused]] std::uint64_t bytes) {
   const std::size_t size = std::min<std::uint64_t>(bytes >> 20, 1024) << 20;
   ::mallopt(M_TRIM_THRESHOLD, static_cast<int>(size + size / 2));
   ::mallopt(M_MMAP_MAX, 0);
-  void* const heap = std::aligned_alloc(4096, size);
+  void* const heap = std::aligned_alloc(static_cast<std::size_t>(::sysconf(_SC_PAGESIZE)), size);
   ::mallopt(M_MMAP_MAX, default_mmap_max);
   if (heap) ::madvise(heap, size, MADV_HUGEPAGE);
   std::free(heap);

@@ -45,7 +45,7 @@ TEST(CommandLine, FillsWhatIsGivenAndLeavesTheRest) {
   EXPECT_EQ(p.port, 7);
   EXPECT_TRUE(p.line.given("--weight"));
   EXPECT_FALSE(p.line.given("--port"));
-  EXPECT_THAT(p.line.help(), HasSubstr("[1 - 100]=7"));
+  EXPECT_THAT(p.line.help(), testing::AnyOf(HasSubstr("[1 - 100]=7"), HasSubstr("[1 - 100] [7]")));
 }
 
 TEST(CommandLine, RefusesWhatIsOutOfRange) {

@@ -102,7 +102,7 @@ Normalized normalize_number(const ValueRule& rule, std::string_view value) {
     std::strtod(text.c_str(), &end);
   } else {
     if (consists_of(value.substr(value.starts_with('+')), digits)) return normalize_decimal(value);
-    std::strtoll(text.c_str(), &end, 0);
+    if (!value.starts_with("0b")) std::strtoll(text.c_str(), &end, 0);  // only glibc 2.38 and later read binary
   }
   if (end == text.data() + text.size()) return text;
   if (const auto number = toml_integer(value)) return std::to_string(*number);

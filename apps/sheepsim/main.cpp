@@ -9,6 +9,7 @@
 #include <iostream>
 #include <iterator>
 #include <map>
+#include <set>
 #include <sstream>
 
 #include "apps/options/command_line.hpp"
@@ -18,26 +19,23 @@
 #include "epochs.hpp"
 #include "packets.hpp"
 #include "pairs.hpp"
+#include "planted_bugs.hpp"
 #include "seed_hashes.hpp"
 #include "shrink.hpp"
-#include "sim/data_plane.hpp"
 #include "sim/protection/run.hpp"
-#include "sim/raft_scripts.hpp"
 #include "sim/recorded_history.hpp"
 #include "sim/words.hpp"
 #include "soak.hpp"
+#include "stopwatch.hpp"
 #include "trace_page.hpp"
 
 namespace {
 
 using namespace sd;
 using namespace sd::sim;
-using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t most_printed = 20;  // failures of one class
 constexpr std::uint64_t seeds_for_pairs = 100'000;
-
-double since(Clock::time_point start) { return std::chrono::duration<double>(Clock::now() - start).count(); }
 
 class TextLog final : public TraceSink {
  public:
@@ -101,9 +99,9 @@ int one_seed(std::uint64_t seed, const BatchOptions& options, bool log, const st
   TextLog text;
   TracePage page;
   Both sink(log ? &text : nullptr, page_file.empty() ? nullptr : &page);
-  const auto start = Clock::now();
+  const auto start = RealClock::now();
   const Report report = run_here(seed, options, log || !page_file.empty() ? &sink : nullptr);
-  print_report(seed, report, since(start));
+  print_report(seed, report, seconds_since(start));
   if (!page_file.empty())
     std::ofstream(page_file) << page.html("seed " + std::to_string(seed) + " " + configuration(seed, options), report);
   return static_cast<int>(report.outcome);
@@ -118,13 +116,21 @@ class ProbeTable {
       if (seeds_[i]++ == 0 || result.seed < first_[i]) first_[i] = result.seed;
     }
   }
+  bool complete() const {
+    for (std::size_t i = 0; i < std::size(probes); ++i)
+      if (seeds_[i] == 0 && !is_of_scenario(i)) return false;
+    return true;
+  }
+  void record(RecordedSeeds& recorded) const {
+    for (std::size_t i = 0; i < std::size(probes); ++i)
+      if (seeds_[i] != 0 && !is_of_scenario(i)) recorded.on_found(probes[i].name, first_[i]);
+  }
   // False if one is missing.
   bool print() const {
     std::size_t never = 0;
     std::size_t missing = 0;
     for (std::size_t i = 0; i < std::size(probes); ++i) {
-      const bool of_scenario =
-          std::ranges::find(probes_of_scenarios, static_cast<Probe>(i)) != std::end(probes_of_scenarios);
+      const bool of_scenario = is_of_scenario(i);
       never += seeds_[i] == 0;
       missing += seeds_[i] == 0 && !of_scenario;
       fmt::print("{:<26} {:<19} {}\n", probes[i].name,
@@ -139,13 +145,17 @@ class ProbeTable {
   }
 
  private:
+  static bool is_of_scenario(std::size_t i) {
+    return std::ranges::count(probes_of_scenarios, static_cast<Probe>(i)) > 0;
+  }
+
   std::array<std::uint64_t, std::size(probes)> seeds_{};
   std::array<std::uint64_t, std::size(probes)> first_{};
 };
 
 int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& options, bool keep_going,
                bool show_probes) {
-  const auto start = Clock::now();
+  const auto start = RealClock::now();
   std::uint64_t runs = 0;
   std::uint64_t steps = 0;
   std::uint64_t simulated = 0;
@@ -169,7 +179,7 @@ int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
     std::fflush(stdout);
     return keep_going;
   });
-  const double real = since(start);
+  const double real = seconds_since(start);
   fmt::print(
       "{} seeds in {:.1f} s: {:.0f} seeds/min, {:.0f} steps/s, {:.0f} times real time, {} operations, {} faults\n",
       runs, real, 60.0 * static_cast<double>(runs) / real, static_cast<double>(steps) / real,
@@ -184,165 +194,25 @@ int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
   return all_reached ? 0 : static_cast<int>(Outcome::liveness);
 }
 
-// How many seeds it takes to catch a planted bug; 0 if none of them does. A seed that fails without the bug proves
-// nothing, and neither does one that runs out of time.
-std::uint64_t seeds_to_catch(std::uint64_t first, std::uint64_t last, BatchOptions options, const SimBugInfo& bug,
-                             Report& report, std::uint64_t& seed) {
-  options.bug = bug.id;
-  std::uint64_t runs = 0;
-  bool caught = false;
-  run_seeds(first, last, options, [&](const SeedResult& result) {
-    ++runs;
-    if (result.report.outcome == Outcome::ok || result.out_of_time) return true;
-    BatchOptions without = options;
-    without.bug = SimBug::count;
-    if (run_one(result.seed, without).outcome != Outcome::ok) return true;
-    caught = true;
-    report = result.report;
-    seed = result.seed;
-    return false;
-  });
-  return caught ? runs : 0;
-}
-
-// A bug that runs of whole clusters cannot reach is looked for by a script, which must notice it and nothing else.
-bool try_script(const SimBugInfo& bug) {
-  std::string (*script)() = bug.id == SimBug::raft_commit_old_term ? raft::figure8
-                            : bug.id == SimBug::raft_config_early  ? raft::early_reconfiguration
-                                                                   : nullptr;
-  if (!script || !script().empty()) return false;
-  plant(bug.id);
-  const std::string said = script();
-  plant(SimBug::count);
-  if (!said.empty()) fmt::print("{:<24} by a script: {}\n", bug.name, said);
-  std::fflush(stdout);
-  return !said.empty();
-}
-
-// The small data plane (sim/data_plane.hpp) comes by these soon, and whole clusters hardly do.
-struct OfDataPlane {
-  SimBug bug;
-  bool coded;
-};
-constexpr OfDataPlane of_data_plane[] = {
-    {SimBug::forward_with_fewer, true}, {SimBug::settle_before_flush, true}, {SimBug::stale_parity, true},
-    {SimBug::one_strip_for_two, true},  {SimBug::mixed_rows, true},          {SimBug::take_fenced_writes, false},
-    {SimBug::lock_over_writes, false},  {SimBug::move_unflushed, false},     {SimBug::keep_abandoned, false},
-    {SimBug::apply_before_sync, false},
-};
-
-bool try_data_plane(const SimBugInfo& bug) {
-  const auto at = std::ranges::find(of_data_plane, bug.id, &OfDataPlane::bug);
-  if (at == std::end(of_data_plane)) return false;
-  const auto start = Clock::now();
-  DataPlaneOptions options;
-  options.coded = at->coded;
-  plant(bug.id);
-  for (options.seed = 1; options.seed <= 2000; ++options.seed) {
-    const std::string said = run_data_plane(options).error;
-    if (said.empty()) continue;
-    fmt::print("{:<24} by the data plane: {} seeds ({:.0f} s): {:.120}\n", bug.name, options.seed, since(start), said);
-    std::fflush(stdout);
-    plant(SimBug::count);
-    return true;
-  }
-  plant(SimBug::count);
-  return false;
-}
-
-// Hardly a seed reaches these, and scenarios of their own do (sim/scenario_bugs_test.cpp), or a random test of one
-// machine (core/store/store_crash_test.cpp, core/disks/disks_test.cpp, core/datagram/sessions_test.cpp): the unit tests
-// of the debug build run them.
-// clang-format off
-constexpr SimBug of_scenarios[] = {
-    SimBug::stale_holder_replies, SimBug::holder_skips_lease_wait, SimBug::extent_reused_under_reader,
-    SimBug::extent_reused_before_trim_is_durable, SimBug::row_commits_before_data,
-    SimBug::body_freed_after_unknown_commit, SimBug::stale_access_key, SimBug::nfs_verifier_kept,
-    SimBug::sweep_skips_changed, SimBug::scan_ignores_versions, SimBug::scan_rewrites, SimBug::scan_skips_index,
-    SimBug::scan_without_coverage, SimBug::keep_superseded, SimBug::keep_outranking, SimBug::stale_version_table,
-    SimBug::ack_in_flight_below_floor, SimBug::admit_deaf_node, SimBug::ask_for_useless_leases,
-    SimBug::count_nodes_as_zones, SimBug::forget_failed_drive,
-    SimBug::serve_after_release, SimBug::hand_over_undrained, SimBug::hand_over_late, SimBug::drain_for_ever,
-    SimBug::follow_at_once, SimBug::adopt_at_leader, SimBug::retry_at_snapshots_owner,
-    SimBug::share_in_arrival_order,
-    SimBug::keep_slow_leader, SimBug::never_evacuate, SimBug::serve_while_evacuating, SimBug::verify_slow_chunks,
-    SimBug::sideline_last_copy, SimBug::sideline_over_history, SimBug::never_ask_sidelined,
-    SimBug::slow_without_comparing, SimBug::ignore_unanswered,
-    SimBug::read_from_slow, SimBug::no_readmission_backoff, SimBug::readmit_without_trial,
-    SimBug::write_after_hang_up, SimBug::keep_clients_when_removed, SimBug::reconnect_without_barrier,
-    SimBug::grant_while_removing, SimBug::believe_old_reads, SimBug::lost_copy_untold, SimBug::promote_unheard,
-    SimBug::call_nobody, SimBug::collect_unread, SimBug::tell_unwritten, SimBug::skip_establish,
-    SimBug::newer_means_done, SimBug::repeat_incarnation, SimBug::keep_unacknowledged, SimBug::beats_behind_bulk,
-    SimBug::forget_early, SimBug::number_is_disk, SimBug::keep_orphans, SimBug::settle_too_much,
-    SimBug::dropped_comes_back, SimBug::add_again, SimBug::tail_over_pending, SimBug::decode_mixed,
-    SimBug::remember_lost_entries, SimBug::carry_out_late, SimBug::accept_lost_log, SimBug::leave_alone,
-    SimBug::move_before_flush, SimBug::move_over_garbage, SimBug::move_in_any_generation, SimBug::forget_before_move,
-    SimBug::show_unwritten_zeros, SimBug::scrub_ignores_parity, SimBug::check_compares_nothing, SimBug::pending_shown,
-    SimBug::cut_early, SimBug::copy_unflushed, SimBug::copy_partly, SimBug::forget_before_cut, SimBug::release_shared,
-    SimBug::keep_hidden, SimBug::write_frozen, SimBug::collect_copies, SimBug::keep_older_double,
-    SimBug::count_at_stale_replica, SimBug::count_trimmed_blocks,
-    SimBug::deny_lost_disk, SimBug::lost_is_unwritten, SimBug::speak_early, SimBug::raise_without_absent,
-    SimBug::believe_any_sender, SimBug::ack_unkept, SimBug::ignore_window, SimBug::old_session_begins,
-    SimBug::mix_sessions, SimBug::deliver_again, SimBug::placed_unsynced, SimBug::place_unannounced,
-    SimBug::believe_placed, SimBug::cached_journal, SimBug::cached_slot, SimBug::cached_placed, SimBug::cached_log,
-    SimBug::cached_identity, SimBug::ignore_failed_sync, SimBug::remove_ahead_unsynced, SimBug::tail_before_carry,
-    SimBug::log_before_entry, SimBug::full_counts_as_copy, SimBug::drained_too_early, SimBug::stale_store_view,
-    SimBug::repeat_writes, SimBug::forget_origins, SimBug::purge_once, SimBug::move_under_writes,
-    SimBug::old_disk_joins, SimBug::adopt_unwritten, SimBug::place_under_replay, SimBug::deny_before_log,
-    SimBug::lease_from_grant, SimBug::remove_one_by_one, SimBug::lost_disk_covers, SimBug::read_deleted_snapshot,
-    SimBug::incomplete_covers, SimBug::pull_ignores_reserve, SimBug::pulls_share_space, SimBug::clean_while_short,
-    SimBug::marker_unflushed, SimBug::marker_is_leftover, SimBug::late_pull_completes,
-    SimBug::pull_all_at_once, SimBug::differences_as_chunk, SimBug::keep_pending_room, SimBug::left_pending_untold,
-    SimBug::remove_with_data, SimBug::remove_under_write, SimBug::remove_before_retry, SimBug::trimmed_is_shared,
-    SimBug::release_trimmed, SimBug::entry_before_object, SimBug::keep_trimmed,
-    SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address,
-    SimBug::punch_seen, SimBug::punch_unflushed, SimBug::fill_every_child, SimBug::read_moved_blocks,
-    SimBug::shortcut_skips_blocks, SimBug::detach_early,
-    SimBug::name_taken_twice, SimBug::pool_default_takes_all, SimBug::pool_service_skips_charge};
-
-// Only runs with --protection reach these.
-constexpr SimBug of_protection[] = {
-    SimBug::group_without_barrier, SimBug::group_partial_rollback, SimBug::time_not_stamped,
-    SimBug::schedule_runs_twice, SimBug::schedule_prunes_by_wall_clock, SimBug::schedule_deletes_foreign,
-    SimBug::schedule_hides_missed_run, SimBug::trash_by_wall_clock, SimBug::trash_drops_attributes,
-    SimBug::trash_ignores_protection, SimBug::backup_counts_unsaved, SimBug::mirror_target_writable,
-    SimBug::mirror_commits_early, SimBug::mirror_skips_digest, SimBug::mirror_unflushed_progress,
-    SimBug::mirror_loses_last_writes, SimBug::mirror_merges_primaries, SimBug::mirror_sends_everything};
-// clang-format on
-
-// These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
-struct RareBug {
-  SimBug bug;
-  std::vector<std::string> words{};
-};
-const RareBug rare_bugs[] = {
-    {SimBug::repair_unchecked},
-    {SimBug::raft_learner_counts},
-    {SimBug::ignore_generation},
-    {SimBug::move_unflushed},
-    {SimBug::vhost_stop_before_replay, {"vhost=1"}},
-    {SimBug::vhost_overlapping_writes, {"vhost=1"}},
-    {SimBug::stale_exports, {"operates=1"}},
-    {SimBug::one_incarnation_for_all,
-     {"nodes=5", "gateways=0", "witnesses=0", "ops=10", "faults=kill,power_all", "fault_gap=100000000",
-      "fault_length=200000000", "chaos=12000000000"}},
-};
-
-int try_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, const SimBugInfo& bug) {
-  if (try_script(bug) || try_data_plane(bug)) return 0;
-  const auto rare = std::ranges::find(rare_bugs, bug.id, &RareBug::bug);
-  if (rare != std::end(rare_bugs) && options.overrides.empty()) options.overrides = rare->words;
-  Report report;
-  std::uint64_t seed = 0;
-  const auto start = Clock::now();
-  const std::uint64_t runs = seeds_to_catch(first, last, options, bug, report, seed);
-  if (runs == 0)
-    fmt::print("{:<24} NOT CAUGHT in {} seeds ({:.0f} s)\n", bug.name, last - first + 1, since(start));
-  else
-    fmt::print("{:<24} {:>6} seeds ({:.0f} s), seed {}: {}: {:.120}\n", bug.name, runs, since(start), seed,
-               to_string(report.outcome), report.what);
-  std::fflush(stdout);
-  return runs == 0 ? 1 : 0;
+// Runs the recorded seeds, and then those of the range until every probe is reached.
+int reach_probes(std::uint64_t first, std::uint64_t last, const BatchOptions& options, RecordedSeeds& recorded) {
+  ProbeTable table;
+  Outcome outcome = Outcome::ok;
+  const auto add = [&](const SeedResult& result) {
+    table.add(result);
+    if (result.report.outcome != Outcome::ok) {
+      outcome = result.report.outcome;
+      print_report(result.seed, result.report, 0);
+    }
+    return !table.complete();
+  };
+  std::set<std::uint64_t> known;
+  for (const ProbeInfo& probe : probes)
+    if (const auto seed = recorded.find(probe.name)) known.insert(*seed);
+  for (const std::uint64_t seed : known) run_seeds(seed, seed, options, add);
+  if (!table.complete()) run_seeds(first, last, options, add);
+  table.record(recorded);
+  return static_cast<int>(table.print() || outcome != Outcome::ok ? outcome : Outcome::liveness);
 }
 
 int check_determinism(std::uint64_t first, std::uint64_t last, const BatchOptions& options) {
@@ -403,7 +273,7 @@ int check_history(const std::string& file) {
       return 1;
     }
   }
-  const auto start = Clock::now();
+  const auto start = RealClock::now();
   RecordedHistory history;
   history.read(file == "-" ? std::cin : opened);
   if (history.malformed()) {
@@ -416,7 +286,7 @@ int check_history(const std::string& file) {
     report.what = ": " + history.violation()->what;
   }
   fmt::print("history {}{}\n{}; checked in {:.1f} s\n", to_string(report.outcome), report.what, history.summary(),
-             since(start));
+             seconds_since(start));
   return static_cast<int>(report.outcome);
 }
 
@@ -439,6 +309,7 @@ int main(int argc, char** argv) {
   std::string hashes_to_write;
   std::string hashes_to_compare;
   std::string soak_time;
+  std::string recorded_file;
   BatchOptions options;
   bool pairs = false;
   bool log = false;
@@ -476,6 +347,8 @@ int main(int argc, char** argv) {
   app.flag("--probes", show_probes,
            "with --seeds: also how many of them reach each rare path of the machines; fails if one is never "
            "reached that no scenario takes");
+  app.option("--recorded", recorded_file,
+             "with --bug, --bugs or --probes: try the seeds in this file first, and --seeds only as far as needed");
   app.flag("--shrink", do_shrink, "with --seed: make the failing run smaller and write a regression file");
   app.flag("--keep", keep, "with --seed: write its configuration, every field, as a regression file");
   app.option("--out", regression_file,
@@ -497,6 +370,11 @@ int main(int argc, char** argv) {
   if (options.protection && (!options.overrides.empty() || pairs || do_shrink || keep || !soak_time.empty() ||
                              !replay_file.empty() || !decisions_to_write.empty() || !decisions_to_replay.empty())) {
     fmt::print(stderr, "--protection takes no overrides, regression or decision files, --soak or --pairs\n");
+    return 1;
+  }
+  const bool searches = bugs || !bug_name.empty() || (show_probes && !options.protection);
+  if (!recorded_file.empty() && !(searches && app.given("--seeds"))) {
+    fmt::print(stderr, "--recorded needs --seeds, and --bug, --bugs, or --probes without --protection\n");
     return 1;
   }
   if (epochs) return measure_epochs();
@@ -571,21 +449,11 @@ int main(int argc, char** argv) {
     if (determinism) return check_determinism(first, last, options);
     if (!hashes_to_write.empty()) return write_hashes(hashes_to_write, first, last, options);
     if (!hashes_to_compare.empty()) return compare_hashes(hashes_to_compare, first, last, options);
-    if (bug) return try_bug(first, last, options, *bug);
-    if (bugs) {
-      int missed = 0;
-      std::size_t tried = 0;
-      for (const SimBugInfo& each : sim_bugs) {
-        const bool scenario = std::ranges::find(of_scenarios, each.id) != std::end(of_scenarios);
-        const bool rare = std::ranges::find(rare_bugs, each.id, &RareBug::bug) != std::end(rare_bugs);
-        if (each.id == SimBug::count || scenario || (rare && common_bugs)) continue;
-        if (options.protection != (std::ranges::count(of_protection, each.id) > 0)) continue;
-        ++tried;
-        missed += try_bug(first, last, options, each);
-      }
-      fmt::print("{} of {} planted bugs caught\n", tried - static_cast<std::size_t>(missed), tried);
-      return missed == 0 ? 0 : 1;
-    }
+    auto recorded = RecordedSeeds::load(recorded_file);
+    if (!recorded) return 1;
+    if (bug) return catch_bug(first, last, options, *bug, *recorded) ? 0 : 1;
+    if (bugs) return catch_bugs(first, last, options, common_bugs, *recorded) ? 0 : 1;
+    if (!recorded_file.empty()) return reach_probes(first, last, options, *recorded);
     return many_seeds(first, last, options, !stop_at_first, show_probes);
   }
   if (bug) options.bug = bug->id;

@@ -34,6 +34,16 @@ class FormatList {
     one(value);
     add(")");
   }
+  template <typename K, typename V>
+  void values(std::map<K, V>&, std::size_t max, K V::*) {
+    std::vector<V> entries;
+    list(entries, max);
+  }
+  template <typename K, typename V>
+  void map(std::map<K, V>&, std::size_t max) {
+    std::vector<std::pair<K, V>> entries;
+    list(entries, max);
+  }
   void text(std::string&, std::size_t max) { add("text(" + std::to_string(max) + ")"); }
   void rest(std::string&) { add("bytes"); }
   void last(auto& value, const auto& usual) {
@@ -51,7 +61,6 @@ class FormatList {
     return lines;
   }
 
- private:
   template <typename Record>
   static std::string of_record(Level level) {
     Record record;
@@ -59,6 +68,8 @@ class FormatList {
     list.one(record);
     return list.text_;
   }
+
+ private:
   void add(const std::string& what) { text_ += " " + what; }
   template <WireInteger T>
   void one(T&) {

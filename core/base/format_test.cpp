@@ -48,13 +48,13 @@ TEST(Format, EveryFileIsAsTheFormatterWouldWriteIt) {
   ASSERT_EQ(run(FORMATTER " --version").code, 0) << "install it: scripts/setup.sh";
   std::string files;
   for (const SourceFile& file : source_files()) files += " " + file.path;
-  const Ran ran = run("cd '" SD_SOURCE_DIR "' && " FORMATTER " --dry-run -Werror" + files);
+  const Ran ran = run("cd '" + source_directory() + "' && " FORMATTER " --dry-run -Werror" + files);
   EXPECT_EQ(ran.code, 0) << "format them: " FORMATTER " -i FILE\n" << ran.said.substr(0, 4000);
 }
 
 TEST(Format, TheFormatterNoticesAFileThatIsNot) {
-  const Ran ran = run("cd '" SD_SOURCE_DIR "' && echo 'int  a ;' | " FORMATTER
-                      " --dry-run -Werror --assume-filename=core/base/x.cpp");
+  const Ran ran = run("cd '" + source_directory() +
+                      "' && echo 'int  a ;' | " FORMATTER " --dry-run -Werror --assume-filename=core/base/x.cpp");
   EXPECT_NE(ran.code, 0);
 }
 

@@ -178,7 +178,7 @@ TEST(Layering, TheFolderRulesCatchWhatTheyShould) {
 
 // So CMakeLists.txt is the list of which folder may use which, and cannot say more or less than what is true.
 TEST(Layering, AFolderIncludesWhatCMakeLinksToItAndLinksWhatItIncludes) {
-  const Folders linked = linked_folders(lines_of(std::string(SD_SOURCE_DIR) + "/CMakeLists.txt"));
+  const Folders linked = linked_folders(lines_of(source_directory() + "/CMakeLists.txt"));
   ASSERT_GT(linked.size(), 10u);
   const Folders included = included_folders(source_files(), linked);
   for (const auto& [folder, uses] : linked) {

@@ -168,7 +168,7 @@ std::vector<Message> written_messages() {
 // The first column of every table, a message in each pair of backticks.
 std::vector<Message> described_messages() {
   std::vector<Message> messages;
-  for (const auto& page : std::filesystem::directory_iterator(SD_SOURCE_DIR "/docs/messages")) {
+  for (const auto& page : std::filesystem::directory_iterator(source_directory() + "/docs/messages")) {
     const auto lines = lines_of(page.path());
     for (std::size_t i = 0; i < lines.size(); ++i) {
       if (!lines[i].starts_with("| ")) continue;

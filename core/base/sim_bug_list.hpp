@@ -3,6 +3,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "core/base/sim_bug.hpp"
+
 #define SD_BUG_LIST(X)                                                                                                \
   X(ack_before_all_members, "an owner acknowledges a write when the first member holds it")                           \
   X(skip_flush, "a member answers a flush without syncing its journal")                                               \
@@ -255,15 +257,17 @@
   X(limit_refills_at_new_owner, "a new owner grants a full burst")                                                    \
   X(limit_ignores_bytes, "the bandwidth limit is not enforced")                                                       \
   X(share_in_arrival_order, "requests of all VDIs are served in the order of their arrival")                          \
+  X(mapped_write_fails_when_full, "a client that asked to wait for free space gets ENOSPC")                           \
+  X(disconnect_without_flush, "writes stay unflushed after a clean NBD disconnect")                                   \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {
 
-enum class SimBug : std::uint16_t {
-#define SD_BUG_ENUM(name, what) name,
+enum class SimBug : std::uint32_t {
+#define SD_BUG_ENUM(name, what) name = sim_bug_value(#name),
   SD_BUG_LIST(SD_BUG_ENUM)
 #undef SD_BUG_ENUM
-      count
+      count = 0  // none
 };
 
 struct SimBugInfo {
@@ -277,5 +281,11 @@ inline constexpr SimBugInfo sim_bugs[] = {
     SD_BUG_LIST(SD_BUG_INFO)
 #undef SD_BUG_INFO
 };
+
+constexpr std::string_view bug_name(SimBug bug) {
+  for (const SimBugInfo& each : sim_bugs)
+    if (each.id == bug) return each.name;
+  return "none";
+}
 
 }  // namespace sd

@@ -23,7 +23,7 @@ TEST(SimBugs, ThatAreLeftToTestsAreEachPlantedByOne) {
   for (const SourceFile& file : source_files()) {
     const std::string text = file.text();
     if (file.is_test() || file.path == "proptests/services/main.cpp") planted.merge(bugs_named_in(text));
-    if (file.path != "apps/sheepsim/main.cpp") continue;
+    if (file.path != "apps/sheepsim/planted_bugs.cpp") continue;
     const std::size_t begin = text.find("of_scenarios[] = {");
     ASSERT_NE(begin, text.npos);
     left = bugs_named_in(text.substr(begin, text.find("};", begin) - begin));
@@ -32,9 +32,29 @@ TEST(SimBugs, ThatAreLeftToTestsAreEachPlantedByOne) {
   for (const std::string& bug : left) EXPECT_TRUE(planted.contains(bug)) << bug;
 }
 
+TEST(SimBugs, InTheCodeAreThoseOfTheListAndHaveValuesOfTheirOwn) {
+  std::set<std::string> listed, used;
+  std::set<SimBug> values{SimBug::count};
+  for (const SimBugInfo& bug : sim_bugs) {
+    listed.emplace(bug.name);
+    EXPECT_TRUE(values.insert(bug.id).second) << "rename " << bug.name;
+  }
+  constexpr std::string_view macro = "SD_BUG(";
+  for (const SourceFile& file : source_files()) {
+    if (file.path.starts_with("core/base/sim_bug")) continue;
+    const std::string text = file.text();
+    for (std::size_t at = 0; (at = text.find(macro, at)) != text.npos;) {
+      at += macro.size();
+      used.insert(text.substr(at, text.find(')', at) - at));
+    }
+  }
+  for (const std::string& bug : used) EXPECT_TRUE(listed.contains(bug)) << bug << " is not in the list";
+  for (const std::string& bug : listed) EXPECT_TRUE(used.contains(bug)) << bug << " is not planted";
+}
+
 TEST(SimBugs, AreInTheTableOfPromises) {
   SourceFile page{"docs/design/simulation.md",
-                  lines_of(std::filesystem::path(SD_SOURCE_DIR) / "docs/design/simulation.md")};
+                  lines_of(std::filesystem::path(source_directory()) / "docs/design/simulation.md")};
   const std::string text = page.text();
   for (const SimBugInfo& bug : sim_bugs)
     EXPECT_NE(text.find("`" + std::string(bug.name) + "`"), text.npos)

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/source_directory_test.hpp"
+
 namespace sd {
 
 struct SourceFile {
@@ -32,7 +34,7 @@ inline std::vector<std::string> lines_of(const std::filesystem::path& file) {
 
 // Every C++ file, ordered by path.
 inline std::vector<SourceFile> source_files() {
-  const std::filesystem::path top = SD_SOURCE_DIR;
+  const std::filesystem::path top = source_directory();
   std::vector<SourceFile> files;
   for (const char* folder : {"core", "sim", "runtime", "apps", "fuzz", "proptests"}) {
     if (!std::filesystem::exists(top / folder)) continue;

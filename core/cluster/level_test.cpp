@@ -1,5 +1,6 @@
 // Levels in the cluster log: what it holds at the first, and when the next one may come.
 #include "core/base/format_list_test.hpp"
+#include "core/base/source_directory_test.hpp"
 #include "core/cluster/state.hpp"
 
 namespace sd::cluster {
@@ -32,8 +33,13 @@ class ClusterLevels : public ::testing::Test {
 };
 
 TEST_F(ClusterLevels, CommandsOfTheFirstStayAsTheyAre) {
-  expect_promised(std::filesystem::path(SD_SOURCE_DIR) / "core/cluster/level1.txt",
+  expect_promised(std::filesystem::path(source_directory()) / "core/cluster/level1.txt",
                   FormatList::of(CommandBody{}, first_level));
+}
+
+TEST_F(ClusterLevels, TheStateAndCommandsOfTheFourthStayAsTheyAre) {
+  expect_promised(source_directory() + "/core/cluster/level4.txt",
+                  "state:" + FormatList::of_record<State>(4) + "\n" + FormatList::of(CommandBody{}, 4));
 }
 
 TEST_F(ClusterLevels, TheStateAtTheFirstStaysAsItIs) {

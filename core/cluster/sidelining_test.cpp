@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/cluster/state.hpp"
 
 namespace sd::cluster {

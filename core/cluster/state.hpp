@@ -130,7 +130,6 @@ class State {
   // `can`: what this program can read.
   static std::optional<State> decode(std::string_view bytes, const Levels& can = {});
 
- private:
   static void fields(auto& s, auto& f) {
     f(s.formatted, s.shut_down, s.recovery_off, s.uuid, s.replaced_group, s.copies, s.policy, s.grace_ms);
     f(s.recovery_rates);

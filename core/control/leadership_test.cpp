@@ -7,7 +7,7 @@
 #include "core/base/random.hpp"
 #include "core/cluster/some_members.hpp"
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 
 namespace sd::control {
 

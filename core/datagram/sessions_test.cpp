@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/datagram/world_test.hpp"
 
 namespace sd::datagram {
@@ -102,7 +102,7 @@ TEST(Datagram, PlantedBugsAreFound) {
       found = std::exchange(streams.wrong, {}) + std::exchange(sessions.wrong, {});
     }
     planted_bug = SimBug::count;
-    EXPECT_LE(seed, 50u) << sim_bugs[static_cast<std::size_t>(bug)].name << " was not found";
+    EXPECT_LE(seed, 50u) << bug_name(bug) << " was not found";
   }
 }
 #endif

@@ -5,7 +5,7 @@
 
 #include <deque>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/disks/disks.hpp"
 #include "core/store/store_bench.hpp"
 

@@ -142,6 +142,7 @@ void NbdFront::give_up_requests(Time now, StreamEffects& fx) {
     fx.log.push_back({LogLine::Level::warning,
                       "requests of an NBD client failed: the cluster did not serve them within --nbd-timeout"});
     host_.abandon(*this, stream);
+    connection.retries = {};
     connection.zeroings.clear();
     connection.comparisons.clear();
     connection.allocations.clear();
@@ -316,7 +317,8 @@ Introduction NbdFront::introduction(StreamId stream) const {
   const Connection& connection = connections_.at(stream);
   // Who has asked which disks there are may look at each of them first, on other connections (nbdinfo --list). Whoever
   // only wants to keep the place could as well choose one.
-  if (connection.session.in_transmission() || !connection.listed.empty()) return Introduction::done;
+  if (connection.attached || connection.session.in_transmission() || !connection.listed.empty())
+    return Introduction::done;
   return connection.wanted_deadline != 0 ? Introduction::under_way : Introduction::awaited;
 }
 
@@ -374,7 +376,7 @@ void NbdFront::carry_out(Time now, StreamId stream, Connection& connection, nbd:
       resolve(now, stream, connection, fx);
     }
     if (closes) {
-      close(connection, fx);
+      end_session(now, connection, fx);
       break;
     }
     if (connection.hung_up) receive_rest(connection, more);
@@ -531,6 +533,7 @@ void NbdFront::tick(Time now, StreamEffects& fx) {
   }
   judge_anew(fx);
   close_idlers(now, fx);
+  check_waits(now, fx);
   if (!host_.state().io_limits.empty()) note_throttled(now, fx);
   if (patience_ > 0) give_up_requests(now, fx);
 }
@@ -584,9 +587,8 @@ void NbdFront::submit(Connection& connection, nbd::Request&& request, nbd::Effec
     connection.zeroings.emplace(request.id, Zeroing{std::move(io), request.length});
     return zero_on(connection, request.id);
   }
-  ++connection.submitted;
   const Ticket ticket{this, connection.stream, request.id, io.kind, request.offset, length};
-  host_.submit(ticket, std::move(io));
+  start(connection, ticket, std::move(io));
 }
 
 // --- What is allocated
@@ -710,8 +712,7 @@ void NbdFront::zero_on(Connection& connection, std::uint64_t id) {
     zeroing.rest.offset += length;
     zeroing.rest_length -= length;
     zeroing.in_flight += length;
-    ++connection.submitted;
-    host_.submit(ticket, std::move(piece));
+    start(connection, ticket, std::move(piece));
   }
 }
 
@@ -731,7 +732,10 @@ void NbdFront::on_io(Time now, Ticket ticket, IoDone&& done, StreamEffects& fx) 
   --at->second.submitted;
   nbd::Session& session = at->second.session;
   nbd::Effects nfx;
+  if (ticket.id == final_flush_id) return close(at->second, fx);
   if (at->second.closing || !session.is_in_flight(ticket.id)) return;  // it was given up
+  if (at->second.retries.on_done(ticket, done.status)) return;
+  if (ticket.kind == IoRequest::Kind::write || ticket.kind == IoRequest::Kind::zero) at->second.unflushed = true;
   if (const auto zeroing = at->second.zeroings.find(ticket.id); zeroing != at->second.zeroings.end()) {
     zeroing->second.in_flight -= ticket.length;
     on_zeroed(at->second, ticket.id, done.status, nfx);

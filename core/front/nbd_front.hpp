@@ -29,6 +29,7 @@
 #include "core/client/patience.hpp"
 #include "core/front/front.hpp"
 #include "core/front/locks.hpp"
+#include "core/front/space_retries.hpp"
 #include "core/nbd/session.hpp"
 
 namespace sd::front {
@@ -126,7 +127,11 @@ class NbdFront final : public Front {
     std::size_t rest_taken = 0;   // ... and how many of them the session has
     Time attached_at = 0;
     bool attached = false;  // it has begun to use its disk
+    SpaceRetries retries;
+    bool unflushed = false;          // a change has completed since the last flush began
+    Time final_flush_until = never;  // the client has disconnected, and the stream stays open for a flush
   };
+  static constexpr std::uint64_t final_flush_id = 0;  // no request of a session has it
 
   bool take(Connection& connection, std::size_t bytes);
   bool has_backlog(const Connection& connection, std::size_t bytes) const;
@@ -136,6 +141,9 @@ class NbdFront final : public Front {
   void give_up_requests(Time now, StreamEffects& fx);
   void close_idlers(Time now, StreamEffects& fx);
   void close(Connection& connection, StreamEffects& fx);
+  void start(Connection& connection, Ticket ticket, IoRequest&& io);
+  void end_session(Time now, Connection& connection, StreamEffects& fx);
+  void check_waits(Time now, StreamEffects& fx);
   void receive_rest(Connection& connection, nbd::Effects& nfx);
   [[gnu::cold]] void tell(const Connection& connection, const std::string& what, StreamEffects& fx) const;
   void carry_out(Time now, StreamId stream, Connection& connection, nbd::Effects& nfx, StreamEffects& fx);
@@ -183,6 +191,7 @@ class NbdFront final : public Front {
   Time last_look_ = 0;               // at those that keep it, while watching
   std::uint64_t judged_index_ = 0;   // State::access_index by which the connections are as they are
   std::vector<StreamId> resolving_;  // those whose export is being looked up
+  Time check_waits_at_ = 0, warn_of_space_at_ = 0;
 
   nbd::Effects scratch_;
 };

@@ -13,7 +13,7 @@
 
 #include "core/base/limits.hpp"
 #include "core/base/random.hpp"
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/cluster/some_members.hpp"
 
 namespace sd {
@@ -469,9 +469,8 @@ TEST(Conversion, PlantedBugsAreFound) {
     planted_bug = bug;
     while (seed < 1000 && ConversionRun(seed).run().empty()) ++seed;
     planted_bug = SimBug::count;
-    EXPECT_LT(seed, 1000u) << sim_bugs[static_cast<std::size_t>(bug)].name;
-    std::printf("%s falls at seed %llu\n", std::string(sim_bugs[static_cast<std::size_t>(bug)].name).c_str(),
-                static_cast<unsigned long long>(seed));
+    EXPECT_LT(seed, 1000u) << bug_name(bug);
+    std::printf("%s falls at seed %llu\n", std::string(bug_name(bug)).c_str(), static_cast<unsigned long long>(seed));
   }
 }
 #endif

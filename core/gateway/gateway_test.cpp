@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 
 namespace sd {
 namespace gateway_test {

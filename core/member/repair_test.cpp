@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "core/base/crc32c.hpp"
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/member/replica.hpp"
 #include "core/store/store_bench.hpp"
 

@@ -1,5 +1,5 @@
 // What a transfer sends, and how it recovers.
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/mirror/world_test.hpp"
 
 namespace sd::mirror {

@@ -112,10 +112,12 @@ void Client::send_go() {
   std::string data;
   BigEndianWriter out(data);
   out.string(options_.export_name);
-  out.u16(static_cast<std::uint16_t>(options_.block_size + options_.identity + options_.keepalives));
+  out.u16(static_cast<std::uint16_t>(options_.block_size + options_.identity + options_.keepalives +
+                                     options_.wait_for_space));
   if (options_.block_size) out.u16(static_cast<std::uint16_t>(Info::block_size));
   if (options_.identity) out.u16(static_cast<std::uint16_t>(Info::identity));
   if (options_.keepalives) out.u16(static_cast<std::uint16_t>(Info::keepalives));
+  if (options_.wait_for_space) out.u16(static_cast<std::uint16_t>(Info::wait_for_space));
   send_option(Option::go, data);
 }
 

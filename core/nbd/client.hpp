@@ -33,8 +33,9 @@ struct ClientOptions {
   bool block_status = true;  // needs structured_replies
   bool block_size = true;    // ask for block sizes, and so promise to keep to them
   std::uint32_t max_in_flight_requests = 256;
-  bool identity = false;    // ask for ServedExport::identity
-  bool keepalives = false;  // ask for ClientEffects::keepalive
+  bool identity = false;        // ask for ServedExport::identity
+  bool keepalives = false;      // ask for ClientEffects::keepalive
+  bool wait_for_space = false;  // see Info::wait_for_space
 };
 
 struct ServedExport {

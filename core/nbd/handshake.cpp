@@ -9,6 +9,7 @@ namespace {
 
 // 0 for a type that this server does not know.
 constexpr std::uint32_t bit(Info info) {
+  if (info == Info::wait_for_space) return 1u << 29;
   if (info == Info::keepalives) return 1u << 30;
   return info <= Info::block_size ? 1u << static_cast<std::uint32_t>(info) : info == Info::identity ? 1u << 31 : 0;
 }
@@ -330,6 +331,7 @@ void Handshake::answer_meta_context(const ExportInfo& info) {
 void Handshake::begin_transmission(const ExportInfo& info, Effects& effects) {
   export_ = info;
   agreed_.keepalives = agreed_.structured && (wanted_infos_ & bit(Info::keepalives));
+  agreed_.waits_for_space = wanted_infos_ & bit(Info::wait_for_space);
   agreed_.block_size_told = wanted_infos_ & bit(Info::block_size);
   agreed_.minimum_block = agreed_.block_size_told ? minimum_block_for(info) : 1;
   const bool selected = context_export_ == pending_name_;

@@ -86,13 +86,15 @@ enum class OptionReply : std::uint32_t {
 
 // `identity` is this server's extension, sent only on request: 64 bits, ExportInfo::identity.
 // `keepalives` is another: it has no reply, and asks for Chunk::keepalive.
+// `wait_for_space` has no reply either, and asks that requests wait instead of failing while the cluster is full.
 enum class Info : std::uint16_t {
   export_ = 0,
   name = 1,
   description = 2,
   block_size = 3,
   identity = 0x5344,
-  keepalives = 0x5345
+  keepalives = 0x5345,
+  wait_for_space = 0x5346
 };
 
 // The numbers are the wire's; `disconnect` never reaches a driver.

@@ -16,6 +16,7 @@ struct Agreement {
   std::uint32_t minimum_block = 1;  // offsets and lengths are multiples of it
   bool block_size_told = false;
   bool keepalives = false;
+  bool waits_for_space = false;
   bool tells_allocation = false, tells_changes = false, tells_depth = false;  // of blocks
 
   unsigned contexts() const { return unsigned{tells_allocation} + unsigned{tells_changes} + unsigned{tells_depth}; }

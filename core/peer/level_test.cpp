@@ -1,13 +1,18 @@
 // What nodes say to each other at level 1.
 #include "core/base/format_list_test.hpp"
+#include "core/base/source_directory_test.hpp"
 #include "core/peer/message.hpp"
 
 namespace sd::peer {
 namespace level_test {
 
 TEST(PeerLevels, TheFirstStaysAsItIs) {
-  expect_promised(std::filesystem::path(SD_SOURCE_DIR) / "core/peer/level1.txt",
+  expect_promised(std::filesystem::path(source_directory()) / "core/peer/level1.txt",
                   FormatList::of(Message{}, first_level));
+}
+
+TEST(PeerLevels, TheFourthStaysAsItIs) {
+  expect_promised(source_directory() + "/core/peer/level4.txt", FormatList::of(Message{}, 4));
 }
 
 TEST(PeerLevels, WhatALaterOneBringsIsLeftOutBelowIt) {

@@ -3,6 +3,7 @@
 
 #include "core/base/golden_test.hpp"
 
+#include "core/base/source_directory_test.hpp"
 #include "core/raft/golden_world.hpp"
 #include "core/raft/raft_log.hpp"
 
@@ -415,7 +416,7 @@ std::string GoldenWorld::run(const Words& w) {
 namespace {
 
 TEST(RaftGolden, Files) {
-  run_golden(std::string(SD_SOURCE_DIR) + "/core/raft/testdata", 15, [] {
+  run_golden(source_directory() + "/core/raft/testdata", 15, [] {
     auto world = std::make_shared<GoldenWorld>();
     return GoldenCommand([world](const std::vector<std::string>& lines) {
       std::string said;

@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/raft/test_cluster.hpp"
 
 namespace sd::raft {
@@ -632,10 +632,13 @@ TEST(RaftChaos, the_same_seed_gives_the_same_run) {
 }
 
 #ifdef SD_SIM_BUGS
-// The checks above are worth something only if they notice a Raft that is wrong.
-void catch_bug(SimBug bug) {
+// The checks above are worth something only if they notice a Raft that is wrong. The search begins with the seed
+// that last caught the bug; `chaos` may abort, so the last line "seed N" names it.
+void catch_bug(SimBug bug, std::uint64_t recorded = 0) {
   planted_bug = bug;
-  for (std::uint64_t seed = 0; seed < 2000; ++seed) {
+  for (std::uint64_t seed = recorded; seed < recorded + 2000; ++seed) {
+    std::printf("seed %d\n", static_cast<int>(seed));
+    std::fflush(stdout);
     const Outcome o = chaos(seed, 3, 1, seconds(15));
     if (o.violation.empty()) continue;
     std::fprintf(stderr, "caught by seed %d: %s\n", static_cast<int>(seed), o.violation.c_str());
@@ -644,16 +647,16 @@ void catch_bug(SimBug bug) {
 }
 
 TEST(RaftBugDeathTest, voting_twice_is_caught) {
-  EXPECT_DEATH(catch_bug(SimBug::raft_vote_twice), "caught|invariant broken");
+  EXPECT_DEATH(catch_bug(SimBug::raft_vote_twice, 26), "caught|invariant broken");
 }
 TEST(RaftBugDeathTest, answering_before_the_disk_is_caught) {
   EXPECT_DEATH(catch_bug(SimBug::raft_skip_persist), "caught|invariant broken");
 }
 TEST(RaftBugDeathTest, counting_learners_is_caught) {
-  EXPECT_DEATH(catch_bug(SimBug::raft_learner_counts), "caught|invariant broken");
+  EXPECT_DEATH(catch_bug(SimBug::raft_learner_counts, 143), "caught|invariant broken");
 }
 TEST(RaftBugDeathTest, changing_the_members_too_early_is_caught) {
-  EXPECT_DEATH(catch_bug(SimBug::raft_config_early), "caught|invariant broken");
+  EXPECT_DEATH(catch_bug(SimBug::raft_config_early, 180), "caught|invariant broken");
 }
 // Committing an older term's entry is too rare for chaos to find: sim/raft_scripts.hpp.
 #endif

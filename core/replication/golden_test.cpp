@@ -13,7 +13,8 @@
 #include <algorithm>
 
 #include "core/base/golden_test.hpp"
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
+#include "core/base/source_directory_test.hpp"
 #include "core/replication/verdict.hpp"
 
 namespace sd::replication {
@@ -126,7 +127,7 @@ class Interpreter {
 };
 
 TEST(Verdict, GoldenFiles) {
-  run_golden(std::string(SD_SOURCE_DIR) + "/core/replication/testdata", 6, [] {
+  run_golden(source_directory() + "/core/replication/testdata", 6, [] {
     auto interpreter = std::make_shared<Interpreter>();
     return GoldenCommand([interpreter](const auto& lines) { return interpreter->run(lines); });
   });

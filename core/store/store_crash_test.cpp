@@ -20,7 +20,7 @@
 #include <optional>
 
 #include "core/base/crc32c.hpp"
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/store/both_stores.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/store_invariants.hpp"
@@ -918,7 +918,7 @@ TEST(StoreCrash, PlantedBugsAreFound) {
       found = CrashRun(seed, options_for(seed)).run(5, 500).has_value();
       planted_bug = SimBug::count;
     }
-    EXPECT_TRUE(found) << sim_bugs[static_cast<std::size_t>(bug)].name;
+    EXPECT_TRUE(found) << bug_name(bug);
   }
 }
 
@@ -938,7 +938,7 @@ TEST(StoreCrash, PlantedBugsOfTheExtentStoreAreFound) {
         error = run.run(5, 500);
       }
       planted_bug = SimBug::count;
-      EXPECT_TRUE(error) << sim_bugs[static_cast<std::size_t>(bug)].name << (checker ? "" : ", by the model alone");
+      EXPECT_TRUE(error) << bug_name(bug) << (checker ? "" : ", by the model alone");
     }
 }
 
@@ -954,7 +954,7 @@ TEST(StoreCrash, MissingSyncsAreFoundWhenThePromiseIsMade) {
     while (!error && (seed += 3) <= 300) error = CrashRun(seed, options_for(seed)).run(5, 500);
     planted_bug = SimBug::count;
     EXPECT_TRUE(error && error->starts_with("durability: "))
-        << sim_bugs[static_cast<std::size_t>(bug)].name << ", seed " << seed << ": " << error.value_or("not found");
+        << bug_name(bug) << ", seed " << seed << ": " << error.value_or("not found");
   }
 }
 #endif

@@ -1,7 +1,7 @@
 // A drive that runs out of inodes or blocks: new objects are refused in time, and removals still free space.
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/store/store_bench.hpp"
 
 namespace sd {

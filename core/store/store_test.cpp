@@ -4,7 +4,7 @@
 #include <cstring>
 
 #include "core/base/crc32c.hpp"
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/store/both_stores.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/object_meta.hpp"

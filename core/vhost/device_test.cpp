@@ -1,7 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/vhost/fake_node.hpp"
 
 namespace sd::vhost {
@@ -109,6 +109,23 @@ bool logs_what_it_writes() {
   return r.guest.stopped(r.node->link) && r.guest.switch_over();
 }
 
+TEST(VhostDevice, ReplaysRingsThatAreLargerThanAnnounced) {
+  Rig r({.queues = 2, .announced = 1});
+  for (const std::uint32_t sector : {10, 20, 30, 40}) r.write(sector, sector / 30);
+  r.node->complete(1);
+  r.crash(true);
+  EXPECT_THAT(r.sectors(), ElementsAre(10, 30, 40));
+}
+
+TEST(VhostDevice, ReplaysFromARecordWithoutAnOverflowArea) {
+  Rig r({.queues = 2, .announced = 32});
+  r.write(10, 0);
+  r.write(20, 1);
+  r.guest.inflight->memory.resize(1160);  // as release 0.2.0 makes it
+  r.crash();
+  EXPECT_THAT(r.sectors(), ElementsAre(10, 20));
+}
+
 TEST(VhostDevice, ReplaysWhatWasInFlightInOrder) { EXPECT_TRUE(replays_what_was_in_flight_in_order()); }
 TEST(VhostDevice, MakesUpForALostInterrupt) { EXPECT_TRUE(makes_up_for_a_lost_interrupt()); }
 TEST(VhostDevice, KeepsOverlappingWritesInOrder) { EXPECT_TRUE(keeps_overlapping_writes_in_order()); }
@@ -126,7 +143,7 @@ TEST(VhostDevice, PlantedBugsAreFound) {
                                                  {SimBug::vhost_unlogged_read, logs_what_it_writes}};
   for (const auto& [bug, holds] : cases) {
     planted_bug = bug;
-    EXPECT_FALSE(holds()) << sim_bugs[static_cast<std::size_t>(bug)].name;
+    EXPECT_FALSE(holds()) << bug_name(bug);
     planted_bug = SimBug::count;
   }
 }

@@ -6,7 +6,7 @@
 #include <set>
 
 #include "core/base/codec.hpp"
-#include "core/base/sim_bug.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/cluster/some_members.hpp"
 #include "core/volume/volume.hpp"
 

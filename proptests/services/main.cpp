@@ -8,6 +8,7 @@
 #include <cstdio>
 
 #include "apps/options/command_line.hpp"
+#include "apps/sheepsim/recorded_seeds.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_bug_list.hpp"
 #include "proptests/services/batch.hpp"
@@ -28,8 +29,6 @@ constexpr ServiceBug service_bugs[] = {
     {SimBug::pool_service_skips_charge},  {SimBug::body_freed_after_unknown_commit, "s3"},
     {SimBug::stale_access_key, "s3"},     {SimBug::extent_reused_before_trim_is_durable, "nfs"},
     {SimBug::nfs_verifier_kept, "nfs"}};
-
-std::string_view bug_name(SimBug bug) { return sim_bugs[static_cast<std::size_t>(bug)].name; }
 
 // False in a build without planted bugs.
 bool plant([[maybe_unused]] SimBug bug) {
@@ -72,7 +71,7 @@ bool run_seeds(const Subject& subject, const Batch& batch, bool print_counts) {
 }
 
 // A bug is caught by a seed that fails with it and passes without it.
-bool catches(const Subject& subject, Batch batch, SimBug bug) {
+std::optional<std::uint64_t> catching_seed(const Subject& subject, Batch batch, SimBug bug) {
   batch.until_failure = true;
   while (batch.first <= batch.last) {
     plant(bug);
@@ -80,22 +79,27 @@ bool catches(const Subject& subject, Batch batch, SimBug bug) {
     plant(SimBug::count);
     if (result.failed.empty()) break;
     const std::uint64_t seed = *result.failed.begin();
-    if (run_batch(subject, {.first = seed, .last = seed}).failed.empty()) {
-      fmt::print("{}: caught by seed {}\n", bug_name(bug), seed);
-      return true;
-    }
+    if (run_batch(subject, {.first = seed, .last = seed}).failed.empty()) return seed;
     batch.first = seed + 1;
   }
-  fmt::print("{}: NOT CAUGHT\n", bug_name(bug));
-  return false;
+  return std::nullopt;
 }
 
-bool run_bugs(const Subject& subject, const Batch& batch, std::string_view chosen) {
+bool catches(const Subject& subject, const Batch& batch, SimBug bug, sim::RecordedSeeds& recorded) {
+  auto seed = recorded.find(bug_name(bug));
+  if (seed) seed = catching_seed(subject, {.first = *seed, .last = *seed}, bug);
+  if (!seed) seed = catching_seed(subject, batch, bug);
+  if (seed) recorded.on_found(bug_name(bug), *seed);
+  fmt::print("{}: {}\n", bug_name(bug), seed ? fmt::format("caught by seed {}", *seed) : "NOT CAUGHT");
+  return seed.has_value();
+}
+
+bool run_bugs(const Subject& subject, const Batch& batch, std::string_view chosen, sim::RecordedSeeds& recorded) {
   unsigned planted = 0, caught = 0;
   for (const auto& [bug, only] : service_bugs) {
     if (chosen.empty() ? !only.empty() && only != subject.name : chosen != bug_name(bug)) continue;
     ++planted;
-    if (catches(subject, batch, bug)) ++caught;
+    if (catches(subject, batch, bug, recorded)) ++caught;
   }
   fmt::print("{} of {} planted bugs caught\n", caught, planted);
   return caught == planted;
@@ -107,7 +111,7 @@ int misuse(std::string_view text) {
 }
 
 int run_program(int argc, char** argv) {
-  std::string service, seeds = "1..1000", bug;
+  std::string service, seeds = "1..1000", bug, recorded_file;
   bool trace = false, bugs = false, counts = false;
   Batch batch;
   std::vector<std::string> bug_names;
@@ -121,6 +125,7 @@ int run_program(int argc, char** argv) {
   line.flag("--check-determinism", batch.twice, "Run each seed twice and compare the traces");
   line.flag("--bugs", bugs, "Plant each bug in turn; a seed must catch it");
   line.option("--bug", bug, "Plant this bug").one_of(bug_names);
+  line.option("--recorded", recorded_file, "With --bugs: try the seeds in this file first");
   if (const auto code = line.parse(argc, argv)) return *code;
   if (!parse_seeds(seeds, batch)) return misuse("--seeds must be a number or a rising range, such as 1..1000");
   if (trace && (batch.first != batch.last || bugs || batch.twice))
@@ -129,7 +134,9 @@ int run_program(int argc, char** argv) {
     return misuse("this build has no planted bugs; use the sim preset");
 
   const Subject subject = service == "s3" ? s3_subject() : nfs_subject();
-  if (bugs) return run_bugs(subject, batch, bug) ? 0 : 1;
+  auto recorded = sim::RecordedSeeds::load(recorded_file);
+  if (!recorded) return options::exit_usage;
+  if (bugs) return run_bugs(subject, batch, bug, *recorded) ? 0 : 1;
   if (!bug.empty()) plant(std::ranges::find(sim_bugs, bug, &SimBugInfo::name)->id);
   if (!trace) return run_seeds(subject, batch, counts) ? 0 : 1;
   fmt::print("seed {} passed, trace hash {:016x}\n", batch.first, run_seed(subject, batch.first, true).hash);

@@ -1,6 +1,7 @@
 #include "runtime/map/daemon.hpp"
 
 #include <fcntl.h>
+#include <sched.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -65,6 +66,22 @@ int detach_from_caller(int socket) {
   return socket < 0 ? -1 : kept;
 }
 
+// A private mount namespace lasts as long as a process is in it, and its mounts keep devices busy. The supervisor stays
+// only if process 1 does not see the files that it needs, as in a container.
+void enter_mount_namespace_of_init(const Mapping& mapping) {
+  namespace fs = std::filesystem;
+  const fs::path root = "/proc/1/root";
+  std::error_code error;
+  for (const fs::path& needed : {Registry().directory(), fs::path("/dev"), fs::path(mapping.socket).parent_path(),
+                                 fs::path(mapping.cluster_key), fs::path(mapping.certificates)}) {
+    const fs::path own = fs::canonical(needed, error);
+    if (!error && !fs::equivalent(own, root / own.relative_path(), error)) return;
+  }
+  const UniqueFd mounts(::open("/proc/1/ns/mnt", O_RDONLY)), top(::open(root.c_str(), O_RDONLY | O_DIRECTORY));
+  if (!mounts || !top || ::setns(mounts.get(), CLONE_NEWNS) != 0) return;
+  if (::fchdir(top.get()) != 0 || ::chroot(".") != 0) ::_exit(1);
+}
+
 }  // namespace
 
 void start_supervisor(const Mapping& mapping, int socket) {
@@ -72,6 +89,7 @@ void start_supervisor(const Mapping& mapping, int socket) {
   if (child < 0) throw_errno("cannot start the supervisor");
   if (child > 0) return;
   socket = detach_from_caller(socket);
+  enter_mount_namespace_of_init(mapping);
   ::prctl(PR_SET_NAME, "sheepdog-map");
   ::openlog("sheepdog-map", LOG_PID, LOG_DAEMON);
   // Dirty pages pile up while the device reconnects. Memory reclaim must neither kill this process nor make it wait

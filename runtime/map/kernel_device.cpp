@@ -5,6 +5,7 @@
 #include <linux/nbd-netlink.h>
 #include <netlink/genl/ctrl.h>
 #include <netlink/genl/genl.h>
+#include <sys/wait.h>
 
 #include <memory>
 #include <stdexcept>
@@ -136,8 +137,20 @@ void KernelDevice::set_timeouts(std::uint64_t request_s, std::uint64_t reconnect
       .with(NBD_ATTR_TIMEOUT, request_s)
       .with(NBD_ATTR_DEAD_CONN_TIMEOUT, reconnect_s)
       .send();
-  if (request_s == no_timeout)
-    write_setting(sysfs() / "queue/io_timeout", std::to_string(resend_interval / milliseconds(1)));
+}
+
+// The write waits for all requests in flight. If the node fails meanwhile, those need a socket from this process.
+void KernelDevice::shorten_resend_interval() {
+  const std::string path = sysfs() / "queue/io_timeout", value = std::to_string(resend_interval / milliseconds(1));
+  if (is_writing_interval() || (interval_writer_ = ::fork()) != 0) return;
+  ::closefrom(0);
+  const int file = ::open(path.c_str(), O_WRONLY);
+  ::_exit(file < 0 || ::write(file, value.data(), value.size()) < 0);
+}
+
+bool KernelDevice::is_writing_interval() {
+  if (interval_writer_ > 0 && ::waitpid(interval_writer_, nullptr, WNOHANG) != 0) interval_writer_ = 0;
+  return interval_writer_ > 0;
 }
 
 void KernelDevice::inherit() {
@@ -146,6 +159,7 @@ void KernelDevice::inherit() {
 }
 
 bool KernelDevice::offer(int socket) {
+  is_writing_interval();  // reaps the child
   NetlinkRequest(NBD_CMD_RECONFIGURE, mapping_).with_socket(socket).send();
   if (!inherited_) return true;
   // The driver reports success either way, but it copies its timeout to a socket that it takes.
@@ -161,6 +175,7 @@ bool KernelDevice::offer(int socket) {
 // Linux 6.12, unlike 6.1, waits here for all requests in flight while it holds the lock that a reconnect needs. If the
 // node fails at that moment, only finite timeouts prevent a deadlock.
 bool KernelDevice::resize(std::uint64_t size, int socket) {
+  if (is_writing_interval()) return false;
   set_timeouts(kernel_timeout_s, kernel_timeout_s);
   const bool alive = !hangs_up(socket, 0);
   if (alive) NetlinkRequest(NBD_CMD_RECONFIGURE, mapping_).with(NBD_ATTR_SIZE_BYTES, size).send();
@@ -172,7 +187,11 @@ void KernelDevice::disconnect() {
   std::error_code ignored;
   fs::remove(link(), ignored);
   if (!exists()) return;
-  write_setting(sysfs() / "queue/io_timeout", std::to_string(kernel_timeout_s * 1000));  // for the next user
+  try {
+    set_timeouts(no_timeout, forever_s);  // restores the default timer for the next user
+  } catch (const std::runtime_error&) {
+    // It is disconnected already, but still open.
+  }
   NetlinkRequest(NBD_CMD_DISCONNECT, mapping_).send();
 }
 

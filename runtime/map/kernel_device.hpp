@@ -2,7 +2,8 @@
 //
 // The driver resends a request of a dead socket only when the request's timer expires. With NBD_ATTR_TIMEOUT, an
 // expired timer also kills a live socket, so a short timeout would never let a slow flush finish. The device therefore
-// has no NBD timeout, and the timer is shortened through the block layer's queue/io_timeout instead.
+// has no NBD timeout, and the timer is shortened through the block layer's queue/io_timeout instead. On Linux 6.12 a
+// write to that file waits for all requests in flight, so only a child process makes it.
 #pragma once
 #include <expected>
 #include <filesystem>
@@ -30,15 +31,18 @@ class KernelDevice final : public Device {
   bool idle() const override;
   bool offer(int socket) override;
   bool resize(std::uint64_t size, int socket) override;
+  void shorten_resend_interval() override;
   void disconnect() override;
 
  private:
   std::filesystem::path sysfs() const;
   std::filesystem::path link() const { return "/dev/" + mapping_.label(); }
   void set_timeouts(std::uint64_t request_s, std::uint64_t reconnect_s);
+  bool is_writing_interval();
 
   const Mapping& mapping_;
   bool inherited_ = false;
+  pid_t interval_writer_ = 0;
 };
 
 }  // namespace sd::map

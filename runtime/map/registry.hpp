@@ -17,6 +17,7 @@ class Registry {
  public:
   // Not below /run/sheepdog, which systemd removes when the node stops.
   explicit Registry(std::filesystem::path directory = "/run/sheepdog-map") : directory_(std::move(directory)) {}
+  const std::filesystem::path& directory() const { return directory_; }
 
   std::vector<Mapping> list() const;                          // by name
   std::optional<Mapping> load(const Mapping& mapping) const;  // the stored mapping of the same VDI

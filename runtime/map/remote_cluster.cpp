@@ -135,7 +135,8 @@ Outcome<UniqueFd> dial(const std::string& endpoint, const Mapping& mapping) {
 // The kernel understands simple replies only.
 Outcome<nbd::ServedExport> negotiate(int fd, const std::string& export_name) {
   BufferPool pool;
-  nbd::Client client({.export_name = export_name, .structured_replies = false, .identity = true}, pool);
+  nbd::Client client(
+      {.export_name = export_name, .structured_replies = false, .identity = true, .wait_for_space = true}, pool);
   nbd::ClientEffects effects;
   for (int timeout_s = reply_timeout_s; !effects.ready && !effects.failed; timeout_s = attach_timeout_s) {
     while (!client.output().empty()) {
@@ -172,6 +173,13 @@ Outcome<View> RemoteCluster::view(const Mapping& mapping) {
     client_.reset();
   }
   return found;
+}
+
+bool RemoteCluster::is_full(const std::string& node, const Mapping& mapping) {
+  auto asked = client_for(node, mapping);
+  if (!asked) return false;
+  const auto detail = asked->report<client::NodeReport>(client::NodeDetail{});
+  return detail && detail->full;
 }
 
 Outcome<nbd::ServedExport> RemoteCluster::connect(const std::string& endpoint, const Mapping& mapping) {

@@ -15,6 +15,7 @@ class RemoteCluster final : public Cluster {
   // Asks the mapping's nodes until one that serves replies. With identity 0, any VDI of the name matches.
   std::expected<View, std::string> view(const Mapping& mapping) override;
   std::expected<nbd::ServedExport, std::string> connect(const std::string& endpoint, const Mapping& mapping) override;
+  bool is_full(const std::string& node, const Mapping& mapping) override;
   bool connected() const override { return socket_ && !hangs_up(socket_.get(), 0); }
   int socket() const override { return socket_.get(); }
   void drop() override;

@@ -133,12 +133,23 @@ void Supervisor::step(Time now) {
     reconnect(*view);
   } else if (const auto why = reason_to_leave(*view)) {
     leave(*why);
-  } else if (mapping_.size != served_size_ && now > taken_at_) {
-    // A resize may block until no request is in flight, so let the kernel resend those of the old socket first.
-    const bool resent = device_.idle() || now > taken_at_ + resend_interval;
-    if (resent && device_.resize(served_size_, cluster_.socket())) mapping_.size = served_size_;
+  } else if (now >= taken_at_) {
+    adjust_device(now, *view);
   }
   up_ = view->up;
+}
+
+// Only while the requests in flight can complete: none waits for free space, or to be resent on the new socket.
+void Supervisor::adjust_device(Time now, const View& view) {
+  if (interval_shortened_ && mapping_.size == served_size_) return;
+  const bool idle = device_.idle();
+  if (!idle && std::ranges::any_of(view.up, [&](const auto& node) { return cluster_.is_full(node, mapping_); })) return;
+  if (mapping_.size != served_size_ && now > taken_at_ + (idle ? 0 : resend_interval)) {
+    interval_shortened_ = false;
+    if (!device_.resize(served_size_, cluster_.socket())) return;
+    mapping_.size = served_size_;
+  }
+  if (!std::exchange(interval_shortened_, true)) device_.shorten_resend_interval();
 }
 
 std::optional<std::string> Supervisor::reason_to_leave(const View& view) const {

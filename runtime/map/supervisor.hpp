@@ -36,6 +36,7 @@ class Cluster {
   virtual std::expected<View, std::string> view(const Mapping& mapping) = 0;
   virtual std::expected<nbd::ServedExport, std::string> connect(const std::string& endpoint,
                                                                 const Mapping& mapping) = 0;
+  virtual bool is_full(const std::string& node, const Mapping& mapping) = 0;
   virtual bool connected() const = 0;
   virtual int socket() const = 0;
   virtual void drop() = 0;        // breaks the connection, also for the kernel; the lock stays
@@ -50,8 +51,10 @@ class Device {
   // The kernel takes the socket if its own is dead, so an offer may be repeated. False while the kernel still uses the
   // socket of an earlier supervisor.
   virtual bool offer(int socket) = 0;
-  virtual bool resize(std::uint64_t size, int socket) = 0;
-  virtual void disconnect() = 0;  // fails all requests
+  // These two hold back new requests until those in flight have completed.
+  virtual bool resize(std::uint64_t size, int socket) = 0;  // also resets the resend interval
+  virtual void shorten_resend_interval() = 0;               // does not block
+  virtual void disconnect() = 0;                            // fails all requests
 };
 
 // How often the kernel looks for requests that were sent on an earlier socket.
@@ -78,6 +81,7 @@ class Supervisor {
 
  private:
   std::optional<std::string> reason_to_leave(const View& view) const;
+  void adjust_device(Time now, const View& view);
   void reconnect(const View& view);
   void leave(std::string why);
   void fail(std::string why);
@@ -89,7 +93,8 @@ class Supervisor {
   bool own_socket_ = false;      // false: the kernel may have a socket that this process cannot watch
   Time taken_at_ = never;        // when the kernel got the current socket
   std::vector<std::string> up_;  // in the previous view
-  int fatal_views_ = 0;          // in a row
+  bool interval_shortened_ = false;
+  int fatal_views_ = 0;  // in a row
 };
 
 }  // namespace sd::map

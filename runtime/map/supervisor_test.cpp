@@ -24,6 +24,7 @@ struct FakeCluster : Cluster {
     }
     return nbd::ServedExport{.size = log.size, .identity = identity};
   }
+  bool is_full(const std::string& node, const Mapping&) override { return node == full; }
   bool connected() const override { return open; }
   int socket() const override { return sockets; }
   void drop() override { open = false; }  // the node does not notice
@@ -44,6 +45,7 @@ struct FakeCluster : Cluster {
 
   View log{.vdi = "d", .size = 1024, .nodes = {"a", "b"}, .up = {"a", "b"}};
   std::optional<View> stale;  // the next reply
+  std::string full;
   std::set<std::string> refusing;
   std::uint64_t identity = 7;
   bool reachable = true, open = false;
@@ -59,11 +61,13 @@ struct FakeDevice : Device {
   }
   bool resize(std::uint64_t bytes, int) override {
     size = bytes;
+    short_interval = false;
     return true;
   }
+  void shorten_resend_interval() override { short_interval = true; }
   void disconnect() override { present = false; }
 
-  bool present = true, busy = false, takes = true;
+  bool present = true, busy = false, takes = true, short_interval = false;
   int socket = 1;
   std::uint64_t size = 1024;
 };
@@ -104,6 +108,21 @@ TEST_F(MapSupervisor, PrefersTheSocketAndFallsBackToNodes) {
   run();
   EXPECT_EQ(mapping.endpoint, "b");
   EXPECT_EQ(device.socket, 2);
+}
+
+TEST_F(MapSupervisor, DoesNotFreezeTheQueueWhileWritesWaitForSpace) {
+  cluster.full = "b";
+  device.busy = true;
+  map();
+  cluster.log.size = 2048;
+  cluster.lose_connection();
+  run();
+  EXPECT_EQ(device.size, 1024u);
+  EXPECT_FALSE(device.short_interval);
+  cluster.full.clear();
+  run();
+  EXPECT_EQ(device.size, 2048u);
+  EXPECT_TRUE(device.short_interval);
 }
 
 TEST_F(MapSupervisor, WaitsUntilTheOldConnectionCannotWrite) {

@@ -30,11 +30,11 @@ namespace sd::runtime {
 
 namespace {
 
-constexpr std::size_t batch = 256;                            // packets that wait to be sent
-constexpr std::size_t heads_size = 64u << 10;                 // of their heads
-constexpr std::size_t segments = 60, segments_size = 60'000;  // what the kernel takes as one
+constexpr std::size_t udp_batch = 256;                            // packets that wait to be sent
+constexpr std::size_t heads_size = 64u << 10;                     // of their heads
+constexpr std::size_t udp_segments = 60, segments_size = 60'000;  // what the kernel takes as one
 constexpr std::size_t arrivals = 8, arrival_size = 64u << 10;
-constexpr int buffer = 8 << 20;
+constexpr int udp_buffer = 8 << 20;
 constexpr std::size_t headers = 48;  // IPv6 and UDP
 
 // The largest of the interfaces that have this address (all, if it is none in particular); 1500 if none has.
@@ -61,8 +61,8 @@ class UdpPort final : public PacketPort {
     ::setsockopt(fd, IPPROTO_UDP, UDP_GRO, &on, sizeof on);
     for (const int direction : {SO_RCVBUF, SO_SNDBUF}) {
       const int forced = direction == SO_RCVBUF ? SO_RCVBUFFORCE : SO_SNDBUFFORCE;
-      if (::setsockopt(fd, SOL_SOCKET, forced, &buffer, sizeof buffer) != 0)
-        ::setsockopt(fd, SOL_SOCKET, direction, &buffer, sizeof buffer);
+      if (::setsockopt(fd, SOL_SOCKET, forced, &udp_buffer, sizeof udp_buffer) != 0)
+        ::setsockopt(fd, SOL_SOCKET, direction, &udp_buffer, sizeof udp_buffer);
     }
   }
   ~UdpPort() override { ::close(fd_); }
@@ -151,7 +151,7 @@ void UdpPort::receive(const Take& take) {
 // --- Sending
 
 void UdpPort::send(const Endpoint& to, std::string_view head, std::span<const Slice> slices) {
-  if (packets_.size() == batch || heads_used_ + head.size() > heads_.size()) flush();
+  if (packets_.size() == udp_batch || heads_used_ + head.size() > heads_.size()) flush();
   std::byte* copy = heads_.data() + heads_used_;
   std::memcpy(copy, head.data(), head.size());
   heads_used_ += head.size();
@@ -170,7 +170,7 @@ std::size_t UdpPort::run_at(std::size_t first) const {
   if (!groups_) return 1;
   const Packet& head = packets_[first];
   std::size_t n = 1, size = head.size;
-  for (; first + n < packets_.size() && n < segments; ++n) {
+  for (; first + n < packets_.size() && n < udp_segments; ++n) {
     const Packet& next = packets_[first + n];
     if (next.to != head.to || next.size > head.size || packets_[first + n - 1].size < head.size ||
         size + next.size > segments_size)

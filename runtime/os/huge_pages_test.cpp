@@ -14,6 +14,7 @@ namespace huge_pages_test {
 
 bool is_mapped(const std::byte* at) {
   unsigned char resident = 0;
+  at -= reinterpret_cast<std::uintptr_t>(at) % static_cast<std::uintptr_t>(::getpagesize());
   return ::mincore(const_cast<std::byte*>(at), 1, &resident) == 0;
 }
 

@@ -9,12 +9,13 @@
 #include <regex>
 #include <set>
 
+#include "core/base/source_directory_test.hpp"
 #include "core/services/monitor/cluster_story.hpp"
 
 namespace sd::monitor {
 namespace node_metrics_test {
 
-const std::string documents = std::string(SD_SOURCE_DIR) + "/docs/";
+const std::string documents = source_directory() + "/docs/";
 
 std::string text_of(const std::string& path) {
   std::ifstream in(path);

@@ -1,6 +1,7 @@
 // Who may use a container: lists such as ".r:*,.rlistings,account,account:user".
 // https://docs.openstack.org/swift/latest/overview_acl.html
 #pragma once
+#include <cstdint>
 #include <expected>
 #include <string>
 #include <string_view>

@@ -1,0 +1,200 @@
+#include "planted_bugs.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "sim/data_plane.hpp"
+#include "sim/raft_scripts.hpp"
+#include "stopwatch.hpp"
+
+namespace sd::sim {
+
+namespace {
+
+// How many seeds it takes to catch a planted bug; 0 if none of them does. A seed that fails without the bug proves
+// nothing, and neither does one that runs out of time.
+std::uint64_t seeds_to_catch(std::uint64_t first, std::uint64_t last, BatchOptions options, const SimBugInfo& bug,
+                             Report& report, std::uint64_t& seed) {
+  options.bug = bug.id;
+  std::uint64_t runs = 0;
+  bool caught = false;
+  run_seeds(first, last, options, [&](const SeedResult& result) {
+    ++runs;
+    if (result.report.outcome == Outcome::ok || result.out_of_time) return true;
+    BatchOptions without = options;
+    without.bug = SimBug::count;
+    if (run_one(result.seed, without).outcome != Outcome::ok) return true;
+    caught = true;
+    report = result.report;
+    seed = result.seed;
+    return false;
+  });
+  return caught ? runs : 0;
+}
+
+// A bug that runs of whole clusters cannot reach is looked for by a script, which must notice it and nothing else.
+bool try_script(const SimBugInfo& bug) {
+  std::string (*script)() = bug.id == SimBug::raft_commit_old_term ? raft::figure8
+                            : bug.id == SimBug::raft_config_early  ? raft::early_reconfiguration
+                                                                   : nullptr;
+  if (!script || !script().empty()) return false;
+  plant(bug.id);
+  const std::string said = script();
+  plant(SimBug::count);
+  if (!said.empty()) fmt::print("{:<24} by a script: {}\n", bug.name, said);
+  std::fflush(stdout);
+  return !said.empty();
+}
+
+// The small data plane (sim/data_plane.hpp) comes by these soon, and whole clusters hardly do.
+struct OfDataPlane {
+  SimBug bug;
+  bool coded;
+};
+constexpr OfDataPlane of_data_plane[] = {
+    {SimBug::forward_with_fewer, true}, {SimBug::settle_before_flush, true}, {SimBug::stale_parity, true},
+    {SimBug::one_strip_for_two, true},  {SimBug::mixed_rows, true},          {SimBug::take_fenced_writes, false},
+    {SimBug::lock_over_writes, false},  {SimBug::move_unflushed, false},     {SimBug::keep_abandoned, false},
+    {SimBug::apply_before_sync, false},
+};
+
+bool try_data_plane(const SimBugInfo& bug, RecordedSeeds& recorded) {
+  const auto at = std::ranges::find(of_data_plane, bug.id, &OfDataPlane::bug);
+  if (at == std::end(of_data_plane)) return false;
+  const auto start = RealClock::now();
+  DataPlaneOptions options;
+  options.coded = at->coded;
+  plant(bug.id);
+  const auto known = recorded.find(bug.name);
+  for (std::uint64_t next = known ? 0 : 1; next <= 2000; ++next) {
+    options.seed = next == 0 ? *known : next;
+    const std::string said = run_data_plane(options).error;
+    if (said.empty()) continue;
+    recorded.on_found(bug.name, options.seed);
+    fmt::print("{:<24} by the data plane: {} seeds ({:.0f} s): {:.120}\n", bug.name, next + known.has_value(),
+               seconds_since(start), said);
+    std::fflush(stdout);
+    plant(SimBug::count);
+    return true;
+  }
+  plant(SimBug::count);
+  return false;
+}
+
+// Hardly a seed reaches these, and scenarios of their own do (sim/scenario_bugs_test.cpp), or a random test of one
+// machine (core/store/store_crash_test.cpp, core/disks/disks_test.cpp, core/datagram/sessions_test.cpp): the unit tests
+// of the debug build run them.
+// clang-format off
+constexpr SimBug of_scenarios[] = {
+    SimBug::stale_holder_replies, SimBug::holder_skips_lease_wait, SimBug::extent_reused_under_reader,
+    SimBug::extent_reused_before_trim_is_durable, SimBug::row_commits_before_data,
+    SimBug::body_freed_after_unknown_commit, SimBug::stale_access_key, SimBug::nfs_verifier_kept,
+    SimBug::sweep_skips_changed, SimBug::scan_ignores_versions, SimBug::scan_rewrites, SimBug::scan_skips_index,
+    SimBug::scan_without_coverage, SimBug::keep_superseded, SimBug::keep_outranking, SimBug::stale_version_table,
+    SimBug::ack_in_flight_below_floor, SimBug::admit_deaf_node, SimBug::ask_for_useless_leases,
+    SimBug::count_nodes_as_zones, SimBug::forget_failed_drive,
+    SimBug::serve_after_release, SimBug::hand_over_undrained, SimBug::hand_over_late, SimBug::drain_for_ever,
+    SimBug::follow_at_once, SimBug::adopt_at_leader, SimBug::retry_at_snapshots_owner,
+    SimBug::share_in_arrival_order, SimBug::mapped_write_fails_when_full, SimBug::disconnect_without_flush,
+    SimBug::keep_slow_leader, SimBug::never_evacuate, SimBug::serve_while_evacuating, SimBug::verify_slow_chunks,
+    SimBug::sideline_last_copy, SimBug::sideline_over_history, SimBug::never_ask_sidelined,
+    SimBug::slow_without_comparing, SimBug::ignore_unanswered,
+    SimBug::read_from_slow, SimBug::no_readmission_backoff, SimBug::readmit_without_trial,
+    SimBug::write_after_hang_up, SimBug::keep_clients_when_removed, SimBug::reconnect_without_barrier,
+    SimBug::grant_while_removing, SimBug::believe_old_reads, SimBug::lost_copy_untold, SimBug::promote_unheard,
+    SimBug::call_nobody, SimBug::collect_unread, SimBug::tell_unwritten, SimBug::skip_establish,
+    SimBug::newer_means_done, SimBug::repeat_incarnation, SimBug::keep_unacknowledged, SimBug::beats_behind_bulk,
+    SimBug::forget_early, SimBug::number_is_disk, SimBug::keep_orphans, SimBug::settle_too_much,
+    SimBug::dropped_comes_back, SimBug::add_again, SimBug::tail_over_pending, SimBug::decode_mixed,
+    SimBug::remember_lost_entries, SimBug::carry_out_late, SimBug::accept_lost_log, SimBug::leave_alone,
+    SimBug::move_before_flush, SimBug::move_over_garbage, SimBug::move_in_any_generation, SimBug::forget_before_move,
+    SimBug::show_unwritten_zeros, SimBug::scrub_ignores_parity, SimBug::check_compares_nothing, SimBug::pending_shown,
+    SimBug::cut_early, SimBug::copy_unflushed, SimBug::copy_partly, SimBug::forget_before_cut, SimBug::release_shared,
+    SimBug::keep_hidden, SimBug::write_frozen, SimBug::collect_copies, SimBug::keep_older_double,
+    SimBug::count_at_stale_replica, SimBug::count_trimmed_blocks,
+    SimBug::deny_lost_disk, SimBug::lost_is_unwritten, SimBug::speak_early, SimBug::raise_without_absent,
+    SimBug::believe_any_sender, SimBug::ack_unkept, SimBug::ignore_window, SimBug::old_session_begins,
+    SimBug::mix_sessions, SimBug::deliver_again, SimBug::placed_unsynced, SimBug::place_unannounced,
+    SimBug::believe_placed, SimBug::cached_journal, SimBug::cached_slot, SimBug::cached_placed, SimBug::cached_log,
+    SimBug::cached_identity, SimBug::ignore_failed_sync, SimBug::remove_ahead_unsynced, SimBug::tail_before_carry,
+    SimBug::log_before_entry, SimBug::full_counts_as_copy, SimBug::drained_too_early, SimBug::stale_store_view,
+    SimBug::repeat_writes, SimBug::forget_origins, SimBug::purge_once, SimBug::move_under_writes,
+    SimBug::old_disk_joins, SimBug::adopt_unwritten, SimBug::place_under_replay, SimBug::deny_before_log,
+    SimBug::lease_from_grant, SimBug::remove_one_by_one, SimBug::lost_disk_covers, SimBug::read_deleted_snapshot,
+    SimBug::incomplete_covers, SimBug::pull_ignores_reserve, SimBug::pulls_share_space, SimBug::clean_while_short,
+    SimBug::marker_unflushed, SimBug::marker_is_leftover, SimBug::late_pull_completes,
+    SimBug::pull_all_at_once, SimBug::differences_as_chunk, SimBug::keep_pending_room, SimBug::left_pending_untold,
+    SimBug::remove_with_data, SimBug::remove_under_write, SimBug::remove_before_retry, SimBug::trimmed_is_shared,
+    SimBug::release_trimmed, SimBug::entry_before_object, SimBug::keep_trimmed,
+    SimBug::read_overtaken, SimBug::query_passes_first, SimBug::source_gone_for_good, SimBug::keep_old_address,
+    SimBug::punch_seen, SimBug::punch_unflushed, SimBug::fill_every_child, SimBug::read_moved_blocks,
+    SimBug::shortcut_skips_blocks, SimBug::detach_early,
+    SimBug::name_taken_twice, SimBug::pool_default_takes_all, SimBug::pool_service_skips_charge};
+
+// Only runs with --protection reach these.
+constexpr SimBug of_protection[] = {
+    SimBug::group_without_barrier, SimBug::group_partial_rollback, SimBug::time_not_stamped,
+    SimBug::schedule_runs_twice, SimBug::schedule_prunes_by_wall_clock, SimBug::schedule_deletes_foreign,
+    SimBug::schedule_hides_missed_run, SimBug::trash_by_wall_clock, SimBug::trash_drops_attributes,
+    SimBug::trash_ignores_protection, SimBug::backup_counts_unsaved, SimBug::mirror_target_writable,
+    SimBug::mirror_commits_early, SimBug::mirror_skips_digest, SimBug::mirror_unflushed_progress,
+    SimBug::mirror_loses_last_writes, SimBug::mirror_merges_primaries, SimBug::mirror_sends_everything};
+// clang-format on
+
+// These take hundreds of seeds or more: --common leaves them out. `words` steer the runs to where the bug matters.
+struct RareBug {
+  SimBug bug;
+  std::vector<std::string> words{};
+};
+const RareBug rare_bugs[] = {
+    {SimBug::repair_unchecked},
+    {SimBug::raft_learner_counts},
+    {SimBug::ignore_generation},
+    {SimBug::move_unflushed},
+    {SimBug::vhost_stop_before_replay, {"vhost=1"}},
+    {SimBug::vhost_overlapping_writes, {"vhost=1"}},
+    {SimBug::stale_exports, {"operates=1"}},
+    {SimBug::one_incarnation_for_all,
+     {"nodes=5", "gateways=0", "witnesses=0", "ops=10", "faults=kill,power_all", "fault_gap=100000000",
+      "fault_length=200000000", "chaos=12000000000"}},
+};
+
+}  // namespace
+
+bool catch_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, const SimBugInfo& bug,
+               RecordedSeeds& recorded) {
+  if (try_script(bug) || try_data_plane(bug, recorded)) return true;
+  const auto rare = std::ranges::find(rare_bugs, bug.id, &RareBug::bug);
+  if (rare != std::end(rare_bugs) && options.overrides.empty()) options.overrides = rare->words;
+  Report report;
+  std::uint64_t seed = 0;
+  const auto start = RealClock::now();
+  const auto known = recorded.find(bug.name);
+  std::uint64_t runs = known ? seeds_to_catch(*known, *known, options, bug, report, seed) : 0;
+  if (runs == 0) runs = seeds_to_catch(first, last, options, bug, report, seed);
+  if (runs != 0) recorded.on_found(bug.name, seed);
+  if (runs == 0)
+    fmt::print("{:<24} NOT CAUGHT in {} seeds ({:.0f} s)\n", bug.name, last - first + 1, seconds_since(start));
+  else
+    fmt::print("{:<24} {:>6} seeds ({:.0f} s), seed {}: {}: {:.120}\n", bug.name, runs, seconds_since(start), seed,
+               to_string(report.outcome), report.what);
+  std::fflush(stdout);
+  return runs != 0;
+}
+
+bool catch_bugs(std::uint64_t first, std::uint64_t last, const BatchOptions& options, bool only_common,
+                RecordedSeeds& recorded) {
+  std::size_t tried = 0, caught = 0;
+  for (const SimBugInfo& each : sim_bugs) {
+    const bool rare = std::ranges::count(rare_bugs, each.id, &RareBug::bug) > 0;
+    if (std::ranges::count(of_scenarios, each.id) > 0 || (rare && only_common)) continue;
+    if (options.protection != (std::ranges::count(of_protection, each.id) > 0)) continue;
+    ++tried;
+    if (catch_bug(first, last, options, each, recorded)) ++caught;
+  }
+  fmt::print("{} of {} planted bugs caught\n", caught, tried);
+  return caught == tried;
+}
+
+}  // namespace sd::sim

@@ -1,0 +1,16 @@
+// Shows that the checkers catch each planted bug.
+#pragma once
+#include "apps/sheepsim/recorded_seeds.hpp"
+#include "child.hpp"
+
+namespace sd::sim {
+
+// Tries the recorded seed, then first..last, and prints the result. False: no seed catches the bug.
+bool catch_bug(std::uint64_t first, std::uint64_t last, BatchOptions options, const SimBugInfo& bug,
+               RecordedSeeds& recorded);
+
+// The same for all bugs that are not left to unit tests. `only_common` skips those that take hundreds of seeds.
+bool catch_bugs(std::uint64_t first, std::uint64_t last, const BatchOptions& options, bool only_common,
+                RecordedSeeds& recorded);
+
+}  // namespace sd::sim
