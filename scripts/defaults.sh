@@ -14,6 +14,7 @@ SD_NFS_BASE_PORT=${SD_NFS_BASE_PORT:-2049}           # cluster.sh --nfs, node i:
 SD_HTTP_BASE_PORT=${SD_HTTP_BASE_PORT:-8000}         # cluster.sh --http, node i: base + i
 SD_LOG_LEVEL=${SD_LOG_LEVEL:-info}
 SD_SHEEP_ARGS=${SD_SHEEP_ARGS:-}                     # more options for every sheep, separated by spaces
+SD_LIGHT_NODES=${SD_LIGHT_NODES:-0}                  # 1: small journals and no busy polling, unless options say otherwise
 SD_STORE=${SD_STORE:-}                               # extent: in a file; device (tests, as root): on a loop device with 4 KB sectors
 SD_STORE_SIZE=${SD_STORE_SIZE:-2G}                   # of each of those
 SD_DISK_KEY=${SD_DISK_KEY:-}                         # file with a disk key: every sheep encrypts what it stores

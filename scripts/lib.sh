@@ -100,14 +100,16 @@ now_ms() { local t=${EPOCHREALTIME/[.,]/}; echo "${t%???}"; }
 
 # wait_until SECONDS WHAT COMMAND...: repeats the command until it succeeds. Says what it waited for when the time is over.
 wait_until() {
-  local seconds=$1 what=$2 deadline; shift 2
+  local seconds=$1 what=$2 deadline pause_ms=20 pause_s; shift 2
   deadline=$(( $(now_ms) + seconds * 1000 ))
   until "$@" >/dev/null 2>&1; do
     if (( $(now_ms) >= deadline )); then
       warn "waited $seconds s in vain: $what"
       return 1
     fi
-    sleep 0.05
+    # Frequent attempts would take the CPU from what they wait for.
+    printf -v pause_s 0.%03d $(( pause_ms < 250 ? (pause_ms += 10) : pause_ms ))
+    sleep "$pause_s"
   done
 }
 
@@ -197,6 +199,7 @@ start_node() {
   echo "--- $(date -u +%FT%TZ) $sheep ${args[*]}" >>"$(node_log "$i")"
   # A session of its own: the terminal's interrupt key must not reach it.
   enter_node "$i"
+  (( ! SD_LIGHT_NODES )) || enter+=(env SHEEPDOG_SHEEP_JOURNAL_SIZE=32 SHEEPDOG_SHEEP_POLL_US=0)
   "${enter[@]}" setsid "$sheep" "${args[@]}" </dev/null >>"$(node_log "$i")" 2>&1 &
   echo $! >"$SD_STATE/node$i.pid"
   wait_until "$SD_START_TIMEOUT" "node $i to answer" answers_or_ended $! "$(node_port "$i")" "$address"
@@ -392,6 +395,14 @@ end_private_cluster() {
   else
     echo "data and logs are in $SD_STATE"
   fi
+}
+
+# test_data SIZE: bytes that do not compress. They differ from call to call, but are the same in every run.
+exec {test_data_keys}<<<"$(seq 5000)"  # a descriptor, because subshells share its position
+test_data() {
+  local key
+  read -r -u "$test_data_keys" key || die "test_data was called too often"
+  head -c "$1" /dev/zero | openssl enc -aes-128-ctr -K "$(printf %032x "$key")" -iv "$(printf %032x 0)"
 }
 
 not_here() {

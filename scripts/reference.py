@@ -48,7 +48,7 @@ def read_help(program: Path, *words: str) -> Help:
     result = Help(" ".join(summary.split()))
     # A section is a heading after an empty line, with indented entries. The footer follows the last one.
     for block in rest.split("\n\n")[1:]:
-        heading, *lines = block.split("\n")
+        heading, *lines = block.strip("\n").split("\n")
         if not re.fullmatch(r"[A-Z][\w ]*:", heading) or heading.startswith("Example"):
             break
         entries = result.sections.setdefault(heading[:-1], [])
@@ -65,6 +65,7 @@ def read_help(program: Path, *words: str) -> Help:
 def option_cells(entry: Entry) -> tuple[str, str]:
     """Returns an option's name with its value, and its description with its default."""
     names, _, rest = entry.syntax.partition(" ")
+    rest = re.sub(r" \[(\S+)\](?= |$)", r"=\1", rest)  # CLI11 2.4 shows a default as " [X]", and 2.1 as "=X"
     value = re.match(r"[A-Z]+=[A-Z_]+\b(?= |$)|[A-Z][A-Z0-9_:/@]*?(?=:INT|:UINT|:\(|:\{|:FLOAT|[= ]|$)", rest)
     choices = re.match(r"\w+:\{([^}]*)\}", rest)
     shown = choices[1].replace(",", "|") if choices else value[0] if value else ""

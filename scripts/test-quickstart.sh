@@ -1,1 +1,1 @@
-tests/build/test-quickstart.sh
+tests/tooling/test-quickstart.sh

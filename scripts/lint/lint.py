@@ -3,7 +3,7 @@
 
 C++ goes through clang-tidy, shell through shellcheck, Perl through perlcritic, Python through flake8, and Python that
 is not a test through mypy. JavaScript goes through ESLint, and through tsc, which checks its JSDoc types. clang-tidy
-takes its flags from the release build, so run `cmake --preset release` first.
+takes its flags from a configured build: run `cmake --preset release` first, or name another with --build.
 """
 import argparse
 import hashlib
@@ -64,23 +64,35 @@ def new_files() -> dict[str, list[Path]]:
 
 def compiler_flags(build: Path) -> list[str]:
     """Returns the include paths and macros of all targets together."""
-    flags = {"-I.", "-DSD_SIM_BUGS", '-DSD_SOURCE_DIR="."', '-DSD_VERSION=""'}
+    flags = {"-I.", "-DSD_SIM_BUGS", '-DSD_VERSION=""'}
     for entry in json.loads((build / "compile_commands.json").read_text()):
         for word in shlex.split(entry["command"].replace("-isystem ", "-isystem")):
-            if word.startswith(("-D", "-isystem", "-I/usr")) and not re.match("-D(SD_SOURCE_DIR|SD_VERSION)=", word):
+            if word.startswith(("-D", "-isystem", "-I/usr")) and not word.startswith("-DSD_VERSION="):
                 flags.add(word)
     return ["-std=c++23", "-w", *sorted(flags)]
 
 
+def unity_groups() -> dict[str, str]:
+    """For each folder that CMakeLists.txt compiles as a part of another, that other folder."""
+    cmake = "".join(path.read_text() for path in Path().glob("CMakeLists.txt"))
+    folders = dict(re.findall(r"^sd_folder\((\w+) ([\w/]+)", cmake, re.MULTILINE))
+    return {folders[name]: folders[host] for host, names in re.findall(r"^sd_compile_with\((\w+) (.*)\)", cmake, re.M)
+            for name in names.split()}
+
+
 def batches(files: list[Path]) -> dict[str, list[Path]]:
-    """Groups C++ files as the unity build does, because parsing their shared headers takes most of the time."""
+    """Groups C++ files as far as their names allow, because their shared headers take most of the time."""
+    hosts = unity_groups()
     groups = defaultdict(list)
     for path in files:
-        if path.parts[0] in ("fuzz", "proptests"):
+        folder = str(path.parent)
+        if folder in ("fuzz", "proptests"):
             groups[str(path)].append(path)
+        elif path.stem.endswith("_test"):
+            groups[f"{path.parts[0]} tests"].append(path)
         else:
-            groups[str(path.parent) + (" tests" if path.stem.endswith("_test") else "")].append(path)
-    return groups
+            groups[hosts.get(folder, folder)].append(path)
+    return dict(sorted(groups.items(), key=lambda group: -len(group[1])))
 
 
 def clang_tidy(files: list[Path], flags: list[str]) -> Result:
@@ -115,11 +127,11 @@ def checks(build: Path) -> dict[str, Callable[[], Result]]:
         found[f"shellcheck {path}"] = partial(run, "shellcheck", "--external-sources", path)
     for path in files["perl"]:
         found[f"perlcritic {path}"] = partial(run, "perlcritic", "--profile", HERE / "perlcritic.ini", path)
-    for path in files["python"]:
-        found[f"flake8 {path}"] = partial(run, sys.executable, "-m", "flake8", "--max-line-length=120", path)
-        if not path.name.startswith(("test-", "test_")) and not path.stem.endswith("_test"):
-            found[f"mypy {path}"] = partial(run, sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent",
-                                            "--ignore-missing-imports", f"--cache-dir={build}/mypy/{path}", path)
+    if python := files["python"]:
+        found["flake8"] = partial(run, sys.executable, "-m", "flake8", "--jobs=1", "--max-line-length=120", *python)
+    if typed := [path for path in python if not re.search("^test[-_]|_test$", path.stem)]:
+        found["mypy"] = partial(run, sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent",
+                                "--ignore-missing-imports", f"--cache-dir={build}/mypy", *typed)
     if scripts := files["javascript"]:
         found["eslint"] = partial(run, *ESLINT, *scripts)
         found["tsc"] = partial(run, *TSC, *scripts)
@@ -135,6 +147,7 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--build", type=Path, default=Path("build/release"))
     arguments = parser.parse_args()
+    os.environ["GLIBC_TUNABLES"] = "glibc.malloc.hugetlb=1"  # clang-tidy is faster with huge pages
     os.chdir(HERE.parent.parent)
     if not (arguments.build / "compile_commands.json").exists():
         parser.error(f"{arguments.build} is not configured: run `cmake --preset release`")

@@ -1,53 +1,92 @@
 # A virtual machine for tests: Debian's kernel and busybox, under QEMU, which emulates the processor. To be sourced after lib.sh.
+# SD_GUEST_LINUX chooses the kernel: 6.1, the default, or 6.12. SD_GUEST_QEMU chooses 7.2 or 10 instead of the host's QEMU.
 # shellcheck shell=bash
-kept=$SD_ROOT/build/vm
+kept=$SD_ROOT/build/vm/linux-${SD_GUEST_LINUX:=6.1}
 mkdir -p "$kept"
 
-# Debian's kernel for virtual machines, some 30 MB, kept in build/vm. ext4 is part of it; other drivers are modules.
+# unpack_guest_part DIRECTORY VERSION PACKAGE...: from the Debian release that has this version of Linux or QEMU.
+unpack_guest_part() {
+  local -A debian=([6.1]=12 [7.2]=12 [6.12]=13 [10]=13)
+  "$SD_ROOT/scripts/toolchain/unpack-debs.sh" "$1" "${debian[$2]:?no Debian release has this version}" amd64 "${@:3}"
+}
+
+# Debian's kernel for virtual machines, kept in build/vm. ext4 is part of it; most other drivers are modules.
 fetch_kernel() {
-  [[ -e $kept/vmlinuz ]] && return 0
-  local package
-  package=$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ { print $2 }')
-  [[ -n $package ]] || return 1
-  (cd "$kept" && apt-get download "$package" && dpkg -x linux-image-*.deb unpacked && rm linux-image-*.deb) || return 1
-  mv "$kept"/unpacked/boot/vmlinuz-* "$kept/vmlinuz"
+  unpack_guest_part "$kept/unpacked" "$SD_GUEST_LINUX" linux-image-cloud-amd64 tiny-initramfs &&
+    ln -sfr "$kept"/unpacked/boot/vmlinuz-* "$kept/vmlinuz"
+}
+
+# Puts the chosen QEMU first in PATH. It runs with the libraries of its own release.
+fetch_qemu() {
+  [[ -n ${SD_GUEST_QEMU-} && $(qemu-system-x86_64 --version) != *" version $SD_GUEST_QEMU."* ]] || return 0
+  local root=$SD_ROOT/build/vm/qemu-$SD_GUEST_QEMU
+  unpack_guest_part "$root" "$SD_GUEST_QEMU" qemu-system-x86 || return 1
+  mkdir -p "$root/wrapper" && ln -sfr "$SD_ROOT/scripts/tools/unpacked-qemu.sh" "$root/wrapper/qemu-system-x86_64" &&
+    PATH=$root/wrapper:$PATH
 }
 
 # Whether a machine can run here (scripts/setup.sh --vm installs what that needs).
 can_boot() {
   local program
   for program in qemu-system-x86_64 busybox cpio; do command -v $program >/dev/null || return 1; done
-  fetch_kernel
+  fetch_kernel && fetch_qemu
+}
+
+# add_programs PATH...: to /opt of the next initrd, with their libraries.
+add_programs() {
+  local program
+  mkdir -p "$work"/initrd/{opt,sys,run,etc} || return 1
+  for program; do
+    strip -o "$work/initrd/opt/${program##*/}" "$program" || return 1
+    ldd "$program" | grep -o '/[^ ]*' | xargs cp -L --parents -t "$work/initrd" || return 1
+  done
+}
+
+# add_drivers NAME...: to /lib of the next initrd, unless they are built in.
+add_drivers() {
+  local driver
+  mkdir -p "$work/initrd/lib" || return 1
+  for driver; do
+    grep -q "/$driver.ko" "$kept"/unpacked/lib/modules/*/modules.builtin ||
+      xz -dcf "$(find "$kept/unpacked/lib/modules" -name "$driver.ko*")" >"$work/initrd/lib/$driver.ko" || return 1
+  done
 }
 
 # make_initrd "DRIVERS" <INIT: the files that the machine starts with, in $work/initrd.gz. Others may be put into $work/initrd before. The
 # script INIT runs with busybox in /bin and devices in /dev, after the drivers were loaded in their order.
 virtio_drivers="virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci"
+nfs_drivers="failover net_failover virtio_net sunrpc grace lockd netfs fscache nfs_acl nfs nfsv3"
+[[ $SD_GUEST_LINUX == 6.1 ]] || nfs_drivers=${nfs_drivers/ fscache}  # now a part of netfs
 make_initrd() {
-  local root=$work/initrd driver drivers="$virtio_drivers $1"
+  local root=$work/initrd drivers="$virtio_drivers $1"
   mkdir -p "$root"/{bin,dev,proc,lib,tmp,disk} || return 1
   cp /bin/busybox "$root/bin/" || return 1
-  for driver in $drivers; do cp "$(find "$kept/unpacked" -name "$driver.ko")" "$root/lib/" || return 1; done
+  add_drivers $drivers || return 1
   {
     echo "#!/bin/busybox sh"
     echo "/bin/busybox --install -s /bin"
     echo "export PATH=/bin"
     echo "mount -t devtmpfs dev /dev; mount -t proc proc /proc"
-    echo "for driver in $drivers; do insmod /lib/\$driver.ko; done"
+    echo "for driver in $drivers; do [ ! -e /lib/\$driver.ko ] || insmod /lib/\$driver.ko; done"
     cat
   } >"$root/init"
   chmod +x "$root/init"
   (cd "$root" && find . | cpio -o -H newc --quiet | gzip -1) >"$work/initrd.gz"
 }
 
-# boot_guest SAYS OPTIONS...: a machine whose console is the file $work/console; returns when it said that. `vm` is its process. On a busy
-# machine the emulated timer is too late for the kernel's check of it, which would end in a panic.
+# exec_guest OPTIONS...: replaces this shell with a machine whose console is standard input and output. On a busy machine the emulated timer
+# is too late for the kernel's check of it, which would end in a panic.
+exec_guest() {
+  exec qemu-system-x86_64 -accel tcg -M q35 -m 256 -nodefaults -no-reboot -display none -serial stdio -kernel "$kept/vmlinuz" \
+    -initrd "$work/initrd.gz" -append "console=ttyS0 quiet panic=-1 no_timer_check" "$@"
+}
+
+# boot_guest SAYS OPTIONS...: a machine whose console is the file $work/console; returns when it said that. `vm` is its process.
 boot_guest() {
   local says=$1; shift
   rm -f "$work/keys"; mkfifo "$work/keys"
   : >"$work/console"
-  qemu-system-x86_64 -accel tcg -M q35 -m 256 -nodefaults -no-reboot -display none -serial stdio -kernel "$kept/vmlinuz" \
-    -initrd "$work/initrd.gz" -append "console=ttyS0 quiet panic=-1 no_timer_check" "$@" <>"$work/keys" >>"$work/console" 2>&1 &
+  exec_guest "$@" <>"$work/keys" >>"$work/console" 2>&1 &
   vm=$!
   saw "$says" 300
 }

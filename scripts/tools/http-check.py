@@ -8,10 +8,10 @@
 import hashlib
 import itertools
 import json
-import os
 import sys
 import time
 import urllib.request
+from fixed_data import fixed_data
 
 access, secret = "TESTACCESSKEY", "test-secret-key-of-forty-characters-0000"
 
@@ -44,7 +44,7 @@ def check_s3(urls):
     refused("NoSuchBucket", s3().list_objects_v2, Bucket="nothing-there")
 
     # Metadata, ranges, conditions.
-    body = os.urandom(300000)
+    body = fixed_data(300000)
     etag = s3().put_object(Bucket=bucket, Key="a/ä b", Body=body, Metadata={"colour": "red"}, ContentType="text/x")["ETag"]
     assert etag == '"%s"' % hashlib.md5(body).hexdigest()
     got = s3().get_object(Bucket=bucket, Key="a/ä b")
@@ -63,7 +63,7 @@ def check_s3(urls):
     assert [o["Key"] for page in pages for o in page["Contents"]] == ["a/ä b", "b", "c/1", "c/2", "d"]
 
     # Parts, copies, deletions.
-    part = os.urandom(5 << 20)
+    part = fixed_data(5 << 20)
     upload = s3().create_multipart_upload(Bucket=bucket, Key="parts")["UploadId"]
     tags = [s3().upload_part(Bucket=bucket, Key="parts", UploadId=upload, PartNumber=n, Body=data)["ETag"] for n, data in ((1, part), (2, b"end"))]
     s3().complete_multipart_upload(Bucket=bucket, Key="parts", UploadId=upload,
@@ -112,7 +112,7 @@ def check_swift(url):
     c = swiftclient.Connection(authurl=url + "/auth/v1.0", user="test:tester", key="testing", retries=3)
     c.put_container("swift", {"X-Container-Meta-Colour": "red"})
     assert c.head_container("swift")["x-container-meta-colour"] == "red"
-    body = os.urandom(100000)
+    body = fixed_data(100000)
     assert c.put_object("swift", "dir/one", body, headers={"X-Object-Meta-Size": "big"}) == hashlib.md5(body).hexdigest()
     headers, got = c.get_object("swift", "dir/one")
     assert got == body and headers["x-object-meta-size"] == "big"
@@ -148,7 +148,7 @@ def check_survival(url, started):
     for n in itertools.count():
         if time.monotonic() > end:
             break
-        body = os.urandom(200000 if n % 5 == 0 else 2000)
+        body = fixed_data(200000 if n % 5 == 0 else 2000)
         begin = time.monotonic()
         try:
             acknowledged[f"key{n}"] = s3.put_object(Bucket="survive", Key=f"key{n}", Body=body)["ETag"]

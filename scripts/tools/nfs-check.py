@@ -180,7 +180,7 @@ def load(client, root, seconds, name):
 
 
 def small(client, root, count):
-    directory = client.mkdir(root, f"small{random.randrange(1 << 30)}")
+    directory = client.mkdir(root, f"small{os.getpid()}")
     begin = time.monotonic()
     for i in range(count):
         handle = client.create(directory, f"f{i}")
@@ -240,7 +240,7 @@ def paused(client, root, pid):
 
 
 def refused(client, root, filler):
-    file, data, size = client.create(root, "refused"), random.randbytes(1 << 20), 0
+    file, data, size = client.create(root, "refused"), random.Random(1).randbytes(1 << 20), 0
 
     def append(count):
         nonlocal size
@@ -261,7 +261,7 @@ def refused(client, root, filler):
 
 
 def full(client, root, status):
-    file, data, written = client.create(root, "full"), random.randbytes(1 << 20), []
+    file, data, written = client.create(root, "full"), random.Random(2).randbytes(1 << 20), []
 
     def fill():
         for at in range(0, 1 << 30, len(data)):

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 import time
+from fixed_data import fixed_data
 
 OPTION_MAGIC, REPLY_MAGIC = 0x49484156454F5054, 0x0003E889045565A9
 TLS_REQUIRED = 0x80000005
@@ -356,7 +357,7 @@ def guest(uri, seconds):
     h.connect_uri(uri)
     begin, done, slowest = time.monotonic(), 0, 0.0
     while time.monotonic() < begin + float(seconds):
-        data, at = os.urandom(65536), (9 << 20) + (done % 32 << 16)
+        data, at = fixed_data(65536), (9 << 20) + (done % 32 << 16)
         before = time.monotonic()
         h.pwrite(data, at)
         assert h.pread(len(data), at) == data, "it reads what it did not write"

@@ -10,7 +10,9 @@ import struct
 import threading
 from collections.abc import Sequence
 from dataclasses import dataclass
-from os import eventfd, eventfd_read, eventfd_write  # type: ignore[attr-defined]  # unknown to mypy 1.0
+
+# By name, because mypy 1.0 does not know them.
+eventfd, eventfd_read, eventfd_write = (getattr(os, f"eventfd{suffix}") for suffix in ("", "_read", "_write"))
 
 GET_FEATURES, SET_FEATURES, SET_OWNER, SET_MEM_TABLE, SET_LOG_BASE = 1, 2, 3, 5, 6
 SET_VRING_NUM, SET_VRING_ADDR, SET_VRING_BASE, GET_VRING_BASE = 8, 9, 10, 11

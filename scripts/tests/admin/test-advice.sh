@@ -10,7 +10,7 @@ read_options '' "$@"
 need_binaries
 private_cluster advice
 SD_NODES=4
-head -c 64M /dev/urandom >"$work/data"
+test_data 64M >"$work/data"
 
 drive() { echo "$SD_STATE/drive$1"; }
 # Node 1 has a data drive; node 2 has one too, and encrypts both.

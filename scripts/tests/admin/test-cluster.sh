@@ -17,7 +17,7 @@ cluster() { SD_STATE=$state SD_BIN=$SD_BIN SD_SHEEP_ARGS='--poll-us 0 --journal-
 dog_first() { "$dog" -a 127.0.0.1 -p 7000 "$@"; }
 url() { echo "nfs://127.0.0.1/home/$2?version=3&nfsport=$(( 2049 + 2 * $1 ))&mountport=$(( 2050 + 2 * $1 ))"; }
 reads_back() { nfs-cat "$(url "$1" file)" | cmp - "$work/file"; }
-head -c 100K /dev/urandom >"$work/file"
+test_data 100K >"$work/file"
 
 check_exit 0 'port=2049,mountport=2050' "start --nfs prints a mount command" cluster start --nfs --format
 check "a file system is created" dog_first fs create home --root trust

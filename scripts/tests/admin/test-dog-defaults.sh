@@ -64,7 +64,7 @@ check_exit 0 'vdi list --all' "creating a hidden VDI says how to list it" dog_on
 check_exit 0 'only hidden VDIs' "vdi list does not claim that there are none" dog_on 0 vdi list
 check "two more nodes join" eval 'start_node 1 && start_node 2 && dog_on 0 cluster wait --nodes 3'
 check "three zones get three copies" holds "d['copies'] == 3" dog_on 0 --json cluster format --force --yes
-check "a VDI is written" eval 'dog_on 0 vdi create vm1 4M && head -c 64K /dev/urandom | dog_on 0 vdi write vm1'
+check "a VDI is written" eval 'dog_on 0 vdi create vm1 4M && test_data 64K | dog_on 0 vdi write vm1'
 object=$(node_dir 1)/$(first_object vm1)
 wait_until 60 "the journal to be applied" journal_is_empty 1
 damage_block() { printf 'damage' | dd of="$object" bs=1 seek=$(( 32 << 10 )) conv=notrunc,fsync status=none; }

@@ -203,7 +203,7 @@ check_exit 3 'already exists' "a name that is taken" dog_on 0 vdi create disk 1M
 
 phase "Bytes in and out"
 truncate -s 24M "$work/image"
-dd if=/dev/urandom of="$work/image" bs=1M seek=9 count=2 conv=notrunc status=none
+dd if=<(test_data 2M) iflag=fullblock of="$work/image" bs=1M seek=9 count=2 conv=notrunc status=none
 check "an image with holes is imported" dog_on 0 vdi import "$work/image" image
 check "and takes what it holds, up to the end of that object" json 0 'vdi info image' "d['size'] == 24 << 20 and d['used'] == 3 << 20"
 check "exported it is the same" eval "dog_on 1 vdi export image '$work/back' && cmp '$work/image' '$work/back'"
@@ -222,7 +222,7 @@ check "a link stays one" eval "dog_on 1 vdi export vm-9 '$work/link' --force && 
 check_exit 4 'nothing was imported' "a stream that is too long is not cut" eval "cat '$work/image' | dog_on 0 vdi import - cut --size 4M"
 check_exit 5 '' "and leaves no disk" dog_on 0 vdi info cut
 check_exit 64 'larger than --size' "nor is a file" dog_on 0 vdi import "$work/image" cut --size 4M
-check "one that fits arrives whole" eval "head -c 5M /dev/urandom | tee '$work/piped' | dog_on 0 vdi import - piped --size 5M &&
+check "one that fits arrives whole" eval "test_data 5M | tee '$work/piped' | dog_on 0 vdi import - piped --size 5M &&
   dog_on 0 vdi read piped | cmp - '$work/piped'"
 if command -v qemu-img >/dev/null; then
   check "a colon in a file's name is no protocol" eval "(cd '$work' && dog_on 1 vdi export piped a:b.qcow2 && dog_on 1 vdi import a:b.qcow2 colon)"
@@ -262,7 +262,7 @@ interrupt_import() {
   exec {fd}>&-
   (( code == 143 ))
 }
-head -c 5M /dev/urandom >"$work/day"
+test_data 5M >"$work/day"
 check "an import is interrupted" interrupt_import
 check_exit 5 '' "and leaves no half of a disk" dog_on 0 vdi info half
 
@@ -333,7 +333,7 @@ check_exit 0 $'\e' "colours can be forced" eval "NO_COLOR= CLICOLOR_FORCE=1 dog_
 
 phase "Backups that are resumed"
 # A frame of 16 MB, and one of 6.
-head -c 22M /dev/urandom >"$work/long"
+test_data 22M >"$work/long"
 truncate -s 32M "$work/long"
 { dog_on 0 vdi import "$work/long" long && dog_on 0 vdi snapshot long -s a; } >/dev/null
 save="vdi backup long@a $work/long.backup --resume"
@@ -360,12 +360,12 @@ phase "A chain of backups"
 dog_on 0 vdi create chain 40M >/dev/null
 for day in 0 1 2 3 4 5; do
   case $day in
-    0) dd if=/dev/urandom bs=1M count=14 status=none | dog_on 0 vdi write chain 3M ;;
-    1) head -c 8K /dev/urandom | dog_on 0 vdi write chain 5M ;;
+    0) dd if=<(test_data 14M) iflag=fullblock bs=1M count=14 status=none | dog_on 0 vdi write chain 3M ;;
+    1) test_data 8K | dog_on 0 vdi write chain 5M ;;
     2) head -c 3M /dev/zero | dog_on 0 vdi write chain 4M ;;  # what was there is gone
-    3) dog_on 0 vdi resize chain 50M && head -c 1M /dev/urandom | dog_on 0 vdi write chain 49M ;;
+    3) dog_on 0 vdi resize chain 50M && test_data 1M | dog_on 0 vdi write chain 49M ;;
     4) dog_on 0 vdi resize chain 9000K --allow-shrink && dog_on 0 vdi resize chain 30M ;;  # cut within an object
-    5) head -c 5000 /dev/urandom | dog_on 0 vdi write chain 8M ;;
+    5) test_data 5000 | dog_on 0 vdi write chain 8M ;;
   esac >/dev/null
   dog_on 0 vdi snapshot chain -s "day$day" >/dev/null
   dog_on 0 vdi read "chain@day$day" >"$work/day$day"

@@ -35,7 +35,7 @@ get() { curl -sS --noproxy '*' --max-time 10 -w '\nstatus %{http_code}\n' "http:
 monitor_says() { [[ $(get "$1") =~ $2 ]]; }
 set_up() {
   mkdir "$drive" && start 0 1 && start 1 2 && start 2 3 --disk "$drive" && dog_on 0 cluster format --nodes 3 &&
-    dog_on 0 vdi create vm 64M && head -c 16M /dev/urandom | dog_on 0 vdi write vm && dog_on 0 vdi snapshot vm -s old &&
+    dog_on 0 vdi create vm 64M && test_data 16M | dog_on 0 vdi write vm && dog_on 0 vdi snapshot vm -s old &&
     dog_on 0 vdi create small 4M -c 2 && wait_healthy 0
 }
 check "three nodes store two VDIs" set_up || exit 1

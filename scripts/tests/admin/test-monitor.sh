@@ -54,7 +54,7 @@ check "it says that all is well" page wait 'The cluster is healthy'
 view() { page go "$1" && page wait "$2" && page go '#/'; }
 check "it shows nodes, with zones as dog shows them" view '#/nodes' "(?s)$SD_BIND:$(node_port 2).*zone auto"
 check "and VDIs in natural order" view '#/vdis' '(?s)<img.*vm-1\b.*vm-2\b.*vm-10\b.*64.0 MiB'
-dog_on 0 vdi write vm-1 </dev/urandom >/dev/null 2>&1 &
+dog_on 0 vdi write vm-1 < <(test_data 1T) >/dev/null 2>&1 &
 check "it shows what clients do" page wait 'Reads and writes [1-9][0-9]* IOPS'
 if (( busy )); then
   dog_on 0 vdi delete --yes '<img src=x onerror=fail()>' >/dev/null  # not for the pictures
@@ -109,12 +109,12 @@ dog_on 0 cluster recover enable >/dev/null
 start_monitor 0
 check "what ended while it was dead is resolved" told webhook "resolved RECOVERY_OFF"
 kill -TERM $monitor; wait $monitor
-head -c 8192 /dev/urandom >"$SD_STATE/monitor/history.db"
+test_data 8192 >"$SD_STATE/monitor/history.db"
 start_monitor 0
 check "with a damaged history it works" wait_until 30 "a healthy cluster" answers healthz 200
 check "and says so" grep 'history is disabled' "$log"
 kill_all
 check "a cluster that is gone causes an alert" told webhook "firing NO_ANSWER"
 kill -TERM $monitor; wait $monitor
-check "each line of its log is JSON" "$SD_PYTHON" -m json.tool --json-lines "$log"
+check "each line of its log is JSON" "$SD_PYTHON" -m json.tool --json-lines <"$log"
 summary

@@ -16,6 +16,7 @@ from urllib.parse import urlencode
 import nbd
 from browser import Browser
 from test_page_mock import MockMonitor, open_url
+from fixed_data import fixed_data
 
 chromium, url, state, shots = sys.argv[1:]
 LONG = "W" * 255
@@ -81,10 +82,10 @@ def run_commands(pattern=""):
 
 def test_the_overview_counts_snapshots_apart():
     dog("vdi create db 100M --pool fast")
-    dog("vdi write db", data=os.urandom(1 << 20))
+    dog("vdi write db", data=fixed_data(1 << 20))
     dog("vdi snapshot db -s monday")
     dog("vdi clone db@monday staging")
-    dog("vdi write db", data=os.urandom(2044 << 10))
+    dog("vdi write db", data=fixed_data(2044 << 10))
     for name in (".hidden", *ODD_NAMES):
         dog("vdi create --", name, "4M")
     show("", r"(?s)cluster is healthy.*4 of 4 up.*VDIs\s+7\s+and 1 snapshot\s+Clients can write\s+\d+\.\d [MGT]iB")
@@ -231,7 +232,7 @@ def test_dog_accepts_the_commands():
 
 def test_a_move_shows_its_target_and_progress():
     dog("vdi resize", LONG, "16M")
-    dog("vdi write", LONG, data=os.urandom(16 << 20))
+    dog("vdi write", LONG, data=fixed_data(16 << 20))
     dog("node recovery set-throttle --busy 64K --idle 64K")
     dog("vdi move --pool fast --no-wait", LONG)
     show("vdi", r"Pool\s+default\s+→ fast \(\d+ %\)", name=LONG)

@@ -29,7 +29,7 @@ check_exit 64 'SHEEPDOG_SHEEP_PORT' "a wrong one is named" with PORT=abc --check
 phase "Signals"
 check "a node starts" start_cluster --journal-size 32 --log-file "$log" || exit 1
 check "it is formatted" format_cluster 1
-check "and has an object" eval "dog_on 0 vdi create disk 4M && head -c 4M /dev/urandom | dog_on 0 vdi write disk"
+check "and has an object" eval "dog_on 0 vdi create disk 4M && test_data 4M | dog_on 0 vdi write disk"
 mv "$log" "$log.1"
 check "SIGHUP reopens the log" eval "signal HUP && wait_until 10 'a line' logged 'received SIGHUP: the log file was reopened'"
 check "SIGUSR1 and SIGUSR2 leave a line" eval "signal USR1 && signal USR2 && wait_until 10 'lines' logged SIGUSR1 && wait_until 10 'lines' logged SIGUSR2"
@@ -64,7 +64,7 @@ check "it stops" stop_node 0
 
 phase "A directory in place of an object"
 check "the node starts" eval "start_node 0 --journal-size 32 --log-file '$log' && wait_until 20 'it to serve' serves"
-check "a second disk has an object" eval "dog_on 0 vdi create other 4M && head -c 4M /dev/urandom >'$SD_STATE/other' && dog_on 0 vdi write other <'$SD_STATE/other'"
+check "a second disk has an object" eval "dog_on 0 vdi create other 4M && test_data 4M >'$SD_STATE/other' && dog_on 0 vdi write other <'$SD_STATE/other'"
 check "both are in their files" wait_until 30 "an empty journal" journal_is_empty 0
 object=$dir/$(first_object disk)
 check "it stops" stop_node 0

@@ -154,7 +154,7 @@ for carrier in $only; do
     works "one of fifty is lost" 0 1
     check "what was lost was sent again" more_than 0 sheepdog_datagrams_lost_total 0
     iptables -F INPUT
-    check "strangers send what they like" eval 'head -c 5000000 /dev/urandom >/dev/udp/127.0.0.1/$(( $(node_port 1) + 2 ))'
+    check "strangers send what they like" eval 'test_data 5000000 >/dev/udp/127.0.0.1/$(( $(node_port 1) + 2 ))'
     check "... and it is dropped" more_than 1 sheepdog_datagrams_dropped_total 100
   fi
   if [[ $carrier != memif ]]; then

@@ -10,7 +10,7 @@ need_binaries
 shepherd=$SD_BIN/shepherd
 [[ -x $shepherd ]] || die "$shepherd is missing"
 private_cluster members
-head -c 1M /dev/urandom >"$work/data"
+test_data 1M >"$work/data"
 
 # The witness: node number $1 of the scripts, so that stopping and cleaning up know it.
 start_witness() {
@@ -94,7 +94,7 @@ check "everything is there" reads_back 0 disk
 
 phase "A node is given up that had the only copies"
 check "a disk with one copy is created" dog_on 0 vdi create single 96M --copies 1
-head -c 96M /dev/urandom >"$work/single"
+test_data 96M >"$work/single"
 check "and written" eval 'dog_on 0 vdi write single <"$work/single"'
 check "node 2 is killed" kill_node 2
 check "it is given up" wait_until 20 "the order to be taken" dog_on 0 cluster recover force --yes

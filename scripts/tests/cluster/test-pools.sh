@@ -28,7 +28,7 @@ healthy() { d cluster wait healthy --for "$SD_HEALTH_TIMEOUT"; }
 abort() { summary; exit 1; }
 
 # Data in every strip of 16 objects.
-for i in {0..15}; do dd if=/dev/urandom of="$work/image" bs=256K count=1 seek=$(( i * 16 + 15 )) conv=notrunc status=none; done
+for i in {0..15}; do dd if=<(test_data 256K) iflag=fullblock of="$work/image" bs=256K count=1 seek=$(( i * 16 + 15 )) conv=notrunc status=none; done
 intact() { d vdi read "$1" | cmp - "$work/image"; }
 # placed VDI CLASS: each of its 16 data objects has one copy or strip in each rack, on nodes of that class only.
 placed() {

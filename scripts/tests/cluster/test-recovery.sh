@@ -54,7 +54,7 @@ check "the cluster is formatted" format_cluster 3 || exit 1
 check "the share of a node that is away goes to others at once" dog_on 0 cluster grace 0
 check "a disk that is written all the time" dog_on 0 vdi create data 32M || exit 1
 check "a disk that is written once" dog_on 1 vdi create once 24M
-head -c 24M /dev/urandom >"$work/once"
+test_data 24M >"$work/once"
 check "it is filled" nbdcopy --flush "$work/once" "$(nbd_uri 2 once)"
 once=$(sha256sum <"$work/once")
 check "some writes" write_some 0 1 2
@@ -140,7 +140,7 @@ check "writes without it" write_some 0 2 3
 
 phase "9. A disk is deleted, and another made with its name, while node 1 is away"
 check "a disk is created" dog_on 0 vdi create gone 8M
-head -c 8M /dev/urandom >"$work/gone"
+test_data 8M >"$work/gone"
 # It must have been on node 1 to be able to come back from there.
 check "node 1 returns" start_node 1
 check "the cluster is healthy" wait_healthy 1

@@ -8,6 +8,7 @@
 #
 #   scripts/tests/cluster/test-restarts.sh [options]
 #     --seconds N    how long nodes are killed, stopped and paused (default 60)
+#     --seed S       of the load and the order of faults (default 1)
 #     --restarts N   of each node under QEMU's client, every second one by SIGTERM (default 2)
 #     --only LIST    only these ways, separated by commas: kill, stop, pause, hang
 #     --vm           also under a whole virtual machine (scripts/setup.sh --vm installs what that needs)
@@ -16,8 +17,8 @@
 #     --preset NAME
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
-seconds=60 restarts=2 only=kill,stop,pause,hang machine=0 long=0
-read_options "--seconds=seconds --restarts=restarts --only=only --vm!=machine --long!=long" "$@"
+seconds=60 seed=1 restarts=2 only=kill,stop,pause,hang machine=0 long=0
+read_options "--seed=seed --seconds=seconds --restarts=restarts --only=only --vm!=machine --long!=long" "$@"
 (( long )) && seconds=600 restarts=20 machine=1
 if (( machine )); then
   source "$SD_ROOT/scripts/tools/guest.sh"
@@ -123,7 +124,8 @@ for i in 1 2 3; do check "a disk is created" dog_on 0 vdi create disk$i 48M || e
 for i in $(all_nodes); do check "a disk is created" dog_on 0 vdi create guest$i 32M || exit 1; done
 
 phase "Nodes end and start again at once, for $seconds s: ${ways[*]}"
-start_load "$work/history" "disk1 disk2 disk3" --seed $RANDOM --depth 32 --no-errors || { fail "the load starts" "$(<"$history.log")"; exit 1; }
+RANDOM=$seed
+start_load "$work/history" "disk1 disk2 disk3" --seed "$seed" --depth 32 --no-errors || { fail "the load starts" "$(<"$history.log")"; exit 1; }
 check "the load is at work" tell_load await 50 60
 declare -A times=()
 # One node after the other, a second or two apart: the cluster is hardly ever whole.

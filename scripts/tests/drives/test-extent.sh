@@ -14,8 +14,8 @@ need_binaries
 PATH=$PATH:/usr/sbin:/sbin
 SD_NODES=3 SD_STORE='' SD_DISK_KEY='' SD_SHEEP_ARGS="--journal-size 32"
 private_cluster extent
-head -c 16M /dev/urandom >"$work/data"
-head -c 4M /dev/urandom >"$work/coded"
+test_data 16M >"$work/data"
+test_data 4M >"$work/coded"
 head -c 4k "$work/data" >"$work/block"
 
 extent=(--store extent --store-size 300M)
@@ -156,7 +156,7 @@ check_exit 1 'is in use' "it cannot wipe a running node's device" md 1 plug "$sm
 check_exit 1 'belongs to node.*--wipe' "it refuses the unplugged one" md 1 plug "$large"
 check "unless it is wiped" md 1 plug "$large" --wipe
 check "the VDI gets two copies" eval 'dog_on 0 vdi alter-copy busy -c 2 && wait_healthy 0 && stop_node 1'
-dd if=/dev/urandom of="$large" bs=8k count=1 seek=768 conv=fsync status=none
+dd if=<(test_data 8K) iflag=fullblock of="$large" bs=8k count=1 seek=768 conv=fsync status=none
 check "the node starts without both superblocks" start_node 1 --disk-key "$work/new-key" --disk "$large" --forget-missing-disks
 check "it drops the drive" drive_soon 1 "$large" "state == 'gone'"
 check "which is wiped and plugged again" wait_until 30 "the plug" md 1 plug "$large" --wipe

@@ -13,7 +13,7 @@ private_cluster md
 # With SD_STORE, every drive has an extent store.
 as_plain=() as_tree=()
 [[ -n $SD_STORE ]] || as_plain=(--store plain) as_tree=(--store tree)
-head -c 24M /dev/urandom >"$work/data"
+test_data 24M >"$work/data"
 
 # The further disks of a node lie beside its data directory.
 disk_of() { echo "$SD_STATE/node$1-disk$2"; }
@@ -43,7 +43,7 @@ check_disk() { dog_on "$1" vdi check disk; }
 phase "Three nodes with two disks each"
 SD_NODES=3
 cache=$SD_STATE/cache
-for loops in 0 257; do check_exit 64 '1 to 256' "$loops loops are refused" "$sheep" --loops $loops "$work/none"; done
+for loops in 0 257; do check_exit 64 '1 (to|-) 256' "$loops loops are refused" "$sheep" --loops $loops "$work/none"; done
 check "node 0 starts, with one loop, its objects in one directory" start_with_disks 0 --loops 1 "${as_plain[@]}"
 check "node 1 with two, its objects in a tree, and a cache in a file" start_with_disks 1 --loops 2 "${as_tree[@]}" --cache-dir "$cache"
 check "node 2 with a loop for each disk" start_with_disks 2 --loops 8 --disk-timeout 15
@@ -53,7 +53,7 @@ check "a disk is written" eval "dog_on 0 vdi create disk 512M && dog_on 0 vdi wr
 check "dog shows both disks of a node" disks 0 "[e['state'] for e in d] == ['used', 'used']"
 load_disk() {
   exec fio --name=load --ioengine=nbd --uri="$(nbd_uri 1 disk)" --rw=randrw --bs=16k --iodepth=8 --offset=64M --size=256M --verify=crc32c \
-    --verify_backlog=64 --verify_state_save=0 --time_based --runtime="$1" --rate_iops=300,300 --randseed="$RANDOM" >"$work/fio.log" 2>&1
+    --verify_backlog=64 --verify_state_save=0 --time_based --runtime="$1" --rate_iops=300,300 --randseed="${BASH_LINENO[0]}" >"$work/fio.log" 2>&1
 }
 load_disk 1000 & load=$!
 check "objects lie on both" eval "wait_until 20 'write-back' holds_some '$(node_dir 0)' && wait_until 20 'write-back' holds_some '$(disk_of 0 1)'"

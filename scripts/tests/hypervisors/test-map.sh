@@ -45,13 +45,7 @@ source "$SD_ROOT/scripts/tools/guest.sh"
 can_boot || not_here "QEMU, busybox, cpio or a kernel is missing (scripts/setup.sh --vm)"
 
 make_guest() {
-  local root=$work/initrd program
-  mkdir -p "$root"/{opt,sys,run,etc} || return 1
-  for program in "$sheep" "$dog" /sbin/{mkfs.ext4,e2fsck,resize2fs}; do
-    strip -o "$root/opt/${program##*/}" "$program" || return 1
-    ldd "$program" | grep -o '/[^ ]*' | xargs cp -L --parents -t "$root" || return 1
-  done
-  find "$kept/unpacked" \( -name nbd.ko -o -name loop.ko \) -exec cp -t "$root/opt" {} + || return 1
+  add_programs "$sheep" "$dog" /sbin/{mkfs.ext4,e2fsck,resize2fs} && add_drivers nbd loop || return 1
   { echo "$guest_functions"; cat "$SD_ROOT/scripts/tests/hypervisors/test-map-guest.sh"; } | make_initrd ''
 }
 
@@ -72,7 +66,7 @@ phase "Mapping"
 { make_guest && boot_guest "guest: up" -m 2048 -cpu Westmere; } || die "the guest did not boot"
 holds "three nodes run" 'start 1 2 3 && eventually dog cluster format --nodes 3 && healthy && dog vdi create d 64M' || exit 1
 refused 2 'modprobe nbd' "a missing module" 'dog vdi map d'
-guest 'insmod /opt/nbd.ko; insmod /opt/loop.ko'
+guest 'insmod /lib/nbd.ko; insmod /lib/loop.ko'
 holds "concurrent maps print one device, and leave no pipe open" \
   '[ "$(for i in 1 2 3; do dog vdi map d --socket /run/1.sock 2>&1 7>&1 & done | xargs)" = "/dev/nbd0 /dev/nbd0 /dev/nbd0" ]'
 holds "it uses the socket and holds the lock" 'is endpoint /run/1.sock && dog vdi lock show d | grep "holder .map@"'

@@ -67,12 +67,8 @@ can_boot || not_here "busybox, cpio or a kernel is missing (scripts/setup.sh --v
 
 # A guest without a network card, with three nodes of its own.
 make_guest() {
-  local root=$work/initrd program
-  mkdir -p "$root"/{opt,sys,run,etc} || return 1
-  for program in "$sheep" "$dog" /usr/bin/{perl,qemu-img,qemu-io,fallocate} /sbin/{mkfs.ext4,e2fsck,resize2fs}; do
-    strip -o "$root/opt/${program##*/}" "$program" || return 1
-    ldd "$program" | grep -o '/[^ ]*' | xargs cp -L --parents -t "$root" || return 1
-  done
+  local root=$work/initrd
+  add_programs "$sheep" "$dog" /usr/bin/{perl,qemu-img,qemu-io,fallocate} /sbin/{mkfs.ext4,e2fsck,resize2fs} || return 1
   perl -MConfig -e 'print "@Config{qw(privlib archlib)}"' | xargs cp -rL --parents -t "$root" || return 1
   cp -r "$plugin" "$root/plugin" && chmod 755 "$root"/{,opt} || return 1
   make_initrd nbd <<'END'

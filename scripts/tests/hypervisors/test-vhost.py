@@ -15,6 +15,7 @@ sys.dont_write_bytecode = True
 import test_vhost_faults as faults  # noqa: E402
 import vhost_client as v  # noqa: E402
 from vhost_client import MB, PAGE  # noqa: E402
+from fixed_data import fixed_data  # noqa: E402
 
 SIZE = 12 * MB
 rng = random.Random(1)
@@ -197,7 +198,7 @@ class Guest:
             request = self.queue.submit(v.WRITE, block * 65536, bytes(65536), cuts=[])
             deadline = time.monotonic() + v.TIMEOUT_S
             while self.queue.used[1] == self.queue.seen and time.monotonic() < deadline:
-                self.device.store(at + 16, os.urandom(1) * 65536)
+                self.device.store(at + 16, fixed_data(1) * 65536)
             assert self.queue.wait(request).status == v.OK
         self.model[:2 * MB] = self.device.run(v.READ, length=2 * MB).data
 

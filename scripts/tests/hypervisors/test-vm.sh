@@ -74,7 +74,7 @@ kill_vm() { { kill -KILL "$vm"; wait "$vm"; } 2>/dev/null; return 0; }
 # ---- what is tested ------------------------------------------------------------------------------------------------------------
 
 phase "A machine on a disk of three copies"
-check "a kernel is there" fetch_kernel || exit 1
+check "a kernel is there" can_boot || exit 1
 check "its start-up files are made" make_start_files || exit 1
 check "the cluster starts" start_cluster || exit 1
 check "the cluster is formatted" format_cluster 3 || exit 1

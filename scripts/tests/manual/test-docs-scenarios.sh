@@ -7,7 +7,7 @@
 
 # A VDI with random contents, which are also in the file NAME.data.
 fill_vdi() {
-  head -c 9M /dev/urandom >"$1.data"
+  test_data 9M >"$1.data"
   dog vdi import "$1.data" "$1" --format raw
 }
 vdi_equals() { dog "${@:3}" vdi read "$1" | cmp - "$2"; }  # VDI FILE [DOG OPTIONS]
@@ -76,7 +76,7 @@ protection_before_fail_back_1() {
   wait_until 60 "two primaries" json_holds '.state == "split-brain"' mirror status shop
 }
 protection_before_switch_over_1() {
-  head -c 9M /dev/urandom >newer.data
+  test_data 9M >newer.data
   west vdi write shop-db <newer.data
 }
 protection_verify() {
@@ -168,7 +168,7 @@ troubleshooting_verify() { vdi_equals web1 web1.data; }
 
 s3_setup() {
   start_site 3
-  head -c 200K /dev/urandom >cat.jpg
+  test_data 200K >cat.jpg
 }
 s3_before_store_objects_1() { wait_until 60 "the S3 gateway" dog http user list; }
 s3_verify() { aws --endpoint-url http://10.0.0.1:8000 s3 cp s3://photos/cat.jpg - | cmp - cat.jpg; }
@@ -177,7 +177,7 @@ catalogs_setup() {
   start_site 3
   printf '%s\n' 'http-port = 8000' 'http-anonymous = true' >>/etc/sheepdog/sheep.conf
   systemctl restart sheep
-  head -c 200K /dev/urandom >cat.jpg
+  test_data 200K >cat.jpg
   wait_until 60 "the S3 gateway" curl -f -X PUT http://10.0.0.1:8000/photos
   curl -f -T cat.jpg http://10.0.0.1:8000/photos/cat.jpg
 }
@@ -186,7 +186,7 @@ catalogs_verify() { curl -f http://10.0.0.1:8000/photos/cat.jpg | cmp - cat.jpg;
 files_setup() {
   [[ -w /dev/fuse ]] || not_here "sheepfs needs /dev/fuse"
   start_site 3
-  head -c 8M /dev/urandom >image.raw
+  test_data 8M >image.raw
 }
 # In place of the page's mount command.
 files_before_snapshots_and_checks_1() {

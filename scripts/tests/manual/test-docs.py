@@ -62,8 +62,8 @@ def run_page(page, binaries):
         script.write(as_script(page))
         script.flush()
         result = subprocess.run(
-            ["timeout", "--verbose", "--signal=KILL", str(PAGE_TIMEOUT_S), ROOT / "scripts/tests/manual/test-docs-page.sh",
-             page.name, script.name],
+            ["timeout", "--verbose", "--signal=KILL", str(PAGE_TIMEOUT_S),
+             ROOT / "scripts/tests/manual/test-docs-page.sh", page.name, script.name],
             env=environment, stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace")
     os.close(keyboard)
     os.close(terminal)

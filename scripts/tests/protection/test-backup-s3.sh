@@ -29,7 +29,7 @@ pick() { "$SD_PYTHON" -c "import json, sys; it = json.load(sys.stdin); print($1)
 saves() { d --json cluster snapshot list "$1" | pick '*sorted(save["save"] for save in it)'; }
 kept_runs() { d --json schedule show "$1" | pick '*sorted(run["tag"] for run in it["runs"])'; }
 schedule_says() { [[ $(d schedule show "$1") == *"$2"* ]]; }
-change() { head -c "${2:-4096}" /dev/urandom | d vdi write "$1" 4100096 && d vdi read "$1" >"$work/$1.raw"; }
+change() { test_data "${2:-4096}" | d vdi write "$1" 4100096 && d vdi read "$1" >"$work/$1.raw"; }
 holds_data() { d vdi read "$1$2" | cmp - "$work/$2.raw"; }  # prefix, VDI
 loads() { archive load "$1" --prefix "$2" --copies 1 && holds_data "$2" a && holds_data "$2" b; }
 hold() { printf %s "$2" >"$work/rule" && mv "$work/rule" "$work/$1.hold"; }

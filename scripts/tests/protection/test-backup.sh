@@ -141,7 +141,7 @@ truncate -s 1T deep/saves/s
 check_exit 1 'no valid table of contents' "a huge file in an archive" archive list deep
 
 phase "Images that are not what they seem"
-head -c 1M /dev/urandom >disk.raw
+test_data 1M >disk.raw
 refused() { check_exit "$1" "$2" "$3 is refused" vdi import "$3" refused "${@:4}"; }
 for packer in gzip xz bzip2 zstd; do
   "$packer" -c disk.raw >"$packer.img"

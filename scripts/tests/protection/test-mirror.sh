@@ -203,7 +203,7 @@ failover() {
 
 # refused WHAT ERROR OPTIONS...: of the mirror `bad`.
 refused() { west mirror set bad "${@:3}" >/dev/null; check "$1 is reported" fails_with west bad "$2"; }
-write_random() { head -c "$3" /dev/urandom | "$1" vdi write "$2"; }  # SITE VDI SIZE
+write_random() { test_data "$3" | "$1" vdi write "$2"; }  # SITE VDI SIZE
 checksum() { "$1" vdi read c 0 8M | cksum; }
 bad_targets() {
   phase "Wrong keys and addresses"

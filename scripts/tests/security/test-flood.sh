@@ -37,12 +37,13 @@ end_floods() {
 honest() {
   timeout 20 "$SD_PYTHON" - "$(nbd_uri 0 disk)" <<'PY'
 import nbd, os, sys, time
+from fixed_data import fixed_data
 h = nbd.NBD()
 h.connect_uri(sys.argv[1])
 begin, done, slowest = time.monotonic(), 0, 0.0
 while time.monotonic() < begin + 2:
     for size in (4096, 65536, 1 << 20):
-        data = os.urandom(size)
+        data = fixed_data(size)
         at = (700 << 20) + (done % 64) * (1 << 20)
         t = time.monotonic()
         h.pwrite(data, at)

@@ -16,7 +16,7 @@ private_cluster listeners
 export no_proxy='*'
 SD_NODES=2 SD_SHEEP_ARGS="--poll-us 0 --journal-size 32 $SD_SHEEP_ARGS"
 shepherd=$SD_BIN/shepherd
-head -c 100K /dev/urandom >"$work/data"
+test_data 100K >"$work/data"
 
 # A user namespace has only one user and one group, so the checks that need a second one are left out there.
 as_nobody=(setpriv --reuid=65534 --regid=65534)

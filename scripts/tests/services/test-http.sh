@@ -47,8 +47,8 @@ check "another one for Swift" dog_on 1 http user add test:tester --access-key sw
 check "both are listed" eval 'dog_on 2 http user list | grep -c test:tester'
 
 phase "aws-cli"
-head -c 20M /dev/urandom >"$work/large"
-head -c 3K /dev/urandom >"$work/small"
+test_data 20M >"$work/large"
+test_data 3K >"$work/small"
 check "a bucket is made" aws_on 0 s3 mb s3://first
 check "a small and a large file go up" eval 'aws_on 0 s3 cp --quiet "$work/small" s3://first/dir/small && aws_on 1 s3 cp --quiet "$work/large" s3://first/large'
 check "and come back through other nodes" eval 'aws_on 1 s3 cp --quiet s3://first/dir/small "$work/a" && aws_on 2 s3 cp --quiet s3://first/large "$work/b" &&

@@ -13,8 +13,9 @@ source "$SD_ROOT/scripts/tools/guest.sh"
 can_boot || not_here "QEMU, busybox, cpio or a kernel is missing (scripts/setup.sh --vm)"
 # Unpacked, not installed: that would start rpcbind on this machine.
 fetch_tools() (
-  cd "$kept" && apt-get download nfs-common rpcbind libwrap0 libtirpc3 libtirpc-common netbase || exit 1
+  cd "$kept" && apt-get download nfs-common rpcbind libwrap0 "$(apt-cache pkgnames libtirpc3 | sort | tail -n 1)" libtirpc-common netbase || exit 1
   for package in ./*.deb; do dpkg -x "$package" nfs-tools && rm "$package" || exit 1; done
+  [[ -d nfs-tools/sbin ]] || mv nfs-tools/usr/sbin nfs-tools/  # Debian 13
 )
 [[ -e $kept/nfs-tools/sbin/rpcbind ]] || fetch_tools || not_here "Debian's NFS tools cannot be downloaded"
 in_namespaces "ip nsenter strip flock" "$@"
@@ -47,7 +48,7 @@ make_guest() {
   printf '%s\n' root:x:0:0::/: _rpc:x:1:1::/: >"$root/etc/passwd"
   echo 127.0.0.1 localhost >"$root/etc/hosts"
   echo 'hosts: files' >"$root/etc/nsswitch.conf"
-  make_initrd "failover net_failover virtio_net sunrpc grace lockd netfs fscache nfs_acl nfs nfsv3" <<'END'
+  make_initrd "$nfs_drivers" <<'END'
 ifconfig lo 127.0.0.1 && ifconfig eth0 10.0.2.15 netmask 255.255.255.0 && route add default gw 10.0.2.2
 mount -t tmpfs -o size=4G data /data; ln -s /proc/mounts /etc/mtab; hostname guest; stty -echo
 export PATH=/tools:/sbin:/bin

@@ -11,7 +11,7 @@ long=0
 read_options '--long!=long' "$@"
 need_binaries
 if [[ -S /run/rpcbind.sock ]]; then  # the nodes must not register with this machine's rpcbind
-  (( ! long )) || { source "$SD_ROOT/scripts/tools/guest.sh" && fetch_kernel; }
+  (( ! long )) || { source "$SD_ROOT/scripts/tools/guest.sh" && can_boot; }
   in_namespaces ip "$@"
   { PATH=$PATH:/usr/sbin:/sbin ip link set lo up && mount -t tmpfs run /run; } || not_here "the namespaces cannot be set up"
 fi
@@ -39,7 +39,7 @@ check "... as its data disk says" eval 'dog_on 0 vdi info .fs..data.coded | grep
 check "it is served by every node" wait_until 30 "all nodes" served_by_all
 
 phase "libnfs"
-head -c 5M /dev/urandom >"$work/data"
+test_data 5M >"$work/data"
 check "a file is copied there" nfs-cp "$work/data" "$(url 0 /data)"
 check "and back, through another node" nfs-cp "$(url 1 /data)" "$work/back"
 check "it is the same" cmp "$work/data" "$work/back"
@@ -112,7 +112,7 @@ make_client() {
   mkdir -p "$work/initrd" || return 1
   tar -c -C "$SD_ROOT" core/services/nfs core/base docs | tee "$work/initrd/tree.tar" | tar -x -C "$work" || return 1
   (cd "$work" && find core docs -type f -exec md5sum {} +) >"$work/initrd/sums"
-  make_initrd "failover net_failover virtio_net sunrpc grace lockd netfs fscache nfs_acl nfs nfsv3" <<'END'
+  make_initrd "$nfs_drivers" <<'END'
 ifconfig lo 127.0.0.1 && ifconfig eth0 10.0.2.15
 mkdir /mnt
 attach() { mount -t nfs -o vers=3,proto=tcp,nolock,port=2049,mountport=2049,mountproto=tcp,addr=10.0.2.100 10.0.2.100:/home /mnt; }

@@ -33,7 +33,7 @@ use_filesystem() {
     dog_on 1 fs snapshot "$1" -s one && dog_on 1 fs check "$1"
 }
 back_up() {
-  head -c 5M /dev/urandom >"$work/image" && dog_on 0 vdi create image 5M && dog_on 0 vdi write image <"$work/image" &&
+  test_data 5M >"$work/image" && dog_on 0 vdi create image 5M && dog_on 0 vdi write image <"$work/image" &&
     dog_on 0 vdi snapshot image -s one && dog_on 1 vdi backup image -s one >"$work/backup" &&
     dog_on 1 vdi restore "$work/backup" copy && dog_on 0 vdi read copy | cmp - "$work/image"
 }

@@ -37,7 +37,7 @@ check "a disk is created" dog_on 0 vdi create first 64M
 same() { [[ $1 == "$2" ]] || { echo "'$1' is not '$2'"; return 1; }; }
 check "it is a file of its size" eval 'same "$(stat -c %s "$mnt/vdi/first")" $(( 64 << 20 ))'
 check "which takes no space yet" eval 'same "$(stat -c %b "$mnt/vdi/first")" 0'
-head -c 10M /dev/urandom >"$work/data"
+test_data 10M >"$work/data"
 truncate -s 50M "$work/sparse"; dd if="$work/data" of="$work/sparse" bs=1M seek=20 conv=notrunc status=none
 check "a file is copied there" cp "$work/data" "$mnt/vdi/second"
 check "it reads as it was" cmp "$work/data" "$mnt/vdi/second"
@@ -47,7 +47,7 @@ check "a sparse file reads as it was" cmp "$work/sparse" "$mnt/vdi/holes"
 check "... and takes the space of its data" eval '(( $(stat -c %b "$mnt/vdi/holes") * 512 <= 16 << 20 ))'
 check "... back again, too" eval 'cp --sparse=auto "$mnt/vdi/holes" "$work/back" && cmp "$work/sparse" "$work/back" && (( $(stat -c %b "$work/back") * 512 <= 16 << 20 ))'
 check "an erasure-coded VDI takes the space of its blocks, not of its objects" eval "dog_on 0 vdi create coded 64M -c 2:1 &&
-  head -c 64K /dev/urandom | dog_on 0 vdi write coded && same \"\$(stat -c %b '$mnt/vdi/coded')\" 128 && rm '$mnt/vdi/coded'"
+  test_data 64K | dog_on 0 vdi write coded && same \"\$(stat -c %b '$mnt/vdi/coded')\" 128 && rm '$mnt/vdi/coded'"
 check "random operations do what they do to other files" "$SD_PYTHON" "$files" "$mnt/vdi/model" 400 1
 check "a disk is renamed" mv "$mnt/vdi/second" "$mnt/vdi/third"
 check "... in the cluster" eval 'dog_on 1 vdi read third | cmp - "$work/data"'

@@ -15,6 +15,7 @@ from pathlib import Path
 from botocore.auth import S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
+from fixed_data import fixed_data
 
 DOG, ADDRESS, BASE, HTTP_BASE = sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])
 NODES = [0, 1, 2]
@@ -122,7 +123,7 @@ def share():
 
 def copies():
     s3, (a, b, c) = Client(1), one_of_each()
-    parts = [os.urandom((5 << 20) + 7), os.urandom(100)]
+    parts = [fixed_data((5 << 20) + 7), fixed_data(100)]
 
     def upload(path, requests):
         name = re.search("<UploadId>(.*?)<", s3("POST", path + "?uploads").body.decode())[1]
@@ -135,7 +136,7 @@ def copies():
 
     upload(f"/{a}/parts", [(part, {}) for part in parts])
     for key, size in ("empty", 0), ("inline", 65536), ("large", 1_300_000):
-        s3("PUT", f"/{a}/{key}", os.urandom(size))
+        s3("PUT", f"/{a}/{key}", fixed_data(size))
     for key in "parts", "empty", "inline", "large":
         source = s3("GET", f"/{a}/{key}")
         s3("PUT", f"/{b}/{key}", headers={"x-amz-copy-source": f"/{a}/{key}"})
@@ -157,7 +158,7 @@ def swift():
         headers = {"X-Auth-Token": token["X-Auth-Token"], **headers}
         return client.raw(method, "/v1/AUTH_alice" + path, body, headers, status)
 
-    segments = {f"/{b}/segment": os.urandom(1_100_000), f"/{c}/segment": os.urandom(10)}
+    segments = {f"/{b}/segment": fixed_data(1_100_000), f"/{c}/segment": fixed_data(10)}
     for path, body in segments.items():
         send("PUT", path, body)
     send("PUT", f"/{a}/static?multipart-manifest=put", json.dumps([{"path": path} for path in segments]))
@@ -204,7 +205,7 @@ def recreate():
         creator("PUT", "/again")
         seen.add(catalog_of("again"))
         for s3 in clients:
-            body = os.urandom(200_000)
+            body = fixed_data(200_000)
             s3("PUT", "/again/k", body)
             assert creator("GET", "/again/k").body == body
         creator("DELETE", "/again/k")
@@ -251,11 +252,11 @@ def admin():
 def foreign():
     """Rolls a catalog back without its data VDI, so that a row names slots which have been reused."""
     s3, (_, other, bucket) = Client(0), one_of_each()
-    s3("PUT", f"/{bucket}/old", os.urandom(600_000))
+    s3("PUT", f"/{bucket}/old", fixed_data(600_000))
     dog("vdi", "snapshot", ".http.2.catalog", "-s", "early")
     s3("DELETE", f"/{bucket}/old")
     for i in range(3):
-        s3("PUT", f"/{bucket}/new{i}", os.urandom(600_000))
+        s3("PUT", f"/{bucket}/new{i}", fixed_data(600_000))
     dog("vdi", "create", ".http.offline", "4M")
     until("the rollback", lambda: dog("vdi", "rollback", ".http.2.catalog", "-s", "early", "--force", check=False))
     dog("vdi", "delete", ".http.offline", "--force")
@@ -298,7 +299,7 @@ def handover(node, loaded):
         s3 = Client(through)
         while not done:
             for bucket in BUCKETS:
-                body = os.urandom(1000 if through == NODES[0] else 200_000)
+                body = fixed_data(1000 if through == NODES[0] else 200_000)
                 s3("PUT", f"/{bucket}/load{through}", body)
                 assert s3("GET", f"/{bucket}/load{through}").body == body
             Path(loaded).touch()

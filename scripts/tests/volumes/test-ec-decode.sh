@@ -11,7 +11,7 @@ trap 'rm -rf -- "$work"' EXIT
 export SD_BIN
 decode() { "$SD_ROOT/scripts/manual-ec-decode.sh" --data-root "$1" --out "$work" --hex-bytes 16 "${@:2}"; }
 oid=00db0cc600000007
-head -c 4M /dev/urandom >"$work/object"
+test_data 4M >"$work/object"
 
 # Strips of policy D:P, strip i on node i, as nodes of a cluster would hold them.
 make_strips() {
@@ -46,7 +46,7 @@ phase "Files as a store leaves them"
 # Only the first block is written: one data strip and the parities have it, the others only their metadata.
 sparse_strips() {
   local file
-  head -c 4096 /dev/urandom >"$work/object" && truncate -s 4M "$work/object" && make_strips 4:2 || return 1
+  test_data 4096 >"$work/object" && truncate -s 4M "$work/object" && make_strips 4:2 || return 1
   for file in "$work"/4:2/node0[156]/obj/*; do truncate -s 4096 "$file"; done
   for file in "$work"/4:2/node0[234]/obj/*; do mkdir "${file%/obj/*}/meta" && mv "$file" "${file/\/obj\//\/meta\/}"; done
 }

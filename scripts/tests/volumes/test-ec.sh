@@ -39,7 +39,7 @@ strip_of() {
   find "$(node_dir "$1")/obj" -name "00${vid}*_*" | sort | head -n 1
 }
 fill_once() {
-  head -c 24M /dev/urandom >"$work/once"
+  test_data 24M >"$work/once"
   once=$(sha256sum <"$work/once")
   nbdcopy --flush "$work/once" "$(nbd_uri "$1" once)"
 }
@@ -109,7 +109,7 @@ if [[ -n $SD_STORE ]]; then
   for object in {0..5}; do dd if="$work/once" bs=128k count=1 skip=$(( object * 32 )) status=none; done >"$work/rotting"
   check "strips of node 1 rot" rot_extent "$(node_image 1)" "$work/rotting"
 else
-  check "a strip of node 1 rots" dd if=/dev/urandom of="$strip" bs=1k count=1 seek=1 conv=notrunc status=none
+  check "a strip of node 1 rots" dd if=<(test_data 1K) iflag=fullblock of="$strip" bs=1k count=1 seek=1 conv=notrunc status=none
 fi
 check "all start" start_cluster
 check "the cluster is healthy" wait_healthy 0

@@ -53,7 +53,7 @@ check "the cluster is formatted" format_cluster 3 || exit 1
 check "VDIs are created" create_all copied named unnamed late
 
 phase "A named holder"
-head -c 32M /dev/urandom >"$work/image"
+test_data 32M >"$work/image"
 for export in 'exclusive=copy' exclusive; do
   check "nbdcopy writes through ?$export" nbdcopy --connections=4 --threads=4 "$work/image" "$(nbd_uri 1 "copied%3F$export")"
   check "its last disconnect releases the lock" lock_becomes copied "not d['locked'] and d['fenced'] == []"

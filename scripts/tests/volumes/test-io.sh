@@ -218,7 +218,7 @@ check "zeroes may be written over" io 0 space "write -P 0x79 16M 1M" "read -P 0x
 phase "A real file system"
 mkdir -p "$work/files" "$work/back"
 cp -r "$SD_ROOT/core" "$SD_ROOT/scripts" "$SD_ROOT/LICENSE" "$work/files/"
-head -c 9M /dev/urandom >"$work/files/random"
+test_data 9M >"$work/files/random"
 truncate -s 96M "$work/fs.raw"
 check "mkfs.ext4 makes an image" /sbin/mkfs.ext4 -q -F -d "$work/files" "$work/fs.raw"
 create fs 96M

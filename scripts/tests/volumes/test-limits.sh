@@ -64,12 +64,12 @@ check "the nodes start" start_cluster --poll-us 0
 check "the cluster is healthy" wait_healthy
 check "NBD: 4 MB at 2 MB/s" takes_at_least 1800 load 0 --rw=write --bs=64k --iodepth=32 --io_size=4M
 check "a higher limit" limit vm --bandwidth 8M
-head -c 16M /dev/urandom >"$work/data"
+test_data 16M >"$work/data"
 check "client port, forwarded: 16 MB at 8 MB/s" takes_at_least 1300 dog_on 1 vdi write vm <"$work/data"
 check "a limit at which one request outlasts dog's timeout" limit vm --bandwidth 1M
 check "dog waits for it" cmp -n 8M "$work/data" <(dog_on 1 --timeout 3 vdi read vm 0 8M)
 check "a very low limit" limit vm --bandwidth 4K
-head -c 4M /dev/urandom >"$work/late"
+test_data 4M >"$work/late"
 check_exit 137 '' "a writer is killed while it waits" timeout -s KILL 1 "$dog" -a "$SD_BIND" -p "$(node_port 1)" vdi write vm <"$work/late"
 check "the limit is lifted" dog_on 1 vdi limit vm --clear
 check "its write never starts" cmp "$work/data" <(dog_on 1 vdi read vm)

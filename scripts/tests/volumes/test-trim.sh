@@ -17,6 +17,7 @@ MB=$(( 1 << 20 ))
 guest() {
   "$SD_PYTHON" - "$(nbd_uri 0 "$1")" "$work/$1" "$2" <<'PY'
 import nbd, os, random, sys
+from fixed_data import fixed_data
 uri, path, statements = sys.argv[1:]
 MB = 1 << 20
 h = nbd.NBD()
@@ -26,7 +27,7 @@ size = h.get_size()
 model = open(path, "r+b" if os.path.exists(path) else "w+b", buffering=0)
 model.truncate(size)
 def write(offset, length):
-    data = os.urandom(length)
+    data = fixed_data(length)
     h.pwrite(data, offset)
     os.pwrite(model.fileno(), data, offset)
 def trim(offset, length):

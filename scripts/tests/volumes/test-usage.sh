@@ -23,9 +23,9 @@ start() {
 }
 start_all() { start 0 && start 1 && start 2 && wait_until 30 "three nodes" sees_nodes 0 3; }
 # nbd VDI PYTHON: with a connection `h`.
-nbd() { "$SD_PYTHON" -m nbd -u "$(nbd_uri 0 "$1")" -c "import os; K, M = $K, $M" -c "$2" -c 'h.flush()'; }
+nbd() { "$SD_PYTHON" -m nbd -u "$(nbd_uri 0 "$1")" -c "from fixed_data import fixed_data; K, M = $K, $M" -c "$2" -c 'h.flush()'; }
 # scatter VDI OBJECTS [OFFSET]: one block into each object.
-scatter() { nbd "$1" "for i in range($2): h.pwrite(os.urandom(4 * K), i * 4 * M + ${3:-0})"; }
+scatter() { nbd "$1" "for i in range($2): h.pwrite(fixed_data(4 * K), i * 4 * M + ${3:-0})"; }
 # holds PYTHON: of the JSON `d` on standard input, which is shown if it does not.
 holds() {
   "$SD_PYTHON" -c "import json, sys
@@ -54,9 +54,9 @@ for vdi in sparse full template; do dog_on 0 vdi create $vdi 256M >/dev/null; do
 scatter sparse 64
 check "one block in each object counts as one block" uses sparse "256 * K" "768 * K"
 check "its metadata is shown apart" says vdi du sparse "d[0]['metadata_on_nodes'] >= 3 * 64 * 8 * K"
-nbd full 'for i in range(8): h.pwrite(os.urandom(M), i * M)'
+nbd full 'for i in range(8): h.pwrite(fixed_data(M), i * M)'
 check "full objects count in full" uses full "8 * M" "24 * M"
-nbd full 'h.pwrite(os.urandom(M), M)'
+nbd full 'h.pwrite(fixed_data(M), M)'
 check "an overwrite adds nothing" uses full "8 * M" "24 * M"
 nbd full 'h.trim(5 * M, 0)'
 check "a trim is deducted" uses full "3 * M" "9 * M"
@@ -65,10 +65,10 @@ check "the list agrees" says vdi list "[e['used'] for e in d] == [3 * M, 256 * K
 phase "Erasure coding"
 dog_on 0 vdi create coded 256M -c 2:1 >/dev/null
 scatter coded 12
-nbd coded 'h.pwrite(os.urandom(2 * M), 128 * M)'
+nbd coded 'h.pwrite(fixed_data(2 * M), 128 * M)'
 check "data strips count as used, and parity on the nodes" uses coded "2 * M + 48 * K" "3 * M + 96 * K"
 dog_on 0 vdi create moved 64M -c 2 >/dev/null
-nbd moved 'h.pwrite(os.urandom(M), 0); h.pwrite(os.urandom(M), 60 * M)'
+nbd moved 'h.pwrite(fixed_data(M), 0); h.pwrite(fixed_data(M), 60 * M)'
 dog_on 0 vdi alter-copy moved -c 2:1 --no-wait >/dev/null
 check "a VDI that is being converted counts once" says vdi info moved "d['used'] == 2 * M"
 

@@ -169,7 +169,7 @@ check "there are disks again" eval '
   dog_on 0 vdi snapshot disk -s clean && dog_on 0 vdi clone disk@clean clone'
 keep_model base disk
 keep_model base clone
-head -c 3M /dev/urandom >"$work/random"
+test_data 3M >"$work/random"
 check "and differ" eval 'both 0 disk disk "write -P 20 3M 5M" "write -s $work/random 12M 3M" && both 1 clone clone "write -P 21 22M 4k" "discard 40M 4M"'
 check "one is a copy of another" dog_on 0 vdi clone disk copy
 keep_model disk copy
@@ -215,7 +215,7 @@ cp "$work/whole" "$largest"
 check "put right it is whole" snapshot show "$archive" --check
 
 dog_on 0 vdi create noise 32M >/dev/null
-head -c 32M /dev/urandom | dog_on 0 vdi write noise
+test_data 32M | dog_on 0 vdi write noise
 files >"$work/files"
 # interrupt SIGNAL: a save that takes long, which ends by the signal when it has taken its snapshots.
 interrupt() {

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the linter on a small tree with one mistake for each tool: new files fail, exempt and moved ones do not.
 #
-#   scripts/tests/build/test-lint.sh
+#   scripts/tests/tooling/test-lint.sh
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
@@ -29,13 +29,13 @@ check_exit 0 '^1 passed, 0 failed' "exempt and moved files are left alone" $lint
 echo "${mistake/half/other}" >core/new/new.hpp
 check_exit 1 'new.hpp.*bugprone-integer-division' "a header that changed is linted again" $lint clang-tidy
 echo 'int crash() { int* p = nullptr; return *p; }' >core/new/new_test.cpp
-check_exit 1 'new_test.cpp.*NullDereference' "the analyzer reads tests" $lint 'clang-tidy core/new tests'
+check_exit 1 'new_test.cpp.*NullDereference' "the analyzer reads tests" $lint 'clang-tidy core tests'
 cp scripts/old.sh scripts/postinst
 check_exit 1 SC2086 "shellcheck reads a script without a suffix" $lint shellcheck
 echo 'import os' >scripts/test-unused.py
-check_exit 1 F401 "flake8 reads tests" $lint 'flake8 scripts/test-'
+check_exit 1 F401 "flake8 reads tests" $lint flake8
 printf 'def untyped(x):\n    return x\n' >scripts/tool.py
-check_exit 1 no-untyped-def "mypy requires annotations" $lint 'mypy scripts/tool'
+check_exit 1 no-untyped-def "mypy requires annotations" $lint mypy
 echo 'print 1;' >scripts/loose.t
 check_exit 1 RequireUseStrict "perlcritic reads tests" $lint perlcritic
 echo 'export const show = text => { document.body.innerHTML = text; };' >core/new/page.js

@@ -1,16 +1,18 @@
 #!/usr/bin/env bash
-# Runs scripts/quickstart.sh from a clone on a minimal Debian 12, and prints its time, download size and installed size.
+# Runs scripts/quickstart.sh from a clone on a minimal Debian, and prints its time, download size and installed size.
 # Fails if it installs more than 500 MB. Needs root and apt's mirror.
 #
-#   scripts/test-quickstart.sh [--system TARBALL] [--ccache] [--keep]
+#   scripts/test-quickstart.sh [--debian 12|13] [--packages] [--system TARBALL] [--ccache] [--keep]
+#     --debian N         the release; by default this system's
+#     --packages         then also build the packages there, and use them on a second minimal system
 #     --system TARBALL   reuse a pristine system (see scripts/toolchain/minimal-debian.sh)
 #     --ccache           compile with this machine's compiler cache and, so that it hits, this machine's headers.
 #                        Much faster, but the time is not a newcomer's, and a missing header goes unnoticed
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../lib.sh"
-tarball='' use_ccache=0 limit_mb=500
-read_options '--system=tarball --ccache!=use_ccache' "$@"
+debian='' packages=0 tarball='' use_ccache=0 limit_mb=500
+read_options '--debian=debian --packages!=packages --system=tarball --ccache!=use_ccache' "$@"
 (( EUID == 0 )) || not_here "only root can install a system"
 unshare --mount --pid --fork true || not_here "mount and process namespaces are not allowed"
 private_cluster test-quickstart
@@ -52,10 +54,11 @@ downloaded_mb() {
        END { printf "%.0f", sum }' "$log"
 }
 
-run_quietly "$SD_ROOT/scripts/toolchain/minimal-debian.sh" "$system" "$tarball"
+create_system() { "$SD_ROOT/scripts/toolchain/minimal-debian.sh" "$system" "${tarball:-$SD_STATE/system.tar}" "$debian"; }
+run_quietly create_system
 (( code != 77 )) || not_here "$output"
 (( code == 0 )) || die "cannot create a minimal system: $output"
-check "the tree is cloned into a minimal Debian 12" copy_tree || exit 1
+check "the tree is cloned into a minimal Debian $(<"$system/etc/debian_version")" copy_tree || exit 1
 
 before_kib=$(packages_kib) begin=$SECONDS
 if (( use_ccache )); then
@@ -66,11 +69,22 @@ if (( use_ccache )); then
   mapfile -t locale < <(env | grep -E '^(LANG|LC_ALL|LC_CTYPE|LC_MESSAGES)=')
   check "the quickstart succeeds" inside "${locale[@]}" CCACHE_MAXSIZE=0 scripts/quickstart.sh || exit 1
 else
-  check "the quickstart succeeds" inside scripts/quickstart.sh || exit 1
+  check "the quickstart succeeds" inside bash -c 'TIMEFORMAT="CPU: %0U s user, %0S s system"; time scripts/quickstart.sh' || exit 1
+  step "$(grep ^CPU: "$log")"
   measure
 fi
 step "$(( SECONDS - begin )) s with $SD_JOBS jobs, $(downloaded_mb) MB downloaded, $installed_mb MB installed"
 check "it ran to its end" grep -q 'All checks passed' "$log"
 check "it installs at most $limit_mb MB" test "$installed_mb" -le "$limit_mb"
 check "nothing is left to install" inside scripts/setup.sh --minimal --check
+(( packages )) || { summary; exit; }
+
+phase "Packages"
+check "they are built there" inside scripts/package.sh || exit 1
+system=$SD_STATE/second shared=("$clone" /root/sheepdog)
+check "a second minimal system" create_system || exit 1
+check "apt installs them" inside DEBIAN_FRONTEND=noninteractive bash -ec \
+  'apt-get update; apt-get install -y ./build/packages/sheepdog{,-tools,-sim}_*.deb; apt-get install -y --no-install-recommends qemu-utils e2fsprogs'
+check "their programs do the quickstart's job" inside scripts/quickstart.sh --installed
+check "their simulator runs" inside sheepsim --seed 1
 summary

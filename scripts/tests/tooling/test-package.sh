@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Makes the Debian packages and installs them into a copy of this system that lasts as long as the test (an overlay, so
+# Makes Debian packages of the build and installs them into a copy of this system that lasts as long as the test (an overlay, so
 # nothing is installed here). There the service runs as systemd would start it: the unit's command, its user, its socket for
 # notifications.
 #
-#   scripts/tests/build/test-package.sh [--long] [--system TARBALL] [--keep]
-#     --long             also runs the commands of docs/install.md on fresh systems of Debian 12
+#   scripts/tests/tooling/test-package.sh [--long] [--system TARBALL] [--keep]
+#     --long             also runs the commands of docs/install.md on fresh systems of this Debian release
 #     --system TARBALL   reuse a pristine system for that (see scripts/toolchain/minimal-debian.sh)
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
@@ -14,26 +14,30 @@ read_options '--long!=long --system=tarball' "$@"
 private_cluster package
 
 phase "Packages"
-check "they are made" "$SD_ROOT/scripts/package.sh"
+need_binaries
+made=$SD_STATE/packages
+umask 022
+check "they are made" cpack --config "$SD_BIN/../CPackConfig.cmake" -B "$made"
 (( failed == 0 )) || { summary; exit 1; }
-packages=("$SD_ROOT"/build/packages/*.deb)
-contents() { dpkg-deb -c "$SD_ROOT"/build/packages/"$1"_*.deb | awk '{ print $6 }'; }
+packages=("$made"/*.deb)
+contents() { dpkg-deb -c "$made"/"$1"_*.deb | awk '{ print $6 }'; }
 has_files() { local name=$1 file list; shift; list=$(contents "$name"); for file in "$@"; do grep -qxF "./$file" <<<"$list" || { echo "$file is missing"; return 1; }; done; }
-check "sheepdog has daemons, units, configuration and manual" has_files sheepdog usr/bin/sheep usr/bin/shepherd lib/systemd/system/sheep.service \
-  lib/systemd/system/sheep@.service lib/systemd/system/shepherd.service etc/sheepdog/sheep.conf usr/share/man/man8/sheep.8.gz usr/share/doc/sheepdog/install.md
+check "sheepdog has daemons, units, configuration and manual" has_files sheepdog usr/bin/sheep usr/bin/shepherd usr/lib/systemd/system/sheep.service \
+  usr/lib/systemd/system/sheep@.service usr/lib/systemd/system/shepherd.service etc/sheepdog/sheep.conf usr/share/man/man8/sheep.8.gz usr/share/doc/sheepdog/install.md
 check "sheepdog-tools has tools, manual and completion" has_files sheepdog-tools usr/bin/dog usr/bin/sheepfs usr/bin/storedump usr/share/man/man1/dog.1.gz \
   usr/share/bash-completion/completions/dog
 check "sheepdog-proxmox has the plugin and its manual" has_files sheepdog-proxmox usr/share/perl5/PVE/Storage/Custom/SheepdogPlugin.pm \
   usr/share/doc/sheepdog-proxmox/proxmox.md
-check_exit 0 '^all$' "it is for all architectures" dpkg-deb -f "$SD_ROOT"/build/packages/sheepdog-proxmox_*.deb Architecture
-field() { dpkg-deb -f "$SD_ROOT"/build/packages/sheepdog_*.deb "$1"; }
+check_exit 0 '^all$' "it is for all architectures" dpkg-deb -f "$made"/sheepdog-proxmox_*.deb Architecture
+field() { dpkg-deb -f "$made"/sheepdog_*.deb "$1"; }
 check_exit 0 'librte-eal' "sheep is built with DPDK" field Depends
 check_exit 0 'procps' "ExecReload's /bin/kill is a dependency" field Depends
+check "the recommended DPDK plug-ins exist in this release" eval 'field Recommends | grep -o "librte[^,]*" | xargs -n 1 apt-cache show'
 check "the changelog is of this version" grep -qF "sheepdog ($(field Version))" "$SD_ROOT/scripts/packaging/changelog"
 check "lintian reports no errors" lintian --allow-root --fail-on error "${packages[@]}"
 
 phase "cmake --install"
-install_to() { cmake --install "$SD_ROOT/build/release" "$@"; }
+install_to() { cmake --install "$SD_BIN/.." "$@"; }
 only_below() { ! find "$1" ! -type d | grep -v "^$1$2/"; }  # DESTDIR, prefix
 check "it works with DESTDIR" eval 'DESTDIR=$work/stage install_to --prefix /opt/sd'
 check "the unit names the prefix" grep -qx 'ExecStart=/opt/sd/bin/sheep --config /opt/sd/etc/sheepdog/sheep-%i.conf' "$work/stage/opt/sd/lib/systemd/system/sheep@.service"
@@ -64,6 +68,7 @@ if ! wait_until 10 "a copy of this system" "${inside[@]}" test -e /run-unit.py; 
 fi
 check "dpkg installs them" "${inside[@]}" sh -c 'dpkg -i --path-include="/*" /*.deb'
 check "there is a user for the service" "${inside[@]}" id sheepdog
+check "the kernel kills guests before their node" "${inside[@]}" grep -qx OOMScoreAdjust=-1000 /lib/systemd/system/sheep.service
 check "dog knows its version" "${inside[@]}" dog --version
 check "sheepdog-sim has a simulator that runs" "${inside[@]}" sheepsim --seed 1
 check "the Proxmox plugin loads" "${inside[@]}" perl -T -I /stand-in -e 'use PVE::Storage::Custom::SheepdogPlugin'
@@ -212,7 +217,7 @@ fresh_systems() {
   check "there is a network for them" start_machines || return
   run_quietly outside "$SD_ROOT/scripts/toolchain/minimal-debian.sh" "$machines/0" "${tarball:+$(realpath "$tarball")}"
   (( code != 77 )) || { warn "$output: nothing was tested on fresh systems"; return; }
-  (( code == 0 )) || { fail "a minimal Debian 12 is installed" "$output"; return; }
+  (( code == 0 )) || { fail "a minimal Debian is installed" "$output"; return; }
   begin=$SECONDS
   check "apt installs the packages, and what they need" eval 'install_packages >"$SD_STATE/apt.log" 2>&1 || { tail "$SD_STATE/apt.log"; false; }' || return
   step "that took $(( SECONDS - begin )) s; apt reported: $(grep -E '^(Need to get|After this operation)' "$SD_STATE/apt.log" | xargs)"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The release preset as CMake configures it, with and without the optional libraries. Compiles nothing.
 #
-#   scripts/tests/build/test-build.sh [--keep]
+#   scripts/tests/tooling/test-build.sh [--keep]
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"

@@ -1,0 +1,36 @@
+"""The libFuzzer targets in fuzz/, and how to run them."""
+import shlex
+from pathlib import Path
+
+# Inputs for each target in scripts/test.sh; a few seconds' worth.
+DEFAULT_RUNS = 10_000
+RUNS = {"access_names": 300_000, "backup_files": 6000, "client_frame": 5000, "cluster_state": 40_000,
+        "datagram": 30_000, "ec": 200_000, "extent_store": 300, "http_bodies": 50_000, "http_documents": 700,
+        "http_texts": 20_000, "legacy_files": 60_000, "nbd_client": 50_000, "nbd_session": 40_000,
+        "nfs_messages": 70_000, "node_messages": 100, "peer_frame": 100_000, "raft_files": 6000,
+        "raft_message": 400_000, "store_files": 700}
+
+
+def names() -> list[str]:
+    return sorted(path.stem for path in Path("fuzz").glob("*.cpp"))
+
+
+def program(name: str) -> str:
+    return f"build/debug/bin/fuzz_{name}"
+
+
+def command(name: str, options: str, corpus: Path, crashes: Path) -> str:
+    """Starts from the inputs in fuzz/corpus/ and in `corpus`, to which it adds new ones."""
+    kept = Path("fuzz/corpus", name)
+    if name == "node_messages":  # too slow to grow its inputs from single bytes
+        options += " -len_control=0"
+    # The timeout counts wall-clock time, and the fuzzer may have to wait for a CPU.
+    return (f"mkdir -p {shlex.quote(str(corpus))} && setarch -R {program(name)} {options} -timeout=300 -reload=0 "
+            "-rss_limit_mb=2048 -print_final_stats=1 -print_funcs=0 "
+            f"-artifact_prefix={shlex.quote(str(crashes))}/{name}- {shlex.quote(str(corpus))} "
+            f"{kept if kept.exists() else ''}")
+
+
+def fixed_run(name: str, factor: int) -> str:
+    logs = Path("build/test-logs")  # empty at the start of each run
+    return command(name, f"-seed=1 -runs={factor * RUNS.get(name, DEFAULT_RUNS)}", logs / "corpus" / name, logs)

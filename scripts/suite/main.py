@@ -1,0 +1,35 @@
+"""The program behind scripts/test.sh."""
+import argparse
+import re
+import shutil
+import sys
+from pathlib import Path
+
+from runner import Runner, select
+from steps import all_steps
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--jobs", type=int, required=True)
+    parser.add_argument("--only", default="")
+    parser.add_argument("--list", action="store_true")
+    parser.add_argument("--long", action="store_true")
+    arguments = parser.parse_args()
+    jobs = max(1, arguments.jobs)
+    try:
+        steps = select(all_steps(jobs, arguments.long), arguments.only)
+    except (re.error, LookupError) as error:
+        print(f"test.sh: --only '{arguments.only}': {error}", file=sys.stderr)
+        return 64
+    if arguments.list:
+        print("\n".join(step.name for step in steps))
+        return 0
+    logs = Path("build/test-logs")
+    shutil.rmtree(logs, ignore_errors=True)
+    logs.mkdir(parents=True)
+    return Runner(logs, jobs).run(steps)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
