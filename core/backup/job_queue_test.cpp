@@ -15,7 +15,7 @@ client::BackupJob job(std::uint64_t run, bool removal = false) {
   return made;
 }
 
-class BackupJobs : public testing::Test {
+class BackupJobs : public ::testing::Test {
  protected:
   std::uint64_t next_run(Time now) { return queue.next(offered, now).value_or(job(0)).run; }
   JobQueue queue;

@@ -36,7 +36,7 @@ Look fleet(std::uint32_t nodes, std::uint32_t vdis) {
     vdi.name = vdi.snapshot ? "base@clean" : "VM-" + std::to_string(vid);
     vdi.size = vid;
     vdi.copies = 3;
-    vdi.owner = vid % nodes + 1;
+    vdi.owner = vid % std::max(nodes, 1u) + 1;
     look.details[vid].pool = "fast";
     look.tree.push_back({vid, vdi.snapshot ? 0u : 1u, vdi.name, vdi.size, vid, vdi.snapshot});
   }
