@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Unpacks Boost's headers for the installed Boost.Context into build/boost/, for `scripts/setup.sh --minimal`.
 # Installing the development packages takes 190 MB, most of it for libraries that Sheepdog does not use.
-# CMake prefers installed packages to this copy (scripts/toolchain/boost.cmake).
 #
 #   scripts/toolchain/boost-headers.sh           download with apt and unpack; needs no root
 #   scripts/toolchain/boost-headers.sh --check   exit 0 if the headers are installed or unpacked already
@@ -13,8 +12,10 @@ installed=$(installed_packages)
 # After an upgrade of the system, apt offers only the newest of the installed versions.
 version=$(grep -xE "$boost_library" <<<"$installed" | grep -o '1\.[0-9]*' | sort -V | tail -n 1) || true
 target=$root/build/boost
-unused=(accumulators bimap compute contract fusion geometry gil graph hana histogram icl interprocess log math metaparse
-  mpi msm multiprecision numeric phoenix polygon proto python qvm spirit test type_erasure typeof units vmd wave xpressive)
+unused=(accumulators archive atomic bimap compute contract fiber function_types fusion geometry gil graph hana histogram
+  hof icl interprocess iostreams json lambda log math metaparse mpi mpl msm multi_index multiprecision mysql numeric
+  outcome parameter pfr phoenix polygon process property_tree proto python qvm random range serialization sort spirit
+  test thread tti type_erasure typeof units url vmd wave winapi xpressive)
 
 case ${1-} in
   '') ;;
