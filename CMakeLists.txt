@@ -383,6 +383,8 @@ foreach(target ${targets})
   endif()
   if(target MATCHES "^(core_.*|sim)$" AND NOT target MATCHES "^core_(backup|client|http|monitor)$")
     target_compile_options(${target} PRIVATE $<IF:$<CONFIG:Debug>,-O1,-O2>)
+  elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")  # these give false alarms at -O1
+    target_compile_options(${target} PRIVATE -Wno-stringop-overread -Wno-maybe-uninitialized)
   endif()
   if(SD_FUZZ AND target MATCHES "^(core_.*|fuzz_.*|runtime_backup|runtime_bucket|options|legacy)$")
     target_compile_options(${target} PRIVATE -fsanitize=fuzzer-no-link)
