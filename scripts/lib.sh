@@ -427,10 +427,12 @@ in_namespaces() {
 # Reserves 64 ports below those that the kernel gives to outgoing connections. The lock lasts until the script ends, so
 # no other test takes the ports of a stopped node. tools/ports.py uses the same locks.
 use_free_ports() {
-  local base port lock locks=/tmp/sheepdog-ports-$UID
-  mkdir -p "$locks"
-  for (( base = 12000; base < 31000; base += 64 )); do
-    exec {lock}>"$locks/$base"
+  local i base port lock ranges=296 locks=/tmp/sheepdog-ports
+  mkdir -m 1777 "$locks" 2>/dev/null  # all users share it
+  for (( i = 0; i < ranges; i++ )); do
+    base=$(( 12000 + (BASHPID + i) % ranges * 64 ))
+    mkdir "$locks/$base" 2>/dev/null
+    exec {lock}<"$locks/$base" || continue
     if flock --nonblock "$lock"; then
       for (( port = base; port < base + 64; port++ )); do ! port_open "$port" || break; done
       if (( port == base + 64 )); then

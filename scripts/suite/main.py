@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from runner import Runner, select
-from steps import all_steps
+from steps import all_steps, build_release
 
 
 def main() -> int:
@@ -17,8 +17,11 @@ def main() -> int:
     parser.add_argument("--long", action="store_true")
     arguments = parser.parse_args()
     jobs = max(1, arguments.jobs)
+    steps = all_steps(jobs, arguments.long)
+    if arguments.only and not arguments.long:  # --only 'build release' works as it did in release 0.2.0
+        steps.append(build_release(jobs))
     try:
-        steps = select(all_steps(jobs, arguments.long), arguments.only)
+        steps = select(steps, arguments.only)
     except (re.error, LookupError) as error:
         print(f"test.sh: --only '{arguments.only}': {error}", file=sys.stderr)
         return 64

@@ -48,6 +48,10 @@ def build(preset: str, jobs: int, targets: str, part: str = "") -> Step:
     return Step(f"build {preset}{part}", command, Load.ALL_CPUS, (f"build {preset}",) if part else ())
 
 
+def build_release(jobs: int) -> Step:
+    return build("release", jobs, "programs documents")
+
+
 def ctest(preset: str, jobs: int, *options: str) -> str:
     return (f"RC_PARAMS=seed=1 ctest --test-dir build/{preset} -j {jobs} --output-on-failure --timeout 3000 "
             f"--no-tests=error {shlex.join(options)}")
@@ -173,7 +177,7 @@ def long_real_programs() -> Iterator[Step]:
 def all_steps(jobs: int, long: bool) -> list[Step]:
     steps = [
         build("sim", jobs, "programs documents servicesim"),
-        *([build("release", jobs, "programs documents")] if long else []),
+        *([build_release(jobs)] if long else []),
         build("debug", jobs, "tests fuzzers sheepsim sheep dog sheepfs"),
         *real_programs("release" if long else "sim"),
         build("sim", jobs, " ".join(f"{folder}_test" for folder in SLOW_TESTS), ", tests"),

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 HOST = "127.0.0.1"
-RANGE = 64
+FIRST, RANGE, RANGES = 12000, 64, 296
+LOCKS = Path("/tmp/sheepdog-ports")  # all users share it
 
 
 def port_open(port: int) -> bool:
@@ -18,13 +19,18 @@ def port_open(port: int) -> bool:
 @contextlib.contextmanager
 def reserve() -> Iterator[range]:
     """Yields ports that are free, and that no other test takes until the block ends."""
-    locks = Path(f"/tmp/sheepdog-ports-{os.getuid()}")
-    locks.mkdir(exist_ok=True)
-    for base in range(12000, 31000, RANGE):
-        with (locks / str(base)).open("w") as lock:
+    with contextlib.suppress(FileExistsError):
+        LOCKS.mkdir()
+        LOCKS.chmod(0o1777)
+    for attempt in range(RANGES):
+        base = FIRST + (os.getpid() + attempt) % RANGES * RANGE
+        (LOCKS / str(base)).mkdir(exist_ok=True)
+        with contextlib.ExitStack() as held:
             try:
+                lock = os.open(LOCKS / str(base), os.O_RDONLY)
+                held.callback(os.close, lock)
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
+            except (BlockingIOError, PermissionError):
                 continue
             ports = range(base, base + RANGE)
             if not any(map(port_open, ports)):
