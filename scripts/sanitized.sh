@@ -4,7 +4,7 @@
 #   scripts/sanitized.sh debug SCRIPT [OPTION...]   sheep, dog and sheepfs with ASan and UBSan
 #   scripts/sanitized.sh tsan SCRIPT [OPTION...]    sheep with TSan
 #
-# The other programs come from the release build.
+# The other programs come from the build that SD_PRESET names.
 set -uo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -10,6 +10,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 source "$root/scripts/toolchain/packages.sh"
 installed=$(installed_packages)
 # After an upgrade of the system, apt offers only the newest of the installed versions.
+# There may be none yet, which --check must report as "missing" rather than as an error.
 version=$(grep -xE "$boost_library" <<<"$installed" | grep -o '1\.[0-9]*' | sort -V | tail -n 1) || true
 target=$root/build/boost
 unused=(accumulators archive atomic bimap compute contract fiber function_types fusion geometry gil graph hana histogram
@@ -25,6 +26,7 @@ case ${1-} in
   *) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"; [[ $1 == -h || $1 == --help ]] && exit 0; exit 64 ;;
 esac
 
+[[ -n $version ]] || { echo "Boost.Context is not installed: run scripts/setup.sh --minimal" >&2; exit 2; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 (( EUID != 0 )) || chown _apt "$work"  # apt downloads as this user

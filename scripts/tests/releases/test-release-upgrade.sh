@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A rolling upgrade from the previous release to this build, while NBD, S3 and NFS clients write and verify. One node
-# goes back to the previous release and forward again before the upgrade is finalized. A second cluster, with more nodes
-# than copies, is upgraded and given labels and a pool; no object may move.
+# goes back to the previous release and forward again before the upgrade is finalized. From 4e04082, a second cluster,
+# with more nodes than copies, is upgraded and given labels and a pool; no object may move.
 #
 #   scripts/test-release-upgrade.sh [--from COMMIT] [--old DIR] [--keep] [--preset NAME]
 #
