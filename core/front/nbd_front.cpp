@@ -734,7 +734,10 @@ void NbdFront::on_io(Time now, Ticket ticket, IoDone&& done, StreamEffects& fx) 
   nbd::Effects nfx;
   if (ticket.id == final_flush_id) return close(at->second, fx);
   if (at->second.closing || !session.is_in_flight(ticket.id)) return;  // it was given up
-  if (at->second.retries.on_done(ticket, done.status)) return;
+  if (at->second.retries.on_done(ticket, done.status)) {
+    with_waits_.insert(ticket.stream);
+    return;
+  }
   if (ticket.kind == IoRequest::Kind::write || ticket.kind == IoRequest::Kind::zero) at->second.unflushed = true;
   if (const auto zeroing = at->second.zeroings.find(ticket.id); zeroing != at->second.zeroings.end()) {
     zeroing->second.in_flight -= ticket.length;

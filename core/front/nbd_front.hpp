@@ -22,6 +22,7 @@
 #pragma once
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 
 #include "core/access/rules.hpp"
@@ -191,6 +192,7 @@ class NbdFront final : public Front {
   Time last_look_ = 0;               // at those that keep it, while watching
   std::uint64_t judged_index_ = 0;   // State::access_index by which the connections are as they are
   std::vector<StreamId> resolving_;  // those whose export is being looked up
+  std::set<StreamId> with_waits_;    // for free space or a final flush; some may have closed since
   Time check_waits_at_ = 0, warn_of_space_at_ = 0;
 
   nbd::Effects scratch_;

@@ -29,14 +29,21 @@ void NbdFront::end_session(Time now, Connection& connection, StreamEffects& fx) 
   io.created_index = vdi->known_as;
   io.lock = connection.lock;
   connection.final_flush_until = now + final_flush_timeout;
+  with_waits_.insert(connection.stream);
   start(connection, {this, connection.stream, final_flush_id, IoRequest::Kind::flush}, std::move(io));
 }
 
 void NbdFront::check_waits(Time now, StreamEffects& fx) {
   if (now < check_waits_at_) return;
   check_waits_at_ = now + space_retry_interval;
-  for (auto& [stream, connection] : connections_) {
-    if (now >= connection.final_flush_until) close(connection, fx);
+  for (const StreamId stream : std::exchange(with_waits_, {})) {
+    const auto found = connections_.find(stream);
+    if (found == connections_.end()) continue;
+    Connection& connection = found->second;
+    if (now >= connection.final_flush_until)
+      close(connection, fx);
+    else if (connection.final_flush_until != never)
+      with_waits_.insert(stream);
     if (connection.closing || !connection.retries.any_waits()) continue;
     if (now >= warn_of_space_at_) {
       warn_of_space_at_ = now + space_warning_interval;
