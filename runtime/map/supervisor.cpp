@@ -143,13 +143,23 @@ void Supervisor::step(Time now) {
 void Supervisor::adjust_device(Time now, const View& view) {
   if (interval_shortened_ && mapping_.size == served_size_) return;
   const bool idle = device_.idle();
-  if (!idle && std::ranges::any_of(view.up, [&](const auto& node) { return cluster_.is_full(node, mapping_); })) return;
-  if (mapping_.size != served_size_ && now > taken_at_ + (idle ? 0 : resend_interval)) {
+  const bool resizes = mapping_.size != served_size_ && now > taken_at_ + (idle ? 0 : resend_interval);
+  if ((interval_shortened_ && !resizes) || (!idle && any_node_is_full(view))) return;
+  if (resizes) {
     interval_shortened_ = false;
     if (!device_.resize(served_size_, cluster_.socket())) return;
     mapping_.size = served_size_;
   }
   if (!std::exchange(interval_shortened_, true)) device_.shorten_resend_interval();
+}
+
+// One request while the same node stays full, whatever the cluster's size.
+bool Supervisor::any_node_is_full(const View& view) {
+  const auto is_full = [&](const std::string& node) { return cluster_.is_full(node, mapping_); };
+  if (has(view.up, full_node_) && is_full(full_node_)) return true;
+  const auto found = std::ranges::find_if(view.up, is_full);
+  full_node_ = found == view.up.end() ? "" : *found;
+  return !full_node_.empty();
 }
 
 std::optional<std::string> Supervisor::reason_to_leave(const View& view) const {

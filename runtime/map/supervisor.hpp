@@ -82,6 +82,7 @@ class Supervisor {
  private:
   std::optional<std::string> reason_to_leave(const View& view) const;
   void adjust_device(Time now, const View& view);
+  bool any_node_is_full(const View& view);
   void reconnect(const View& view);
   void leave(std::string why);
   void fail(std::string why);
@@ -93,6 +94,7 @@ class Supervisor {
   bool own_socket_ = false;      // false: the kernel may have a socket that this process cannot watch
   Time taken_at_ = never;        // when the kernel got the current socket
   std::vector<std::string> up_;  // in the previous view
+  std::string full_node_;        // the last one that was found full
   bool interval_shortened_ = false;
   int fatal_views_ = 0;  // in a row
 };

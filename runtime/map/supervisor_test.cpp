@@ -24,7 +24,10 @@ struct FakeCluster : Cluster {
     }
     return nbd::ServedExport{.size = log.size, .identity = identity};
   }
-  bool is_full(const std::string& node, const Mapping&) override { return node == full; }
+  bool is_full(const std::string& node, const Mapping&) override {
+    asked.insert(node);
+    return node == full;
+  }
   bool connected() const override { return open; }
   int socket() const override { return sockets; }
   void drop() override { open = false; }  // the node does not notice
@@ -46,7 +49,7 @@ struct FakeCluster : Cluster {
   View log{.vdi = "d", .size = 1024, .nodes = {"a", "b"}, .up = {"a", "b"}};
   std::optional<View> stale;  // the next reply
   std::string full;
-  std::set<std::string> refusing;
+  std::set<std::string> refusing, asked;
   std::uint64_t identity = 7;
   bool reachable = true, open = false;
   int sockets = 0;
@@ -123,6 +126,15 @@ TEST_F(MapSupervisor, DoesNotFreezeTheQueueWhileWritesWaitForSpace) {
   run();
   EXPECT_EQ(device.size, 2048u);
   EXPECT_TRUE(device.short_interval);
+}
+
+TEST_F(MapSupervisor, PollsOnlyTheFullNode) {
+  cluster.full = "b";
+  device.busy = true;
+  map();
+  cluster.asked.clear();
+  run();
+  EXPECT_EQ(cluster.asked, std::set<std::string>{"b"});
 }
 
 TEST_F(MapSupervisor, WaitsUntilTheOldConnectionCannotWrite) {
