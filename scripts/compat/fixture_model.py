@@ -12,7 +12,8 @@ from collections.abc import Callable
 from typing import Any
 
 from clients import FileSystem, pattern, require_same, s3_client
-from nodes import HOST, Checks, Programs, client_port, http_port, nbd_port, nfs_port, service_options, wait_until
+from nodes import (HOST, Checks, Failure, Programs, address, client_port, http_port, nbd_port, nfs_port,
+                   service_options, wait_until)
 
 nbd = importlib.import_module("nbd")
 Write = tuple[str, int, int]  # the arguments of pattern()
@@ -65,6 +66,16 @@ class Model:
             vdis.update({name: copy.deepcopy(self.vdis[name]) for name in vdis})
         self.verify_secondary()
 
+    def run_schedule(self, name: str) -> None:
+        """The cluster starts an overdue run by itself, and refuses another until that one has finished."""
+        def has_run() -> bool:
+            result = self.programs.run(f"dog -a {address(0)} schedule run {name}")
+            if result.returncode != 0 and b"has not finished" not in result.stderr:
+                raise Failure(f"schedule {name} cannot run: {result.stderr.decode(errors='replace')}")
+            return result.returncode == 0
+
+        wait_until(f"the overdue run of {name} to finish", has_run)
+
     def open(self) -> None:
         """Starts stopped nodes and waits for health. Schedules and mirrors are overdue, so it runs them."""
         if self.mirrors:
@@ -73,7 +84,7 @@ class Model:
             self.verify_secondary()
         self.start()
         for schedule in self.schedules:
-            self.programs.dog(f"schedule run {schedule}")
+            self.run_schedule(schedule)
         self.sync_mirrors()
         self.programs.wait_healthy()
 
