@@ -32,5 +32,7 @@ def command(name: str, options: str, corpus: Path, crashes: Path) -> str:
 
 
 def fixed_run(name: str, factor: int) -> str:
-    logs = Path("build/test-logs")  # empty at the start of each run
-    return command(name, f"-seed=1 -runs={factor * RUNS.get(name, DEFAULT_RUNS)}", logs / "corpus" / name, logs)
+    logs = Path("build/test-logs")
+    corpus = logs / "corpus" / name
+    options = f"-seed=1 -runs={factor * RUNS.get(name, DEFAULT_RUNS)}"
+    return f"rm -rf {corpus} && {command(name, options, corpus, logs)}"

@@ -1,7 +1,6 @@
 """The program behind scripts/test.sh."""
 import argparse
 import re
-import shutil
 import sys
 from pathlib import Path
 
@@ -29,8 +28,7 @@ def main() -> int:
         print("\n".join(step.name for step in steps))
         return 0
     logs = Path("build/test-logs")
-    shutil.rmtree(logs, ignore_errors=True)
-    logs.mkdir(parents=True)
+    logs.mkdir(parents=True, exist_ok=True)  # each step replaces its own log
     return Runner(logs, jobs).run(steps)
 
 

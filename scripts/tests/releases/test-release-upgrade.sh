@@ -25,7 +25,8 @@ build_previous_release() {
     not_here "commit $commit is not in this clone's history (run git fetch --unshallow, or pass --old DIR)"
   step "building $commit in $tree"
   mkdir -p "$tree" && git -C "$SD_ROOT" archive "$commit" | tar -x -C "$tree" || return 1
-  (cd "$tree" && cmake --preset release -DCMAKE_C_COMPILER=gcc -DCMAKE_CXX_COMPILER=g++ -DCMAKE_CXX_FLAGS=-w &&
+  (cd "$tree" && cmake --preset release -DCMAKE_C_COMPILER=gcc -DCMAKE_CXX_COMPILER=g++ -DCMAKE_CXX_FLAGS=-w \
+    -DCMAKE_CXX_FLAGS_RELWITHDEBINFO='-Og -DNDEBUG' &&
     cmake --build --preset release -j "$SD_JOBS" --target sheep dog) \
     >"$tree/build.log" 2>&1 || { tail -n 30 "$tree/build.log"; return 1; }
   touch "$tree/built"
