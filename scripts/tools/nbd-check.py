@@ -207,17 +207,14 @@ def many_in_flight(h):
     check('overlapping writes never mix within a sector', all(len(set(got[i:i + 512])) == 1 and got[i] in (1, 2) for i in range(0, len(got), 512)))
     same('and stay as they were first read', bytes(h.pread(64 * KB, 56 * MB)), got)
 
-    big = nbd.Buffer(32 * MB)
-    for _ in range(200):  # on a busy machine the small ones may arrive when the large one is already answered
-        order = []
-        h.aio_pread(big, 8 * MB, completion=lambda _e: order.append('large') or 1)
-        for i in range(20):
-            h.aio_pread(nbd.Buffer(4096), 48 * MB + i * 64 * KB, completion=lambda _e: order.append('small') or 1)
-        while h.aio_in_flight() > 0:
-            h.poll(-1)
-        if order[0] == 'small':
-            break
-    check('20 small reads do not all wait for the large one before them', len(order) == 21 and order[0] == 'small', order[:3])
+    # Their order depends on timing; reply_order_test.py checks that replies can overtake.
+    ranges = [(32 * MB, 8 * MB)] + [(4096, 48 * MB + i * 64 * KB) for i in range(20)]
+    buffers = [nbd.Buffer(length) for length, _ in ranges]
+    cookies = [h.aio_pread(buffer, offset) for buffer, (_, offset) in zip(buffers, ranges)]
+    while h.aio_in_flight() > 0:
+        h.poll(-1)
+    check('20 small reads behind a large one each get their own data', all(map(h.aio_command_completed, cookies)) and
+          all(buffer.to_bytearray() == h.pread(*where) for buffer, where in zip(buffers, ranges)))
 
 
 def zeroes_and_trims(h):
