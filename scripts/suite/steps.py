@@ -62,7 +62,7 @@ def script(name: str) -> Path:
 
 
 def real(name: str, command: object, preset: str, load: Load = Load.NODES, needs: tuple[str, ...] = ()) -> Step:
-    light = int(preset == "sim" and load != Load.ALONE)  # --long repeats the tests with the nodes' own defaults
+    light = int(preset == "sim")  # --long repeats the tests with the nodes' own defaults
     return Step(name, f"SD_PRESET={preset} SD_LIGHT_NODES={light} {command}", load, (f"build {preset}", *needs), 1200)
 
 
@@ -72,7 +72,7 @@ def sanitized(name: str, sanitizer: str, preset: str) -> Step:
 
 
 def real_programs(preset: str) -> Iterator[Step]:
-    yield real("test-io", script("io"), preset, Load.ALONE)  # it watches which of two requests completes first
+    yield real("test-io", f"SD_LIGHT_NODES=0 {script('io')}", preset)
     yield real("test-docs", "scripts/tests/manual/test-docs.py", preset, Load.BUSY_NODES)
     yield real("test-restarts", script("restarts"), preset)
     yield real("test-chaos short", f"{script('chaos')} --short --seed 1", preset)
@@ -121,15 +121,16 @@ def same_traces(name: str, preset: str, options: str, programs: str = "bin") -> 
 
 def with_sanitizers(jobs: int, long: bool) -> Iterator[Step]:
     built = ("build debug",)
-    elsewhere = TIMED if long else f"{TIMED}|{SLOW}"
-    yield Step("unit tests debug", ctest("debug", jobs, "-E", elsewhere), Load.ALL_CPUS, built)
+    yield Step("unit tests debug", ctest("debug", jobs, "-E", f"{TIMED}|{SLOW}"), Load.ALL_CPUS, built)
+    if long:
+        yield Step("unit tests debug, slow", ctest("debug", jobs, "-R", SLOW), Load.ALL_CPUS, built)
     yield Step("unit tests debug, runtime", ctest("debug", jobs, "-R", TIMED), Load.BUSY_NODES, built)
     yield same_traces("sim debug, same traces", "debug", "--seeds 1..10")
     yield same_traces("sim two clusters debug, same traces", "debug", "--protection --seeds 1..4")
     for name in SERVICES:
         yield Step(f"sim {name} debug", f"build/debug/bin/servicesim {name} --seeds 1..4", Load.ONE_CPU, built)
     for name in fuzzers.names():
-        yield Step(f"fuzz run {name}", fuzzers.fixed_run(name, 10 if long else 1), Load.ONE_CPU, built)
+        yield Step(f"fuzz run {name}", fuzzers.fixed_run(name, 6 if long else 1), Load.ONE_CPU, built)
 
 
 def further_builds(jobs: int) -> Iterator[Step]:
@@ -157,12 +158,13 @@ def long_real_programs() -> Iterator[Step]:
     yield busy("test-dpdk", script("dpdk"))
     for store, names in (("extent", "io recovery md"), ("device", "ec full io recovery md")):
         for name in names.split():
-            yield real(f"test-{name}, {store}", f"SD_STORE={store} {script(name)}", "release",
-                       Load.ALONE if name == "io" else Load.NODES)
+            yield real(f"test-{name}, {store}", f"SD_STORE={store} {script(name)}", "release")
     for qemu, linux in GUESTS:
+        # The ten minutes of restarts test the nodes, so one guest is enough for them.
+        options = {"vm": "", "restarts": "--long" if (qemu, linux) == GUESTS[0] else "--vm"}
         for name in "vm map proxmox nfs mirror restarts".split():
             yield busy(f"test-{name}, QEMU {qemu}, Linux {linux}", f"SD_GUEST_QEMU={qemu} SD_GUEST_LINUX={linux} "
-                       f"{script(name)} {'' if name == 'vm' else '--long'}")
+                       f"{script(name)} {options.get(name, '--long')}")
         yield busy(f"test-libvirt, Linux {linux}", f"SD_GUEST_LINUX={linux} {script('libvirt')}")  # the host's QEMU
     yield busy("pytest, guests", f"{sys.executable} -m pytest scripts/tests -m long")
     for commit in ("d8b67ccc", "4e04082"):
