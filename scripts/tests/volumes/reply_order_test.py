@@ -3,30 +3,28 @@ import nbd
 
 from local_cluster import wait_until
 
-SIZE = 8 << 20
+BLOCK, OBJECT = 4096, 4 << 20
 
 
-def test_later_requests_overtake_a_read(cluster):
-    node, = cluster.start(1)
-    node.dog("vdi", "create", "slow", SIZE)
+def test_reads_overtake_a_write_that_waits_for_a_node(cluster):
+    node, _, away = cluster.start(3)
+    node.dog("vdi", "create", "strict", 2 * OBJECT, "--min-copies", 3)
     client = nbd.NBD()
-    client.add_meta_context(nbd.CONTEXT_BASE_ALLOCATION)
-    client.connect_uri(node.nbd_uri("slow"))
-    client.pwrite(b"d" * SIZE, 0)
+    client.connect_uri(node.nbd_uri("strict"))
+    client.pwrite(b"a" * 2 * OBJECT, 0, nbd.CMD_FLAG_FUA)
 
     def completed(cookie):
         client.poll(0)
         return client.aio_command_completed(cookie)
 
-    # The limit lets one request pass, and then holds the large read for half an hour. It exempts block status.
-    node.dog("vdi", "limit", "slow", "--bandwidth", "4K")
-    client.pread(4096, 0)
-    buffer = nbd.Buffer(SIZE)
-    read = client.aio_pread(buffer, 0)
-    for _ in range(20):
-        status = client.aio_block_status(SIZE, 0, lambda *_: 0)
-        wait_until("a later request", lambda cookie=status: completed(cookie))
-    assert not completed(read)
-    node.dog("vdi", "limit", "slow", "--clear")
-    wait_until("the read", lambda: completed(read))
-    assert buffer.to_bytearray() == b"d" * SIZE
+    away.kill()
+    write = client.aio_pwrite(nbd.Buffer.from_bytearray(bytearray(b"b" * BLOCK)), 0)
+    for number in range(20):
+        buffer = nbd.Buffer(BLOCK)
+        read = client.aio_pread(buffer, OBJECT + number * BLOCK)
+        wait_until("a later read", lambda cookie=read: completed(cookie))
+        assert buffer.to_bytearray() == b"a" * BLOCK
+    assert not completed(write)
+    away.start()
+    wait_until("the write", lambda: completed(write))
+    assert client.pread(BLOCK, 0) == b"b" * BLOCK
