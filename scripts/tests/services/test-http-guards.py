@@ -32,7 +32,7 @@ def expect(what, got, wanted):
 
 
 def send(method, url, body=b"", headers=None):
-    link = http.client.HTTPConnection(HOST, timeout=60)
+    link = http.client.HTTPConnection(HOST, timeout=600)  # a sanitized node parses megabytes of JSON slowly
     link.request(method, url, body, headers or {})
     reply = link.getresponse()
     reply.body = reply.read()
