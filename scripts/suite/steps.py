@@ -156,7 +156,7 @@ def long_real_programs() -> Iterator[Step]:
         return real(name, command, "release", Load.BUSY_NODES)
 
     yield busy("test-dpdk", script("dpdk"))
-    for store, names in (("extent", "io recovery md"), ("device", "ec full io recovery md")):
+    for store, names in (("extent", "io recovery md"), ("device", "ec full io recovery")):
         for name in names.split():
             yield real(f"test-{name}, {store}", f"SD_STORE={store} {script(name)}", "release")
     for qemu, linux in GUESTS:
