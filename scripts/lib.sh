@@ -295,7 +295,7 @@ healthy_without() {
   (( code == 0 )) && return 0
   (( code == 6 )) || return 1
   while read -r line; do
-    [[ $line != *"more than 85% of the drive"* ]] || continue  # a note about this machine
+    [[ $line != "note: more than "[89]"5% of "* ]] || continue  # a note about this machine
     [[ $line != "note: node "*" is flapping: "* ]] || continue  # the test has killed it often; it takes writes again
     for address in "$@"; do [[ $line == *"node $address is down"* || $line == *"($address) is down"* ]] && continue 2; done
     printf '%s\n' "$said"
