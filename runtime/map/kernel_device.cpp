@@ -19,6 +19,7 @@ namespace fs = std::filesystem;
 constexpr std::uint64_t no_timeout = 0;
 constexpr std::uint64_t kernel_timeout_s = 30;        // the block layer's default
 constexpr std::uint64_t forever_s = 365 * 24 * 3600;  // 0 would mean not to wait for a new socket at all
+constexpr int drain_timeout_ms = 5000;
 
 class NetlinkRequest {
  public:
@@ -139,18 +140,31 @@ void KernelDevice::set_timeouts(std::uint64_t request_s, std::uint64_t reconnect
       .send();
 }
 
-// The write waits for all requests in flight. If the node fails meanwhile, those need a socket from this process.
-void KernelDevice::shorten_resend_interval() {
-  const std::string path = sysfs() / "queue/io_timeout", value = std::to_string(resend_interval / milliseconds(1));
-  if (is_writing_interval() || (interval_writer_ = ::fork()) != 0) return;
+// The write can wait for all requests in flight. If the node fails meanwhile, those need a socket from this process.
+bool KernelDevice::start_queue_write(const char* setting, const std::string& value) {
+  if (queue_write_is_pending()) return false;
+  const std::string path = sysfs() / "queue" / setting;
+  if ((queue_writer_ = ::fork()) != 0) return queue_writer_ > 0;
   ::closefrom(0);
   const int file = ::open(path.c_str(), O_WRONLY);
   ::_exit(file < 0 || ::write(file, value.data(), value.size()) < 0);
 }
 
-bool KernelDevice::is_writing_interval() {
-  if (interval_writer_ > 0 && ::waitpid(interval_writer_, nullptr, WNOHANG) != 0) interval_writer_ = 0;
-  return interval_writer_ > 0;
+bool KernelDevice::queue_write_is_pending() {
+  if (queue_writer_ > 0 && ::waitpid(queue_writer_, nullptr, WNOHANG) != 0) queue_writer_ = 0;
+  return queue_writer_ > 0;
+}
+
+void KernelDevice::shorten_resend_interval() {
+  start_queue_write("io_timeout", std::to_string(resend_interval / milliseconds(1)));
+}
+
+// Rewriting a queue limit waits for the requests in flight as a resize does, but it does not block a reconnect.
+bool KernelDevice::queue_drains(int socket) {
+  if (!start_queue_write("rotational", first_line(sysfs() / "queue/rotational"))) return false;
+  for (int waited_ms = 0; queue_write_is_pending(); ++waited_ms)
+    if (waited_ms == drain_timeout_ms || hangs_up(socket, 1)) return false;
+  return true;
 }
 
 void KernelDevice::inherit() {
@@ -159,7 +173,7 @@ void KernelDevice::inherit() {
 }
 
 bool KernelDevice::offer(int socket) {
-  is_writing_interval();  // reaps the child
+  queue_write_is_pending();  // reaps the child
   NetlinkRequest(NBD_CMD_RECONFIGURE, mapping_).with_socket(socket).send();
   if (!inherited_) return true;
   // The driver reports success either way, but it copies its timeout to a socket that it takes.
@@ -173,9 +187,13 @@ bool KernelDevice::offer(int socket) {
 }
 
 // Linux 6.12, unlike 6.1, waits here for all requests in flight while it holds the lock that a reconnect needs. If the
-// node fails at that moment, only finite timeouts prevent a deadlock.
+// node fails at that moment, only finite timeouts prevent a deadlock. They would also fail a request that merely waits,
+// so the queue must have drained just before.
 bool KernelDevice::resize(std::uint64_t size, int socket) {
-  if (is_writing_interval()) return false;
+  set_timeouts(no_timeout, forever_s);  // new requests get the long timer
+  // The first drain may see only the end of a long wait. The second sees the requests that the first held back.
+  for (int drain = 0; drain < 2; ++drain)
+    if (!queue_drains(socket)) return false;
   set_timeouts(kernel_timeout_s, kernel_timeout_s);
   const bool alive = !hangs_up(socket, 0);
   if (alive) NetlinkRequest(NBD_CMD_RECONFIGURE, mapping_).with(NBD_ATTR_SIZE_BYTES, size).send();

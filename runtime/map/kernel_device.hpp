@@ -38,11 +38,13 @@ class KernelDevice final : public Device {
   std::filesystem::path sysfs() const;
   std::filesystem::path link() const { return "/dev/" + mapping_.label(); }
   void set_timeouts(std::uint64_t request_s, std::uint64_t reconnect_s);
-  bool is_writing_interval();
+  bool start_queue_write(const char* setting, const std::string& value);  // in a child process, one at a time
+  bool queue_write_is_pending();
+  bool queue_drains(int socket);
 
   const Mapping& mapping_;
   bool inherited_ = false;
-  pid_t interval_writer_ = 0;
+  pid_t queue_writer_ = 0;
 };
 
 }  // namespace sd::map

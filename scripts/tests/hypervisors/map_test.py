@@ -19,12 +19,13 @@ def guest(request, tmp_path):
         guest.run("mkdir /run/1 && mount -t tmpfs -o size=150m data /run/1 && start 1")
         guest.run("eventually dog cluster format -c 1 && healthy && dog vdi create d 256M")
         yield guest
+        print(guest.run("dmesg | grep -v 'stuck request' | tail -n 40; tail /run/1.log"))  # shown after a failure
 
 
 def test_a_forced_unmap_ends_requests_that_wait_for_a_node(guest):
     guest.run("dog vdi map d && eventually grep -x 5000 /sys/block/nbd0/queue/io_timeout && stop KILL 1")
     guest.run("(reads d || touch /tmp/failed) &")
-    guest.run("eventually sh -c 'grep ^State:.D /proc/$(pidof dd)/status'")
+    guest.run("eventually is_blocked dd")
     guest.run("dog -t 2 vdi unmap d --force; eventually test -e /tmp/failed && eventually nothing_left")
     assert guest.run("cat /sys/block/nbd0/queue/io_timeout") == "30000"
 
@@ -40,6 +41,20 @@ def test_writes_wait_on_a_full_cluster_through_a_restart_and_a_resize(guest):
     guest.run("eventually has_size d 320 && umount /disk && mount /dev/nbd0 /disk")
     guest.run('[ "$(md5sum </tmp/data)" = "$(md5sum </disk/file)" ]')
     assert "I/O error" not in guest.run("dmesg | tail -n 300")
+
+
+def test_a_resize_and_a_crash_fail_no_request_that_waits_for_another_reason(guest):
+    guest.run("dog vdi map d && eventually grep -x 5000 /sys/block/nbd0/queue/io_timeout")
+    guest.run("dog vdi limit d --bandwidth 4K")
+    guest.run("(dd if=/opt/dog of=/dev/nbd0 bs=2M count=1 oflag=direct; echo $? >/tmp/code) &")
+    guest.run("eventually is_blocked dd && dog vdi resize d 320M")
+    # Not has_size: opening a resized device reads its partition table, which would wait too.
+    guest.run(f"eventually eval 'grep -x {320 << 11} /sys/block/nbd0/size || is_blocked sheepdog-map'")
+    guest.run("restart KILL 1")
+    guest.run("test ! -e /tmp/code && dog vdi limit d --clear && eventually test -s /tmp/code")
+    assert guest.run("cat /tmp/code") == "0"
+    guest.run("eventually has_size d 320 && eventually grep -x 5000 /sys/block/nbd0/queue/io_timeout")
+    assert guest.run("head -c 2097152 /dev/nbd0 | md5sum") == guest.run("head -c 2097152 /opt/dog | md5sum")
 
 
 def test_a_forced_unmap_ends_writes_that_wait_for_space(guest):

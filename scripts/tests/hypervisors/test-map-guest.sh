@@ -57,6 +57,7 @@ has_size() { [ "$(blockdev --getsize64 "/dev/sheepdog/$1")" = $(( $2 << 20 )) ];
 path_of() { case $1 in /*) echo "$1" ;; *) echo "/dev/sheepdog/$1" ;; esac; }
 reads() { dd if="$(path_of "$1")" of=/dev/null count=1 iflag=direct; }
 writes() { [ -b "$(path_of "$1")" ] && dd if=/dev/urandom of="$(path_of "$1")" count=1 conv=fsync; }
+is_blocked() { for pid in $(pidof "$1"); do cat "/proc/$pid/status"; done | grep ^State:.D; }
 unlocked() { dog vdi lock show "$1" | grep nobody; }
 nothing_left() { is name '' && [ -z "$(ls /dev/sheepdog)" ] && ! ls /sys/block/nbd*/pid && ! pidof sheepdog-map; }
 
