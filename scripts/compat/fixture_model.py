@@ -17,6 +17,7 @@ from nodes import (HOST, Checks, Failure, Programs, address, client_port, http_p
 
 nbd = importlib.import_module("nbd")
 Write = tuple[str, int, int]  # the arguments of pattern()
+BUSY = 8  # dog's exit code; nothing has changed
 SECONDARY = 9  # the only node of a second cluster, which receives the mirrors
 
 
@@ -70,7 +71,7 @@ class Model:
         """The cluster starts an overdue run by itself, and refuses another until that one has finished."""
         def has_run() -> bool:
             result = self.programs.run(f"dog -a {address(0)} schedule run {name}")
-            if result.returncode != 0 and b"has not finished" not in result.stderr:
+            if result.returncode not in (0, BUSY):
                 raise Failure(f"schedule {name} cannot run: {result.stderr.decode(errors='replace')}")
             return result.returncode == 0
 
