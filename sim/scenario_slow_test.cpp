@@ -180,6 +180,20 @@ TEST(SlowNode, TheTrialLeavesANarrowLinkItsHeartbeats) {
   EXPECT_FALSE(c.s.until([&] { return !c.member().sidelined; }, seconds(30)));
 }
 
+TEST(SlowNode, ResentWritesDoNotFillANarrowLink) {
+  Scenario s({.copies = 2, .gateways = 1, .witnesses = 1, .lease = seconds(10)});
+  ASSERT_EQ(s.write(0, 0, 8), Answer::ok);
+  s.run(seconds(5));
+  s.narrow_links(1, 50);
+  Time latency = 0;
+  for (int i = 0; i < 12; ++i) {
+    const Time began = s.now();
+    ASSERT_EQ(s.write(0, 0, 256), Answer::ok);
+    latency = s.now() - began;
+  }
+  EXPECT_LT(latency, seconds(5)) << "one transfer takes 2.6 s";
+}
+
 // One 64 KB chunk takes longer than the timeout of a comparison.
 std::string check_parity_across_a_narrow_link(std::uint32_t data_strips) {
   Scenario s({.nodes = data_strips + 1, .copies = 2, .data_strips = data_strips, .lease = seconds(3)});

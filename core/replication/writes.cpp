@@ -15,7 +15,6 @@ using member_set::take;
 namespace {
 
 constexpr Time resend_interval = milliseconds(20);
-constexpr Time repeat_after = seconds(1);   // a write without an answer is sent again
 constexpr Time room_patience = seconds(1);  // with members that have no room for a write that others hold
 // An erasure code leaves no member room for more writes than this that are not settled.
 constexpr std::uint64_t most_unsettled = peer::max_pending - 2;
@@ -88,7 +87,10 @@ void Writes::on_reply(std::uint64_t id, Op& op, NodeId from, const Reply& reply)
   // needs.
   if (!object.ready || reply.generation != context_.generation) return;
   switch (reply.status) {
-    case Status::ok: on_acknowledged(object, id, from); return;
+    case Status::ok:
+      backoff_.on_reply(context_.now, op, from);
+      on_acknowledged(object, id, from);
+      return;
     case Status::behind: on_gap(object, id, from); return;
     case Status::damaged:
     case Status::invalid:
@@ -176,9 +178,7 @@ void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, NodeId f
 void Writes::repeat(const Object& object) {
   for (const std::uint64_t id : object.writes) {
     Op& op = *context_.ops.find(id);
-    if (context_.now - op.sent < repeat_after << std::min(op.repeats, 4u)) continue;
-    op.sent = context_.now;
-    ++op.repeats;
+    if (!backoff_.take_turn(context_.now, op)) continue;
     for (const NodeId member : op.waiting_for) send(object, id, op, member);
   }
 }

@@ -6,6 +6,7 @@
 // - So has a write to strips for which some members have had no room for long: it must not keep that of the others.
 #pragma once
 #include "core/replication/object.hpp"
+#include "core/replication/resend_backoff.hpp"
 #include "core/replication/settling.hpp"
 #include "core/replication/write_window.hpp"
 
@@ -65,6 +66,7 @@ class Writes {
   Settling settling_;
   WriteWindow window_;
   Time paused_until_ = 0;  // no write to strips begins before
+  ResendBackoff backoff_;
 };
 
 }  // namespace sd::replication
