@@ -1,5 +1,6 @@
 // The vhost-user connections of a node's machine.
 #include "sim/node_machine.hpp"
+#include "sim/world.hpp"
 
 namespace sd::sim {
 
@@ -26,7 +27,7 @@ void NodeMachine::kick(StreamId stream, std::uint32_t queue) {
 }
 
 void NodeMachine::serve_guests() {
-  if (guest_links_.empty() || !responds() || node_->let_guests_sleep()) return;
+  if (world_.failed() || guest_links_.empty() || !responds() || node_->let_guests_sleep()) return;
   node_->poll_guests(local_time(), effects_);
   after_step(16);
 }

@@ -77,7 +77,7 @@ void VhostVm::reap(std::vector<nbd::Completion>& completions) {
   for (const auto& [slot, status] : done) {
     nbd::Completion& completion = completions.emplace_back();
     completion.handle = slot;
-    const bool was_stopped = stopped_at_ != never && submitted_at_[slot] <= stopped_at_;
+    const bool was_stopped = was_stopped_since(submitted_at_[slot]);
     if (status == vhost::BlockStatus::ok)
       completion.data = world_.pool.copy_of(guest_.data(slot, read_bytes_[slot]));
     else
@@ -93,6 +93,7 @@ void VhostVm::step(std::vector<nbd::Completion>& completions) {
   if (!world_.healed() && machine.responds() && choose(256) == 0) disconnect();
   if (machine.responds()) talk();
   if (link_) advance_migration();
+  if (source_ && world_.now >= source_->connect_at) reconnect_source();
   reap(completions);
   options_.wake(world_.now + milliseconds(link_ && stage_ == Stage::running ? 100 : 10));
 }
@@ -119,12 +120,12 @@ bool VhostVm::attached(MachineId node, const std::string& name) {
   return false;
 }
 
-void VhostVm::detach() {
-  NodeMachine& machine = *world_.nodes[host()];
+void VhostVm::detach(MachineId node, const std::string& name) {
+  NodeMachine& machine = *world_.nodes[node];
   const cluster::Vdi* vdi = machine.responds() ? machine.node()->state().find(options_.vdi) : nullptr;
   if (!vdi) return;
   const auto& list = cluster::attachments_of(machine.node()->state(), vdi->known_as);
-  const auto at = std::ranges::find(list, socket(migrations_), &cluster::Attachment::socket);
+  const auto at = std::ranges::find(list, name, &cluster::Attachment::socket);
   if (at != list.end()) machine.order(cluster::RemoveAttachment{vdi->known_as, at->id});
 }
 
@@ -183,14 +184,29 @@ void VhostVm::advance_migration() {
   NodeMachine& source = *world_.nodes[host()];
   if (!source.responds() || !guest_.stopped(*link_)) return;
   world_.trace(options_.name, "migrates to node" + std::to_string(target_));
+  const bool stays = !source_ && choose(2) == 0;
+  if (stays) source_ = {guest_.left_behind(), host(), socket(migrations_), world_.now + choose(seconds(3))};
   if (!guest_.switch_over())
     world_.fail(Violation::Class::safety, options_.name + ": a change to its memory is not in the dirty log");
   if (source.has_guest(stream_, *link_)) source.close_guest(stream_);
   link_.reset();
-  detach();
+  if (!stays) detach(host(), socket(migrations_));
   options_.host = target_;
   ++migrations_;
   stage_ = Stage::running;
+}
+
+// As after a restart of its node: QEMU starts the queues, although its guest runs elsewhere.
+void VhostVm::reconnect_source() {
+  NodeMachine& machine = *world_.nodes[source_->host];
+  if (!machine.responds() || !machine.sockets.names.contains(source_->socket)) return;
+  world_.trace(options_.name, "its former QEMU reconnects to " + machine.name());
+  const auto link = std::make_shared<vhost::FakeLink>();
+  source_->guest.start(*link);
+  const StreamId stream = machine.accept_guest(source_->socket, link);
+  source_.reset();
+  while (link->has_input() && machine.has_guest(stream, *link) && !machine.receive_buffer(stream).empty())
+    machine.received(stream, link->receive(machine.receive_buffer(stream)));
 }
 
 std::string VhostVm::describe() const {

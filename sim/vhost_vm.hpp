@@ -34,6 +34,7 @@ class VhostVm {
   void migrate(MachineId to);
   void disconnect();
   MachineId host() const { return options_.host; }
+  bool was_stopped_since(Time time) const { return stopped_at_ != never && time <= stopped_at_; }
   std::string describe() const;
 
  private:
@@ -43,7 +44,8 @@ class VhostVm {
   vhost::FakeGuest::Options draw_guest();
   std::string socket(std::uint32_t migrations) const { return options_.name + "." + std::to_string(migrations); }
   bool attached(MachineId node, const std::string& name);
-  void detach();
+  void detach(MachineId node, const std::string& name);
+  void reconnect_source();
   void talk();
   void advance_migration();
   void reap(std::vector<nbd::Completion>& completions);
@@ -62,6 +64,14 @@ class VhostVm {
   Time order_at_ = 0, stop_at_ = 0;
   Time stopped_at_ = never;         // when it last asked the device to stop
   std::vector<Time> submitted_at_;  // by slot
+  // The QEMU that the guest has left, if nobody has ended it.
+  struct Source {
+    vhost::FakeGuest guest;
+    MachineId host;
+    std::string socket;
+    Time connect_at;
+  };
+  std::optional<Source> source_;
 };
 
 }  // namespace sd::sim

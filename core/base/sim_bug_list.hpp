@@ -259,6 +259,13 @@
   X(share_in_arrival_order, "requests of all VDIs are served in the order of their arrival")                          \
   X(mapped_write_fails_when_full, "a client that asked to wait for free space gets ENOSPC")                           \
   X(disconnect_without_flush, "writes stay unflushed after a clean NBD disconnect")                                   \
+  X(trust_damaged_journal, "a replica that has lost flushed writes with its journal covers an epoch")                 \
+  X(exclusion_looks_interrupted, "the marker of an excluded replica passes for an interrupted copy")                  \
+  X(flush_unconfirmed, "damage to the last flushed batch of a journal looks like a torn write")                       \
+  X(damage_is_leftover, "a copy that has lost its metadata is removed, and counts as never written")                  \
+  X(vhost_stop_leaves_requests, "a stopped queue keeps requests, which a migrated source runs later")                 \
+  X(service_runs_old_requests, "a service runs requests from before the removal of its node")                         \
+  X(restore_keeps_ids, "a restored catalog gives out handles and upload IDs a second time")                           \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

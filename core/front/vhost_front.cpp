@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/assert.hpp"
+#include "core/qos/effects.hpp"
 
 namespace sd::front {
 
@@ -48,11 +49,21 @@ void VhostFront::settle(Time now, Guest& guest, StreamEffects& fx, vhost::Result
     result = guest.session->resume();
     if (!guest.session->waits()) fx.resume.push_back(guest.stream);
   }
+  repay_credit(now, guest);
   if (guest.link.memory_lost()) result = std::unexpected("its shared memory was truncated or ran out of pages");
   if (!result) guest.report("the connection was closed: " + result.error());
   if (!guest.problem.empty()) report(now, guest, fx);
   if (!result || (stopping_ && guest.device->idle())) return close(guest, fx);
   wake(guest);
+}
+
+void VhostFront::repay_credit(Time now, Guest& guest) {
+  if (guest.device->stopping() || (guest.rests_until == 0 && guest.on_credit.requests == 0)) return;
+  const cluster::Vdi* vdi = host_.state().disk(guest.vid, guest.known_as);
+  const cluster::IoLimits limits = vdi ? cluster::io_limits_of(host_.state(), *vdi) : cluster::IoLimits{};
+  guest.rests_until = std::max(guest.rests_until, now + cluster::time_for(limits, std::exchange(guest.on_credit, {})));
+  if (guest.rests_until <= now || (limits.iops == 0 && limits.bandwidth == 0)) guest.rests_until = 0;
+  guest.device->set_resting(guest.rests_until != 0);
 }
 
 VhostSockets::Socket* VhostFront::socket_of(const Guest& guest) {
@@ -182,6 +193,8 @@ void VhostFront::Guest::submit(std::uint32_t id, IoRequest&& io) {
   io.vid = vid;
   io.created_index = known_as;
   io.lock = lock;
+  io.on_credit = device->stopping() && rests_until == 0 && qos::is_metered(io);
+  if (io.on_credit) on_credit = {on_credit.requests + 1, on_credit.bytes + qos::bytes_moved(io)};
   ++submitted;
   const Ticket ticket{&front, stream, id, io.kind, io.offset, static_cast<std::uint32_t>(io.length)};
   front.host_.submit(ticket, std::move(io));

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "core/client/protocol.hpp"
+#include "core/cluster/io_limits_rates.hpp"
 #include "core/front/front.hpp"
 #include "core/front/locks.hpp"
 #include "core/front/vhost_sockets.hpp"
@@ -75,11 +76,16 @@ class VhostFront final : public Front {
     std::uint64_t lock = 0;
     std::size_t submitted = 0;  // a closed guest is kept until this is 0
     bool awake = false;
-    std::string problem;  // not reported yet
+    // A stop must be quick, so its requests pass the VDI's limits. The guest then rests for as long as they would have
+    // taken, and a stop during that rest gets no credit.
+    cluster::IoWork on_credit;
+    Time rests_until = 0;  // 0: it does not rest
+    std::string problem;   // not reported yet
   };
 
   VhostSockets::Socket* socket_of(const Guest& guest);
   void follow_state(Time now, Guest& guest);
+  void repay_credit(Time now, Guest& guest);
   void attach(Time now, Guest& guest, const cluster::Vdi& vdi);
   void revoke(Guest& guest, const std::string& why);
   void wake(Guest& guest);

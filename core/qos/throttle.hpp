@@ -24,7 +24,9 @@ class Throttle {
   Throttle(Incarnation incarnation, const cluster::State& state)
       : state_(state), last_id_(starts_of(incarnation) << 40) {}
 
-  bool applies_to(const IoRequest& io) const { return state_.io_limits.contains(io.created_index) && is_metered(io); }
+  bool applies_to(const IoRequest& io) const {
+    return state_.io_limits.contains(io.created_index) && is_metered(io) && !io.on_credit;
+  }
   // The request comes out once, as permitted or as dropped.
   void submit(Time now, Submission&& request, Effects& out);
   // False if the request does not wait here.

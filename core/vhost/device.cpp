@@ -70,11 +70,22 @@ void Device::update_all(bool may_return) {
   for (auto& [index, each] : queues_) update(each, may_return);
 }
 
-bool Device::drain() {
-  requests_.fail_waiting();
-  unblock();
-  const auto replays = [](const Queue* each) { return each->usable() && each->ring->replays(); };
-  draining_ = !idle() || (std::ranges::any_of(polled_, replays) && !SD_BUG(vhost_stop_before_replay));
+bool Device::owes_request(const Queue& queue) const {
+  return queue.usable() && queue.last_requests > 0 && queue.ring->has_request() && replaying_.none();
+}
+
+bool Device::drain(bool to_stop) {
+  if (requests_.fail_waiting()) unblock();
+  if (to_stop && !draining_ && !SD_BUG(vhost_stop_leaves_requests))
+    for (auto& [index, each] : queues_) {
+      each.last_requests = each.usable() ? each.ring->backlog() : 0;
+      if (each.last_requests > 0) begin_polling(each);
+    }
+  const auto has_more = [this](const Queue* each) {
+    return owes_request(*each) || (each->usable() && each->ring->replays() && !SD_BUG(vhost_stop_before_replay));
+  };
+  draining_ = !idle() || std::ranges::any_of(polled_, has_more);
+  stopping_ = draining_ && to_stop;
   return !draining_;
 }
 
@@ -119,7 +130,8 @@ bool Device::may_take(const Queue& queue) const {
   if (!running_ || !queue.usable() || queue.blocked || memory_.awaits_log()) return false;
   const bool enabled = queue.enabled || (features_ & feature::protocol) == 0;
   if (queue.ring->replays()) return enabled || draining_;
-  return enabled && !draining_ && replaying_.none() && queue.ring->has_request();
+  if (draining_) return stopping_ && owes_request(queue);
+  return enabled && !resting_ && replaying_.none() && queue.ring->has_request();
 }
 
 bool Device::has_work() const {
@@ -129,7 +141,9 @@ bool Device::has_work() const {
 void Device::poll() {
   for (Queue* each : polled_) {
     for (unsigned n = 0; n < requests_per_poll && may_take(*each); ++n) {
+      const bool owed = stopping_ && !each->ring->replays();
       const auto taken = requests_.start(*each);
+      if (owed && taken.value_or(false)) --each->last_requests;
       replaying_[each->index] = each->ring->replays();
       if (taken)
         each->blocked = !*taken;

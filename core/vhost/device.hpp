@@ -25,6 +25,8 @@ class Device {
 
   // No request starts before the first call with `true`.
   void set_running(bool running) { running_ = running; }
+  void set_resting(bool resting) { resting_ = resting; }  // no request starts unless the queues are stopping
+  bool stopping() const { return stopping_; }
   void reject_requests() { revoked_ = policy_.reject = true; }  // permanently
   void set_size(std::uint64_t bytes) { disk_.size = bytes; }
   void set_memory_limit(std::uint64_t bytes) { policy_.memory = bytes; }
@@ -49,8 +51,9 @@ class Device {
   void set_features(std::uint64_t features);
   Result<> set_inflight(Inflight inflight);
   // Holds new requests back until it returns true. Then none is in flight or waits for its replay, so that queues may
-  // stop and memory may be unmapped.
-  bool drain();
+  // stop and memory may be unmapped. `to_stop`: the requests that are in the queues now run first. After a migration
+  // the source's memory would keep them, and QEMU starts its queues again at each reconnect.
+  bool drain(bool to_stop);
   // Call these after a change to a queue's configuration, or to the memory. `may_return`: removed memory.
   void update(Queue& queue, bool may_return = false);
   void update_all(bool may_return = false);
@@ -58,6 +61,7 @@ class Device {
 
  private:
   bool may_take(const Queue& queue) const;
+  bool owes_request(const Queue& queue) const;
   void begin_polling(Queue& queue);
   void fail(Queue& queue, std::string_view why);
   void unblock();
@@ -72,7 +76,7 @@ class Device {
   Requests::Policy policy_;
   Requests requests_;
   std::uint64_t features_ = 0;
-  bool running_ = false, draining_ = false, revoked_ = false;
+  bool running_ = false, draining_ = false, stopping_ = false, resting_ = false, revoked_ = false;
 };
 
 }  // namespace sd::vhost

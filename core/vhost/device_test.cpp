@@ -98,6 +98,16 @@ bool replays_before_it_stops() {
   return r.guest.stopped(r.node->link);
 }
 
+// The second write overlaps the first, so it and the third are still in the queue.
+bool empties_its_queues_before_it_stops() {
+  Rig r;
+  for (const std::uint64_t sector : {0, 1, 10}) r.write(sector);
+  r.guest.stop(r.node->link);
+  r.node->run();
+  while (!r.node->submitted.empty()) r.node->complete(0);
+  return r.guest.stopped(r.node->link) && r.statuses().size() == 3;
+}
+
 bool logs_what_it_writes() {
   Rig r;
   r.request({BlockHeader::read}, {}, 8192);
@@ -130,17 +140,33 @@ TEST(VhostDevice, ReplaysWhatWasInFlightInOrder) { EXPECT_TRUE(replays_what_was_
 TEST(VhostDevice, MakesUpForALostInterrupt) { EXPECT_TRUE(makes_up_for_a_lost_interrupt()); }
 TEST(VhostDevice, KeepsOverlappingWritesInOrder) { EXPECT_TRUE(keeps_overlapping_writes_in_order()); }
 TEST(VhostDevice, ReplaysBeforeItStops) { EXPECT_TRUE(replays_before_it_stops()); }
+TEST(VhostDevice, EmptiesItsQueuesBeforeItStops) { EXPECT_TRUE(empties_its_queues_before_it_stops()); }
 TEST(VhostDevice, LogsWhatItWrites) { EXPECT_TRUE(logs_what_it_writes()); }
+
+TEST(VhostDevice, SleepsWhileAStopWaitsForAReplay) {
+  Rig r;
+  r.write(0);
+  r.write(10);
+  r.crash(false, false);
+  r.node->device.set_memory_limit(1);
+  r.node->device.set_running(true);
+  r.guest.stop(r.node->link);
+  r.node->run();
+  EXPECT_THAT(r.sectors(), ElementsAre(0));
+  EXPECT_FALSE(r.node->device.has_work());
+}
 
 #ifdef SD_SIM_BUGS
 TEST(VhostDevice, PlantedBugsAreFound) {
-  const std::pair<SimBug, bool (*)()> cases[] = {{SimBug::vhost_untracked, replays_what_was_in_flight_in_order},
-                                                 {SimBug::vhost_skip_replay, replays_what_was_in_flight_in_order},
-                                                 {SimBug::vhost_replay_completed, replays_what_was_in_flight_in_order},
-                                                 {SimBug::vhost_lost_interrupt, makes_up_for_a_lost_interrupt},
-                                                 {SimBug::vhost_overlapping_writes, keeps_overlapping_writes_in_order},
-                                                 {SimBug::vhost_stop_before_replay, replays_before_it_stops},
-                                                 {SimBug::vhost_unlogged_read, logs_what_it_writes}};
+  const std::pair<SimBug, bool (*)()> cases[] = {
+      {SimBug::vhost_untracked, replays_what_was_in_flight_in_order},
+      {SimBug::vhost_skip_replay, replays_what_was_in_flight_in_order},
+      {SimBug::vhost_replay_completed, replays_what_was_in_flight_in_order},
+      {SimBug::vhost_lost_interrupt, makes_up_for_a_lost_interrupt},
+      {SimBug::vhost_overlapping_writes, keeps_overlapping_writes_in_order},
+      {SimBug::vhost_stop_before_replay, replays_before_it_stops},
+      {SimBug::vhost_stop_leaves_requests, empties_its_queues_before_it_stops},
+      {SimBug::vhost_unlogged_read, logs_what_it_writes}};
   for (const auto& [bug, holds] : cases) {
     planted_bug = bug;
     EXPECT_FALSE(holds()) << bug_name(bug);

@@ -121,6 +121,15 @@ class FakeGuest {
     for (std::uint32_t q = 0; q < rings.size(); ++q) send_address(link, q);
   }
   void copy_memory() { copy_ = memory->memory; }
+  // The source as it stays behind, with a memory of its own. Call it before switch_over.
+  FakeGuest left_behind() const {
+    FakeGuest source = *this;
+    source.memory = fake_object();
+    source.memory->memory = memory->memory;
+    source.log_.reset();
+    for (Ring& ring : source.rings) ring.call = fake_object();
+    return source;
+  }
   // False: the destination would lack a change that the device has made.
   bool switch_over() {
     const std::vector<std::byte> copy = std::exchange(copy_, {}), log = std::exchange(log_, {})->memory;

@@ -14,11 +14,12 @@ struct Queue {
   bool enabled = false;
 
   std::optional<Virtqueue> ring;
-  bool mapped = false;            // `ring` exists, and its pointers are valid
-  bool failed = false;            // by the guest's fault, until it is restarted or the memory layout changes
-  bool polled = false;            // kicks are off
-  bool blocked = false;           // its next request waits for one in flight
-  std::uint32_t empty_kicks = 0;  // before its first request
+  bool mapped = false;              // `ring` exists, and its pointers are valid
+  bool failed = false;              // by the guest's fault, until it is restarted or the memory layout changes
+  bool polled = false;              // kicks are off
+  bool blocked = false;             // its next request waits for one in flight
+  std::uint32_t empty_kicks = 0;    // before its first request
+  std::uint16_t last_requests = 0;  // to be taken before it stops
 
   bool usable() const { return mapped && !failed; }
   void interrupt() const {

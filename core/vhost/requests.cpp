@@ -129,8 +129,10 @@ void Requests::retry() {
   for (const std::uint32_t id : std::exchange(waiting_, {})) submit(id);
 }
 
-void Requests::fail_waiting() {
+bool Requests::fail_waiting() {
+  if (waiting_.empty()) return false;
   for (const std::uint32_t id : std::exchange(waiting_, {})) finish(id, BlockStatus::io_error);
+  return true;
 }
 
 void Requests::check_invariants() const {

@@ -47,7 +47,7 @@ class Requests {
 
   // Both act on the requests that wait for free space.
   void retry();
-  void fail_waiting();
+  bool fail_waiting();  // false if there are none
 
   std::size_t in_flight() const { return slots_.size() - free_.size(); }
   void check_invariants() const;

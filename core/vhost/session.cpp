@@ -31,7 +31,7 @@ Result<> Session::on_received(std::size_t bytes) {
 
 Result<> Session::resume() {
   Result<> result = check_shape();
-  if (result && needs_drain() && !device_.drain()) return {};
+  if (result && needs_drain() && !device_.drain(message() == Message::get_vring_base)) return {};
   if (result) result = handle();
   const bool wants_ack = (header_.flags & Header::need_reply) != 0;
   // The configuration space is read-only. A guest that writes to it must not lose the connection.

@@ -33,6 +33,7 @@ class Virtqueue {
   bool replays() const { return !replay_.empty(); }
   bool has_request() const { return replays() || available_index() != next_available_; }
   std::uint16_t base() const { return next_available_; }
+  std::uint16_t backlog() const { return static_cast<std::uint16_t>(available_index() - next_available_); }
 
   // Reads the next request, which must exist, and leaves it in the queue. The error says what the guest did wrong.
   std::expected<void, std::string_view> peek(Chain& chain) const;

@@ -63,6 +63,7 @@ struct IoRequest {
   // not_found.
   bool of_heir = false;
   bool continues = false;  // a later piece of a request that its front has split: an IOPS limit does not count it
+  bool on_credit = false;  // it passes the I/O limits, and its front pauses afterwards instead
   Payload payload;         // of a write: `length` bytes
 };
 

@@ -503,7 +503,8 @@ void Volume::on_state(Time now, VolumeEffects& out) {
       if (floor_lowered) objects_.on_serving();
       return;
     }
-    if (power_.on_generation())
+    // After a forced recovery the stored index may be older than the one in memory.
+    if (power_.on_generation() || context_.state.forced_at > context_.generation)
       give_up();
     else
       begin_generation(generation);
