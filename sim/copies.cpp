@@ -26,9 +26,10 @@ class CopyReader {
  public:
   CopyReader(World& world, NodeMachine& machine)
       : world_(world), machine_(machine), store_(options_of(machine), 1, world.pool, 1) {
-    store_.add(world_.now, 0, 1, effects_, false, {}, machine.disk.extents(0));
+    store_.add(world_.now, 0, 1, effects_, Disks::Past::unknown, {}, machine.disk.extents(0));
     for (const std::uint8_t number : machine.disks_in_use())
-      if (number != 0) store_.add(world_.now, number, 1u + number, effects_, false, {}, machine.disk.extents(number));
+      if (number != 0)
+        store_.add(world_.now, number, 1u + number, effects_, Disks::Past::unknown, {}, machine.disk.extents(number));
     run();
     end_moves();
   }

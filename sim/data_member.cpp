@@ -34,7 +34,7 @@ StoredMember::~StoredMember() { StoredMember::stop(false); }
 void StoredMember::start(Time now) {
   disks_ = std::make_unique<Disks>(options_.store, 1, pool_, random_.next());
   for (const std::uint8_t number : numbers_)
-    disks_->add(now, number, number + 1u, fx_.store, false, {}, extents(number));
+    disks_->add(now, number, number + 1u, fx_.store, Disks::Past::unknown, {}, extents(number));
   submit();
   while (!disks_->ready()) {
     SD_ASSERT(!disks_->failed() && disk_.in_flight() > 0, "a store opens on a disk that keeps its contract");

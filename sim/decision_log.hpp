@@ -66,6 +66,7 @@ enum class Site : std::uint8_t {
   plug,
   pools,
   io_limits,
+  journal_rot,
   count
 };
 

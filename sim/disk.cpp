@@ -4,9 +4,11 @@
 #include <cstring>
 
 #include "core/base/assert.hpp"
+#include "core/base/crc32c.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/runs.hpp"
 #include "core/store/extent_area.hpp"
+#include "sim/stored_journal.hpp"
 
 namespace sd::sim {
 
@@ -755,10 +757,13 @@ bool SimDisk::flip_bit_held_by(const SimDisk& other, const std::function<bool(Oi
   for (const auto& [id, file] : files_) {
     const auto theirs = other.files_.find(id);
     if (id.kind != FileKind::object || theirs == other.files_.end() || !eligible(Oid{id.id})) continue;
+    const StoredJournal journal(other, id.disk);
     file.pages.each(0, pages_up_to(file.size), [&](std::uint64_t number, const Page& page) {
       const Page* twin = theirs->second.pages.find(number);
       if (!page.current || !twin || !twin->current) return;
-      if (*page.current == *twin->current && *page.current != Bytes{}) candidates.emplace_back(id, number);
+      if (*page.current == *twin->current && *page.current != Bytes{} &&
+          !journal.replaces({Oid{id.id}, id.strip}, number, crc32c(*page.current)))
+        candidates.emplace_back(id, number);
     });
   }
   if (candidates.empty()) return false;
@@ -810,6 +815,10 @@ bool SimDisk::spoil_page(FileKind kind) {
   if (id == FileId{}) return false;
   files_[id].spoilt = files_[id].pages[number].unreadable = true;
   return true;
+}
+
+void SimDisk::spoil_page_at(FileId id, std::uint64_t offset) {
+  if (stored_page(id, offset)) files_[id].spoilt = files_[id].pages[offset / page_size].unreadable = true;
 }
 
 bool SimDisk::readable(FileId id, std::uint64_t offset, std::uint64_t length) const {

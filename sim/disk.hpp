@@ -105,6 +105,7 @@ class SimDisk {
   void lose_last_page(FileId file, bool zeros);
   // Makes a stored page of a file of this kind unreadable, until all of it is written again. False if there is none.
   bool spoil_page(FileKind kind);
+  void spoil_page_at(FileId file, std::uint64_t offset);
 
   // The whole disk as it is now, and a machine that finds an earlier (or another's, or an empty) one when it comes
   // back. Only while no process uses the disk, and with nothing volatile left: after `power_lost`.

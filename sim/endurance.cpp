@@ -223,22 +223,14 @@ std::uint32_t Endurance::other_voters() const {
 }
 
 // In some epoch that still counts, too few replicas were on nodes that are available now and have not restarted since.
-// A node that was catching up in a past epoch may have only interrupted copies, which cover no epoch.
 bool Endurance::history_needs_victims() const {
   const cluster::State& state = newest_state();
-  std::set<NodeId> always_up;
-  for (const auto& [id, member] : state.members) always_up.insert(id);
   return std::ranges::any_of(state.epochs, [&](const cluster::EpochRecord& epoch) {
-    std::erase_if(always_up, [&](NodeId id) {
-      const auto at = std::ranges::find(epoch.members, id, &cluster::RingMember::id);
-      return at == epoch.members.end() || !at->up;
-    });
     std::set<std::uint32_t> zones, lacking;
     for (const cluster::RingMember& member : epoch.members) {
       zones.insert(member.zone);
       const cluster::Member* now = state.member(member.id);
-      const bool caught_up = always_up.contains(member.id) || epoch.epoch == state.epoch();
-      if (!member.up || !caught_up || !now || now->incarnation != member.incarnation ||
+      if (!member.up || !now || now->incarnation != member.incarnation ||
           now->address == NodeMachine::address_of(victims_.front()))
         lacking.insert(member.zone);
     }

@@ -23,7 +23,7 @@ constexpr FaultSet losses = bit(FaultClass::kill) | bit(FaultClass::power) | bit
                             bit(FaultClass::power_all) | bit(FaultClass::zone_loss) | bit(FaultClass::wipe) |
                             bit(FaultClass::old_image) | bit(FaultClass::sync_error) | bit(FaultClass::lone_rot) |
                             bit(FaultClass::relay) | bit(FaultClass::lose_majority) | bit(FaultClass::hang) |
-                            bit(FaultClass::dark_takeover);
+                            bit(FaultClass::dark_takeover) | bit(FaultClass::journal_rot);
 // Of a take-over: the old owner is gone; guests are told to flush; then so many looks at whether that was answered.
 enum TakeoverStage : std::uint32_t { owner_gone, flushing, last_look = 400 };
 
@@ -94,6 +94,7 @@ void Faults::strike() {
   const FaultClass kind = classes_[choose(classes_.size())];
   if (!apply(kind)) return;
   ++count_;
+  world_.circumstances.struck |= bit(kind);
   // `evil` never strikes; without it the others have the numbers by which seeds are known.
   world_.hash.fold(0xfa17ull << 8 | (static_cast<std::uint64_t>(kind) - (kind > FaultClass::evil ? 1 : 0)));
 }
@@ -442,6 +443,16 @@ void Faults::go_on_alone(Active& fault) {
         world_.trace("faults", "the operator has to wait: " + why);
     return keep(FaultClass::lose_majority, fault.targets, fault.other, milliseconds(200));
   }
+  // Its log may end with an epoch without it. The operator then runs the command again, as `dog` advises.
+  const cluster::State& state = survivor.node()->state();
+  const auto awaits_others = [&](const cluster::EpochRecord& epoch) {
+    const auto at = std::ranges::find(epoch.members, survivor.standing().id, &cluster::RingMember::id);
+    return epoch.log_index >= state.forced_at && (at == epoch.members.end() || !at->up);
+  };
+  if (std::any_of(state.epochs.begin(), state.epochs.end() - 1, awaits_others)) {
+    survivor.order(cluster::GiveUp{});
+    return keep(FaultClass::lose_majority, fault.targets, fault.other, milliseconds(200));
+  }
   for (auto& machine : world_.nodes)
     if (fault.targets >> machine->id() & 1) machine->start();
 }
@@ -616,6 +627,11 @@ bool Faults::apply(FaultClass kind) {
     case FaultClass::disk_loss:
       if (!may_forget() || any_active(bit(kind)) || misses_a_disk(world_)) return false;
       lose_disk();
+      return true;
+    case FaultClass::journal_rot:
+      if (world_.config.copies == 1 || !may_lose() || any_active(bit(FaultClass::disk_loss)) || misses_a_disk(world_))
+        return false;
+      damage_journal();
       return true;
     case FaultClass::old_image:
       if (!may_lose() || image_) return false;
@@ -847,6 +863,7 @@ void Faults::undo(Active& fault) {
     case FaultClass::drain: undrain(fault); break;
     case FaultClass::replace: go_on_replacing(fault); break;
     case FaultClass::old_image: go_on_with_image(fault); break;
+    case FaultClass::journal_rot: await_journal_recovery(fault); break;
     case FaultClass::hang: end_hang(fault); break;
     case FaultClass::dark_takeover: go_on_with_takeover(fault); break;
     case FaultClass::lose_majority: go_on_alone(fault); break;

@@ -55,6 +55,8 @@ class Faults {
   bool relabel();
   void wipe_one();
   void lose_disk();
+  void damage_journal();
+  void await_journal_recovery(Active& fault);
   bool plug_drive();
   void drain_drive(std::uint32_t node);
   void save_image();

@@ -235,6 +235,12 @@ std::vector<Feature> make_rows() { return {
   // The check needs level 4 from the start, and a log that forgets no limit.
   {.name = "io_limits", .odds = one_in(Site::io_limits, 6), .excludes = "upgrade break_plan evil lose_majority",
    .avoids = "AIMED", .flag = &Config::io_limits},
+  // Guarantee 1 needs one copy that has kept its flushed writes.
+  {.name = "journal_rot", .odds = one_in(Site::journal_rot, 4), .needs = survives_more,
+   .excludes = "rot read_error BAD_WRITES NEW_IDENTITY", .avoids = "OWN_PLAN",
+   .setup = [](FeatureDraw& d) { d.config.chaos = std::max(d.config.chaos, seconds(50));
+                                 d.config.fault_gap *= 2;
+                                 d.config.workload.think_max = d.config.chaos * 2 / d.config.workload.ops; }},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

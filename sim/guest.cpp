@@ -416,7 +416,8 @@ void Guest::complete(nbd::Completion& completion) {
       if (op.kind == OpClass::flush) blocks->on_flushed(world_.now, op.began);
     }
     succeeded_as_holder(op);
-    if (world_.limit_checker) world_.limit_checker->on_done(export_name_, op.kind, op.count, op.began);
+    const bool on_credit = vhost_ && vhost_->was_stopped_since(op.began);
+    if (world_.limit_checker && !on_credit) world_.limit_checker->on_done(export_name_, op.kind, op.count, op.began);
     if (op.asked != no_ask) extents_ = completion.extents;
     if (op.asked != no_ask) answers_[op.asked] = Answer::ok;
     return;
@@ -428,10 +429,8 @@ void Guest::complete(nbd::Completion& completion) {
   if (op.asked != no_ask) answers_[op.asked] = Answer::error;
   const bool refused = vm_.standing >= Vm::Standing::doomed && completion.status == Status::read_only;
   if ((op.asked == no_ask || judges_asks_) && !lied_to && !refused)  // scenarios judge for themselves
-    if (const auto why = judge_guest_error(world_.config, op.kind, completion.status, world_.now - op.began,
-                                           allocated() && allocated()->covers(op.began, op.first, op.count));
-        !why.empty())
-      world_.fail(Violation::Class::safety, name_ + ": " + why);
+    world_.judge(name_, {op.kind, completion.status, op.began, world_.now,
+                         allocated() && allocated()->covers(op.began, op.first, op.count)});
   if (vm_.standing == Vm::Standing::holds || vm_.standing == Vm::Standing::doomed)
     vm_.lost.push_back({op.id, export_name_, gateway_, stream_, 0});
   if (op.scripted && !world_.config.break_plan) {

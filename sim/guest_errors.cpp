@@ -4,38 +4,31 @@ namespace sd::sim {
 
 namespace {
 
-// A little less than that of an owner with members that may hold what others have lost.
-constexpr Time patience = seconds(25);
-
-constexpr FaultSet damage =
-    damaging_faults | bit(FaultClass::wipe) | bit(FaultClass::old_image) | bit(FaultClass::lose_majority);
-
 bool may_allocate(OpClass kind) {
   return kind == OpClass::write || kind == OpClass::fua || kind == OpClass::full_zeroes;
 }
 
-bool may_fail(const Config& config, OpClass kind, Status status, Time waited, bool overwrite) {
-  if (config.break_plan) return true;
-  switch (status) {
-    case Status::no_space:
-      if ((config.faults & bit(FaultClass::full)) != 0) return true;
-      // Any change of shared data may need a copy.
-      return (config.faults & bit(FaultClass::tight)) != 0 &&
-             (config.snapshots ? kind != OpClass::read && kind != OpClass::flush : may_allocate(kind) && !overwrite);
-    case Status::io_error:
-      return (config.faults & damage) != 0 || waited >= patience || config.remembered_writes < max_recent;
-    case Status::not_supported: return kind == OpClass::fast_zeroes;  // not quick
-    default: return false;
-  }
+bool changes_data(OpClass kind) {
+  return kind != OpClass::read && kind != OpClass::flush && kind != OpClass::status && kind != OpClass::cache;
 }
 
 }  // namespace
 
-std::string judge_guest_error(const Config& config, OpClass kind, Status status, Time waited, bool overwrite) {
-  if (may_fail(config, kind, status, waited, overwrite)) return {};
-  return "a guest was told \"" + std::string(to_string(status)) + "\" for a " +
-         std::string(op_names[static_cast<std::size_t>(kind)]) + " after " + std::to_string(waited / 1'000'000) +
-         " ms, in a run that knows no reason for it";
+std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, const Circumstances& seen) {
+  if (error.status == Status::not_supported && error.kind == OpClass::fast_zeroes) return Excuse::not_fast;
+  if (config.break_plan) return Excuse::beyond_plan;
+  if (error.status == Status::no_space) {
+    if ((seen.struck & bit(FaultClass::full)) != 0) return Excuse::full;
+    // Any change of shared data may need a copy.
+    const bool allocates = config.snapshots ? changes_data(error.kind) : may_allocate(error.kind) && !error.overwrite;
+    if ((seen.struck & bit(FaultClass::tight)) != 0 && allocates) return Excuse::tight;
+  } else if (error.status == Status::io_error) {
+    if (error.ended - error.began >= long_wait || seen.long_absence_at > error.began) return Excuse::long_absence;
+    if (changes_data(error.kind) && seen.old_retry_at > error.began && config.remembered_writes < max_recent)
+      return Excuse::old_retry;
+    if (seen.damage_without_spare) return Excuse::no_spare_copy;
+  }
+  return std::nullopt;
 }
 
 }  // namespace sd::sim

@@ -5,38 +5,50 @@
 namespace sd::sim {
 namespace guest_errors_test {
 
-TEST(GuestErrors, AnErrorNeedsAReasonAmongTheFaultsOfTheRun) {
+struct GuestErrors : testing::Test {
+  std::optional<Excuse> excuse(Status status, OpClass kind = OpClass::write, bool overwrite = false) const {
+    return excuse_for({kind, status, seconds(10), seconds(11), overwrite}, config, seen);
+  }
   Config config;
-  config.faults = bit(FaultClass::kill) | bit(FaultClass::power_all) | bit(FaultClass::partition);
-  const auto allowed = [&](Status status, Time waited = 0, OpClass kind = OpClass::write) {
-    return judge_guest_error(config, kind, status, waited).empty();
-  };
+  Circumstances seen;
+};
+
+TEST_F(GuestErrors, AFaultThatIsOnlyEnabledExcusesNothing) {
+  config.faults = ~FaultSet{0};
+  config.remembered_writes = 2;
   for (const Status status : {Status::io_error, Status::no_space, Status::shutting_down, Status::invalid,
                               Status::not_supported, Status::read_only, Status::busy})
-    EXPECT_FALSE(allowed(status)) << to_string(status);
-  EXPECT_TRUE(allowed(Status::io_error, seconds(30)));  // waited for members in vain
-  EXPECT_TRUE(allowed(Status::not_supported, 0, OpClass::fast_zeroes));
-  config.faults |= bit(FaultClass::full);
-  EXPECT_TRUE(allowed(Status::no_space));
-  EXPECT_FALSE(allowed(Status::io_error));
-  config.faults |= bit(FaultClass::rot);
-  EXPECT_TRUE(allowed(Status::io_error));
-  EXPECT_FALSE(allowed(Status::shutting_down));
-  config.faults |= bit(FaultClass::stop);
-  EXPECT_FALSE(allowed(Status::shutting_down));
-  config.faults = bit(FaultClass::kill);
-  config.remembered_writes = 2;
-  EXPECT_TRUE(allowed(Status::io_error));
-  EXPECT_FALSE(allowed(Status::invalid));
+    EXPECT_FALSE(excuse(status)) << to_string(status);
+  EXPECT_EQ(excuse(Status::not_supported, OpClass::fast_zeroes), Excuse::not_fast);
 }
 
-TEST(GuestErrors, ATightDriveExcusesOnlyWritesOfNewBlocks) {
-  Config config;
-  config.faults = bit(FaultClass::tight);
-  EXPECT_EQ(judge_guest_error(config, OpClass::write, Status::no_space, 0, false), "");
-  EXPECT_NE(judge_guest_error(config, OpClass::write, Status::no_space, 0, true), "");
+TEST_F(GuestErrors, DamageExcusesNothingWhileEveryCopyIsThere) {
+  seen.struck = ~FaultSet{0};
+  EXPECT_EQ(excuse(Status::no_space), Excuse::full);
+  EXPECT_FALSE(excuse(Status::io_error));
+  seen.damage_without_spare = true;
+  EXPECT_EQ(excuse(Status::io_error), Excuse::no_spare_copy);
+  EXPECT_FALSE(excuse(Status::shutting_down));
+}
+
+TEST_F(GuestErrors, AnAbsenceOrAnOldRetryExcusesOnlyRequestsOfItsTime) {
+  config.remembered_writes = 2;
+  seen.old_retry_at = seen.long_absence_at = seconds(9);
+  EXPECT_FALSE(excuse(Status::io_error));
+  seen.old_retry_at = seconds(11);
+  EXPECT_EQ(excuse(Status::io_error), Excuse::old_retry);
+  EXPECT_FALSE(excuse(Status::io_error, OpClass::read));
+  EXPECT_FALSE(excuse(Status::io_error, OpClass::flush));
+  seen.long_absence_at = seconds(11);
+  EXPECT_EQ(excuse(Status::io_error, OpClass::read), Excuse::long_absence);
+}
+
+TEST_F(GuestErrors, ATightDriveExcusesOnlyWritesOfNewBlocks) {
+  seen.struck = bit(FaultClass::tight);
+  EXPECT_EQ(excuse(Status::no_space), Excuse::tight);
+  EXPECT_FALSE(excuse(Status::no_space, OpClass::write, true));
   for (const OpClass kind : {OpClass::read, OpClass::trim, OpClass::flush})
-    EXPECT_NE(judge_guest_error(config, kind, Status::no_space, 0, false), "");
+    EXPECT_FALSE(excuse(Status::no_space, kind));
 }
 
 }  // namespace guest_errors_test

@@ -23,8 +23,10 @@ void LogDurability::before(const DiskOp& op, StoreDurability& checker) {
   // A write may be retried in the same place.
   const bool rest_synced =
       std::ranges::all_of(file.changes, [&](const WriteLedger::Change& c) { return c.range.begin == range.begin; });
+  // Further drives have labels instead of slots. A label is one sector, so its write cannot tear.
   if (op.file.kind == FileKind::identity)
-    return checker.require(rest_synced, "an identity slot is overwritten before the other one is synced");
+    return checker.require(rest_synced || op.file.disk != 0,
+                           "an identity slot is overwritten before the other one is synced");
   checker.require(rest_synced, "a log frame is written before the one before it is synced");
   checker.require(file.removed == 0, "a log file is created before the removal of its predecessor is synced");
   const bool retry = !frames_.empty() && frames_.back().file == op.file && frames_.back().range.begin == range.begin;

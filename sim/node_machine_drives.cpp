@@ -88,6 +88,7 @@ void NodeMachine::tell_space() {
 // Only a drive that loses durable data may cost a whole store. If the node then stops, it gets new drives.
 void NodeMachine::on_log(std::string_view line) {
   if (world_.tracing()) world_.trace(name_, "log: " + std::string(line));
+  if (line.contains("a retried write arrived too late")) world_.circumstances.old_retry_at = world_.now;
   if (!line.contains("cannot open the extent store:")) return;
   store_is_lost_ = true;
   constexpr FaultSet causes = bit(FaultClass::lying_sync) | bit(FaultClass::lost_write);

@@ -240,6 +240,46 @@ TEST(Reserve, AnExcludedReplicaVouchesForNothing) {
   EXPECT_EQ(outdated_replica_returns(true, 1), "");
 }
 
+// Node 2 returns with an old copy and cannot finish its pull. Node 1 leaves, node 0 fails, and node 1 is back.
+Answer read_after_unfinished_pull(bool for_lack_of_space, Shape shape = {}) {
+  shape.nodes = 5;
+  shape.gateways = shape.witnesses = 2;
+  Scenario s(shape);
+  EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
+  s.machine(0).order(cluster::SwitchRecovery{false});
+  s.run(seconds(10));
+  s.stop({2});
+  for (std::uint32_t i = 0; i < 4; ++i) EXPECT_EQ(s.write(0, i * 512, 512), Answer::ok);
+  if (for_lack_of_space) leave_free(s, {2}, reserve - (256u << 10));
+  s.start({2});
+  s.run(seconds(5));
+  s.stop({1});
+  EXPECT_EQ(s.read(0, Scenario::object, 8), Answer::ok);  // recovers the index
+  EXPECT_EQ(s.flush(0), Answer::ok);
+  if (for_lack_of_space) {
+    EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
+    EXPECT_EQ(s.flush(0), Answer::ok);
+  } else {
+    s.narrow_links(2, 1000);
+    s.ask(OpClass::read, 0, 0, 8);
+    s.run(milliseconds(200));
+  }
+  s.cut_power({0});
+  s.run(seconds(10));  // for a checkpoint
+  s.stop({2});
+  s.empty_disk(2);
+  s.start({1, 2});
+  s.run(seconds(40));
+  return s.read(1, 0, 8);
+}
+
+TEST(Reserve, AnInterruptedCopyCoversAnEpochAndAnExcludedOneDoesNot) {
+  EXPECT_EQ(read_after_unfinished_pull(false), Answer::ok);
+  EXPECT_EQ(read_after_unfinished_pull(false, {.extent_bytes = 64u << 20}), Answer::ok);
+  EXPECT_EQ(read_after_unfinished_pull(false, {.release = causes_level - 1}), Answer::error);
+  EXPECT_EQ(read_after_unfinished_pull(true), Answer::error);
+}
+
 std::string lose_one_of_four(bool guests_first) {
   Scenario s({.nodes = 4, .copies = 3, .objects = objects});
   return lose_a_node(s, 512, guests_first);
@@ -258,6 +298,8 @@ TEST(PlantedBugs, ACleanEpochWithMissingCopies) {
 }
 
 TEST(PlantedBugs, AnExcludedReplicaThatIsTrusted) {
+  const auto outcome = [] { return read_after_unfinished_pull(true) == Answer::error ? "" : "old data was served"; };
+  EXPECT_NE(with_bug(SimBug::exclusion_looks_interrupted, outcome), "");
   for (const SimBug bug : {SimBug::incomplete_covers, SimBug::marker_is_leftover})
     EXPECT_NE(with_bug(bug, [] { return outdated_replica_returns(false, 1); }), "");
   // A power loss spares some of what was not synced.

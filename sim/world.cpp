@@ -98,6 +98,9 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.apply_bytes = config.apply_bytes;
   options.max_dirty_bytes = config.max_dirty_bytes;
   options.replay_window_bytes = config.replay_window_bytes;
+  // As in `sheep`, the search for damage must reach past the largest batch.
+  if ((config.faults & bit(FaultClass::journal_rot)) != 0)
+    options.replay_window_bytes = std::max(options.replay_window_bytes, options.journal_bytes / 32);
   options.loops = static_cast<std::uint16_t>(config.loops);
   if (id % 3 == 2 || config.cache_file) options.cache_bytes = 256u << 10;
   options.cache_in_file = config.cache_file;
@@ -334,6 +337,7 @@ void World::on_phase() {
                                               "guests are not served before or while a fault persists",
                                               "copies are not restored in time",
                                               ""};
+  watch_circumstances();
   bool all_idle = true;
   for (const auto& guest : guests) all_idle = all_idle && guest->idle();
   if (op) op->poll();
@@ -426,9 +430,9 @@ void World::on_phase() {
       enter(Phase::redundancy, redundancy_limit(config));
       break;
     case Phase::redundancy:
-      if (!has_rested() || !collected()) break;
+      if (!has_rested() || has_absent_share() || !collected()) break;
       if (endurance && endurance->wanted()) {
-        if (!has_absent_share()) begin_endurance();
+        begin_endurance();
         break;
       }
       if (!config.final_power_loss || powered_off_) {
@@ -541,6 +545,7 @@ Report World::finish(bool compare) {
   if (op && op->guest()) report.operations += op->guest()->operations();
   for (const auto& node : nodes) report.restarts += node->incarnations() - 1;
   report.faults = faults->count();
+  report.excuses = excuses_;
   report.simulated = now;
   report.steps = hash.steps();
   report.hash = hash.value();

@@ -18,6 +18,7 @@
 #include "sim/datagrams.hpp"
 #include "sim/device_model.hpp"
 #include "sim/event_queue.hpp"
+#include "sim/guest_errors.hpp"
 #include "sim/network.hpp"
 #include "sim/trace_hash.hpp"
 
@@ -76,6 +77,7 @@ struct Report {
   Probes probes;                           // rare paths that it came by (core/base/sim_probe.hpp)
   std::vector<TraceStep> hashes;           // after each step, if asked for
   std::vector<std::uint64_t> counts = {};  // of a run with two clusters: see sim/protection/counts.hpp
+  ExcuseCounts excuses = {};
 };
 
 class World {
@@ -86,6 +88,9 @@ class World {
   World& operator=(const World&) = delete;
 
   Report run();
+  // Counts the excuse for an error of this guest, or fails the run.
+  void judge(const std::string& guest, const GuestError& error);
+  Circumstances circumstances;
 
   // --- For scripts (scenario.hpp)
   // The same world, one event at a time: nothing strikes, heals or works unless the script says so. `begin` once, then
@@ -122,6 +127,11 @@ class World {
   const Config config;
 
  private:
+  void watch_circumstances();
+  ExcuseCounts excuses_{};
+  Time history_closed_at_ = 0;
+  std::uint64_t spares_seen_at_ = 0;  // log index
+
   std::unique_ptr<BufferPool> pool_owner_;
 
  public:

@@ -131,10 +131,14 @@ void grace(const Options& options, Client& client, const std::string& time) {
     fmt::print("Recovery starts when a node has been down for {}.\n", grace_text(report.grace_ms));
 }
 
-void recover_force(const Options& options, Client& client, bool yes) {
+void recover_force(const Options& options, Client& client, bool yes, bool damaged) {
   const auto report = cluster_report(client);
   const bool no_majority = report.leader == 0;
-  if (!no_majority && report.waits_for.empty())
+  if (damaged && (no_majority || !report.waits_for.empty()))
+    throw CommandError(
+        exit_code::not_now,
+        "nodes that are down may have intact copies; start them, or declare them lost without --damaged");
+  if (!no_majority && report.waits_for.empty() && !damaged)
     throw CommandError(exit_code::failed, "there is nothing to force: no data is waiting for a node that is down");
   std::string names;
   for (const auto& address : report.waits_for) names += "\n  " + client.names().text(address);
@@ -150,11 +154,17 @@ void recover_force(const Options& options, Client& client, bool yes) {
   warning +=
       "  - Writes stored only on the lost nodes are lost: those objects revert to the version on other nodes, or "
       "become\n"
-      "    unreadable if there is none.";
+      "    unreadable if there is none.\n";
+  if (damaged) warning = "Objects without an intact copy will stop waiting for one.\n\n";
+  warning +=
+      "  - Writes stored only in a damaged journal are lost: those objects revert to older data.\n"
+      "  - An object whose metadata is damaged in every copy is unreadable until it is rewritten.";
   confirm_loss(warning, yes);
   client.call(client::RecoverForce{no_majority});
   if (options.json) {
     fmt::print("{}\n", json({{"given_up", report.waits_for}, {"new_configuration", no_majority}}).dump(2));
+  } else if (damaged) {
+    fmt::print("The damaged copies are accepted.\n");
   } else if (no_majority) {
     fmt::print(
         "This node continues alone. If `dog cluster info` shows that data is still waiting for other nodes, run the "
@@ -197,7 +207,9 @@ void add_membership_commands(CLI::App& app, const Options& options, Client& clie
   sub->footer(examples({{"dog cluster recover force", "shows what would be lost, and asks"},
                         {"dog -a 10.0.0.1 cluster recover force", "without a majority, 10.0.0.1 continues alone"}}));
   sub->add_flag("--yes", *yes, "Do not ask for confirmation");
-  sub->callback([&options, &client, yes] { recover_force(options, client, *yes); });
+  auto damaged = std::make_shared<bool>(false);
+  sub->add_flag("--damaged", *damaged, "With all nodes up, accept what damaged journals or metadata have lost");
+  sub->callback([&options, &client, yes, damaged] { recover_force(options, client, *yes, *damaged); });
 }
 
 }  // namespace sd::dog

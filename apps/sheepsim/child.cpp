@@ -47,6 +47,7 @@ void put(std::ostream& out, std::uint64_t seed, const Report& r) {
       << r.operations << '\t' << r.errors << '\t' << r.checked_sectors << '\t' << r.faults << '\t' << r.restarts << '\t'
       << r.inconclusive << '\t' << r.probes << '\t' << r.counts.size() << '\t';
   for (const std::uint64_t count : r.counts) out << count << '\t';
+  for (const std::uint64_t count : r.excuses) out << count << '\t';
   out << what << '\n';
 }
 
@@ -59,6 +60,7 @@ bool get(const std::string& line, SeedResult& result) {
       r.faults >> r.restarts >> r.inconclusive >> r.probes >> counts;
   r.counts.resize(counts);
   for (std::uint64_t& count : r.counts) in >> count;
+  for (std::uint64_t& count : r.excuses) in >> count;
   if (!in) return false;
   in.get();
   std::getline(in, r.what);

@@ -164,9 +164,14 @@ int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
   std::map<Outcome, std::vector<std::uint64_t>> failures;
   ProbeTable probe_table;
   CountTable count_table;
+  ExcuseCounts excused{}, excused_seeds{};
   run_seeds(first, last, options, [&](const SeedResult& result) {
     probe_table.add(result);
     count_table.add(result.report);
+    for (std::size_t i = 0; i < excused.size(); ++i) {
+      excused[i] += result.report.excuses[i];
+      excused_seeds[i] += result.report.excuses[i] > 0;
+    }
     ++runs;
     steps += result.report.steps;
     simulated += result.report.simulated;
@@ -180,6 +185,9 @@ int many_seeds(std::uint64_t first, std::uint64_t last, const BatchOptions& opti
     return keep_going;
   });
   const double real = seconds_since(start);
+  for (std::size_t i = 0; i < excused.size(); ++i)
+    if (excused[i] > 0)
+      fmt::print("excused: {}: {} errors, seeds: {}\n", excuse_names[i], excused[i], excused_seeds[i]);
   fmt::print(
       "{} seeds in {:.1f} s: {:.0f} seeds/min, {:.0f} steps/s, {:.0f} times real time, {} operations, {} faults\n",
       runs, real, 60.0 * static_cast<double>(runs) / real, static_cast<double>(steps) / real,
@@ -333,7 +341,7 @@ int main(int argc, char** argv) {
       });
   app.flag("--pairs", pairs, "list the faults and features that no seed draws together; --seeds chooses the sample");
   app.option("--jobs", options.jobs, "processes for --seeds and --soak").range(1, 64);
-  app.option("--timeout", options.seconds_per_seed, "seconds of processor time for a seed");
+  app.option("--timeout", options.seconds_per_seed, "with --seeds or --soak: seconds of CPU time for a seed");
   app.flag("--first", stop_at_first, "with --seeds or --soak: stop at the first failure");
   app.flag("--check-determinism", determinism, "run each seed twice and compare every step");
   app.option("--write-hashes", hashes_to_write, "with --seeds: write the trace hash of each to this file");

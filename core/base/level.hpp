@@ -65,6 +65,10 @@ inline constexpr Level attachments_level = 4;
 inline constexpr Level protection_level = 4;
 // Node labels, pools and I/O limits: docs/design/pools.md.
 inline constexpr Level pools_level = 4;
+// Snapshots of the log keep cluster::State::forced_at.
+inline constexpr Level forced_level = 5;
+// Stores and replies say why a copy is incomplete: ObjectReply::Cause.
+inline constexpr Level causes_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -87,7 +87,16 @@ void Call::audit(const std::string& what) {
         {LogLine::Level::info, "unauthenticated client at " + backend.origin_of(stream) + ": " + printable(what)});
 }
 
+bool Call::refuses_obsolete() {
+  Service::Open& open = service.sessions_.at(stream);
+  if (!open.obsolete) return false;
+  fail(SdError::again, "the node was out of the cluster, so this request may be outdated and was not run; retry");
+  if (!open.closing) service.close(stream, open, effects);
+  return true;
+}
+
 void Call::propose(cluster::CommandBody body, Waiting waiting) {
+  if (refuses_obsolete()) return;
   // A transfer records its progress every few seconds; only its start is audited.
   if (!body.is<cluster::ReportMirror, cluster::AdvanceTransfer>()) audit(waiting.what);
   waiting.stream = stream;
@@ -99,6 +108,7 @@ void Call::propose(cluster::CommandBody body, Waiting waiting) {
 }
 
 void Call::io(IoRequest request, Waiting waiting) {
+  if ((request.kind == IoRequest::Kind::write || request.kind == IoRequest::Kind::zero) && refuses_obsolete()) return;
   waiting.stream = stream;
   waiting.slot = slot;
   const bool transfers_data = request.kind == IoRequest::Kind::read || request.kind == IoRequest::Kind::write;

@@ -63,6 +63,8 @@ struct Call {
   bool own() const { return header.proto_ver >= own_version; }
   BufferPool& pool() { return service.pool_; }
   VdiLocks& locks() { return service.locks_; }
+  // True if the connection is older than the last removal of this node. It is closed then, after an error.
+  bool refuses_obsolete();
 };
 
 }  // namespace sd::client

@@ -255,6 +255,13 @@ void Check::each_disk() {
 }
 
 void Check::own_disk() {
+  if (status_.lost_writes)
+    add(Severity::warning, "JOURNAL_DAMAGED",
+        "node " + name_ +
+            " has lost flushed writes with a damaged or missing journal, and is recovering them from other nodes. If "
+            "recovery does not finish with all nodes up, no other copy has them: `dog cluster recover force --damaged` "
+            "accepts the older data",
+        self_);
   if (status_.misses_disk)
     add(Severity::warning, "DISK_LOST",
         "node " + name_ +

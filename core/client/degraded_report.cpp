@@ -113,8 +113,9 @@ DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_v
 }
 
 bool questions_redundancy(const Finding& finding) {
-  constexpr std::string_view codes[] = {"STARTING",   "NO_MAJORITY", "NODE_GONE",  "NODE_SILENT", "NODE_AWAITED",
-                                        "FEW_COPIES", "DEGRADED",    "RECOVERING", "DISK_LOST",   "BLOCKS_LOST"};
+  constexpr std::string_view codes[] = {"STARTING",     "NO_MAJORITY", "NODE_GONE",      "NODE_SILENT",
+                                        "NODE_AWAITED", "FEW_COPIES",  "DEGRADED",       "RECOVERING",
+                                        "DISK_LOST",    "BLOCKS_LOST", "JOURNAL_DAMAGED"};
   return std::ranges::find(codes, finding.code) != std::end(codes);
 }
 

@@ -162,6 +162,10 @@ void Service::look_again(Time now, ServiceEffects& effects) {
   serve(effects);
 }
 
+void Service::on_removed() {
+  for (auto& [stream, open] : sessions_) open.obsolete = true;
+}
+
 void Service::on_drained(StreamId stream, ServiceEffects& effects) {
   const auto found = sessions_.find(stream);
   if (found == sessions_.end()) return;

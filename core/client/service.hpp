@@ -61,6 +61,8 @@ class Service {
   // Some request waits for what the node knows: look again whenever that may have changed.
   bool waits() const { return doubtful_ > 0; }
   void look_again(Time now, ServiceEffects& effects);
+  // The open connections can change nothing any more: see core/base/tenure.hpp.
+  void on_removed();
   // Closes those that keep memory from others and do nothing; on_received does so too. To be called each second.
   void on_time(Time now, ServiceEffects& effects);
   // Forgets it; results for its requests go nowhere.
@@ -93,6 +95,7 @@ class Service {
     std::optional<Parked> parked;
     bool stalled = false;  // the driver has been given an empty buffer, or would be
     bool closing = false;
+    bool obsolete = false;
     Patience patience;  // with what it holds
   };
   friend struct Call;  // a request being answered; requests.hpp

@@ -170,6 +170,20 @@ TEST_F(ServiceTest, WhatAClientThatIsGoneAskedForIsNotRepeated) {
   EXPECT_TRUE(backend.proposed.empty());
 }
 
+TEST_F(ServiceTest, AConnectionFromBeforeTheRemovalOfTheNodeOnlyReads) {
+  format();
+  create("a", mb);
+  const std::pair<SdRequest, std::string_view> changes[] = {{VdiWrite{"a", 0, false, {}}, "old"}, {VdiDelete{"a"}, ""}};
+  for (const auto& [request, data] : changes) {
+    service.on_removed();
+    EXPECT_EQ(data_of(VdiRead{"a", 0, 3}), std::string(3, 0));
+    EXPECT_EQ(error_of(request, own_version, data), SdError::again);
+    service.on_closed(1, backend, effects);
+    service.open(1);
+  }
+  EXPECT_EQ(ask(VdiDelete{"a"}), ResponseResult(Success{}));
+}
+
 TEST_F(ServiceTest, AClientMayLeaveWhileTheNodeFindsOut) {
   format();
   backend.current = false;

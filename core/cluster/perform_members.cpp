@@ -176,6 +176,7 @@ Result perform(State& state, std::uint64_t index, const GiveUp&) {
       if (const Member* now = state.member(m.id); !now || !now->up) m.given_up = true;
   for (auto& [id, member] : state.members)
     if (!member.up) member.placed = false;
+  state.forced_at = index;
   begin_epoch(state, index);
   return {};
 }

@@ -52,7 +52,9 @@ class State {
   std::map<std::uint64_t, VdiAttachments> attachments;  // by Vdi::known_as; from attachments_level on
   std::uint64_t attachments_version = 0;                // grows with each change to them
   Level level = first_level;                            // of everything that the cluster's nodes say and store
-  std::uint64_t level_since = 0;                        // log index; known from next_level on
+  // Log index of the last GiveUp. No command depends on it, so below forced_level a node may forget it.
+  std::uint64_t forced_at = 0;
+  std::uint64_t level_since = 0;  // log index; known from next_level on
   // From protection_level on:
   Clock clock;
   std::uint64_t identity_offset = 0;  // see next_identity
@@ -161,6 +163,7 @@ class State {
       f(s.pools_index);
       f.map(s.io_limits, limits::max_vdis);
     }
+    if (f.level >= forced_level) f(s.forced_at);
     if (f.level >= next_level) f(s.level_since);
   }
 };

@@ -15,18 +15,21 @@ namespace sd::control {
 
 namespace {
 
-// The identity file: two slots of one block, used in turn, so that a torn write leaves the other. Little-endian: magic,
-// level, zero, size without the CRC; node id, incarnation, how often it was written since that began, whether there was
+// The identity file: two slots of one block. Each change is written to one and then to the other, so a torn write or a
+// damaged block leaves one that is current. Little-endian: magic, level, the starts since a store lost writes (0 if none
+// did), size without the CRC; node id, incarnation, how often it was written since that began, whether there was
 // a cluster log, whether some virtual disk has but one copy, number of earlier incarnations, these (newest first),
 // number of further disks, these (id, stamp, whether it is lost); from lost_disk_level on, whether the first disk is
 // emptied, and the rest of each DiskRecord; from former_drives_level on, DrivePaths, unless the node never had a
 // data drive; CRC-32C of what stands before. The first eight bytes and the CRC are the same at every level.
 constexpr std::uint32_t identity_magic = 0x31445348;
 constexpr std::size_t prefix_size = 8;
+constexpr std::uint8_t reads_of_both = 3;  // then each slot is read alone
 enum Step : std::uint64_t { read, written, synced, linked, noted, note_synced, evicted };
 
 struct Stored {
   Level level = 0;
+  std::uint8_t starts_since_loss = 0;
   NodeId id = 0;
   Incarnation incarnation = 0;
   std::uint32_t notes = 0;
@@ -52,6 +55,7 @@ std::optional<Stored> decode(std::span<const std::byte> slot) {
   Stored stored;
   stored.level = level_of(slot);
   if (stored.level == 0) return {};
+  stored.starts_since_loss = Reader(slot.subspan(prefix_size - 3)).u8();
   Reader r(slot.subspan(prefix_size));
   stored.id = r.u64();
   stored.incarnation = r.u64();
@@ -130,7 +134,7 @@ Slice Identity::encoded(BufferPool& pool) const {
   Writer w(bytes);
   w.u32(identity_magic);
   w.u8(level_);
-  w.u8(0);
+  w.u8(starts_since_loss_);
   w.u16(0);  // size, below
   w.u64(id_);
   w.u64(incarnation_);
@@ -179,7 +183,15 @@ void Identity::write(BufferPool& pool, std::vector<DiskOp>& disk) {
   progress_ = Progress::writing;
 }
 
+void Identity::read_slots(std::vector<DiskOp>& disk) const {
+  const bool both = failed_reads_ < reads_of_both;
+  DiskOp& op = disk.emplace_back(operation(DiskOp::Kind::read, read));
+  op.offset = both ? 0 : (failed_reads_ - reads_of_both) * limits::block_size;
+  op.length = (both ? 2 : 1) * limits::block_size;
+}
+
 void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, std::vector<DiskOp>& disk) {
+  if (done.status == Status::io_error && ++failed_reads_ < reads_of_both + 2) return read_slots(disk);
   if (done.status != Status::ok && done.status != Status::not_found)
     return fail("the identity file cannot be read: " + std::string(to_string(done.status)));
   if (std::string why = why_unreadable(done.data.bytes(), can_); !why.empty()) return fail(std::move(why));
@@ -188,7 +200,7 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     // Even a write that was torn leaves the other slot; and an identity made up anew would make this node's data a
     // stranger's.
     const bool blank = std::ranges::all_of(done.data.bytes(), [](std::byte b) { return b == std::byte{0}; });
-    if (!blank)
+    if (!blank || failed_reads_ >= reads_of_both)
       return fail(
           "the identity file (`node` in the data directory) is damaged; restore it from a backup made since the node "
           "last started" +
@@ -207,7 +219,10 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
     first_is_emptied_ = best->first_is_emptied;
     disks_ = std::move(best->disks);
     former_drives_ = std::move(best->former_drives);
-    slot_ = best->slot;
+    slot_ = failed_reads_ < reads_of_both ? best->slot : failed_reads_ - reads_of_both;
+    writes_left_ = 1;
+    if (best->starts_since_loss != 0)
+      starts_since_loss_ = static_cast<std::uint8_t>(std::min(best->starts_since_loss + 1, UINT8_MAX));
     earlier_ = std::move(best->earlier);
     if (earlier_.size() == max_kept_incarnations) earlier_.pop_back();
     earlier_.insert(earlier_.begin(), best->incarnation);
@@ -221,23 +236,23 @@ void Identity::on_disk(DiskDone&& done, BufferPool& pool, Random& random, std::v
   if (step == evicted) {
     if (done.status != Status::ok && done.status != Status::not_found)
       return fail("the identity file cannot be read: " + std::string(to_string(done.status)));
-    disk.push_back(operation(DiskOp::Kind::read, read));
-    disk.back().length = 2 * limits::block_size;
-    return;
+    return read_slots(disk);
   }
   if (step == read) return on_read(done, pool, random, disk);
   if (step == noted || step == note_synced) {
     if (done.status != Status::ok)
       return fail("the identity file cannot be written: " + std::string(to_string(done.status)));
     if (step == noted) return disk.push_back(operation(DiskOp::Kind::sync, note_synced));
-    noting_ = false;
-    if (std::exchange(note_again_, false)) note(pool, disk);
+    noting_ = writes_left_ > 0;
+    if (noting_) write_note(pool, disk);
     return;
   }
   if (done.status != Status::ok)
     return fail("the identity file cannot be written: " + std::string(to_string(done.status)));
   if (step == written)
     disk.push_back(operation(DiskOp::Kind::sync, synced));
+  else if (step == synced && std::exchange(writes_left_, 0) > 0)
+    write(pool, disk);
   else if (step == synced)
     disk.push_back(operation(DiskOp::Kind::sync_directory, linked));
   else
@@ -274,12 +289,22 @@ void Identity::set_disks(std::vector<DiskRecord> disks, BufferPool& pool, std::v
   note(pool, disk);
 }
 
-// Into the other slot each time, so that a torn write leaves the one before.
+Incarnation Identity::lost_writes() const {
+  return starts_since_loss_ == 0 ? 0 : earlier_[std::min<std::size_t>(starts_since_loss_, earlier_.size()) - 1];
+}
+
+void Identity::note_lost_writes(bool lost, BufferPool& pool, std::vector<DiskOp>& disk) {
+  const std::uint8_t starts = lost && !earlier_.empty();
+  if (std::exchange(starts_since_loss_, starts) != starts) note(pool, disk);
+}
+
 void Identity::note(BufferPool& pool, std::vector<DiskOp>& disk) {
-  if (std::exchange(noting_, true)) {
-    note_again_ = true;
-    return;
-  }
+  writes_left_ = 2;
+  if (!std::exchange(noting_, true)) write_note(pool, disk);
+}
+
+void Identity::write_note(BufferPool& pool, std::vector<DiskOp>& disk) {
+  --writes_left_;
   ++notes_;
   DiskOp op = operation(DiskOp::Kind::write, noted);
   op.offset = (slot_ ^= 1) * limits::block_size;

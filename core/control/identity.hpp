@@ -91,6 +91,10 @@ class Identity {
   // Some virtual disk has no copy but that of its one member, so this node can do without none of its disks.
   bool has_only_copies() const { return has_only_copies_; }
   void note_only_copies(bool some, BufferPool& pool, std::vector<DiskOp>& disk);
+  // A store has lost flushed writes of this incarnation or an earlier one; 0: none has, or it no longer matters.
+  Incarnation lost_writes() const;
+  // `lost`: of the incarnation before this one.
+  void note_lost_writes(bool lost, BufferPool& pool, std::vector<DiskOp>& disk);
   // The cluster's level has been raised; one that is lower than what was noted is that of a log not yet applied.
   void note_level(Level level, BufferPool& pool, std::vector<DiskOp>& disk);
   Level level() const { return level_; }
@@ -104,6 +108,8 @@ class Identity {
   Slice encoded(BufferPool& pool) const;
   void write(BufferPool& pool, std::vector<DiskOp>& disk);
   void note(BufferPool& pool, std::vector<DiskOp>& disk);
+  void write_note(BufferPool& pool, std::vector<DiskOp>& disk);
+  void read_slots(std::vector<DiskOp>& disk) const;
   void on_read(const DiskDone& done, BufferPool& pool, Random& random, std::vector<DiskOp>& disk);
   [[gnu::cold]] void fail(std::string reason);
 
@@ -122,9 +128,12 @@ class Identity {
   bool first_is_emptied_ = false;
   std::vector<DiskRecord> disks_;
   std::vector<FormerDrive> former_drives_;
-  std::uint32_t notes_ = 0;  // written in this incarnation, after the first write
-  std::uint8_t slot_ = 0;    // in which the newest is
-  bool noting_ = false, note_again_ = false;
+  std::uint32_t notes_ = 0;             // written in this incarnation, after the first write
+  std::uint8_t slot_ = 0;               // in which the newest is
+  std::uint8_t starts_since_loss_ = 0;  // 0: see lost_writes
+  std::uint8_t writes_left_ = 0;        // after the one in flight
+  std::uint8_t failed_reads_ = 0;
+  bool noting_ = false;
 };
 
 }  // namespace sd::control

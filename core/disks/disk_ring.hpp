@@ -20,7 +20,7 @@ struct Disk {
   RemoteStore* remote = nullptr;
   std::unique_ptr<DiskStore> owned;
   bool used = false;   // it has opened
-  bool fresh = false;  // it had held no object when it was added
+  bool fresh = false;  // it has never held an object, and takes none before Disks::admit
   bool spent = false;  // nothing was on it when it was removed
   bool emptying = false;
   bool crowded = false;  // nearly full: new objects go elsewhere

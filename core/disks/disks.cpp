@@ -40,7 +40,7 @@ Disks::~Disks() = default;
 
 // --- Which there are
 
-void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh, const std::string& path,
+void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, Past past, const std::string& path,
                 ExtentDrive extents) {
   SD_ASSERT(id != 0 && (!disks_.all.empty() || number == 0) && !disks_.find(number),
             "each disk has a number of its own");
@@ -48,9 +48,10 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
   Disk& disk = *disks_.all.emplace(after);
   disk.number = number;
   disk.id = id;
-  disk.fresh = fresh;
+  disk.fresh = past == Past::fresh;
   StoreOptions options = options_;
   options.disk = number;
+  options.must_exist = past == Past::used;
   if (extents.extent_bytes > 0) {
     options.journal_bytes = extents.journal_bytes;
     options.extent_bytes = extents.extent_bytes;
@@ -69,6 +70,20 @@ void Disks::add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& o
   // Until there is another place it is the place of everything.
   if (disks_.all.size() == 1) lay_out();
   disk.store->open(now, out);
+}
+
+bool Disks::awaits_admission(std::uint8_t number) {
+  const Disk* disk = disks_.find(number);
+  return disk && disk->fresh && disk->store->ready();
+}
+
+void Disks::admit(std::uint8_t number) {
+  if (Disk* disk = disks_.find(number)) disk->fresh = false;
+  notice_changes();
+}
+
+void Disks::accept_losses(Time now, StoreEffects& out) {
+  for (Disk& disk : disks_.all) disk.store->accept_loss(now, out);
 }
 
 std::uint8_t Disks::idlest_loop() const {
@@ -116,7 +131,8 @@ bool Disks::is_empty(std::uint8_t number) const {
 }
 
 bool Disks::ready() const {
-  return !disks_.all.empty() && std::ranges::all_of(disks_.all, [](const Disk& disk) { return disk.store->ready(); });
+  return !disks_.all.empty() &&
+         std::ranges::all_of(disks_.all, [](const Disk& disk) { return !disk.fresh && disk.store->ready(); });
 }
 
 bool Disks::failed() const { return !disks_.all.empty() && disks_.all.front().store->failed(); }
@@ -125,11 +141,11 @@ bool Disks::failed() const { return !disks_.all.empty() && disks_.all.front().st
 void Disks::notice_changes() {
   for (std::size_t i = 0; i < disks_.all.size(); ++i) {
     Disk& disk = disks_.all[i];
-    if (!disk.used && disk.store->ready()) take_into_use(disk);
+    if (!disk.used && !disk.fresh && disk.store->ready()) take_into_use(disk);
     if (disk.number == 0 || !disk.store->failed()) continue;
     SD_SOMETIMES(true, further_disk_failed);
     mover_.on_failed(disk);
-    if (disk.fresh && !disk.used) {
+    if (disk.fresh) {
       unusable_.push_back(disk.number);
     } else if (!disk.spent) {
       failed_.push_back(disk.number);

@@ -43,9 +43,21 @@ class Disks final : public StoreCalls {
   ~Disks() override;
 
   // Opens the store of a disk; it is used once it is ready. `id` is the disk's for life: its places on the ring hang on
-  // it. `fresh`: it has never held an object. `path`: its name in the log.
-  void add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, bool fresh = false,
+  // it. `path`: its name in the log.
+  enum class Past : std::uint8_t {
+    unknown,
+    fresh,  // it has never held an object, and takes none before `admit`
+    used,   // StoreOptions::must_exist
+  };
+  void add(Time now, std::uint8_t number, std::uint64_t id, StoreEffects& out, Past past = Past::unknown,
            const std::string& path = {}, ExtentDrive extents = {});
+  bool awaits_admission(std::uint8_t number);  // it is fresh, and its store is ready
+  void admit(std::uint8_t number);
+  // Lets halted stores go on: see StoreOptions::on_loss.
+  void accept_losses(Time now, StoreEffects& out);
+  // Any object may lack flushed writes of this incarnation of the node or an earlier one; 0: none does.
+  void set_lost_writes(Incarnation through) { lost_writes_ = through; }
+  Incarnation lost_writes() const { return lost_writes_; }
   // Its objects go to the other disks, and new ones too; or no longer.
   void empty(std::uint8_t number, bool on);
   // It is not used any more. Whatever is still there is lost to this node; then it is named by `take_failed`.
@@ -135,7 +147,7 @@ class Disks final : public StoreCalls {
   std::vector<LoopOrder> orders_;
   disks::DiskRing disks_;
   std::optional<std::uint64_t> missing_since_;
-  Incarnation missing_alone_ = 0;
+  Incarnation missing_alone_ = 0, lost_writes_ = 0;
   bool unnoted_ = false;
   bool keep_versions_ = false;
   std::vector<std::uint8_t> failed_, unusable_;

@@ -49,7 +49,7 @@ class Node {
   void start_on(ExtentDrive sizes) {
     disk_.create(sizes);
     disks_ = std::make_unique<Disks>(testing::small_journal(), 1, pool_, 7);
-    disks_->add(now_, 0, 1, fx_, false, {}, sizes);
+    disks_->add(now_, 0, 1, fx_, Disks::Past::unknown, {}, sizes);
     disks_->set_space(0, sizes.extent_bytes, sizes.extent_bytes);
     run(*disks_);
   }

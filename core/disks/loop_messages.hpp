@@ -27,11 +27,12 @@ struct LoopOrder {
     std::uint64_t free = 0, total = 0, inodes = 0;
   };
   struct StartCensus {};
+  struct AcceptLoss {};
   struct Close {};  // the last one; nothing is answered any more
 
   std::uint8_t loop = 0;  // from 1
   std::uint8_t disk = 0;
-  std::variant<Close, Open, Call, GiveUpSync, Space, StartCensus> what;
+  std::variant<Close, Open, Call, GiveUpSync, Space, StartCensus, AcceptLoss> what;
 };
 
 // A store as it was at one moment.

@@ -42,6 +42,10 @@ void RemoteStore::start_census(Time, StoreEffects&) {
   if (ready() && view_.stats.uncounted > 0) order(LoopOrder::StartCensus{});
 }
 
+void RemoteStore::accept_loss(Time, StoreEffects&) {
+  if (!failed() && std::exchange(view_.stats.halted, false)) order(LoopOrder::AcceptLoss{});
+}
+
 void RemoteStore::give_up(Time, std::string why, StoreEffects& effects) {
   if (failed()) return;
   if (why != Store::not_needed)

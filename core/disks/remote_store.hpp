@@ -37,6 +37,7 @@ class RemoteStore final : public DiskStore {
   bool holds(Oid oid) const override;
   StoreStats stats() const override;
   void start_census(Time now, StoreEffects& effects) override;
+  void accept_loss(Time now, StoreEffects& effects) override;
   AllocationPage allocations(Oid from, Oid until, std::size_t most) const override;
 
  private:

@@ -21,6 +21,8 @@ void StoreLoop::on_order(Time now, LoopOrder&& order, Effects& out) {
     disk.news = true;
   } else if (std::holds_alternative<LoopOrder::StartCensus>(order.what)) {
     disk.store.start_census(now, effects_);
+  } else if (std::holds_alternative<LoopOrder::AcceptLoss>(order.what)) {
+    disk.store.accept_loss(now, effects_);
   } else if (std::holds_alternative<LoopOrder::Close>(order.what)) {
     disks_.erase(at);
     return;

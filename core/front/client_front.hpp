@@ -24,6 +24,7 @@ class ClientFront final : public Front {
   }
   void on_io(Time now, Ticket ticket, IoDone&& done, StreamEffects& fx) override;
   void tick(Time now, StreamEffects& fx) override;
+  void on_removed() { service_.on_removed(); }
   void stop(Time, StreamEffects&) override {}
 
   // Of Backend::propose.

@@ -29,13 +29,27 @@ void Context::look(const Look& look, ObjectKey key) {
   store.read_chunk(now, jobs.insert(look), key, look.chunk, out->store);
 }
 
+std::uint64_t Context::before_start() const {
+  std::uint64_t through = state.epochs.front().log_index;
+  for (const cluster::EpochRecord& epoch : state.epochs) {
+    const auto me = std::ranges::find(epoch.members, self, &cluster::RingMember::id);
+    if (me != epoch.members.end() && !state.is_up(self, me->incarnation)) through = epoch.log_index;
+  }
+  return through;
+}
+
 // The first epoch that counts began before the loss: a later clean one would have ended it. If everything was redundant
 // at the loss, that is the only one.
-std::uint64_t Context::blind_through() const {
+std::uint64_t Context::blind_through(bool stored) const {
+  const bool perhaps_lost = !stored && store.missing_since();
+  if (!perhaps_lost && store.lost_writes() == 0) return 0;
   std::uint64_t through = 0;
   for (const cluster::EpochRecord& epoch : state.epochs) {
     const auto me = std::ranges::find(epoch.members, self, &cluster::RingMember::id);
-    if (through == 0 || (me != epoch.members.end() && starts_of(me->incarnation) <= starts_of(store.missing_alone())))
+    const auto ran = [&](Incarnation last) {
+      return me != epoch.members.end() && starts_of(me->incarnation) <= starts_of(last);
+    };
+    if (ran(store.lost_writes()) || (perhaps_lost && (through == 0 || ran(store.missing_alone()))))
       through = epoch.log_index;
   }
   return through;

@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/base/sim_bug.hpp"
 #include "core/base/slot_table.hpp"
 #include "core/base/time.hpp"
 #include "core/cluster/placement.hpp"
@@ -108,7 +109,8 @@ struct Context {
   // Whether this is the object of a deleted disk that had the same number.
   bool leftover(const StoreDone& done, Vid vid) const {
     const auto* vdi = state.find(vid);
-    return is_here(done) && vdi && newest(done).log_index() < vdi->created_index;
+    return is_here(done) && (!done.info.lost_metadata || SD_BUG(damage_is_leftover)) && vdi &&
+           newest(done).log_index() < vdi->created_index;
   }
   // Something of the object is stored, if only pending.
   static bool is_here(const StoreDone& done) { return done.info.exists || !done.pending.empty(); }
@@ -125,8 +127,10 @@ struct Context {
   void forget(Oid oid);
   // Reads a chunk of this member's own copy; the answer goes to the job look.parent.
   void look(const Look& look, ObjectKey key);
-  // Reply::blind_through, while a drive is missing.
-  std::uint64_t blind_through() const;
+  // Reply::blind_through of an object that is stored here, and of one that is not.
+  std::uint64_t blind_through(bool stored) const;
+  // The log index of the last epoch with an earlier incarnation of this node, or else of the first one that counts.
+  std::uint64_t before_start() const;
   // What every answer says.
   Reply reply_to(const Request& request, Status status) const {
     Reply reply;

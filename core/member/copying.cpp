@@ -13,6 +13,12 @@ constexpr Time repeat_after = milliseconds(500);
 constexpr Time patience = seconds(5);  // with members that do not answer
 }  // namespace
 
+void Copying::mark() {
+  if (context_.state.level < causes_level)
+    return context_.store.begin_sync(context_.now, id_, key(), context_.out->store);
+  context_.store.begin_copy(context_.now, id_, key(), context_.out->store);
+}
+
 Copying::Next Copying::failed() {
   throttled_ = false;
   if (!marked()) return {Next::Kind::finished, failure_};

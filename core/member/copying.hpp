@@ -54,6 +54,7 @@ class Copying {
   }
   // Whether it may end at once.
   virtual bool may_end() const { return throttled_; }
+  void mark();  // as incomplete
   // The end that fail() asked for. The owner may rely on `incomplete` in the answer: what is here counts as no copy
   // from then on.
   Next failed();

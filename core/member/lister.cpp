@@ -41,7 +41,9 @@ void reply_with_list(Context& context, ListJob& job) {
   Reply reply = context.reply_to(job.request, job.status, std::nullopt);
   if (job.status == Status::ok) {
     std::erase_if(job.listing.objects, [](const peer::Listed& object) { return object.strip == strip_is_gone; });
-    if (context.store.missing_since()) job.listing.blind_through = context.blind_through();
+    job.listing.blind_through = context.blind_through(false);
+    if (context.blind_through(true) != 0)  // only peering can tell what these versions are worth
+      for (peer::Listed& object : job.listing.objects) object.version = {};
     reply.payload.push_back(context.pool.copy_of(peer::encode_listing(job.listing)));
   }
   context.answer(job.from, std::move(reply));

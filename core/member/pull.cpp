@@ -135,7 +135,7 @@ Next Pull::on_differences(NodeId from, Reply&& reply) {
   claim_space(chunks_left_);
   if (failure_ != Status::ok) return failed();
   step_ = Step::marking;
-  context_.store.begin_sync(context_.now, id_, key(), context_.out->store);
+  mark();
   return {};
 }
 

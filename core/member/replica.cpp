@@ -128,6 +128,7 @@ void Replica::on_state(Time now, bool member, ReplicaEffects& out) {
   context_.store.keep_versions(context_.state.level >= listing_level);
   context_.reserve.follow(context_.state);
   if (context_.store.missing_since() && has_everything()) context_.store.miss_nothing();
+  if (member && context_.blind_through(true) == 0) context_.store.set_lost_writes(0);
   admit_parked();
   settle();
 }

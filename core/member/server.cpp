@@ -51,10 +51,18 @@ bool is_read_elsewhere(const Context& context, NodeId owner, Oid oid) {
   return cluster::first_reader(placement.acting(oid, context.redundancy(oid).size()), owner) != context.self;
 }
 
+void explain_incomplete(const Context& context, const ObjectInfo& info, Reply& reply) {
+  if (info.interrupted) reply.cause = Reply::Cause::interrupted;
+  if (!info.lost_metadata && reply.blind_through == 0) return;
+  reply.cause = Reply::Cause::damage;
+  if (info.lost_metadata) reply.blind_through = info.never_loaded ? context.before_start() : Reply::blind_always;
+  if (context.state.level < causes_level) reply.blind_through = Reply::blind_always;
+}
+
 // After the loss of a disk, what is here may be what a move left behind.
 Reply inventory(const Context& context, const Request& request) {
   Reply reply = context.reply_to(request, Status::ok, std::nullopt);
-  if (context.store.missing_since()) return reply;
+  if (context.blind_through(false) != 0) return reply;
   Slice bits = context.pool.zeros(peer::inventory_objects / 8);
   for (std::uint32_t i = 0; i < peer::inventory_objects; ++i)
     if (context.store.holds(Oid{request.oid.value + i})) bits.mutable_data()[i / 8] |= std::byte{1} << i % 8;
@@ -266,8 +274,7 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
       remove_strip(id, served);
       return false;
     case Step::look:
-      // A copy that has lost its metadata has no version, like a leftover. Another node's collector would not replace
-      // it, and once it is removed the scrub cannot find that it is missing.
+      // Another node's collector would not replace an incomplete copy, and the scrub cannot find a removed one.
       if (done.status == Status::ok && done.info.incomplete && Context::newest(done) == Version{} &&
           r.asker == peer::Asker::collector && served.from != context_.self) {
         context_.tell_owner(id, r);
@@ -358,7 +365,8 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
   reply.journal_full = done.journal_full;
   if (status == Status::ok && r.op == Op::query) {
     reply.exists = Context::is_here(done);
-    if (served.perhaps_lost) reply.blind_through = context_.blind_through();
+    reply.blind_through = context_.blind_through(!served.perhaps_lost);
+    if (reply.incomplete && !served.perhaps_lost) explain_incomplete(context_, done.info, reply);
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }

@@ -9,7 +9,8 @@ namespace sd {
 void Chores::tick(Time now, bool member, bool serving) {
   if (member) purge_deleted(now);
   collector_.tick(now, serving && !node_.state.recovery_off, requests_);
-  if (serving) scrub(now);
+  // Data can be newer than the checksums that a damaged journal has left. Recovery replaces both.
+  if (serving && node_.store.lost_writes() == 0) scrub(now);
 }
 
 std::optional<IoRequest> Chores::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {

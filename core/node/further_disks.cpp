@@ -16,8 +16,9 @@ namespace {
 
 // A label: one sector, so that it is written whole or not at all. Little-endian: magic, version, node, disk,
 // incarnation that uses it, the one that did before, whether it may hold objects, CRC-32C of what stands before it.
+// Once the drive has a store, the next block has a spare copy, which counts only if the label is damaged.
 constexpr std::uint32_t label_version = 1;
-enum Step : std::uint64_t { read, written, synced, linked };
+enum Step : std::uint64_t { read, written, spare_written, synced, linked };
 constexpr std::uint8_t max_tries = 3;  // a disk may read the next time what it could not
 
 struct Label {
@@ -96,6 +97,7 @@ void FurtherDisks::add(Entry offered, std::vector<DiskOp>& disk) {
 
 void FurtherDisks::read_label(const Entry& entry, std::vector<DiskOp>& disk) {
   DiskOp op = operation(DiskOp::Kind::read, entry.number, read);
+  op.offset = entry.invalid_label ? limits::block_size : 0;
   op.length = limits::block_size;
   disk.push_back(std::move(op));
 }
@@ -148,6 +150,7 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
                   "check` reports no other problem, then " +
                       reuse);
   entry.id = label->id;
+  if (label->used) entry.store = Entry::Store::recorded;
   entry.previous = known->stamp;
   if (!known->lost) entry.use = known->use;
 }
@@ -183,7 +186,7 @@ void FurtherDisks::judge_missing() {
   if (missing) pending_records_ = std::move(records);
 }
 
-void FurtherDisks::write_label(const Entry& entry, bool used, std::vector<DiskOp>& disk) {
+void FurtherDisks::write_label(const Entry& entry, bool spare, std::vector<DiskOp>& disk) {
   std::string bytes;
   Writer w(bytes);
   w.u32(control::disk_label_magic);
@@ -192,11 +195,12 @@ void FurtherDisks::write_label(const Entry& entry, bool used, std::vector<DiskOp
   w.u64(entry.id);
   w.u64(identity_.incarnation());
   w.u64(entry.previous);
-  w.boolean(used);
+  w.boolean(entry.store != Entry::Store::none);
   w.u32(crc32c(bytes.data(), bytes.size()));
   Slice block = pool_.zeros(limits::block_size);
   std::memcpy(block.mutable_data(), bytes.data(), bytes.size());
-  DiskOp op = operation(DiskOp::Kind::write, entry.number, written);
+  DiskOp op = operation(DiskOp::Kind::write, entry.number, spare ? spare_written : written);
+  op.offset = spare ? limits::block_size : 0;
   op.length = limits::block_size;
   op.slices.push_back(std::move(block));
   disk.push_back(std::move(op));
@@ -221,46 +225,60 @@ void FurtherDisks::advance(std::vector<DiskOp>& disk) {
   judge_missing();
   if (!fatal_.empty()) return;
   for (const Entry& entry : entries_)
-    if (entry.state == State::labelling) write_label(entry, !entry.fresh, disk);
+    if (entry.state == State::labelling) write_label(entry, false, disk);
   if (pending_records_) note(disk);
+}
+
+void FurtherDisks::on_read(Entry& entry, DiskDone&& done, std::vector<DiskOp>& disk) {
+  if (done.status == Status::io_error && ++entry.tries < max_tries) return read_label(entry, disk);
+  const bool valid = decode(done.data.bytes()).has_value();
+  if (!valid && !entry.invalid_label && done.status != Status::not_found) {
+    entry.invalid_label = std::move(done);
+    entry.tries = 0;
+    return read_label(entry, disk);
+  }
+  const std::optional<DiskDone> first = std::exchange(entry.invalid_label, {});
+  judge(entry, first && !valid ? *first : done);
+  if (starting_)
+    advance(disk);
+  else if (entry.state == State::labelling)
+    write_label(entry, false, disk);
 }
 
 void FurtherDisks::on_disk(DiskDone&& done, std::vector<DiskOp>& disk) {
   Entry* entry = find(done.disk);
   if (!entry || entry->state >= State::refused) return;
   const auto step = done.tag & ~disk_tag;
-  if (step == read) {
-    if (done.status == Status::io_error && ++entry->tries < max_tries) return read_label(*entry, disk);
-    judge(*entry, done);
-    if (starting_)
-      advance(disk);
-    else if (entry->state == State::labelling)
-      write_label(*entry, !entry->fresh, disk);
-    return;
-  }
-  if (done.status != Status::ok) return refuse(*entry, "it cannot be written: " + std::string(to_string(done.status)));
-  if (step == written) return disk.push_back(operation(DiskOp::Kind::sync, entry->number, synced));
-  if (step == synced) return disk.push_back(operation(DiskOp::Kind::sync_directory, entry->number, linked));
-  if (entry->state == State::labelling) {
+  if (step == read) return on_read(*entry, std::move(done), disk);
+  // A full drive may have no space for the spare.
+  const bool ok = done.status == Status::ok || step == spare_written;
+  if (ok && step == written && entry->store != Entry::Store::none) return write_label(*entry, true, disk);
+  if (ok && step < synced) return disk.push_back(operation(DiskOp::Kind::sync, entry->number, synced));
+  if (ok && step == synced) return disk.push_back(operation(DiskOp::Kind::sync_directory, entry->number, linked));
+  if (entry->store == Entry::Store::recording) {
+    entry->store = ok ? Entry::Store::recorded : Entry::Store::failed;
+  } else if (ok) {
     entry->state = State::noting;
     note(disk);
-  } else if (entry->state == State::finishing) {
-    entry->state = State::used;
-    ready_.push_back(*entry);
+  } else {
+    refuse(*entry, "it cannot be written: " + std::string(to_string(done.status)));
+    if (entry->store == Entry::Store::none) return;
+    judge_missing();  // its objects are lost to the node
+    if (pending_records_) note(disk);
   }
 }
 
-void FurtherDisks::on_noted(std::vector<DiskOp>& disk) {
+void FurtherDisks::record_store(Entry& entry, std::vector<DiskOp>& disk) {
+  entry.store = Entry::Store::recording;
+  write_label(entry, false, disk);
+}
+
+void FurtherDisks::on_noted() {
   if (identity_.noting()) return;
   for (Entry& entry : entries_) {
     if (entry.state != State::noting) continue;
-    if (entry.fresh) {
-      entry.state = State::finishing;
-      write_label(entry, true, disk);
-    } else {
-      entry.state = State::used;
-      ready_.push_back(entry);
-    }
+    entry.state = State::used;
+    ready_.push_back(entry);
   }
 }
 
@@ -269,7 +287,8 @@ bool FurtherDisks::settled() const {
          std::ranges::all_of(entries_, [](const Entry& entry) { return entry.state >= State::used; });
 }
 
-void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk) {
+void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk,
+                        bool joined) {
   Entry* entry = find(number);
   if (!entry) return;
   entry->state = State::gone;
@@ -279,10 +298,10 @@ void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::stri
   if (record == records.end()) return;
   if (how != Departure::unusable || entry->expected)
     remember({short_drive_id(entry->id), entry->path, how != Departure::unplugged});
-  if (lost)
-    record->lost = record->was_redundant = true;
-  else
-    records.erase(record);
+  record->lost = true;
+  record->was_redundant = joined;
+  if (!joined) record->stamp = entry->previous;
+  if (!lost) records.erase(record);
   identity_.set_disks(std::move(records), pool_, disk);
 }
 

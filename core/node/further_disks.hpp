@@ -12,7 +12,9 @@
 // A drive that has failed or is missing is also kept as a FormerDrive, beyond recovery and across restarts, until a new
 // drive is used at its path, it is taken back, or an operator dismisses it.
 //
-// States of a disk: looking -> labelling -> noting -> (finishing, if it is new) -> used; or refused; or gone.
+// The label of a new drive says that it is unused until its store exists. From then on a missing store is a loss.
+//
+// States of a disk: looking -> labelling -> noting -> used; or refused; or gone.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -29,7 +31,7 @@ class FurtherDisks {
  public:
   static constexpr std::uint64_t disk_tag = 0x04ull << 56;  // of its disk operations
 
-  enum class State : std::uint8_t { looking, labelling, noting, finishing, used, refused, gone };
+  enum class State : std::uint8_t { looking, labelling, noting, used, refused, gone };
   struct Entry {
     std::uint8_t number = 0;
     std::string path;  // as the driver calls it
@@ -44,7 +46,9 @@ class FurtherDisks {
     // Of its label:
     Incarnation previous = 0;
     bool fresh = false;
-    std::uint8_t tries = 0;  // to read it
+    enum class Store : std::uint8_t { none, recording, recorded, failed } store = Store::none;
+    std::uint8_t tries = 0;                 // to read it
+    std::optional<DiskDone> invalid_label;  // while the spare is read
   };
 
   FurtherDisks(control::Identity& identity, BufferPool& pool, Random& random)
@@ -60,18 +64,22 @@ class FurtherDisks {
   void add(Entry offered, std::vector<DiskOp>& disk);
   void on_disk(DiskDone&& done, std::vector<DiskOp>& disk);
   // After each operation of the identity's.
-  void on_noted(std::vector<DiskOp>& disk);
+  void on_noted();
   // Everything is decided, and written down.
   bool settled() const;
   // Disks that may be used from now on, each once.
   std::vector<Entry> take_ready() { return std::exchange(ready_, {}); }
+  // The store of a drive with Store::none exists now.
+  void record_store(Entry& entry, std::vector<DiskOp>& disk);
   enum class Departure : std::uint8_t {
     unplugged,  // on an operator's request
     failed,
     unusable,  // a new drive on which no store could be created
   };
   // `lost`: its objects are lost to the node, and are known to be elsewhere. Otherwise it held none.
-  void gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk);
+  // Until this incarnation has `joined`, the node cannot know what is redundant: the drive counts as missing at startup.
+  void gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk,
+            bool joined = true);
   // The drive is unused although it should be in use, and no operator has dismissed it.
   bool needs_operator(const Entry& entry) const;
   // Names of the failed drives that no entry stands for, such as those that the configuration no longer lists.
@@ -94,11 +102,12 @@ class FurtherDisks {
 
  private:
   void read_label(const Entry& entry, std::vector<DiskOp>& disk);
+  void on_read(Entry& entry, DiskDone&& done, std::vector<DiskOp>& disk);
   void judge(Entry& entry, const DiskDone& done);
   void refuse(Entry& entry, std::string why);
   void judge_missing();
   void advance(std::vector<DiskOp>& disk);
-  void write_label(const Entry& entry, bool used, std::vector<DiskOp>& disk);
+  void write_label(const Entry& entry, bool spare, std::vector<DiskOp>& disk);
   void note(std::vector<DiskOp>& disk);
   const control::FormerDrive* former_at(const std::string& name) const;
   void note_return_or_replacement(Entry& entry);

@@ -296,6 +296,11 @@ void Node::set_wall_clock(Time now, Time since_1970) { impl_->control.ticker().s
 
 bool Node::has_quiet_guests() const { return impl_->shares && impl_->shares->is_pacing(); }
 
+Tenure Node::tenure() const {
+  const bool holds = impl_->gateway && impl_->control.may_serve(impl_->now_);
+  return {holds ? impl_->control.lease().until() : 0, impl_->removed_at};
+}
+
 bool Node::runs_jobs() const { return impl_->fronts.runs_jobs(); }
 
 void Node::use_extents(std::uint8_t disk, ExtentDrive sizes) { impl_->storage.use_extents(disk, sizes); }

@@ -32,6 +32,7 @@
 #include "core/base/level.hpp"
 #include "core/base/node_labels.hpp"
 #include "core/base/stream_handler.hpp"
+#include "core/base/tenure.hpp"
 #include "core/base/time.hpp"
 #include "core/client/drive_setup.hpp"
 #include "core/client/node_status.hpp"
@@ -261,6 +262,7 @@ class Node {
     std::size_t requests = 0;          // under way
   };
   Standing standing(Time now) const;
+  Tenure tenure() const;                                       // for fronts on other threads
   NodeMetrics metrics(Time now) const;                         // core/node/metrics.hpp
   client::UsagePage usage(const client::SpaceUsage& request);  // as the client port replies
   const cluster::State& state() const;

@@ -40,7 +40,9 @@ void Node::Impl::Fronts::on_removed(Time now, Effects& fx) {
   if (SD_BUG(keep_clients_when_removed)) return;
   nbd.on_removed(now, fx);
   guests.on_removed(fx);
+  clients.on_removed();
   abandon(clients, 0);
+  node_.removed_at = now;
 }
 
 std::vector<NodeId> Node::Impl::Fronts::voters() const {

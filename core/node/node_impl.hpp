@@ -248,6 +248,7 @@ struct Node::Impl final : Peers::Sink {
 
   // --- What it remembers itself
   bool serving = false;
+  Time removed_at = 0;           // see Tenure
   cluster::Evacuate evacuation;  // the last one that this node proposed
   Due due;
   Seen seen;

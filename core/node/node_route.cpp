@@ -28,6 +28,7 @@ void Node::Impl::settle(Time now, Effects& fx) {
   if (phase < Phase::opening || !store) return;
   for (bool busy = true; busy;) {
     settle_control(now, fx);
+    storage.follow_opening(now);
     maybe_run(now);
     refresh(now, fx);
     replica->on_store(now, replica_fx);

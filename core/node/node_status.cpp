@@ -89,6 +89,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   const auto stats = store->stats();
   s.objects = stats.objects;
   s.misses_disk = store->missing_since().has_value();
+  s.lost_writes = store->lost_writes() != 0;
   s.recovery = recovery_at(now);
   s.replicas = latency.replicas();
   s.all_remote_slow = latency.all_remote_slow();

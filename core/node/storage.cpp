@@ -1,4 +1,5 @@
 #include "core/node/storage.hpp"
+#include "core/base/sim_bug.hpp"
 #include "core/cluster/domains.hpp"
 
 #include <algorithm>
@@ -30,6 +31,7 @@ StoreOptions store_options(const NodeOptions& options) {
   s.paces_write_back = options.fair_shares;
   s.max_dirty_objects = options.limits.dirty_objects;
   s.max_all_pending = options.limits.pending_updates;
+  if (!SD_BUG(trust_damaged_journal)) s.on_loss = StoreOptions::OnLoss::halt;
   return s;
 }
 
@@ -67,7 +69,7 @@ void Storage::on_noted(Effects& fx) {
     last_disk_ = std::max<std::uint8_t>(last_disk_, 1);
     further_.start(std::move(offered), options_.forget_disks, options_.take_back_disks, fx.disk);
   }
-  further_.on_noted(fx.disk);
+  further_.on_noted();
   if (!further_.fatal().empty()) fail(further_.fatal(), fx);
 }
 
@@ -75,7 +77,9 @@ Disks& Storage::open(Time now, Effects& fx) {
   const auto used = std::ranges::count(further_.entries(), FurtherDisks::State::used, &FurtherDisks::Entry::state);
   store_ = std::make_unique<Disks>(store_options(options_), 1 + static_cast<std::size_t>(used), pool_, random_.next(),
                                    static_cast<std::uint8_t>(options_.loops - 1));
-  store_->add(now, 0, identity_.id(), store_fx_, false, options_.directory, spaces_[0].extents);
+  store_->add(now, 0, identity_.id(), store_fx_, identity_.had_log() ? Disks::Past::used : Disks::Past::unknown,
+              options_.directory, spaces_[0].extents);
+  store_->set_lost_writes(identity_.lost_writes());
   store_->empty(0, options_.disks_only || identity_.first_is_emptied());
   use_further_disks(now);
   if (further_.misses_some()) {
@@ -149,6 +153,23 @@ void Storage::on_attached(std::uint8_t disk, std::string trouble, Effects& fx) {
   attaching_.erase(at);
 }
 
+void Storage::follow_opening(Time now) {
+  if (!opening_) return;
+  for (FurtherDisks::Entry& drive : further_.entries()) {
+    using enum FurtherDisks::Entry::Store;
+    if (!store_->awaits_admission(drive.number)) continue;
+    if (drive.store == none) further_.record_store(drive, store_fx_.disk);
+    if (drive.store == recorded) store_->admit(drive.number);
+    if (drive.store == failed) store_->take_out(now, drive.number, "cannot write the drive label", store_fx_);
+  }
+  if (store_->stats().halted) {
+    identity_.note_lost_writes(true, pool_, store_fx_.disk);
+    store_->set_lost_writes(identity_.lost_writes());
+    if (!identity_.noting()) store_->accept_losses(now, store_fx_);
+  }
+  opening_ = !store_->ready();
+}
+
 bool Storage::end_step(bool log_applied, Effects& fx) {
   const bool lost = store_->has_lost_some() && note_lost_disks(log_applied, fx);
   for (Effects::Attach& disk : attach_wanted_) {
@@ -169,7 +190,9 @@ bool Storage::tells_of_loss(Time now) {
 
 void Storage::use_further_disks(Time now) {
   for (const FurtherDisks::Entry& disk : further_.take_ready()) {
-    store_->add(now, disk.number, disk.id, store_fx_, disk.fresh, disk.path, spaces_[disk.number].extents);
+    opening_ = true;
+    const auto past = disk.store == FurtherDisks::Entry::Store::none ? Disks::Past::fresh : Disks::Past::used;
+    store_->add(now, disk.number, disk.id, store_fx_, past, disk.path, spaces_[disk.number].extents);
     store_->empty(disk.number, disk.use != DiskUse::filled);
     if (spaces_[disk.number].total > 0) pass_on_space(disk.number);
   }
@@ -243,18 +266,21 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
          fx);
     return false;
   }
+  const cluster::Member* self = state_.member(identity_.id());
+  const bool joined = self && self->incarnation == identity_.incarnation();
   for (const std::uint8_t number : failed) {
     const FurtherDisks::Entry* disk = further_.find(number);
     const std::string path = disk ? disk->path : std::to_string(number);
     const bool wanted = disk && disk->use == DiskUse::leaving;
     log(fx, LogLine::Level::error, "drive " + path + " is no longer used; its objects are recovered from other nodes");
     further_.gone(number, wanted ? Departure::unplugged : Departure::failed, true,
-                  wanted ? "it was unplugged before it was drained" : DiskStatus::has_failed, fx.disk);
+                  wanted ? "it was unplugged before it was drained" : DiskStatus::has_failed, fx.disk, joined);
     detach_wanted_.push_back(number);
   }
   tell_loss_after_ = std::max<std::uint64_t>(state_.applied, 1);
   told_loss_at_ = 0;
   store_->miss(tell_loss_after_);
+  store_->miss_alone(further_.missed_alone());
   return true;
 }
 
@@ -297,6 +323,7 @@ void Storage::tick(Time now, Effects& fx) {
   if (tell_loss_after_ != 0 && !state_.epochs.empty() && state_.epochs.back().log_index > tell_loss_after_)
     tell_loss_after_ = 0;
   if (!store_->missing_since() && further_.misses_some()) further_.miss_nothing(fx.disk);
+  if (store_->lost_writes() == 0) identity_.note_lost_writes(false, pool_, fx.disk);
 }
 
 std::string Storage::change(Time now, const std::string& path, client::DiskChange change,

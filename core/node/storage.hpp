@@ -49,6 +49,8 @@ class Storage {
   std::string change(Time now, const std::string& path, client::DiskChange change, const client::DriveSetup& setup);
   // Ends the warning about a failed or refused drive. Empty, or why not.
   std::string dismiss(const std::string& name);
+  // In each step of the node: records what the stores that are opening have found, and then lets them go on.
+  void follow_opening(Time now);
   // After each step of the node. `log_applied`: the cluster state can be believed. True: a disk was lost.
   bool end_step(bool log_applied, Effects& fx);
   void tick(Time now, Effects& fx);
@@ -89,6 +91,7 @@ class Storage {
   std::string fatal_;
   std::map<std::uint8_t, Space> spaces_;  // by disk
   std::uint64_t keep_free_ = 0;
+  bool opening_ = true;  // some store may be
   std::vector<Effects::Attach> attach_wanted_, attaching_;
   std::vector<std::uint8_t> detach_wanted_;
   std::uint8_t last_disk_ = 0;  // number given out; 0: no label was read yet

@@ -283,9 +283,12 @@ struct ObjectReply {
   // blocks were damaged, or the copy changed meanwhile. A query tells it of a copy without any block.
   std::uint64_t digest = 0;
   static constexpr std::uint64_t digest_of_zeros = 1;
-  // query: the object may have been on a disk that this member has lost. It cannot say what was written in the epochs
-  // that began up to this log index. 0: it is not so.
+  // query: this member has lost a drive or part of a journal. It cannot say what was written to the object in the
+  // epochs that began up to this log index. 0: it is not so.
   std::uint64_t blind_through = 0;
+  static constexpr std::uint64_t blind_always = UINT64_MAX;
+  // query: why the copy is incomplete. Below causes_level, `blind_always` stands for `damage`.
+  enum class Cause : std::uint8_t { unknown, interrupted, damage } cause = Cause::unknown;
   bool needs_room = false;    // this replica lacks objects that it has no space for
   bool journal_full = false;  // see StoreDone
   Payload payload;
@@ -308,6 +311,7 @@ struct ObjectReply {
     if (f.level >= digest_level) f(m.digest);
     if (f.level >= lost_disk_level) f(m.blind_through);
     if (f.level >= reserve_level) f(m.needs_room, m.journal_full);
+    if (f.level >= causes_level) f.choice(m.cause, Cause::damage);
   }
 };
 

@@ -23,7 +23,7 @@ bool is_witness(const Question& q, const Answer& answer) {
   if (answer.incomplete) return false;
   for (std::size_t i = 0; i < q.periods.size(); ++i) {
     const Period& period = q.periods[i];
-    if (member_set::contains(period.acting, answer.from) &&
+    if (member_set::contains(period.acting, answer.from) && !answer.is_blind(period) &&
         (i == 0 || (!member_set::contains(period.restarted, answer.from) && was_written_in(q, i))))
       return true;
   }

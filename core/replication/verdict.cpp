@@ -22,7 +22,17 @@ bool kept_since(const Period& period, const Answer& answer) {
 }
 
 // The replica stores an incomplete copy, so even flushed writes may have gone to the others only.
-bool may_be_excluded(const Answer& answer) { return answer.incomplete && answer.blind_through == 0; }
+bool may_be_excluded(const Answer& answer) { return answer.incomplete && (answer.blind_through == 0 || answer.ruined); }
+
+// A lost drive is never accepted, because it can be taken back.
+bool is_accepted(const Period& period, const Answer& answer) {
+  return period.forced && (!answer.incomplete || answer.ruined);
+}
+
+// Its copy has every write of the period that was flushed.
+bool has_flushed(const Period& period, const Answer& answer) {
+  return !answer.incomplete && (!answer.is_blind(period) || period.forced);
+}
 
 bool over_before_the_disk(const Question& q, std::size_t period) {
   return period + 1 < q.periods.size() && q.periods[period + 1].log_index <= q.created_index;
@@ -30,7 +40,7 @@ bool over_before_the_disk(const Question& q, std::size_t period) {
 
 // True if the answers are sure to include every acknowledged write of the period. `superseded`: the winner is of a
 // later one. The peering that came before it had this period covered.
-bool covered(const Period& period, const Question& q, bool superseded) {
+bool covered(const Period& period, const Question& q, Version winner, bool superseded) {
   const auto expected = static_cast<std::size_t>(
       std::ranges::count_if(period.acting, [&](NodeId m) { return !contains(period.given_up, m); }));
   if (expected == 0) return true;
@@ -38,13 +48,14 @@ bool covered(const Period& period, const Question& q, bool superseded) {
   std::size_t answered = 0, blind = 0, excluded = 0;
   for (const Answer& answer : q.answers) {
     if (!contains(period.acting, answer.from)) continue;
-    if (period.log_index <= answer.blind_through && !SD_BUG(lost_disk_covers))
+    const bool witness = answer.interrupted && answer.version <= winner;
+    if (answer.is_blind(period) && !is_accepted(period, answer) && !SD_BUG(lost_disk_covers))
       ++blind;
-    else if (!may_be_excluded(answer) || SD_BUG(incomplete_covers))
+    else if (!may_be_excluded(answer) || witness || SD_BUG(incomplete_covers))
       ++answered;
     else if (!contains(period.given_up, answer.from))
       ++excluded;
-    kept = kept || kept_since(period, answer);
+    kept = kept || kept_since(period, answer) || (witness && !contains(period.restarted, answer.from));
   }
   if (SD_BUG(forget_incarnation) && answered > 0) kept = true;
   if (answered == 0) return (blind + excluded > 0 && superseded) || (blind == 0 && excluded >= expected);
@@ -57,7 +68,8 @@ bool covered(const Period& period, const Question& q, bool superseded) {
 bool all_covered(const Question& q, Version winner) {
   for (std::size_t i = 0; i + 1 < q.periods.size(); ++i) {
     const bool nothing_written = over_before_the_disk(q, i) || q.periods[i].acting.size() < q.redundancy.data;
-    if (!nothing_written && !covered(q.periods[i], q, winner.log_index() >= q.periods[i + 1].log_index)) return false;
+    if (!nothing_written && !covered(q.periods[i], q, winner, winner.log_index() >= q.periods[i + 1].log_index))
+      return false;
   }
   return true;
 }
@@ -79,7 +91,10 @@ bool never_acknowledged(const Question& q, Version version) {
 
 // Too few are left for the object to be made of what they held.
 bool too_many_given_up(const Period& period, const Question& q) {
-  if (period.given_up.empty()) return false;
+  const auto is_lost = [&](const Answer& answer) {
+    return period.forced && answer.ruined && contains(period.acting, answer.from);
+  };
+  if (period.given_up.empty() && std::ranges::none_of(q.answers, is_lost)) return false;
   std::size_t left = period.acting.size() - period.given_up.size();
   for (const Answer& answer : q.answers)
     if (may_be_excluded(answer) && contains(period.acting, answer.from) && !contains(period.given_up, answer.from))
@@ -129,10 +144,10 @@ bool may_drop(const Question& q, Version version) {
   // Of before history began: every member of its first epoch had all that was acknowledged until then, for good.
   if (after == q.periods.begin())
     return std::ranges::any_of(q.answers, [&](const Answer& answer) {
-      return contains(after->acting, answer.from) && !answer.incomplete && answer.version < version;
+      return contains(after->acting, answer.from) && has_flushed(*after, answer) && answer.version < version;
     });
   const Period& period = *(after - 1);
-  bool all_answered = true, unflushed = false;
+  bool all_answered = true, unflushed = false, blind = false;
   for (const NodeId member : period.acting) {
     const auto answer = std::ranges::find(q.answers, member, &Answer::from);
     if (answer == q.answers.end()) {
@@ -140,9 +155,10 @@ bool may_drop(const Question& q, Version version) {
       continue;
     }
     if (kept_since(period, *answer) && answer->version < version) return true;
-    unflushed = unflushed || (is_whole(*answer) && answer->version < version);
+    unflushed = unflushed || (has_flushed(period, *answer) && answer->version < version);
+    blind = blind || (answer->is_blind(period) && !period.forced);
   }
-  return all_answered || (unflushed && q.patience_over);
+  return (all_answered && (unflushed || !blind)) || (unflushed && q.patience_over);
 }
 
 // Of an erasure-coded object: whether what is newer than the winner may go.
@@ -259,6 +275,7 @@ std::vector<Period> periods_of(const cluster::State& state, const cluster::PoolP
   for (const auto& past : placement.periods()) {
     Period& period = periods.emplace_back();
     period.log_index = past.record.log_index;
+    period.forced = period.log_index < state.forced_at;
     period.acting = SD_BUG(down_counts_as_up) ? past.ring.locate(oid, copies) : past.acting(oid, copies);
     for (const NodeId member : period.acting) {
       const auto* m = state.member(member);
@@ -297,6 +314,7 @@ Verdict judge(const Question& q) {
   if (SD_BUG(skip_peering)) verdict.laggards.clear();
   // Nothing to copy: the first write makes void what is there, be it the empty one that writes the decision down.
   if (verdict.winner == Version{}) verdict.laggards.clear();
+  if (verdict.winner == Version{} && std::ranges::any_of(q.answers, &Answer::ruined)) verdict.final = false;
   return verdict;
 }
 

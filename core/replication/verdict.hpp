@@ -9,10 +9,12 @@
 //   each answer tells what is left. If some are away, one of those may have kept what the others lost. They are waited
 //   for, but not for ever: after a time more members than the policy tolerates have failed.
 //   No wait is needed if the winner is from a later epoch: the peering that led to it had this epoch covered.
-// - A member that has lost a disk may have lost what was flushed, too. Its answer covers no epoch from before that.
-//   If nobody else can, the object waits, for the disk or for an operator.
+// - A member that has lost a drive, part of a journal or the object's metadata is *blind*: it may have lost what was
+//   flushed, too. Its answer covers no epoch from before that, and what it lacks proves nothing. If nobody else covers
+//   the epoch, the object waits, for the drive or for an operator.
 // - A replica with an incomplete copy may have been excluded from writes for lack of space. However long the others
 //   stay away, its answer covers no epoch, and it does not count as a survivor when they are declared lost.
+//   An interrupted copy does cover, if the winner is no older than it: no write has passed that replica by.
 // - A version is dropped if every member that holds it has restarted since, and some member that has not restarted and
 //   would have had to acknowledge it lacks it. Nobody was told of it and nobody has read it. Nobody knows any more
 //   whose writes it contains either: its gateway asks for them again, and they would be carried out a second time, over
@@ -38,6 +40,7 @@ struct Period {
   ActingSet acting;             // its members that took part in every write of it
   ActingSet restarted;          // of those: began a new incarnation since
   ActingSet given_up;           // of those: nobody is to wait for what they alone may hold
+  bool forced = false;          // an operator accepts what damaged copies have lost of it
 };
 
 // From the oldest such epoch to the current one.
@@ -53,8 +56,11 @@ struct Answer {
   // Versions before `version` that it can go back to, oldest first: of a strip only.
   std::vector<Version> earlier = {};
   std::uint64_t blind_through = 0;  // as in peer::ObjectReply
+  bool interrupted = false;         // incomplete, and not excluded since it was complete at `version`
+  bool ruined = false;              // incomplete, and damage hides what it was
 
   bool can_be_at(Version wanted) const;
+  bool is_blind(const Period& period) const { return period.log_index <= blind_through; }
 };
 
 struct Question {

@@ -86,6 +86,12 @@ void StoreCalls::chunks_since(Time now, std::uint64_t ticket, ObjectKey key, Ver
   call(now, {Kind::chunks_since, ticket, key, since}, effects);
 }
 
+void StoreCalls::begin_copy(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects) {
+  StoreCall begin{Kind::begin_sync, ticket, key};
+  begin.mask = 1;
+  call(now, std::move(begin), effects);
+}
+
 void StoreCalls::begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects, Version initial) {
   call(now, {Kind::begin_sync, ticket, key, initial}, effects);
 }

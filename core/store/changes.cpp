@@ -152,6 +152,7 @@ void Changes::absorb(Object& o, const journal::Record& record, std::uint64_t seq
     case Kind::zero: absorb_zero(o, record); break;
     case Kind::begin_sync:
       o.meta.incomplete = true;
+      o.meta.interrupted = record.mask != 0;
       if (o.meta.version == Version{}) o.meta.version = record.version;
       break;
     case Kind::chunk: absorb_chunk(o, record, crcs, slices); break;

@@ -40,10 +40,9 @@ class Checkpoint {
  protected:
   enum class Step : std::uint8_t { sync_data, write_metadata, sync_metadata, write_super, sync_super, done };
 
-  // `objects`: those that changed, see Changes::list. `superblocks`: how many of the two are written.
-  Checkpoint(Context& context, JournalWriter& journal, const JournalPoint& tail, std::vector<Object*> objects,
-             unsigned superblocks)
-      : context_(context), objects_(std::move(objects)), journal_(journal), tail_(tail), superblocks_(superblocks) {}
+  // `objects`: those that changed, see Changes::list.
+  Checkpoint(Context& context, JournalWriter& journal, const JournalPoint& tail, std::vector<Object*> objects)
+      : context_(context), objects_(std::move(objects)), journal_(journal), tail_(tail) {}
   // The layout's part: the steps before write_super. A job starts one operation or none.
   virtual std::size_t jobs(Step step) const = 0;
   virtual void issue(Step step, std::size_t index) = 0;
@@ -58,7 +57,7 @@ class Checkpoint {
 
   JournalWriter& journal_;
   JournalPoint tail_;
-  unsigned superblocks_;
+  unsigned superblocks_ = 2;  // left to write: replay from an older tail would undo unjournaled data
   Step step_ = Step::sync_data;
   std::size_t cursor_ = 0;
   std::uint32_t in_flight_ = 0;

@@ -40,6 +40,8 @@ enum class Tag : std::uint8_t {
 
 class Layout;
 
+inline constexpr unsigned max_reads = 4;  // of one place, before it counts as unreadable
+
 inline std::uint64_t make_tag(Tag tag, std::uint64_t low, std::uint64_t middle = 0) {
   return store_disk_tag | std::uint64_t(tag) << 48 | (middle & 0xffff) << 32 | (low & 0xffffffff);
 }

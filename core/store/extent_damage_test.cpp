@@ -66,7 +66,7 @@ TEST_P(ExtentDamage, ADataBlockIsRepairedInPlace) {
 TEST_P(ExtentDamage, AnObjectWithoutItsBaseIsRecoveredAndItsOldBlocksAreFreed) {
   const std::uint64_t used = used_blocks();
   damage_base(1);
-  EXPECT_EQ(query(oid(1)).info, (ObjectInfo{true, true, {}, {}, 0}));
+  EXPECT_EQ(query(oid(1)).info, (ObjectInfo{true, true, {}, {}, 0, false, true, false}));
   EXPECT_TRUE(noticed("has lost its metadata"));
   store->begin_sync(now, ++ticket, oid(1), fx);
   store->put_chunk(now, ++ticket, oid(1), 0, {1, 1}, 0xffff, contents(21, 16), fx);

@@ -22,7 +22,7 @@ class ExtentCheckpoint final : public Checkpoint {
  public:
   ExtentCheckpoint(Context& context, JournalWriter& journal, const JournalPoint& tail, std::vector<Object*> objects,
                    std::vector<DiskOp> writes)
-      : Checkpoint(context, journal, tail, std::move(objects), 2), writes_(std::move(writes)) {}
+      : Checkpoint(context, journal, tail, std::move(objects)), writes_(std::move(writes)) {}
 
  private:
   std::size_t jobs(Step step) const override {

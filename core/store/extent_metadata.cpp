@@ -9,7 +9,6 @@ using limits::block_size;
 
 namespace {
 constexpr std::size_t max_object_delta_bytes = 2048;
-constexpr unsigned max_base_reads = 4;
 }  // namespace
 
 void ExtentMetadata::load(Object& o) {
@@ -30,7 +29,7 @@ void ExtentMetadata::read_base(const Object& o) {
 
 void ExtentMetadata::on_load(Object& o, const DiskDone& done) {
   ObjectExtents& extents = o.extents;
-  if (done.status != Status::ok) return ++extents.failed_reads < max_base_reads ? read_base(o) : end_load(o, false);
+  if (done.status != Status::ok) return ++o.failed_loads < max_reads ? read_base(o) : end_load(o, false);
   const StoredMeta& stored = *o.entry->stored;
   const std::size_t ranges = stored.base_ranges().size();
   if (ranges > 1) extents.base += done.data.text();

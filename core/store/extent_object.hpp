@@ -37,7 +37,7 @@ struct ObjectExtents {
   MetaChanges changes;  // since the last checkpoint began
   // While its base is read:
   std::string base;
-  std::uint8_t ranges_read = 0, failed_reads = 0;
+  std::uint8_t ranges_read = 0;
 };
 
 }  // namespace sd::store_detail

@@ -18,7 +18,7 @@ class FileCheckpoint final : public Checkpoint {
  public:
   FileCheckpoint(Context& context, JournalWriter& journal, Directories& directories, const JournalPoint& tail,
                  std::vector<Object*> objects)
-      : Checkpoint(context, journal, tail, std::move(objects), 1), directories_(directories) {}
+      : Checkpoint(context, journal, tail, std::move(objects)), directories_(directories) {}
 
  private:
   std::size_t jobs(Step step) const override { return objects_.size() + (step != Step::write_metadata); }
@@ -110,8 +110,9 @@ void FileLayout::on_load(Object& o, DiskDone&& done, bool replaying) {
       context_.fail("cannot sync the metadata of object " + to_string(o.key));
     return;
   }
+  if (done.status == Status::io_error && ++o.failed_loads < max_reads) return read_meta(o);
   o.loaded = true;
-  if (done.status == Status::ok || done.status == Status::not_found) {
+  if (done.status == Status::ok || done.status == Status::not_found || done.status == Status::io_error) {
     const auto slot = decode_meta_file(done.data.bytes(), o.key, o.meta);
     o.exists = true;
     if (SD_BUG(forget_origins)) o.meta.recent = {};

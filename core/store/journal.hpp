@@ -59,7 +59,7 @@ enum class Kind : std::uint8_t {
   // blocks [first, first + count) hold the payload; none: only the version changes; and mask 1: all blocks are lost
   write,
   zero,        // blocks [first, first + count) are unallocated
-  begin_sync,  // the object is incomplete
+  begin_sync,  // the object is incomplete; mask 1: interrupted
   // blocks [first, first + count) are one chunk; those in `mask` hold the payload, the others are unallocated
   chunk,
   // the object is complete: the payload, a metadata slot, tells all of it, also of what went to its file directly

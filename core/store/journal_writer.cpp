@@ -10,6 +10,11 @@ namespace sd::store_detail {
 
 using limits::block_size;
 
+namespace {
+// A busy store writes its next batch sooner, so confirmations cost it nothing.
+constexpr Time confirmation_delay = milliseconds(2);
+}  // namespace
+
 void JournalWriter::adopt(const journal::Super& super) {
   super_ = super;
   head_ = tail_ = super.tail_position;
@@ -19,7 +24,7 @@ void JournalWriter::adopt(const journal::Super& super) {
 }
 
 void JournalWriter::replayed(std::uint64_t sequence, std::uint64_t link, std::uint64_t end) {
-  completed_ = durable_ = sequence;
+  completed_ = durable_ = last_update_ = sequence;
   next_sequence_ = sequence + 1;
   last_link_ = link;
   head_ = end;
@@ -102,7 +107,8 @@ void JournalWriter::send() {
   header.position = place(head_, bytes);
   header.salt = context_.random.next();
   header.previous_link = last_link_;
-  header.durable_sequence = durable_;
+  header.durable_sequence = confirmed_ = durable_;
+  if (!nothing_pending()) last_update_ = next_sequence_;
   header.placed_sequence = placed_.synced_through();
   DiskOp op{DiskOp::Kind::write,
             journal_file(),
@@ -185,6 +191,30 @@ void JournalWriter::tell(std::uint64_t sequence, std::uint64_t ticket, const Obj
   wait(sequence, {ticket, info, std::move(told)});
 }
 
+bool JournalWriter::needs_confirmation() const {
+  return std::min(relied_on_, last_update_) > std::max(confirmed_, tail_sequence_ - 1) && !SD_BUG(flush_unconfirmed);
+}
+
+void JournalWriter::rely_on(std::uint64_t sequence) {
+  relied_on_ = std::max(relied_on_, sequence);
+  if (needs_confirmation()) confirm_at_ = context_.now + confirmation_delay;
+}
+
+void JournalWriter::tick() {
+  if (context_.now < confirm_at_) return;
+  confirm_at_ = never;
+  if (!needs_confirmation()) {
+    if (durable_ < confirmation_) sync();
+    return;
+  }
+  confirm_at_ = context_.now + context_.options.apply_delay;
+  // In a fuller journal the space may be promised to a carry.
+  if (!flight_.empty() || !nothing_pending() || more_than_half_full()) return;
+  confirmation_ = next_sequence_;
+  send();
+  flight_.back().is_extra = true;
+}
+
 void JournalWriter::finish_flush(const FlushWaiter& waiter) {
   rely_on(waiter.target);
   context_.finish(waiter.ticket, Status::ok);
@@ -192,6 +222,7 @@ void JournalWriter::finish_flush(const FlushWaiter& waiter) {
 
 void JournalWriter::flush(std::uint64_t ticket) {
   if (durable_ >= completed_ || SD_BUG(skip_flush)) return finish_flush({ticket, completed_});
+  if (completed_ == confirmation_ && durable_ + 1 == completed_) return finish_flush({ticket, durable_});
   if (flush_waiters_.size() >= context_.options.max_queued_ops) {
     context_.finish(ticket, Status::busy);
     return;
@@ -296,7 +327,7 @@ std::string_view JournalWriter::check_state() const {
   if (tail_ > head_ || used() > super_.capacity) return "the journal holds no more than it has room for";
   if (tail_sequence_ > next_sequence_) return "the journal's tail is not behind its end";
   const auto extra = std::ranges::count_if(flight_, &Flight::is_extra);
-  if (extra > 2 || flight_.size() > options.max_batches_in_flight + static_cast<std::size_t>(extra))
+  if (extra > 3 || flight_.size() > options.max_batches_in_flight + static_cast<std::size_t>(extra))
     return "only so many batches are in flight";
   std::uint64_t expected = completed_;
   for (const Flight& b : flight_)

@@ -9,6 +9,9 @@
 // A sync has three steps where records name data in object files (placed_files.hpp): those files; a batch which says
 // that they are synced; the journal.
 //
+// Replay tells a damaged batch from a torn one by a later header that calls it durable. If no batch follows a flush
+// soon, an empty one is written for that purpose: the *confirmation*.
+//
 // One object for each incarnation of the store's memory.
 #pragma once
 #include <deque>
@@ -42,9 +45,12 @@ class JournalWriter {
   std::uint64_t next_sequence() const { return next_sequence_; }
   std::uint64_t completed() const { return completed_; }
   std::uint64_t durable() const { return durable_; }
-  // For the durability checker: the last batch that something outside the journal depends on.
+  // The last batch that something outside the journal depends on.
   std::uint64_t relied_on() const { return relied_on_; }
-  void rely_on(std::uint64_t sequence) { relied_on_ = std::max(relied_on_, sequence); }
+  void rely_on(std::uint64_t sequence);
+  // For the confirmation.
+  Time next_deadline() const { return confirm_at_; }
+  void tick();
   std::uint64_t tail() const { return tail_; }
   std::uint64_t tail_sequence() const { return tail_sequence_; }
   std::uint64_t used() const { return head_ - tail_; }
@@ -134,7 +140,7 @@ class JournalWriter {
   struct Flight {
     std::uint64_t sequence = 0;
     bool complete = false;
-    bool is_extra = false;          // beyond the number that may be in flight: a carry, or a note of what was synced
+    bool is_extra = false;          // beyond the number that may be in flight: a carry, a note or a confirmation
     std::uint32_t data_writes = 0;  // in flight
     std::vector<Ack> acks;
   };
@@ -147,6 +153,7 @@ class JournalWriter {
   std::uint64_t place(std::uint64_t position, std::uint64_t bytes) const;
   std::uint64_t largest_update() const;
   void send();
+  bool needs_confirmation() const;
   void sync_journal();
   void finish_flush(const FlushWaiter& waiter);
   void acknowledge_batches();
@@ -165,6 +172,10 @@ class JournalWriter {
   std::uint64_t durable_ = 0;    // ... and synced
   std::uint64_t relied_on_ = 0;
   std::uint64_t last_carry_ = 0;
+  std::uint64_t last_update_ = 0;   // the last batch with records
+  std::uint64_t confirmed_ = 0;     // a header calls the batches up to this one durable
+  std::uint64_t confirmation_ = 0;  // the last one
+  Time confirm_at_ = never;
   journal::Batch pending_;
   std::size_t first_operation_records_ = 0;  // of `pending_`; one operation is never split over batches
   std::vector<Ack> pending_acks_;

@@ -8,7 +8,13 @@ namespace sd::store_detail {
 
 namespace {
 
-enum DeltaFlag : std::uint8_t { delta_incomplete = 1, delta_torn = 2, delta_lossy = 4, delta_all_origins = 8 };
+enum DeltaFlag : std::uint8_t {
+  delta_incomplete = 1,
+  delta_torn = 2,
+  delta_lossy = 4,
+  delta_all_origins = 8,
+  delta_interrupted = 16
+};
 enum RunKind : std::uint8_t { run_unchanged, run_unallocated, run_lost, run_stored };
 enum ChunkCode : std::uint8_t { chunk_no_version, chunk_full_version, chunk_distance };
 
@@ -121,7 +127,8 @@ void append_delta(std::string& out, const ObjectMeta& meta, const extent::Extent
   const std::span<const Origin> last(meta.recent.last.begin(), meta.recent.last.end());
   const bool all_origins = changes.origins >= last.size();
   Writer(out).u8(static_cast<std::uint8_t>(meta.incomplete * delta_incomplete | meta.torn * delta_torn |
-                                           meta.lossy * delta_lossy | all_origins * delta_all_origins));
+                                           meta.lossy * delta_lossy | all_origins * delta_all_origins |
+                                           meta.interrupted * delta_interrupted));
   put_version(out, meta.version);
   put_version(out, meta.base);
   for (std::uint64_t chunks = put_runs(out, meta, map, changes.blocks); chunks != 0; chunks &= chunks - 1)
@@ -133,8 +140,9 @@ void append_delta(std::string& out, const ObjectMeta& meta, const extent::Extent
 void apply_delta(Reader& in, ObjectMeta& meta, extent::ExtentMap& map, std::uint64_t data_blocks,
                  std::size_t remembered_writes) {
   const std::uint8_t flags = in.u8();
-  if (flags >= 2 * delta_all_origins) return in.fail();
+  if (flags >= 2 * delta_interrupted) return in.fail();
   meta.incomplete = (flags & delta_incomplete) != 0;
+  meta.interrupted = (flags & delta_interrupted) != 0;
   meta.torn = (flags & delta_torn) != 0;
   meta.lossy = (flags & delta_lossy) != 0;
   meta.version = get_version(in);

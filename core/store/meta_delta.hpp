@@ -1,6 +1,6 @@
 // The encoding of a change to an object's metadata in the extent store. `v` is a varint, and a version is two of them.
 //
-//   u8       flags: 1 incomplete, 2 torn, 4 lossy, 8 all origins
+//   u8       flags: 1 incomplete, 2 torn, 4 lossy, 8 all origins, 16 interrupted
 //   version  of the object, then ObjectMeta::base
 //   runs     from block 0 on, each v (blocks << 2 | kind), ended by 0. Kind 0: unchanged; 1: unallocated; 2: lost, with
 //            a u32 checksum per block; 3: stored, with a v address and the checksums

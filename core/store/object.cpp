@@ -32,7 +32,11 @@ void Edges::fill(std::uint32_t block, std::byte* whole) const {
 
 ObjectInfo info_of(const Object& o) {
   if (!o.exists) return {};
-  return {true, o.meta.incomplete, o.meta.version, o.meta.base, o.meta.allocated_blocks(), o.meta.lossy};
+  ObjectInfo info{true, o.meta.incomplete, o.meta.version, o.meta.base, o.meta.allocated_blocks(), o.meta.lossy};
+  info.lost_metadata = o.meta.torn;
+  info.never_loaded = o.meta.torn && !o.entry->was_loaded;
+  info.interrupted = o.meta.interrupted && !o.meta.torn;
+  return info;
 }
 
 Allocation allocation_of(const Entry& entry) {

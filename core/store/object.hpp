@@ -31,6 +31,7 @@ struct Entry {
   bool meta_file = false;
   bool version_noted = false;          // the version table has `version`, or gets it at the next checkpoint
   bool empty = false;                  // at `version` it has no blocks
+  bool was_loaded = false;             // with intact metadata, by this process
   Version version;                     // while it is not loaded; {0, 0}: only its metadata can tell
   Allocation allocation;               // when the object last left memory; see allocation_of
   std::unique_ptr<StoredMeta> stored;  // in an extent store
@@ -154,6 +155,7 @@ struct Object {
   bool loaded = false;
   bool exists = false;
   Status load_status = Status::ok;
+  std::uint8_t failed_loads = 0;  // reads of its metadata
   ObjectMeta meta;
   // replay: the slot was too old for the journal; stays until the object is made anew
   bool lost_changes = false;

@@ -83,12 +83,17 @@ void ObjectCache::settle(Object& o) {
   while (idle_ > 0 && counted > context_.options.meta_cache) release(*oldest_);
 }
 
+void ObjectCache::set_was_loaded(bool all) {
+  for (auto& [key, entry] : entries_) entry.was_loaded = all;
+}
+
 void ObjectCache::release(Object& o) {
   SD_ASSERT(o.frozen.overlay.empty() && o.current.empty() && o.queue.empty(), "only an idle object is forgotten");
   lru_remove(o);
   versions_.note(o);
   Entry& entry = *o.entry;
   entry.allocation = allocation_of(entry);
+  entry.was_loaded = entry.was_loaded || !o.meta.torn;
   entry.object = nullptr;
   if (!o.exists && o.load_status == Status::ok && !entry.object_file && !entry.meta_file && !entry.stored) erase(o.key);
   const std::uint32_t id = o.id;

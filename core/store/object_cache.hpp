@@ -21,6 +21,7 @@ class ObjectCache {
   const std::map<ObjectKey, Entry>& entries() const { return entries_; }
   Entry* find(ObjectKey key);
   Entry& entry(ObjectKey key) { return entries_[key]; }  // makes one
+  void set_was_loaded(bool all);                         // see Entry
   void erase(ObjectKey key);                             // only if it is not in memory
   VersionTable& versions() { return versions_; }
 

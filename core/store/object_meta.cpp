@@ -16,6 +16,7 @@ constexpr std::uint64_t slot_magic = 0x32544f4c534d4453ull;  // "SDMSLOT2"
 constexpr std::uint8_t flag_incomplete = 1;
 constexpr std::uint8_t flag_torn = 2;
 constexpr std::uint8_t flag_lossy = 4;
+constexpr std::uint8_t flag_interrupted = 8;
 constexpr unsigned strip_shift = 24;   // above the flags: which strip of the object this is
 constexpr std::size_t crc_offset = 8;  // after the magic; covers all that follows it
 
@@ -101,7 +102,7 @@ void encode_meta_slot(ObjectKey key, const MetaSlot& slot, const ObjectMeta& met
   w.u64(slot_magic);
   w.u32(0);  // the checksum's place
   w.u32((meta.incomplete ? flag_incomplete : 0u) | (meta.torn ? flag_torn : 0u) | (meta.lossy ? flag_lossy : 0u) |
-        std::uint32_t{key.strip} << strip_shift);
+        (meta.interrupted ? flag_interrupted : 0u) | std::uint32_t{key.strip} << strip_shift);
   w.u64(key.oid.value);
   w.u64(slot.sequence);
   w.u64(slot.journal_id);
@@ -129,13 +130,14 @@ std::optional<MetaSlot> decode_meta_slot(std::span<const std::byte> bytes, Objec
   const std::uint32_t flags_and_strip = r.u32();
   if (flags_and_strip >> strip_shift != key.strip) return {};
   const std::uint32_t flags = flags_and_strip & ((1u << strip_shift) - 1);
-  if (flags > (flag_incomplete | flag_torn | flag_lossy)) return {};
+  if (flags > (flag_incomplete | flag_torn | flag_lossy | flag_interrupted)) return {};
   if (r.u64() != key.oid.value) return {};
   MetaSlot slot;
   slot.sequence = r.u64();
   slot.journal_id = r.u64();
   slot.through = r.u64();
   meta.incomplete = (flags & flag_incomplete) != 0;
+  meta.interrupted = (flags & flag_interrupted) != 0;
   meta.torn = (flags & flag_torn) != 0;
   meta.lossy = (flags & flag_lossy) != 0;
   get(r, meta.version);

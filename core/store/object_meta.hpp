@@ -21,8 +21,9 @@ void set_blocks(BlockMap& map, std::uint32_t first, std::uint32_t count, bool va
 
 struct ObjectMeta {
   Version version;
-  Version base;             // see ObjectInfo
-  bool incomplete = false;  // between begin_sync and end_sync
+  Version base;              // see ObjectInfo
+  bool incomplete = false;   // between begin_sync and end_sync
+  bool interrupted = false;  // see StoreCalls::begin_copy
   // the metadata was lost: nothing is known about the data; version stays {0, 0} until end_sync
   bool torn = false;
   bool lossy = false;  // blocks were lost once (LostBlocks): whether some still are is known by reading

@@ -1,7 +1,6 @@
 #include "core/store/opening.hpp"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "core/base/assert.hpp"
@@ -18,7 +17,6 @@ using limits::block_size;
 namespace {
 
 constexpr std::uint64_t fill_bytes = 1u << 20;  // of a new journal are written at once
-constexpr unsigned max_reads = 4;               // of one place of the journal
 
 }  // namespace
 
@@ -38,7 +36,7 @@ void Opening::on_journal_evicted(Status status) {
   read_super_blocks();
 }
 
-// The superblocks of an extent store replace each other, so it may do with the one that is readable.
+// One readable superblock will do. If it is the older one and its batches were overwritten, the probe finds that.
 void Opening::read_super_blocks() {
   const bool both = listing_.failed_reads < max_reads;
   const std::uint64_t offset = both ? 0 : listing_.failed_reads % 2 * journal::super_bytes;
@@ -81,8 +79,7 @@ void Opening::on_listing(DiskDone&& done, Tag tag) {
     if (!journal::decode_super(both.bytes())) done.status = Status::io_error;
     done.data = std::move(both);
   }
-  const unsigned attempts = context_.has_extents() ? 2 * max_reads : max_reads;
-  if (tag == Tag::read_super && done.status == Status::io_error && ++listing_.failed_reads < attempts)
+  if (tag == Tag::read_super && done.status == Status::io_error && ++listing_.failed_reads < 2 * max_reads)
     return read_super_blocks();
   if (done.status != Status::ok && done.status != Status::not_found) {
     context_.fail(tag == Tag::read_super ? "cannot read the journal" : "cannot list the objects");
@@ -118,10 +115,9 @@ void Opening::listed() {
 
 void Opening::loaded() {
   if (is_new_) {
-    if (!cache_.entries().empty())
-      context_.notice("there is no readable journal; updates that were not yet in object files are lost");
-    begin_format();
-    return;
+    const bool existed = !cache_.entries().empty() || context_.options.must_exist;
+    if (!existed || SD_BUG(journal_skip_replay)) return begin_format();
+    return on_loss("there is no readable journal; updates that were not yet in object files are lost");
   }
   stage_ = Stage::syncing;
   syncs_left_ = 2;
@@ -219,36 +215,8 @@ void Opening::begin_scan() {
   if (context_.has_extents()) reserving_ = scan_;
 }
 
-// Whether the window holds these bytes of the area; if not it is being read.
-bool Opening::need_window(std::uint64_t position, std::uint64_t bytes) {
-  if (window_.in_flight) return false;
-  if (!window_.data.empty() && position >= window_.position &&
-      position + bytes <= window_.position + window_.data.size())
-    return true;
-  const std::uint64_t left = super_.capacity - position % super_.capacity;
-  window_ = {{}, position, std::min(left, std::max(bytes, context_.options.replay_window_bytes)), true};
-  read_window();
-  return false;
-}
-
-void Opening::read_window() {
-  context_.disk(DiskOp::Kind::read, journal_file(), make_tag(Tag::window, 0), journal_.physical(window_.position),
-                static_cast<std::uint32_t>(window_.wanted));
-}
-
 void Opening::on_window(DiskDone&& done) {
-  if (done.status == Status::io_error && ++window_.failed_reads < max_reads) return read_window();
-  window_.in_flight = false;
-  if (done.status != Status::ok && done.status != Status::not_found) {
-    context_.fail("cannot read the journal");
-    return;
-  }
-  window_.data = std::move(done.data);
-  if (window_.data.size() < window_.wanted) {  // the file is short: nothing was ever written there
-    Slice whole = context_.pool.zeros(window_.wanted);
-    if (!window_.data.empty()) std::memcpy(whole.mutable_data(), window_.data.data(), window_.data.size());
-    window_.data = std::move(whole);
-  }
+  window_.on_read(std::move(done));
   if (stage_ == Stage::probing) probe();
 }
 
@@ -294,15 +262,15 @@ Opening::Look Opening::look(Scan& scan, bool with_payload, Take&& take) {
     const std::uint64_t room = super_.capacity - at % super_.capacity;
     if (scan.place == 1 && left == super_.capacity) continue;
     if (at + block_size - journal_.tail() > super_.capacity || room < block_size) continue;
-    if (!need_window(at, block_size)) return Look::reading;
-    const auto header = journal::peek_header(window_.data.bytes().subspan(at - window_.position));
+    if (!window_.load(at, block_size)) return Look::reading;
+    const auto header = journal::peek_header(window_.from(at));
     if (!header) continue;
     if (header->journal_id == super_.journal_id && header->sequence == scan.sequence && header->position == at)
       scan.leftovers[scan.place] = at;
     if (!follows(scan, *header, at, room)) continue;
     const std::uint64_t bytes = with_payload ? header->total_bytes() : header->header_bytes;
-    if (!need_window(at, bytes)) return Look::reading;
-    if (take(*header, window_.data.bytes().subspan(at - window_.position, bytes))) return Look::found;
+    if (!window_.load(at, bytes)) return Look::reading;
+    if (take(*header, window_.from(at).first(bytes))) return Look::found;
   }
   return Look::nothing;
 }
@@ -432,7 +400,7 @@ void Opening::on_check(DiskDone&& done) {
 bool Opening::note_checked() {
   if (!must_mirror_ && (checked_ <= placed_ || SD_BUG(believe_placed))) return true;
   if (notes_left_ == 0) {
-    notes_left_ = context_.has_extents() ? 2 : 1;
+    notes_left_ = 2;
     write_note();
   }
   return false;
@@ -468,7 +436,7 @@ bool Opening::take_batch(const journal::Header& header, std::span<const std::byt
   check_ = {};
   found_.header = header;
   found_.end = header.position + header.total_bytes();
-  found_.payload = window_.data.part(header.position - window_.position + header.header_bytes, header.payload_bytes);
+  found_.payload = window_.part(header.position + header.header_bytes, header.payload_bytes);
   return each_direct_data([&](const DirectData& data) { return data.is_valid(super_.extents->data_blocks); });
 }
 
@@ -595,13 +563,19 @@ void Opening::on_erase(Status status) {
 // If a later batch says that the one which ended the scan had been synced, it was damaged afterwards.
 void Opening::begin_probe() {
   stage_ = Stage::probing;
-  probe_ = {scan_.position, std::min(scan_.position + context_.options.probe_bytes, journal_.tail() + super_.capacity)};
+  probe_ = {scan_.position, 0};
+  extend_probe();
   probe();
 }
 
+void Opening::extend_probe() {
+  probe_.end = std::min(probe_.position + context_.options.probe_bytes, scan_.position + super_.capacity);
+}
+
+// It may be of a later lap, if the newer superblock is damaged.
 bool Opening::is_later_batch(const journal::Header& header, std::span<const std::byte> bytes) const {
-  if (header.journal_id != super_.journal_id || header.position != probe_.position ||
-      header.sequence <= scan_.sequence || header.durable_sequence < scan_.sequence)
+  if (header.journal_id != super_.journal_id || header.sequence <= scan_.sequence ||
+      journal_.physical(header.position) != journal_.physical(probe_.position))
     return false;
   journal::Batch later;
   std::uint64_t link = 0;
@@ -610,16 +584,33 @@ bool Opening::is_later_batch(const journal::Header& header, std::span<const std:
 }
 
 void Opening::probe() {
-  for (; probe_.position + block_size <= probe_.end; probe_.position += block_size) {
-    if (!need_window(probe_.position, block_size)) return;
-    const auto bytes = window_.data.bytes().subspan(probe_.position - window_.position);
+  bool was_durable = super_.extents && super_.extents->through >= scan_.sequence;
+  for (; !was_durable && probe_.position + block_size <= probe_.end; probe_.position += block_size) {
+    if (!window_.load(probe_.position, block_size)) return;
+    const auto bytes = window_.from(probe_.position);
     const auto header = journal::peek_header(bytes);
-    if (!header || !is_later_batch(*header, bytes)) continue;
-    SD_SOMETIMES(true, journal_damaged);
-    context_.notice("the journal is damaged: batch " + std::to_string(scan_.sequence) +
-                    " was durable but cannot be read; it and later updates are lost on this node");
-    break;
+    const bool later = header && is_later_batch(*header, bytes);
+    if (later || probe_.position % super_.capacity == 0) extend_probe();
+    was_durable = later && header->durable_sequence >= scan_.sequence;
   }
+  // Two unreadable blocks could be a batch and the one that confirms it.
+  if (!was_durable && window_.unreadable_blocks() < 2) return finish();
+  SD_SOMETIMES(true, journal_damaged);
+  on_loss("the journal is damaged: batch " + std::to_string(scan_.sequence) +
+          " was durable but cannot be read; it and later updates are lost on this node");
+}
+
+void Opening::on_loss(const std::string& what) {
+  // Owners take a process that has kept running for one that has lost nothing.
+  if (limit_ != UINT64_MAX) return context_.fail(what);
+  context_.notice(what);
+  stage_ = Stage::halted;
+  if (context_.options.on_loss == StoreOptions::OnLoss::go_on) accept_loss();
+}
+
+void Opening::accept_loss() {
+  if (is_new_) return begin_format();
+  lost_batches_ = true;
   finish();
 }
 
@@ -637,8 +628,14 @@ void Opening::finish() {
   stage_ = Stage::noting;
   if (!note_checked()) return;
   stage_ = Stage::done;
+  if (lost_batches_) {
+    // Metadata and later batches bear the numbers of the lost ones, of two laps at most. None may be used again.
+    skipped_through_ = journal_.next_sequence() + 2 * super_.capacity / block_size;
+    journal_.replayed(skipped_through_, context_.random.next(), journal_.end().position);
+  }
   check_pending();
   context_.layout->end_replay();
+  cache_.set_was_loaded(limit_ != UINT64_MAX);  // after a reopening, any object may have been
   for (const auto& [key, entry] : cache_.entries())
     if (entry.object_file && !entry.meta_file) drop_or_report(key, entry);
 }

@@ -11,10 +11,12 @@
 // such records is replayed its data are synced and read, unless a later batch says that they had been synced. Before
 // replay, or what follows it, changes such files the superblock says that they were right.
 //
+// If flushed updates turn out to be lost, the opening halts before it destroys the evidence: see StoreOptions::on_loss.
+//
 // One object for each opening.
 #pragma once
 #include "core/store/changes.hpp"
-#include "core/store/journal_writer.hpp"
+#include "core/store/journal_window.hpp"
 #include "core/store/object_cache.hpp"
 #include "core/store/write_back.hpp"
 
@@ -42,9 +44,24 @@ class Opening {
   void advance();
   bool scanning() const { return stage_ == Stage::scanning; }
   bool done() const { return stage_ == Stage::done; }
+  bool halted() const { return stage_ == Stage::halted; }
+  void accept_loss();  // while halted
+  // Not 0: updates were lost. The journal goes on after this batch, so its tail must pass it before it takes any.
+  std::uint64_t skipped_through() const { return skipped_through_; }
 
  private:
-  enum class Stage : std::uint8_t { listing, loading, formatting, syncing, scanning, erasing, probing, noting, done };
+  enum class Stage : std::uint8_t {
+    listing,
+    loading,
+    formatting,
+    syncing,
+    scanning,
+    erasing,
+    probing,
+    halted,
+    noting,
+    done
+  };
   static constexpr std::uint64_t nowhere = UINT64_MAX;
   struct Listing {
     std::uint32_t answers = 0;  // still to come
@@ -56,14 +73,6 @@ class Opening {
   struct Format {
     std::uint64_t offset = 0;
     int step = 0;
-  };
-  // The part of the journal that is in memory.
-  struct Window {
-    Slice data;
-    std::uint64_t position = 0;
-    std::uint64_t wanted = 0;
-    bool in_flight = false;
-    unsigned failed_reads = 0;
   };
   struct Scan {
     std::uint64_t position = 0;
@@ -128,10 +137,8 @@ class Opening {
   void write_note();
   void on_note(const DiskDone& done);
   bool follows(const Scan& scan, const journal::Header& header, std::uint64_t at, std::uint64_t room) const;
-  bool need_window(std::uint64_t position, std::uint64_t bytes);
   void on_journal_evicted(Status status);
   void read_super_blocks();
-  void read_window();
   void on_window(DiskDone&& done);
   bool take_batch(const journal::Header& header, std::span<const std::byte> bytes);
   bool replay_batch();
@@ -143,6 +150,8 @@ class Opening {
   void on_erase(Status status);
   void begin_probe();
   void probe();
+  void extend_probe();
+  void on_loss(const std::string& what);
   bool is_later_batch(const journal::Header& header, std::span<const std::byte> bytes) const;
   void drop_or_report(ObjectKey key, const Entry& entry);
   void finish();
@@ -158,11 +167,13 @@ class Opening {
   Stage stage_ = Stage::listing;
   Listing listing_;
   Format format_;
-  Window window_;
+  JournalWindow window_{context_, journal_};
   Scan scan_;
   Found found_;
   bool is_new_ = false;
-  bool must_mirror_ = context_.has_extents();  // the other superblock may be older, or damaged
+  bool lost_batches_ = false;
+  std::uint64_t skipped_through_ = 0;
+  bool must_mirror_ = true;  // the other superblock may be older, or damaged
   std::optional<Scan> reserving_;
   Scan ahead_;
   bool looked_ahead_ = false;

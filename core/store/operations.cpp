@@ -675,10 +675,13 @@ Executed Operations::execute_remove(Object& o, const Op& op) {
 
 Executed Operations::execute_begin_sync(Object& o, const Op& op) {
   const bool gets_version = o.meta.version == Version{} && op.version != Version{};
-  if (!o.exists || !o.meta.incomplete || o.meta.torn || gets_version) {
+  const bool interrupted = (op.mask != 0 || SD_BUG(exclusion_looks_interrupted)) && o.exists && o.pending.empty() &&
+                           (!o.meta.incomplete || o.meta.interrupted);
+  if (!o.exists || !o.meta.incomplete || o.meta.torn || gets_version || interrupted != o.meta.interrupted) {
     if (!admit(o, op, 1, 0)) return Executed::parked;
     journal::Record record = record_of(journal::Kind::begin_sync, op);
     record.prev = o.meta.version;
+    record.mask = interrupted;
     record.creates = !o.exists;
     emit(o, record, {});
   }

@@ -119,7 +119,7 @@ Slice Placer::completed_meta(const Object& o, Version version, Version base, con
   ObjectMeta meta = o.meta;
   for (std::uint32_t c = 0; c < limits::chunks_per_object; ++c)
     if ((o.placing.chunks >> c & 1) != 0) meta.take_chunk(c, *o.placing.meta);
-  meta.incomplete = meta.torn = false;
+  meta.incomplete = meta.interrupted = meta.torn = false;
   meta.version = version;
   meta.base = base;
   meta.recent = recent;

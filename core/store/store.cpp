@@ -95,6 +95,7 @@ struct Store::Impl {
   }
 
   bool running() const { return state == State::running; }
+  bool ready() const { return running() && parts->journal.tail_sequence() > skipped_through; }
   Status not_now() const { return state == State::failed ? Status::io_error : Status::unavailable; }
 
   bool is_valid(const Op& op) const;
@@ -117,6 +118,7 @@ struct Store::Impl {
   Context context;
   State state = State::fresh;
   std::uint64_t opened = 0;
+  std::uint64_t skipped_through = 0;  // see Opening
   std::unique_ptr<Parts> parts;
   std::optional<Opening> opening;
   store_detail::WriteBackPacer pacer;
@@ -170,12 +172,13 @@ void Store::Impl::pump() {
   if (opening) {
     const bool scanning = opening->scanning();
     opening->advance();
-    if (opening->done() && parts->cache.versions().load(parts->journal)) {
+    if (opening->done() && parts->cache.versions().load(parts->journal, opening->skipped_through() != 0)) {
+      skipped_through = opening->skipped_through();
       opening.reset();
       state = State::running;
       parts->census.on_opened();
     }
-    if (scanning) return;
+    if (scanning && (ready() || !running())) return;
   }
   run_rounds();
   // Some batches leave no object dirty, such as the one that a checkpoint's own sync appends.
@@ -189,6 +192,7 @@ void Store::Impl::run_rounds() {
   while (running()) {
     write_back.advance();
     operations.run_blocked();
+    if (!ready() && write_back.idle() && !context.failed()) write_back.want_checkpoint();
     if (!write_back.idle() || !write_back.round_wanted()) return;
     const bool checkpoint = write_back.checkpoint_wanted();
     if (checkpoint && !fresh_writes.ready_for_checkpoint()) return;
@@ -297,7 +301,7 @@ Store::Store(StoreOptions options, BufferPool& pool, std::uint64_t seed) {
 }
 Store::~Store() = default;
 
-bool Store::ready() const { return impl_->running(); }
+bool Store::ready() const { return impl_->ready(); }
 bool Store::failed() const { return impl_->state == Impl::State::failed; }
 void Store::set_space(std::uint64_t free_bytes, std::uint64_t, std::uint64_t free_inodes) {
   // what is not in files yet
@@ -310,6 +314,10 @@ std::uint64_t Store::space_left() const { return impl_->parts->operations.space_
 void Store::open(Time now, StoreEffects& effects) {
   SD_ASSERT(impl_->state == Impl::State::fresh, "a store is opened once");
   impl_->enter(now, effects, [&] { impl_->begin_open(UINT64_MAX); });
+}
+
+void Store::accept_loss(Time now, StoreEffects& effects) {
+  if (stats().halted) impl_->enter(now, effects, [&] { impl_->opening->accept_loss(); });
 }
 
 void Store::flush_batch(Time now, StoreEffects& effects) {
@@ -393,6 +401,7 @@ void Store::tick(Time now, StoreEffects& effects) {
   impl_->enter(now, effects, [&] {
     if (impl_->running() || impl_->opening) impl_->parts->write_back.tick();
     if (!impl_->running()) return;
+    impl_->parts->journal.tick();
     impl_->parts->census.tick();
     impl_->parts->layout->tick();
   });
@@ -401,7 +410,8 @@ void Store::tick(Time now, StoreEffects& effects) {
 Time Store::next_deadline() const {
   const Parts& parts = *impl_->parts;
   if (impl_->running())
-    return std::min({parts.write_back.next_deadline(), parts.census.next_deadline(), parts.layout->next_deadline()});
+    return std::min({parts.write_back.next_deadline(), parts.journal.next_deadline(), parts.census.next_deadline(),
+                     parts.layout->next_deadline()});
   return impl_->opening && impl_->opening->scanning() ? parts.write_back.next_deadline() : never;
 }
 
@@ -455,6 +465,7 @@ StoreStats& StoreStats::operator+=(const StoreStats& o) {
   for (const auto field :
        {&StoreStats::dirty_objects, &StoreStats::loaded_objects, &StoreStats::queued_ops, &StoreStats::disk_in_flight})
     this->*field += o.*field;
+  halted = halted || o.halted;
   return *this;
 }
 
@@ -471,6 +482,7 @@ StoreStats Store::stats() const {
   s.dirty_objects = static_cast<std::uint32_t>(parts.changes.dirty_objects() + parts.write_back.checkpointed_objects());
   s.queued_ops = parts.operations.queued();
   s.disk_in_flight = impl_->context.disk_in_flight;
+  s.halted = impl_->opening && impl_->opening->halted();
   parts.layout->describe(s);
   return s;
 }

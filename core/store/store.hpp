@@ -102,6 +102,10 @@ struct StoreOptions {
   std::uint64_t extent_bytes = 0;
   // Of an extent store: 1/2 for loaded objects, in place of `meta_cache`; 1/3 for the read cache; 1/6 for deltas.
   std::uint64_t memory_bytes = 192u << 20;
+  // What the store does if it finds, as it opens, that flushed updates are lost. `halt`: it sets StoreStats::halted and
+  // waits for accept_loss, so that the caller can record the loss first. Once it has gone on, nothing shows the loss.
+  enum class OnLoss : std::uint8_t { go_on, halt } on_loss = OnLoss::go_on;
+  bool must_exist = false;  // it was opened before, so an empty drive is such a loss
 };
 
 inline constexpr std::uint64_t min_extent_bytes = 2u << 20;
@@ -141,6 +145,9 @@ struct ObjectInfo {
   Version base;
   std::uint32_t allocated_blocks = 0;  // of limits::block_size
   bool lossy = false;                  // blocks were lost once (see LostBlocks), and may still be
+  bool lost_metadata = false;          // incomplete, and it may have had any version
+  bool never_loaded = false;           // with lost_metadata: so this process has not written it
+  bool interrupted = false;            // see begin_copy
 
   friend bool operator==(const ObjectInfo&, const ObjectInfo&) = default;
 };
@@ -202,6 +209,7 @@ struct StoreStats {
   std::uint32_t loaded_objects = 0;
   std::uint32_t queued_ops = 0;
   std::uint32_t disk_in_flight = 0;
+  bool halted = false;        // see StoreOptions::on_loss
   std::uint64_t batches = 0;  // since the start, as are all below
   std::uint64_t records = 0;
   std::uint64_t journal_syncs = 0;
@@ -353,6 +361,9 @@ class StoreCalls {
   // page cache, if begin_sync has been flushed (see placer.hpp); all else goes through the journal like writes.
   // `initial`: the version of an object that has none yet; other than {0, 0} from reserve_level on only.
   void begin_sync(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects, Version initial = {});
+  // As begin_sync, from causes_level on. An object that was complete, with nothing pending, counts as *interrupted*
+  // until end_sync or begin_sync: its version is the last one that it acknowledged.
+  void begin_copy(Time now, std::uint64_t ticket, ObjectKey key, StoreEffects& effects);
   // `allocated`: bit i = block i of the chunk is in `data`, which holds just those blocks, in order. `version` is the
   // chunk's last change at the source. unavailable unless begin_sync was called since the store was last ready; invalid
   // unless the object is incomplete and the sizes agree. This is what read_chunk at the source returned. `lost`: blocks
@@ -386,6 +397,7 @@ class DiskStore : public StoreCalls {
   virtual void open(Time now, StoreEffects& effects) = 0;
   virtual bool ready() const = 0;
   virtual bool failed() const = 0;
+  virtual void accept_loss(Time now, StoreEffects& effects) = 0;  // does nothing unless it is halted
   // It fails, as if the disk did: everything that waits is answered io_error.
   virtual void give_up(Time now, std::string why, StoreEffects& effects) = 0;
   virtual void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t free_inodes) = 0;
@@ -424,6 +436,7 @@ class Store final : public DiskStore {
   void open(Time now, StoreEffects& effects) override;
   bool ready() const override;
   bool failed() const override;
+  void accept_loss(Time now, StoreEffects& effects) override;
   void call(Time now, StoreCall&& call, StoreEffects& effects) override;
   void give_up_sync(ObjectKey key) override;
   void give_up(Time now, std::string why, StoreEffects& effects) override;

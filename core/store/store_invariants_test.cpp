@@ -154,14 +154,14 @@ TEST_F(StoreParts, PendingUpdatesAreAChainAndCounted) {
   EXPECT_EQ(pending.check_state(), "pending updates are counted");
 }
 
-TEST_F(StoreParts, ACarryAndANoteGoBeyondThoseInFlight) {
+TEST_F(StoreParts, ACarryANoteAndAConfirmationGoBeyondThoseInFlight) {
   dirty_object();
   journal.submit();
   context.options.max_batches_in_flight = 1;
   journal::Record record;
   record.key = oid;
   record.pending = true;
-  for (int i = 0; i < 2; ++i) {
+  for (int i = 0; i < 3; ++i) {
     journal.append_carried(record, {}, {});
     journal.send_carry();
     EXPECT_EQ(journal.check_state(), "");

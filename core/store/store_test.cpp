@@ -170,7 +170,7 @@ TEST(FileStore, LostMetadataMakeAnObjectIncompleteUntilItIsSynchronised) {
   t.disk.erase(meta_file(b));
   t.start();
   for (const Oid oid : {a, b}) {
-    EXPECT_EQ(t.query(oid).info, (ObjectInfo{true, true, {}, {}, 0}));
+    EXPECT_EQ(t.query(oid).info, (ObjectInfo{true, true, {}, {}, 0, false, true, true}));
     EXPECT_EQ(t.read(oid, 0, block).status, Status::behind);
     EXPECT_EQ(t.write(oid, {1, 2}, {1, 1}, 0, t.pattern(block, 2)).status, Status::behind);
     t.store->begin_sync(t.now, ++t.ticket, oid, t.fx);

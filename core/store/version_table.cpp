@@ -110,7 +110,7 @@ void VersionTable::discard() {
   step_ = exists_ ? Step::remove : Step::idle;
 }
 
-bool VersionTable::load(const JournalWriter& journal) {
+bool VersionTable::load(const JournalWriter& journal, bool lost_updates) {
   if (in_flight_) return false;
   if (context_.has_extents()) discard();  // its log has the versions
   if (step_ == Step::evict && large()) {
@@ -123,7 +123,7 @@ bool VersionTable::load(const JournalWriter& journal) {
     start({DiskOp::Kind::read, version_file, 0, end_, version_io_bytes, {}});
     return false;
   }
-  if (step_ == Step::loaded && reaches_ >= journal.tail_sequence()) {
+  if (step_ == Step::loaded && reaches_ >= journal.tail_sequence() && !lost_updates) {
     SD_SOMETIMES(true, version_table_loaded);
     allowed_ = true;
     step_ = Step::idle;

@@ -39,8 +39,8 @@ class VersionTable {
   void note(Object& o);
   void allow() { allowed_ = !context_.has_extents(); }
 
-  // After replay. Call it again after each on_disk until it returns true.
-  bool load(const JournalWriter& journal);
+  // After replay. Call it again after each on_disk until it returns true. After `lost_updates` the file is ignored.
+  bool load(const JournalWriter& journal, bool lost_updates);
   // A checkpoint begins, and the objects are as the batches up to `through` left them.
   void begin_save(std::uint64_t journal_id, std::uint64_t through);
   // Once those batches are durable. Call it again after each on_disk until it returns true.

@@ -27,7 +27,8 @@ bool WriteBack::round_wanted() const {
 void WriteBack::begin(bool replaying) {
   SD_ASSERT(idle() && journal_.nothing_pending(), "a round begins between batches");
   bool with_checkpoint = !replaying && checkpoint_wanted();
-  if (changes_.nothing_dirty() && changes_.nothing_unapplied() && journal_.used() == 0 && !cache_.versions().due() &&
+  if (changes_.nothing_dirty() && changes_.nothing_unapplied() &&
+      journal_.tail_sequence() == journal_.next_sequence() && !cache_.versions().due() &&
       !context_.layout->wants_checkpoint())
     with_checkpoint = false;
   wants_.round = false;

@@ -1,10 +1,12 @@
 // How other threads of this process see its node.
 #pragma once
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <utility>
 
+#include "core/base/tenure.hpp"
 #include "core/node/metrics.hpp"
 #include "runtime/secure/keys.hpp"
 
@@ -36,7 +38,13 @@ class Inspector {
     const std::lock_guard lock(gate_->mutex);
     return gate_->trust;
   }
+  // Reads the lease first, so a new lease never comes with an old time of removal.
+  Tenure tenure() const { return {gate_->lease_until, gate_->removed_at}; }
   // For the loop.
+  void set_tenure(Tenure tenure) const {
+    gate_->removed_at = tenure.removed_at;
+    gate_->lease_until = tenure.lease_until;
+  }
   void set_trust(Trust trust) const {
     const std::lock_guard lock(gate_->mutex);
     gate_->trust = std::move(trust);
@@ -61,6 +69,7 @@ class Inspector {
     std::mutex mutex;
     std::function<void(Answer)> post;
     Trust trust;
+    std::atomic<Time> lease_until = 0, removed_at = 0;
     std::shared_ptr<const secure::Keys> http_certificate;
   };
   std::shared_ptr<Gate> gate_;

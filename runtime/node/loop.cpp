@@ -309,6 +309,7 @@ void Loop::Impl::settle() {
       break;
     }
   }
+  if (const Tenure tenure = node.tenure(); tenure != inspector.tenure()) inspector.set_tenure(tenure);
   if (!node.fatal().empty()) {
     remove_boot_mark(options.disk.directory);
     perform();  // the log says why

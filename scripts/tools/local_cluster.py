@@ -3,7 +3,7 @@ import json
 import os
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +12,8 @@ from ports import HOST, port_open
 ROOT = Path(__file__).resolve().parents[2]
 BINARIES = Path(os.environ.get("SD_BIN", ROOT / "build" / os.environ.get("SD_PRESET", "release") / "bin"))
 TIMEOUT_S = 90
+# Hides the machine's rpcbind from a node, and denies it port 111.
+WITHOUT_RPCBIND = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount -t tmpfs run /run && exec "$@"', "sh"]
 
 
 def wait_until(what: str, condition: Callable[[], object], timeout_s: float = TIMEOUT_S) -> None:
@@ -34,6 +36,8 @@ class Node:
         """Returns when the node accepts connections."""
         command = [BINARIES / "sheep", "-b", HOST, "-p", self.port, "--nbd", "--nbd-port", self.nbd_port,
                    "--nbd-socket", self.nbd_socket, *self.options, self.directory]
+        if "--nfs" in self.options:
+            command = [*WITHOUT_RPCBIND, *command]
         with self.log.open("ab") as log:
             process = subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.process = process
@@ -66,12 +70,15 @@ class Cluster:
         self.directory, self.ports = directory, ports
         self.nodes: list[Node] = []
 
-    def start(self, count: int, *options: str) -> list[Node]:
-        """Starts nodes with these options of sheep, formats with up to three copies, and waits for health."""
+    def start(self, count: int, *options: str, each: Sequence[Sequence[object]] = ()) -> list[Node]:
+        """Starts nodes with these options of sheep, formats with up to three copies, and waits for health.
+
+        `each` has further options for each node.
+        """
         for index in range(count):
             seed = ["--seed", f"{HOST}:{self.ports[0]}"] if index else []
             self.nodes.append(Node(self.directory / f"node{index}", self.ports[2 * index], self.ports[-1 - index],
-                                   [*seed, *options]))
+                                   [*seed, *options, *map(str, each[index] if each else ())]))
             self.nodes[-1].start()
         wait_until(f"{count} nodes to join", self.all_up)
         self.nodes[0].dog("cluster", "format", "-c", min(count, 3))

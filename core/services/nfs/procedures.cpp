@@ -128,7 +128,7 @@ bool Procedures::perform(const Call& call, XdrReader& in, std::string& reply) {
 
 std::expected<Target, Error> Procedures::target(std::span<const std::byte> bytes, const Call& call, bool changes) {
   const auto handle = decode_handle(bytes, exports_.key);
-  if (!handle) return std::unexpected(Error::badhandle);
+  if (!handle) return std::unexpected(exports_.error_of_invalid(bytes));
   Target target;
   target.exported = exports_.find(handle->filesystem);
   if (!target.exported) return std::unexpected(Error::stale);

@@ -17,6 +17,10 @@ namespace sd::nfs {
 struct Exports {
   SipKey key{};  // of the handles
   std::vector<Export> all;
+  std::optional<SipKey> former_key{};  // until the last restore
+  Error error_of_invalid(std::span<const std::byte> handle) const {
+    return former_key && decode_handle(handle, *former_key) ? Error::stale : Error::badhandle;
+  }
   const Export* find(std::uint32_t filesystem) const;
   const Export* find(std::string_view name) const;
 };
