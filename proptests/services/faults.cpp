@@ -8,6 +8,7 @@
 #include "proptests/services/process.hpp"
 #include "proptests/services/volume_device.hpp"
 #include "runtime/services/catalog/copy.hpp"
+#include "runtime/services/catalog/retire_ids.hpp"
 
 namespace sd::servicesim {
 
@@ -23,7 +24,8 @@ std::span<const Faults::Kind> Faults::kinds() {
                                  {"quota taken", &Faults::take_quota},
                                  {"data damage", &Faults::damage_data},
                                  {"catalog damage", &Faults::damage_catalog},
-                                 {"save", &Faults::save}};
+                                 {"save", &Faults::save},
+                                 {"freeze", &Faults::freeze}};
   return all;
 }
 
@@ -138,6 +140,26 @@ void Faults::stall(Fiber& fiber, Attachment& at) {
   if (!sim_.one_in(4)) world_.end_attachments(&at.process);
   outage(fiber, seconds(4));
   sim_.end_stall(at.process.lane);
+}
+
+// A stall that costs the node its lease, with a request unread. Its client has long gone on elsewhere.
+void Faults::freeze(Fiber& fiber, Attachment&) {
+  Process& frozen = *sim_.pick(world_.nodes);
+  ++frozen.freezes;
+  frozen.lane.stalled = true;
+  sim_.in_parallel(fiber, 2, [&](Fiber& own, std::size_t index) {
+    if (index == 0) {
+      if (workload_.send_once(own, frozen)) sim_.fail("{} runs a request from before its removal", frozen.name);
+      return;
+    }
+    outage(own, seconds(1));
+    world_.end_attachments(&frozen);
+    outage(own, seconds(4));
+    sim_.end_stall(frozen.lane);
+    outage(own, milliseconds(200));
+    frozen.removed_at = frozen.now();
+    --frozen.freezes;
+  });
 }
 
 // Any write would tell the holder of its loss, so clients and other nodes are kept away from it.
@@ -262,7 +284,7 @@ std::optional<Interval> Faults::restore(Fiber& fiber) {
     Volume staged(volume.size());
     VolumeDevice from(world_, fiber, volume), to(world_, fiber, staged);
     if (catalog::copy_catalog(from, to, catalog::CopyOf::last_commit) != Status::ok ||
-        catalog::take_reserve(to) != Status::ok)
+        catalog::take_reserve(to) != Status::ok || catalog::retire_ids(to, wall_time_at(sim_.now())) != Status::ok)
       sim_.fail("the saved {} cannot be restored", name);
     volume = std::move(staged);
   }

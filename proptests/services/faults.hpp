@@ -27,6 +27,7 @@ class Faults {
   void crash(Fiber& fiber, Attachment& at);
   void restart(Fiber& fiber, Attachment& at);
   void stall(Fiber& fiber, Attachment& at);
+  void freeze(Fiber& fiber, Attachment& at);
   void end_locks(Fiber& fiber, Attachment& at);
   void detach(Fiber& fiber, Attachment& at);
   void fail_calls(Fiber& fiber, Attachment& at);

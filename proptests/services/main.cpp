@@ -28,7 +28,8 @@ constexpr ServiceBug service_bugs[] = {
     {SimBug::extent_reused_under_reader}, {SimBug::row_commits_before_data},
     {SimBug::pool_service_skips_charge},  {SimBug::body_freed_after_unknown_commit, "s3"},
     {SimBug::stale_access_key, "s3"},     {SimBug::extent_reused_before_trim_is_durable, "nfs"},
-    {SimBug::nfs_verifier_kept, "nfs"}};
+    {SimBug::nfs_verifier_kept, "nfs"},   {SimBug::service_runs_old_requests},
+    {SimBug::restore_keeps_ids, "nfs"}};
 
 // False in a build without planted bugs.
 bool plant([[maybe_unused]] SimBug bug) {

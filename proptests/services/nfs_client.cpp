@@ -67,6 +67,7 @@ class NfsClient::Connection final : public nfs::Peer {
   const Endpoint& client() const override { return client_; }
   bool relayed() const override { return !secret_.empty(); }
   bool is_open() const override { return !process_.crashed(); }
+  Time connected_at() const override { return connected_at_; }
 
   bool connect(Fiber&, CatalogId catalog, const services::Holder& holder) override {
     catalog_ = catalog;
@@ -84,6 +85,7 @@ class NfsClient::Connection final : public nfs::Peer {
   NfsClient& owner_;
   Process& process_;
   const std::string secret_;
+  const Time connected_at_ = process_.now();
   const Endpoint client_ = Endpoint::v4(192, 0, 2, 100, 700);
   Process* upstream_ = nullptr;
   CatalogId catalog_ = 0;
@@ -100,13 +102,23 @@ std::optional<std::string> NfsClient::transmit(Fiber& fiber, Process& to, const 
   return Connection(*this, to).answer(fiber, message, where.catalog);
 }
 
-NfsReply NfsClient::call(Fiber& fiber, const NfsCall& what, std::initializer_list<nfs::Error> refusals) {
-  const std::uint32_t xid = ++last_xid_;
+Slice NfsClient::record_of(std::uint32_t xid, const NfsCall& what) {
   Arguments head;
   head.words({xid, 0, 2});
   what.mounts ? head.words({100005, 3, 1}) : head.words({100003, 3, static_cast<std::uint32_t>(what.procedure)});
   head.words({1, 20, 0, 0, 0, 0, 0, 0, 0});  // AUTH_SYS as root, and no verifier
-  const Slice record = world_.pool.copy_of(head.bytes + what.arguments.bytes);
+  return world_.pool.copy_of(head.bytes + what.arguments.bytes);
+}
+
+bool NfsClient::send_once(Fiber& fiber, const NfsCall& what) {
+  const std::uint32_t xid = ++last_xid_;
+  const auto reply = transmit(fiber, *what.node, record_of(xid, what));
+  return reply && reply->starts_with(Arguments().words({xid, 1, 0, 0, 0, 0, 0}).bytes);
+}
+
+NfsReply NfsClient::call(Fiber& fiber, const NfsCall& what, std::initializer_list<nfs::Error> refusals) {
+  const std::uint32_t xid = ++last_xid_;
+  const Slice record = record_of(xid, what);
   const std::string accepted = Arguments().words({xid, 1, 0, 0, 0, 0}).bytes;
 
   NfsReply reply;

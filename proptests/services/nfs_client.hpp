@@ -58,9 +58,11 @@ class NfsClient {
   NfsReply call(Fiber& fiber, const NfsCall& what, std::initializer_list<nfs::Error> refusals = {});
   NfsReply must(Fiber& fiber, const NfsCall& what, std::initializer_list<nfs::Error> refusals = {});  // outlasts faults
   std::string mount(Fiber& fiber, const std::string& name);
+  bool send_once(Fiber& fiber, const NfsCall& what);  // to its node; true if it succeeds
 
  private:
   class Connection;
+  Slice record_of(std::uint32_t xid, const NfsCall& what);
   std::optional<std::string> transmit(Fiber& fiber, Process& to, const Slice& record);
 
   World& world_;

@@ -121,6 +121,22 @@ void NfsWorkload::probe_stale(Fiber& fiber, Process& former) {
   if (!former.stopping()) look_up(fiber, in, in.directories, name, {}, &former);
 }
 
+bool NfsWorkload::send_once(Fiber& fiber, Process& to) {
+  const Arguments name = Arguments().opaque(filesystems_.front().directories[0]).opaque("late").attributes(0, {});
+  return client_.send_once(fiber, {"mkdir", Procedure::mkdir, name, {}, &to});
+}
+
+// A new file takes the next inode number, which a file that was created after the save had before.
+void NfsWorkload::mount_after_restore(Fiber& fiber, Filesystem& one) {
+  one.directories = {client_.mount(fiber, one.name), client_.mount(fiber, one.name + "/sub")};
+  const Arguments name = Arguments().opaque(one.directories[0]).opaque("new");
+  client_.must(fiber, {"create", Procedure::create, Arguments(name).words({1}).attributes(0, {})});
+  const std::string handle = Results(client_.must(fiber, {"lookup", Procedure::lookup, name})).handle();
+  for (const auto& [number, file] : files_)
+    if (file.handle == handle) sim_.fail("after the restore, the handle of file{} names another file", number);
+  client_.must(fiber, {"remove", Procedure::remove, name});
+}
+
 void NfsWorkload::take_snapshot(Fiber& fiber, const Filesystem& of) {
   const std::string name = fmt::format("{}@tag{}", of.name, ++last_id_);
   const Time begin = sim_.now();
@@ -146,7 +162,8 @@ void NfsWorkload::verify(Fiber& fiber, std::optional<Interval> saved) {
   for (; saved && filesystems_.back().added > saved->begin; filesystems_.pop_back())
     for (const auto& [name, vdi] : std::map(world_.vdis))
       if (name.contains(filesystems_.back().name)) world_.remove(name);
-  for (const Filesystem& one : filesystems_) {
+  for (Filesystem& one : filesystems_) {
+    if (saved) mount_after_restore(fiber, one);
     for (const Name& name : one.names)
       if (!saved && name.file != 0) commit(fiber, files_.at(name.file));
     verify_tree(fiber, one, one.name, saved ? Past(View{*saved}) : Past());

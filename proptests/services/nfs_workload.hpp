@@ -16,6 +16,7 @@ class NfsWorkload final : public Workload {
   void set_up(Fiber& fiber) override;
   void step(Fiber& fiber) override;
   void probe_stale(Fiber& fiber, Process& former) override;
+  bool send_once(Fiber& fiber, Process& to) override;
   void verify(Fiber& fiber, std::optional<Interval> saved) override;
   void delete_all(Fiber& fiber) override;
   bool fits(Fiber& fiber, std::uint32_t size) override;
@@ -94,6 +95,7 @@ class NfsWorkload final : public Workload {
                    Name* source = nullptr);
 
   void add_filesystem(Fiber& fiber);
+  void mount_after_restore(Fiber& fiber, Filesystem& one);
   void reuse_slot(Fiber& fiber, const Filesystem& in, Name& name);
   void take_snapshot(Fiber& fiber, const Filesystem& of);
   void verify_tree(Fiber& fiber, const Filesystem& model, const std::string& mounted, const Past& past);

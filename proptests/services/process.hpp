@@ -16,6 +16,7 @@ class Process final : public services::Environment, private services::Cluster {
 
   Time now() const override { return sim_.now() + clock_offset_; }
   Time wall_time() const override;
+  Tenure tenure() const override { return {freezes > 0 ? 0 : never, removed_at}; }
   std::uint64_t random() override { return sim_.random(); }
   void info(const std::string& line) override;
   void warning(const std::string& line) override { info("warning: " + line); }
@@ -66,6 +67,8 @@ class Process final : public services::Environment, private services::Cluster {
   const std::size_t node;
   const std::string name;
   Lane lane;
+  unsigned freezes = 0;  // in progress: it has no lease
+  Time removed_at = 0;
   Time isolated_until = 0;  // from the services of other nodes
   services::Host host;      // last: its constructor uses the environment
 };

@@ -41,7 +41,8 @@ class S3Client::Connection final : public http::Exchange {
   };
 
   // False if the node did not take the request.
-  static bool deliver(Fiber& fiber, Transfer& transfer, Process& to, const http::Request& head) {
+  static bool deliver(Fiber& fiber, Transfer& transfer, Process& to, http::Request head) {
+    head.connected_at = to.now();
     bool taken = false;
     transfer.client.world_.run_on(fiber, to, [&](Fiber& there) {
       taken = head.relay_secret.empty() || to.host.holds(head.relay_secret);

@@ -116,6 +116,10 @@ void S3Workload::probe_stale(Fiber& fiber, Process& former) {
   if (!former.stopping()) get(fiber, key, {.node = &former});
 }
 
+bool S3Workload::send_once(Fiber& fiber, Process& to) {
+  return client_.send(fiber, call_for("DELETE", {&buckets_.front(), key_names.front()}, {.node = &to})).ok();
+}
+
 void S3Workload::list(Fiber& fiber, const Bucket& bucket) {
   const HttpReply reply = client_.send(fiber, {"GET", "/" + bucket.name, "list-type=2"});
   expect(reply, {.catalog = bucket.catalog});

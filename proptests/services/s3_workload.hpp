@@ -17,6 +17,7 @@ class S3Workload final : public Workload {
   void set_up(Fiber& fiber) override;
   void step(Fiber& fiber) override;
   void probe_stale(Fiber& fiber, Process& former) override;
+  bool send_once(Fiber& fiber, Process& to) override;
   void verify(Fiber& fiber, std::optional<Interval> saved) override;
   void delete_all(Fiber& fiber) override;
   bool fits(Fiber& fiber, std::uint32_t size) override;

@@ -15,6 +15,8 @@ class Workload {
   virtual void step(Fiber& fiber) = 0;    // one random operation; many run at once
   // Changes something through another node, then reads it at a node that has lost its locks.
   virtual void probe_stale(Fiber& fiber, Process& former) = 0;
+  // Sends a change once, and returns whether it succeeded.
+  virtual bool send_once(Fiber& fiber, Process& to) = 0;
   // These run alone, after all faults. With `saved`, the state must be one from that interval.
   virtual void verify(Fiber& fiber, std::optional<Interval> saved) = 0;
   virtual void delete_all(Fiber& fiber) = 0;

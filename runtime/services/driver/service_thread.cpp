@@ -47,12 +47,13 @@ ServiceThread::ServiceThread(ServiceKind kind, ServiceAddresses addresses, runti
       cluster_(*this, addresses_.client, [this] { return node_.trust().takes_plain ? nullptr : node_.trust().keys; }),
       relay_(
           io_, pool_, [this] { return tls_policy(); },
-          [this](std::string_view secret) { return host_.is_current(secret); }),
+          [this](std::string_view secret) { return host_.is_current(secret); }, [this] { return tenure(); }),
       admin_(io_, relay_),
       host_(*this, std::move(kind), to_string(addresses_.advertised)) {}
 
 Listener& ServiceThread::make_listener(ListenerOptions options) {
   options.policy = [this] { return tls_policy(); };
+  options.tenure = [this] { return tenure(); };
   options.on_refused = [this](const std::string& peer, std::string_view why) { on_refused(peer, why); };
   return listener_.emplace(io_, std::move(options));
 }

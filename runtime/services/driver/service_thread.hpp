@@ -39,6 +39,7 @@ class ServiceThread : public Environment, public http::Application {
   void handle(http::Exchange& exchange) override;
 
   Time now() const final;
+  Tenure tenure() const final { return node_.tenure(); }
   Time wall_time() const final;
   std::uint64_t random() final;
   void info(const std::string& line) final { log_.info(line); }

@@ -10,6 +10,7 @@
 
 #include "core/base/level.hpp"
 #include "core/base/slice.hpp"
+#include "core/base/tenure.hpp"
 #include "core/base/time.hpp"
 #include "core/services/host/holder.hpp"
 #include "runtime/services/env/block_device.hpp"
@@ -90,6 +91,7 @@ class Environment {
 
   // Any thread may call these.
   virtual Time now() const = 0;
+  virtual Tenure tenure() const = 0;
   virtual Time wall_time() const = 0;  // since 1970
   virtual std::uint64_t random() = 0;  // fit for secrets
   virtual void info(const std::string& line) = 0;

@@ -42,9 +42,12 @@ void Gateway::route(Exchange& exchange, bool swift) {
       swift ? Swift::target_of(exchange.request) : Target("", S3::bucket_of(exchange.request, options_));
   const auto& [account, name] = target;
   const Time deadline = host_.env().now() + services::takeover_timeout;
+  const bool reads = exchange.request.method == "GET" || exchange.request.method == "HEAD";
   for (CatalogId catalog = guess(exchange, target);;) {
-    const services::Host::Route to = host_.route(exchange, catalog, deadline);
+    const services::Host::Route to =
+        host_.route(exchange, catalog, deadline, reads ? never : exchange.request.connected_at);
     if (!to.problem.empty()) throw Unavailable(Status::unavailable, to.problem);
+    if (!reads && exchange.is_abandoned()) throw Disconnected();
     if (!to.local) {
       if (exchange.forward(to.remote)) return;
       host_.on_unreachable(exchange);

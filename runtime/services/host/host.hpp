@@ -29,8 +29,9 @@ class Host {
     Holder remote{};
     std::string problem{};  // a sentence
   };
-  // Waits until the catalog has a holder, or until `deadline`.
-  Route route(Fiber& fiber, CatalogId catalog, Time deadline);
+  // Waits until this node has a lease and the catalog has a holder, or until `deadline`. `connected_at`: see Tenure.
+  Route route(Fiber& fiber, CatalogId catalog, Time deadline, Time connected_at = never);
+  bool is_obsolete(Time connected_at) const;
   // After a remote holder refused a request or was unreachable. Waits a moment; then call route() again.
   void on_unreachable(Fiber& fiber);
   void look_again() { wake_->notify_all(); }

@@ -1,6 +1,7 @@
 // Takes a request or an admin call to the holder of its catalog.
 #include <fmt/format.h>
 
+#include "core/base/sim_bug.hpp"
 #include "core/services/http/digest.hpp"
 #include "runtime/services/host/host.hpp"
 
@@ -12,15 +13,23 @@ constexpr Time longest_pause = seconds(30);  // in case the caller dies before i
 constexpr Time longest_hold = seconds(600);  // or before it releases the hold
 }  // namespace
 
-Host::Route Host::route(Fiber& fiber, CatalogId catalog, Time deadline) {
+bool Host::is_obsolete(Time connected_at) const {
+  return env_.tenure().is_obsolete(connected_at) && !SD_BUG(service_runs_old_requests);
+}
+
+Host::Route Host::route(Fiber& fiber, CatalogId catalog, Time deadline, Time connected_at) {
   if (catalog >= max_catalogs) return {.problem = fmt::format("there is no catalog {}", catalog)};
   Candidate& candidate = candidates_[catalog];
   do {
     if (offline_) return {.problem = "the service is offline for `dog catalog restore` or `dog catalog salvage`"};
-    if (auto service = candidate.admit(fiber)) return {.local = std::move(service)};
+    auto service = candidate.admit(fiber);
+    const bool has_lease = env_.tenure().has_lease(env_.now());
+    if (is_obsolete(connected_at))
+      return {.problem = "the node was out of the cluster, so this request may be outdated and was not run; retry"};
+    if (service && has_lease) return {.local = std::move(service)};
     if (!candidate.problem().empty()) return {.problem = candidate.problem()};
     if (env_.now() >= deadline) break;
-    if (!candidate.secret().empty()) continue;
+    if (!candidate.secret().empty() || !has_lease) continue;
     if (!holders_[catalog].address.empty()) return {.remote = holders_[catalog]};
     look_again();
   } while (env_.sleep(fiber, route_retry));
@@ -74,8 +83,8 @@ Json Host::dispatch(Fiber& fiber, const Json& request) {
                  ? Json::object()
                  : failure(409, "the pause has expired, or the holder has changed");
     }
-  for (const Time deadline = env_.now() + takeover_timeout;; on_unreachable(fiber)) {
-    const Route to = route(fiber, catalog, deadline);
+  for (const Time began = env_.now();; on_unreachable(fiber)) {
+    const Route to = route(fiber, catalog, began + takeover_timeout, began);
     if (to.local) return call_here(fiber, catalog, *to.local, request);
     if (!to.problem.empty()) return failure(503, to.problem);
     auto reply = env_.call(fiber, to.remote, request, call_timeout);

@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/time.hpp"
 #include "core/services/host/holder.hpp"
 #include "core/services/http/headers.hpp"
 #include "core/services/http/relay.hpp"
@@ -35,8 +36,9 @@ struct Request {
   std::string peer;         // the client's address, without its port
   std::string id;           // of this request, in the log and in errors
   Via via = Via::http;
-  std::string relay_secret;  // of the holder to which another node has relayed it; empty if none has
-  bool anonymous = false;    // the node that the client connected to serves unsigned requests
+  std::string relay_secret;   // of the holder to which another node has relayed it; empty if none has
+  bool anonymous = false;     // the node that the client connected to serves unsigned requests
+  Time connected_at = never;  // see Tenure
 
   bool expects_continue() const;  // it has a body, which the client may hold back until "100 Continue"
 
@@ -54,6 +56,7 @@ class Exchange : public services::Fiber {
   // Has another node reply, before anything is read or sent here. False: that node did not take the request, which may
   // be routed again.
   virtual bool forward(const services::Holder& holder) = 0;
+  virtual bool is_abandoned() { return false; }  // see Stream
 
   // --- The body of the request. Fills some of `to`; 0 is the end. Throws Disconnected.
   virtual std::size_t read(std::span<std::byte> to) = 0;

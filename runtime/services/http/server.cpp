@@ -65,6 +65,8 @@ class FiberExchange final : public Exchange {
     return forwarded_ != Forwarded::not_delivered;
   }
 
+  bool is_abandoned() override { return connection_.stream.is_abandoned(); }
+
   std::size_t read(std::span<std::byte> to) override {
     connection_.input.consume(std::exchange(head_size_, 0));
     if (ended_ || to.empty()) return 0;
@@ -190,6 +192,7 @@ Request request_of(const Parser& parser, const Connection& connection) {
   request.id = fmt::format("{:016x}", ++requests ^ static_cast<std::uint64_t>(wall_now()) << 20);
   request.peer = connection.origin.peer;
   request.via = connection.origin.via;
+  request.connected_at = connection.connected_at;
   request.relay_secret = connection.origin.secret;
   request.anonymous = connection.origin.anonymous;
   const auto& head = parser.get();
@@ -229,7 +232,9 @@ bool serve_one(Application& application, Connection& connection, const asio::yie
       return false;
     }
   }
-  if (!connection.stream.is_open()) return false;
+  const bool reads =
+      parser.get().method() == beast::http::verb::get || parser.get().method() == beast::http::verb::head;
+  if (!connection.stream.is_open() || (connection.is_obsolete() && !reads)) return false;
   if (connection.relay_port && !connection.relayed()) {
     refuse(connection, 403, "This address serves only other nodes. Clients must use the --http-bind address.\n", yield);
     return false;

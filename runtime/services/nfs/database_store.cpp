@@ -155,13 +155,14 @@ SipKey DatabaseStore::key(const SipKey& drawn) {
   out.u64(drawn[0]);
   out.u64(drawn[1]);
   db_.run("INSERT OR IGNORE INTO settings (name, value) VALUES ('handles', ?)", blob(bytes));
-  SipKey key{};
-  if (auto row = db_.query("SELECT value FROM settings WHERE name = 'handles'"); row.next()) {
-    Reader in(row.blob(0));
-    key[0] = in.u64();
-    key[1] = in.u64();
-  }
-  return key;
+  return stored_key("handles").value_or(SipKey{});
+}
+
+std::optional<SipKey> DatabaseStore::stored_key(std::string_view name) {
+  auto row = db_.query("SELECT value FROM settings WHERE name = ?", name);
+  if (!row.next()) return std::nullopt;
+  Reader in(row.blob(0));
+  return SipKey{in.u64(), in.u64()};
 }
 
 std::vector<Filesystem> DatabaseStore::filesystems() {

@@ -115,6 +115,7 @@ class DatabaseStore final : public Store {
 
   // The key of the handles, drawn by the first who asks.
   SipKey key(const SipKey& drawn);
+  std::optional<SipKey> stored_key(std::string_view name);
   // Adds, changes and drops file systems as the labels say. An unreadable label changes nothing. It takes no snapshots.
   void follow(const Labels& labels, services::CatalogId catalog, FileTime now);
   std::vector<Filesystem> filesystems();  // by name

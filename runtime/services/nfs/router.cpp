@@ -33,8 +33,8 @@ auto Router::deliver(Fiber& fiber, Peer& peer, const Message& message, CatalogId
     -> Result<Reply> {
   const auto lost = std::unexpected(CallError::no_reply);
   for (const Time deadline = env_.now() + timeout; env_.now() < deadline;) {
-    const services::Host::Route to = host_.route(fiber, catalog, deadline);
-    if (!peer.is_open() || env_.stopping()) return lost;
+    const services::Host::Route to = host_.route(fiber, catalog, deadline, peer.connected_at());
+    if (!peer.is_open() || host_.is_obsolete(peer.connected_at()) || env_.stopping()) return lost;
     if (!to.problem.empty()) {
       env_.sleep(fiber, milliseconds(200));
     } else if (to.local) {

@@ -21,6 +21,7 @@ class Peer {
   virtual const Endpoint& client() const = 0;
   virtual bool relayed() const = 0;  // another node has routed its calls already
   virtual bool is_open() const = 0;
+  virtual Time connected_at() const = 0;  // see Tenure
   // False if the holder cannot be reached, or refuses the secret.
   virtual bool connect(Fiber& fiber, services::CatalogId catalog, const services::Holder& holder) = 0;
   // After connect(). Nothing if the reply is lost.

@@ -189,7 +189,7 @@ std::optional<std::string> Service::attributes(const Request& request) {
 std::expected<Handle, Error> Service::permitted(std::span<const std::byte> bytes, const Endpoint& client,
                                                 bool changes) const {
   const auto handle = decode_handle(bytes, exports_->key);
-  if (!handle) return std::unexpected(Error::badhandle);
+  if (!handle) return std::unexpected(exports_->error_of_invalid(bytes));
   const Export* exported = exports_->find(handle->filesystem);
   if (!exported) return std::unexpected(Error::stale);
   if (!exported->open_to(client)) return std::unexpected(Error::acces);

@@ -78,6 +78,7 @@ bool Service::load_volumes(Fiber& fiber) {
   for (auto& word : exports.key) word = env_.random();
   const auto rows = run(fiber, When::durable, [&](DatabaseStore& store) {
     exports.key = store.key(exports.key);
+    exports.former_key = store.stored_key("former handles");
     return store.filesystems();
   });
   if (!rows && unloaded_ != Error::ok) unloaded_ = rows.error() == Error::io ? Error::io : Error::jukebox;

@@ -64,6 +64,9 @@ bool Session::take(const Slice& record, const Yield& yield) {
   if (!where.reply.empty()) return reply(where.reply);
   if (relayed()) where.catalog = relayed_catalog_;
   Lane& lane = lanes_[where.catalog.value_or(services::max_catalogs)];
+  const auto procedure = static_cast<Procedure>(message.call.procedure);
+  const bool changes = message.call.program == nfs_program && (procedure == Procedure::write || is_change(procedure));
+  if (changes && connection_.stream.is_abandoned()) return false;
   if (!wait_for_slot(lane, yield))
     return message.call.program == nfs_program && reply(refusal(message.call, Error::jukebox));
   start_call(std::move(message), where.catalog, lane);

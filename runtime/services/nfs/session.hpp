@@ -27,6 +27,7 @@ class Session final : public Peer {
   const Endpoint& client() const override { return client_; }
   bool relayed() const override { return connection_.relayed(); }
   bool is_open() const override { return connection_.stream.is_open(); }
+  Time connected_at() const override { return connection_.connected_at; }
   bool connect(Fiber& fiber, services::CatalogId catalog, const services::Holder& holder) override;
   std::optional<Slice> forward(Fiber& fiber, const services::Holder& holder, const Message& message) override;
 

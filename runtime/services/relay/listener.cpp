@@ -5,6 +5,7 @@
 #include <boost/asio/ip/v6_only.hpp>
 
 #include "runtime/net/address.hpp"
+#include "runtime/os/clock.hpp"
 
 namespace sd::services {
 
@@ -60,6 +61,8 @@ void Listener::Impl::start(tcp::socket socket, Port port) {
   const tcp::endpoint remote = socket.remote_endpoint(ignored);
   const auto at = connections.emplace(connections.end(), std::move(socket), pool);
   at->stream.set_options();
+  at->connected_at = runtime::steady_now() - at->stream.age();
+  at->tenure = options.tenure;
   // Not Asio's text: on a listener at ::, an IPv4 client must still match the IPv4 ranges of policies.
   at->origin.peer = address_text(runtime::from_socket_address(*remote.data()).value_or(Endpoint{}));
   at->relay_port = port == Port::for_relays;
@@ -126,8 +129,11 @@ void Listener::Impl::close_unwanted() {
     const auto now = Connection::Clock::now();
     const TlsPolicy policy = self->options.policy();
     const bool new_keys = std::exchange(self->checked_keys, policy.keys) != policy.keys;
+    // Reads that waited in a socket during the removal are served first.
+    const bool settled = runtime::steady_now() > self->options.tenure().removed_at + seconds(1);
     for (Connection& each : self->connections)
-      if (each.deadline < now || (!each.idle && !each.permitted_by(policy)) ||
+      if (each.deadline < now || (each.idle && each.is_obsolete() && settled) ||
+          (!each.idle && !each.permitted_by(policy)) ||
           (new_keys && each.keyed && !each.stream.channel()->believed_by(*policy.keys)))
         each.close();
     self->close_unwanted();

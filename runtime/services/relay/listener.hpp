@@ -25,7 +25,10 @@ struct Connection {
   std::map<std::string, std::shared_ptr<Stream>> upstreams;  // to holders, by secret; closed with the connection
   Clock::time_point deadline{};
   Clock::duration idle_timeout{};
+  Time connected_at = never;
+  std::function<Tenure()> tenure = [] { return Tenure(); };
 
+  bool is_obsolete() const { return tenure().is_obsolete(connected_at); }
   bool relayed() const { return !origin.secret.empty(); }
   // To be checked before each request.
   bool permitted_by(const TlsPolicy& policy) const {
@@ -43,6 +46,7 @@ struct ListenerOptions {
   std::chrono::seconds greeting_timeout{10};  // until the first touch()
   std::chrono::seconds idle_timeout{75};
   std::function<TlsPolicy()> policy = [] { return TlsPolicy(); };
+  std::function<Tenure()> tenure = [] { return Tenure(); };
   std::function<void(const std::string& peer, std::string_view why)> on_refused = [](const auto&, auto) {};
   // Runs in the connection's fiber, which closes it afterwards. `input` may hold the first bytes.
   std::function<void(Connection&, const Yield&)> serve{};

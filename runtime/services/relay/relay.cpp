@@ -4,6 +4,7 @@
 
 #include "core/services/http/relay.hpp"
 #include "runtime/net/address.hpp"
+#include "runtime/os/clock.hpp"
 
 namespace sd::services {
 
@@ -24,8 +25,13 @@ asio::ip::tcp::endpoint tcp_endpoint(const Endpoint& address) {
 }
 
 Relay::Relay(asio::io_context& io, BufferPool& pool, std::function<TlsPolicy()> policy,
-             std::function<bool(std::string_view)> is_current)
-    : io_(io), pool_(pool), policy_(std::move(policy)), is_current_(std::move(is_current)), timer_(io) {
+             std::function<bool(std::string_view)> is_current, std::function<Tenure()> tenure)
+    : io_(io),
+      pool_(pool),
+      policy_(std::move(policy)),
+      is_current_(std::move(is_current)),
+      tenure_(std::move(tenure)),
+      timer_(io) {
   watch();
 }
 
@@ -35,6 +41,10 @@ std::shared_ptr<Stream> Relay::dial(const Holder& holder, std::string_view greet
   if (!address || stopped_) return nullptr;
   const TlsPolicy policy = policy_();
   auto stream = std::make_shared<Stream>(asio::ip::tcp::socket(io_), pool_);
+  stream->guard_writes([this, dialed_at = runtime::steady_now()] {
+    const Tenure tenure = tenure_();
+    return tenure.has_lease(runtime::steady_now()) && !tenure.is_obsolete(dialed_at);
+  });
   links_.push_back({stream, holder.secret});
   asio::steady_timer timeout(io_, dial_timeout);
   timeout.async_wait([stream](const boost::system::error_code& cancelled) {
@@ -53,6 +63,7 @@ void Relay::watch() {
   std::erase_if(links_, [](const Link& link) { return link.stream.expired(); });
   for (Link& link : links_) {
     const auto stream = link.stream.lock();
+    if (stream && !stream->may_write()) stream->abort();
     if (stream && (stopped_ || (stream->is_waiting() && !is_current_(link.secret) && ++link.overdue > grace_checks)))
       stream->close();
   }

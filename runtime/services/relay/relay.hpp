@@ -5,6 +5,7 @@
 #include <list>
 
 #include "core/base/ids.hpp"
+#include "core/base/tenure.hpp"
 #include "core/services/host/holder.hpp"
 #include "runtime/services/relay/asio_fiber.hpp"
 #include "runtime/services/relay/stream.hpp"
@@ -24,12 +25,15 @@ boost::asio::ip::tcp::endpoint tcp_endpoint(const Endpoint& address);
 class Relay {
  public:
   // `is_current` is Host::is_current. The relay must outlive the loop's run.
-  Relay(boost::asio::io_context& io, BufferPool& pool, std::function<TlsPolicy()> policy,
-        std::function<bool(std::string_view secret)> is_current);
+  Relay(
+      boost::asio::io_context& io, BufferPool& pool, std::function<TlsPolicy()> policy,
+      std::function<bool(std::string_view secret)> is_current,
+      std::function<Tenure()> tenure = [] { return Tenure(); });
 
   enum class Transport : std::uint8_t { by_policy, plain };
   // Connects and sends `greeting`, usually a RelayLine. Null if that fails within two seconds. A holder that hangs or
   // loses power closes nothing, so a second after it is replaced, every read or write that waits on the stream fails.
+  // The stream also ends with this node's lease.
   std::shared_ptr<Stream> dial(const Holder& holder, std::string_view greeting, const Yield& yield,
                                Transport transport = Transport::by_policy);
   // Whether a stream with no request in flight can carry another.
@@ -49,6 +53,7 @@ class Relay {
   BufferPool& pool_;
   std::function<TlsPolicy()> policy_;
   std::function<bool(std::string_view)> is_current_;
+  std::function<Tenure()> tenure_;
   boost::asio::steady_timer timer_;
   std::list<Link> links_;
   bool stopped_ = false;

@@ -13,7 +13,27 @@ struct Counted {
   ~Counted() { --count; }
   unsigned& count;
 };
+
+tcp_info tcp_info_of(int socket) {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  ::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size);
+  return info;
+}
 }  // namespace
+
+Time Stream::age() { return milliseconds(tcp_info_of(socket_.native_handle()).tcpi_last_data_sent); }
+
+bool Stream::is_abandoned() {
+  const tcp_info info = tcp_info_of(socket_.native_handle());
+  return !is_open() || (info.tcpi_state != TCP_ESTABLISHED && milliseconds(info.tcpi_last_data_recv) >= seconds(1));
+}
+
+void Stream::abort() {
+  boost::system::error_code ignored;
+  socket_.set_option(asio::socket_base::linger(true, 0), ignored);
+  close();
+}
 
 void Stream::set_options() {
   const auto set = [this](int level, int name, int value) {
@@ -69,8 +89,10 @@ bool Stream::write(std::span<const asio::const_buffer> pieces, const Yield& yiel
   const Counted waiting(waiting_);
   if (!channel_) {
     boost::system::error_code error;
-    asio::async_write(socket_, pieces, yield[error]);
-    return !error;
+    const auto next = [this](const boost::system::error_code& failure, std::size_t sent) {
+      return may_write() ? asio::transfer_all()(failure, sent) : 0;
+    };
+    return asio::async_write(socket_, pieces, next, yield[error]) == asio::buffer_size(pieces) && !error;
   }
   for (asio::const_buffer piece : pieces)
     while (piece.size() > 0) {
@@ -105,8 +127,10 @@ bool Stream::receive_ciphertext(const Yield& yield) {
 
 bool Stream::send_ciphertext(const Yield& yield) {
   boost::system::error_code error;
-  for (auto bytes = channel_->output(); !bytes.empty() && !error; bytes = channel_->output())
+  for (auto bytes = channel_->output(); !bytes.empty() && !error; bytes = channel_->output()) {
+    if (!may_write()) return false;
     channel_->sent(socket_.async_write_some(asio::buffer(bytes.data(), bytes.size()), yield[error]));
+  }
   return !error;
 }
 

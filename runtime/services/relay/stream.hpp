@@ -2,10 +2,12 @@
 #pragma once
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/spawn.hpp>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
 
+#include "core/base/time.hpp"
 #include "runtime/secure/channel.hpp"
 
 namespace sd::http {
@@ -36,6 +38,13 @@ class Stream {
   bool is_waiting() const { return waiting_ > 0; }  // a read or write is in progress
   bool is_quiet();                                  // it is open, and neither bytes nor its end have arrived
   void set_options();  // no delay, and keepalive probes that find a dead peer in about a minute
+  Time age();          // of a connection on which nothing was sent yet, including its time in the listener's backlog
+  // The peer has closed its side, and its last bytes have waited for a second: it has timed out, and may have retried.
+  bool is_abandoned();
+  // Writes fail while `permitted` returns false.
+  void guard_writes(std::function<bool()> permitted) { permitted_ = std::move(permitted); }
+  bool may_write() const { return !permitted_ || permitted_(); }
+  void abort();  // as close(), but the kernel discards what it has not delivered
 
  private:
   bool receive_ciphertext(const Yield& yield);
@@ -44,6 +53,7 @@ class Stream {
   boost::asio::ip::tcp::socket socket_;
   BufferPool& pool_;
   unsigned waiting_ = 0;
+  std::function<bool()> permitted_;
   std::optional<secure::Channel> channel_;
 };
 

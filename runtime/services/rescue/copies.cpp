@@ -2,7 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <chrono>
+
 #include "runtime/backup/vdi_settings.hpp"
+#include "runtime/services/catalog/retire_ids.hpp"
 #include "runtime/services/rescue/vdi_device.hpp"
 
 namespace sd::rescue {
@@ -37,6 +40,13 @@ bool copy_catalog_vdi(backup::VdiClient& cluster, const std::string& source, con
 void take_reserve(backup::VdiClient& cluster, const std::string& vdi) {
   VdiDevice device(cluster, vdi);
   require_written(device, vdi, catalog::take_reserve(device));
+}
+
+void retire_ids(backup::VdiClient& cluster, const std::string& vdi) {
+  VdiDevice device(cluster, vdi);
+  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+  const Status status = catalog::retire_ids(device, static_cast<Time>(now.count()));
+  require_written(device, vdi, status == Status::damaged ? Status::ok : status);  // left to the salvage
 }
 
 }  // namespace sd::rescue

@@ -14,4 +14,7 @@ bool copy_catalog_vdi(backup::VdiClient& cluster, const std::string& source, con
 // Lets a new catalog be served even if the cluster fills before its first holder starts.
 void take_reserve(backup::VdiClient& cluster, const std::string& vdi);
 
+// See catalog/retire_ids.hpp.
+void retire_ids(backup::VdiClient& cluster, const std::string& vdi);
+
 }  // namespace sd::rescue

@@ -26,6 +26,7 @@ void rebuild(const Service& service, CatalogId id, SalvageResult& result) {
   from.rethrow();
   to.rethrow();
   if (!salvaged) throw CommandError(exit_code::failed, fmt::format("cannot salvage {}: {}", vdi, salvaged.error()));
+  retire_ids(service.cluster, target);
   take_reserve(service.cluster, target);
   result.rows += salvaged->rows;
   for (const std::string& loss : salvaged->losses) result.losses.push_back({id, vdi, loss});

@@ -193,6 +193,7 @@ void stage_catalogs(const Service& service, const Members& members) {
       take_reserve(service.cluster, staged_vdi(vdi));
     else
       service.cluster.call(client::VdiClone{member, staged_vdi(vdi)});  // with its damage, for a salvage
+    retire_ids(service.cluster, staged_vdi(vdi));
   }
 }
 
