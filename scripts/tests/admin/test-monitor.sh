@@ -54,8 +54,11 @@ check "it says that all is well" page wait 'The cluster is healthy'
 view() { page go "$1" && page wait "$2" && page go '#/'; }
 check "it shows nodes, with zones as dog shows them" view '#/nodes' "(?s)$SD_BIND:$(node_port 2).*zone auto"
 check "and VDIs in natural order" view '#/vdis' '(?s)<img.*vm-1\b.*vm-2\b.*vm-10\b.*64.0 MiB'
-dog_on 0 vdi write vm-1 < <(test_data 1T) >/dev/null 2>&1 &
+dog_on 0 vdi write vm-1 < <(test_data 1T) >/dev/null 2>&1  # for the recovery below
+fio --name=x --thread --ioengine=nbd --uri="$(nbd_uri 0 vm-1)" --rw=write --size=64M --rate_iops=50 >/dev/null 2>&1 &
+client=$!
 check "it shows what clients do" page wait 'Reads and writes [1-9][0-9]* IOPS'
+kill $client
 if (( busy )); then
   dog_on 0 vdi delete --yes '<img src=x onerror=fail()>' >/dev/null  # not for the pictures
   for i in 1 2; do
