@@ -15,6 +15,7 @@
 #include "core/base/fields.hpp"
 #include "core/client/protocol.hpp"
 #include "core/node/node.hpp"
+#include "core/peer/detours.hpp"
 #include "core/peer/receiver.hpp"
 #include "core/raft/message.hpp"
 #include "core/store/memory_disk.hpp"
@@ -365,6 +366,21 @@ class World {
     if (size > 0) reply.payload.push_back(pool_.zeros(size));
     say(reply);
   }
+  void say_about_retries_or_links() {
+    switch (fill_.byte() % 7) {
+      case 0: return say_some<peer::TrimsQuery>();
+      case 1: return say_some<peer::TrimsReply>();
+      case 2: return say_some<peer::HorizonQuery>();
+      case 3: return say_some<peer::HorizonPassed>();
+      case 4: return say_some<peer::Ping>();
+      case 5: return say_some<peer::Relayed>();
+      default: break;
+    }
+    const NodeId to = fill_.number();
+    peer::Relayed relayed = peer::wrap(to, peer::Ping{fill_.byte() < 128}, newest_level);
+    relayed.from = fill_.number();
+    say(relayed);
+  }
   void answer_forward() {
     if (asked_forwards_.empty()) return;
     const peer::GatewayRequest& request = asked_forwards_[fill_.byte() % asked_forwards_.size()];
@@ -446,7 +462,7 @@ class World {
 
   void step() {
     learn();
-    switch (fill_.byte() % 20) {
+    switch (fill_.byte() % 21) {
       case 0: return say_some<peer::Hello>();
       case 1: return say_some<peer::RaftFrame>();
       case 2: return say_some<peer::JoinRequest>();
@@ -467,6 +483,7 @@ class World {
       case 17: return say_some_raft();
       case 18: return fill_.byte() & 1 ? be_honest() : ask_as_client();
       case 19: return pass(milliseconds(fill_.byte() * 8));
+      case 20: return say_about_retries_or_links();
     }
   }
 

@@ -180,6 +180,7 @@ struct Config {
   bool io_limits = false;         // an operator limits the VDIs (limit_checker.hpp)
   bool datagrams = false;         // nodes have a data plane
   bool operates = false;          // an operator makes, grows, deletes and makes disks anew, and switches recovery
+  bool detours = true;            // see Shape
   bool scripted = false;          // whoever drives the run breaks things by hand, which no class of faults tells
   bool final_power_loss = false;  // flush, cut the power of all, and read back again
   DiskConfig disk;

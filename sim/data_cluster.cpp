@@ -219,6 +219,8 @@ void DataCluster::deliver(Packet&& packet) {
     durability_.on_arrived(to.id, *request);
     if (request->op == peer::ObjectRequest::Op::lost)
       to.gateway->on_lost_copy(now_, *request, to.fx);
+    else if (request->is_for_gateway())
+      to.fx.messages.emplace_back(from, to.gateway->reply_to(*request));
     else
       to.member->on_request(now_, from, std::move(*request), to.serves());
   } else if (auto* reply = std::get_if<peer::ObjectReply>(&packet.message)) {
@@ -232,6 +234,8 @@ void DataCluster::deliver(Packet&& packet) {
     to.gateway->on_request(now_, from, std::move(*forwarded), to.fx);
   } else if (auto* answered = std::get_if<peer::GatewayReply>(&packet.message)) {
     to.gateway->on_reply(now_, from, std::move(*answered), to.fx);
+  } else {
+    to.gateway->on_retry_message(now_, from, packet.message, to.fx);
   }
 }
 

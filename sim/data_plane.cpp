@@ -54,6 +54,7 @@ struct Plan {
     lazy = random.below(8);
     budget = 1 + random.below(4);
     if (one_in(3)) limits = {1 + random.below(4), 1 + random.below(8)};
+    limits.remembered_writes = remembered;
   }
   // Drawn apart, so that the other runs are as they were.
   void draw_locks(Random random) { locks = random.below(3) == 0; }
@@ -155,9 +156,9 @@ std::string describe(const Version& version) {
 }
 
 std::string describe(const Packet& packet) {
-  constexpr std::string_view names[] = {"write",      "zero",  "read",    "query",  "flush",    "pull",
-                                        "fetch_info", "fetch", "remove",  "repair", "collect",  "lost",
-                                        "settle",     "list",  "exclude", "space",  "in_flight"};
+  constexpr std::string_view names[] = {
+      "write",   "zero", "read",   "query", "flush",   "pull",  "fetch_info", "fetch",         "remove",       "repair",
+      "collect", "lost", "settle", "list",  "exclude", "space", "in_flight",  "show_receipts", "keep_receipts"};
   std::string text = std::to_string(packet.from) + "->" + std::to_string(packet.to) + " ";
   if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message))
     return text + std::string(names[static_cast<std::size_t>(request->op)]) + " " + std::to_string(request->id) + " " +
@@ -434,6 +435,8 @@ void DataPlane::deliver(Packet&& packet) {
   if (auto* request = std::get_if<peer::ObjectRequest>(&packet.message)) {
     if (request->op == peer::ObjectRequest::Op::lost)
       to.gateway->on_lost_copy(now_, *request, to.fx);
+    else if (request->is_for_gateway())
+      to.fx.messages.emplace_back(from, to.gateway->reply_to(*request));
     else
       to.member->on_request(now_, from, std::move(*request), to.in_cluster());
   } else if (auto* reply = std::get_if<peer::ObjectReply>(&packet.message)) {
@@ -445,6 +448,8 @@ void DataPlane::deliver(Packet&& packet) {
     to.gateway->on_request(now_, from, std::move(*asked), to.fx);
   } else if (auto* answered = std::get_if<peer::GatewayReply>(&packet.message)) {
     to.gateway->on_reply(now_, from, std::move(*answered), to.fx);
+  } else {
+    to.gateway->on_retry_message(now_, from, packet.message, to.fx);
   }
   settle(to);
 }

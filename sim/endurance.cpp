@@ -46,7 +46,7 @@ void Endurance::begin() {
   draw_victims();
   std::vector<MachineId> gateways;
   for (MachineId node = 0; node < world_.gateways(); ++node)
-    if (!is_victim(node) && (node != far_end() || world_.gateways() <= victims_.size() + 1)) gateways.push_back(node);
+    if (!is_victim(node)) gateways.push_back(node);
   for (const auto& guest : world_.guests) {
     guest->stop_new_work();
     guest->set_timeout(endurance::guest_timeout);
@@ -78,9 +78,9 @@ void Endurance::impair() {
   const std::uint32_t spare = unrecovered_ ? world_.config.copies - 1 : parity();
   const bool absences_only = unrecovered_ || victims_.size() > 1;
   for (const MachineId node : victims_) {
-    const Kind bound = absences_only ? Kind::full : spare >= 2 ? Kind::count : Kind::hung_drive;
+    const Kind bound = absences_only ? Kind::full : spare >= 2 ? Kind::count : Kind::broken_link;
     auto kind = static_cast<Kind>(world_.decisions.choose(Site::persist, static_cast<std::uint64_t>(bound)));
-    if (kind == Kind::broken_link && world_.gateways() <= 2) kind = Kind::hung_drive;
+    if (kind == Kind::hung_drive && spare < 2) kind = Kind::broken_link;
     if (spare == 0) kind = Kind::full;  // an operator has converted a VDI to one copy
     if (kind == Kind::slow_link || kind == Kind::narrow_link) unpin_from(node);
     impairments_.emplace_back(world_, kind, node, delay_);
@@ -193,7 +193,7 @@ Time Endurance::latency_limit() const {
   return config.lease + config.lease_margin + 16 * config.heartbeat + seconds(3) + (expects_speed_ ? 0 : 10 * delay_);
 }
 
-// Of a broken link. A node that cannot reach the owner of a VDI cannot serve it, so no guest attaches there.
+// Of a broken link.
 MachineId Endurance::far_end() const { return (victims_.front() + 1) % world_.config.nodes; }
 
 bool Endurance::is_victim(MachineId node) const { return std::ranges::find(victims_, node) != victims_.end(); }

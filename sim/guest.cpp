@@ -263,8 +263,8 @@ Guest::Task Guest::draw_task() {
 Guest::Task Guest::draw_large_trim(const Region& region) {
   constexpr std::uint64_t object = limits::object_size / sector_size;
   Task task{OpClass::trim, region.first, region.sectors};
-  if (world_.config.snapshots && world_.config.guests_per_vdi > 1) {
-    // A retried trim of a whole shared piece may undo another guest's concurrent write (docs/design/trim.md, Limits).
+  if (world_.config.snapshots && world_.config.upgrade != Config::Upgrade::none) {
+    // Retries of trims are exact only from retries_level on.
     task.count = std::min(task.count, limits::piece_size / sector_size - 1);
   } else if (choose(2) == 0) {
     task.first = region.first / object * object;

@@ -24,7 +24,8 @@ std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, 
     if ((seen.struck & bit(FaultClass::tight)) != 0 && allocates) return Excuse::tight;
   } else if (error.status == Status::io_error) {
     if (error.ended - error.began >= long_wait || seen.long_absence_at > error.began) return Excuse::long_absence;
-    if (changes_data(error.kind) && seen.old_retry_at > error.began && config.remembered_writes < max_recent)
+    if (changes_data(error.kind) && seen.old_retry_at > error.began && config.remembered_writes < max_recent &&
+        config.upgrade != Config::Upgrade::none)
       return Excuse::old_retry;
     if (seen.damage_without_spare) return Excuse::no_spare_copy;
   }

@@ -14,7 +14,7 @@ using ExcuseCounts = std::array<std::uint64_t, static_cast<std::size_t>(Excuse::
 inline constexpr std::array<std::string_view, ExcuseCounts().size()> excuse_names{
     "faults may exceed the redundancy", "a drive was full",
     "no space for new blocks",          "damage without a spare copy",
-    "replicas were away for 25 s",      "a retry was too old to look up",
+    "replicas were away for 25 s",      "an old retry below format level 5",
     "zeros could not be written fast"};
 
 // A little less than peering waits for absent replicas.

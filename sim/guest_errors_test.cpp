@@ -36,6 +36,8 @@ TEST_F(GuestErrors, AnAbsenceOrAnOldRetryExcusesOnlyRequestsOfItsTime) {
   seen.old_retry_at = seen.long_absence_at = seconds(9);
   EXPECT_FALSE(excuse(Status::io_error));
   seen.old_retry_at = seconds(11);
+  EXPECT_EQ(excuse(Status::io_error), std::nullopt);
+  config.upgrade = Config::Upgrade::ahead;
   EXPECT_EQ(excuse(Status::io_error), Excuse::old_retry);
   EXPECT_FALSE(excuse(Status::io_error, OpClass::read));
   EXPECT_FALSE(excuse(Status::io_error, OpClass::flush));

@@ -41,6 +41,7 @@ Config config_of(const Shape& shape) {
   if (shape.old_level) config.upgrade = Config::Upgrade::back;
   config.limits = shape.limits;
   config.pools = !shape.labels.empty();
+  config.detours = shape.detours;
   config.spares = shape.spares;
   config.workload.vdi_sectors = shape.objects * Scenario::object;
   config.workload.ops = 0;

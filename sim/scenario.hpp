@@ -53,6 +53,7 @@ struct Shape {
   std::uint32_t spares = 0;      // of the nodes, the last ones: they join when the test starts them, in their order
   std::uint16_t vnodes = 0;      // not 0: of each node
   Level release = newest_level;  // the newest level of the program that the nodes begin with
+  bool detours = false;          // off, because most tests cut a link in order to lose messages
   std::uint64_t seed = 1;
   TraceSink* sink = nullptr;        // told what happens, if somebody wants to read it
   void (*tune)(Config&) = nullptr;  // for settings that few tests need

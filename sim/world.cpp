@@ -117,6 +117,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.store_memory = config.store_memory;
   // With a small cache the census runs among the faults. Otherwise it waits until somebody asks.
   options.census_delay = config.meta_cache < 64 ? milliseconds(300) : seconds(100'000);
+  options.detours = config.detours;
   options.remembered_writes = std::min<std::size_t>(config.remembered_writes, max_recent);
   options.send_ahead = config.send_ahead;
   options.limits = config.limits;

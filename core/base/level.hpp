@@ -69,6 +69,10 @@ inline constexpr Level pools_level = 4;
 inline constexpr Level forced_level = 5;
 // Stores and replies say why a copy is incomplete: ObjectReply::Cause.
 inline constexpr Level causes_level = 5;
+// Retries take effect exactly once, and never fail for their age: docs/design/retries.md.
+inline constexpr Level retries_level = 5;
+// I/O goes around a cut link: core/peer/detours.hpp.
+inline constexpr Level detours_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -266,6 +266,12 @@
   X(vhost_stop_leaves_requests, "a stopped queue keeps requests, which a migrated source runs later")                 \
   X(service_runs_old_requests, "a service runs requests from before the removal of its node")                         \
   X(restore_keeps_ids, "a restored catalog gives out handles and upload IDs a second time")                           \
+  X(displace_without_receipt, "later writes displace the record of a write that is then retried")                     \
+  X(discard_before_retry, "reclaim, flatten and conversion discard records that a retry needs")                       \
+  X(write_over_open_trim, "a write starts although an overlapping trim can still be retried")                         \
+  X(forget_earlier_trims, "a new owner does not ask which trims can still be retried")                                \
+  X(retry_at_idle_object, "a retry is not looked up if its object had left the owner's cache")                        \
+  X(no_detours, "nothing is relayed around a cut link")                                                               \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

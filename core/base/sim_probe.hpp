@@ -50,6 +50,8 @@
   X(pull_repeated, "an owner repeats a pull that is under way")                                                   \
   X(vhost_replay, "a vhost-user queue starts with requests to replay")                                            \
   X(lease_lost, "a node that serves stops, since its lease has ended")                                            \
+  X(receipt_issued, "a gateway gets a receipt for a write whose record is about to be displaced")                 \
+  X(io_relayed, "I/O goes around a cut link through a third node")                                                \
   X(owner_evacuates, "a sidelined owner gives up its VDIs because its writes still wait")                         \
   X(lease_refused_removing, "no lease: the member's removal is on its way")                                       \
   X(lease_refused_early, "no lease: the leader has not applied what it inherited")                                \

@@ -69,9 +69,10 @@ struct NodeStatus {
   std::uint64_t term = 0, commit_index = 0, applied_index = 0, last_index = 0;
   std::uint64_t objects = 0, journal_used = 0, dirty_bytes = 0;
   std::vector<DiskStatus> disks;
-  bool lost_writes = false;      // a journal was damaged, and the objects are not all checked against other nodes yet
-  bool misses_disk = false;      // it has lost one, and not every object has been copied to it again
-  bool recovery_paused = false;  // its free space is reserved for client writes
+  bool lost_writes = false;       // a journal was damaged, and the objects are not all checked against other nodes yet
+  bool misses_disk = false;       // it has lost one, and not every object has been copied to it again
+  bool recovery_paused = false;   // its free space is reserved for client writes
+  std::vector<NodeId> cut_links;  // members that it reaches only through a third node
   RecoveryStatus recovery;
   std::uint64_t space_free = 0, space_total = 0;
   std::vector<ReplicaLatency> replicas;

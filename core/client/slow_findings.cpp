@@ -90,6 +90,11 @@ void add_slow_findings(const cluster::State& state, const NodeStatus& status, st
   for (const ReplicaLatency& replica : status.replicas)
     if (const cluster::Member* member = state.member(replica.id); replica.slow && member && member->takes_writes())
       add(Severity::warning, "NODE_SLOW", describe_slow(state, status.id, replica), replica.id);
+  for (const NodeId other : status.cut_links)
+    add(Severity::warning, "LINK_CUT",
+        "node " + name_of(state, status.id) + " reaches node " + name_of(state, other) +
+            " only through a third node. Check the network and the firewalls between the two",
+        status.id);
   if (status.all_remote_slow != 0)
     add(Severity::warning, "LINK_SLOW", describe_slow_link(state, status.id, status.all_remote_slow), status.id);
 }

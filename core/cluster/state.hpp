@@ -111,6 +111,10 @@ class State {
   bool can_fence(const Vdi& disk) const;  // one more holder of it fits on the lists
   const Member* member(NodeId id) const;
   bool is_up(NodeId id, Incarnation incarnation) const;
+  bool is_up(NodeId id) const {
+    const Member* found = member(id);
+    return found && found->up;
+  }
   // Whether every object has all its copies without this member: it was drained, and what it held is elsewhere.
   bool is_drained(NodeId id) const;
   // Whether it is down and another member is up at its address: it has lost its disk and will not come back as who it

@@ -65,6 +65,8 @@ class ControlPlane {
   void on_propose(Time now, NodeId from, peer::Propose&& proposal);
   // Nobody listens at this peer port, or the process that did is over. Believed if both are so.
   void on_gone(Time now, const Endpoint& peer);
+  // Some member can be reached only through `via`.
+  void on_cut_link(Time now, NodeId via) { leader_.on_cut_link(now, via); }
 
   // --- What this node asks for
 

@@ -79,6 +79,14 @@ bool Leader::hand_over(Time now) {
   return false;
 }
 
+// The member at the other end gets no lease from this leader. The pause keeps several cut links from moving the
+// leadership in a circle all the time.
+void Leader::on_cut_link(Time now, NodeId via) {
+  constexpr Time pause_in_leases = 20;
+  if (leads() && now >= may_yield_at_ && context_.raft->hand_over(now, via, context_.fx.raft))
+    may_yield_at_ = now + pause_in_leases * context_.options.lease;
+}
+
 bool Leader::may_leave(const cluster::Remove& remove) {
   if (!leads() || applied_term_ != leadership_->term() || !context_.state.is_up(remove.id, remove.incarnation))
     return false;

@@ -29,6 +29,7 @@ class Leader {
   Time followed_since() const { return followed_.since; }
 
   void on_join_request(Time now, const peer::JoinRequest& request);
+  void on_cut_link(Time now, NodeId via);
   void on_lease_request(Time now, NodeId from, peer::LeaseRequest&& request);
   // A member says that it leaves. False: without it and those whose removal is on its way no majority of the voters
   // would be up (see Context::others_can_go_on), or this leader does not know yet whose removal it inherited.
@@ -65,6 +66,7 @@ class Leader {
     std::uint64_t term = 0;
   } followed_;
   std::uint64_t applied_term_ = 0;
+  Time may_yield_at_ = 0;  // for a cut link
 };
 
 }  // namespace sd::control

@@ -468,6 +468,15 @@ void Conversion::trim(ConversionEffects& out) {
   });
 }
 
+std::optional<std::uint64_t> Conversion::lingers_since() const {
+  if (stage_ != Stage::lingering || over_ || !entry()) return std::nullopt;
+  return state_.find(successor_)->moved_all;
+}
+
+void Conversion::linger_until(Time at) {
+  if (at > since_ + linger) since_ = at - linger;
+}
+
 void Conversion::tick(Time now, ConversionEffects& out) {
   const cluster::Vdi* vdi = over_ ? nullptr : entry();
   if (!vdi) return;

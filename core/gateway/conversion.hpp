@@ -19,6 +19,7 @@
 #pragma once
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -59,6 +60,9 @@ class Conversion {
   // No window is under way. The first one must wait for what was asked of the disk before there was a conversion.
   bool rests() const { return stage_ == Stage::resting; }
   void rest_until(Time at) { next_ = std::max(next_, at); }
+  // While all data has moved and the old entry stays for retries: the log index of the last move.
+  std::optional<std::uint64_t> lingers_since() const;
+  void linger_until(Time at);
 
   Vid disk() const { return disk_; }
   std::uint64_t created_index() const { return created_index_; }

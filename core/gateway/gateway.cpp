@@ -40,8 +40,7 @@ bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& reques
 // Such a gateway drops its clients' requests as soon as it finds out, and the clients may have been replaced by now.
 bool was_removed(const cluster::State& state, NodeId gateway) {
   if (SD_BUG(keep_clients_when_removed) || SD_BUG(carry_out_late) || SD_BUG(number_is_disk)) return false;
-  const cluster::Member* member = state.member(gateway);
-  return !member || !member->up;
+  return !state.is_up(gateway);
 }
 // A clone or a rolled-back VDI has no owner before its first request, but its conversion needs one.
 std::vector<Vid> unowned_conversions(const cluster::State& state) {
@@ -74,6 +73,10 @@ void Gateway::submit(Time now, std::uint64_t ticket, IoRequest&& request, Gatewa
   pending.ticket = ticket;
   pending.request = std::move(request);
   pending.request.origin = {self_, next_number_++};
+  if (IoRequest& change = pending.request; change.is_change()) {
+    const std::uint64_t watermark = open_changes_.open(change.created_index, change.origin.number);
+    change.watermark = state_.level >= retries_level ? watermark : 0;
+  }
   route(now, pending_.insert(std::move(pending)), out);
   collect(now, out);
 }
@@ -189,6 +192,12 @@ static const cluster::Vdi* entry_for(const cluster::State& state, const auto& p)
   return vdi && p.asking_volume != 0 && vdi->vid != p.request.vid ? nullptr : vdi;
 }
 
+// The sender knows of a later entry of the VDI, or of a later level. It would not have its retry looked up in this one.
+bool Gateway::is_ahead_of_log(const Pending& p, const cluster::Vdi& vdi) const {
+  return p.first_index > state_.applied && p.request.is_change() &&
+         (vdi.vid != p.request.vid || (p.request.watermark != 0 && state_.level < retries_level));
+}
+
 void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   Pending& p = *pending_.find(id);
   IoRequest& r = p.request;
@@ -196,6 +205,11 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   const auto* vdi = by_number ? state_.find(r.vid) : entry_for(state_, p);
   // Each entry of a disk has another answer to this. Who asks has to know from his own log which one gives it.
   if (vdi && vdi->vid != r.vid && p.from != 0 && describes_entry(r.kind)) vdi = nullptr;
+  if (vdi && is_ahead_of_log(p, *vdi)) {
+    if (std::exchange(p.waited_for_log, true)) return finish(now, id, Status::stale, {}, out);
+    waiting_.insert(id);
+    return;
+  }
   if (vdi && !vdi->deleting) r.vid = vdi->vid;
   if (!vdi || vdi->deleting) {
     // A gateway that sends a request on knows the disk. This node may have started a moment ago, and have yet to learn
@@ -260,7 +274,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
   if (p.first_index == 0) p.first_index = state_.applied;
   const Attempt attempt = attempt_of(p, vdi);
   // An earlier owner may have carried it out before the disk was converted, where nobody can look any more.
-  if (changes(r.kind) && attempt != Attempt::first &&
+  if (changes(r.kind) && attempt != Attempt::first && r.watermark == 0 &&
       p.first_index < std::min(state_.generation(vdi.vid), vdi.moved_all)) {
     out.volume.notices.push_back(
         "VDI " + vdi.name +
@@ -274,6 +288,14 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
   }
   if (refuses_copy(state_, vdi, r.kind)) {
     finish(now, id, Status::busy, {}, out);
+    return;
+  }
+  const auto order =
+      r.is_change() ? order_with_trims(now, r, vdi, attempt != Attempt::first, out) : TrimOrder::Verdict::start;
+  if (order == TrimOrder::Verdict::refuse) return finish(now, id, Status::stale, {}, out);
+  const bool ends_flatten = r.kind == IoRequest::Kind::adopt && r.offset == 0 && r.payload.empty();
+  if (order == TrimOrder::Verdict::wait || (ends_flatten && !all_have_passed(now, {vdi.vid, vdi.created_index}, out))) {
+    waiting_.insert(id);
     return;
   }
   p.where = Pending::Where::volume;
@@ -376,7 +398,8 @@ void Gateway::reclaim(Time now, GatewayEffects& out) {
     // A copy that began before the snapshot was deleted adds blocks, which a pass must not overlook.
     if (const auto at = volumes_.find(vid); at != volumes_.end() && at->second->copying()) continue;
     Reclaim::Effects next;
-    reclaims_.try_emplace(vid, now, *state_.find(vid), state_, &pool_).first->second.tick(now, next);
+    Reclaim& job = reclaims_.try_emplace(vid, now, *state_.find(vid), state_, &pool_).first->second;
+    if (all_have_passed(now, {vid, state_.find(vid)->frozen}, out)) job.tick(now, next);
     carry(now, vid, next, out);
   }
 }
@@ -446,6 +469,7 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
   message.length = static_cast<std::uint32_t>(p.request.length);
   message.of_client = p.asker == 0;
   message.of_heir = p.request.of_heir;
+  message.watermark = p.request.watermark;
   message.fua = p.request.fua;
   message.keep_allocated = p.request.keep_allocated;
   message.op = static_cast<peer::GatewayRequest::Op>(p.request.kind);
@@ -486,6 +510,7 @@ void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, 
   pending.request.length = message.length;
   pending.request.fua = message.fua;
   pending.request.of_heir = message.of_heir;
+  pending.request.watermark = message.watermark;
   const bool recall = pending.request.kind == IoRequest::Kind::recall;
   pending.request.origin = {recall ? message.gateway : from, message.origin};
   pending.request.keep_allocated = message.keep_allocated && pending.request.kind == IoRequest::Kind::zero;
@@ -517,6 +542,7 @@ void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, G
     forwarders_[p.from].on_answer(p.from_id, status, changes(p.request.kind), p.interrupted, object);
     out.messages.emplace_back(p.from, peer::GatewayReply{p.from_id, status, std::move(payload)});
   }
+  if (p.is_own_change()) open_changes_.close(p.request.created_index, p.request.origin.number);
   if (p.number != 0) forwarded_.erase(p.number);
   forwarded_bytes_ -= p.memory;
   waiting_.erase(id);
@@ -590,7 +616,14 @@ void Gateway::collect(Time now, GatewayEffects& out) {
       for (AncestorRequest& asked : std::exchange(out.volume.asked, {})) ask_ancestor(now, std::move(asked), out);
       for (AncestorAnswer& each : std::exchange(ancestor_answers_, {})) answer(now, std::move(each), out);
     }
-  } while (advance_cuts(now, out) || advance_handovers(now, out));
+  } while (advance_cuts(now, out) || advance_handovers(now, out) || reroute(now, out));
+}
+
+// Not while the machines follow the log: a request could reach one that has yet to see it.
+bool Gateway::reroute(Time now, GatewayEffects& out) {
+  if (followed_ != state_.applied || !std::exchange(reroute_, false)) return false;
+  route_waiting(now, out);
+  return true;
 }
 
 void Gateway::answer(Time now, AncestorAnswer&& answer, GatewayEffects& out) {
@@ -631,6 +664,7 @@ void Gateway::answer(Time now, IoDone&& done, GatewayEffects& out) {
     carry(now, *at->second, out);
     return;
   }
+  if (const Pending* left = pending_.find(done.ticket)) on_left_volume(*left);
   if (done.status != Status::stale) {
     SD_ASSERT(pending_.find(done.ticket), "a volume answers each request once");
     finish(now, done.ticket, done.status, std::move(done.payload), out);
@@ -668,6 +702,7 @@ void Gateway::route_waiting(Time now, GatewayEffects& out) {
 
 void Gateway::on_state(Time now, GatewayEffects& out) {
   if (const auto* me = state_.member(self_); !me || !me->up) member_since_ = 0;
+  forget_retries();
   pass_barriers(false, out);
   for (auto& [vid, volume] : volumes_) volume->on_state(now, out.volume);
   collect(now, out);
@@ -709,6 +744,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     const auto* vdi = state_.find(entry.first);
     return !vdi || vdi->owner != self_;
   });
+  followed_ = state_.applied;
   route_waiting(now, out);
   collect(now, out);
 }
@@ -740,6 +776,9 @@ void Gateway::tick(Time now, GatewayEffects& out) {
     for (auto& [entry, conversion] : conversions_) {
       if (conversion->rests() && has_unconverted(*conversion) && !SD_BUG(move_under_writes))
         conversion->rest_until(now + retry_interval);
+      if (const auto moved_all = conversion->lingers_since();
+          moved_all && !all_have_passed(now, {entry.first, *moved_all}, out))
+        conversion->linger_until(now + retry_interval);
       conversion->tick(now, conversion_fx_);
       carry(now, *conversion, out);
     }

@@ -18,6 +18,7 @@
 //   index, and those of a closed connection are not.
 #pragma once
 #include <boost/container/flat_map.hpp>
+#include <boost/container/flat_set.hpp>
 #include <map>
 #include <memory>
 #include <set>
@@ -27,7 +28,9 @@
 #include "core/gateway/cuts.hpp"
 #include "core/gateway/forwarder.hpp"
 #include "core/gateway/handover.hpp"
+#include "core/gateway/open_changes.hpp"
 #include "core/gateway/reclaim.hpp"
+#include "core/gateway/trim_order.hpp"
 #include "core/volume/volume.hpp"
 
 namespace sd {
@@ -78,8 +81,10 @@ class Gateway {
   // Likewise (gateway_trim.cpp).
   void remove_trimmed(Time now, std::size_t budget, GatewayEffects& out);
   bool has_trimmed() const;
-  // The reply to an ObjectRequest::Op::in_flight.
-  peer::ObjectReply tell_in_flight(const peer::ObjectRequest& request) const;
+  // See ObjectRequest::is_for_gateway.
+  peer::ObjectReply reply_to(const peer::ObjectRequest& request);
+  // False if it is none of retry_messages.hpp.
+  bool on_retry_message(Time now, NodeId from, const peer::Message& message, GatewayEffects& out);
 
   // Of all disks that this node owns, together.
   SweepProgress sweep() const;
@@ -119,6 +124,15 @@ class Gateway {
     // get another; 0: the answer is for the reclaiming of that disk), and its number there.
     Vid asker = 0;
     std::uint64_t asking_volume = 0;
+    boost::container::flat_set<std::uint32_t> receipts;  // the objects to which the change is known to be applied
+    bool awaited = false;                                // by a trim
+    bool waited_for_log = false;
+
+    bool is_own_change() const { return from == 0 && request.is_change(); }
+  };
+  struct Horizon {
+    std::vector<NodeId> unheard;
+    Time ask_at = 0;
   };
   struct AncestorAnswer {
     Vid asker = 0;
@@ -160,6 +174,18 @@ class Gateway {
   void reclaim(Time now, GatewayEffects& out);
   void carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out);
   bool needs_scan_after_handover(const cluster::Vdi& vdi) const;
+  bool is_ahead_of_log(const Pending& pending, const cluster::Vdi& vdi) const;
+  bool reroute(Time now, GatewayEffects& out);
+  // gateway_retries.cpp
+  peer::TrimsReply reply_to(const peer::TrimsQuery& query) const;
+  bool has_passed(const peer::HorizonQuery& horizon) const;
+  // Call it until it is true. Then no retry needs the records that the entry had at that index.
+  bool all_have_passed(Time now, const peer::HorizonQuery& horizon, GatewayEffects& out);
+  TrimOrder::Verdict order_with_trims(Time now, const IoRequest& change, const cluster::Vdi& vdi, bool retried,
+                                      GatewayEffects& out);
+  void on_trims(Time now, NodeId from, const peer::TrimsReply& reply, GatewayEffects& out);
+  void on_left_volume(const Pending& pending);
+  void forget_retries();
   // gateway_handovers.cpp
   bool may_hand_over(const cluster::Vdi& vdi) const;
   bool held_by_handover(Vid vid) const;
@@ -200,6 +226,11 @@ class Gateway {
   std::map<Vid, Time> asked_;          // ownership
   // Of disks that were locked at some time: the lock before which no change is under way at this owner any more.
   std::map<Vid, std::uint64_t> settled_locks_;
+  OpenChanges open_changes_;
+  std::map<std::uint64_t, TrimOrder> trim_orders_;  // by Vdi::known_as
+  std::map<std::pair<Vid, std::uint64_t>, Horizon> horizons_;
+  bool reroute_ = false;                     // a request that waits for one of those may be able to start
+  std::uint64_t followed_ = state_.applied;  // as of the last on_state()
   Time next_tick_ = 0;
   std::vector<IoDone> batch_;
 };

@@ -39,7 +39,9 @@ Handover::Progress Gateway::handover_progress(Time now, const Volume& source, Vi
   if (!source.idle()) return {};
   // While the history is open, the next owner's recovery scan finishes any repair or commit that is interrupted.
   const bool finished = source.next_deadline() == never || state_.epochs.size() > 1;
-  const auto at_risk = [&](const auto& each) { return each.second.may_outrun_replicas(now, vid); };
+  const auto at_risk = [&](const auto& each) {
+    return state_.level < retries_level && each.second.may_outrun_replicas(now, vid);
+  };
   return {.drained = true, .at_rest = finished && std::ranges::none_of(forwarders_, at_risk)};
 }
 

@@ -24,18 +24,4 @@ bool Gateway::has_trimmed() const {
          std::ranges::any_of(state_.vdis, [&](const auto& entry) { return needs_scan_after_handover(entry.second); });
 }
 
-// Of any VDI: a snapshot or a conversion may have given the request to another entry than the one that asks.
-peer::ObjectReply Gateway::tell_in_flight(const peer::ObjectRequest& request) const {
-  peer::ObjectReply reply;
-  reply.id = request.id;
-  reply.vid = request.vid;
-  reply.generation = request.generation;
-  pending_.each([&](std::uint64_t, const Pending& pending) {
-    const IoRequest& io = pending.request;
-    const bool writes = io.kind == IoRequest::Kind::write || io.kind == IoRequest::Kind::zero;
-    if (writes && pending.from == 0 && io.origin.number <= request.origin.number) reply.status = Status::busy;
-  });
-  return reply;
-}
-
 }  // namespace sd

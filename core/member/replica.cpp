@@ -73,6 +73,8 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
     case Request::Op::pull:
     case Request::Op::repair: start_copying(from, std::move(request)); return;
     case Request::Op::in_flight:
+    case Request::Op::show_receipts:
+    case Request::Op::keep_receipts:
     case Request::Op::lost: return;  // for an owner, not for a member
     default: server_.start(from, std::move(request), context_.copying.contains(request.oid)); return;
   }

@@ -183,6 +183,8 @@ void Server::begin(std::uint64_t id, Served& served) {
     case Op::exclude:
     case Op::space:
     case Op::lost:
+    case Op::show_receipts:
+    case Op::keep_receipts:
     case Op::in_flight: break;
   }
   SD_ASSERT(false, "pulls, repairs and lists are jobs of their own, and `lost` is for an owner");

@@ -91,7 +91,8 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   replica = std::make_unique<Replica>(identity.id(), pool, *store, state, placement);
   const replication::Limits limits{options.limits.known_objects,      options.limits.writes_per_object,
                                    options.baseline_objects,          options.baseline_every,
-                                   options.limits.forwarded_kb << 10, options.trim_delay};
+                                   options.limits.forwarded_kb << 10, options.trim_delay,
+                                   options.remembered_writes};
   if (options.cache_bytes > 0)
     cache = options.cache_in_file ? std::make_unique<BlockCache>(options.cache_bytes, pool)
                                   : std::make_unique<BlockCache>(options.cache_bytes);
@@ -175,6 +176,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   fronts.locks.tick(now);
   fronts.clients.tick(now, fx);
   peers.drop_stuck(now, fx);
+  if (options.detours) peers.watch_links(now, fx);
   control.tell_refusals(now);
   storage.tick(now, fx);
   if (cache && cache->file()) cache->file()->tick(now);

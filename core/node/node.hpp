@@ -141,6 +141,7 @@ struct NodeOptions {
   bool cache_in_file = false;                    // in `cache_file` instead
   std::uint32_t min_placed_bytes = 128u << 10;   // see StoreOptions
   std::uint64_t reserve_bytes = 64u << 20;       // free space below which writes that allocate are refused
+  bool detours = true;                           // around cut links
   std::size_t remembered_writes = max_recent;    // to each object, by whose they were
   std::uint64_t store_memory = 192u << 20;       // of each extent store
   std::size_t meta_cache = 2048;                 // objects whose checksums stay in memory

@@ -114,8 +114,8 @@ void Node::Impl::send_object_requests(Time now) {
   replica_requests += carried.requests.size();
   latency.on_send(now, carried.requests);
   for (auto& [to, request] : carried.requests) {
-    if (to == identity.id() && request.op == peer::ObjectRequest::Op::in_flight)
-      replica_fx.replies.emplace_back(to, gateway->tell_in_flight(request));
+    if (to == identity.id() && request.is_for_gateway())
+      replica_fx.replies.emplace_back(to, gateway->reply_to(request));
     else if (to == identity.id())
       replica->on_request(now, to, std::move(request), member, replica_fx);
     else
@@ -234,8 +234,8 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     if (phase < Phase::running) return;
     if (request->op == peer::ObjectRequest::Op::lost)
       gateway->on_lost_copy(now, *request, gateway_fx);
-    else if (request->op == peer::ObjectRequest::Op::in_flight)
-      replica_fx.replies.emplace_back(node, gateway->tell_in_flight(*request));
+    else if (request->is_for_gateway())
+      replica_fx.replies.emplace_back(node, gateway->reply_to(*request));
     else
       replica->on_request(now, node, std::move(*request), control.is_member(), replica_fx);
   } else if (auto* reply = std::get_if<peer::ObjectReply>(&message)) {
@@ -253,7 +253,7 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     probations.on_reply(now, node, *timed);
   } else if (auto* known = std::get_if<peer::KnownIncarnation>(&message)) {
     if (known->to == identity.id()) peers.on_known_incarnation(now, known->incarnation, from.address, fx);
-  } else {
+  } else if (!gateway->on_retry_message(now, node, message, gateway_fx)) {
     on_qos_message(now, node, message);
     carry_qos(now);
   }

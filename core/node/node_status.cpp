@@ -91,6 +91,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.misses_disk = store->missing_since().has_value();
   s.lost_writes = store->lost_writes() != 0;
   s.recovery = recovery_at(now);
+  for (const auto& detour : peers.cut_links()) s.cut_links.push_back(detour.to);
   s.replicas = latency.replicas();
   s.all_remote_slow = latency.all_remote_slow();
   s.journal_used = stats.journal_used;

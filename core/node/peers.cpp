@@ -111,6 +111,7 @@ void Peers::flush_outbox(Time now, StreamEffects& fx) {
   const Endpoint here = peer_port_of(advertised_);
   for (auto& [to, message] : outbox_.messages) {
     if (to == identity_.id()) continue;
+    take_detour(to, message);
     if (peer::is_about_objects(message) && send_by_datagrams(now, to, message, fx)) continue;
     const auto address = control_.address_of(to);
     if (address && *address != here) links_for(fx).send(now, *address, message);
@@ -194,6 +195,10 @@ bool Peers::on_received(Time now, StreamId stream, std::size_t bytes, StreamEffe
     }
     if (const auto* data = std::get_if<peer::DataAddress>(&*message))
       data_planes_[in.hello->node] = {data->at, stream, in.hello->address, in.who.role != access::Role::unknown};
+    else if (const auto* ping = std::get_if<peer::Ping>(&*message))
+      on_ping(in.hello->node, 0, *ping);
+    else if (auto* relayed = std::get_if<peer::Relayed>(&*message))
+      on_relayed(now, in.hello->node, std::move(*relayed), fx);
     else
       sink_.on_message(now, *in.hello, std::move(*message), fx);
   }

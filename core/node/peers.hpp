@@ -19,6 +19,7 @@
 
 #include "core/base/stream_handler.hpp"
 #include "core/control/control_plane.hpp"
+#include "core/peer/detours.hpp"
 #include "core/peer/links.hpp"
 
 namespace sd {
@@ -50,7 +51,8 @@ class Peers final : public StreamHandler, private Links::Transport {
         can_(can),
         links_(pool, *this, ahead, lease),
         by_datagrams_(*this),
-        data_links_(pool, by_datagrams_, ahead, lease) {}
+        data_links_(pool, by_datagrams_, ahead, lease),
+        ping_interval_(lease / 2) {}
 
   // --- Connections that others made
 
@@ -90,6 +92,8 @@ class Peers final : public StreamHandler, private Links::Transport {
     data_links_.introduce_anew(now);
   }
   Links& links() { return links_; }
+  void watch_links(Time now, StreamEffects& fx);
+  const std::vector<peer::Detours::Detour>& cut_links() const { return cut_links_; }
 
   std::size_t connected() const { return in_.size(); }
   // Nodes that are spoken to by datagrams now.
@@ -156,6 +160,11 @@ class Peers final : public StreamHandler, private Links::Transport {
     if (data_address_.port != 0) fx.ended_keys.push_back(stream);
   }
   bool takes_plain() const { return takes_plain_ && !control_.state().secure; }
+  // peers_detours.cpp
+  std::vector<NodeId> relays() const;
+  void take_detour(NodeId& to, peer::Message& message);
+  void on_ping(NodeId from, NodeId via, const peer::Ping& ping);
+  void on_relayed(Time now, NodeId sender, peer::Relayed&& relayed, StreamEffects& fx);
 
   Sink& sink_;
   StreamTable& streams_;
@@ -170,6 +179,10 @@ class Peers final : public StreamHandler, private Links::Transport {
   Links links_;  // to peer ports
   ByDatagrams by_datagrams_;
   Links data_links_;  // to data addresses
+  const Time ping_interval_;
+  Time ping_at_ = 0;
+  peer::Detours detours_;
+  std::vector<peer::Detours::Detour> cut_links_;  // as of the last pings
   std::map<NodeId, DataPlane> data_planes_;
   std::map<StreamId, InLink> in_;
   std::map<StreamId, Dialled> out_;

@@ -63,7 +63,8 @@ void Links::send(Time now, const Endpoint& to, const peer::Message& message) {
     dial(now, to, *link);
   }
   const Payload* payload = peer::payload_of(message);
-  const bool bulk = payload || SD_BUG(beats_behind_bulk);
+  // A query must not overtake the reply to the trim that it asks about.
+  const bool bulk = payload || std::holds_alternative<peer::TrimsQuery>(message) || SD_BUG(beats_behind_bulk);
   const std::size_t bytes = payload ? total_size(*payload) : 0;
   // A node that is short of memory gets it back only by what it says: it must go on speaking.
   const bool takes_memory = bytes > 0 && link->waiting() > 0 && !pool_.has_room(0);

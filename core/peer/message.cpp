@@ -30,7 +30,8 @@ const Payload* payload_of(const Message& message) {
 bool is_about_objects(const Message& message) {
   return std::holds_alternative<ObjectRequest>(message) || std::holds_alternative<ObjectReply>(message) ||
          std::holds_alternative<GatewayRequest>(message) || std::holds_alternative<GatewayReply>(message) ||
-         std::holds_alternative<TrialRequest>(message) || std::holds_alternative<TrialReply>(message);
+         std::holds_alternative<TrialRequest>(message) || std::holds_alternative<TrialReply>(message) ||
+         std::holds_alternative<TrimsQuery>(message);
 }
 
 void encode(const Message& message, std::string& out, Level level) {

@@ -36,6 +36,7 @@
 #include "core/base/redundancy.hpp"
 #include "core/base/status.hpp"
 #include "core/base/time.hpp"
+#include "core/peer/retry_messages.hpp"
 
 namespace sd::peer {
 
@@ -200,6 +201,9 @@ struct ObjectRequest {
     // from an owner to a gateway: is a write or trim with a number up to that of `origin` still unanswered? Reply: busy
     // if so, else ok
     in_flight,
+    // From retries_level on, likewise to a gateway, about the changes whose numbers are in `have`. Reply: `receipts`.
+    show_receipts,
+    keep_receipts,  // they are durably applied to this object
   };
   std::uint64_t id = 0;
   Asker asker = Asker::owner;
@@ -232,11 +236,13 @@ struct ObjectRequest {
   bool trims = false;   // write, zero: on behalf of a trim; see StoreCall::trims
   Payload payload;
 
+  bool is_for_gateway() const { return op == Op::in_flight || op == Op::show_receipts || op == Op::keep_receipts; }
+
   static void fields(auto& m, auto& f) {
     f(m.id);
     f.choice(m.asker, Asker::stop);
     static_assert(listing_level == trim_level && reserve_level == trim_level);
-    f.choice(m.op, f.level >= trim_level ? Op::in_flight : Op::settle);
+    f.choice(m.op, f.level >= retries_level ? Op::keep_receipts : f.level >= trim_level ? Op::in_flight : Op::settle);
     f(m.vid, m.generation, m.oid, m.version, m.previous, m.offset, m.length, m.source, m.origin);
     f(m.fua, m.incomplete, m.damaged, m.blocks, m.background);
     f(m.strip, m.delta, m.drop, m.settled, m.redundancy.data, m.redundancy.parity);
@@ -291,6 +297,7 @@ struct ObjectReply {
   enum class Cause : std::uint8_t { unknown, interrupted, damage } cause = Cause::unknown;
   bool needs_room = false;    // this replica lacks objects that it has no space for
   bool journal_full = false;  // see StoreDone
+  ReceiptFlags receipts;
   Payload payload;
 
   // Pending or not.
@@ -312,6 +319,7 @@ struct ObjectReply {
     if (f.level >= lost_disk_level) f(m.blind_through);
     if (f.level >= reserve_level) f(m.needs_room, m.journal_full);
     if (f.level >= causes_level) f.choice(m.cause, Cause::damage);
+    if (f.level >= retries_level) f(m.receipts);
   }
 };
 
@@ -336,8 +344,9 @@ struct GatewayRequest {
   bool exclusive = false;  // the client holds the disk by that lock
   bool fua = false;
   bool keep_allocated = false;
-  bool of_client = false;  // and not of a disk that shares something with this one
-  bool of_heir = false;    // see IoRequest
+  bool of_client = false;       // and not of a disk that shares something with this one
+  bool of_heir = false;         // see IoRequest
+  std::uint64_t watermark = 0;  // likewise
   Payload payload;
 
   static void fields(auto& m, auto& f) {
@@ -347,6 +356,7 @@ struct GatewayRequest {
       m.keep_allocated);
     if (f.level >= heirs_level) f(m.of_client);
     if (f.level >= layers_level) f(m.of_heir);
+    if (f.level >= retries_level) f(m.watermark);
     f.demand((m.op != Op::read && m.op != Op::write) || m.length <= limits::max_nbd_payload);
   }
 };
@@ -428,9 +438,28 @@ struct QuietVdis {
   static void fields(auto& m, auto& f) { f.list(m.vdis, max_vdis); }
 };
 
+// From detours_level on; see core/peer/detours.hpp.
+struct Ping {
+  bool reply = false;
+
+  static void fields(auto& m, auto& f) { f(m.reply); }
+};
+struct Relayed {
+  NodeId from = 0;  // set by the relay
+  NodeId to = 0;
+  std::string frame;  // of another message, whose payload this is
+  Payload payload;
+
+  static void fields(auto& m, auto& f) {
+    f(m.from, m.to);
+    f.rest(m.frame);
+  }
+};
+
 using Message = std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest,
                              ObjectReply, GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse,
-                             TrialRequest, TrialReply, PermitRequest, PermitReply, QuietVdis>;
+                             TrialRequest, TrialReply, PermitRequest, PermitReply, QuietVdis, TrimsQuery, TrimsReply,
+                             HorizonQuery, HorizonPassed, Ping, Relayed>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 

@@ -2,6 +2,7 @@
 // being handled.
 #pragma once
 #include <algorithm>
+#include <boost/container/flat_map.hpp>
 #include <memory>
 #include <optional>
 #include <string>
@@ -46,6 +47,7 @@ struct Op {
     space,      // see shortfall.hpp
     inventory,  // see volume/inventory.hpp and volume/replica_lists.hpp
     removal,    // see volume/removals.hpp
+    receipts,   // see receipts.hpp
   };
   // Why it was begun; means something to whoever did, and is told when it ends.
   struct Cause {
@@ -86,6 +88,7 @@ struct Op {
   bool asked_for_room = false;    // write: full members were asked since it came
   bool met_full_journal = false;  // write: a replica has refused it for that reason once
   bool trims = false;             // write, zero: ObjectRequest::trims
+  bool exactly_once = false;      // write, zero, recall: made at retries_level
   Payload payload;
   Origin origin;
   Attempt attempt = Attempt::any;
@@ -125,6 +128,7 @@ struct Limits {
   Time baseline_every = seconds(600);
   std::uint64_t forwarded_bytes = 256u << 20;  // of all disks: what requests of other gateways' clients may hold
   Time trim_delay = seconds(2);                // see NodeOptions
+  std::size_t remembered_writes = max_recent;  // likewise
 };
 
 struct Context {
@@ -174,9 +178,10 @@ struct Context {
   }
   Redundancy redundancy(Oid oid) const { return oid.is_data() ? data_redundancy : other_redundancy; }
   ActingSet acting(Oid oid) const { return placement.acting(oid, redundancy(oid).size()); }
-  bool is_up(NodeId member) const {
-    const auto* m = state.member(member);
-    return m && m->up;
+  bool is_up(NodeId member) const { return state.is_up(member); }
+  bool is_below_watermark(const Origin& origin) const {
+    const auto at = watermarks.find(origin.gateway);
+    return at != watermarks.end() && origin.number < at->second;
   }
   // Up and not sidelined: requests may wait for it.
   bool takes_writes(NodeId member) const {
@@ -204,6 +209,7 @@ struct Context {
   std::vector<NodeId> dirty;              // members that hold acknowledged writes which no flush covers yet, ordered
   std::vector<NodeId> full;               // members short of space, ordered
   std::vector<NodeId> told_without_room;  // in this generation, ordered
+  boost::container::flat_map<NodeId, std::uint64_t> watermarks;  // by gateway; see IoRequest
   Slice zero_block;
   // Of the input being handled:
   Time now = 0;

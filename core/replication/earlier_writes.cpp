@@ -12,7 +12,7 @@ namespace {
 using Done = EarlierWrites::Done;
 
 Done look_up(const HeldWrites& held, const Origin& origin) {
-  if (std::ranges::binary_search(held.known, origin) && !SD_BUG(repeat_writes)) return Done::yes;
+  if (held.contains(origin) && !SD_BUG(repeat_writes)) return Done::yes;
   return may_be_forgotten(held.forgotten, origin) ? Done::perhaps : Done::no;
 }
 

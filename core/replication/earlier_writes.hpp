@@ -4,8 +4,10 @@
 // peering may leave that open. But earlier owners write no more: what members said of their writes when this owner
 // began stays true. It is kept for as long as gateways usually take to ask again, and for a bounded number of objects.
 //
+// This serves writes from below retries_level; later ones have receipts.hpp.
 // It lives while the node owns the disk and is a member, without a break.
 #pragma once
+#include <algorithm>
 #include <map>
 #include <vector>
 
@@ -19,6 +21,8 @@ namespace sd::replication {
 struct HeldWrites {
   std::vector<Origin> known;      // ordered
   std::vector<Origin> forgotten;  // as in RecentWrites
+
+  bool contains(const Origin& origin) const { return std::ranges::binary_search(known, origin); }
 };
 
 class EarlierWrites {

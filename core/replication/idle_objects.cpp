@@ -44,6 +44,7 @@ void IdleObjects::put(const Object& object) {
       .fences = object.fences,
       .has_surplus = object.has_surplus,
       .held_dropped = object.held_dropped || !object.held.known.empty() || !object.held.forgotten.empty(),
+      .records_dropped = object.records_dropped,
   };
   std::size_t at = slot * object.redundancy.size();
   for (const NodeId node : object.acting) page->replicas[at++] = {index_of(node), object.strip_of(node)};
@@ -67,6 +68,7 @@ std::unique_ptr<Object> IdleObjects::take(Oid oid, Redundancy redundancy) {
   object->fences = entry.fences;
   object->has_surplus = entry.has_surplus;
   object->held_dropped = entry.held_dropped;
+  object->records_dropped = entry.records_dropped;
   for (std::size_t i = 0; i < entry.replicas; ++i) {
     const Replica& replica = page->second.replicas[slot * redundancy.size() + i];
     object->acting.push_back(nodes_[replica.node]);

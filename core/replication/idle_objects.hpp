@@ -36,6 +36,7 @@ class IdleObjects {
     bool fences : 1 = false;
     bool has_surplus : 1 = false;
     bool held_dropped : 1 = false;
+    bool records_dropped : 1 = false;
   };
   struct Replica {
     std::uint16_t node = 0;  // index into `nodes_`

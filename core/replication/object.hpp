@@ -8,6 +8,7 @@
 #include "core/base/limits.hpp"
 #include "core/replication/context.hpp"
 #include "core/replication/peering.hpp"
+#include "core/replication/receipts.hpp"
 #include "core/replication/room.hpp"
 
 namespace sd::replication {
@@ -48,6 +49,7 @@ struct Object {
   std::unique_ptr<Peering> peering;
   Doubts doubts;
   Room room;
+  Receipts receipts;
   bool has_surplus = false;  // peering left a misplaced copy that it could have removed
   ActingSet damaged;         // members whose damaged blocks are to be replaced by the next peering
 
@@ -69,12 +71,13 @@ struct Object {
   // good once a flush says so, and is settled then: never before, or after a loss of power too few strips of any one
   // version might be left.
   Version settled;
-  std::uint64_t settling = 0;  // the operation that tells them; 0: none
-  std::uint32_t reads = 0;     // sent
-  Time resent_at = 0;          // writes, to a member that lacked some
-  Time refused_since = never;  // a member has had no room for its writes, and none has ended
-  HeldWrites held;             // as of the last peering
-  bool held_dropped = false;   // by IdleObjects: only another peering can tell
+  std::uint64_t settling = 0;    // the operation that tells them; 0: none
+  std::uint32_t reads = 0;       // sent
+  Time resent_at = 0;            // writes, to a member that lacked some
+  Time refused_since = never;    // a member has had no room for its writes, and none has ended
+  HeldWrites held;               // as of the last peering
+  bool held_dropped = false;     // by IdleObjects: only another peering can tell
+  bool records_dropped = false;  // likewise, open ones of `receipts`
 
   bool unpeered() const { return !ready && !peering; }
   // Nothing keeps it from being peered now.
@@ -88,7 +91,8 @@ struct Object {
   // Forgetting it loses nothing but time: it is peered again when touched.
   bool forgettable() const {
     const bool all_settled = !ready || !redundancy.coded() || settled == version;
-    return !has_work() && doubts.retry_at == never && damaged.empty() && all_settled && settling == 0;
+    return !has_work() && doubts.retry_at == never && damaged.empty() && all_settled && settling == 0 &&
+           !receipts.in_flight();
   }
   // Of an acting member of an erasure-coded one; else 0.
   std::uint8_t strip_of(NodeId member) const {

@@ -58,12 +58,15 @@ void ObjectLog::trim() {
   for (std::size_t i = 0; i < trimmed_at_once && objects_.size() > context_.limits.objects; ++i) {
     if (at == objects_.end()) at = objects_.begin();
     trimmed_to_ = at->first;
-    const Object& object = *at->second;
-    SD_SOMETIMES(object.forgettable(), object_forgotten);
-    if (!object.forgettable()) {
+    Object& object = *at->second;
+    // The watermark soon passes this owner's own writes, and waiting for that saves a peering.
+    const bool open = object.receipts.any_open(context_);
+    if (!object.forgettable() || (open && object.round_used && objects_.size() <= 2 * context_.limits.objects)) {
       ++at;
       continue;
     }
+    SD_SOMETIMES(true, object_forgotten);
+    object.records_dropped = object.records_dropped || open;
     forgotten_round_ = std::max(forgotten_round_, object.round);
     idle_.put(object);
     at = objects_.erase(at);
@@ -100,12 +103,23 @@ bool ObjectLog::forget(Oid oid) {
 void ObjectLog::enqueue(Object& object, std::uint64_t id) {
   Op& op = *context_.ops.find(id);
   op.object = &object;
-  if (object.ready && object.held_dropped && op.kind != Op::Kind::read && op.kind != Op::Kind::verify &&
-      earlier_.needs_held(context_.now, object.oid, op.origin, op.attempt))
-    peer_again(object);
+  if (object.ready && needs_dropped_records(object, op)) peer_again(object);
   object.waiting.push_back(id);
   if (object.peering) object.peering->hurry();
   pump(object);
+}
+
+bool ObjectLog::is_exact(const Op& op) const {
+  return op.exactly_once || (op.origin == Origin{} && context_.state.level >= retries_level);
+}
+
+bool ObjectLog::needs_dropped_records(const Object& object, const Op& op) const {
+  if (op.kind == Op::Kind::read || op.kind == Op::Kind::verify) return false;
+  if (SD_BUG(retry_at_idle_object)) return false;
+  if (object.records_dropped && op.origin != Origin{}) return true;
+  if (!object.held_dropped) return false;
+  if (is_exact(op)) return op.origin != Origin{} && op.attempt != Attempt::first;
+  return earlier_.needs_held(context_.now, object.oid, op.origin, op.attempt);
 }
 
 // Sends what may go, in order of arrival.
@@ -146,6 +160,7 @@ void ObjectLog::pump_ready(Object& object) {
       continue;
     }
     if (object.writes.size() + object.preparing.size() >= context_.limits.writes_per_object) return;
+    if (object.receipts.holds(context_, object, op)) return;
     if (object.redundancy.coded() &&
         (writes_.too_much_unsettled(object) || writes_.waits_for_window(object, op) || conflicts(object, op)))
       return;
@@ -184,7 +199,11 @@ bool ObjectLog::overlaps_write(const Object& object, const Op& op) const {
 
 // Writes that nothing is to be done for, or that nobody can judge any more.
 bool ObjectLog::answered_without_members(Object& object, std::uint64_t id, const Op& op) {
-  const auto done = earlier_.judge(context_.now, object.oid, object.held, op.origin, op.attempt);
+  auto done = EarlierWrites::Done::no;
+  if (!is_exact(op))
+    done = earlier_.judge(context_.now, object.oid, object.held, op.origin, op.attempt);
+  else if (object.held.contains(op.origin) && !SD_BUG(repeat_writes))
+    done = EarlierWrites::Done::yes;
   if (done == EarlierWrites::Done::yes) {
     SD_SOMETIMES(true, repeated_write_known);
     // An earlier owner carried it out, and others may have seen that: doing it again could undo what was written since.
@@ -225,6 +244,10 @@ void ObjectLog::on_reply(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
     case Op::Kind::settle: writes_.on_settle_reply(id, op, from, reply); return;
     case Op::Kind::room:
       if (object.room.on_reply(context_, op, from, reply)) pump(object);
+      return;
+    case Op::Kind::receipts:
+      object.receipts.on_reply(context_, object, from, reply);
+      pump(object);
       return;
     default: act(object, object.peering->on_reply(op, from, std::move(reply))); retry_shortfall();
   }
@@ -369,7 +392,8 @@ void ObjectLog::ready(Object& object) {
     if (object.settled < winner) writes_.settling().add(object.oid);
   }
   object.held = object.peering->held_writes();
-  object.held_dropped = false;
+  object.receipts.inherit(context_, object.peering->records());
+  object.held_dropped = object.records_dropped = false;
   object.has_surplus = object.peering->leaves_surplus();
   if (object.peering->may_be_empty()) context_.owner.found_empty(object.oid);
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
@@ -448,6 +472,11 @@ void ObjectLog::on_serving() {
     if (!object->waiting.empty() || !object->parked.empty()) oids.push_back(oid);
   for (const Oid oid : oids)
     if (Object* object = find(oid)) pump(*object);
+}
+
+void ObjectLog::repeat_receipts(Object& object) {
+  object.receipts.repeat(context_, object);
+  pump(object);
 }
 
 void ObjectLog::tick() {

@@ -63,6 +63,7 @@ class ObjectLog final : private Queues {
   void on_serving();
   // Sends again what has not been answered, and begins what had to wait.
   void tick();
+  void repeat_receipts(Object& object);
   void clear();
   Reads& reads() { return reads_; }
   Writes& writes() { return writes_; }
@@ -79,6 +80,8 @@ class ObjectLog final : private Queues {
   void pump_ready(Object& object);
   void pump_reads(Object& object);
   bool overlaps_write(const Object& object, const Op& op) const;
+  bool is_exact(const Op& op) const;  // it needs no EarlierWrites
+  bool needs_dropped_records(const Object& object, const Op& op) const;
   bool answered_without_members(Object& object, std::uint64_t id, const Op& op);
   bool conflicts(Object& object, Op& op);
   void peer(Object& object);

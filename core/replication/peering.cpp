@@ -114,6 +114,14 @@ HeldWrites Peering::held_writes() const {
   return {{known.begin(), end}, std::move(forgotten)};
 }
 
+std::span<const Origin> Peering::records() const {
+  std::span<const Origin> longest;
+  for (const auto& [from, reply] : answers_)
+    if (!reply.incomplete && reply.newest() == winner_ && reply.recent.last.size() > longest.size())
+      longest = {reply.recent.last.begin(), reply.recent.last.end()};
+  return longest;
+}
+
 // --- Which copy counts
 
 // The version of a query carries the round that it opens: the member then refuses writes of earlier ones.

@@ -67,6 +67,7 @@ class Peering {
   const std::vector<std::uint8_t>& strips() const { return strips_; }
   Version settled() const;
   HeldWrites held_writes() const;
+  std::span<const Origin> records() const;                 // of the winner, oldest first
   bool leaves_surplus() const { return leaves_surplus_; }  // see Object::has_surplus
 
  private:

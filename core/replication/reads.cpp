@@ -305,6 +305,7 @@ void Reads::retry_parts(std::uint64_t id, Op& op) {
 void Reads::unprepare(Object& object) {
   context_.ops.erase(std::exchange(object.settling, 0));
   object.room.forget(context_);
+  object.receipts.cancel(context_);
   const std::vector<std::uint64_t> reads = std::exchange(object.row_reads, {});
   for (const std::uint64_t id : reads) put_back(id, *context_.ops.find(id));
   const OpIds unsent = std::exchange(object.preparing, {});

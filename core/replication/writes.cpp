@@ -29,6 +29,7 @@ void Writes::start(Object& object, std::uint64_t id) {
   object.round_used = true;
   object.version = op.version;
   object.writes.push_back(id);
+  object.receipts.on_sent(context_, op.origin);
   op.waiting_for = object.acting;
   op.sent = context_.now;
   op.repeats = 0;

@@ -97,6 +97,7 @@ void Ancestors::recall(std::uint64_t id, const replication::Op& op, std::uint64_
   request.length = op.length;
   request.origin = op.origin;
   request.first_index = first_index;
+  request.watermark = op.exactly_once ? 1 : 0;
   ask({Question::Why::recall, id}, parent, std::move(request));
 }
 

@@ -57,6 +57,8 @@ struct IoRequest {
   Origin origin;  // of a write, zero or recall
   // What had been applied of the log when an owner was first asked for this write; 0: it is for the first time.
   std::uint64_t first_index = 0;
+  // The origin's gateway will retry no change of this VDI with a lower number. 0: it was made below retries_level.
+  std::uint64_t watermark = 0;
   replication::Attempt attempt = replication::Attempt::any;
   bool fua = false;  // durable before the reply. For `owners`: reply with nothing if the index object does not exist
   // The sender knows that the entry is a deleted snapshot, and is its child or is reclaiming space. Others get
@@ -65,6 +67,10 @@ struct IoRequest {
   bool continues = false;  // a later piece of a request that its front has split: an IOPS limit does not count it
   bool on_credit = false;  // it passes the I/O limits, and its front pauses afterwards instead
   Payload payload;         // of a write: `length` bytes
+
+  bool is_change() const { return kind == Kind::write || kind == Kind::zero; }
+  bool is_trim() const { return kind == Kind::zero && !keep_allocated; }
+  bool overlaps(std::uint64_t begin, std::uint64_t end) const { return begin < offset + length && offset < end; }
 };
 
 struct IoDone {

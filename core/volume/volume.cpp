@@ -173,6 +173,7 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
                       last = (request.offset + request.length - 1) / limits::object_size;
   Io& made = *requests_.find(io);
   made.parts_left = static_cast<std::uint32_t>(last - first + 1);
+  if (request.is_change() && request.watermark != 0) raise_watermark({request.origin.gateway, request.watermark});
   // Asked for before the disk became what it is: an ancestor may have carried it out.
   const bool recall = request.first_index != 0 && request.attempt != replication::Attempt::first &&
                       request.kind != IoRequest::Kind::read && request.kind != IoRequest::Kind::fill &&
@@ -196,6 +197,7 @@ void Volume::split(std::uint64_t io, IoRequest&& request) {
     op.length = static_cast<std::uint32_t>(to - from);
     op.origin = request.origin;
     op.attempt = request.attempt;
+    op.exactly_once = request.watermark != 0;
     op.trims = op.kind == Op::Kind::zero && context_.state.level >= trim_level;
     if (request.keep_allocated)
       op.payload.push_back(zeros_to_write.part(0, to - from));
@@ -345,7 +347,8 @@ void Volume::start_flush(std::uint64_t io) {
 
 void Volume::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, VolumeEffects& out) {
   Op* op = context_.ops.find(reply.id);
-  if (!op || op->kind != Op::Kind::removal) note_full(from, reply.full);  // a gateway does not tell
+  const bool from_gateway = op && (op->kind == Op::Kind::removal || op->kind == Op::Kind::receipts);
+  if (!from_gateway) note_full(from, reply.full);
   if (!op || !contains(op->waiting_for, from)) return;
   enter(now, out, [&] {
     dispatch(*op, from, std::move(reply));
@@ -584,7 +587,7 @@ void Volume::admit_internal(IoRequest::Kind request, Op::Kind kind, std::uint32_
 
 // What has no answer is asked again. Writes: see ObjectLog::tick.
 void Volume::repeat_operations() {
-  std::vector<std::uint64_t> late_reads;
+  std::vector<std::uint64_t> late_reads, late_receipts;
   context_.ops.each([&](std::uint64_t id, Op& op) {
     if (op.waiting_for.empty()) return;
     const Time age = context_.now - op.sent;
@@ -609,10 +612,13 @@ void Volume::repeat_operations() {
       case Op::Kind::clear: index_.repeat_clear(id, op); return;
       case Op::Kind::check: check_.repeat(id, op); return;
       case Op::Kind::removal: removals_.repeat(op); return;
+      case Op::Kind::receipts: late_receipts.push_back(id); return;
       default: return;
     }
   });
   for (const std::uint64_t id : late_reads) objects_.reads().retry(id);
+  for (const std::uint64_t id : late_receipts)
+    if (const Op* op = context_.ops.find(id)) objects_.repeat_receipts(*op->object);
 }
 
 // Strips are settled by a flush: one of its own, if no client asks for any.

@@ -60,6 +60,10 @@ class Volume final : private replication::OpOwner,
   // A member says that its copy is not whole any more, or never was; or `only_pending`: that an earlier generation has
   // left a write of it pending.
   void on_lost_copy(Time now, Oid oid, bool only_pending, VolumeEffects& out);
+  void raise_watermark(const Origin& to) {
+    std::uint64_t& watermark = context_.watermarks[to.gateway];
+    watermark = std::max(watermark, to.number);
+  }
   void on_state(Time now, VolumeEffects& out);
   // False while the node holds no lease: reads wait, since another node may serve the disk by now.
   void set_serving(Time now, bool serving, VolumeEffects& out);

@@ -1,0 +1,153 @@
+// The gateway's part in applying each change exactly once (docs/design/retries.md): what it tells owners about its
+// clients' changes, and what it waits for as an owner.
+#include <algorithm>
+
+#include "core/base/sim_bug.hpp"
+#include "core/gateway/gateway.hpp"
+
+namespace sd {
+
+namespace {
+constexpr Time horizon_query_interval = milliseconds(500);
+}  // namespace
+
+// --- As the client's node
+
+peer::ObjectReply Gateway::reply_to(const peer::ObjectRequest& request) {
+  using Op = peer::ObjectRequest::Op;
+  peer::ObjectReply reply;
+  reply.id = request.id;
+  reply.vid = request.vid;
+  reply.generation = request.generation;
+  const std::uint32_t object = request.oid.index();
+  const std::uint64_t begin = std::uint64_t{object} * limits::object_size;
+  // Of any VDI: a snapshot or a conversion may have given the request to another entry than the one that asks.
+  pending_.each([&](std::uint64_t, Pending& p) {
+    if (!p.is_own_change()) return;
+    const std::uint64_t number = p.request.origin.number;
+    if (request.op == Op::in_flight && number <= request.origin.number) reply.status = Status::busy;
+    if (p.abandoned || !p.request.overlaps(begin, begin + limits::object_size)) return;
+    for (std::size_t i = 0; i < request.have.size(); ++i) {
+      if (request.have[i] != number) continue;
+      if (request.op == Op::keep_receipts) p.receipts.insert(object);
+      reply.receipts.unanswered |= 1u << i;
+      if (p.receipts.contains(object)) reply.receipts.kept |= 1u << i;
+    }
+  });
+  return reply;
+}
+
+peer::TrimsReply Gateway::reply_to(const peer::TrimsQuery& query) const {
+  peer::TrimsReply reply{query.id, query.vid, query.known_as, next_number_, next_number_, {}};
+  pending_.each([&](std::uint64_t, const Pending& p) {
+    const IoRequest& change = p.request;
+    if (!p.is_own_change() || change.created_index != query.known_as) return;
+    reply.watermark = std::min(reply.watermark, change.origin.number);
+    if (change.is_trim()) reply.add({change.origin.number, change.offset, change.offset + change.length});
+  });
+  return reply;
+}
+
+bool Gateway::has_passed(const peer::HorizonQuery& horizon) const {
+  bool passed = state_.applied >= horizon.index;
+  pending_.each([&](std::uint64_t, const Pending& p) {
+    if (!p.is_own_change() || p.first_index == 0 || p.first_index >= horizon.index) return;
+    for (const cluster::Vdi* each = state_.disk(p.request.vid, p.request.created_index); each && passed;
+         each = state_.find(each->parent))
+      passed = each->vid != horizon.vid;
+  });
+  return passed;
+}
+
+// --- As the owner
+
+bool Gateway::all_have_passed(Time now, const peer::HorizonQuery& horizon, GatewayEffects& out) {
+  if (state_.level < retries_level || SD_BUG(discard_before_retry)) return true;
+  const auto [at, is_new] = horizons_.try_emplace({horizon.vid, horizon.index});
+  auto& [unheard, ask_at] = at->second;
+  if (is_new)
+    for (const auto& [id, member] : state_.members) unheard.push_back(id);
+  std::erase_if(unheard, [&](NodeId id) { return id == self_ ? has_passed(horizon) : !state_.is_up(id); });
+  if (now >= ask_at) {
+    ask_at = now + horizon_query_interval;
+    for (const NodeId id : unheard)
+      if (id != self_) out.messages.emplace_back(id, horizon);
+  }
+  return unheard.empty();
+}
+
+TrimOrder::Verdict Gateway::order_with_trims(Time now, const IoRequest& change, const cluster::Vdi& vdi, bool retried,
+                                             GatewayEffects& out) {
+  if (state_.level < retries_level) return TrimOrder::Verdict::start;
+  TrimOrder& order = trim_orders_.try_emplace(vdi.known_as, state_, vdi).first->second;
+  TrimOrder::Queries queries{next_number_};
+  TrimOrder::Verdict verdict = order.judge(now, change, retried, queries);
+  if (verdict == TrimOrder::Verdict::start && change.is_trim()) {
+    // The volume could apply such a write after the trim.
+    pending_.each([&](std::uint64_t, Pending& other) {
+      const IoRequest& write = other.request;
+      if (other.where != Pending::Where::volume || write.created_index != vdi.known_as || !write.is_change() ||
+          write.is_trim() || !write.overlaps(change.offset, change.offset + change.length))
+        return;
+      other.awaited = true;
+      verdict = TrimOrder::Verdict::wait;
+    });
+    if (verdict == TrimOrder::Verdict::start) order.set_running(change.origin, true);
+  }
+  for (const auto& [gateway, id] : queries.to_send) {
+    const peer::TrimsQuery query{id, vdi.vid, vdi.known_as};
+    if (gateway == self_)
+      on_trims(now, self_, reply_to(query), out);
+    else
+      out.messages.emplace_back(gateway, query);
+  }
+  return verdict;
+}
+
+void Gateway::on_trims(Time now, NodeId from, const peer::TrimsReply& reply, GatewayEffects& out) {
+  const auto order = trim_orders_.find(reply.known_as);
+  const cluster::Vdi* vdi = state_.disk(reply.vid, reply.known_as);
+  if (order == trim_orders_.end() || !vdi || vdi->owner != self_ || !state_.is_up(from)) return;
+  order->second.on_reply(from, reply);
+  volume(now, vdi->vid, out).raise_watermark({from, reply.watermark});
+  reroute_ = true;
+}
+
+void Gateway::on_left_volume(const Pending& p) {
+  reroute_ = reroute_ || p.awaited;
+  const auto order = p.request.is_trim() ? trim_orders_.find(p.request.created_index) : trim_orders_.end();
+  if (order == trim_orders_.end()) return;
+  order->second.set_running(p.request.origin, false);
+  if (!state_.is_up(p.request.origin.gateway)) order->second.on_state(state_);
+  reroute_ = true;
+}
+
+void Gateway::forget_retries() {
+  open_changes_.forget_idle();
+  for (auto at = trim_orders_.begin(); at != trim_orders_.end();)
+    at = at->second.on_state(state_) ? std::next(at) : trim_orders_.erase(at);
+  std::erase_if(horizons_, [&](const auto& entry) {
+    const cluster::Vdi* vdi = state_.find(entry.first.first);
+    return !vdi || vdi->owner != self_;
+  });
+}
+
+bool Gateway::on_retry_message(Time now, NodeId from, const peer::Message& message, GatewayEffects& out) {
+  if (const auto* query = std::get_if<peer::TrimsQuery>(&message)) {
+    out.messages.emplace_back(from, reply_to(*query));
+  } else if (const auto* trims = std::get_if<peer::TrimsReply>(&message)) {
+    on_trims(now, from, *trims, out);
+  } else if (const auto* horizon = std::get_if<peer::HorizonQuery>(&message)) {
+    if (has_passed(*horizon)) out.messages.emplace_back(from, peer::HorizonPassed{horizon->vid, horizon->index});
+  } else if (const auto* passed = std::get_if<peer::HorizonPassed>(&message)) {
+    if (const auto at = horizons_.find({passed->vid, passed->index}); at != horizons_.end())
+      std::erase(at->second.unheard, from);
+    reroute_ = true;
+  } else {
+    return false;
+  }
+  collect(now, out);
+  return true;
+}
+
+}  // namespace sd
