@@ -788,12 +788,12 @@ std::shared_ptr<const SimDisk::Image> SimDisk::image() const {
   return image;
 }
 
-void SimDisk::lose_last_page(FileId id, bool zeros) {
+void SimDisk::lose_last_frame(FileId id, bool zeros) {
   ++stats_.injected_errors;
   File& file = files_.at(id);
-  const std::uint64_t size = (file.size - 1) / page_size * page_size;
+  const std::uint64_t size = (file.size - 1) / page_size * page_size - page_size;
   drop_pages_from(file, size);
-  file.size = file.durable_size = zeros ? size + page_size : size;
+  file.size = file.durable_size = zeros ? size + 2 * page_size : size;
 }
 
 void SimDisk::restore(const Image& image) {

@@ -101,8 +101,8 @@ class SimDisk {
     perform_remove(file);
     ++stats_.injected_errors;
   }
-  // Its last page is gone, or reads as zeros. No process may use the disk.
-  void lose_last_page(FileId file, bool zeros);
+  // The last two pages of a cluster log are gone, or read as zeros. No process may use the disk.
+  void lose_last_frame(FileId file, bool zeros);
   // Makes a stored page of a file of this kind unreadable, until all of it is written again. False if there is none.
   bool spoil_page(FileKind kind);
   void spoil_page_at(FileId file, std::uint64_t offset);

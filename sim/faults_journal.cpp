@@ -1,5 +1,5 @@
-// The fault `journal_rot`: a block of a journal is damaged while its node has no power. Often all nodes have lost power,
-// and another one stays away for longer than peering waits.
+// The fault `journal_rot`: a block of a journal is damaged while its node has no power. Often all nodes have lost
+// power, and another one stays away for longer than peering waits.
 #include <algorithm>
 #include <bit>
 

@@ -221,7 +221,7 @@ TEST(PlantedBugs, AMemberGoesOnWithoutWhatItsDiskHasLost) {
     s.run(s.lease_end() * 2);
     const std::uint64_t epoch = s.state(leader).epoch();
     for (const FileId file : s.disk(member).files())
-      if (file.kind == FileKind::raft) s.disk(member).lose_last_page(file, false);
+      if (file.kind == FileKind::raft) s.disk(member).lose_last_frame(file, false);
     s.start({member});
     s.run(seconds(10));
     if (s.state(leader).epoch() != epoch) return "it is let in";

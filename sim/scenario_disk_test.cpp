@@ -188,7 +188,7 @@ void damage_log(Scenario& s, std::uint32_t node, LogDamage damage) {
     if (damage == LogDamage::emptied)
       disk.lose(file);
     else
-      disk.lose_last_page(file, damage == LogDamage::last_page_zeroed);
+      disk.lose_last_frame(file, damage == LogDamage::last_page_zeroed);
   }
 }
 

@@ -93,6 +93,23 @@ TEST(DamagedJournal, IsRememberedThroughRestarts) {
     EXPECT_EQ(with_a_late_node({.copies = 2, .extent_bytes = extents}, Damage::zeroed, 11), "");
 }
 
+TEST(DamagedBlock, OfTheClusterLogStopsNoNode) {
+  for (const Damage how : all_damage) {
+    Scenario s({.objects = objects});
+    ASSERT_TRUE(s.write_all(0, objects));
+    for (std::uint64_t block = 0; block < 4; ++block) {
+      s.power_off_all();
+      for (std::uint32_t node = 0; node < 3; ++node)
+        for (const FileId file : s.disk(node).files())
+          if (file.kind == FileKind::raft) damage(s.disk(node), file, block * limits::block_size, how);
+      s.start({0, 1, 2});
+      ASSERT_TRUE(s.until([&] { return s.redundant(); })) << block << s.trouble();
+      s.run(seconds(1));
+    }
+    EXPECT_EQ(s.settle(), "");
+  }
+}
+
 TEST(DamagedJournal, ThatWasDeletedIsReportedUntilRecoveryEnds) {
   Scenario s({.copies = 2, .objects = objects});
   overwrite_and_crash(s);

@@ -93,6 +93,7 @@ bool ControlPlane::settle(Time now) {
   if (context_.state.applied == before) return false;
   if (std::string why = misfit(context_.options.levels, context_.state.level, "this program"); !why.empty())
     context_.fx.fatal = std::move(why);
+  if (context_.state.level >= log_copies_level) raft.keep_two_copies();
   lease_.on_applied(context_.state.applied);
   // A node that is not a member in this incarnation knows the cluster only as it was.
   if (!context_.state.shut_down) exit_at_ = never;

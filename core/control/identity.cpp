@@ -16,8 +16,8 @@ namespace sd::control {
 namespace {
 
 // The identity file: two slots of one block. Each change is written to one and then to the other, so a torn write or a
-// damaged block leaves one that is current. Little-endian: magic, level, the starts since a store lost writes (0 if none
-// did), size without the CRC; node id, incarnation, how often it was written since that began, whether there was
+// damaged block leaves one that is current. Little-endian: magic, level, the starts since a store lost writes (0 if
+// none did), size without the CRC; node id, incarnation, how often it was written since that began, whether there was
 // a cluster log, whether some virtual disk has but one copy, number of earlier incarnations, these (newest first),
 // number of further disks, these (id, stamp, whether it is lost); from lost_disk_level on, whether the first disk is
 // emptied, and the rest of each DiskRecord; from former_drives_level on, DrivePaths, unless the node never had a

@@ -77,7 +77,7 @@ class FurtherDisks {
     unusable,  // a new drive on which no store could be created
   };
   // `lost`: its objects are lost to the node, and are known to be elsewhere. Otherwise it held none.
-  // Until this incarnation has `joined`, the node cannot know what is redundant: the drive counts as missing at startup.
+  // Until this incarnation has `joined`, the node cannot know what is redundant: the drive is missing at startup.
   void gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk,
             bool joined = true);
   // The drive is unused although it should be in use, and no operator has dismissed it.

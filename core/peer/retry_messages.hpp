@@ -1,4 +1,4 @@
-// What owners ask gateways about the changes that these may still retry (docs/design/retries.md). From retries_level on.
+// What owners ask gateways about the changes that they may retry (docs/design/retries.md). From retries_level on.
 #pragma once
 #include <algorithm>
 #include <cstdint>

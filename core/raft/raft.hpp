@@ -101,6 +101,7 @@ class Raft {
   // ignored. So is a state above max_snapshot: the log then fills, and proposals are refused until the state is
   // smaller.
   void compact(Time now, Index through, std::string state, Effects& out);
+  void keep_two_copies() { state_.files().keep_two_copies(); }  // see RaftLog
 
   bool is_leader() const { return leadership_.has_value(); }
   Role role() const;

@@ -14,7 +14,13 @@
 namespace sd::raft {
 namespace {
 
-constexpr std::uint64_t magic = 0x3130474f4c444853ull;  // "SHDLOG01"
+// The magic number of a frame says which copy it is.
+enum class Copy : std::uint64_t {
+  only = 0x3130474f4c444853ull,    // "SHDLOG01"
+  first = 0x4132474f4c444853ull,   // "SHDLOG2A"
+  second = 0x4232474f4c444853ull,  // "SHDLOG2B"
+};
+constexpr unsigned max_unreadable_pages = 8;
 constexpr std::size_t page = limits::block_size;
 constexpr std::size_t header_size = 8 + 8 + 8 + 4 + 4 + 4;
 constexpr std::uint32_t read_size = 1u << 20;
@@ -30,15 +36,18 @@ enum class Record : std::uint8_t { group = 1, hard_state, entry, truncate, snaps
 constexpr std::uint64_t round_up(std::uint64_t n) { return (n + page - 1) / page * page; }
 
 struct Header {
+  Copy copy = Copy::only;
   std::uint64_t file_number = 0;
   std::uint64_t sequence = 0;
   std::uint32_t size = 0;  // of the body
   std::uint32_t body_crc = 0;
+
+  std::uint64_t copy_size() const { return round_up(header_size + size); }
 };
 
 void put_header(const Header& h, std::string& out) {
   Writer w(out);
-  w.u64(magic);
+  w.u64(static_cast<std::uint64_t>(h.copy));
   w.u64(h.file_number);
   w.u64(h.sequence);
   w.u32(h.size);
@@ -47,16 +56,33 @@ void put_header(const Header& h, std::string& out) {
 }
 
 std::optional<Header> header_at(std::string_view bytes, std::size_t at) {
-  if (bytes.size() - at < header_size) return std::nullopt;
+  if (bytes.size() < at + header_size) return std::nullopt;
   Reader r(bytes.substr(at, header_size));
-  if (r.u64() != magic) return std::nullopt;
   Header h;
+  h.copy = static_cast<Copy>(r.u64());
+  if (h.copy != Copy::only && h.copy != Copy::first && h.copy != Copy::second) return std::nullopt;
   h.file_number = r.u64();
   h.sequence = r.u64();
   h.size = r.u32();
   h.body_crc = r.u32();
   if (r.u32() != crc32c(bytes.data() + at, header_size - 4) || h.size > max_frame) return std::nullopt;
   return h;
+}
+
+bool is_whole(std::string_view bytes, std::size_t at) {
+  const auto header = header_at(bytes, at);
+  if (!header) return false;
+  const std::string_view body = bytes.substr(at + header_size, header->size);
+  return body.size() == header->size && crc32c(body.data(), body.size()) == header->body_crc;
+}
+
+// Where the frame that begins at `frame` has a whole copy; `frame` if nowhere. Its first header may be what is damaged.
+std::size_t whole_copy(std::string_view bytes, std::size_t frame) {
+  if (is_whole(bytes, frame)) return frame;
+  for (std::size_t at = frame + page; at < bytes.size(); at += page)
+    if (const auto h = header_at(bytes, at); h && h->copy == Copy::second && frame + h->copy_size() == at)
+      return is_whole(bytes, at) ? at : frame;
+  return frame;
 }
 
 // Whether a lost write can be the reason that [at, at + size) is bad: some sector of it is still as it was before,
@@ -154,6 +180,7 @@ struct RaftLog::Parsed {
   bool complete = false;  // the first frame is good: the state counts
   bool damaged = false;   // beyond what a lost write explains
   bool numbered = false;
+  bool two_copies = false, lacks_a_copy = false;
   std::uint64_t number = 0;
   StoredState state;
   std::uint64_t frames = 0;
@@ -162,7 +189,8 @@ struct RaftLog::Parsed {
 
   explicit Parsed(std::string_view bytes) {
     while (end < bytes.size()) {
-      const auto header = header_at(bytes, end);
+      const std::size_t copy = whole_copy(bytes, end);
+      const auto header = header_at(bytes, copy);
       const bool expected = header && header->sequence == frames && (frames == 0 || header->file_number == number);
       if (!expected) {
         damaged = !is_zero(bytes.substr(end, limits::sector_size));
@@ -170,18 +198,17 @@ struct RaftLog::Parsed {
       }
       number = header->file_number;
       numbered = true;
-      const std::uint64_t size = header_size + header->size;
-      const std::string_view body =
-          bytes.substr(end).substr(std::min<std::size_t>(header_size, bytes.size() - end), header->size);
-      if (body.size() != header->size || crc32c(body.data(), body.size()) != header->body_crc) {
-        damaged = !has_lost_sector(bytes, end, size);
+      if (!is_whole(bytes, copy)) {
+        damaged = !has_lost_sector(bytes, end, header_size + header->size);
         break;
       }
-      if (!apply(body, state)) {
+      if (!apply(bytes.substr(copy + header_size, header->size), state)) {
         damaged = true;
         break;
       }
-      end += round_up(size);
+      two_copies = header->copy != Copy::only;
+      lacks_a_copy = lacks_a_copy || !two_copies || copy != end || !is_whole(bytes, end + header->copy_size());
+      end += header->copy_size() * (two_copies ? 2 : 1);
       if (frames++ == 0) first_frame = end;
     }
     complete = frames > 0;
@@ -213,13 +240,17 @@ void RaftLog::open(std::vector<DiskOp>& ops) {
   }
 }
 
+std::uint32_t RaftLog::next_read_size(std::size_t file) const {
+  return bytes_[file].size() < by_pages_until_[file] ? page : read_size;
+}
+
 void RaftLog::read_more(std::size_t file, std::vector<DiskOp>& ops) {
   read_tag_[file] = new_tag();
   ops.push_back({.kind = DiskOp::Kind::read,
                  .file = file_id(file),
                  .tag = read_tag_[file],
                  .offset = bytes_[file].size(),
-                 .length = read_size,
+                 .length = next_read_size(file),
                  .slices = {}});
 }
 
@@ -228,15 +259,23 @@ void RaftLog::on_read(std::size_t file, DiskDone&& done, std::vector<DiskOp>& op
   if (done.kind == DiskOp::Kind::sync && done.status == Status::ok) return read_more(file, ops);
   if (done.kind == DiskOp::Kind::sync && done.status != Status::not_found)
     return fail("raft log: the drive failed while the log was opened");
+  const std::uint32_t asked = next_read_size(file);
   if (done.status == Status::ok) {
     exists_[file] = true;
     bytes_[file].append(done.data.text());
-    if (done.data.size() == read_size) {
-      if (bytes_[file].size() > 2 * max_frame) return fail("raft log: file too large");
+    if (done.data.size() == asked) {
+      if (bytes_[file].size() > 4 * max_frame) return fail("raft log: file too large");
       return read_more(file, ops);
     }
   } else if (done.status != Status::not_found) {
-    return fail("raft log: the drive failed to read file " + std::to_string(file));
+    if (asked > page) {
+      by_pages_until_[file] = bytes_[file].size() + asked;
+    } else if (++unreadable_pages_ <= max_unreadable_pages) {
+      bytes_[file].append(page, '\xff');  // zeros would pass for a torn write
+    } else {
+      return fail("raft log: the drive failed to read file " + std::to_string(file));
+    }
+    return read_more(file, ops);
   }
   if (read_tag_[0] == 0 && read_tag_[1] == 0) choose(ops);
 }
@@ -296,6 +335,8 @@ void RaftLog::choose(std::vector<DiskOp>& ops) {
       file_ = static_cast<std::uint8_t>(i);
       file_number_ = f.number;
       sequence_ = f.frames;
+      two_copies_ = f.two_copies;
+      lacks_a_copy_ = f.lacks_a_copy;
       end_ = f.end;
       first_frame_ = f.first_frame;
       state_ = std::move(f.state);
@@ -374,6 +415,7 @@ void RaftLog::rewrite(std::uint64_t group, Term term, NodeId vote, const Snapsho
   }
   for (const Entry& e : entries) put_entry(e, rewrite_);
   rewrite_ticket_ = ++last_ticket_;
+  lacks_a_copy_ = false;
   pending_.clear();
   pending_ticket_ = 0;
 }
@@ -391,7 +433,7 @@ void RaftLog::give_up(Index acknowledged) {
 
 bool RaftLog::wants_rewrite() const {
   return has_file_ && rewrite_ticket_ == 0 && !new_file_ &&
-         end_ > std::max(2 * first_frame_, first_frame_ + rewrite_slack);
+         ((two_copies_ && lacks_a_copy_) || end_ > std::max(2 * first_frame_, first_frame_ + rewrite_slack));
 }
 
 void RaftLog::submit(std::vector<DiskOp>& ops) {
@@ -411,18 +453,20 @@ void RaftLog::submit(std::vector<DiskOp>& ops) {
 void RaftLog::start(std::string_view body, bool new_file, std::vector<DiskOp>& ops) {
   SD_ASSERT(body.size() <= max_frame, "a frame of the raft log is within its limit");
   new_file_ = new_file;
-  const Header h{.file_number = new_file ? file_number_ + 1 : file_number_,
-                 .sequence = new_file ? 0 : sequence_,
-                 .size = static_cast<std::uint32_t>(body.size()),
-                 .body_crc = crc32c(body.data(), body.size())};
-  std::string header;
-  put_header(h, header);
-  const std::size_t size = round_up(header.size() + body.size());
-  frame_ = pool_.allocate(size);
-  std::byte* at = frame_.mutable_data();
-  std::memcpy(at, header.data(), header.size());
-  std::memcpy(at + header.size(), body.data(), body.size());
-  std::memset(at + header.size() + body.size(), 0, size - header.size() - body.size());
+  Header h{.file_number = new_file ? file_number_ + 1 : file_number_,
+           .sequence = new_file ? 0 : sequence_,
+           .size = static_cast<std::uint32_t>(body.size()),
+           .body_crc = crc32c(body.data(), body.size())};
+  const std::size_t size = h.copy_size();
+  frame_ = pool_.zeros(two_copies_ ? 2 * size : size);
+  lacks_a_copy_ = lacks_a_copy_ || !two_copies_;
+  for (std::size_t at = 0; at < frame_.size(); at += size) {
+    if (two_copies_) h.copy = at == 0 ? Copy::first : Copy::second;
+    std::string header;
+    put_header(h, header);
+    std::memcpy(frame_.mutable_data() + at, header.data(), header.size());
+    std::memcpy(frame_.mutable_data() + at + header.size(), body.data(), body.size());
+  }
   write_frame(ops);
 }
 

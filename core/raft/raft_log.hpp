@@ -16,6 +16,8 @@
 //   and the node must not run: it may have forgotten a vote. What cannot be told apart: damage that turned a whole
 //   sector of the last frame to zeros, and a file that was cut between two frames. Others may know that more was here
 //   (give_up); then the log says so for good.
+// - After keep_two_copies(), each write holds its frame twice, so one damaged or unreadable block loses nothing. A file
+//   in which a frame lacks a copy is replaced.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -73,7 +75,8 @@ class RaftLog {
   // later start takes the log for a whole one, and then the log fails. A disk without room for it is not waited for.
   void give_up(Index acknowledged);
   bool gives_up() const { return given_up_ != 0; }
-  // The file holds much more than the state: call rewrite.
+  void keep_two_copies() { two_copies_ = true; }
+  // The file holds much more than the state, or lacks a copy: call rewrite.
   bool wants_rewrite() const;
 
   // Everything recorded so far is durable once durable() has reached the ticket() of now.
@@ -94,6 +97,7 @@ class RaftLog {
 
   [[gnu::cold]] void fail(std::string reason);
   void record(std::string_view bytes);
+  std::uint32_t next_read_size(std::size_t file) const;
   void read_more(std::size_t file, std::vector<DiskOp>& ops);
   void on_read(std::size_t file, DiskDone&& done, std::vector<DiskOp>& ops);
   std::string of_another_node(NodeId owner) const;
@@ -117,11 +121,14 @@ class RaftLog {
   std::array<std::string, 2> bytes_;
   std::array<std::uint64_t, 2> read_tag_{};  // 0: that file is read
   std::array<bool, 2> exists_{};
+  std::array<std::uint64_t, 2> by_pages_until_{};  // a larger read has failed
+  unsigned unreadable_pages_ = 0;
   std::deque<DiskOp> cleaning_;
   StoredState state_;
 
   // The file in use.
   bool has_file_ = false;
+  bool two_copies_ = false, lacks_a_copy_ = false;
   std::uint8_t file_ = 0;  // id
   std::uint64_t file_number_ = 0;
   std::uint64_t sequence_ = 0;     // of the next frame

@@ -85,6 +85,32 @@ TEST(RaftLog, keeps_what_was_recorded) {
   EXPECT_EQ(s.entries[3], command(2, 4, "other"));
 }
 
+TEST(RaftLog, WithTwoCopiesSurvivesDamageToAnyOneBlock) {
+  Fixture f;
+  f.fill(1);
+  f.log->keep_two_copies();
+  ASSERT_TRUE(f.log->wants_rewrite());
+  f.log->rewrite(77, 1, 5, {}, {command(1, 1, std::string(9000, 'x'))});
+  f.write();
+  for (Index i = 2; i <= 4; ++i) {
+    f.log->append(command(1, i, std::string(i % 2 * 5000, 'y')));
+    f.write();
+  }
+  const StoredState expected = f.reopened();
+  ASSERT_EQ(expected.entries.size(), 4u);
+  EXPECT_FALSE(f.log->wants_rewrite());
+  const std::string whole = *f.disk.bytes(1);
+  for (std::size_t at = 0; at < whole.size(); at += 4096)
+    for (const char fill : {'\0', '\x5a'}) {
+      *f.disk.bytes(1) = std::string(whole).replace(at, 4096, 4096, fill);
+      EXPECT_EQ(f.reopened().entries, expected.entries) << at;
+      EXPECT_TRUE(f.log->wants_rewrite()) << at;
+    }
+  *f.disk.bytes(1) = std::string(whole).replace(6 * 4096, 2 * 4096, 2 * 4096, '\0');
+  f.open();
+  EXPECT_TRUE(f.log->failed()) << "both copies of a frame before the last";
+}
+
 TEST(RaftLog, gathers_records_while_a_write_is_under_way) {
   Fixture f;
   f.fill(1);

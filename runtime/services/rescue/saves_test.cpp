@@ -40,6 +40,7 @@ class Rescue : public backup::MemoryClusterTest {
     for (const char* name : {".fs..catalog", ".fs..1.catalog"}) {  // the same bytes as a restore writes
       EXPECT_TRUE(copy_catalog_vdi(vdis, "template", name, catalog::CopyOf::last_commit));
       take_reserve(vdis, name);
+      retire_ids(vdis, name);
     }
     for (const char* name : {".fs.a", ".fs..data.a", ".http.catalog", "vm"}) add(name);
     backup::take_snapshot(vdis, ".fs..data.a", "daily");
