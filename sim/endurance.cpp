@@ -28,14 +28,13 @@ std::string in_ms(Time time) { return std::to_string(time / milliseconds(1)) + "
 
 Endurance::Endurance(World& world)
     : world_(world),
-      unrecovered_(!world.config.operates && !world.config.snapshots && !world.config.pools &&
-                   (world.config.faults & endurance::hidden_losses) == 0 &&
+      unrecovered_(!world.config.operates && !world.config.snapshots && !world.config.pools && !world.config.holders &&
+                   world.config.min_copies == 0 && (world.config.faults & endurance::hidden_losses) == 0 &&
                    world.decisions.chance(Site::persist, 1, 4)) {}
 
 void Endurance::make_room(Config& config) {
-  config.break_plan = config.holders = config.vhost = config.pools = false;
+  config.break_plan = config.vhost = config.pools = false;
   config.upgrade = Config::Upgrade::none;
-  config.min_copies = 0;
   config.copies = std::max(config.copies, 2u);
   config.nodes = std::max({config.nodes, config.gateways + config.copies, 3u});
   config.zones = std::max(config.zones, config.copies);
@@ -64,7 +63,9 @@ void Endurance::enter(Stage stage, Time length) {
 void Endurance::draw_victims() {
   const std::uint32_t storing = world_.config.nodes - world_.config.gateways;
   victims_ = {static_cast<MachineId>(world_.decisions.choose(Site::persist, storing))};
-  if (unrecovered_ || parity() < 2 || other_voters() < 4 || !world_.decisions.chance(Site::persist, 1, 4)) return;
+  if (unrecovered_ || world_.config.min_copies > 0 || parity() < 2 || other_voters() < 4 ||
+      !world_.decisions.chance(Site::persist, 1, 4))
+    return;
   victims_.push_back((victims_.front() + 2) % storing);
 }
 
@@ -82,9 +83,12 @@ void Endurance::impair() {
     auto kind = static_cast<Kind>(world_.decisions.choose(Site::persist, static_cast<std::uint64_t>(bound)));
     if (kind == Kind::hung_drive && spare < 2) kind = Kind::broken_link;
     if (spare == 0) kind = Kind::full;  // an operator has converted a VDI to one copy
+    // Writes must wait for a node that --min-copies cannot do without.
+    const bool is_needed = spare < world_.config.min_copies;
+    if (is_needed) kind = Kind::broken_link;
     if (kind == Kind::slow_link || kind == Kind::narrow_link) unpin_from(node);
     impairments_.emplace_back(world_, kind, node, delay_);
-    expects_speed_ = usual_ != 0 && (spare >= 2 || kind <= Kind::full);
+    expects_speed_ = usual_ != 0 && !is_needed && (spare >= 2 || kind <= Kind::full);
   }
   enter(Stage::detection, endurance::detection_time);
 }
@@ -150,6 +154,7 @@ bool Endurance::end(bool measured) {
 
 // A guest goes round the regions: it writes 4 KB, flushes, and reads them. True if it has nothing in flight.
 bool Endurance::poll_probe(std::size_t index) {
+  if (world_.config.holders && index % world_.config.guests_per_vdi != 0) return true;  // it is switched off
   Probe& probe = probes_[index];
   Guest& guest = *world_.guests[index];
   const std::vector<Region>& regions = world_.config.workload.regions;

@@ -204,7 +204,7 @@ std::vector<Feature> make_rows() { return {
    .avoids = "break_plan lose_majority", .is_on = [](const Config& c) { return c.min_copies > 0; },
    .setup = [](FeatureDraw& d) { d.config.min_copies = 2 + d.below(Site::min_copies, d.config.copies - 1); }},
   // It more than doubles the length of a run, so no seed draws it. scripts/test.sh runs it in a step of its own.
-  {.name = "persists", .excludes = "upgrade break_plan evil holders min_copies", .flag = &Config::persists},
+  {.name = "persists", .excludes = "upgrade break_plan evil", .flag = &Config::persists},
   {.name = "moves", .odds = one_in(Site::moves, 3), .flag = &Config::moves},
   // A slow link may cost a node its place, and a slow drive cannot be told from one that hangs.
   {.name = "slow_node", .odds = one_in(Site::slow_node, 4), .needs = survives_more,

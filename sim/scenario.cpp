@@ -85,6 +85,7 @@ void Scenario::run(Time length) {
   const Time end = now() + length;
   while (!world_->failed() && world_->events.next_at() <= end) world_->step();
   world_->now = std::max(world_->now, world_->failed() ? world_->now : end);
+  world_->network.set_now(now());
 }
 
 bool Scenario::until(const std::function<bool()>& condition, Time limit) {

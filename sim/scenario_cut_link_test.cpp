@@ -31,7 +31,8 @@ std::string work_across(const Shape& shape, std::uint32_t a, std::uint32_t b, Cu
   for (std::uint32_t node = 0; node < shape.nodes - shape.witnesses; ++node) {
     const Time began = s.now();
     if (!s.write_all(node, objects) || s.flush(node) != Answer::ok || s.now() - began > 12 * shape.lease)
-      return "a guest is blocked" + s.trouble();
+      return "a guest is blocked" + s.trouble() + " for " + std::to_string((s.now() - began) / milliseconds(1)) +
+             " ms" + s.troubles();
   }
   s.run(shape.lease);
   if (!reports_cut(s, a) && !reports_cut(s, b)) return "the cut is not reported";
@@ -82,8 +83,9 @@ TEST(CutLink, IsNotReportedForANodeThatRestarts) {
 
 #ifdef SD_SIM_BUGS
 TEST(CutLink, PlantedBugIsCaught) {
-  EXPECT_EQ(with_bug(SimBug::no_detours, [] { return work_across(two_copies, 1, 2, Cut::both_ways); }),
-            "a guest is blocked");
+  EXPECT_TRUE(with_bug(SimBug::no_detours, [] {
+                return work_across(two_copies, 1, 2, Cut::both_ways);
+              }).contains("a guest is blocked"));
 }
 #endif
 

@@ -41,7 +41,7 @@ struct Cluster {
   }
   std::string retry() {
     if (s.machine(owner).running()) s.kill({owner});
-    s.heal_network();
+    s.unblock({gateway}, {next});
     if (s.wait(change) != Answer::ok) return "the retry fails" + s.trouble();
     return s.settle();
   }
@@ -164,7 +164,7 @@ TEST(Retry, OfATrimDelaysNoWriteOutsideItsRange) {
 TEST(Retry, PlantedBugsAreCaught) {
   const auto expect_wrong_data = [](SimBug bug, const std::function<std::string()>& script) {
     const std::string said = with_bug(bug, script);
-    EXPECT_TRUE(said.contains("sector")) << static_cast<int>(bug) << ": " << said;
+    EXPECT_TRUE(said.contains("sector")) << bug_name(bug) << ": " << said;
   };
   expect_wrong_data(SimBug::displace_without_receipt, [] { return retry_after_many_writes(replicated); });
   expect_wrong_data(SimBug::retry_at_idle_object, retry_after_the_object_left_the_cache);

@@ -309,7 +309,6 @@ bool apply_override(Config& config, std::string_view word) {
     config.loops = n;
   } else if (key == "min_copies" && n <= limits::max_copies) {
     config.min_copies = n;
-    config.persists = config.persists && n == 0;
   } else if (key == "persists" && n == 1) {
     Endurance::make_room(config);
     config.persists = true;

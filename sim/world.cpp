@@ -431,7 +431,8 @@ void World::on_phase() {
       enter(Phase::redundancy, redundancy_limit(config));
       break;
     case Phase::redundancy:
-      if (!has_rested() || has_absent_share() || !collected()) break;
+      // The share of a wiped node must not begin to move during the final checks.
+      if (!has_rested() || (has_absent_share() && (endurance || grace_of(config) <= 60'000)) || !collected()) break;
       if (endurance && endurance->wanted()) {
         begin_endurance();
         break;

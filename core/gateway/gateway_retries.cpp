@@ -14,7 +14,7 @@ constexpr Time horizon_query_interval = milliseconds(500);
 // --- As the client's node
 
 peer::ObjectReply Gateway::reply_to(const peer::ObjectRequest& request) {
-  using Op = peer::ObjectRequest::Op;
+  using Asked = peer::ObjectRequest::Op;
   peer::ObjectReply reply;
   reply.id = request.id;
   reply.vid = request.vid;
@@ -25,11 +25,11 @@ peer::ObjectReply Gateway::reply_to(const peer::ObjectRequest& request) {
   pending_.each([&](std::uint64_t, Pending& p) {
     if (!p.is_own_change()) return;
     const std::uint64_t number = p.request.origin.number;
-    if (request.op == Op::in_flight && number <= request.origin.number) reply.status = Status::busy;
+    if (request.op == Asked::in_flight && number <= request.origin.number) reply.status = Status::busy;
     if (p.abandoned || !p.request.overlaps(begin, begin + limits::object_size)) return;
     for (std::size_t i = 0; i < request.have.size(); ++i) {
       if (request.have[i] != number) continue;
-      if (request.op == Op::keep_receipts) p.receipts.insert(object);
+      if (request.op == Asked::keep_receipts) p.receipts.insert(object);
       reply.receipts.unanswered |= 1u << i;
       if (p.receipts.contains(object)) reply.receipts.kept |= 1u << i;
     }

@@ -89,7 +89,7 @@ groups:
           summary: 'A drive of node {{ $labels.instance }} returns damaged blocks'
           description: 'The blocks are repaired from other nodes. Replace the drive before more blocks fail.'
       - alert: SheepdogSlowNode
-        expr: max by (code, subject) (sheepdog_finding{severity="warning", code=~"NODE_SLOW|NODE_FLAPPING|LINK_SLOW"}) > 0
+        expr: max by (code, subject) (sheepdog_finding{severity="warning", code=~"NODE_SLOW|NODE_FLAPPING|LINK_SLOW|LINK_CUT"}) > 0
         labels: {severity: warning}
         annotations:
           summary: 'Node {{ $labels.subject }} is slow or flapping'
