@@ -72,6 +72,7 @@ enum class FaultClass : std::uint8_t {
   rack_loss,    // every node of one rack loses power
   relabel,      // a node restarts with another name, class or location
   journal_rot,  // see faults_journal.cpp
+  block_rot,    // see faults_blocks.cpp
   count
 };
 inline constexpr std::string_view fault_names[] = {
@@ -81,7 +82,7 @@ inline constexpr std::string_view fault_names[] = {
     "lose_majority", "zone_loss",    "clock_jump", "wipe",        "sync_error",  "lying_sync",    "lost_write",
     "slow_reader",   "old_image",    "narrow",     "hang",        "leader_pair", "dark_takeover", "disk_loss",
     "evil",          "lone_witness", "lone_owner", "late_writes", "lone_rot",    "relay",         "slow_node",
-    "tight",         "plug",         "rack_loss",  "relabel",     "journal_rot"};
+    "tight",         "plug",         "rack_loss",  "relabel",     "journal_rot", "block_rot"};
 static_assert(std::size(fault_names) == static_cast<std::size_t>(FaultClass::count));
 using FaultSet = std::uint64_t;
 constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<unsigned>(fault); }
@@ -89,7 +90,8 @@ constexpr FaultSet bit(FaultClass fault) { return FaultSet{1} << static_cast<uns
 // Those after which a disk does not hold, or does not give back, what was written to it.
 constexpr FaultSet damaging_faults = bit(FaultClass::read_error) | bit(FaultClass::rot) | bit(FaultClass::lone_rot) |
                                      bit(FaultClass::sync_error) | bit(FaultClass::lying_sync) |
-                                     bit(FaultClass::lost_write) | bit(FaultClass::journal_rot);
+                                     bit(FaultClass::lost_write) | bit(FaultClass::journal_rot) |
+                                     bit(FaultClass::block_rot);
 
 enum class OpClass : std::uint8_t {
   read,

@@ -517,7 +517,9 @@ bool DataPlane::settle_once(DataNode& at) {
   bool busy = at.member->settle(now_);
   for (auto& [to, request] : std::exchange(at.fx.volume.requests, {})) {
     busy = true;
-    if (to == at.id)
+    if (to == at.id && request.is_for_gateway())
+      at.gateway->on_object_reply(now_, to, at.gateway->reply_to(request), at.fx);
+    else if (to == at.id)
       at.member->on_request(now_, at.id, std::move(request), at.in_cluster());
     else
       send(at, to, std::move(request));

@@ -67,6 +67,8 @@ enum class Site : std::uint8_t {
   pools,
   io_limits,
   journal_rot,
+  block_rot,
+  long_run,
   count
 };
 

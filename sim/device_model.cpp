@@ -39,15 +39,15 @@ std::string describe(DeviceModel::Kind kind) {
 
 }  // namespace
 
-bool DeviceModel::has_payload(std::span<const std::byte> bytes) {
+std::optional<std::uint64_t> DeviceModel::payload_sector(std::span<const std::byte> bytes) {
   for (std::size_t at = 0; at + sector_bytes <= bytes.size(); at += sector_bytes) {
     SectorWords found, payload;
     std::memcpy(found.data(), bytes.data() + at, sector_bytes);
     if (found[0] == 0) continue;
     make_sector(payload, static_cast<std::uint32_t>(found[0] >> 32), found[1], static_cast<OpId>(found[0]));
-    if (found == payload) return true;
+    if (found == payload) return found[1];
   }
-  return false;
+  return std::nullopt;
 }
 
 std::uint32_t DeviceModel::volume_of(OpId op) const {

@@ -55,7 +55,8 @@ class DeviceModel {
   // The payload of a write: 512 bytes for each of its sectors.
   void fill(OpId op, std::span<std::byte> out) const;
   // Whether some sector of these bytes is the payload of a write.
-  static bool has_payload(std::span<const std::byte> bytes);
+  static bool has_payload(std::span<const std::byte> bytes) { return payload_sector(bytes).has_value(); }
+  static std::optional<std::uint64_t> payload_sector(std::span<const std::byte> bytes);  // the first such
   // Answered with success. `data` of a read, empty otherwise.
   void end(OpId op, std::span<const std::byte> data = {});
   // The same for a read whose data somebody else has decoded: for each sector the operation that wrote it, 0 for zeros,

@@ -8,6 +8,7 @@
 #include "core/base/limits.hpp"
 #include "core/base/runs.hpp"
 #include "core/store/extent_area.hpp"
+#include "sim/device_model.hpp"
 #include "sim/stored_journal.hpp"
 
 namespace sd::sim {
@@ -772,6 +773,29 @@ bool SimDisk::flip_bit_held_by(const SimDisk& other, const std::function<bool(Oi
   (*files_[id].pages[number].current)[bit / 8] ^= std::byte{1} << (bit % 8);
   ++stats_.flipped_bits;
   return true;
+}
+
+std::vector<SimDisk::GuestPage> SimDisk::guest_pages() const {
+  std::vector<GuestPage> found;
+  for (const auto& [id, file] : files_) {
+    if (id.kind != FileKind::object && id.kind != FileKind::extents) continue;
+    file.pages.each([&](std::uint64_t number, const Page& page) {
+      if (page.reads_as_zeros() || page.dirty) return;
+      if (const auto at = DeviceModel::payload_sector(*page.current))
+        found.push_back({id, number, *at, crc32c(*page.current)});
+    });
+  }
+  return found;
+}
+
+void SimDisk::damage(const GuestPage& page, bool unreadable) {
+  File& file = files_.at(page.file);
+  if (unreadable) {
+    file.spoilt = file.pages[page.number].unreadable = true;
+  } else {
+    (*file.pages[page.number].current)[decisions_.choose(Site::disk_fault, page_size)] ^= std::byte{1};
+    ++stats_.flipped_bits;
+  }
 }
 
 std::shared_ptr<const SimDisk::Image> SimDisk::image() const {

@@ -121,6 +121,14 @@ class SimDisk {
   std::vector<FileId> files() const;
   // Damages a block of an object file that `other` holds with the same contents.
   bool flip_bit_held_by(const SimDisk& other, const std::function<bool(Oid)>& eligible);
+  // A durable page with a guest's payload.
+  struct GuestPage {
+    FileId file;
+    std::uint64_t number = 0, sector = 0;  // the latter in its VDI
+    std::uint32_t crc = 0;
+  };
+  std::vector<GuestPage> guest_pages() const;
+  void damage(const GuestPage& page, bool unreadable);
   // What a read would see now, for checkers; short at the end of the file.
   std::vector<std::byte> peek(FileId file, std::uint64_t offset, std::size_t length) const;
   const DiskStats& stats() const { return stats_; }

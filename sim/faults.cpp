@@ -746,7 +746,7 @@ bool Faults::apply(FaultClass kind) {
       if (any_active(bit(kind))) return false;
       const std::uint32_t node = any_node();
       if (!world_.nodes[node]->running()) return false;
-      const Time length = any_length();
+      const Time length = std::min(any_length(), until_ + seconds(20) - world_.now);  // nothing ends it early
       world_.nodes[node]->pause(world_.now + length);
       keep(kind, 1u << node, 0, length);
       return true;
@@ -825,6 +825,7 @@ bool Faults::apply(FaultClass kind) {
     case FaultClass::lone_witness: return lone_witness();
     case FaultClass::lone_owner:
     case FaultClass::late_writes: return isolate_owner(kind);
+    case FaultClass::block_rot: return rot_blocks();
     case FaultClass::lone_rot: return leave_behind();
     case FaultClass::relay: return relay();
     case FaultClass::slow_node: return slow_node();

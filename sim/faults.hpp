@@ -68,6 +68,7 @@ class Faults {
   bool isolate_owner(FaultClass kind);
   bool leave_behind();
   bool relay();
+  bool rot_blocks();
   bool slow_node();
   bool slow_link_of_owner();
   void set_slowness(std::uint32_t node, bool of_drives, std::uint32_t factor);

@@ -241,6 +241,18 @@ std::vector<Feature> make_rows() { return {
    .setup = [](FeatureDraw& d) { d.config.chaos = std::max(d.config.chaos, seconds(50));
                                  d.config.fault_gap *= 2;
                                  d.config.workload.think_max = d.config.chaos * 2 / d.config.workload.ops; }},
+  // Guarantee 5 needs a good copy of each block, so nothing else may destroy one, nor may the redundancy change. With
+  // an erasure code, a write also makes the strip of an absent node useless for the rest of the row.
+  {.name = "block_rot", .odds = one_in(Site::block_rot, 2), .needs = survives_more,
+   .excludes = "rot read_error journal_rot BAD_WRITES NEW_IDENTITY disk_loss replace operates pools checks",
+   .avoids = "OWN_PLAN",
+   .setup = [](FeatureDraw& d) { if (d.config.data_strips > 1) d.config.faults = bit(FaultClass::block_rot); }},
+  // Faults outlast every timeout of the product, and the default grace time of ten minutes.
+  {.odds = one_in(Site::long_run, 100), .needs = has_faults, .avoids = "OWN_PLAN snapshots operates pools checks",
+   .setup = [](FeatureDraw& d) { d.config.chaos = seconds(1500);
+                                 d.config.fault_gap = seconds(100);
+                                 d.config.fault_length = seconds(1200);
+                                 d.config.workload.think_max = d.config.chaos * 2 / d.config.workload.ops; }},
 }; }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track of std::function in an initializer list
 // clang-format on
 

@@ -430,7 +430,7 @@ void Guest::complete(nbd::Completion& completion) {
   const bool refused = vm_.standing >= Vm::Standing::doomed && completion.status == Status::read_only;
   if ((op.asked == no_ask || judges_asks_) && !lied_to && !refused)  // scenarios judge for themselves
     world_.judge(name_, {op.kind, completion.status, op.began, world_.now,
-                         allocated() && allocated()->covers(op.began, op.first, op.count)});
+                         allocated() && allocated()->covers(op.began, op.first, op.count), op.first, op.count});
   if (vm_.standing == Vm::Standing::holds || vm_.standing == Vm::Standing::doomed)
     vm_.lost.push_back({op.id, export_name_, gateway_, stream_, 0});
   if (op.scripted && !world_.config.break_plan) {

@@ -2,6 +2,7 @@
 // is enabled. A node that is stopped closes its connections, and fails no request.
 #pragma once
 #include <array>
+#include <map>
 #include <optional>
 
 #include "core/base/status.hpp"
@@ -9,20 +10,51 @@
 
 namespace sd::sim {
 
-enum class Excuse : std::uint8_t { beyond_plan, full, tight, no_spare_copy, long_absence, old_retry, not_fast, count };
+enum class Excuse : std::uint8_t {
+  beyond_plan,
+  full,
+  tight,
+  no_spare_copy,
+  no_good_copy,
+  long_absence,
+  old_retry,
+  not_fast,
+  count
+};
 using ExcuseCounts = std::array<std::uint64_t, static_cast<std::size_t>(Excuse::count)>;
 inline constexpr std::array<std::string_view, ExcuseCounts().size()> excuse_names{
-    "faults may exceed the redundancy", "a drive was full",
-    "no space for new blocks",          "damage without a spare copy",
-    "replicas were away for 25 s",      "an old retry below format level 5",
+    "faults may exceed the redundancy",
+    "a drive was full",
+    "no space for new blocks",
+    "damage without a spare copy",
+    "the good copies of a damaged block were away",
+    "replicas were away for 25 s",
+    "an old retry below format level 5",
     "zeros could not be written fast"};
 
 // A little less than peering waits for absent replicas.
 inline constexpr Time long_wait = seconds(25);
 
+// Which nodes' copies of which blocks were damaged, in any VDI. Sets of nodes have a bit for each.
+class DamageRecord {
+ public:
+  void add(std::uint64_t sector, std::uint32_t node) { nodes_[sector / sectors_per_block] |= 1u << node; }
+  void note_absent(std::uint32_t node, Time until) { absent_until_[node] = until; }
+  // With damage in these sectors, or in a stripe that may hold them.
+  std::uint32_t nodes_near(std::uint64_t first, std::uint64_t count, const Config& config) const;
+  // Whether some damaged block of the range may have had no good copy on a current node since then.
+  bool lacked_good_copy(std::uint64_t first, std::uint64_t count, Time since, const Config& config) const;
+
+ private:
+  static constexpr std::uint64_t sectors_per_block = limits::block_size / limits::sector_size;
+  std::map<std::uint64_t, std::uint32_t> nodes_;  // by block
+  std::map<std::uint32_t, Time> absent_until_;
+};
+
 // What has happened in a run so far.
 struct Circumstances {
   FaultSet struck = 0;
+  DamageRecord damage;
   bool damage_without_spare = false;  // a drive had returned bad data, and some VDI lacked its full redundancy
   Time long_absence_at = 0;           // when the history was last open for `long_wait`
   Time old_retry_at = 0;              // when an owner last logged that it cannot look up a retry
@@ -32,7 +64,8 @@ struct GuestError {
   OpClass kind{};
   Status status{};
   Time began = 0, ended = 0;
-  bool overwrite = false;  // see AllocatedBlocks
+  bool overwrite = false;              // see AllocatedBlocks
+  std::uint64_t first = 0, count = 0;  // sectors
 };
 
 std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, const Circumstances& seen);

@@ -386,7 +386,13 @@ TEST(PlantedBugs, AMemberShowsADiskThatItHasNotHeardWasDeleted) {
 // the one it knows.
 TEST(PlantedBugs, ARequestForADeletedDiskMeetsTheNextOfItsNumber) {
   expect_caught(SimBug::number_is_disk, [] {
-    Scenario s({.nodes = 4, .copies = 3, .gateways = 1, .lease = seconds(5), .lease_margin = milliseconds(500)});
+    // From retries_level on, the first write also waits for a reply from that gateway.
+    Scenario s({.nodes = 4,
+                .copies = 3,
+                .gateways = 1,
+                .lease = seconds(5),
+                .lease_margin = milliseconds(500),
+                .release = retries_level - 1});
     constexpr std::uint32_t gateway = 3;
     const auto vid_at = [&] {
       const cluster::Vdi* vdi = s.state(0).find("vol0");
@@ -693,6 +699,7 @@ TEST(PlantedBugs, AHistoryThatWasNotChosenAndComesBack) {
       EXPECT_EQ(s.read(second, 0, 16), Answer::ok);
       EXPECT_TRUE(planted_bug != SimBug::count || s.came_by(Probe::establishes));
       EXPECT_EQ(s.owner(), second);
+      EXPECT_EQ(s.write(second, Scenario::object, 8), Answer::ok);  // the first one asks all nodes
       s.heal_network();
       s.partition({second}, {first, third});
       s.ask(OpClass::write, second, 8, 8);

@@ -166,7 +166,8 @@ TEST(Gateways, TwoThatWriteOneDiskDoNotUndoEachOther) {
 
 // Node 0 owns the disk; nodes 3 and 4 store nothing.
 struct Forwarding : Scenario {
-  explicit Forwarding(Time lease = seconds(3)) : Scenario({.nodes = 5, .copies = 3, .gateways = 2, .lease = lease}) {
+  explicit Forwarding(Time lease = seconds(3), Level release = newest_level)
+      : Scenario({.nodes = 5, .copies = 3, .gateways = 2, .lease = lease, .release = release}) {
     for (const std::uint32_t node : {0u, 3u, 4u}) EXPECT_EQ(write(node, 0, 8), Answer::ok);
   }
   // Members forget whose the writes so far were; then they are asked anew.
@@ -225,7 +226,8 @@ TEST(ForwardedWrite, ThatWasLostWithAConnectionAndOvertakenDoesNotFail) {
 }
 
 TEST(ForwardedWrite, ThatAnEarlierProcessCarriedOutIsKnownThoughMembersForgetIt) {
-  Forwarding s(seconds(15));  // outlasts the pause: a gateway that is removed drops its requests
+  // The lease outlasts the pause: a gateway that is removed drops its requests. Later levels keep the record.
+  Forwarding s(seconds(15), retries_level - 1);
   s.one_way({0}, {3});
   const auto unanswered = s.ask(OpClass::write, 3, 0, 8);
   s.run(milliseconds(20));

@@ -14,7 +14,7 @@ namespace scenario_lost_writes_test {
 using Answer = Scenario::Answer;
 constexpr std::uint32_t objects = 32;  // so that each pair of nodes shares some
 constexpr std::uint64_t extent_bytes = 64u << 20;
-constexpr Time checkpoint_time = seconds(10), beyond_patience = seconds(36);
+constexpr Time checkpoint_time = seconds(12), beyond_patience = seconds(36);
 
 enum class Damage : std::uint8_t { flipped, zeroed, unreadable };
 constexpr Damage all_damage[] = {Damage::flipped, Damage::zeroed, Damage::unreadable};

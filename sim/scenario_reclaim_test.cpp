@@ -286,6 +286,33 @@ TEST(MergedSnapshot, KeepsItsZerosAndIsFoundByAllDescendants) {
   EXPECT_EQ(merge_in_the_middle(2), "");
 }
 
+// The snapshot has another owner. A read of it is lost, and is resent after the VDI has come to cover the block, by a
+// merge or by a write.
+std::string read_while_the_block_is_freed() {
+  for (const bool merges : {true, false})
+    for (Time delay = 0; delay < seconds(1); delay += milliseconds(250)) {
+      Cluster s({.nodes = 3, .copies = 3, .follow_delay = seconds(600)});
+      if (!s.write_blocks(0, 64) || s.order(client::VdiSnapshot{"vol0", "s"}) != "") return "no snapshot";
+      if (!s.write_blocks(64, merges ? 64 : 1) || s.order(client::VdiPin{"vol0", s.status(1).id}) != "")
+        return "no pin";
+      if (!s.until([&] { return s.owner() == 1; }) || s.read(1, 8, 8) != Answer::ok) return "not moved";
+      if (s.delete_disk("vol0@s", 1) != "") return "not deleted";
+      s.run(delay);
+      s.one_way({1}, {0});
+      const auto read = s.ask(OpClass::read, 1, 0, 8);
+      s.run(milliseconds(5));
+      s.reject({1}, {0});
+      s.run(milliseconds(5));
+      s.heal_network();
+      s.run(milliseconds(100));
+      if (!merges) s.write(1, 0, 8);
+      if (s.wait(read) != Answer::ok || !s.trouble().empty()) return "the read fails: " + s.trouble();
+    }
+  return {};
+}
+
+TEST(MergedSnapshot, GivesNoFreedBlockToAReadInFlight) { EXPECT_EQ(read_while_the_block_is_freed(), ""); }
+
 TEST(ShrunkVdi, GivesBackItsEndByBlocks) {
   Cluster s({.nodes = 1, .copies = 1});
   ASSERT_TRUE(s.write_blocks(0, 64));
@@ -349,6 +376,7 @@ TEST(PlantedBugs, ShowWhenSnapshotsAreDeletedOrFlattened) {
       {SimBug::punch_seen, delete_template},
       {SimBug::fill_every_child, delete_template},
       {SimBug::read_moved_blocks, [] { return merge_in_the_middle(1); }},
+      {SimBug::read_across_merge, read_while_the_block_is_freed},
       {SimBug::shortcut_skips_blocks, read_long_chain},
       {SimBug::detach_early, [] { return flatten_clone(1); }}};
   for (const auto& [bug, script] : scripts) {

@@ -160,6 +160,26 @@ TEST(Reserve, TheOnlyCopyMovesIntoTheReserveForGuestsOnly) {
   EXPECT_EQ(s.settle(), "");
 }
 
+TEST(Reserve, AFormerReplicaServesReadsWhenNoCopyFits) {
+  for (Shape shape : {Shape{.nodes = 3, .copies = 1}, Shape{.nodes = 5, .copies = 2, .data_strips = 2}}) {
+    shape.objects = objects;
+    Scenario s(shape);
+    fill(s, objects, 512);
+    const std::uint32_t staying = shape.nodes - shape.copies;
+    for (std::uint32_t node = 0; node < staying; ++node)
+      leave_free(s, {node}, s.machine(node).options().reserve_bytes / 4);
+    for (std::uint32_t node = staying; node < shape.nodes; ++node)
+      s.machine(0).order(cluster::Drain{s.status(node).id, true});
+    s.run(seconds(10));
+    EXPECT_TRUE(s.read_all(0)) << s.trouble();
+    EXPECT_FALSE(s.write_all(0, objects)) << "some object has no acting replica: " << shape.nodes;
+    for (std::uint32_t node = 0; node < staying; ++node) s.empty_disk(node);
+    s.run(seconds(1));
+    EXPECT_TRUE(s.write_all(0, objects));
+    EXPECT_EQ(s.settle(), "");
+  }
+}
+
 TEST(Reserve, AConversionThatRunsOutOfSpaceStopsNoOverwrite) {
   Scenario s({.nodes = 3, .copies = 2, .objects = objects});
   fill(s, objects, 512);

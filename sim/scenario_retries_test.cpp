@@ -84,14 +84,17 @@ TEST(Retry, IsRecognizedByItsReceipt) {
 
 std::string retry_after_the_object_left_the_cache() {
   Shape shape = replicated;
-  shape.limits.known_objects = 2;
+  shape.objects = 16;
+  shape.limits.known_objects = 4;
   Cluster c(shape);
   c.lose_reply(OpClass::write, 8);
-  c.overwrite(c.owner);
+  for (std::uint32_t i = 1; i < 16; ++i) c.s.ask(OpClass::write, c.gateway, i * Scenario::object, 8);
+  c.s.run(milliseconds(100));
+  EXPECT_TRUE(c.s.read_all(c.owner) && c.s.write_all(c.owner, 16));
   c.s.one_way({c.gateway}, {c.next});
   c.fail_over_to_next();
   c.s.run(seconds(2));
-  for (std::uint32_t i = 0; i < 10; ++i) c.s.read(c.next, i == 0 ? 0 : (1 + i % 3) * Scenario::object, 8);
+  EXPECT_TRUE(c.s.read_all(c.next));
   return c.retry();
 }
 
@@ -118,6 +121,7 @@ std::string retry_after(Job job, const Shape& shape) {
   c.s.run(seconds(20));
   c.s.kill({c.owner});
   c.s.wait(c.change);
+  c.s.run(seconds(5));
   if (job == Job::flatten && !c.s.order(client::VdiFlatten{"vol0", 4}, c.next).empty()) return "the flatten fails";
   c.s.heal_network();
   c.s.start({c.owner});

@@ -1,6 +1,9 @@
 // Objects that trims have emptied are removed, and nothing else is (docs/design/trim.md).
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <ranges>
+
 #include "sim/scenario.hpp"
 #include "sim/with_bug_test.hpp"
 
@@ -121,6 +124,30 @@ TEST(TrimmedObject, GoesAlthoughTheOwnerDiesOrThePowerFails) {
     }
 }
 
+// The strips and the index are on different nodes, so no sync covers both.
+std::string lose_power_after_each_sync_of_a_removal() {
+  for (std::uint64_t round = 0; round < 40; ++round) {
+    Scenario s({.nodes = 6, .copies = 2, .data_strips = 2, .objects = 64, .seed = 1 + round / 8});
+    const auto shares_a_node = [&](std::uint32_t index) {
+      return std::ranges::any_of(std::views::iota(0u, 6u),
+                                 [&](auto node) { return s.holds(node, index) && s.holds_index(node); });
+    };
+    std::uint32_t index = 0;
+    while (index < 63 && shares_a_node(index)) ++index;
+    EXPECT_EQ(s.write(0, index * object, 8), Answer::ok);
+    EXPECT_EQ(s.wait(s.ask(OpClass::fua_trim, 0, index * object, whole)), Answer::ok);
+    EXPECT_TRUE(s.until([&] { return s.came_by(Probe::orphan_cleared); }));
+    const std::uint64_t before = syncs(s);
+    s.until([&] { return syncs(s) >= before + round % 8; }, seconds(1));
+    s.run(microseconds(200) * (round / 8));
+    s.power_off_all();
+    if (std::string wrong = s.settle(); !wrong.empty()) return wrong;
+  }
+  return {};
+}
+
+TEST(TrimmedObject, LeavesNoEntryWithTooFewStrips) { EXPECT_EQ(lose_power_after_each_sync_of_a_removal(), ""); }
+
 std::string trim_and_rest() {
   Scenario s(replicated);
   fill(s, replicated, 1);
@@ -133,6 +160,7 @@ std::string write_during_removal() {
   Scenario s({.nodes = 4, .copies = 3, .gateways = 1, .lease = seconds(10)});
   EXPECT_TRUE(s.write_all(0, 1));
   EXPECT_EQ(s.trim(3, 0, whole), Answer::ok);
+  EXPECT_EQ(s.write(3, object, 8), Answer::ok);  // its watermark confirms the trim
   s.pause(3, seconds(5));
   s.run(milliseconds(4500));
   EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
@@ -240,6 +268,7 @@ TEST(TrimOfSharedObjects, CostsOnlyTheIndexAndWorksOnFullDrives) {
 
 #ifdef SD_SIM_BUGS
 TEST(TrimBugs, AreCaught) {
+  EXPECT_NE(with_bug(SimBug::clear_before_index_flush, lose_power_after_each_sync_of_a_removal), "");
   EXPECT_NE(with_bug(SimBug::keep_trimmed, trim_and_rest).find("wholly trimmed"), std::string::npos);
   EXPECT_NE(with_bug(SimBug::remove_with_data, [] { return trim_all_but_a_sector(replicated); }), "");
   EXPECT_NE(with_bug(SimBug::remove_under_write, write_during_removal), "");

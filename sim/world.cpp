@@ -69,7 +69,8 @@ std::uint32_t grace_of(const Config& config) {
 
 // Rot is found by the scrub, unless somebody checks the disks.
 bool scrubs_often(const Config& config) {
-  return (config.faults & (bit(FaultClass::rot) | bit(FaultClass::lone_rot))) != 0 && !config.checks;
+  return (config.faults & (bit(FaultClass::rot) | bit(FaultClass::lone_rot) | bit(FaultClass::block_rot))) != 0 &&
+         !config.checks;
 }
 
 NodeOptions options_of(const Config& config, MachineId id) {

@@ -115,6 +115,7 @@ class World {
   // Every node runs, knows the same configuration, serves, and no object lacks a copy.
   bool clean() const;
   // as clean, and no share of the data waits for a member that is away: as many may be lost as the copies allow for
+  std::uint32_t spare_copies() const;  // how many copies or strips every object can lose
   bool redundant() const;
   bool all_up() const;  // as clean, but some copies may have yet to be made
   // Of a clean one: nobody stores what belongs elsewhere, and where blocks rot the scrub has read everything since.

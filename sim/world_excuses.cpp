@@ -9,18 +9,35 @@ namespace sd::sim {
 
 namespace {
 
+std::uint32_t spare_copies_of(const cluster::State& state) {
+  const cluster::Placement placement(state);
+  std::uint32_t least = limits::max_copies;
+  for (const auto& [vid, vdi] : state.vdis) {
+    if (vdi.deleting) continue;
+    const Oid oid = Oid::data(vid, 0);
+    const auto acting = static_cast<std::uint32_t>(placement.acting(vdi, oid).size());
+    least = std::min(least, acting - std::min<std::uint32_t>(acting, vdi.redundancy(oid).data));
+  }
+  return least;
+}
+
 // Whether every object can do without any one of its copies or strips.
 bool has_spare_copies(const cluster::State& state) {
-  if (state.epochs.size() != 1 || !std::ranges::all_of(state.epochs.back().members, &cluster::RingMember::up))
-    return false;
-  const cluster::Placement placement(state);
-  return std::ranges::all_of(state.vdis, [&](const auto& each) {
-    const Oid oid = Oid::data(each.first, 0);
-    return each.second.deleting || placement.acting(each.second, oid).size() > each.second.redundancy(oid).data;
+  return state.epochs.size() == 1 && std::ranges::all_of(state.epochs.back().members, &cluster::RingMember::up) &&
+         spare_copies_of(state) > 0;
+}
+
+// It has taken all writes of the history.
+bool is_current(const cluster::State& state, NodeId node) {
+  return std::ranges::all_of(state.epochs, [&](const cluster::EpochRecord& epoch) {
+    const auto at = std::ranges::find(epoch.members, node, &cluster::RingMember::id);
+    return at != epoch.members.end() && at->up;
   });
 }
 
 }  // namespace
+
+std::uint32_t World::spare_copies() const { return spare_copies_of(nodes.front()->node()->state()); }
 
 void World::watch_circumstances() {
   const cluster::State* state = nullptr;
@@ -31,7 +48,12 @@ void World::watch_circumstances() {
   const bool all_there = state->epochs.size() == 1 && std::ranges::all_of(nodes, &NodeMachine::running);
   if (all_there) history_closed_at_ = now;
   if (now - history_closed_at_ >= long_wait) circumstances.long_absence_at = now + seconds(1);
-  constexpr FaultSet bad_data = damaging_faults & ~bit(FaultClass::sync_error) & ~bit(FaultClass::journal_rot);
+  if ((circumstances.struck & bit(FaultClass::block_rot)) != 0)
+    for (std::uint32_t node = 0; node < config.nodes - config.gateways; ++node)
+      if (!nodes[node]->running() || !is_current(*state, nodes[node]->standing().id))
+        circumstances.damage.note_absent(node, now + milliseconds(100));
+  constexpr FaultSet bad_data =
+      damaging_faults & ~bit(FaultClass::sync_error) & ~bit(FaultClass::journal_rot) & ~bit(FaultClass::block_rot);
   if ((circumstances.struck & bad_data) != 0 && std::exchange(spares_seen_at_, state->applied) != state->applied)
     circumstances.damage_without_spare = circumstances.damage_without_spare || !has_spare_copies(*state);
 }
@@ -44,7 +66,7 @@ void World::judge(const std::string& guest, const GuestError& error) {
   }
   // virtio has a single error, so the guest has only guessed.
   if (config.vhost && error.status == Status::no_space)
-    return judge(guest, {error.kind, Status::io_error, error.began, error.ended});
+    return judge(guest, {error.kind, Status::io_error, error.began, error.ended, false, error.first, error.count});
   fail(Violation::Class::safety, guest + " got \"" + std::string(to_string(error.status)) + "\" for a " +
                                      std::string(op_names[static_cast<std::size_t>(error.kind)]) + " after " +
                                      std::to_string((error.ended - error.began) / milliseconds(1)) +

@@ -92,6 +92,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::body_freed_after_unknown_commit, SimBug::stale_access_key, SimBug::nfs_verifier_kept,
     SimBug::exclusion_looks_interrupted, SimBug::displace_without_receipt, SimBug::discard_before_retry,
     SimBug::write_over_open_trim, SimBug::forget_earlier_trims, SimBug::retry_at_idle_object, SimBug::no_detours,
+    SimBug::convert_lost_to_zeros, SimBug::clear_before_index_flush, SimBug::read_across_merge,
     SimBug::service_runs_old_requests, SimBug::restore_keeps_ids, SimBug::flush_unconfirmed, SimBug::damage_is_leftover,
     SimBug::sweep_skips_changed, SimBug::scan_ignores_versions, SimBug::scan_rewrites, SimBug::scan_skips_index,
     SimBug::scan_without_coverage, SimBug::keep_superseded, SimBug::keep_outranking, SimBug::stale_version_table,
@@ -137,6 +138,7 @@ constexpr SimBug of_scenarios[] = {
 
 // Only runs with --protection reach these.
 constexpr SimBug of_protection[] = {
+    SimBug::trim_passes_barrier,
     SimBug::group_without_barrier, SimBug::group_partial_rollback, SimBug::time_not_stamped,
     SimBug::schedule_runs_twice, SimBug::schedule_prunes_by_wall_clock, SimBug::schedule_deletes_foreign,
     SimBug::schedule_hides_missed_run, SimBug::trash_by_wall_clock, SimBug::trash_drops_attributes,

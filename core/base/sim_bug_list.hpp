@@ -272,6 +272,10 @@
   X(forget_earlier_trims, "a new owner does not ask which trims can still be retried")                                \
   X(retry_at_idle_object, "a retry is not looked up if its object had left the owner's cache")                        \
   X(no_detours, "nothing is relayed around a cut link")                                                               \
+  X(convert_lost_to_zeros, "a conversion turns a lost block into zeros")                                              \
+  X(clear_before_index_flush, "an object is removed before its tombstone is durable")                                 \
+  X(read_across_merge, "a read trusts an ancestor that has freed the block meanwhile")                                \
+  X(trim_passes_barrier, "a trim does not wait at a group cut")                                                       \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

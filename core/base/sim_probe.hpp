@@ -52,6 +52,7 @@
   X(lease_lost, "a node that serves stops, since its lease has ended")                                            \
   X(receipt_issued, "a gateway gets a receipt for a write whose record is about to be displaced")                 \
   X(io_relayed, "I/O goes around a cut link through a third node")                                                \
+  X(lost_object_made, "a lost entry becomes an object whose blocks are lost")                                     \
   X(owner_evacuates, "a sidelined owner gives up its VDIs because its writes still wait")                         \
   X(lease_refused_removing, "no lease: the member's removal is on its way")                                       \
   X(lease_refused_early, "no lease: the leader has not applied what it inherited")                                \
@@ -105,28 +106,14 @@ struct ProbeInfo {
 // What seeds drawn at random reach hardly or not at all. A scenario of its own (sim/scenario_*_test.cpp) takes each of
 // these paths and says so (Scenario::came_by); all others must be reached by the seeds of `sheepsim --probes`.
 inline constexpr Probe probes_of_scenarios[] = {
-    Probe::establishes_twice,
-    Probe::first_write_voids,
-    Probe::index_page_fails,
-    Probe::journal_damaged,
-    Probe::repaired_by_leftover,
-    Probe::metadata_lost,
-    Probe::raft_log_lost,
-    Probe::old_incarnation_shown,
-    Probe::peering_fails_waiting,
-    Probe::request_fenced,
-    Probe::peering_patience_over,
-    Probe::read_from_older_copy,
-    Probe::lease_refused_removing,
-    Probe::forward_behind_end,
-    Probe::strips_do_not_fit,
-    Probe::write_recalled,
-    Probe::placed_lost,
-    Probe::version_superseded,
-    Probe::reads_without_full_member,
-    Probe::missing_copy_made,
-    Probe::pull_uses_reserve,
-    Probe::surplus_released,
+    Probe::establishes_twice,      Probe::first_write_voids,         Probe::index_page_fails,
+    Probe::journal_damaged,        Probe::repaired_by_leftover,      Probe::metadata_lost,
+    Probe::raft_log_lost,          Probe::old_incarnation_shown,     Probe::peering_fails_waiting,
+    Probe::request_fenced,         Probe::peering_patience_over,     Probe::read_from_older_copy,
+    Probe::lease_refused_removing, Probe::forward_behind_end,        Probe::strips_do_not_fit,
+    Probe::write_recalled,         Probe::lost_object_made,          Probe::placed_lost,
+    Probe::version_superseded,     Probe::reads_without_full_member, Probe::missing_copy_made,
+    Probe::pull_uses_reserve,      Probe::surplus_released,
 };
 
 inline constexpr ProbeInfo probes[] = {

@@ -342,6 +342,18 @@ void Conversion::advance(Time now, ConversionEffects& out) {
 
 void Conversion::on_work_done(Time now, const Part& part, IoDone&& done, ConversionEffects& out) {
   if (part.purpose == For::trim) return;  // what stays is removed with the disk
+  const auto copy = std::ranges::find(copies_, part.first, &Copy::index);
+  if (copy != copies_.end() && part.purpose == For::lossy) {
+    done.status = copy->lossy->on_done(part.offset, done.status, done.payload);
+    --copy->lossy_left;
+  } else if (copy != copies_.end() && part.purpose == For::fetch && done.status == Status::damaged &&
+             may_give_up_blocks()) {
+    const Redundancy target = state_.find(successor_)->redundancy(Oid::data(successor_, 0));
+    if (!copy->lossy) copy->lossy = std::make_unique<LossyCopy>(pool_, static_cast<std::uint32_t>(copy->end), target);
+    copy->next = copy->end;
+    done.status = Status::ok;
+    patience_ = most_patience;
+  }
   if (done.status != Status::ok) {
     if (failed_ == Status::ok) failed_ = done.status;
     return;
@@ -354,16 +366,15 @@ void Conversion::on_work_done(Time now, const Part& part, IoDone&& done, Convers
   if (part.purpose == For::look) {
     for (const std::uint64_t position : set_bits(done.payload)) {
       const std::uint64_t index = moved_ + position;
-      auto copy = std::ranges::lower_bound(copies_, index, {}, &Copy::index);
-      if (copy == copies_.end() || copy->index != index) copy = copies_.insert(copy, {index});
-      (part.at_disk ? copy->exists : copy->garbage) = true;
+      auto at = std::ranges::lower_bound(copies_, index, {}, &Copy::index);
+      if (at == copies_.end() || at->index != index) at = copies_.insert(at, Copy{index});
+      (part.at_disk ? at->exists : at->garbage) = true;
     }
     if (std::exchange(looked_, true)) enter(now, Stage::copying);
     return;
   }
-  const auto copy = std::ranges::find(copies_, part.first, &Copy::index);
   if (part.purpose == For::flush || copy == copies_.end()) return;
-  if (part.purpose == For::fetch) store(*copy, part, done.payload, out);
+  if (part.purpose == For::fetch && !copy->lossy) store(*copy, part, done.payload, out);
   --copy->left;
 }
 
@@ -378,7 +389,34 @@ void Conversion::copy_on(ConversionEffects& out) {
       internal(For::fetch, false, IoRequest::Kind::read, copy.index, copy.next, length, {}, out);
       copy.next += length;
     }
+    if (copy.lossy && copy.left == copy.lossy_left) copy_lossy(copy, out);
     if (copy.left > 0) ++active;
+  }
+}
+
+// Not at the first attempt, and not while a node that may have a good copy is expected back.
+bool Conversion::may_give_up_blocks() const {
+  return complained_ && entry() && state_.epochs.size() == 1 &&
+         std::ranges::all_of(state_.members, [&](const auto& each) {
+           return each.second.takes_writes() || each.second.vnodes == 0 || (!each.second.up && !each.second.placed);
+         });
+}
+
+void Conversion::copy_lossy(Copy& copy, ConversionEffects& out) {
+  while (auto request = copy.lossy->next()) {
+    Part part;
+    part.purpose = For::lossy;
+    part.first = part.last = copy.index;
+    part.offset = request->offset;
+    part.at_disk = request->kind == IoRequest::Kind::read;
+    if (request->kind == IoRequest::Kind::lose)
+      out.notices.push_back("VDI " + entry()->name + ": object " + std::to_string(copy.index) +
+                            " is converted without its lost blocks: " + std::to_string(copy.lossy->lost_blocks()));
+    request->created_index = known_as_;
+    request->offset += copy.index * limits::object_size;
+    ++copy.left;
+    ++copy.lossy_left;
+    send(std::move(part), std::move(*request), out);
   }
 }
 

@@ -19,6 +19,7 @@
 #pragma once
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,6 +29,7 @@
 #include "core/base/time.hpp"
 #include "core/cluster/state.hpp"
 #include "core/cluster/throttle.hpp"
+#include "core/gateway/lossy_copy.hpp"
 #include "core/volume/io.hpp"
 
 namespace sd {
@@ -85,7 +87,7 @@ class Conversion {
     finishing
   };
   // What a part was submitted for.
-  enum class For : std::uint8_t { client, recall, scout, look, remove, fetch, store, flush, trim };
+  enum class For : std::uint8_t { client, recall, scout, look, remove, fetch, store, lossy, flush, trim };
   struct Request {
     std::uint64_t ticket = 0;
     IoRequest::Kind kind{};
@@ -100,7 +102,7 @@ class Conversion {
     std::uint64_t request = 0;  // client, recall
     std::uint32_t position = 0;
     std::uint64_t first = 0, last = 0;  // objects
-    std::uint64_t offset = 0;           // fetch: within the object
+    std::uint64_t offset = 0;           // fetch, lossy: within the object
     bool at_disk = false;
     bool writes = false;
     bool repeated = false;
@@ -115,8 +117,10 @@ class Conversion {
     bool exists = false;   // the disk has it
     bool garbage = false;  // the successor has something under its name
     bool begun = false;
-    std::uint32_t left = 0;           // parts under way
-    std::uint64_t next = 0, end = 0;  // bytes that are still to be fetched
+    std::uint32_t left = 0;                 // parts under way
+    std::uint64_t next = 0, end = 0;        // bytes that are still to be fetched
+    std::unique_ptr<LossyCopy> lossy = {};  // takes over when a block is lost
+    std::uint32_t lossy_left = 0;           // its parts of `left`
   };
 
   const cluster::Vdi* entry() const;
@@ -141,6 +145,8 @@ class Conversion {
   void on_work_done(Time now, const Part& part, IoDone&& done, ConversionEffects& out);
   void store(Copy& copy, const Part& part, const Payload& payload, ConversionEffects& out);
   void copy_on(ConversionEffects& out);
+  bool may_give_up_blocks() const;
+  void copy_lossy(Copy& copy, ConversionEffects& out);
   void begin_copy(Copy& copy, ConversionEffects& out);
   void propose(Time now, ConversionEffects& out);
   void window_failed(Time now, Status status, ConversionEffects& out);

@@ -106,6 +106,8 @@ struct FakeVolume {
       case IoRequest::Kind::blocks:
       case IoRequest::Kind::layers:
       case IoRequest::Kind::adopt:
+      case IoRequest::Kind::lose:
+      case IoRequest::Kind::put_row:
       case IoRequest::Kind::punch:
       case IoRequest::Kind::drop:
       case IoRequest::Kind::check: break;

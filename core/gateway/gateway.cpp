@@ -344,7 +344,9 @@ void Gateway::flush_for(Time now, Errand errand, GatewayEffects& out) {
 // A snapshot is complete when the writes are over that began before it, and durable: until then the disk that goes on
 // takes no others, and nobody else sees the snapshot.
 bool Gateway::held_by_cut(Time now, const Pending& p, const cluster::Vdi& vdi, GatewayEffects& out) {
-  if (!state_.barriers.empty() && changes(p.request.kind) && cluster::waits_at_barrier(state_, vdi)) return true;
+  if (!state_.barriers.empty() && changes(p.request.kind) && !(SD_BUG(trim_passes_barrier) && p.request.is_trim()) &&
+      cluster::waits_at_barrier(state_, vdi))
+    return true;
   if (vdi.frozen != 0 && !vdi.sealed) {
     // The disk that goes on may read it, but not ask whose its objects are, which writes under way may change.
     const cluster::Vdi* asker = state_.find(p.asker);
@@ -532,6 +534,7 @@ void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, G
   const bool of_client = p.from == 0 ? p.asker == 0 : p.of_client;
   if (of_client && status == Status::ok && is_of_deleted_snapshot(state_, p.request)) status = Status::not_found;
   if (status == Status::ok) status = verify_sharing(state_, p.request, of_client, p.first_index);
+  if (of_client && status == Status::damaged) status = Status::io_error;
   if (status != Status::ok) payload.clear();
   if (p.asker != 0) {
     ancestor_answers_.push_back({p.asker, p.asking_volume, {p.ticket, status, std::move(payload)}});

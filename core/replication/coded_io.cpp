@@ -188,6 +188,20 @@ void make_rows(const Context& context, const Object& object, Op& op) {
   parities.hand_over(io, false);
 }
 
+void make_given_row(const Context& context, const Object& object, Op& op) {
+  CodedIo& io = *op.coded;
+  std::vector<const std::byte*> data;
+  for (std::size_t strip = 0; strip < object.redundancy.data; ++strip) {
+    if ((op.row_strips >> strip & 1) == 0) continue;
+    io.fragments[strip] = {io.row_begin, block_size, op.payload.front().part(strip * block_size, block_size), false};
+    data.push_back(io.fragments[strip].bytes.data());
+  }
+  if (data.size() < object.redundancy.data) return;
+  Parities parities(object, io, context.pool);
+  context.code->encode(data, parities.at(0), block_size);
+  parities.hand_over(io, false);
+}
+
 // The same bytes of several strips.
 class Row {
  public:
@@ -299,6 +313,8 @@ std::unique_ptr<CodedIo> plan(const Object& object, const Op& op, bool empty) {
   const ec::Geometry geometry(object.redundancy);
   const std::vector<ec::StripRange> touched = geometry.ranges(op.offset, op.length);
   set_rows(touched, *io);
+  io->whole_rows = op.row_strips != 0;
+  if (io->whole_rows) return io;
   if (op.kind == Op::Kind::verify) return take_all(object, op, *io) ? std::move(io) : nullptr;
   if (op.kind == Op::Kind::read)
     return take_ranges(object, op, touched, *io) || take_rows(object, op, *io) ? std::move(io) : nullptr;
@@ -352,7 +368,9 @@ Payload assemble(const Context& context, const Object& object, const Op& op) {
 
 void make_fragments(const Context& context, const Object& object, Op& op) {
   op.coded->fragments.resize(object.redundancy.size());
-  if (op.coded->new_parity)
+  if (op.row_strips != 0)
+    make_given_row(context, object, op);
+  else if (op.coded->new_parity)
     make_rows(context, object, op);
   else
     make_changes(context, object, op);

@@ -74,6 +74,7 @@ struct Op {
     bool bad_copy = false;  // a member's copy turned out damaged
     // of a write too: damage stood in its way once, and everybody was asked for good blocks
     bool repaired = false;
+    bool not_damage = false;  // some replica has failed for another reason
   };
   // What a verification has found, in places of a block: where the strips did not fit each other, though all checksums
   // are right; and at how many of these it is known which strip was wrong.
@@ -89,6 +90,8 @@ struct Op {
   bool met_full_journal = false;  // write: a replica has refused it for that reason once
   bool trims = false;             // write, zero: ObjectRequest::trims
   bool exactly_once = false;      // write, zero, recall: made at retries_level
+  bool loses = false;  // zero of a whole new object: its blocks are lost instead. Ends with not_found if it is not new
+  std::uint16_t row_strips = 0;  // write: see IoRequest
   Payload payload;
   Origin origin;
   Attempt attempt = Attempt::any;

@@ -74,6 +74,7 @@ struct Object {
   std::uint64_t settling = 0;    // the operation that tells them; 0: none
   std::uint32_t reads = 0;       // sent
   Time resent_at = 0;            // writes, to a member that lacked some
+  Time unreadable_until = 0;     // a read has just failed in spite of a repair
   Time refused_since = never;    // a member has had no room for its writes, and none has ended
   HeldWrites held;               // as of the last peering
   bool held_dropped = false;     // by IdleObjects: only another peering can tell

@@ -199,6 +199,10 @@ bool ObjectLog::overlaps_write(const Object& object, const Op& op) const {
 
 // Writes that nothing is to be done for, or that nobody can judge any more.
 bool ObjectLog::answered_without_members(Object& object, std::uint64_t id, const Op& op) {
+  if (op.loses && object.version != Version{}) {
+    context_.finish(id, Status::not_found);
+    return true;
+  }
   auto done = EarlierWrites::Done::no;
   if (!is_exact(op))
     done = earlier_.judge(context_.now, object.oid, object.held, op.origin, op.attempt);
@@ -342,7 +346,13 @@ void ObjectLog::fail_waiting(Object& object, Status status) {
 void ObjectLog::peer(Object& object) {
   end_peering(object);
   object.doubts.retry_at = never;
-  object.doubts.waits_for_space = false;
+  if (std::exchange(object.doubts.waits_for_space, false)) object.doubts.readable.clear();
+  // Peering cannot roll it back on the strips that have it, so its sender starts again.
+  if (!object.writes.empty() && context_.ops.find(object.writes.front())->loses) {
+    const std::uint64_t id = object.writes.front();
+    object.writes.pop_front();
+    context_.finish(id, Status::not_found);
+  }
   object.acting = context_.acting(object.oid);
   if (object.acting.size() < object.redundancy.data) {
     // Too many of its members are down, and others have yet to take their place.
@@ -494,10 +504,12 @@ void ObjectLog::tick() {
   writes_.tick(under_way);
   for (const Oid oid : oids) {
     Object* object = find(oid);
-    if (object && object->doubts.waits_for_space && !object->has_work())
+    if (object && object->doubts.waits_for_space && !object->has_work()) {
       object->doubts.retry_at = never;
-    else if (object)
+      object->doubts.readable.clear();  // the next request tries a copy again
+    } else if (object) {
       peer(*object);
+    }
   }
   retry_shortfall();
 }

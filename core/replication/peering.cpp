@@ -61,6 +61,9 @@ Next Peering::on_reply(Op& op, NodeId from, Reply&& reply) {
   if (reply.generation != context_.generation) return {};
   switch (stage_) {
     case Stage::querying: return on_query_reply(op, from, std::move(reply));
+    case Stage::rebuilding:
+      if (rebuild_->on_reply(from, reply)) take(op.waiting_for, from);
+      return op.waiting_for.empty() ? continue_rebuild() : Next{};
     case Stage::dropping:
     case Stage::settling: return on_settle_reply(op, from, reply);
     case Stage::pulling: return on_pull_reply(op, from, std::move(reply));
@@ -80,6 +83,7 @@ void Peering::repeat(Op& op) {
 Request Peering::request_for(NodeId member) const {
   switch (stage_) {
     case Stage::querying: return query();
+    case Stage::rebuilding: return rebuild_->request_for(member, op_);
     case Stage::dropping:
     case Stage::settling: return settling_request(member);
     case Stage::pulling: return pull_request(member);
@@ -210,10 +214,16 @@ Next Peering::lose() {
   return establish();
 }
 
+// Below lost_entries_level:
 // A new index names every object that the disk could have, and the peering of each tells what is true: it is found, it
 // was never written, or it may have been on those who were given up and is lost. That leaves an empty object for much
 // that was never written, so it is not done for huge disks. And what a disk shared with its parent only the index knew.
 Next Peering::rebuild_index() {
+  if (context_.state.level >= lost_entries_level) {
+    stage_ = Stage::rebuilding;
+    rebuild_ = std::make_unique<IndexRebuild>(context_, object_.oid);
+    return continue_rebuild();
+  }
   const cluster::Vdi& vdi = *context_.state.find(context_.vid);
   if (vdi.parent != 0 || vdi.objects() > limits::index_entries_per_object) return fail_lost();
   context_.notice(
@@ -226,6 +236,21 @@ Next Peering::rebuild_index() {
     entries.u32(0);  // it lacks nothing
   }
   if (!bytes.empty()) contents_.push_back(context_.pool.copy_of(bytes));
+  return establish();
+}
+
+Next Peering::continue_rebuild() {
+  if (const ActingSet nodes = rebuild_->next_step(); !nodes.empty()) {
+    repeat(*context_.ops.find(begin(Op::Kind::query, nodes)));
+    return {};
+  }
+  if (rebuild_->is_blocked()) return wait_for_members(": waiting for nodes that may hold newer data");
+  const cluster::Vdi& vdi = *context_.state.find(context_.vid);
+  context_.notice(
+      "object " + to_string(object_.oid) +
+      ": every copy was on nodes that were declared lost; this index is rebuilt from the remaining objects" +
+      (vdi.parent == 0 ? "" : ". Ranges of VDI '" + vdi.full_name() + "' that held zeros may show a snapshot's data"));
+  if (!rebuild_->entries().empty()) contents_.push_back(context_.pool.copy_of(rebuild_->entries()));
   return establish();
 }
 

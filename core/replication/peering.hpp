@@ -22,6 +22,7 @@
 
 #include "core/replication/context.hpp"
 #include "core/replication/earlier_writes.hpp"
+#include "core/replication/index_rebuild.hpp"
 #include "core/replication/verdict.hpp"
 
 namespace sd::replication {
@@ -71,7 +72,16 @@ class Peering {
   bool leaves_surplus() const { return leaves_surplus_; }  // see Object::has_surplus
 
  private:
-  enum class Stage : std::uint8_t { querying, dropping, settling, pulling, excluding, establishing, flushing };
+  enum class Stage : std::uint8_t {
+    querying,
+    rebuilding,
+    dropping,
+    settling,
+    pulling,
+    excluding,
+    establishing,
+    flushing
+  };
   struct Answer {
     NodeId from = 0;
     peer::ObjectReply reply;
@@ -93,6 +103,7 @@ class Peering {
   bool agreed() const;
   Next lose();
   Next rebuild_index();
+  Next continue_rebuild();
   Next fail_lost();
   void keep_one_back();
   Next on_pulled();
@@ -110,6 +121,7 @@ class Peering {
   bool holds_winner(NodeId member) const;
   Next on_no_space();
   Next wait_for_space();
+  Next read_from_holders();
   peer::ObjectRequest exclusion_request(NodeId member) const;
   Next on_exclusion_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
   void find_surplus();
@@ -131,6 +143,7 @@ class Peering {
   bool blank_ = false, may_be_empty_ = false;
   bool lost_ = false;  // the object was written, and nobody has it any more
   Payload contents_;   // of an index that is made anew
+  std::unique_ptr<IndexRebuild> rebuild_;
   ActingSet laggards_;
   ActingSet holders_;                 // of strips
   std::vector<std::uint8_t> strips_;  // of object.acting

@@ -47,6 +47,7 @@ Next Peering::on_no_space() {
   }
   context_.shortfall.set(context_.now, object_.oid, without_room_);
   for (const NodeId member : without_room_) tell_without_room(member);
+  if (too_few && for_client && final_) return read_from_holders();
   // A marker takes a little space. On a full drive it is written only when a client needs it.
   const auto full = [&](NodeId member) { return contains(context_.full, member); };
   if (too_few || (!for_client && std::ranges::any_of(without_room_, full))) return wait_for_space();
@@ -59,6 +60,21 @@ Next Peering::on_no_space() {
 Next Peering::wait_for_space() {
   object_.doubts.waits_for_space = true;
   return {Next::Kind::fail, Status::no_space};
+}
+
+// No later reply can change the winner, so reading it needs no record.
+Next Peering::read_from_holders() {
+  object_.acting = object_.redundancy.coded() ? holders_ : ActingSet{source_};
+  if (object_.redundancy.coded()) {
+    object_.settled = winner_;
+    object_.strips.clear();
+    for (const NodeId node : holders_)
+      object_.strips.push_back(std::ranges::find(answers_, node, &Answer::from)->reply.strip);
+  }
+  for (const NodeId node : object_.acting) member_set::add_sorted(context_.dirty, node);
+  object_.doubts.readable = object_.acting;
+  object_.doubts.waits_for_space = true;
+  return {Next::Kind::reads_only};
 }
 
 Request Peering::exclusion_request(NodeId member) const {

@@ -66,7 +66,10 @@ void Reads::start(Object& object, std::uint64_t id) {
 
 // Nobody is left to be asked.
 void Reads::read_failed(Object& object, std::uint64_t id, Op& op) {
-  if (op.failures.bad_copy && !op.failures.repaired) {
+  // A repair reads the whole object. Whoever salvages it block by block must not cause one for each.
+  const bool known =
+      op.length <= limits::block_size - op.offset % limits::block_size && context_.now < object.unreadable_until;
+  if (op.failures.bad_copy && !op.failures.repaired && !known) {
     // Each copy is damaged somewhere in the range, not necessarily in the same place; and members of earlier epochs may
     // have good blocks.
     op.failures = {{}, false, true};
@@ -76,8 +79,12 @@ void Reads::read_failed(Object& object, std::uint64_t id, Op& op) {
     queues_.demote(object);
     return;
   }
-  context_.notice("object " + to_string(object.oid) + ": no node returned valid data; the read fails");
-  context_.finish(id, Status::io_error);
+  if (!known) {
+    object.unreadable_until = context_.now + seconds(5);
+    context_.notice("object " + to_string(object.oid) + ": no node returned valid data; the read fails");
+  }
+  const bool lost = op.failures.bad_copy && !op.failures.not_damage && object.oid.is_data() && !op.blocks;
+  context_.finish(id, lost && context_.state.level >= lost_entries_level ? Status::damaged : Status::io_error);
 }
 
 // In line again, in front, under a new number: an answer to the old one might show a write that came in between.
@@ -95,6 +102,7 @@ void Reads::requeue_read(std::uint64_t id, Op& op) {
 
 void Reads::retry(std::uint64_t id) {
   Op& op = *context_.ops.find(id);
+  op.failures.not_damage = true;
   if (op.object->redundancy.coded()) {
     retry_parts(id, op);
     return;
@@ -136,6 +144,7 @@ void Reads::on_reply(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
     case Status::ok: on_read_data(id, op, std::move(reply.payload)); return;
     case Status::damaged: op.failures.bad_copy = true; [[fallthrough]];
     case Status::io_error:
+      if (reply.status == Status::io_error) op.failures.not_damage = true;
       op.failures.tried.push_back(from);
       requeue_read(id, op);
       return;
@@ -233,6 +242,7 @@ void Reads::on_part(std::uint64_t id, Op& op, NodeId from, Reply&& reply) {
     case Status::ok: break;
     case Status::damaged: op.failures.bad_copy = true; [[fallthrough]];
     case Status::io_error:
+      if (reply.status == Status::io_error) op.failures.not_damage = true;
       op.failures.tried.push_back(from);
       requeue_part(id, op);
       return;

@@ -56,6 +56,11 @@ void Writes::send(const Object& object, std::uint64_t id, const Op& op, NodeId m
     fill_fragment(object, op, member, request);
   else
     request.payload = op.payload;
+  if (op.loses) {
+    request.op = Request::Op::write;
+    request.length = 0;
+    request.damaged = true;
+  }
   context_.send(member, std::move(request));
 }
 

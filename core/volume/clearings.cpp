@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 
 namespace sd::volume_detail {
@@ -63,6 +64,7 @@ bool Clearings::on_reply(std::uint64_t id, Op& op, NodeId from, const peer::Obje
   if (clearing.stage == Stage::asking) {
     clearing.stage = Stage::securing;
     op.waiting_for = context_.members_to_ask(Oid::index_object(context_.vid, index / limits::index_entries_per_object));
+    if (SD_BUG(clear_before_index_flush)) op.waiting_for.clear();
   }
   if (op.waiting_for.empty()) {
     clearing.stage = clearing.stage == Stage::securing ? Stage::removing : Stage::flushing;

@@ -74,10 +74,11 @@ void CopyUps::want(std::uint32_t index, const Known& known, Pieces pieces, Piece
     return;  // asked again when this is over
   look_ = true;
   copy.wanted_by_some = true;
-  copy.fresh = known.owner != context_.vid;
-  copy.from = copy.fresh ? known.owner : known.base;
+  copy.fresh = known.owner != context_.vid || known.lost;
+  copy.lost = known.lost;
+  copy.from = known.owner != context_.vid ? known.owner : known.base;
   copy.made = known;
-  copy.renews = known.owner == 0;
+  copy.renews = known.owner == 0 || known.lost;
   if (copy.renews) {
     copy.made = {context_.vid};
   } else if (copy.fresh) {
@@ -198,6 +199,8 @@ void CopyUps::renew(std::uint32_t index, Copy& copy) {
   op.cause.purpose = Op::Cause::Purpose::copy_up;
   op.cause.entry = index;
   op.length = limits::object_size;
+  op.loses = copy.lost;
+  SD_SOMETIMES(copy.lost, lost_object_made);
   copy.stored = true;
   ++copy.parts;
   objects_.enqueue(objects_.get(Oid::data(context_.vid, index)), context_.ops.insert(std::move(op)));

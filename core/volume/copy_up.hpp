@@ -109,6 +109,7 @@ class CopyUps {
     bool wanted_by_some = false;  // somebody waits for it
     bool fresh = false;           // the index does not name the object yet
     bool renews = false;          // fresh, and the entry is a tombstone: there is nothing to copy
+    bool lost = false;            // renews, but the entry is a lost one
     bool for_trim = false;
     Vid from = 0;                  // who has what is missing
     Known made;                    // what the object will be

@@ -119,6 +119,7 @@ void DiskCheck::begin_some(Check& check) {
       continue;
     }
     if (index_.has_own(index)) begin(check, Oid::data(context_.vid, index));
+    if (index_.is_lost(index)) check.counts.lost += limits::blocks_per_object;
     ++check.next;
   }
 }
@@ -138,7 +139,8 @@ bool DiskCheck::go_on(Checked& checked) {
     return true;
   }
   if (checked.op != 0) return false;
-  if (checked.oid.is_data() && (index_.drops(checked.oid.index()) || index_.is_trimmed(checked.oid.index())))
+  if (checked.oid.is_data() && (index_.drops(checked.oid.index()) || index_.is_trimmed(checked.oid.index()) ||
+                                index_.is_lost(checked.oid.index())))
     return true;
   replication::Object& object = objects_.get(checked.oid);
   if (!object.ready) {

@@ -53,6 +53,7 @@ void Index::on_page(std::uint32_t page, Status status, const Payload& block) {
   if (status != Status::ok) return page_failed(page, status);
   std::vector<ObjectMap::Object> entries = ObjectMap::entries_of(block, context_.vid);
   has_tombstones_ |= std::ranges::find(entries, ObjectMap::tombstone_of(context_.vid)) != entries.end();
+  has_tombstones_ |= std::ranges::any_of(entries, &ObjectMap::Object::lost);
   if (ancestors_.ask_owners(page))
     half_loaded_[page] = std::move(entries);
   else
@@ -121,6 +122,7 @@ bool Index::may_write(const Op& op) const {
 
 // A trim that reaches the end of what is shared leaves nothing to be copied behind it.
 std::uint32_t Index::trimmed_length(const Op& op) const {
+  if (is_lost(op.cause.entry)) return op.length;
   const bool to_end = op.offset + op.length >= ancestors_.shared(op.cause.entry, source(op.cause.entry));
   return to_end ? limits::object_size - op.offset : op.length;
 }
@@ -129,7 +131,7 @@ void Index::write_entry(std::uint32_t index, std::uint64_t id) {
   SD_ASSERT(!drops(index), "operations wait while their entry is being dropped");
   const Op& op = *context_.ops.find(id);
   const bool idle = !copies_.has(index) && !map_.is_writing(index);
-  if (op.trims && !has_own(index) && idle && trimmed_length(op) == limits::object_size)
+  if (op.trims && op.kind == Op::Kind::zero && !has_own(index) && idle && trimmed_length(op) == limits::object_size)
     return begin_drop(index, {Drop::Of::shared, id});
   const bool first = map_.begin_write(index, id);
   SD_SOMETIMES(!first, index_page_shared);
@@ -211,9 +213,13 @@ void Index::begin_drop(std::uint32_t index, const Drop& drop) {
   if (drop.of != Drop::Of::shared && !objects_.forget(Oid::data(context_.vid, index)))
     return end_drop(index, drop, Status::busy);
   dropping_.emplace(index, drop);
-  const bool tombstone = drop.of != Drop::Of::unused;
-  has_tombstones_ |= tombstone;
-  write_to_index(index, ObjectMap::tombstone_of(tombstone ? context_.vid : 0), Op::Cause::Purpose::drop_entry);
+  has_tombstones_ |= drop.of != Drop::Of::unused;
+  write_to_index(index, entry_after(drop.of), Op::Cause::Purpose::drop_entry);
+}
+
+ObjectMap::Object Index::entry_after(Drop::Of of) const {
+  if (of == Drop::Of::unused) return {};
+  return of == Drop::Of::lost ? ObjectMap::lost_of(context_.vid) : ObjectMap::tombstone_of(context_.vid);
 }
 
 bool Index::holds_back(std::uint32_t index, std::uint64_t op) {
@@ -225,7 +231,7 @@ bool Index::holds_back(std::uint32_t index, std::uint64_t op) {
 void Index::on_entry_dropped(std::uint32_t index, Status status) {
   const Drop::Of of = dropping_.at(index).of;
   if (status == Status::ok && of != Drop::Of::unused)
-    map_.put(index, ObjectMap::tombstone_of(context_.vid));
+    map_.put(index, entry_after(of));
   else
     map_.forget(ObjectMap::page_of(index));
   if (status == Status::ok && of != Drop::Of::shared)
@@ -236,6 +242,7 @@ void Index::on_entry_dropped(std::uint32_t index, Status status) {
 
 void Index::end_drop(std::uint32_t index, const Drop& drop, Status status) {
   switch (drop.of) {
+    case Drop::Of::lost:
     case Drop::Of::unused: waiters_.dropped(drop.asker, status); break;
     case Drop::Of::empty: waiters_.removed(index, status); break;
     case Drop::Of::shared: context_.finish(drop.asker, status); break;

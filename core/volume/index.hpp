@@ -42,7 +42,11 @@ class Index final : private CopyUps::Host {
 
   const ObjectMap& map() const { return map_; }
   // Of the disk itself, not of an ancestor.
-  bool has_own(std::uint32_t index) const { return map_.owner(index) == context_.vid; }
+  bool has_own(std::uint32_t index) const {
+    const ObjectMap::Object object = map_.object(index);
+    return object.owner == context_.vid && !object.lost;
+  }
+  bool is_lost(std::uint32_t index) const { return map_.object(index).lost; }
   // The VDI's own index has a tombstone there.
   bool is_trimmed(std::uint32_t index) const { return map_.object(index) == ObjectMap::tombstone_of(context_.vid); }
   // True if every object that the ObjectLog knows is the VDI's own, whole and named by the index.
@@ -84,6 +88,8 @@ class Index final : private CopyUps::Host {
   void write_entry(std::uint32_t index, std::uint64_t op);
   // The object of this number is removed, after its entry; then Waiters::dropped.
   void drop(std::uint32_t index, std::uint64_t io);
+  // Likewise, and its entry says that it is lost.
+  void lose(std::uint32_t index, std::uint64_t io) { begin_drop(index, {Drop::Of::lost, io}); }
   // Likewise for an empty object, whose entry becomes a tombstone; then Waiters::removed.
   void remove(std::uint32_t index);
   // Operations of the index have ended.
@@ -103,6 +109,7 @@ class Index final : private CopyUps::Host {
   struct Drop {
     enum class Of : std::uint8_t {
       unused,  // an object of a deleted snapshot, for request `asker`
+      lost,    // see lose()
       empty,   // see remove()
       shared,  // an ancestor's object, which operation `asker` trims whole: there is only the entry to write
     } of{};
@@ -110,6 +117,7 @@ class Index final : private CopyUps::Host {
     std::vector<std::uint64_t> held{};  // operations
   };
   void begin_drop(std::uint32_t index, const Drop& drop);
+  ObjectMap::Object entry_after(Drop::Of of) const;
   void end_drop(std::uint32_t index, const Drop& drop, Status status);
   std::uint32_t trimmed_length(const replication::Op& op) const;
   void set_entry(std::uint32_t index);
@@ -131,7 +139,7 @@ class Index final : private CopyUps::Host {
   ObjectMap map_;
   std::map<std::uint32_t, std::vector<ObjectMap::Object>> half_loaded_;  // pages that wait for what ancestors have
   std::map<std::uint32_t, Drop> dropping_;
-  bool has_tombstones_ = false;  // of its own, among the entries that were loaded or written
+  bool has_tombstones_ = false;  // or lost entries; of its own, among those that were loaded or written
   Clearings clearings_;
   CopyUps copies_;
 };

@@ -43,6 +43,11 @@ struct IoRequest {
     drop,
     // likewise for a range within one object: its blocks are freed, and the index stays as it is
     punch,
+    // only from a conversion: all blocks of the object at `offset` are lost from now on
+    lose,
+    // likewise: writes the row of an erasure code whose first block is at `offset`, without reading. `payload` has a
+    // block for each data strip. The parity is written only if `row_strips` names them all
+    put_row,
   };
   Kind kind{};
   Vid vid = 0;
@@ -50,8 +55,9 @@ struct IoRequest {
   // may have another.
   std::uint64_t created_index = 0;
   std::uint64_t offset = 0;
-  std::uint64_t length = 0;     // bytes; of a map, check, owners, blocks, layers or adopt: objects
-  bool keep_allocated = false;  // of a zero: write zeros instead of giving space back
+  std::uint64_t length = 0;      // bytes; of a map, check, owners, blocks, layers or adopt: objects
+  std::uint16_t row_strips = 0;  // of a put_row: a bit for each data strip to write
+  bool keep_allocated = false;   // of a zero: write zeros instead of giving space back
   // Of a client that has attached the disk exclusively: cluster::DiskLock::since of its lock; 0: of any other.
   std::uint64_t lock = 0;
   Origin origin;  // of a write, zero or recall
@@ -75,7 +81,7 @@ struct IoRequest {
 
 struct IoDone {
   std::uint64_t ticket = 0;
-  Status status = Status::ok;
+  Status status = Status::ok;  // damaged: no acting replica has a good copy of a block. Clients get io_error
   Payload payload;
 };
 

@@ -83,6 +83,8 @@ void LayerRequests::describe(std::uint64_t id, std::uint32_t index) {
   if (const ObjectMap::Object known = index_.map().object(index); known.owner == 0 && known.base == context_.vid) {
     layer.own = true;  // a tombstone: no object, but it hides the ancestors' data
     layer.present = ~Pieces{0};
+  } else if (known.lost) {
+    layer = {true, ~Pieces{0}, ~Blocks{}, 0};
   } else if (layer.own && index_.takes_blocks()) {
     const Blocks* held = reads_.own_blocks_or_wait(index, id);
     if (!held) return;
@@ -124,7 +126,7 @@ void LayerRequests::punch(std::uint64_t id, std::uint32_t index) {
   const std::uint32_t unit = context_.code ? ec::Geometry(context_.data_redundancy).stripe() : limits::block_size;
   const std::uint32_t begin = (op.offset + unit - 1) / unit * unit, end = (op.offset + op.length) / unit * unit;
   if (!index_.has_own(index) || end <= begin) {
-    context_.finish(id, Status::ok);
+    context_.finish(id, index_.is_lost(index) ? Status::io_error : Status::ok);
     return;
   }
   op.kind = Op::Kind::zero;

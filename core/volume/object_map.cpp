@@ -40,7 +40,8 @@ std::vector<ObjectMap::Object> ObjectMap::entries_of(const Payload& block, Vid v
   for (Object& entry : entries) {
     entry.owner = reader.u32();
     entry.missing = reader.u32();
-    if (entry.owner == 0 && entry.missing != 0) entry = tombstone_of(vid);
+    if (entry.owner == 0 && entry.missing != 0)
+      entry = entry.missing == limits::lost_entry ? lost_of(vid) : tombstone_of(vid);
   }
   return entries;
 }
@@ -48,8 +49,9 @@ std::vector<ObjectMap::Object> ObjectMap::entries_of(const Payload& block, Vid v
 std::string ObjectMap::encode_entry(const Object& object) {
   std::string bytes;
   Writer writer(bytes);
-  writer.u32(object.owner);
-  writer.u32(object.owner == 0 && object.base != 0 ? ~Pieces{0} : object.missing);
+  const Pieces missing = object.owner == 0 && object.base != 0 ? ~Pieces{0} : object.missing;
+  writer.u32(object.lost ? 0 : object.owner);
+  writer.u32(object.lost ? limits::lost_entry : missing);
   return bytes;
 }
 
@@ -156,6 +158,7 @@ ObjectMap::Object ObjectMap::object(std::uint32_t index) const {
     object.missing = lack.missing;
     object.base = lack.base;
     object.depth = lack.depth;
+    object.lost = lack.lost;
   }
   return object;
 }
@@ -177,9 +180,9 @@ void ObjectMap::set(Page& page, std::uint32_t index, const Object& object) {
   if (!page.loaded) return;
   if (object.owner != 0 && page.owners.empty()) page.owners.resize(page_entries);
   if (!page.owners.empty()) page.owners[index % page_entries] = object.owner;
-  const bool lacks = object.missing != 0 || object.base != 0 || object.depth != 0;
+  const bool lacks = object.missing != 0 || object.base != 0 || object.depth != 0 || object.lost;
   if (lacks && page.lacks.empty()) page.lacks.resize(page_entries);
-  if (!page.lacks.empty()) page.lacks[index % page_entries] = {object.missing, object.base, object.depth};
+  if (!page.lacks.empty()) page.lacks[index % page_entries] = {object.missing, object.base, object.depth, object.lost};
 }
 
 bool ObjectMap::begin_write(std::uint32_t index, std::uint64_t operation) {

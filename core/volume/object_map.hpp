@@ -8,6 +8,9 @@
 // From trim_level on, vid 0 with all pieces missing is a tombstone: the object was trimmed, and reads as zeros whatever
 // the ancestors have. In memory it has no owner, and `base` is the entry whose index holds the tombstone.
 //
+// From lost_entries_level on, vid 0 with limits::lost_entry stands for an object whose blocks are all lost. No replica
+// stores it. In memory the VDI is its owner.
+//
 // This class only keeps what is known and who waits for what; the volume reads and writes the blocks. Waiters are the
 // volume's numbers: operations that want to know whether an object exists, and requests for a map of many.
 //
@@ -61,10 +64,12 @@ class ObjectMap {
     // Through how many further objects a read may have to go, from one ancestor to the next, for what is missing here
     // or at the owner.
     std::uint32_t depth = 0;
+    bool lost = false;
     friend bool operator==(const Object&, const Object&) = default;
   };
 
   static constexpr Object tombstone_of(Vid vid) { return {0, 0, vid, 0}; }
+  static constexpr Object lost_of(Vid vid) { return {vid, 0, 0, 0, true}; }
 
   // What waited for a page, in the order of arrival.
   struct Waiters {
@@ -125,6 +130,7 @@ class ObjectMap {
     Pieces missing = 0;
     Vid base = 0;
     std::uint32_t depth = 0;
+    bool lost = false;
   };
   struct Page {
     bool loaded = false, loading = false;

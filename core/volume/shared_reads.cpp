@@ -160,7 +160,8 @@ void SharedReads::on_ancestors_data(std::uint64_t id, Vid from, Status status, P
   if (!op) return;
   const std::uint32_t index = op->cause.entry;
   const bool joins = op->blocks && index_.has_own(index) && !index_.drops(index);
-  if (status == Status::not_found || index_.source(index) != from || (!joins && !is_still_shared(*op))) {
+  const bool moved = index_.source(index) != from || (!joins && !is_still_shared(*op));
+  if (status == Status::not_found || (moved && !SD_BUG(read_across_merge))) {
     waiters_.admit(id);
     return;
   }

@@ -5,6 +5,7 @@
 #include "core/base/assert.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
+#include "core/base/runs.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/cluster/min_copies.hpp"
@@ -131,6 +132,11 @@ void Volume::begin(std::uint64_t io, IoRequest&& request) {
       requests_.find(io)->parts_left = 1;
       index_.drop(static_cast<std::uint32_t>(request.offset / limits::object_size), io);
       return;
+    case IoRequest::Kind::lose:
+      requests_.find(io)->parts_left = 1;
+      index_.lose(static_cast<std::uint32_t>(request.offset / limits::object_size), io);
+      return;
+    case IoRequest::Kind::put_row: put_row(io, std::move(request)); return;
     case IoRequest::Kind::check:
       check_.submit(io, request.offset / limits::object_size, request.length);
       run_checks();
@@ -157,6 +163,20 @@ void Volume::ask_for_blocks(std::uint64_t io) {
   op.cause.io = io;
   op.cause.entry = static_cast<std::uint32_t>(made.offset / limits::object_size);
   op.length = block_map_bytes;
+  admit(context_.ops.insert(std::move(op)));
+}
+
+void Volume::put_row(std::uint64_t io, IoRequest&& request) {
+  requests_.find(io)->parts_left = 1;
+  Op op;
+  op.kind = Op::Kind::write;
+  op.cause.io = io;
+  op.cause.entry = static_cast<std::uint32_t>(request.offset / limits::object_size);
+  op.offset = static_cast<std::uint32_t>(request.offset % limits::object_size);
+  op.length = limits::block_size;
+  op.row_strips = request.row_strips;
+  op.trims = is_zero(request.payload.front().bytes());  // it stays a hole
+  op.payload = std::move(request.payload);
   admit(context_.ops.insert(std::move(op)));
 }
 
@@ -243,8 +263,11 @@ void Volume::admit(std::uint64_t id) {
     objects_.enqueue(objects_.get(oid), id);
     return;
   }
+  const bool lost = index_.is_lost(index);
+  if (lost && op.kind == Op::Kind::read)
+    return op.blocks ? finish(id, Status::ok, OwnBlocks::all(context_.pool)) : finish(id, Status::damaged, {});
   // Named by the index first, on all members, and written then: whoever takes over finds whatever may have been seen.
-  if (op.kind == Op::Kind::write || op.kind == Op::Kind::fill || (op.kind == Op::Kind::zero && shared != 0)) {
+  if (op.kind == Op::Kind::write || op.kind == Op::Kind::fill || (op.kind == Op::Kind::zero && (shared != 0 || lost))) {
     index_.write_entry(index, id);
     return;
   }

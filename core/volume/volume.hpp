@@ -117,6 +117,7 @@ class Volume final : private replication::OpOwner,
 
   void begin(std::uint64_t io, IoRequest&& request);
   void ask_for_blocks(std::uint64_t io);
+  void put_row(std::uint64_t io, IoRequest&& request);
   void split(std::uint64_t io, IoRequest&& request);
   void flush_copies();
   void finish_part(std::uint64_t io, std::uint32_t part, Status status, Payload&& payload);

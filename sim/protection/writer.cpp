@@ -55,7 +55,8 @@ void Writer::submit(Link& link) {
   began_ = context_.now;
   write_ = nullptr;
 
-  const bool fills = link.filled_regions < regions, zeros = !fills && plan.trims && context_.one_in(5);
+  const bool fills = link.filled_regions < regions, at_cut = !site_.state().barriers.empty();
+  const bool zeros = !fills && plan.trims && context_.one_in(at_cut ? 2 : 5);
   const std::uint32_t unit = plan.unaligned ? 1 : block_cells;
   const bool whole = fills || (zeros && context_.one_in(4));
   const std::uint32_t count = whole ? region_cells : unit * (1 + below(2 * block_cells / unit));

@@ -1,0 +1,44 @@
+// Makes the entries of a lost index object from the nodes' lists of objects (docs/design/lost-data.md).
+#pragma once
+#include <map>
+#include <string>
+#include <vector>
+
+#include "core/replication/context.hpp"
+
+namespace sd::replication {
+
+// Works in steps of bounded cost, each with one request to some nodes.
+class IndexRebuild {
+ public:
+  IndexRebuild(const Context& context, Oid index_object);
+
+  // Begins the next step, and returns whom to ask. Nobody: the rebuild is complete or blocked.
+  ActingSet next_step();
+  peer::ObjectRequest request_for(NodeId node, std::uint64_t id) const;
+  // False: ask again.
+  bool on_reply(NodeId from, const peer::ObjectReply& reply);
+
+  bool is_blocked() const { return blocked_; }  // by a node that is away and may have an object
+  const std::string& entries() const { return entries_; }
+
+ private:
+  Oid oid() const { return Oid::data(context_.vid, static_cast<std::uint32_t>(next_)); }
+  ActingSet begin_listing();
+  std::uint32_t shared_pieces() const;
+  void add_unlisted();
+  void add(Vid owner, std::uint32_t missing);
+  void note_pieces(std::string_view strip_blocks);
+
+  const Context& context_;
+  std::uint64_t next_, end_;  // data objects
+  std::uint64_t listed_end_;
+  std::map<Oid, std::vector<peer::StripAt>> listed_;
+  std::map<NodeId, std::uint64_t> blind_through_;
+  bool mapping_ = false;       // the step asks for the blocks of the strips of `next_`
+  std::uint32_t present_ = 0;  // the pieces in which they have some
+  bool blocked_ = false;
+  std::string entries_;
+};
+
+}  // namespace sd::replication
