@@ -110,6 +110,32 @@ TEST(DamagedBlock, OfTheClusterLogStopsNoNode) {
   }
 }
 
+std::string delete_object_files() {
+  Scenario s({.copies = 2, .objects = objects});
+  EXPECT_TRUE(s.write_all(0, objects));
+  EXPECT_EQ(s.flush(0), Answer::ok);
+  s.run(checkpoint_time);
+  s.power_off_all();
+  for (const FileId file : s.disk(1).files())
+    if ((file.kind == FileKind::object || file.kind == FileKind::object_meta) && Oid{file.id}.is_data() &&
+        Oid{file.id}.index() % 2 == 0)
+      s.disk(1).lose(file);
+  s.start({0, 1});
+  s.run(beyond_patience);
+  s.reconnect(0);
+  for (std::uint32_t i = 0; i < objects; ++i) s.read(0, i * Scenario::object, 8);
+  s.start({2});
+  s.until([&] { return s.redundant(); });
+  return s.settle();
+}
+
+TEST(DeletedObjectFiles, DoNotReadAsZerosWhileTheIntactReplicaIsAway) {
+  EXPECT_EQ(delete_object_files(), "");
+#ifdef SD_SIM_BUGS
+  EXPECT_TRUE(with_bug(SimBug::deleted_is_unwritten, delete_object_files).contains("sector"));
+#endif
+}
+
 TEST(DamagedJournal, ThatWasDeletedIsReportedUntilRecoveryEnds) {
   Scenario s({.copies = 2, .objects = objects});
   overwrite_and_crash(s);

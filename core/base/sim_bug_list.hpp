@@ -276,6 +276,7 @@
   X(clear_before_index_flush, "an object is removed before its tombstone is durable")                                 \
   X(read_across_merge, "a read trusts an ancestor that has freed the block meanwhile")                                \
   X(trim_passes_barrier, "a trim does not wait at a group cut")                                                       \
+  X(deleted_is_unwritten, "an object whose files were deleted counts as never written")                               \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

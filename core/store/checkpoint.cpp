@@ -27,7 +27,7 @@ void Checkpoint::start_job(std::size_t index) {
   if (step_ < Step::write_super)
     issue(step_, index);
   else if (step_ == Step::write_super)
-    start(index, journal_.next_super(tail_));
+    start(index, journal_.next_super(tail_, context_.meta_files));
   else if (!SD_BUG(tail_before_super))
     sync(index, journal_file());
 }

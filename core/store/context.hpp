@@ -114,6 +114,7 @@ struct Context {
   Layout* layout = nullptr;
   Space space;
   StoreStats counts;
+  std::uint64_t meta_files = 0;  // entries that have one
 };
 
 }  // namespace sd::store_detail

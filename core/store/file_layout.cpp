@@ -58,6 +58,7 @@ void FileCheckpoint::write_slot(std::size_t index) {
   }
   if (!o.entry->meta_file) {
     o.entry->meta_file = true;
+    ++context_.meta_files;
     directories_.metas_dirty = true;
   }
   start(index, {DiskOp::Kind::write,

@@ -87,9 +87,14 @@ void encode_super(const Super& super, std::span<std::byte, super_bytes> out) {
     w.u32(root->head_crc);
     w.boolean(root->audit);
   }
+  const std::size_t content = text.size();
+  if (super.meta_files != 0) {
+    w.u64(super.meta_files);
+    w.u32(crc32c(&super.meta_files, sizeof super.meta_files));
+  }
   std::memset(out.data(), 0, out.size());
   std::memcpy(out.data(), text.data(), text.size());
-  put_crc(out.first(text.size()));
+  put_crc(out.first(content));
 }
 
 std::optional<Super> decode_super(std::span<const std::byte> bytes) {
@@ -115,6 +120,7 @@ std::optional<Super> decode_super(std::span<const std::byte> bytes) {
     s.placed_sequence = s.tail_sequence - 1 + placed;
     if (r.failed() || s.sequence % 2 != place) continue;
     if (s.capacity == 0 || s.capacity % limits::block_size != 0 || s.capacity > 1ull << 40) continue;
+    if (const std::uint64_t files = r.u64(); r.u32() == crc32c(&files, sizeof files)) s.meta_files = files;
     if (!best || s.sequence > best->sequence) best = s;
   }
   return best;

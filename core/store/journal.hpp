@@ -47,6 +47,8 @@ struct Super {
   // what batches up to this one say is in object files was synced there; at least all before the tail
   std::uint64_t placed_sequence = 0;
   std::optional<ExtentRoot> extents{};
+  // Of a file store at its last checkpoint. It has a checksum of its own, in bytes that older releases only clear.
+  std::uint64_t meta_files = 0;
 };
 
 void encode_super(const Super& super, std::span<std::byte, super_bytes> out);

@@ -288,7 +288,8 @@ void JournalWriter::on_sync(Status status) {
   if (kept > 0 || completed_ >= sync_wanted_after_) sync();
 }
 
-DiskOp JournalWriter::next_super(const JournalPoint& tail) {
+DiskOp JournalWriter::next_super(const JournalPoint& tail, std::uint64_t meta_files) {
+  super_.meta_files = meta_files;
   rely_on(last_carry_);
   ++super_.sequence;
   super_.tail_position = tail.position;

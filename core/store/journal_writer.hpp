@@ -114,10 +114,10 @@ class JournalWriter {
   void sync_soon() { sync_wanted_after_ = next_sequence_; }
 
   // The superblock that moves the tail to this point, and where it goes. It counts after a sync.
-  DiskOp next_super(const JournalPoint& tail);
+  DiskOp next_super(const JournalPoint& tail, std::uint64_t meta_files);
   void set_extent_root(const journal::ExtentRoot& root) { super_.extents = root; }  // for the next superblock
   // The same tail; but what batches up to the last one name in object files was synced.
-  DiskOp same_super() { return next_super({tail_sequence_ - 1, tail_, super_.tail_link}); }
+  DiskOp same_super() { return next_super({tail_sequence_ - 1, tail_, super_.tail_link}, super_.meta_files); }
   // That superblock is durable. `checkpointed`: so is in object files and slots all that the journal had then.
   void move_tail(const JournalPoint& tail, bool checkpointed);
   // Objects that are not in memory have nothing in the journal.

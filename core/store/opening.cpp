@@ -95,6 +95,8 @@ void Opening::on_listing(DiskDone&& done, Tag tag) {
 void Opening::listed() {
   for (const auto& file : listing_.objects) cache_.entry({Oid{file.id}, file.strip}).object_file = true;
   for (const auto& file : listing_.metas) cache_.entry({Oid{file.id}, file.strip}).meta_file = true;
+  context_.meta_files = listing_.metas.size();
+  accounted_for_ = cache_.entries().size();
   const auto found = journal::decode_super(listing_.super_blocks.bytes());
   if (!found && journal::has_other_version(listing_.super_blocks.bytes())) {
     context_.fail(
@@ -468,6 +470,7 @@ bool Opening::replay_batch() {
 void Opening::replay_record(const journal::Record& record, const Slice& data) {
   Object& o = *cache_.entry(record.key).object;
   const std::uint64_t sequence = found_.header.sequence;
+  if (record.kind == journal::Kind::remove && !o.entry->meta_file) ++accounted_for_;
   if (record.pending) {
     replay_pending(o, record, data);
     return;
@@ -594,10 +597,17 @@ void Opening::probe() {
     was_durable = later && header->durable_sequence >= scan_.sequence;
   }
   // Two unreadable blocks could be a batch and the one that confirms it.
-  if (!was_durable && window_.unreadable_blocks() < 2) return finish();
+  if (!was_durable && window_.unreadable_blocks() < 2) return check_file_count();
   SD_SOMETIMES(true, journal_damaged);
   on_loss("the journal is damaged: batch " + std::to_string(scan_.sequence) +
           " was durable but cannot be read; it and later updates are lost on this node");
+}
+
+// An object without any file would pass for one that was never written.
+void Opening::check_file_count() {
+  if (accounted_for_ >= super_.meta_files || limit_ != UINT64_MAX || SD_BUG(deleted_is_unwritten)) return finish();
+  on_loss("object files have been deleted; objects lost on this node: " +
+          std::to_string(super_.meta_files - accounted_for_));
 }
 
 void Opening::on_loss(const std::string& what) {

@@ -151,6 +151,7 @@ class Opening {
   void begin_probe();
   void probe();
   void extend_probe();
+  void check_file_count();
   void on_loss(const std::string& what);
   bool is_later_batch(const journal::Header& header, std::span<const std::byte> bytes) const;
   void drop_or_report(ObjectKey key, const Entry& entry);
@@ -172,6 +173,7 @@ class Opening {
   Found found_;
   bool is_new_ = false;
   bool lost_batches_ = false;
+  std::uint64_t accounted_for_ = 0;  // objects that have a file, or whose removal is in the journal
   std::uint64_t skipped_through_ = 0;
   bool must_mirror_ = true;  // the other superblock may be older, or damaged
   std::optional<Scan> reserving_;

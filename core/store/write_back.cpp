@@ -157,6 +157,7 @@ void WriteBack::remove_files(Object& o, Tag tag, std::uint32_t& in_flight) {
     bool& there = file.kind == FileKind::object ? o.entry->object_file : o.entry->meta_file;
     if (!std::exchange(there, false)) continue;
     (file.kind == FileKind::object ? directories_.objects_dirty : directories_.metas_dirty) = true;
+    if (file.kind == FileKind::object_meta) --context_.meta_files;
     ++in_flight;
     context_.disk(DiskOp::Kind::remove, file, make_tag(tag, o.id));
   }
