@@ -53,6 +53,8 @@ class PersistentState {
   const Snapshot& snapshot() const { return snapshot_; }
   const Config& config() const { return configs_.back().second; }
   Index config_index() const { return configs_.back().first; }
+  // In the configuration before that one.
+  bool was_voter(NodeId id) const { return configs_.size() > 1 && configs_[configs_.size() - 2].second.is_voter(id); }
 
   void append(Entry&& e);
   void truncate_from(Index from);

@@ -176,7 +176,9 @@ void Raft::become_follower(Time now, Term term, NodeId leader) {
 
 void Raft::on_election_timeout(Time now, Effects& out) {
   leader_ = 0;
-  if (!config().is_voter(options_.id)) {
+  // Its demotion may be in no other log. The others then need its vote, which it cannot give to a shorter log.
+  const bool may_be_needed = config_index() > commit_ && state_.was_voter(options_.id);
+  if (!config().is_voter(options_.id) && !may_be_needed) {
     candidacy_.reset();
     timer_.stop();
     return;

@@ -299,6 +299,21 @@ TEST(Raft, a_leader_that_removes_itself_steps_down_when_that_is_committed) {
   EXPECT_EQ(c.leader()->config().voters.size(), 2u);
 }
 
+TEST(Raft, ALeaderIsElectedIfOnlyTheDemotedVoterHasStoredItsDemotion) {
+  TestCluster c(9);
+  form(c, 2, 2);
+  const NodeId leader = c.leader()->id(), other = 3 - leader;
+  c.nodes.at(leader).disk_stands_still = true;
+  ASSERT_TRUE(c.propose(leader, "its write keeps the next one from starting"));
+  ASSERT_TRUE(c.propose_config(leader, with(c.leader()->config(), other, 'l')));
+  c.run_for(milliseconds(50));
+  ASSERT_FALSE(c.nodes.at(other).raft->config().is_voter(other));
+  c.crash(leader);
+  c.nodes.at(leader).disk_stands_still = false;
+  c.start(leader);
+  EXPECT_TRUE(c.run_until([&] { return c.leader() && c.leader()->id() == leader && c.settled(); })) << c.violation;
+}
+
 TEST(Raft, a_learner_that_is_far_behind_gets_a_snapshot_in_parts) {
   TestCluster c(10);
   c.state_padding = 3 * max_snapshot_chunk;
