@@ -183,7 +183,7 @@ void Endurance::on_answer(std::size_t index, bool ok) {
   const Guest& guest = *world_.guests[index];
   const Time began = std::exchange(probe.began, never), latency = guest.answered_at() - began;
   probe.next = world_.now + endurance::probe_pause;
-  const bool excused = (world_.config.faults & damaging_faults) != 0;
+  const bool excused = world_.circumstances.damage_without_spare;
   if (ok || excused) ++probe.count;
   if (ok) probe.served = world_.now;
   if (stage_ == Stage::baseline && ok) baseline_.push_back(latency);

@@ -931,7 +931,10 @@ void Faults::undo(Active& fault) {
     case FaultClass::lost_write: world_.nodes[fault.targets]->disk.config.lost_write_per_million = 0; break;
     case FaultClass::slow_reader: world_.guests[fault.targets]->take_nothing(false); break;
     case FaultClass::tight:
-    case FaultClass::full: world_.nodes[fault.targets]->disk.config.capacity = world_.config.disk.capacity; break;
+    case FaultClass::full:
+      world_.circumstances.note_shortage(world_.now);
+      world_.nodes[fault.targets]->disk.config.capacity = world_.config.disk.capacity;
+      break;
     default: break;
   }
 }

@@ -40,13 +40,14 @@ bool DamageRecord::lacked_good_copy(std::uint64_t first, std::uint64_t count, Ti
 std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, const Circumstances& seen) {
   if (error.status == Status::not_supported && error.kind == OpClass::fast_zeroes) return Excuse::not_fast;
   if (config.break_plan) return Excuse::beyond_plan;
-  if (error.status == Status::no_space) {
+  if (error.status == Status::no_space && seen.short_of_space_until > error.began) {
     if ((seen.struck & bit(FaultClass::full)) != 0) return Excuse::full;
     // Any change of shared data may need a copy.
     const bool allocates = config.snapshots ? changes_data(error.kind) : may_allocate(error.kind) && !error.overwrite;
     if ((seen.struck & bit(FaultClass::tight)) != 0 && allocates) return Excuse::tight;
   } else if (error.status == Status::io_error) {
-    if (error.ended - error.began >= long_wait || seen.long_absence_at > error.began) return Excuse::long_absence;
+    const bool waited = error.ended - error.began >= long_wait || seen.long_absence_at > error.began;
+    if (waited && seen.too_few_until > error.began) return Excuse::long_absence;
     if (changes_data(error.kind) && seen.old_retry_at > error.began && config.remembered_writes < max_recent &&
         config.upgrade != Config::Upgrade::none)
       return Excuse::old_retry;

@@ -28,7 +28,7 @@ inline constexpr std::array<std::string_view, ExcuseCounts().size()> excuse_name
     "no space for new blocks",
     "damage without a spare copy",
     "the good copies of a damaged block were away",
-    "replicas were away for 25 s",
+    "too many replicas were away for 25 s",
     "an old retry below format level 5",
     "zeros could not be written fast"};
 
@@ -55,9 +55,13 @@ class DamageRecord {
 struct Circumstances {
   FaultSet struck = 0;
   DamageRecord damage;
+  Time short_of_space_until = 0;      // some drive was, or its node may not have noticed the end yet
+  Time too_few_until = 0;             // more nodes were absent or outdated than some VDI can spare
   bool damage_without_spare = false;  // a drive had returned bad data, and some VDI lacked its full redundancy
   Time long_absence_at = 0;           // when the history was last open for `long_wait`
   Time old_retry_at = 0;              // when an owner last logged that it cannot look up a retry
+
+  void note_shortage(Time now) { short_of_space_until = now + seconds(5); }
 };
 
 struct GuestError {

@@ -24,6 +24,8 @@ TEST_F(GuestErrors, AFaultThatIsOnlyEnabledExcusesNothing) {
 
 TEST_F(GuestErrors, DamageExcusesNothingWhileEveryCopyIsThere) {
   seen.struck = ~FaultSet{0};
+  EXPECT_FALSE(excuse(Status::no_space));
+  seen.note_shortage(seconds(9));
   EXPECT_EQ(excuse(Status::no_space), Excuse::full);
   EXPECT_FALSE(excuse(Status::io_error));
   seen.damage_without_spare = true;
@@ -42,11 +44,29 @@ TEST_F(GuestErrors, AnAbsenceOrAnOldRetryExcusesOnlyRequestsOfItsTime) {
   EXPECT_FALSE(excuse(Status::io_error, OpClass::read));
   EXPECT_FALSE(excuse(Status::io_error, OpClass::flush));
   seen.long_absence_at = seconds(11);
+  EXPECT_FALSE(excuse(Status::io_error, OpClass::read)) << "enough replicas were left";
+  seen.too_few_until = seconds(11);
   EXPECT_EQ(excuse(Status::io_error, OpClass::read), Excuse::long_absence);
+}
+
+TEST_F(GuestErrors, RecordedDamageExcusesOnlyItsBlockWhileNoGoodCopyIsThere) {
+  const auto read = [&](std::uint64_t sector) {
+    return excuse_for({OpClass::read, Status::io_error, seconds(10), seconds(11), false, sector, 8}, config, seen);
+  };
+  config.copies = 3;
+  seen.damage.add(17, 0);
+  seen.damage.note_absent(1, seconds(11));
+  seen.damage.note_absent(2, seconds(9));
+  EXPECT_FALSE(read(16));
+  seen.damage.note_absent(2, seconds(11));
+  EXPECT_EQ(read(16), Excuse::no_good_copy);
+  EXPECT_FALSE(read(8));
+  EXPECT_FALSE(read(24));
 }
 
 TEST_F(GuestErrors, ATightDriveExcusesOnlyWritesOfNewBlocks) {
   seen.struck = bit(FaultClass::tight);
+  seen.note_shortage(seconds(9));
   EXPECT_EQ(excuse(Status::no_space), Excuse::tight);
   EXPECT_FALSE(excuse(Status::no_space, OpClass::write, true));
   for (const OpClass kind : {OpClass::read, OpClass::trim, OpClass::flush})

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/base/assert.hpp"
+#include "core/store/meta_delta.hpp"
 #include "sim/faults.hpp"
 #include "sim/node_machine.hpp"
 #include "sim/world.hpp"
@@ -9,6 +10,15 @@
 namespace sd::sim {
 
 namespace {
+
+// While one node's syncs are slow, no erasure-coded write commits, and every drive reserves space for each.
+std::uint64_t most_pending_bytes(const Config& config) {
+  constexpr FaultSet slow_syncs =
+      bit(FaultClass::slow_disk) | bit(FaultClass::stall) | bit(FaultClass::hang) | bit(FaultClass::slow_node);
+  if (config.data_strips == 1 || (config.faults & slow_syncs) == 0) return 0;
+  const std::uint64_t objects = 2 * config.workload.regions.size() * config.vdis;
+  return objects * peer::max_pending * store_detail::max_base_blocks * limits::block_size;
+}
 
 // More than the VDIs of a run can store on one drive.
 std::uint64_t most_stored_bytes(const Config& config) {
@@ -19,7 +29,8 @@ std::uint64_t most_stored_bytes(const Config& config) {
       config.vdis + (config.snapshots ? 16 : 0) + (config.operates ? 4 : 0) + (config.pools ? 8 : 0);
   // Below level 4, a large trim writes whole strips. A liar writes anywhere.
   const bool whole_objects = config.upgrade != Config::Upgrade::none || (config.faults & bit(FaultClass::evil)) != 0;
-  return entries * (whole_objects ? 2 * config.workload.regions.size() * limits::object_size : bytes);
+  if (whole_objects) bytes = 2 * config.workload.regions.size() * limits::object_size;
+  return entries * bytes + most_pending_bytes(config);
 }
 
 }  // namespace

@@ -131,6 +131,7 @@ class World {
   void watch_circumstances();
   ExcuseCounts excuses_{};
   Time history_closed_at_ = 0;
+  std::uint32_t spares_ = 0;
   std::uint64_t spares_seen_at_ = 0;  // log index
 
   std::unique_ptr<BufferPool> pool_owner_;

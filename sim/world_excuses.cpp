@@ -1,5 +1,6 @@
 // The world's part in judging the errors of guests (guest_errors.hpp).
 #include <algorithm>
+#include <bit>
 
 #include "core/cluster/placement.hpp"
 #include "sim/node_machine.hpp"
@@ -15,16 +16,11 @@ std::uint32_t spare_copies_of(const cluster::State& state) {
   for (const auto& [vid, vdi] : state.vdis) {
     if (vdi.deleting) continue;
     const Oid oid = Oid::data(vid, 0);
-    const auto acting = static_cast<std::uint32_t>(placement.acting(vdi, oid).size());
-    least = std::min(least, acting - std::min<std::uint32_t>(acting, vdi.redundancy(oid).data));
+    const auto places = static_cast<std::uint32_t>(
+        placement.of(state, vid).current().ring.locate(oid, vdi.redundancy(oid).size()).size());
+    least = std::min(least, places - std::min<std::uint32_t>(places, vdi.redundancy(oid).data));
   }
   return least;
-}
-
-// Whether every object can do without any one of its copies or strips.
-bool has_spare_copies(const cluster::State& state) {
-  return state.epochs.size() == 1 && std::ranges::all_of(state.epochs.back().members, &cluster::RingMember::up) &&
-         spare_copies_of(state) > 0;
 }
 
 // It has taken all writes of the history.
@@ -44,18 +40,31 @@ void World::watch_circumstances() {
   for (const auto& machine : nodes)
     if (machine->running() && (!state || machine->node()->state().applied > state->applied))
       state = &machine->node()->state();
-  if (!state) return;
+  if (!state || state->epochs.empty()) return;
   const bool all_there = state->epochs.size() == 1 && std::ranges::all_of(nodes, &NodeMachine::running);
   if (all_there) history_closed_at_ = now;
   if (now - history_closed_at_ >= long_wait) circumstances.long_absence_at = now + seconds(1);
-  if ((circumstances.struck & bit(FaultClass::block_rot)) != 0)
-    for (std::uint32_t node = 0; node < config.nodes - config.gateways; ++node)
-      if (!nodes[node]->running() || !is_current(*state, nodes[node]->standing().id))
-        circumstances.damage.note_absent(node, now + milliseconds(100));
+  // Each of these can cost a copy on a node that is up.
+  constexpr FaultSet costs_a_copy =
+      damaging_faults | bit(FaultClass::disk_loss) | bit(FaultClass::full) | bit(FaultClass::tight);
+  auto absent = static_cast<std::uint32_t>(std::popcount(circumstances.struck & costs_a_copy));
+  for (std::uint32_t node = 0; node < config.nodes; ++node) {
+    if (nodes[node]->disk.config.capacity != config.disk.capacity) circumstances.note_shortage(now);
+    if (node >= config.nodes - config.gateways ||
+        (nodes[node]->running() && is_current(*state, nodes[node]->standing().id)))
+      continue;
+    circumstances.damage.note_absent(node, now + milliseconds(100));
+    ++absent;
+  }
+  if (absent > 0 && std::exchange(spares_seen_at_, state->applied) != state->applied) spares_ = spare_copies_of(*state);
+  if (absent > spares_) circumstances.too_few_until = now + seconds(1);
   constexpr FaultSet bad_data =
       damaging_faults & ~bit(FaultClass::sync_error) & ~bit(FaultClass::journal_rot) & ~bit(FaultClass::block_rot);
-  if ((circumstances.struck & bad_data) != 0 && std::exchange(spares_seen_at_, state->applied) != state->applied)
-    circumstances.damage_without_spare = circumstances.damage_without_spare || !has_spare_copies(*state);
+  const auto is_whole = [&] {
+    return state->epochs.size() == 1 && std::ranges::all_of(state->epochs.back().members, &cluster::RingMember::up);
+  };
+  if ((circumstances.struck & bad_data) != 0 && (spares_ == 0 || !is_whole()))
+    circumstances.damage_without_spare = true;
 }
 
 void World::judge(const std::string& guest, const GuestError& error) {
