@@ -48,8 +48,10 @@ def mirrors(o: Observer) -> None:
     o.programs.start("secondary", f"sheep -b {HOST} -p {port} --poll-us 0 --journal-size 32 secondary", port)
     wait_until("the secondary", lambda: o.programs.run(f"dog -a {address(SECONDARY)} node list").returncode == 0)
     o.programs.dog("cluster format -c 1 --nodes 1", SECONDARY)
-    o.dog(f"mirror create shop --group shop --no-tls --to {address(SECONDARY)} --every 1d", "mirror sync shop",
-          "mirror set shop --rate 20M", "mirror status shop", "mirror status missing")
+    o.dog(f"mirror create shop --group shop --no-tls --to {address(SECONDARY)} --every 1d")
+    # Otherwise `sync` may return after the first transfer, while the one that it requested still runs.
+    wait_until("the first transfer", lambda: o.programs.dog("mirror status shop")["state"] == "idle")
+    o.dog("mirror sync shop", "mirror set shop --rate 20M", "mirror status shop", "mirror status missing")
     o.tables("mirror list")
 
 
