@@ -83,13 +83,15 @@ Json Host::dispatch(Fiber& fiber, const Json& request) {
                  ? Json::object()
                  : failure(409, "the pause has expired, or the holder has changed");
     }
+  // Such a call may run late anyway, after the retry that follows a lost reply.
+  const bool idempotent = request.value("idempotent", false);
   for (const Time began = env_.now();; on_unreachable(fiber)) {
-    const Route to = route(fiber, catalog, began + takeover_timeout, began);
+    const Route to = route(fiber, catalog, began + takeover_timeout, idempotent ? never : began);
     if (to.local) return call_here(fiber, catalog, *to.local, request);
     if (!to.problem.empty()) return failure(503, to.problem);
     auto reply = env_.call(fiber, to.remote, request, call_timeout);
     if (reply) return std::move(*reply);
-    if (reply.error() == CallError::no_reply && !request.value("idempotent", false))
+    if (reply.error() == CallError::no_reply && !idempotent)
       return failure(503, fmt::format("no reply from {}; the request may have been carried out", to.remote.address));
   }
 }

@@ -23,7 +23,11 @@ struct Procedure {
   using Owned = std::conditional_t<std::is_same_v<T, std::string_view>, std::string, std::decay_t<T>>;
 
   Result operator()(ObjectStore& store, Fiber& fiber, CatalogId catalog, Parameters... arguments) const {
-    if (catalog != store.id()) return (*this)(store.host(), fiber, catalog, arguments...);
+    if (catalog != store.id()) {
+      // Throws at a former holder, whose request may be from before a stall.
+      if (retry == Retry::never) store.run(fiber, [](catalog::Database&) {});
+      return (*this)(store.host(), fiber, catalog, arguments...);
+    }
     if constexpr (std::is_invocable_v<Function, catalog::Database&, Parameters...>)
       return store.run(fiber, [&](catalog::Database& db) { return function(db, arguments...); });
     else
