@@ -154,7 +154,7 @@ struct RareBug {
   std::vector<std::string> words{};
 };
 const RareBug rare_bugs[] = {
-    {SimBug::repair_unchecked},
+    {SimBug::repair_unchecked, {"faults=block_rot", "data_strips=1", "copies=3", "nodes=3"}},
     {SimBug::raft_learner_counts},
     {SimBug::ignore_generation},
     {SimBug::move_unflushed},

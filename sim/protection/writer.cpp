@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sim/node_machine.hpp"
+
 namespace sd::sim::protection {
 
 Writer::Writer(Context& context, Cluster& site, History& history, Inventory& inventory, const Names& vdis)
@@ -54,6 +56,7 @@ void Writer::submit(Link& link) {
   timeline_ = &inventory_.timeline(link.client->served().identity);
   began_ = context_.now;
   write_ = nullptr;
+  note_owner(link);
 
   const bool fills = link.filled_regions < regions, at_cut = !site_.state().barriers.empty();
   const bool zeros = !fills && plan.trims && context_.one_in(at_cut ? 2 : 5);
@@ -83,6 +86,25 @@ void Writer::submit(Link& link) {
   site_.world.network.send(id_, link.stream);
 }
 
+void Writer::note_owner(const Link& link) {
+  owner_applied_ = 0;
+  const cluster::Vdi* vdi = site_.state().find(link.vdi);
+  if (!vdi || vdi->known_as != link.client->served().identity) return;
+  for (const auto& machine : site_.world.nodes)
+    if (machine->running() && machine->standing().id == vdi->owner) owner_applied_ = machine->node()->state().applied;
+}
+
+// The snapshots show a passed barrier only if the next write also reaches a lagging owner in time, which is rare.
+void Writer::check_barrier(const Link& link) const {
+  const cluster::State& state = site_.state();
+  const cluster::Vdi* vdi = state.find(link.vdi);
+  const auto barrier = state.barriers.find(link.client->served().identity);
+  if (!vdi || barrier == state.barriers.end() || vdi->owner_since > owner_applied_) return;
+  for (const auto& [node, cut] : barrier->second.nodes)
+    if (node != vdi->owner && cut <= owner_applied_)
+      site_.fail(link.vdi + " is changed after a group cut that another owner has not confirmed");
+}
+
 void Writer::on_completion(Link& link, Status status) {
   if (context_.sink) site_.world.trace("guest", link.vdi + " replies: " + std::string(to_string(status)));
   if (write_ && began_ > timeline_->read_only_since) {
@@ -91,6 +113,7 @@ void Writer::on_completion(Link& link, Status status) {
   }
   if (status != Status::ok) return drop(link);
   if (write_) {
+    check_barrier(link);
     write_->acknowledged = context_.now;
     write_->durable = fua_;
     context_.count(Count::writes);

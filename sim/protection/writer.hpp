@@ -38,6 +38,8 @@ class Writer final : public Host {
   void next();
   void submit(Link& link);
   void on_completion(Link& link, Status status);
+  void note_owner(const Link& link);
+  void check_barrier(const Link& link) const;
   void drop(Link& link);
   void end_request();
 
@@ -56,6 +58,7 @@ class Writer final : public Host {
   Timeline* timeline_ = nullptr;
   Write* write_ = nullptr;  // null: a flush
   Time began_ = 0;
+  std::uint64_t owner_applied_ = 0;  // log index, when it began
   bool fua_ = false;
 };
 
