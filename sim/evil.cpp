@@ -70,7 +70,6 @@ bool Evil::restore_disks() {
   if (!node.running() || world_.now < next_order_) return false;
   const Config& config = world_.config;
   const cluster::State& state = node.node()->state();
-  const auto old_name = [](std::uint32_t disk) { return "vol" + std::to_string(disk); };
   const auto new_name = [](std::uint32_t disk) { return "restored" + std::to_string(disk); };
   std::vector<cluster::CommandBody> orders;
   for (std::uint32_t disk = 0; disk < config.vdis; ++disk)
@@ -88,8 +87,10 @@ bool Evil::restore_disks() {
     world_.models.swap(models);
     over_ = true;
   }
-  for (std::uint32_t disk = 0; disk < config.vdis && over_; ++disk)
-    if (const cluster::Vdi* old = state.find(old_name(disk))) orders.emplace_back(cluster::DeleteVdi{old->disk()});
+  // Snapshots and clones may have been changed too.
+  for (const auto& [vid, old] : state.vdis)
+    if (over_ && (old.is_disk() || old.is_snapshot()) && !old.name.starts_with("restored"))
+      orders.emplace_back(cluster::DeleteVdi{old.disk()});
   if (orders.empty()) return true;
   for (cluster::CommandBody& order : orders) node.order(std::move(order));
   next_order_ = world_.now + milliseconds(500);
