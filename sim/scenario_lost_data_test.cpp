@@ -24,10 +24,10 @@ bool convert(Scenario& s, std::uint32_t node, Redundancy to) {
 
 // --- A lost block in a conversion
 
-void damage_sector_16(Scenario& s, const Scenario::Nodes& nodes) {
+void damage_sector(Scenario& s, std::uint64_t sector, const Scenario::Nodes& nodes) {
   for (const std::uint32_t node : nodes)
     for (const SimDisk::GuestPage& page : s.disk(node).guest_pages())
-      if (page.sector == 16) s.disk(node).damage(page, false);
+      if (page.sector == sector) s.disk(node).damage(page, false);
 }
 
 void fill_and_restart(Scenario& s) {
@@ -45,7 +45,7 @@ std::string convert_with_a_lost_block(std::uint64_t extents, bool shared, std::i
   Scenario s({.nodes = 4, .copies = 2, .extent_bytes = extents, .objects = 2});
   fill_and_restart(s);
   if (shared) s.order(client::VdiSnapshot{"vol0", "s"});
-  damage_sector_16(s, {0, 1, 2, 3});
+  damage_sector(s, 16, {0, 1, 2, 3});
   for (const Redundancy target : targets) {
     if (!convert(s, 0, target)) return "the conversion stalls" + s.trouble();
     if (s.read(0, 16, 8) != Answer::error) return "the lost block is read" + s.trouble();
@@ -72,7 +72,7 @@ TEST(LostBlock, IsNotGivenUpWhileANodeWithACopyIsAway) {
   fill_and_restart(s);
   Scenario::Nodes holders, others;
   for (std::uint32_t node = 0; node < 4; ++node) (s.holds(node, 0) ? holders : others).push_back(node);
-  damage_sector_16(s, {holders[0]});
+  damage_sector(s, 16, {holders[0]});
   s.kill({holders[1]});
   s.run(seconds(5));
   EXPECT_FALSE(convert(s, others[0], {1, 2}));
@@ -86,7 +86,7 @@ TEST(LostBlock, StaysLostAloneIfTheOwnerFailsDuringItsCopy) {
     Scenario s({.nodes = 4, .copies = 2, .objects = 2});
     s.machine(0).order(cluster::SetGrace{600'000});
     fill_and_restart(s);
-    damage_sector_16(s, {0, 1, 2, 3});
+    damage_sector(s, 16, {0, 1, 2, 3});
     const std::uint32_t owner = s.owner(), other = (owner + 1) % 4;
     ASSERT_EQ(s.order(client::VdiAlterCopy{"vol0", 0, Redundancy{2, 2}.policy()}, other), "");
     ASSERT_TRUE(s.until([&] { return s.came_by(Probe::lost_object_made); }));
@@ -100,6 +100,19 @@ TEST(LostBlock, StaysLostAloneIfTheOwnerFailsDuringItsCopy) {
     EXPECT_EQ(s.read(other, 24, 1000), Answer::ok) << effects;
     EXPECT_EQ(s.trouble(), "");
     if (!Scenario::has_probes) break;
+  }
+}
+
+TEST(DamagedBlocks, AnUnalignedWriteSucceedsIfEachReplicaHasLostAnotherEnd) {
+  for (const std::uint64_t extents : {0u, 64u << 20}) {
+    Scenario s({.nodes = 4, .copies = 2, .extent_bytes = extents, .objects = 2});
+    fill_and_restart(s);
+    std::uint64_t sector = 16;
+    for (std::uint32_t node = 0; node < 4; ++node)
+      if (s.holds(node, 0)) damage_sector(s, std::exchange(sector, 24), {node});
+    EXPECT_EQ(s.write(0, 22, 4), Answer::ok);
+    EXPECT_EQ(s.read(0, 0, 256), Answer::ok);
+    EXPECT_EQ(s.settle(), "");
   }
 }
 

@@ -100,7 +100,7 @@ void Writes::on_reply(std::uint64_t id, Op& op, NodeId from, const Reply& reply)
     case Status::behind: on_gap(object, id, from); return;
     case Status::damaged:
     case Status::invalid:
-    case Status::no_space: on_refused_write(object, id, op, from, reply); return;
+    case Status::no_space: on_refused_write(object, id, op, reply); return;
     case Status::busy:
       if (object.redundancy.coded()) on_no_room(object);
       return;
@@ -161,7 +161,7 @@ void Writes::on_gap(Object& object, std::uint64_t id, NodeId from) {
     if (const Op& again = *context_.ops.find(*at); contains(again.waiting_for, from)) send(object, *at, again, from);
 }
 
-void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, NodeId from, const Reply& reply) {
+void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, const Reply& reply) {
   const Status status = reply.status;
   // It needs no new block, so it must not fail. Peering excludes that replica if the others have taken the write.
   if (reply.journal_full && context_.state.level >= reserve_level && object.acting.size() > object.redundancy.data &&
@@ -171,8 +171,8 @@ void Writes::on_refused_write(Object& object, std::uint64_t id, Op& op, NodeId f
   }
   if (status == Status::damaged && !op.failures.repaired) {
     op.failures.repaired = true;
-    // repaired by peering, which then sends the write again
-    if (!contains(object.damaged, from)) object.damaged.push_back(from);
+    // Peering repairs and resends only once, and the write's other end may be damaged on another replica.
+    object.damaged = object.acting;
     queues_.demote(object);
     return;
   }

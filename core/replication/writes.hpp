@@ -56,7 +56,7 @@ class Writes {
   void fill_fragment(const Object& object, const Op& op, NodeId member, Request& request) const;
   void on_acknowledged(Object& object, std::uint64_t id, NodeId from);
   void on_gap(Object& object, std::uint64_t id, NodeId from);
-  void on_refused_write(Object& object, std::uint64_t id, Op& op, NodeId from, const Reply& reply);
+  void on_refused_write(Object& object, std::uint64_t id, Op& op, const Reply& reply);
   void start_settling(Object& object);
   void send_refused();
   void send_settling(const Object& object, NodeId member);
