@@ -32,7 +32,7 @@ class Liar {
 
  private:
   struct Line {
-    explicit Line(BufferPool& pool) : heard(pool), said(pool) {}
+    explicit Line(BufferPool& pool) : heard(pool, {first_level, next_level}), said(pool) {}
     peer::Receiver heard;
     OutQueue said;
   };
