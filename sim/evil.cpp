@@ -103,7 +103,7 @@ void Evil::check(const NodeMachine& machine) {
   const cluster::State& state = machine.node()->state();
   const auto gave_up = [this](NodeId id) {
     return std::ranges::none_of(world_.nodes, [&](const auto& other) {
-      return id_of(other->id(), false) == id && other->running() && other->incarnations() == 1;
+      return id_of(other->id(), false) == id && other->running() && !other->stopping() && other->incarnations() == 1;
     });
   };
   for (const auto& [id, incarnation] : honest_)

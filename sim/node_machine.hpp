@@ -38,6 +38,7 @@ class NodeMachine final : public Host {
   void crash_if_armed();  // now
   void pause(Time until);
   void stop();                       // cleanly; `running` ends by itself
+  bool stopping() const { return stopping_; }
   void set_drift(std::int64_t ppm);  // counted from now; clocks never go back
   void jump_clock(Time ahead);
   void set_wall_clock(Time since_1970);  // without this call the node has none
