@@ -30,6 +30,11 @@ std::array<Charge, 4> charges_for(const cluster::IoLimits& limits, cluster::IoWo
   }};
 }
 
+// Credit that was saved for a burst must not be spent at once when the burst rate is removed.
+Time usable(const std::array<Time, 4>& saved, std::size_t bucket, const Charge& charge) {
+  return bucket < 2 && charge.burst == 0 ? std::min(saved[bucket], saved[bucket + 2]) : saved[bucket];
+}
+
 }  // namespace
 
 RateLimiter::RateLimiter(Time now, Start start) : counted_at_(now) {
@@ -40,14 +45,15 @@ Time RateLimiter::ready_at(const cluster::IoLimits& limits, cluster::IoWork work
   const auto charges = charges_for(limits, work);
   Time wait = 0;
   for (std::size_t i = 0; i < charges.size(); ++i)
-    if (charges[i].cost > saved_[i]) wait = std::max(wait, charges[i].cost - saved_[i]);
+    wait = std::max(wait, charges[i].cost - std::min(charges[i].cost, usable(saved_, i, charges[i])));
   return counted_at_ + wait;
 }
 
 void RateLimiter::take(Time now, const cluster::IoLimits& limits, cluster::IoWork work) {
   const auto charges = charges_for(limits, work);
   for (std::size_t i = 0; i < charges.size(); ++i)
-    saved_[i] = std::min(saved_[i] + (now - counted_at_) - charges[i].cost, slack + charges[i].burst);
+    saved_[i] =
+        std::min(usable(saved_, i, charges[i]) + (now - counted_at_) - charges[i].cost, slack + charges[i].burst);
   counted_at_ = now;
 }
 
