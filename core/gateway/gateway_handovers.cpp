@@ -36,7 +36,7 @@ bool Gateway::is_released(Vid vid) const {
 }
 
 Handover::Progress Gateway::handover_progress(Time now, const Volume& source, Vid vid) const {
-  if (!source.idle()) return {};
+  if (!source.idle()) return {.checking = source.checking()};
   // While the history is open, the next owner's recovery scan finishes any repair or commit that is interrupted.
   const bool finished = source.next_deadline() == never || state_.epochs.size() > 1;
   const auto at_risk = [&](const auto& each) {

@@ -22,7 +22,7 @@ Handover::Action Handover::advance(Time now, Progress progress) {
   switch (stage_) {
     case Stage::preparing:
       if (flush_ == Flush::not_sent) return start_flush();
-      if (flush_ != Flush::done) return Action::none;
+      if (flush_ != Flush::done || progress.checking) return Action::none;
       stage_ = Stage::draining;
       deadline_ = SD_BUG(drain_for_ever) ? never : now + pause_limit_;
       [[fallthrough]];

@@ -21,8 +21,9 @@ class Handover {
  public:
   // What the owner observes.
   struct Progress {
-    bool drained = false;  // no request is in flight
-    bool at_rest = false;  // nothing is left that the next owner would not know to finish
+    bool drained = false;   // no request is in flight
+    bool at_rest = false;   // nothing is left that the next owner would not know to finish
+    bool checking = false;  // a check is in flight, which can take too long for clients to wait for it
   };
   enum class Action : std::uint8_t {
     none,

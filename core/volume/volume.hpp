@@ -90,6 +90,7 @@ class Volume final : private replication::OpOwner,
   // False: the volume is to be replaced by another one, if this node still owns the disk.
   bool usable() const { return owner_; }
   bool idle() const { return requests_.size() == 0; }
+  bool checking() const { return !check_.idle(); }
   std::size_t under_way() const { return requests_.size(); }
   bool changing() const { return requests_.changing(); }  // writes and trims are under way
   bool copying() { return index_.copies().any(); }        // from ancestors
