@@ -66,6 +66,16 @@ void LatencyWatch::Tally::end_window(Time now, Time memory) {
   slow = score == slow_score || (slow && score > 0);
 }
 
+// A guest with one request in flight shows a very slow replica in only one kind of request at a time.
+void LatencyWatch::Record::end_window(Time now, Time memory) {
+  for (Tally& tally : tallies) tally.end_window(now, memory);
+  const auto late = std::ranges::find(tallies.begin() + writes, tallies.end(), now, &Tally::slow_at);
+  late_windows = late == tallies.end() ? 0 : late_windows + 1;
+  if (late_windows < latency_rules::slow_score) return;
+  late->score = latency_rules::slow_score;
+  late->slow = true;
+}
+
 // --- Samples
 
 LatencyWatch::Kind LatencyWatch::kind_of(const peer::ObjectRequest& request) {
@@ -229,8 +239,7 @@ bool LatencyWatch::tick(Time now, NodeId self, const cluster::State& state, bool
       if (each.waiting > 0 && now - each.sent >= window_ / 2 && !SD_BUG(ignore_unanswered)) judge(now, kind, each);
     }
   const Time memory = latency_rules::remembered_windows * window_;
-  for (auto& [id, record] : records_)
-    for (Tally& tally : record.tallies) tally.end_window(now, memory);
+  for (auto& [id, record] : records_) record.end_window(now, memory);
   all_remote_.end_window(now, memory);
   remote_bytes_ = {0, remote_bytes_[0]};
   return true;

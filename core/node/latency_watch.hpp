@@ -71,8 +71,11 @@ class LatencyWatch {
   };
   struct Record {
     std::array<Tally, kinds> tallies;
-    Time copying_until = 0;      // recovery loads it, so more latency is expected
-    std::size_t node_class = 0;  // a number for its class
+    Time copying_until = 0;          // recovery loads it, so more latency is expected
+    std::size_t node_class = 0;      // a number for its class
+    std::uint32_t late_windows = 0;  // in a row, by requests other than reads
+
+    void end_window(Time now, Time memory);
   };
 
   static Kind kind_of(const peer::ObjectRequest& request);

@@ -13,8 +13,8 @@ namespace sd {
 namespace latency_watch_test {
 
 // Node 1 sends ten writes a second to `replicas`. Returns the nodes that were named at any time.
-std::set<NodeId> named(const std::vector<NodeId>& replicas, Time length,
-                       const std::function<Time(NodeId)>& latency_of) {
+std::set<NodeId> named(const std::vector<NodeId>& replicas, Time length, const std::function<Time(NodeId)>& latency_of,
+                       bool flushes_in_turns = false) {
   cluster::State state;
   for (NodeId id = 1; id <= 5; ++id) {
     cluster::Member& member = state.members[id];
@@ -30,6 +30,8 @@ std::set<NodeId> named(const std::vector<NodeId>& replicas, Time length,
       for (const ReplicaLatency& replica : watch.replicas())
         if (replica.slow) slow.insert(replica.id);
     ++request.id;
+    using Op = peer::ObjectRequest::Op;
+    request.op = flushes_in_turns && now / seconds(2) % 2 == 0 ? Op::flush : Op::write;
     std::vector<std::pair<NodeId, peer::ObjectRequest>> requests;
     std::multimap<Time, NodeId> replies;
     for (const NodeId id : replicas) {
@@ -56,6 +58,12 @@ TEST(LatencyWatch, NamesAReplicaWithOneSlowDriveOfThree) {
   int writes = 0;
   const auto latency = [&](NodeId id) { return id == 3 && ++writes % 3 == 0 ? milliseconds(50) : fast; };
   EXPECT_EQ(named({1, 2, 3}, seconds(12), latency), Nodes{3});
+}
+
+TEST(LatencyWatch, AddsUpLateWritesAndFlushes) {
+  const auto latency = [](NodeId id) { return id == 3 ? milliseconds(50) : fast; };
+  EXPECT_EQ(named({1, 2, 3}, seconds(8), latency, true), Nodes{});
+  EXPECT_EQ(named({1, 2, 3}, seconds(12), latency, true), Nodes{3});
 }
 
 TEST(LatencyWatch, NeedsBothTheRatioAndTheFloor) {
