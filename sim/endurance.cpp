@@ -38,6 +38,8 @@ void Endurance::make_room(Config& config) {
   config.copies = std::max(config.copies, 2u);
   config.nodes = std::max({config.nodes, config.gateways + config.copies, 3u});
   config.zones = std::max(config.zones, config.copies);
+  // With fewer, every write would wait for a whole checkpoint, which latency_limit() does not allow for.
+  config.limits.dirty_objects = std::max(config.limits.dirty_objects, 64u);
 }
 
 void Endurance::begin() {
