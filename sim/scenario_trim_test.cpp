@@ -47,6 +47,36 @@ std::uint64_t syncs(Scenario& s) {
   return sum;
 }
 
+TEST(TrimmedObject, StaysZerosWhenTheVdiReusesTheNumberOfItsTombstonesFormerEntry) {
+  Scenario s(replicated);
+  const auto snapshot = [&](const std::string& tag) {
+    EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", tag}), "");
+    EXPECT_EQ(s.write(0, object, 64), Answer::ok);
+  };
+  const auto remove = [&](const std::string& tag) {
+    EXPECT_EQ(s.order(client::VdiDelete{"vol0@" + tag}), "");
+    s.run(seconds(20));
+  };
+  ASSERT_EQ(s.write(0, 0, 8), Answer::ok);
+  snapshot("data");
+  const Vid trimmed = vid_of(s);
+  ASSERT_EQ(s.trim(0, 0, whole), Answer::ok);
+  snapshot("trimmed");
+  snapshot("heir");
+  remove("trimmed");
+  snapshot("last");
+  ASSERT_EQ(vid_of(s), trimmed);
+  ASSERT_EQ(s.flush(0), Answer::ok);
+  EXPECT_EQ(s.order(client::VdiDelete{"vol0@heir"}), "");
+  remove("last");
+  s.power_off_all();
+  s.start({0, 1, 2});
+  ASSERT_TRUE(s.until([&] { return s.redundant(); }));
+  s.reconnect(0);
+  EXPECT_EQ(s.read(0, 0, 8), Answer::ok);
+  EXPECT_EQ(s.trouble(), "");
+}
+
 TEST(TrimmedObject, GoesWhetherTrimmedAtOnceOrInPieces) {
   for (const Shape& shape : {replicated, coded}) {
     Scenario s(shape);

@@ -119,12 +119,17 @@ bool Ancestors::all_exist(const std::vector<Vid>& ancestors) const {
 }
 
 // Below layers_level an entry is released only if no reader's index names it.
-bool Ancestors::accept_owners(std::uint32_t page, const std::vector<ObjectMap::Object>& objects) {
+bool Ancestors::accept_owners(std::uint32_t page, std::vector<ObjectMap::Object>& objects) {
   if (context_.state.level < layers_level) return true;
   std::vector<Vid> named;
-  for (const ObjectMap::Object& object : objects)
-    if (object.owner != 0 && !std::ranges::binary_search(named, object.owner))
-      named.insert(std::ranges::upper_bound(named, object.owner), object.owner);
+  for (ObjectMap::Object& object : objects) {
+    // The tombstone has moved on from a released entry, whose number may now be that of this VDI. Asking again would
+    // not help, because release 0.2.0 keeps giving that reply.
+    if (object.owner == 0 && object.base != 0 && !find(object.base)) object.base = parent_;
+    const Vid holder = object.owner != 0 ? object.owner : object.base;
+    if (holder != 0 && !std::ranges::binary_search(named, holder))
+      named.insert(std::ranges::upper_bound(named, holder), holder);
+  }
   if (!all_exist(named)) return false;
   named_[page] = {std::move(named), context_.state.applied};
   return true;

@@ -60,7 +60,7 @@ class Ancestors {
   // Whose the objects of this page are. False: none is shared.
   bool ask_owners(std::uint32_t page);
   // Notes which ancestors the reply names. False if one of them was released: the reply is outdated.
-  bool accept_owners(std::uint32_t page, const std::vector<ObjectMap::Object>& objects);
+  bool accept_owners(std::uint32_t page, std::vector<ObjectMap::Object>& objects);
   // True once if the page may name a released ancestor, whose number a new entry can get.
   bool is_outdated(std::uint32_t page);
   // The question is answered; nothing if it is not of interest any more.

@@ -69,7 +69,7 @@ void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& 
     return;
   }
   std::vector<ObjectMap::Object>& entries = own.mapped();
-  const std::vector<ObjectMap::Object> theirs = ObjectMap::decode_answer(owners, entries.size());
+  std::vector<ObjectMap::Object> theirs = ObjectMap::decode_answer(owners, entries.size());
   if (parent_released || !ancestors_.accept_owners(page, theirs)) {
     if (ancestors_.ask_owners(page))
       half_loaded_.insert(std::move(own));
