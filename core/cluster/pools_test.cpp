@@ -67,6 +67,13 @@ TEST_F(Pools, CopiesGoToTheClassAndToDifferentRacks) {
   }
 }
 
+TEST_F(Pools, ANodeAndItsReplacementAreOneFailureDomain) {
+  JoinWithLabels replacement = joining(10, {"", "ssd", "rack=r5"});
+  replacement.member.id = 20;
+  ASSERT_EQ(run(replacement), Status::ok);
+  expect_advice(SetPool{"wide", true, "ssd", "node", 7}, "would have 6");
+}
+
 TEST_F(Pools, LabelsAndNewClassesMoveNothingInTheDefaultPool) {
   const Placement old(testing::some_members(4));
   const Epoch epoch = state.epoch();
