@@ -37,7 +37,7 @@ class NodeMachine final : public Host {
   void arm_crash(std::uint32_t effects, bool power);
   void crash_if_armed();  // now
   void pause(Time until);
-  void stop();                       // cleanly; `running` ends by itself
+  void stop();  // cleanly; `running` ends by itself
   bool stopping() const { return stopping_; }
   void set_drift(std::int64_t ppm);  // counted from now; clocks never go back
   void jump_clock(Time ahead);
