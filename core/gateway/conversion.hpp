@@ -117,7 +117,7 @@ class Conversion {
     bool exists = false;   // the disk has it
     bool garbage = false;  // the successor has something under its name
     bool begun = false;
-    std::uint32_t left = 0;                 // parts under way
+    std::uint32_t left = 0;                 // parts in flight
     std::uint64_t next = 0, end = 0;        // bytes that are still to be fetched
     std::unique_ptr<LossyCopy> lossy = {};  // takes over when a block is lost
     std::uint32_t lossy_left = 0;           // its parts of `left`

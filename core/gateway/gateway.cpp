@@ -20,16 +20,14 @@ constexpr Time forward_again_after = seconds(2);
 constexpr Time ask_again_after = seconds(1);
 // The node that should adopt a VDI may be of an older release, or unable to reach the leader.
 constexpr Time adopt_leftovers_after = seconds(3);
-constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket
 
 bool counts_objects(IoRequest::Kind kind) {
   return kind == IoRequest::Kind::map || kind == IoRequest::Kind::check || kind == IoRequest::Kind::owners ||
          kind == IoRequest::Kind::blocks || kind == IoRequest::Kind::layers || kind == IoRequest::Kind::adopt;
 }
-bool changes(IoRequest::Kind kind) { return kind == IoRequest::Kind::write || kind == IoRequest::Kind::zero; }
 
 bool is_refused_write(const cluster::Vdi& vdi, const IoRequest& request) {
-  return vdi.read_only && changes(request.kind) && !SD_BUG(mirror_target_writable);
+  return vdi.read_only && request.is_change() && !SD_BUG(mirror_target_writable);
 }
 
 // Such an entry stays for its heirs, and loses whatever they do not share. It can still be checked.
@@ -153,14 +151,14 @@ void Gateway::convert(Time now, GatewayEffects& out) {
 // process begins a change once (forwarder.hpp), unless a volume gives it back.
 Attempt Gateway::attempt_of(const Pending& p, const cluster::Vdi& vdi) {
   if (member_since_ == 0) member_since_ = state_.applied;
-  if (p.interrupted || !changes(p.request.kind)) return Attempt::any;
+  if (p.interrupted || !p.request.is_change()) return Attempt::any;
   return p.first_index >= std::max(vdi.owner_since, member_since_) ? Attempt::first : Attempt::first_here;
 }
 
 // Whether the disk's lock, as this node knows it, lets the request through. Stale: its gateway has to look again.
 Status Gateway::judge_lock(Pending& p, const cluster::Vdi& vdi) const {
   const cluster::DiskLock& lock = vdi.lock;
-  const bool writes = changes(p.request.kind), exclusive = p.request.lock != 0;
+  const bool writes = p.request.is_change(), exclusive = p.request.lock != 0;
   if (p.from != 0 && p.lock_index > lock.index) return Status::stale;  // this node has yet to hear of it
   if (SD_BUG(take_fenced_writes) && p.from != 0) return Status::ok;
   if (exclusive ? p.request.lock < lock.since() || !lock.held() : writes && lock.held()) return Status::locked;
@@ -178,7 +176,7 @@ bool Gateway::earlier_changes_are_over(const cluster::Vdi& vdi) {
   bool over = true;
   pending_.each([&](std::uint64_t, const Pending& other) {
     if (other.where == Pending::Where::volume && other.request.created_index == vdi.known_as &&
-        changes(other.request.kind) && other.lock_index < vdi.lock.index)
+        other.request.is_change() && other.lock_index < vdi.lock.index)
       over = false;
   });
   if (over) settled = vdi.lock.index;
@@ -225,7 +223,7 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
     finish(now, id, p.from == 0 ? Status::invalid : Status::stale, {}, out);
     return;
   }
-  if (vdi->frozen != 0 && changes(r.kind) && !SD_BUG(write_frozen)) {
+  if (vdi->frozen != 0 && r.is_change() && !SD_BUG(write_frozen)) {
     finish(now, id, Status::read_only, {}, out);
     return;
   }
@@ -246,7 +244,7 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
     finish(now, id, judged, {}, out);
     return;
   }
-  if (p.from != 0 && changes(r.kind) && was_removed(state_, p.from)) {
+  if (p.from != 0 && r.is_change() && was_removed(state_, p.from)) {
     finish(now, id, Status::stale, {}, out);
     return;
   }
@@ -274,7 +272,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
   if (p.first_index == 0) p.first_index = state_.applied;
   const Attempt attempt = attempt_of(p, vdi);
   // An earlier owner may have carried it out before the disk was converted, where nobody can look any more.
-  if (changes(r.kind) && attempt != Attempt::first && r.watermark == 0 &&
+  if (r.is_change() && attempt != Attempt::first && r.watermark == 0 &&
       p.first_index < std::min(state_.generation(vdi.vid), vdi.moved_all)) {
     out.volume.notices.push_back(
         "VDI " + vdi.name +
@@ -337,105 +335,6 @@ void Gateway::flush_for(Time now, Errand errand, GatewayEffects& out) {
   flush.vid = errand.disk;
   Volume& target = volume(now, errand.disk, out);
   target.submit(now, errands_.insert(std::move(errand)) | errand_bit, std::move(flush), out.volume);
-}
-
-// --- Snapshots
-
-// A snapshot is complete when the writes are over that began before it, and durable: until then the disk that goes on
-// takes no others, and nobody else sees the snapshot.
-bool Gateway::held_by_cut(Time now, const Pending& p, const cluster::Vdi& vdi, GatewayEffects& out) {
-  if (!state_.barriers.empty() && changes(p.request.kind) && !(SD_BUG(trim_passes_barrier) && p.request.is_trim()) &&
-      cluster::waits_at_barrier(state_, vdi))
-    return true;
-  if (vdi.frozen != 0 && !vdi.sealed) {
-    // The disk that goes on may read it, but not ask whose its objects are, which writes under way may change.
-    const cluster::Vdi* asker = state_.find(p.asker);
-    const bool asks_owners = describes_entry(p.request.kind);
-    return !asker || !goes_on_from(*asker, vdi) || (asks_owners && cuts_.holds(vdi.vid, IoRequest::Kind::write));
-  }
-  const cluster::Vdi* parent = state_.find(vdi.parent);
-  if (!parent || parent->sealed) return false;
-  if (parent->owner == self_ && goes_on_from(vdi, *parent)) return cuts_.holds(parent->vid, p.request.kind);
-  if (const auto* owner = state_.member(parent->owner); !owner || !owner->up) ask_for_ownership(now, *parent, out);
-  return true;
-}
-
-// Tells the other owners of a group cut that writes which begin here no longer enter it.
-void Gateway::pass_barriers(bool again, GatewayEffects& out) {
-  const std::uint64_t index = cluster::barrier_to_pass(state_, self_);
-  if (index == 0 || (index == passed_barrier_ && !again)) return;
-  passed_barrier_ = index;
-  out.proposals.push_back(cluster::PassBarrier{self_, index});
-}
-
-// True if something that was asked of a volume may be answered by now.
-bool Gateway::advance_cuts(Time now, GatewayEffects& out) {
-  if (!serving_ || state_.unsealed().empty()) return false;
-  bool released = false;
-  for (const Vid vid : state_.unsealed()) {
-    const cluster::Vdi& vdi = *state_.find(vid);
-    // One after the other: what is under way in the one before belongs to this one too.
-    const cluster::Vdi* parent = state_.find(vdi.parent);
-    if (vdi.owner != self_ || (parent && !parent->sealed)) continue;
-    const auto at = volumes_.find(vid);
-    const bool changing = at != volumes_.end() && at->second->changing();
-    const auto next = cuts_.advance(now, vid, changing);
-    released = released || next.released;
-    if (next.flush) flush_for(now, {vid, 0, Errand::For::cut}, out);
-    if (next.seal) out.proposals.push_back(cluster::SealVdi{vdi.disk()});
-  }
-  if (released) route_waiting(now, out);
-  return !out.volume.done.empty() || !out.volume.asked.empty() || !ancestor_answers_.empty();
-}
-
-void Gateway::reclaim(Time now, GatewayEffects& out) {
-  const auto is_mine = [&](Vid vid) {
-    const cluster::Vdi* vdi = state_.hidden().contains(vid) ? state_.find(vid) : nullptr;
-    return vdi && vdi->sealed && vdi->owner == self_;
-  };
-  std::erase_if(reclaims_, [&](const auto& entry) { return !is_mine(entry.first); });
-  if (!serving_) return;
-  for (const Vid vid : state_.hidden()) {
-    if (!is_mine(vid) || handovers_.contains(vid)) continue;
-    // A copy that began before the snapshot was deleted adds blocks, which a pass must not overlook.
-    if (const auto at = volumes_.find(vid); at != volumes_.end() && at->second->copying()) continue;
-    Reclaim::Effects next;
-    Reclaim& job = reclaims_.try_emplace(vid, now, *state_.find(vid), state_, &pool_).first->second;
-    if (all_have_passed(now, {vid, state_.find(vid)->frozen}, out)) job.tick(now, next);
-    carry(now, vid, next, out);
-  }
-}
-
-void Gateway::carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out) {
-  const cluster::Vdi* vdi = state_.find(hidden);
-  if (!vdi || vdi->deleting || vdi->owner != self_) return;  // it is over at the next look
-  for (auto& [number, request] : from.requests) {
-    if (request.kind == IoRequest::Kind::drop || request.kind == IoRequest::Kind::punch) {
-      const std::uint64_t ticket = errands_.insert({hidden, number, Errand::For::reclaim}) | errand_bit;
-      volume(now, hidden, out).submit(now, ticket, std::move(request), out.volume);
-      continue;
-    }
-    Pending pending;
-    pending.ticket = number;
-    pending.asker = hidden;
-    pending.request = std::move(request);
-    route(now, pending_.insert(std::move(pending)), out);
-  }
-  if (from.release) out.proposals.push_back(cluster::ReleaseVdi{vdi->disk()});
-}
-
-bool Gateway::reclaimed() const {
-  return std::ranges::all_of(reclaims_, [](const auto& entry) { return entry.second.rests(); });
-}
-
-void Gateway::ask_ancestor(Time now, AncestorRequest&& asked, GatewayEffects& out) {
-  Pending pending;
-  pending.ticket = asked.id;
-  pending.asker = asked.asker;
-  pending.asking_volume = volume_numbers_[asked.asker];
-  pending.first_index = asked.request.first_index;
-  pending.request = std::move(asked.request);
-  route(now, pending_.insert(std::move(pending)), out);
 }
 
 void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, GatewayEffects& out) {
@@ -542,7 +441,7 @@ void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, G
     out.done.push_back({p.ticket, status, std::move(payload)});
   } else {
     const Oid object = Oid::data(p.request.vid, static_cast<std::uint32_t>(p.request.offset / limits::object_size));
-    forwarders_[p.from].on_answer(p.from_id, status, changes(p.request.kind), p.interrupted, object);
+    forwarders_[p.from].on_answer(p.from_id, status, p.request.is_change(), p.interrupted, object);
     out.messages.emplace_back(p.from, peer::GatewayReply{p.from_id, status, std::move(payload)});
   }
   if (p.is_own_change()) open_changes_.close(p.request.created_index, p.request.origin.number);
@@ -734,7 +633,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
   for (const std::uint64_t id : lost) {
     Pending& p = *pending_.find(id);
     // The same process may come back as the owner: it knows by the number what it has begun.
-    if (!changes(p.request.kind)) forwarded_.erase(std::exchange(p.number, 0));
+    if (!p.request.is_change()) forwarded_.erase(std::exchange(p.number, 0));
     p.repeats = 0;
     p.where = Pending::Where::waiting;
     waiting_.insert(id);
@@ -803,7 +702,7 @@ void Gateway::tick(Time now, GatewayEffects& out) {
       route(now, id, out);
     else if (const Status judged = judge_lock(p, *vdi); judged != Status::ok)
       finish(now, id, judged, {}, out);
-    else if (serving_ || !changes(p.request.kind))
+    else if (serving_ || !p.request.is_change())
       forward(now, id, p, p.sent_to, out);
   }
   route_waiting(now, out);

@@ -130,6 +130,7 @@ class Gateway {
 
     bool is_own_change() const { return from == 0 && request.is_change(); }
   };
+  static constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket
   struct Horizon {
     std::vector<NodeId> unheard;
     Time ask_at = 0;
