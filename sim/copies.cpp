@@ -280,18 +280,6 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
       });
     };
     if (vdi->owner == 0 && std::ranges::all_of(readers, is_void)) continue;
-    const Redundancy code = vdi->redundancy(oid);
-    const ActingSet acting = placement.acting(*vdi, oid);
-    const auto stores = [&](std::uint32_t i) {
-      if (i == left_out) return false;
-      return std::ranges::any_of(readers[i]->strips(oid), [&](std::uint8_t strip) {
-        const StoreDone found = readers[i]->query({oid, strip});
-        return found.info.exists || !found.pending.empty();
-      });
-    };
-    std::vector<std::uint32_t> members;
-    for (const NodeId member : acting)
-      members.push_back(static_cast<std::uint32_t>(std::ranges::find(ids, member) - ids.begin()));
     // Named by no index: the first write of an object whose entry was lost with all power, unflushed like itself.
     bool shares_nothing = false;
     if (oid.is_data()) {
@@ -303,17 +291,26 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
         known = known || i == left_out || static_cast<Vid>(entry) != 0;
         shares_nothing = shares_nothing || entry == oid.vid();
       }
-      // A former holder keeps its copy while a replica is missing, and learns of a removal only in its hourly pass.
-      if (!known && acting.size() < code.size() && std::ranges::none_of(members, stores)) continue;
       if (!known) return "object " + to_string(oid) + " is stored and no index names it";
     }
     const std::string name = "object " + to_string(oid);
+    const Redundancy code = vdi->redundancy(oid);
     // Former holders keep an object for as long as it lacks a copy.
     if (const PoolChecker* pools = world.pools.get();
         pools && !waits && pools->model().domains(pools->model().entries.at(vdi->vid).pool) >= code.size()) {
       const std::string where = misplaced_on_drives(*pools, readers, oid, rotten ? world.faults->bad_disk() : left_out);
       if (!where.empty()) return name + " is stored on " + where;
     }
+    const ActingSet acting = placement.acting(*vdi, oid);
+    const auto stores = [&](std::uint32_t i) {
+      return std::ranges::any_of(readers[i]->strips(oid), [&](std::uint8_t strip) {
+        const StoreDone found = readers[i]->query({oid, strip});
+        return found.info.exists || !found.pending.empty();
+      });
+    };
+    std::vector<std::uint32_t> members;
+    for (const NodeId member : acting)
+      members.push_back(static_cast<std::uint32_t>(std::ranges::find(ids, member) - ids.begin()));
     const auto is_empty = [&](std::uint32_t i) { return i != left_out && is_empty_at(*readers[i], oid); };
     if (shares_nothing && state.level >= trim_level && vdi->successor == 0 && vdi->predecessor == 0 &&
         std::ranges::all_of(members, is_empty))
@@ -324,7 +321,8 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
                                           : misplaced(world.config, members, wanted, waits, drained);
     if (!where.empty()) return name + " belongs to " + where;
     for (std::uint32_t i = 0; i < world.config.nodes; ++i)
-      if (acting.size() == code.size() && std::ranges::find(acting, ids[i]) == acting.end() && stores(i))
+      if (i != left_out && acting.size() == code.size() && std::ranges::find(acting, ids[i]) == acting.end() &&
+          stores(i))
         return name + " is still stored by " + world.nodes[i]->name() + ", where it does not belong";
     if (code.coded()) {
       std::vector<Strip> strips;

@@ -62,18 +62,37 @@ TEST(TrimmedObject, StaysZerosWhenTheVdiReusesTheNumberOfItsTombstonesFormerEntr
   const Vid trimmed = vid_of(s);
   ASSERT_EQ(s.trim(0, 0, whole), Answer::ok);
   snapshot("trimmed");
-  snapshot("heir");
+  snapshot("child");
   remove("trimmed");
   snapshot("last");
   ASSERT_EQ(vid_of(s), trimmed);
   ASSERT_EQ(s.flush(0), Answer::ok);
-  EXPECT_EQ(s.order(client::VdiDelete{"vol0@heir"}), "");
+  EXPECT_EQ(s.order(client::VdiDelete{"vol0@child"}), "");
   remove("last");
   s.power_off_all();
   s.start({0, 1, 2});
   ASSERT_TRUE(s.until([&] { return s.redundant(); }));
   s.reconnect(0);
   EXPECT_EQ(s.read(0, 0, 8), Answer::ok);
+  EXPECT_EQ(s.trouble(), "");
+}
+
+TEST(TrimmedObject, GoesFromAFormerHolderToo) {
+  constexpr std::uint32_t objects = 24;
+  const Shape shape{.nodes = 4, .copies = 2, .objects = objects};
+  Scenario s(shape);
+  ASSERT_EQ(s.order(client::GraceTime{600'000}), "");
+  const auto drain = [&](bool on) {
+    s.machine(0).order(cluster::Drain{s.status(2).id, on});
+    s.run(seconds(20));
+  };
+  drain(true);
+  fill(s, shape, objects);
+  s.kill({3});
+  s.run(seconds(10));
+  drain(false);  // nodes 0 and 1 keep the objects that now belong on 2 and 3
+  for (std::uint32_t i = 0; i < objects; ++i) ASSERT_EQ(s.trim(0, i * object, whole), Answer::ok);
+  EXPECT_TRUE(s.until([&] { return s.objects_on(0, vid_of(s)) + s.objects_on(1, vid_of(s)) == 0; }));
   EXPECT_EQ(s.trouble(), "");
 }
 

@@ -11,16 +11,21 @@ using member_set::take;
 using replication::Op;
 using Request = peer::ObjectRequest;
 
-bool Clearings::start(std::uint32_t index) {
+bool Clearings::start(std::uint32_t index, bool frees) {
   Op op;
   op.kind = Op::Kind::clear;
   op.cause.entry = index;
   op.waiting_for = context_.members_to_ask(Oid::data(context_.vid, index));
+  // Former holders keep their copies while a replica is missing, and a clean history no longer names them.
+  if (frees && op.waiting_for.size() < context_.data_redundancy.size())
+    for (const auto& [id, member] : context_.state.members)
+      if (member.takes_writes() && member.vnodes > 0 && !member_set::contains(op.waiting_for, id))
+        op.waiting_for.push_back(id);
   if (op.waiting_for.empty()) {
     clearings_.erase(index);
     return true;
   }
-  clearings_[index] = {};
+  clearings_[index] = {frees, Stage::asking, {}};
   const std::uint64_t id = context_.ops.insert(std::move(op));
   send(id, *context_.ops.find(id));
   return false;
@@ -49,7 +54,7 @@ bool Clearings::on_reply(std::uint64_t id, Op& op, NodeId from, const peer::Obje
   if (reply.generation != context_.generation) return false;  // asked again, like whatever is not done yet
   if (clearing.stage == Stage::removing && reply.status == Status::behind) {
     context_.ops.erase(id);  // it is another one by now
-    return start(index);
+    return start(index, clearing.frees);
   }
   if (reply.status != Status::ok) return false;
   take(op.waiting_for, from);

@@ -22,7 +22,8 @@ class Clearings {
   explicit Clearings(replication::Context& context) : context_(context) {}
 
   // Of the data object. True if there is nothing to wait for: nobody can hold it.
-  bool start(std::uint32_t index);
+  // `frees`: the object is being removed, so copies that former holders keep should go too.
+  bool start(std::uint32_t index, bool frees);
   // True if the clearing of op.cause.entry is done.
   bool on_reply(std::uint64_t id, replication::Op& op, NodeId from, const peer::ObjectReply& reply);
   void send(std::uint64_t id, replication::Op& op);
@@ -34,6 +35,7 @@ class Clearings {
  private:
   enum class Stage : std::uint8_t { asking, securing, removing, flushing };
   struct Clearing {
+    bool frees = false;
     Stage stage = Stage::asking;
     std::vector<std::pair<NodeId, Version>> holders;
   };

@@ -162,7 +162,7 @@ void Index::look(std::uint32_t index) {
 }
 
 void Index::clear(std::uint32_t index) {
-  if (clearings_.start(index)) cleared(index);
+  if (clearings_.start(index, drops(index))) cleared(index);
 }
 
 // Nobody holds an object of that name any more.
