@@ -77,6 +77,8 @@ inline constexpr Level detours_level = 5;
 inline constexpr Level log_copies_level = 5;
 // Index entries can say that an object is lost: docs/design/lost-data.md.
 inline constexpr Level lost_entries_level = 5;
+// A node and its replacement at the same address count as one storage node.
+inline constexpr Level one_node_per_address_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -10,7 +10,6 @@ namespace sd::cluster {
 bool is_storage_node(const State& state, const Member& member) {
   if (member.vnodes == 0 || member.draining || state.is_replaced(member)) return false;
   // Until its lease ends, a replaced node is up beside its successor. Only one of them counts.
-  constexpr Level one_node_per_address_level = 5;
   return state.level < one_node_per_address_level ||
          std::none_of(
              state.members.begin(), state.members.lower_bound(member.id),

@@ -72,6 +72,8 @@ TEST_F(Pools, ANodeAndItsReplacementAreOneFailureDomain) {
   replacement.member.id = 20;
   ASSERT_EQ(run(replacement), Status::ok);
   expect_advice(SetPool{"wide", true, "ssd", "node", 7}, "would have 6");
+  state.level = one_node_per_address_level - 1;
+  EXPECT_EQ(run(SetPool{"wide", true, "ssd", "node", 7}), Status::ok) << "as release 0.2.0 applies it";
 }
 
 TEST_F(Pools, LabelsAndNewClassesMoveNothingInTheDefaultPool) {
