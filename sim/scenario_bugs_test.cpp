@@ -694,14 +694,6 @@ TEST(PlantedBugs, AHistoryThatWasNotChosenAndComesBack) {
       const std::uint32_t second = (third + 2) % 3;
       EXPECT_TRUE(s.write_all(first, 1));
       EXPECT_EQ(s.owner(), first);
-      EXPECT_EQ(s.order(client::DisableRecover{}, third), "");
-      // A replica that has kept running would prove that the write was not acknowledged.
-      const auto restart = [&](std::uint32_t node) {
-        s.kill({node});
-        s.start({node});
-        EXPECT_TRUE(s.until([&] { return s.serves(node); }));
-        s.reconnect(node);
-      };
       s.partition({first}, {second, third});
       s.ask(OpClass::write, first, 0, 8);
       EXPECT_EQ(s.read(second, 0, 16), Answer::ok);
@@ -711,12 +703,7 @@ TEST(PlantedBugs, AHistoryThatWasNotChosenAndComesBack) {
       s.heal_network();
       s.partition({second}, {first, third});
       s.ask(OpClass::write, second, 8, 8);
-      restart(third);
       EXPECT_EQ(s.read(third, 0, 16), Answer::ok);
-      restart(first);
-      s.heal_network();
-      EXPECT_TRUE(s.until([&] { return s.serving() == 3; }));
-      EXPECT_EQ(s.order(client::EnableRecover{}, third), "");
       said += s.settle();
     }
     return said;

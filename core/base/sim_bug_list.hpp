@@ -277,6 +277,7 @@
   X(read_across_merge, "a read trusts an ancestor that has freed the block meanwhile")                                \
   X(trim_passes_barrier, "a trim does not wait at a group cut")                                                       \
   X(deleted_is_unwritten, "an object whose files were deleted counts as never written")                               \
+  X(overwrite_current_copy, "a current copy is overwritten before all its differences are fetched")                   \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")
 
 namespace sd {

@@ -180,6 +180,7 @@ struct Context {
     constexpr std::size_t most = 65536;
     return unreadable.size() < most && unreadable.insert(oid).second;
   }
+  std::uint32_t staged_pulls = 0;  // among the jobs
   SlotTable<Job> jobs;
   std::map<Oid, std::uint64_t> copying;  // the pull or repair of an object
   // Of the input being handled:

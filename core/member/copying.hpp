@@ -54,6 +54,8 @@ class Copying {
   }
   // Whether it may end at once.
   virtual bool may_end() const { return throttled_; }
+  // It will complete the object whatever happens, so no owner may see the object before that.
+  virtual bool holds_requests() const { return false; }
   void mark();  // as incomplete
   // The end that fail() asked for. The owner may rely on `incomplete` in the answer: what is here counts as no copy
   // from then on.

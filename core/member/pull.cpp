@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <bit>
+#include <ranges>
 #include <utility>
+
+#include "core/base/sim_bug.hpp"
 
 namespace sd::member_detail {
 
@@ -31,9 +34,19 @@ Next Pull::on_store(StoreDone&& done) {
       if (done.status != Status::ok) fail(done.status);
       return more();
     case Step::ending: return on_ended(done);
-    case Step::asking: break;
+    case Step::asking:
+    case Step::staging: break;
   }
   return {};
+}
+
+bool Pull::has_taken_writes_since(Version version) const {
+  for (const cluster::EpochRecord& epoch : std::views::reverse(context_.state.epochs)) {
+    const auto self = std::ranges::lower_bound(epoch.members, context_.self, {}, &cluster::RingMember::id);
+    if (self == epoch.members.end() || self->id != context_.self || !self->up) return false;
+    if (epoch.log_index <= version.log_index()) break;
+  }
+  return true;
 }
 
 Next Pull::on_looked(const StoreDone& done) {
@@ -61,6 +74,11 @@ Next Pull::on_looked(const StoreDone& done) {
     if (r.source != context_.self) r.helpers.insert(r.helpers.begin(), r.source);
     return {Next::Kind::repair};
   }
+  if (whole && has_taken_writes_since(std::max(info.version, r.version)) && !SD_BUG(overwrite_current_copy)) {
+    if (context_.staged_pulls >= max_staged_pulls / (r.background ? 2 : 1)) return {Next::Kind::finished, Status::busy};
+    ++context_.staged_pulls;
+    stages_ = true;
+  }
   std::erase(r.helpers, context_.self);
   // Last, and more than once: a disk that could not read a block may read it the next time, and this copy may be all
   // that is left soon.
@@ -85,6 +103,7 @@ Next Pull::on_marked(Status status) {
     return {};
   }
   step_ = Step::copying;
+  for (Chunk& chunk : std::exchange(staged_, {})) put(std::move(chunk));
   return more();
 }
 
@@ -99,7 +118,7 @@ Next Pull::on_ended(const StoreDone& done) {
 
 Next Pull::on_look(const Look& look, StoreDone&& done) {
   if (look.why == Look::Why::search) return search_->on_look(std::move(done)) ? advance_search() : Next{};
-  if (step_ != Step::copying) return {};
+  if (!fetches()) return {};
   held_.add(look.chunk, done);
   last_asked_ = context_.now;
   ask_chunk(look.chunk);
@@ -113,7 +132,7 @@ Next Pull::on_reply(NodeId from, Reply&& reply) {
     last_progress_ = context_.now;
     return search_->on_reply(from, reply) ? advance_search() : Next{};
   }
-  if (request_.source != from || step_ != Step::copying) return {};
+  if (request_.source != from || !fetches()) return {};
   const auto asked = std::ranges::find(asked_, reply.offset / limits::chunk_size + 1);
   if (asked == std::end(asked_)) return {};  // answered before
   const auto chunk = static_cast<std::uint32_t>(*asked - 1);
@@ -134,7 +153,8 @@ Next Pull::on_differences(NodeId from, Reply&& reply) {
   with_delta_ = request_.previous != Version{};  // whatever became of it: its blocks are compared, not its history
   claim_space(chunks_left_);
   if (failure_ != Status::ok) return failed();
-  step_ = Step::marking;
+  step_ = stages_ ? Step::staging : Step::marking;
+  if (stages_) return more();
   mark();
   return {};
 }
@@ -148,8 +168,9 @@ Next Pull::on_chunk(std::uint32_t chunk, Reply&& reply) {
     return more();
   }
   context_.stats.pulled_bytes += received;
-  put(chunk, std::move(reply));
-  return failure_ != Status::ok ? more() : Next{};
+  if (const auto allocated = static_cast<std::uint16_t>(reply.chunks); may_store(chunk, allocated))
+    put({chunk, reply.base, allocated, joined(reply.payload, context_.pool), {}});
+  return failure_ != Status::ok || stages_ ? more() : Next{};
 }
 
 // The source has damaged blocks in this chunk.
@@ -178,28 +199,25 @@ Next Pull::on_damaged_chunk(Reply&& reply) {
 
 Next Pull::advance_search() {
   while (auto damage = search_->advance()) put_found(std::move(*damage));
-  return {};
+  return step_ == Step::staging ? more() : Next{};
 }
 
 // --- Copying
 
-void Pull::put(std::uint32_t chunk, Reply&& reply) {
-  if (!may_store(chunk, static_cast<std::uint16_t>(reply.chunks))) return;
+void Pull::put(Chunk&& chunk) {
+  if (step_ == Step::staging) return staged_.push_back(std::move(chunk));
   ++storing_;
-  Slice data = joined(reply.payload, context_.pool);
-  context_.store.put_chunk(context_.now, id_, key(), chunk, reply.base, static_cast<std::uint16_t>(reply.chunks),
-                           std::move(data), context_.out->store);
+  context_.store.put_chunk(context_.now, id_, key(), chunk.number, chunk.version, chunk.allocated,
+                           std::move(chunk.data), context_.out->store, chunk.lost);
 }
 
 void Pull::put_found(Damage&& damage) {
   if (!may_store(damage.chunk, static_cast<std::uint16_t>(damage.allocated))) return;
   note_lost(damage);
   Slice data = join_blocks(damage.found, context_.pool);
-  ++storing_;
   context_.stats.pulled_bytes += data.size();
-  context_.store.put_chunk(context_.now, id_, key(), damage.chunk, damage.version,
-                           static_cast<std::uint16_t>(damage.allocated & ~damage.wanted), std::move(data),
-                           context_.out->store, LostBlocks{damage.wanted, damage.crc});
+  put({damage.chunk, damage.version, static_cast<std::uint16_t>(damage.allocated & ~damage.wanted), std::move(data),
+       LostBlocks{damage.wanted, damage.crc}});
 }
 
 std::uint32_t Pull::fetching() const {
@@ -209,7 +227,7 @@ std::uint32_t Pull::fetching() const {
 Next Pull::more() {
   throttled_ = false;
   // A newer generation ends this pull: its owner decides anew what this member should hold.
-  if (context_.state.generation(request_.vid) != request_.generation) fail(Status::busy);
+  if (fetches() && context_.state.generation(request_.vid) != request_.generation) fail(Status::busy);
   if (failure_ != Status::ok) return storing_ == 0 ? failed() : Next{};
   for (auto& place : asked_) {
     if (place != 0 || chunks_left_ == 0) continue;
@@ -231,6 +249,11 @@ Next Pull::more() {
     context_.look({Look::Why::delta, id_, chunk}, key());
   }
   if (fetching() > 0 || storing_ > 0 || chunks_left_ != 0 || !search_->idle()) return {};
+  if (step_ == Step::staging) {
+    step_ = Step::marking;
+    mark();
+    return {};
+  }
   step_ = Step::ending;
   context_.store.end_sync(context_.now, id_, key(), request_.version, base_, context_.out->store, std::move(recent_));
   return {};

@@ -2,6 +2,9 @@
 //
 //   looking -> asking (what differs) -> marking (the object is no copy from now on) -> copying -> ending
 //
+// A copy that may have every acknowledged write must not depend on its source. Its chunks are fetched before the mark
+// (staging), and from the mark on the pull finishes in any generation.
+//
 // Only chunks that changed since the version held here are copied; of those, only the blocks that differ (delta.hpp).
 // Blocks that are damaged at the source are searched for elsewhere; what nobody has is known to be lost.
 #pragma once
@@ -16,6 +19,7 @@ namespace sd::member_detail {
 class Pull final : public Copying {
  public:
   using Copying::Copying;
+  ~Pull() override { context_.staged_pulls -= stages_ ? 1 : 0; }
 
   Next start() override;
   Next on_store(StoreDone&& done) override;
@@ -23,15 +27,26 @@ class Pull final : public Copying {
   Next on_reply(NodeId from, Reply&& reply) override;
   Next on_differences(NodeId from, Reply&& reply) override;
   Next go_on() override { return more(); }
+  bool holds_requests() const override { return stages_ && step_ > Step::staging; }
   std::string_view check_state() const override;
 
  private:
-  enum class Step : std::uint8_t { mapping, looking, asking, marking, announcing, copying, ending };
+  enum class Step : std::uint8_t { mapping, looking, asking, staging, marking, announcing, copying, ending };
   static constexpr std::size_t chunks_at_once = 8;
+  static constexpr std::uint32_t max_staged_pulls = 64;  // of a node: 256 MB
+  struct Chunk {
+    std::uint32_t number = 0;
+    Version version;
+    std::uint16_t allocated = 0;
+    Slice data;
+    LostBlocks lost;
+  };
 
-  bool waits_for_members() const override { return step_ == Step::asking || step_ == Step::copying; }
+  bool waits_for_members() const override { return step_ == Step::asking || fetches(); }
   void ask_again() override;
   bool marked() const override { return step_ >= Step::announcing; }
+  bool fetches() const { return step_ == (stages_ ? Step::staging : Step::copying); }
+  bool has_taken_writes_since(Version version) const;
   Next look();
   Next on_looked(const StoreDone& done);
   Next on_marked(Status status);
@@ -42,7 +57,7 @@ class Pull final : public Copying {
   Next more();
   void ask_differences();
   void ask_chunk(std::uint32_t chunk);
-  void put(std::uint32_t chunk, Reply&& reply);
+  void put(Chunk&& chunk);
   void put_found(Damage&& damage);
   std::uint32_t fetching() const;
 
@@ -53,6 +68,8 @@ class Pull final : public Copying {
   RecentWrites recent_;
   bool with_delta_ = false;  // what is held already is worth a look
   DeltaChunks held_;         // of chunks asked for
+  bool stages_ = false;
+  std::vector<Chunk> staged_;
 };
 
 }  // namespace sd::member_detail

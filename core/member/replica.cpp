@@ -66,6 +66,9 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
     park(from, std::move(request), current);
     return;
   }
+  const auto job = context_.copying.find(request.oid);
+  const bool is_copying = job != context_.copying.end();
+  if (is_copying && copying(job->second)->holds_requests()) return park(from, std::move(request), current);
   if (context_.reserve.missing() > 0 && is_fenced(from, request)) return;
   switch (request.op) {
     case Request::Op::space: answer_space(from, request); return;
@@ -76,7 +79,7 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
     case Request::Op::show_receipts:
     case Request::Op::keep_receipts:
     case Request::Op::lost: return;  // for an owner, not for a member
-    default: server_.start(from, std::move(request), context_.copying.contains(request.oid)); return;
+    default: server_.start(from, std::move(request), is_copying); return;
   }
 }
 
@@ -281,6 +284,7 @@ void Replica::act(std::uint64_t id, Copying::Next next) {
   const Copying& ended = *copying(id);
   const auto at = context_.copying.find(ended.request().oid);
   if (at != context_.copying.end() && at->second == id) context_.copying.erase(at);
+  moved_ = moved_ || ended.holds_requests();
   update_reserve(ended, next.status);
   Reply reply = context_.reply_to(ended.request(), next.status, next.info);
   reply.read = ended.blocks_read();

@@ -100,7 +100,7 @@ class Replica {
   Time next_epoch_request_ = 0;
   bool member_ = false;  // as it was said last
   std::uint64_t moved_objects_ = 0;
-  bool moved_ = false;  // an object has just moved, and requests may wait for it
+  bool moved_ = false;  // an object has just moved or caught up, and requests may wait for it
   Time next_tick_ = 0;
   std::vector<StoreDone> batch_;
 };

@@ -13,7 +13,7 @@ class IndexRebuild {
  public:
   IndexRebuild(const Context& context, Oid index_object);
 
-  // Begins the next step, and returns whom to ask. Nobody: the rebuild is complete or blocked.
+  // Begins the next step, and returns the nodes to ask: none if the rebuild is complete or blocked.
   ActingSet next_step();
   peer::ObjectRequest request_for(NodeId node, std::uint64_t id) const;
   // False: ask again.

@@ -66,7 +66,7 @@ void Reads::start(Object& object, std::uint64_t id) {
 
 // Nobody is left to be asked.
 void Reads::read_failed(Object& object, std::uint64_t id, Op& op) {
-  // A repair reads the whole object. Whoever salvages it block by block must not cause one for each.
+  // A repair reads the whole object, so a salvage that reads block by block must not start one for each block.
   const bool known =
       op.length <= limits::block_size - op.offset % limits::block_size && context_.now < object.unreadable_until;
   if (op.failures.bad_copy && !op.failures.repaired && !known) {

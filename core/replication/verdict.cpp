@@ -80,15 +80,13 @@ bool never_acknowledged(const Question& q, Version version) {
       std::ranges::find_if(q.periods, [&](const Period& p) { return p.log_index > version.log_index(); });
   if (after == q.periods.begin() || after == q.periods.end() || SD_BUG(keep_unacknowledged)) return false;
   const Period& period = *(after - 1);
-  // 0: none has kept what it held; 1: some has; 2: some has also taken part in every later period
-  int holding = 0, lacking = 0;
+  bool lacking = false;
   for (const Answer& answer : q.answers) {
     if (!kept_since(period, answer)) continue;
-    const bool stayed = std::all_of(after, q.periods.end(), [&](const Period& p) { return kept_since(p, answer); });
-    int& best = answer.version >= version ? holding : lacking;
-    best = std::max(best, stayed ? 2 : 1);
+    if (answer.version >= version) return false;
+    lacking = true;
   }
-  return lacking > holding;
+  return lacking;
 }
 
 // Too few are left for the object to be made of what they held.

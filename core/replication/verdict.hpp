@@ -19,8 +19,6 @@
 //   would have had to acknowledge it lacks it. Nobody was told of it and nobody has read it. Nobody knows any more
 //   whose writes it contains either: its gateway asks for them again, and they would be carried out a second time, over
 //   what others wrote meanwhile.
-//   It is also dropped if all its holders have been absent since, and a member that has stayed lacks it. Otherwise the
-//   only current copy would be overwritten from a node that has just failed, and be useless if that fails again.
 // - The newest version that is left, and that enough members hold to make the object from, wins. Of an erasure-coded
 //   object these are as many strips as it has data strips; a member that holds newer writes counts if it can still drop
 //   them. A newer version that too few hold is dropped only if that proves that it was acknowledged to nobody: somebody
