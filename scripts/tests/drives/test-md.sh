@@ -10,13 +10,22 @@ read_options '' "$@"
 need_binaries
 [[ $SD_STORE != device ]] || not_here "its drives are directories: use SD_STORE=extent, with SD_TEST_DIR on the device"
 private_cluster md
+# The further disks of a node lie beside its data directory.
+disk_of() { echo "$SD_STATE/node$1-disk$2"; }
+before_end() {
+  ! mountpoint -q "$(disk_of 2 2)" || { fsfreeze -u "$(disk_of 2 2)" 2>/dev/null; umount -l "$(disk_of 2 2)"; }
+  ! mountpoint -q "$SD_STATE" || umount -l "$SD_STATE"
+}
+# No object moves to a drive with less than a tenth free, so a full host needs a sparse file system of its own.
+if [[ -z $SD_STORE ]] && df --output=size,avail "$SD_STATE" | awk 'NR == 2 { exit $2 > $1 * 0.15 }'; then
+  truncate -s 100G "$work/state.img" && mkfs.ext4 -q "$work/state.img" && mount -o loop "$work/state.img" "$SD_STATE" && mkdir "$work" ||
+    not_here "it needs 15 % of its file system free, or the right to mount one"
+fi
 # With SD_STORE, every drive has an extent store.
 as_plain=() as_tree=()
 [[ -n $SD_STORE ]] || as_plain=(--store plain) as_tree=(--store tree)
 test_data 24M >"$work/data"
 
-# The further disks of a node lie beside its data directory.
-disk_of() { echo "$SD_STATE/node$1-disk$2"; }
 start_with_disks() { start_node "$1" --disk "$(disk_of "$1" 1)" "${@:2}"; }
 md() { dog_on "$1" node md "${@:2}"; }
 # disks NODE PYTHON: of the list `d` of its disks, each with `name`, the end of its path.
@@ -99,7 +108,6 @@ phase "A disk is lost"
 check "all copies are there" wait_healthy 0
 if truncate -s 100G "$work/image" && mkfs.ext4 -q "$work/image" 2>/dev/null && mkdir -p "$(disk_of 2 2)" &&
   mount -o loop "$work/image" "$(disk_of 2 2)" 2>/dev/null; then
-  before_end() { fsfreeze -u "$(disk_of 2 2)" 2>/dev/null; umount -l "$(disk_of 2 2)"; }
   hangs=$(disk_of 2 2)/that-hangs fails=$(disk_of 2 2)/that-fails
   mkdir "$hangs" "$fails"
   check "node 2 gets a file system of its own" md 2 plug "$hangs"

@@ -93,6 +93,27 @@ check_exit 2 'closed the connection' "dog on the port between nodes says so" "$d
 check_exit 2 'is an NBD port' "dog on an NBD port says so" "$dog" -a "$SD_BIND" -p "$(node_nbd_port 0)" vdi list
 check "all nodes still serve" wait_healthy 0
 
+# Before any other write: its write-back would count as space of this VDI.
+phase "Sparse: a disk of 16 TB"
+before=$(bytes_kept 0)
+create sparse 16T
+check "a new disk takes no space" keeps_less_than 0 $(( before + (1 << 20) ))
+for at in 0 5G 1T 8T 17592186040320; do
+  check "4 KB at $at, with zeros around" io 0 sparse "write -P 0x5a $at 4k" "read -P 0x5a $at 4k"
+done
+check "never written space reads as zeros" io 1 sparse "read -P 0 3G 1M" "read -P 0 15T 1M" "read -P 0 $(( (5 << 30) + 4096 )) 64k"
+check "what was written is there through another node" io 2 sparse "read -P 0x5a 8T 4k" "read -P 0x5a 17592186040320 4k" "read -P 0x5a 0 4k"
+check "five blocks take the space of five blocks, not of objects" keeps_less_than 0 $(( before + (8 << 20) ))
+check "deleting gives the name back" dog_on 0 vdi delete sparse
+create growing 6M
+check "its last bytes are written" io 0 growing "write -P 0x61 5M 1M"
+check "it grows" dog_on 1 vdi resize growing 18M
+check "what is new is served by every node" eval '(for node in 0 1 2; do io $node growing "read -P 0x61 5M 1M" "read -P 0 6M 12M" || exit 1; done)'
+check "and can be written" io 2 growing "write -P 0x62 5M 13M" "read -P 0x62 5M 13M"
+check_exit 1 'allow-shrink' "it does not shrink by mistake" dog_on 0 vdi resize growing 6M
+check "it is deleted" dog_on 0 vdi delete growing
+check_exit 1 '' "a deleted disk is not served" io 0 sparse "read 0 4k"
+
 phase "Basic: write, then read through another node"
 for size in 4k 64k 256k 1M; do
   for index in 0 1 2 3; do
@@ -136,26 +157,6 @@ for size in 8 16 32; do
   check "$size MB from the middle of an object" io 1 basic "write -P $(( 0xa0 + size )) 65M ${size}M" \
     "read -P $(( 0x90 + size )) 64M 1M" "read -P $(( 0xa0 + size )) 65M ${size}M"
 done
-
-phase "Sparse: a disk of 16 TB"
-before=$(bytes_kept 0)
-create sparse 16T
-check "a new disk takes no space" keeps_less_than 0 $(( before + (1 << 20) ))
-for at in 0 5G 1T 8T 17592186040320; do
-  check "4 KB at $at, with zeros around" io 0 sparse "write -P 0x5a $at 4k" "read -P 0x5a $at 4k"
-done
-check "never written space reads as zeros" io 1 sparse "read -P 0 3G 1M" "read -P 0 15T 1M" "read -P 0 $(( (5 << 30) + 4096 )) 64k"
-check "what was written is there through another node" io 2 sparse "read -P 0x5a 8T 4k" "read -P 0x5a 17592186040320 4k" "read -P 0x5a 0 4k"
-check "five blocks take the space of five blocks, not of objects" keeps_less_than 0 $(( before + (8 << 20) ))
-check "deleting gives the name back" dog_on 0 vdi delete sparse
-create growing 6M
-check "its last bytes are written" io 0 growing "write -P 0x61 5M 1M"
-check "it grows" dog_on 1 vdi resize growing 18M
-check "what is new is served by every node" eval '(for node in 0 1 2; do io $node growing "read -P 0x61 5M 1M" "read -P 0 6M 12M" || exit 1; done)'
-check "and can be written" io 2 growing "write -P 0x62 5M 13M" "read -P 0x62 5M 13M"
-check_exit 1 'allow-shrink' "it does not shrink by mistake" dog_on 0 vdi resize growing 6M
-check "it is deleted" dog_on 0 vdi delete growing
-check_exit 1 '' "a deleted disk is not served" io 0 sparse "read 0 4k"
 
 phase "The protocol"
 create protocol 128M
