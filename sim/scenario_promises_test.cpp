@@ -188,5 +188,24 @@ TEST(Promises, AConnectionToADeletedDiskNeverSeesTheNextOfItsNumber) {
   EXPECT_EQ(s.write(0, 0, 8), Answer::error);  // the guest is still connected to the disk that was deleted
 }
 
+TEST(Promises, AnAbsentNodeKeepsNoIndexOfADeletedVdiWhoseNumberIsReused) {
+  Scenario s({.nodes = 3, .copies = 3});
+  ASSERT_TRUE(s.write_all(0, 2));
+  s.run(seconds(12));
+  const auto [vid, vdi] = *s.state(0).vdis.begin();
+  const auto has_index = [&] {
+    return std::ranges::count(s.disk(2).files(), Oid::index_object(vid, 0).value, &FileId::id) > 0;
+  };
+  s.kill({2});
+  ASSERT_TRUE(s.until([&] { return s.serving() == 2 && s.state(0).epochs.size() > 1; }));
+  ASSERT_EQ(s.delete_disk(vdi.name, 0), "");
+  ASSERT_TRUE(s.until([&] { return s.state(0).vdis.empty(); }));
+  ASSERT_TRUE(has_index());
+  s.start({2});
+  ASSERT_EQ(s.create_disk(vdi.name, 0), "");
+  ASSERT_EQ(s.state(0).vdis.begin()->first, vid);
+  EXPECT_TRUE(s.until([&] { return !has_index(); }));
+}
+
 }  // namespace scenario_promises_test
 }  // namespace sd::sim

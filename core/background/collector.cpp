@@ -97,8 +97,11 @@ bool Collector::look_at(Time now, Oid oid, Requests& out) {
       if (page_.set[oid.index() % page_entries] == 0) candidate.why = Why::orphan;
       candidate.generation = page_.generation;
     }
-    if (candidate.why != Why::orphan) {
-      if (std::ranges::find(acting, self_) != acting.end()) return true;
+    const bool belongs = std::ranges::find(acting, self_) != acting.end();
+    if (index && belongs) {
+      candidate.why = Why::own_index;
+    } else if (candidate.why != Why::orphan) {
+      if (belongs) return true;
       candidate.why = Why::elsewhere;
       candidate.left = acting;
       if (acting.size() < vdi->redundancy(oid).size() && !SD_BUG(collect_early)) {  // not redundant without this one
@@ -228,7 +231,7 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
   };
   switch (candidate.step) {
     case Candidate::Step::look:
-      if (!reply.exists) break;
+      if (!reply.exists || candidate.why == Why::own_index) break;
       if (candidate.why == Why::orphan && reply.newest().log_index() >= candidate.generation &&
           !SD_BUG(collect_copies)) {
         again_ = true;

@@ -57,7 +57,8 @@ class Collector {
  private:
   static constexpr std::uint32_t page_entries = limits::block_size / limits::index_entry_size;
 
-  enum class Why : std::uint8_t { elsewhere, leftover, orphan };
+  // own_index: it belongs here, unless it is of a deleted VDI with the same number. The query then removes it.
+  enum class Why : std::uint8_t { elsewhere, leftover, orphan, own_index };
   struct Candidate {
     enum class Step : std::uint8_t { look, verify, repair, flush, collect } step = Step::look;
     Why why{};
