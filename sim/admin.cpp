@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sim/evil.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim {
@@ -58,9 +59,11 @@ void Admin::check_all_of(const cluster::State& state) {
 }
 
 void Admin::on_checked(const client::SdResponse& response) {
-  // A repeated order may still delete a VDI that is not one of the guests'.
+  // A repeated order may still delete a VDI that is not one of the guests'. After a liar, theirs are replaced too.
   const auto* failure = std::get_if<client::Failure>(&response.result);
-  if (failure && failure->error == client::SdError::no_vdi && checked_ >= world_.config.vdis) return check_next();
+  if (failure && failure->error == client::SdError::no_vdi &&
+      (checked_ >= world_.config.vdis || (world_.evil && world_.evil->is_over())))
+    return check_next();
   const auto* data = std::get_if<client::Data>(&response.result);
   if (!data) return again(pause);
   const auto report = client::bincode::from_bytes<client::VdiCheckReport>(data->bytes);

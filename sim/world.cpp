@@ -44,7 +44,9 @@ Time drain_limit(const Config& config) {
 // The heirs of deleted snapshots copy what they shared.
 // A node that has flapped for long stays out of the write path for up to 128 leases.
 Time redundancy_limit(const Config& config) {
-  return seconds(180) + (config.snapshots ? copying_time(config) : 0) + (config.persists ? 128 * config.lease : 0);
+  const Time backoff = 128 * config.lease;  // the longest; only a node that has flapped for about as long reaches it
+  return seconds(180) + (config.snapshots ? copying_time(config) : 0) +
+         (config.persists || config.chaos > backoff ? backoff : 0);
 }
 
 // An object that is used is made whole, whatever the sweep does. So in some runs nobody touches the disks once the
