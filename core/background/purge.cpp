@@ -10,8 +10,9 @@ namespace sd {
 void Purge::find_deleted(const cluster::State& state) {
   std::erase_if(disks_, [&](const auto& entry) {
     const auto* vdi = state.find(entry.first);
-    return !vdi || !vdi->deleting;
+    return !vdi || !vdi->deleting || vdi->created_index > as_of_;
   });
+  as_of_ = state.applied;
   auto at = state.vdis.lower_bound(next_);
   for (std::size_t looks = 0; at != state.vdis.end() && looks < disks_per_tick; ++at, ++looks)
     if (at->second.deleting) disks_.try_emplace(at->first);

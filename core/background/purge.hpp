@@ -28,6 +28,8 @@ class Purge {
   bool done(Vid vid) const;
   // Such disks, by number, at most so many.
   std::vector<Vid> done_disks(std::size_t most) const;
+  // The log index of the last tick. A VDI that was created later has only reused the number.
+  std::uint64_t as_of() const { return as_of_; }
 
   static constexpr std::uint32_t at_once = 64;
   // A tick looks at so many disks and works on so many, however many the cluster has: requests wait meanwhile.
@@ -42,6 +44,7 @@ class Purge {
   void find_deleted(const cluster::State& state);
 
   std::map<Vid, Disk> disks_;
+  std::uint64_t as_of_ = 0;
   Vid next_ = 0;  // to be looked at
 };
 

@@ -50,6 +50,25 @@ TEST(Purge, RemovesTheObjectsOfDeletedDisksAndOfNoOthers) {
   EXPECT_EQ(out.size(), 2u);
 }
 
+TEST(Purge, StartsOverWhenTheNumberIsReusedAndDeletedBetweenTwoTicks) {
+  auto state = with_disk(true);
+  const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };
+  const Vid vid = state.vdis.begin()->first;
+  std::vector<Oid> objects;
+  const auto stored = [&] { return objects; };
+  Purge purge;
+  std::vector<peer::ObjectRequest> out;
+  purge.tick(state, stored, idle, out);
+  ASSERT_TRUE(purge.done(vid));
+  apply(cluster::PurgeVdi{state.find(vid)->disk()});
+  apply(cluster::CreateVdi{"a", 1u << 30, 1});
+  objects = {Oid::data(vid, 0)};
+  apply(cluster::DeleteVdi{state.find(vid)->disk()});
+  purge.tick(state, stored, idle, out);
+  EXPECT_FALSE(purge.done(vid));
+  EXPECT_EQ(out.size(), 1u);
+}
+
 TEST(Purge, OfManyDisksTakesSomeAtATimeAndListsTheStoreOnceForAll) {
   auto state = with_disk(true);
   const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };

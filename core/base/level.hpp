@@ -79,6 +79,10 @@ inline constexpr Level log_copies_level = 5;
 inline constexpr Level lost_entries_level = 5;
 // A node and its replacement at the same address count as one storage node.
 inline constexpr Level one_node_per_address_level = 5;
+// Nodes record in the log how far their journals are synced.
+inline constexpr Level journal_marks_level = 5;
+// A report of purged VDIs names its log index, so it cannot count for a later VDI with the same number.
+inline constexpr Level purged_at_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

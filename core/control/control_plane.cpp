@@ -217,9 +217,9 @@ void ControlPlane::ask_for_lease(Time now) {
 void ControlPlane::send_lease_request(Time now) {
   if (!lease_.may_ask(now) && !SD_BUG(ask_for_useless_leases)) return;
   lease_.on_asked(now);
-  context_.send(context_.raft->leader(),
-                peer::LeaseRequest{context_.identity.incarnation(), now, clean_,
-                                   context_.purge.done_disks(peer::max_purged), context_.state.applied});
+  context_.send(context_.raft->leader(), peer::LeaseRequest{context_.identity.incarnation(), now, clean_,
+                                                            context_.purge.done_disks(peer::max_purged),
+                                                            context_.state.applied, context_.purge.as_of()});
 }
 
 bool ControlPlane::is_current(Time now, Time since) const {

@@ -110,7 +110,7 @@ bool Leader::may_grant(Time now, NodeId to, Incarnation incarnation) const {
 
 void Leader::on_lease_request(Time now, NodeId from, peer::LeaseRequest&& request) {
   if (!may_grant(now, from, request.incarnation)) return step_down_if_too_slow(now, from, request.incarnation);
-  leadership_->on_granted(now, from, request.recovered, std::move(request.purged));
+  leadership_->on_granted(now, from, request.recovered, {std::move(request.purged), request.purged_at});
   context_.send(from, peer::LeaseGrant{request.incarnation, request.sent, context_.raft->commit_index()});
 }
 
@@ -329,7 +329,8 @@ void Leader::mark_clean(Time now) {
   // A disk that was deleted is forgotten once nobody that is up holds an object of it.
   for (const Vid vid : context_.purge.done_disks(Purge::disks_per_tick)) {
     const cluster::Vdi* vdi = state.find(vid);
-    if (vdi && vdi->deleting && leadership_->purged_by_others(state, context_.self(), vid))
+    if (vdi && vdi->deleting && vdi->created_index <= context_.purge.as_of() &&
+        leadership_->purged_by_others(state, context_.self(), *vdi))
       context_.propose(now, cluster::PurgeVdi{vdi->disk()});
   }
   if (state.epochs.size() >= 2 && leadership_->all_clean(state))

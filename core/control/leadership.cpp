@@ -42,7 +42,7 @@ bool Leadership::may_grant(Time now, const cluster::State& state, NodeId to, Inc
   return applied_term == elected_.term && !(removing && !SD_BUG(grant_while_removing)) && !alone;
 }
 
-void Leadership::on_granted(Time now, NodeId to, std::uint64_t clean, std::vector<Vid>&& purged) {
+void Leadership::on_granted(Time now, NodeId to, std::uint64_t clean, Purged&& purged) {
   MemberWatch& watch = watches_[to];
   watch.granted = now;
   watch.clean = clean;
@@ -168,11 +168,12 @@ bool Leadership::all_clean(const cluster::State& state) const {
   return true;
 }
 
-bool Leadership::purged_by_others(const cluster::State& state, NodeId self, Vid vid) const {
+bool Leadership::purged_by_others(const cluster::State& state, NodeId self, const cluster::Vdi& vdi) const {
   for (const auto& [id, member] : state.members) {
     if (!member.up || member.vnodes == 0 || id == self) continue;
     const MemberWatch* watch = watch_of(id);
-    if (!watch || std::ranges::find(watch->purged, vid) == watch->purged.end()) return false;
+    if (!watch || watch->purged.as_of < vdi.created_index || std::ranges::count(watch->purged.vids, vdi.vid) == 0)
+      return false;
   }
   return true;
 }

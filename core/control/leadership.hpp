@@ -56,9 +56,13 @@ class Leadership {
   // entry that the state includes.
   bool may_grant(Time now, const cluster::State& state, NodeId to, Incarnation incarnation, Time quorum_contact,
                  std::uint64_t applied_term) const;
+  struct Purged {
+    std::vector<Vid> vids;
+    std::uint64_t as_of = 0;  // log index
+  };
   // A lease was given, and the member said: the disks that it owned as of log index `clean` are redundant, and it holds
   // no object any more of the deleted disks `purged`.
-  void on_granted(Time now, NodeId to, std::uint64_t clean, std::vector<Vid>&& purged);
+  void on_granted(Time now, NodeId to, std::uint64_t clean, Purged&& purged);
   // Whether a member that asks for a lease has used up half of its last one, while this leader's contact with a
   // majority is too old to grant another.
   bool starves(Time now, NodeId member, Time quorum_contact) const;
@@ -112,7 +116,7 @@ class Leadership {
   // Every disk that has an owner is redundant in its current generation.
   bool all_clean(const cluster::State& state) const;
   // Every other member that stores data has said that it holds nothing any more of this deleted disk.
-  bool purged_by_others(const cluster::State& state, NodeId self, Vid vid) const;
+  bool purged_by_others(const cluster::State& state, NodeId self, const cluster::Vdi& vdi) const;
 
   std::size_t watched() const { return watches_.size(); }
 
@@ -126,7 +130,7 @@ class Leadership {
     std::optional<Time> absent_since;
     std::optional<Time> stranger_since;  // a learner that is no member
     std::uint64_t clean = 0;
-    std::vector<Vid> purged;
+    Purged purged;
   };
 
   const MemberWatch* watch_of(NodeId member) const;

@@ -164,6 +164,18 @@ TEST(Leadership, HistoryIsCleanWhenEveryOwnerSaysSo) {
   EXPECT_FALSE(leader.all_clean(state));  // its owner is down, so nobody sees to it
 }
 
+TEST(Leadership, APurgeReportDoesNotCountForALaterVdiWithTheSameNumber) {
+  const auto state = some_members(2);
+  cluster::Vdi vdi;
+  vdi.vid = 7;
+  vdi.created_index = 20;
+  Leadership leader(timing, {2, 0, 0, 0});
+  leader.on_granted(seconds(1), 2, 0, {{7}, 19});
+  EXPECT_FALSE(leader.purged_by_others(state, 1, vdi));
+  leader.on_granted(seconds(2), 2, 0, {{7}, 21});
+  EXPECT_TRUE(leader.purged_by_others(state, 1, vdi));
+}
+
 // --- Two leaders and one member
 
 // An old leader and a member are cut off together from the majority, which elects another leader as early as the log

@@ -121,11 +121,13 @@ struct LeaseRequest {
   Time sent = 0;
   std::uint64_t recovered = 0;
   std::vector<Vid> purged;
-  std::uint64_t applied = 0;  // of the log by the sender; from next_level on, and nobody looks at it
+  std::uint64_t applied = 0;             // of the log by the sender; from next_level on, and nobody looks at it
+  std::uint64_t purged_at = UINT64_MAX;  // log index as of which `purged` holds; from purged_at_level on
 
   static void fields(auto& m, auto& f) {
     f(m.incarnation, m.sent, m.recovered);
     f.list(m.purged, max_purged);
+    if (f.level >= purged_at_level) f(m.purged_at);
     if (f.level >= next_level) f(m.applied);
   }
 };
