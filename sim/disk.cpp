@@ -731,6 +731,7 @@ bool SimDisk::flip_bit(FileKind kind) {
 // Null where there are only zeros.
 SimDisk::Bytes* SimDisk::stored_page(FileId id, std::uint64_t offset) {
   if (id.kind != FileKind::object) durability.disable();  // the caller damages it
+  ++stats_.aimed_damage;
   const auto file = files_.find(id);
   const Page* page = file == files_.end() ? nullptr : file->second.pages.find(offset / page_size);
   return !page || page->reads_as_zeros() ? nullptr : page->current.get();
@@ -820,18 +821,23 @@ void SimDisk::lose_last_frame(FileId id, bool zeros) {
   file.size = file.durable_size = zeros ? size + 2 * page_size : size;
 }
 
-void SimDisk::restore(const Image& image) {
+void SimDisk::restore(const Image& image, bool keep_cluster_log) {
+  const auto current = keep_cluster_log ? this->image() : nullptr;
   wipe();
   drives_ = image.drives;
   durability.disable();
   ++stats_.injected_errors;
-  for (const auto& [id, content] : image.files) {
+  const auto add = [&](FileId id, const Image::Content& content) {
     File& file = files_[id];
     file.created = ++stamp_;
     file.entry_durable = true;
     file.size = file.durable_size = content.size;
     for (const auto& [number, bytes] : content.pages) file.pages[number].current = copy_page(bytes);
-  }
+  };
+  for (const auto& [id, content] : image.files)
+    if (id.kind != FileKind::raft) add(id, content);
+  for (const auto& [id, content] : (current ? *current : image).files)
+    if (id.kind == FileKind::raft) add(id, content);
 }
 
 bool SimDisk::spoil_page(FileKind kind) {

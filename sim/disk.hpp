@@ -58,7 +58,7 @@ struct DiskConfig {
 };
 
 struct DiskStats {
-  std::uint64_t operations = 0, syncs = 0, injected_errors = 0, lost_sectors = 0, flipped_bits = 0;
+  std::uint64_t operations = 0, syncs = 0, injected_errors = 0, lost_sectors = 0, flipped_bits = 0, aimed_damage = 0;
 };
 
 class SimDisk {
@@ -111,7 +111,7 @@ class SimDisk {
   // back. Only while no process uses the disk, and with nothing volatile left: after `power_lost`.
   struct Image;
   std::shared_ptr<const Image> image() const;
-  void restore(const Image& image);
+  void restore(const Image& image, bool keep_cluster_log = false);
 
   std::uint64_t used() const;  // of `config.capacity`, which extents are no part of
   std::uint64_t used(FileKind kind) const;

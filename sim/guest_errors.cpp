@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <charconv>
 
 namespace sd::sim {
 
@@ -15,7 +16,40 @@ bool changes_data(OpClass kind) {
   return kind != OpClass::read && kind != OpClass::flush && kind != OpClass::status && kind != OpClass::cache;
 }
 
+std::optional<std::uint64_t> number_after(std::string_view line, std::string_view prefix, int base = 10) {
+  const std::size_t at = line.find(prefix);
+  std::uint64_t number = 0;
+  if (at == line.npos || std::from_chars(line.begin() + at + prefix.size(), line.end(), number, base).ec != std::errc{})
+    return std::nullopt;
+  return number;
+}
+
 }  // namespace
+
+void ReportedDamage::note(std::string_view line) {
+  auto block = number_after(line, "damaged blocks, the first is ");
+  const bool several = block && !line.contains(": 1 damaged");
+  if (!block) block = number_after(line, "cannot read block ");
+  if (!block && line.ends_with(" is lost")) block = number_after(line, ": block ");
+  if (!block && !line.contains("its metadata") && !line.contains("must be recovered")) return;
+  const auto object = number_after(line, "object ", 16);
+  if (!object) return;
+  constexpr std::uint64_t per_object = limits::object_size / limits::sector_size;
+  constexpr std::uint64_t per_block = limits::block_size / limits::sector_size;
+  const Oid oid{*object};
+  const std::uint64_t base = oid.index() * per_object;
+  if (!oid.is_data())
+    sectors_.emplace(0, UINT64_MAX);
+  else if (!block || line.contains(to_string(oid) + '_'))
+    sectors_.emplace(base, base + per_object);
+  else
+    sectors_.emplace(base + *block * per_block, base + (several ? per_object : (*block + 1) * per_block));
+}
+
+bool ReportedDamage::touches(std::uint64_t first, std::uint64_t count) const {
+  return std::ranges::any_of(sectors_,
+                             [&](const auto& range) { return range.first < first + count && first < range.second; });
+}
 
 std::uint32_t DamageRecord::nodes_near(std::uint64_t first, std::uint64_t count, const Config& config) const {
   const std::uint64_t margin = config.data_strips > 1 ? limits::chunk_size / limits::sector_size : 0;
@@ -56,7 +90,8 @@ std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, 
         config.snapshots && changes_data(error.kind) ? limits::piece_size / limits::sector_size : 0;
     const std::uint64_t first = error.first - std::min(error.first, margin);
     if (seen.damage.lacked_good_copy(first, error.count + 2 * margin, error.began, config)) return Excuse::no_good_copy;
-    if (seen.damage_without_spare) return Excuse::no_spare_copy;
+    if (seen.damage_without_spare && seen.reported.touches(first, error.count + 2 * margin))
+      return Excuse::no_spare_copy;
   }
   return std::nullopt;
 }

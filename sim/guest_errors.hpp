@@ -4,6 +4,7 @@
 #include <array>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "core/base/status.hpp"
 #include "sim/config.hpp"
@@ -51,10 +52,22 @@ class DamageRecord {
   std::map<std::uint32_t, Time> absent_until_;
 };
 
+// Where nodes with bad drives have found damage, in any VDI. Such faults hit any page, and only the store knows
+// what a page holds.
+class ReportedDamage {
+ public:
+  void note(std::string_view log_line);
+  bool touches(std::uint64_t first, std::uint64_t count) const;
+
+ private:
+  std::set<std::pair<std::uint64_t, std::uint64_t>> sectors_;  // first and end
+};
+
 // What has happened in a run so far.
 struct Circumstances {
   FaultSet struck = 0;
   DamageRecord damage;
+  ReportedDamage reported;
   Time short_of_space_until = 0;      // some drive was, or its node may not have noticed the end yet
   Time too_few_until = 0;             // more nodes were absent or outdated than some VDI can spare
   bool damage_without_spare = false;  // a drive had returned bad data, and some VDI lacked its full redundancy

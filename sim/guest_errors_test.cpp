@@ -29,8 +29,20 @@ TEST_F(GuestErrors, DamageExcusesNothingWhileEveryCopyIsThere) {
   EXPECT_EQ(excuse(Status::no_space), Excuse::full);
   EXPECT_FALSE(excuse(Status::io_error));
   seen.damage_without_spare = true;
-  EXPECT_EQ(excuse(Status::io_error), Excuse::no_spare_copy);
+  EXPECT_FALSE(excuse(Status::io_error)) << "no store has found any";
   EXPECT_FALSE(excuse(Status::shutting_down));
+}
+
+TEST_F(GuestErrors, ReportedDamageExcusesOnlyItsBlocks) {
+  const auto read = [&](std::uint64_t sector) {
+    return excuse_for({OpClass::read, Status::io_error, seconds(10), seconds(11), false, sector, 8}, config, seen);
+  };
+  seen.reported.note("object 0000000100000000: 1 damaged blocks, the first is 2");
+  seen.reported.note("drive d: object 0000000100000002: cannot read its metadata");
+  EXPECT_FALSE(read(16)) << "another copy is there";
+  seen.damage_without_spare = true;
+  for (const std::uint64_t sector : {16u, 16384u, 24568u}) EXPECT_EQ(read(sector), Excuse::no_spare_copy) << sector;
+  for (const std::uint64_t sector : {8u, 24u, 8208u, 24576u}) EXPECT_FALSE(read(sector)) << sector;
 }
 
 TEST_F(GuestErrors, AnAbsenceOrAnOldRetryExcusesOnlyRequestsOfItsTime) {

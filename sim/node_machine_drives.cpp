@@ -100,6 +100,12 @@ void NodeMachine::tell_space() {
 void NodeMachine::on_log(std::string_view line) {
   if (world_.tracing()) world_.trace(name_, "log: " + std::string(line));
   if (line.contains("a retried write arrived too late")) world_.circumstances.old_retry_at = world_.now;
+  if (disk.stats().flipped_bits > 0 || (world_.faults && id_ == world_.faults->bad_disk()))
+    world_.circumstances.reported.note(line);
+  if (line.contains("is older than when it was last used") && (world_.circumstances.struck & damaging_faults) == 0 &&
+      disk.stats().injected_errors + disk.stats().flipped_bits + disk.stats().aimed_damage == 0 &&
+      (world_.config.faults & bit(FaultClass::evil)) == 0)
+    world_.fail(Violation::Class::safety, name_ + " takes an intact drive for an old one");
   if (!line.contains("cannot open the extent store:")) return;
   store_is_lost_ = true;
   constexpr FaultSet causes = bit(FaultClass::lying_sync) | bit(FaultClass::lost_write);
