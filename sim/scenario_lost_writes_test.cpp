@@ -25,19 +25,24 @@ void damage(SimDisk& disk, FileId file, std::uint64_t offset, Damage how) {
                                      : disk.overwrite(file, offset, std::vector<std::byte>(limits::block_size)));
 }
 
+constexpr auto is_update = [](const auto& batch) { return batch.header.payload_bytes > 0; };
+
 // Leaves old data in the objects and flushed new data in the journals, and all nodes dead.
 void overwrite_and_crash(Scenario& s) {
+  const std::uint32_t node = s.world().config.nodes > 1 ? 1 : 0;
   ASSERT_TRUE(s.write_all(0, objects));
   s.run(checkpoint_time);
-  ASSERT_TRUE(s.write_all(0, objects));
-  ASSERT_EQ(s.flush(0), Answer::ok);
-  s.run(milliseconds(400));
+  do {
+    ASSERT_TRUE(s.write_all(0, objects));
+    ASSERT_EQ(s.flush(0), Answer::ok);
+    s.run(milliseconds(400));
+  } while (std::ranges::none_of(StoredJournal(s.disk(node), 0).batches, is_update));  // a checkpoint came last
   s.power_off_all();
 }
 
 void damage_first_update(Scenario& s, std::uint32_t node, Damage how) {
   const StoredJournal stored(s.disk(node), 0);
-  const auto batch = std::ranges::find_if(stored.batches, [](const auto& b) { return b.header.payload_bytes > 0; });
+  const auto batch = std::ranges::find_if(stored.batches, is_update);
   ASSERT_NE(batch, stored.batches.end());
   damage(s.disk(node), stored.file, batch->offset, how);
 }
@@ -91,6 +96,41 @@ TEST(DamagedJournal, UndoesNoFlushedWriteWithErasureCoding) {
 TEST(DamagedJournal, IsRememberedThroughRestarts) {
   for (const std::uint64_t extents : {std::uint64_t{0}, extent_bytes})
     EXPECT_EQ(with_a_late_node({.copies = 2, .extent_bytes = extents}, Damage::zeroed, 11), "");
+}
+
+// Node 1 gets the stores of an image that was taken while it ran, and node 2 is late.
+std::string with_a_restored_image(Shape shape, bool whole_node = false, unsigned restarts = 0) {
+  shape.objects = objects;
+  Scenario s(shape);
+  EXPECT_TRUE(s.write_all(0, objects));
+  s.run(checkpoint_time);
+  const auto old = s.disk(1).image();
+  EXPECT_TRUE(s.write_all(0, objects));
+  EXPECT_EQ(s.flush(0), Answer::ok);
+  s.run(seconds(13));
+  s.power_off_all();
+  s.disk(1).restore(*old, !whole_node);
+  for (std::uint32_t node = 0; node < shape.nodes; ++node)
+    if (node != 2) s.start({node});
+  for (unsigned i = 0; i < restarts; ++i) {
+    s.until([&] { return s.status(1).lost_writes; });
+    s.run(milliseconds(i));
+    s.cut_power({1});
+    s.start({1});
+  }
+  if (!s.until([&] { return s.serves(1); })) return "node 1 does not serve" + s.trouble();
+  try_to_read(s);
+  s.start({2});
+  s.until([&] { return s.redundant(); });
+  return s.settle();
+}
+
+TEST(RestoredImage, OfARunningNodeUndoesNoFlushedWrite) {
+  for (const std::uint64_t extents : {std::uint64_t{0}, extent_bytes}) {
+    EXPECT_EQ(with_a_restored_image({.copies = 2, .extent_bytes = extents}, true), "");
+    EXPECT_EQ(with_a_restored_image({.copies = 2, .disks = 2, .extent_bytes = extents, .loops = 2}, false, 4), "");
+  }
+  EXPECT_EQ(with_a_restored_image({.nodes = 4, .copies = 2, .data_strips = 2}), "");
 }
 
 TEST(DamagedBlock, OfTheClusterLogStopsNoNode) {
@@ -220,6 +260,7 @@ TEST(PlantedBugs, OfLostWritesAreFound) {
   for (const SimBug bug : {SimBug::trust_damaged_journal, SimBug::flush_unconfirmed})
     EXPECT_NE(with_bug(bug, [] { return with_a_late_node({.copies = 2}, Damage::flipped); }), "") << bug_name(bug);
   EXPECT_NE(with_bug(SimBug::damage_is_leftover, with_lost_metadata), "");
+  EXPECT_NE(with_bug(SimBug::ignore_journal_marks, [] { return with_a_restored_image({.copies = 2}); }), "");
 }
 #endif
 

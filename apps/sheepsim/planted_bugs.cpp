@@ -93,7 +93,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::exclusion_looks_interrupted, SimBug::displace_without_receipt, SimBug::discard_before_retry,
     SimBug::write_over_open_trim, SimBug::forget_earlier_trims, SimBug::retry_at_idle_object, SimBug::no_detours,
     SimBug::convert_lost_to_zeros, SimBug::clear_before_index_flush, SimBug::read_across_merge,
-    SimBug::deleted_is_unwritten, SimBug::overwrite_current_copy,
+    SimBug::deleted_is_unwritten, SimBug::overwrite_current_copy, SimBug::ignore_journal_marks,
     SimBug::service_runs_old_requests, SimBug::restore_keeps_ids, SimBug::flush_unconfirmed, SimBug::damage_is_leftover,
     SimBug::sweep_skips_changed, SimBug::scan_ignores_versions, SimBug::scan_rewrites, SimBug::scan_skips_index,
     SimBug::scan_without_coverage, SimBug::keep_superseded, SimBug::keep_outranking, SimBug::stale_version_table,

@@ -259,6 +259,7 @@
   X(share_in_arrival_order, "requests of all VDIs are served in the order of their arrival")                          \
   X(mapped_write_fails_when_full, "a client that asked to wait for free space gets ENOSPC")                           \
   X(disconnect_without_flush, "writes stay unflushed after a clean NBD disconnect")                                   \
+  X(ignore_journal_marks, "a drive that was restored from an image of its running node covers an epoch")              \
   X(trust_damaged_journal, "a replica that has lost flushed writes with its journal covers an epoch")                 \
   X(exclusion_looks_interrupted, "the marker of an excluded replica passes for an interrupted copy")                  \
   X(flush_unconfirmed, "damage to the last flushed batch of a journal looks like a torn write")                       \

@@ -258,8 +258,8 @@ void Check::own_disk() {
   if (status_.lost_writes)
     add(Severity::warning, "JOURNAL_DAMAGED",
         "node " + name_ +
-            " has lost flushed writes with a damaged journal or deleted files, and is recovering them from other "
-            "nodes. If "
+            " has lost flushed writes with a damaged journal, deleted files or a restored drive, and is recovering "
+            "them from other nodes. If "
             "recovery does not finish with all nodes up, no other copy has them: `dog cluster recover force --damaged` "
             "accepts the older data",
         self_);

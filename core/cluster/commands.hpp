@@ -12,6 +12,7 @@
 #include "core/cluster/groups.hpp"
 #include "core/cluster/holders.hpp"
 #include "core/cluster/io_limits.hpp"
+#include "core/cluster/journal_marks.hpp"
 #include "core/cluster/labels.hpp"
 #include "core/cluster/mirrors.hpp"
 #include "core/cluster/ownership.hpp"
@@ -295,7 +296,7 @@ using CommandBody =
           PassBarrier, RollbackGroup, CloneGroup, SetTrashRetention, TrashVdi, RestoreFromTrash, PurgeFromTrash,
           ProtectVdi, SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror,
           ReportMirror, BeginTransfer, AdvanceTransfer, ReplaceVdi, JoinWithLabels, SetLabels, SetPool, DeletePool,
-          InPool<CreateVdi>, InPool<CloneVdi>, InPool<AlterVdi>, ChargeVdi, SetIoLimits>;
+          InPool<CreateVdi>, InPool<CloneVdi>, InPool<AlterVdi>, ChargeVdi, SetIoLimits, MarkJournals>;
 
 struct Command {
   NodeId proposer = 0;

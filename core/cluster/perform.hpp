@@ -50,6 +50,7 @@ Result perform(State& state, std::uint64_t index, const Remove&);
 Result perform(State& state, std::uint64_t index, const Expel&);
 Result perform(State& state, std::uint64_t index, const Drain&);
 Result perform(State& state, std::uint64_t index, const Forget&);
+Result perform(State& state, std::uint64_t index, const MarkJournals&);
 Result perform(State& state, std::uint64_t index, const GiveUp&);
 Result perform(State& state, std::uint64_t index, const SetWeights&);
 Result perform(State& state, std::uint64_t index, const LoseDisk&);

@@ -158,11 +158,19 @@ Result perform(State& state, std::uint64_t index, const Drain& drain) {
   return {};
 }
 
+Result perform(State& state, std::uint64_t, const MarkJournals& mark) {
+  if (state.level < journal_marks_level) return {Status::not_supported};
+  if (!state.is_up(mark.id, mark.incarnation)) return {Status::stale};
+  state.journal_marks[mark.id] = mark.marks;
+  return {};
+}
+
 Result perform(State& state, std::uint64_t index, const Forget& forget) {
   const auto found = state.members.find(forget.id);
   if (found == state.members.end()) return {Status::not_found};
   if (found->second.incarnation != forget.incarnation || !state.is_forgettable(found->second)) return {Status::stale};
   state.members.erase(found);
+  state.journal_marks.erase(forget.id);
   remove_attachments_at(state, forget.id);
   state.outcomes.forget(forget.id);
   end_locks_of_absent(state, index);

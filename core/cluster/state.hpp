@@ -67,6 +67,8 @@ class State {
   std::map<PoolId, Pool> pools{{default_pool, Pool{}}};
   std::uint64_t pools_index = 0;                // log index of the last change to them
   std::map<std::uint64_t, IoLimits> io_limits;  // by Vdi::known_as
+  // From journal_marks_level on:
+  std::map<NodeId, JournalMarks> journal_marks;
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
@@ -168,6 +170,7 @@ class State {
       f.map(s.io_limits, limits::max_vdis);
     }
     if (f.level >= forced_level) f(s.forced_at);
+    if (f.level >= journal_marks_level) f.map(s.journal_marks, limits::max_members);
     if (f.level >= next_level) f(s.level_since);
   }
 };

@@ -318,9 +318,9 @@ std::vector<Disks::Info> Disks::infos() const {
   std::vector<Info> infos;
   const bool room = std::ranges::any_of(disks_.all, &Disk::takes_moves);
   for (const Disk& disk : disks_.all) {
-    const std::uint64_t objects = disk.store->stats().objects;
-    infos.push_back({disk.number, !disk.used, disk.emptying, objects, disk.free, disk.total,
-                     disk.emptying && objects > 0 && !room});
+    const StoreStats stats = disk.store->stats();
+    infos.push_back({disk.number, !disk.used, disk.emptying, stats.objects, disk.free, disk.total,
+                     disk.emptying && stats.objects > 0 && !room, stats.journal});
   }
   return infos;
 }

@@ -32,6 +32,7 @@ class Disks final : public StoreCalls {
     bool opening = false, emptying = false;
     std::uint64_t objects = 0, free = 0, total = 0;
     bool stuck = false;  // it is to be emptied, and no other has room
+    StoreStats::Journal journal = {};
   };
 
   // `options` are those of each store; they share out its memory among `expected` disks. The stores are dealt
@@ -75,7 +76,11 @@ class Disks final : public StoreCalls {
   void miss(std::uint64_t since) { missing_since_ = since; }
   // That it is lost is durable, so that it never comes back with what it had. Until then nothing is said of objects
   // that may have been there. True if something waited for that.
-  bool loss_is_noted() { return std::exchange(unnoted_, false); }
+  bool loss_is_noted() {
+    const bool paused = std::exchange(paused_, false);
+    return std::exchange(unnoted_, false) || paused;
+  }
+  void pause_until_noted() { paused_ = true; }  // all objects are held back
   // Until every object is redundant in an epoch that began later.
   std::optional<std::uint64_t> missing_since() const { return missing_since_; }
   // Some disk was last used by this incarnation of the node, and may have held the only copy of something; 0: none.
@@ -98,7 +103,7 @@ class Disks final : public StoreCalls {
 
   disks::Mover& mover() { return mover_; }
   // The mover holds it back, or a disk has just been lost and perhaps had it.
-  bool holds_back(Oid oid) const { return mover_.holds_back(oid) || (unnoted_ && !holds(oid)); }
+  bool holds_back(Oid oid) const { return paused_ || mover_.holds_back(oid) || (unnoted_ && !holds(oid)); }
 
   // --- As Store has them
 
@@ -148,7 +153,7 @@ class Disks final : public StoreCalls {
   disks::DiskRing disks_;
   std::optional<std::uint64_t> missing_since_;
   Incarnation missing_alone_ = 0, lost_writes_ = 0;
-  bool unnoted_ = false;
+  bool unnoted_ = false, paused_ = false;
   bool keep_versions_ = false;
   std::vector<std::uint8_t> failed_, unusable_;
   std::map<std::uint64_t, Flush> flushes_;  // on several disks, by ticket

@@ -182,6 +182,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   if (cache && cache->file()) cache->file()->tick(now);
   if (control.is_member() && (storage.tells_of_loss(now) || replica->wants_new_epoch(now)))
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
+  if (auto marks = storage.new_marks(now, false)) control.propose_untracked(now, std::move(*marks));
   replica->keep_free(storage.keep_free());
   replica->rebalance(now, replica_fx);
   if (now >= due.census) store->start_census(now, replica_fx.store);
@@ -253,6 +254,7 @@ void Node::Impl::advance_stop(Time now) {
     // Leaving ends the unnamed locks that are not reserved by then, and hides which holders disconnected in order.
     if (now < due.leave && control.is_member() && !fronts.locks.settled()) return;
     due.leave = never;
+    if (auto marks = storage.new_marks(now, true)) control.propose_untracked(now, std::move(*marks));
     control.leave();
     due.next_phase = now + seconds(3);
   }

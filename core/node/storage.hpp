@@ -58,6 +58,10 @@ class Storage {
   std::uint64_t keep_free() const { return keep_free_; }
   // True once a second from the loss of a disk until the cluster has begun an epoch: it is to be told.
   bool tells_of_loss(Time now);
+  // The node is a member. The first call compares its journals with their marks in the log.
+  void check_marks(Time now, Effects& fx);
+  // To be proposed, if marks are due and have changed.
+  std::optional<cluster::MarkJournals> new_marks(Time now, bool stopping);
 
  private:
   struct Space {
@@ -98,6 +102,7 @@ class Storage {
   // The cluster is to be told of a lost disk: until an epoch has begun after this log index; 0: it knows.
   std::uint64_t tell_loss_after_ = 0;
   Time told_loss_at_ = 0;
+  Time marked_at_ = never;            // never: the marks of the last incarnation are not checked yet
   std::uint64_t copies_seen_at_ = 0;  // log index up to which the identity knows whether there are only copies
 };
 

@@ -45,6 +45,7 @@ class JournalWriter {
   std::uint64_t next_sequence() const { return next_sequence_; }
   std::uint64_t completed() const { return completed_; }
   std::uint64_t durable() const { return durable_; }
+  std::uint64_t last_update() const { return last_update_; }
   // The last batch that something outside the journal depends on.
   std::uint64_t relied_on() const { return relied_on_; }
   void rely_on(std::uint64_t sequence);

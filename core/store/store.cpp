@@ -174,6 +174,8 @@ void Store::Impl::pump() {
     opening->advance();
     if (opening->done() && parts->cache.versions().load(parts->journal, opening->skipped_through() != 0)) {
       skipped_through = opening->skipped_through();
+      if (StoreStats::Journal& found = context.counts.journal; found.id != parts->journal.super().journal_id)
+        found = {parts->journal.super().journal_id, parts->journal.durable()};
       opening.reset();
       state = State::running;
       parts->census.on_opened();
@@ -477,6 +479,7 @@ StoreStats Store::stats() const {
   s.dirty_bytes = parts.changes.bytes() + parts.pending.bytes();
   s.pending_bytes = parts.pending.bytes();
   s.pending_updates = parts.pending.updates();
+  s.journal.synced_update = std::min(parts.journal.durable(), parts.journal.last_update());
   s.journal_used = parts.journal.used();
   s.journal_capacity = parts.journal.super().capacity;
   s.dirty_objects = static_cast<std::uint32_t>(parts.changes.dirty_objects() + parts.write_back.checkpointed_objects());

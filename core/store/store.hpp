@@ -198,6 +198,13 @@ struct StoreEffects {
 };
 
 struct StoreStats {
+  // Of a single store. Numbers of batches only grow while the id stays.
+  struct Journal {
+    std::uint64_t id = 0;
+    std::uint64_t at_start = 0;       // the last batch that the first opening found
+    std::uint64_t synced_update = 0;  // the last durable batch with records; 0: none is known
+  } journal;
+
   std::uint64_t objects = 0;
   std::uint64_t uncounted = 0;      // about so many objects remain for the census
   std::uint64_t dirty_bytes = 0;    // payload in memory that is not in object files yet, pending or not
