@@ -149,10 +149,13 @@ check "it starts with more" start_node 0 --journal-size 32 --log-file "$log"
 check "it serves" wait_until 20 "it to serve" serves
 limit_now() { prlimit --pid "$(node_pid 0)" --nofile="$1:"; }
 open_now() { ls "/proc/$(node_pid 0)/fd" | wc -l; }
+collected() { [[ $(dog_on 0 --json node recovery) == *'"collected": true'* ]]; }
+check "garbage collection has opened its files" wait_until 20 "its pass" collected
 limit_now $(( $(open_now) + 3 ))
 check "more connections than it has descriptors come and go" crowd
 check "the log says why they waited" logged 'cannot accept a connection: Too many open files'
 check_exit 0 '^[0-3]$' "a few times at most" grep -c 'cannot accept a connection' "$log"
+limit_now $(( $(open_now) + 3 ))  # background work may have taken the spare ones
 check "objects are read all the same" eval "dog_on 0 vdi read disk | wc -c"
 limit_now 4096
 check "it serves" wait_until 20 "it to serve" serves

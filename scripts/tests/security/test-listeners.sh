@@ -33,6 +33,7 @@ validate() { "$sheep" -b 127.0.0.1 --check "$@" "$work/unused"; }
 try_start() { timeout 20 "$sheep" "$@" "$work/refused"; }
 # background LOG COMMAND...: its process ID is then in $background_pid.
 background() {
+  : >"$1"  # before the caller looks at it: the last process may have left the awaited line
   "${@:2}" </dev/null >"$1" 2>&1 &
   background_pid=$!
 }
