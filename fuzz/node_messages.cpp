@@ -69,6 +69,12 @@ class Filler {
       map.insert_or_assign(value.*key, std::move(value));
     }
   }
+  template <typename K, typename V>
+  void map(std::map<K, V>& map, std::size_t max) {
+    std::vector<std::pair<K, V>> entries;
+    list(entries, max);
+    map.insert(entries.begin(), entries.end());
+  }
   void text(std::string& text, std::size_t max) { text = bytes(std::min<std::size_t>(max, byte())); }
   void rest(std::string& text) { text = bytes(byte()); }
   void last(auto& value, const auto&) { one(value); }
