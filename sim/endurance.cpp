@@ -40,6 +40,7 @@ void Endurance::make_room(Config& config) {
   config.zones = std::max(config.zones, config.copies);
   // With fewer, every write would wait for a whole checkpoint, which latency_limit() does not allow for.
   config.limits.dirty_objects = std::max(config.limits.dirty_objects, 64u);
+  config.store_memory = std::max<std::uint64_t>(config.store_memory, 4u << 20);  // which bounds them too
 }
 
 void Endurance::begin() {
