@@ -18,7 +18,16 @@ bool is_piled_up(std::size_t load, std::size_t least) { return load >= least + s
 }  // namespace
 
 OwnerPolicy::Effects OwnerPolicy::run_round(Time now, std::span<const Vid> attached, const Start& start) {
-  if (!is_recent(now, next_round_)) owned_.clear();  // this node was not serving, and may have missed reports
+  // This node was not serving, and may have missed reports. That time counts neither as use nor as idleness.
+  if (!is_recent(now, next_round_))
+    for (auto& [key, owned] : owned_) {
+      owned.last_used = now;
+      for (User& user : owned.users) {
+        const Time gap = now - std::max(next_round_, user.seen);
+        user.since += gap;
+        user.seen += gap;
+      }
+    }
   next_round_ = now + interval();
   ++rounds_;
   if (std::exchange(epoch_, state_.epoch()) != state_.epoch()) epoch_seen_ = now;
@@ -35,6 +44,7 @@ OwnerPolicy::Effects OwnerPolicy::run_round(Time now, std::span<const Vid> attac
 }
 
 void OwnerPolicy::on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as) {
+  if (!is_recent(now, next_round_)) return;  // see run_round
   const cluster::Vdi* vdi = state_.disk(vid, known_as);
   const auto at = vdi ? owned_.find(key_of(*vdi)) : owned_.end();
   if (at == owned_.end()) return;
