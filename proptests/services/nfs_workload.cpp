@@ -130,7 +130,8 @@ bool NfsWorkload::send_once(Fiber& fiber, Process& to) {
 void NfsWorkload::mount_after_restore(Fiber& fiber, Filesystem& one) {
   one.directories = {client_.mount(fiber, one.name), client_.mount(fiber, one.name + "/sub")};
   const Arguments name = Arguments().opaque(one.directories[0]).opaque("new");
-  client_.must(fiber, {"create", Procedure::create, Arguments(name).words({1}).attributes(0, {})});
+  const NfsCall create{"create", Procedure::create, Arguments(name).words({1}).attributes(0, {})};
+  if (!client_.must(fiber, create, {one.quota != 0 ? Error::dquot : Error::ok}).ok()) return;
   const std::string handle = Results(client_.must(fiber, {"lookup", Procedure::lookup, name})).handle();
   for (const auto& [number, file] : files_)
     if (file.handle == handle) sim_.fail("after the restore, the handle of file{} names another file", number);

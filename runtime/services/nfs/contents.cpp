@@ -96,7 +96,14 @@ Reply Service::write(Fiber& fiber, const Request& request) {
     if (stable != Stable::unstable && file->stable_writes++ == 0) file->accepted_size = file->inode.size;
     if (error == Error::ok && !data.empty()) error = write_contents(fiber, file, offset, data);
     if (error == Error::ok && stable != Stable::unstable) {
+      const std::uint64_t earlier_saves = file->saves;
       error = make_durable(fiber, file);
+      if (error == Error::nospc) {  // a later save, for another call, may have stored this write after all
+        file->lock(fiber);
+        file->unlock();
+        if (file->last_good_save > earlier_saves && flush(fiber, *file) == Error::ok)
+          error = stored_ ? error_of(transact(fiber, When::durable, {}, nullptr)) : Error::ok;
+      }
       if (error != Error::ok && offset + data.size() > before->size) {
         file->await_unlocked(fiber);
         discard(*file, file->inode.id);  // a refused write must not change the size, so the row's counts again

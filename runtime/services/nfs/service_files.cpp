@@ -83,12 +83,14 @@ std::vector<Service::FilePtr> Service::take_dirty() {
 Status Service::transact(Fiber& fiber, When when, const std::vector<FilePtr>& files,
                          const std::function<void(DatabaseStore&)>& work) {
   std::vector<Written> written;
+  std::vector<std::uint64_t> numbers;
   for (const FilePtr& file : files) {
     const Inode& inode = file->inode;
     written.push_back({inode.id, inode.size, inode.used, std::nullopt, inode.changed, file->small, file->map.changes(),
                        file->map.version()});
     if (std::exchange(file->dirty, false)) written.back().modified = inode.modified;
     ++file->saving;
+    numbers.push_back(++file->saves);
   }
   Effects effects;
   const auto job = [&](catalog::Database& db) {
@@ -100,6 +102,7 @@ Status Service::transact(Fiber& fiber, When when, const std::vector<FilePtr>& fi
   const auto status = fiber.wait_for<Status>([&](auto done) { catalog_->submit(job, std::move(done), when); });
   for (std::size_t i = 0; i < files.size(); ++i) {
     status == Status::ok ? files[i]->map.on_saved(written[i].version) : mark_dirty(files[i]);
+    if (status == Status::ok) files[i]->last_good_save = numbers[i];
     if (--files[i]->saving == 0) files[i]->gate.notify_all();
   }
   if (status == Status::unavailable) lost_ = true;

@@ -27,9 +27,10 @@ struct Service::Volume {
 struct Service::File : Contents {
   Inode inode;  // its id is 0 until it is loaded
   VolumePtr volume;
-  std::shared_ptr<services::DataVdi> data;  // a hot file does not outlive the attachment
-  std::uint64_t saved_used = 0;             // `used` in its row
-  std::uint64_t last_write = 0;             // see Service::writes_
+  std::shared_ptr<services::DataVdi> data;      // a hot file does not outlive the attachment
+  std::uint64_t saved_used = 0;                 // `used` in its row
+  std::uint64_t last_write = 0;                 // see Service::writes_
+  std::uint64_t saves = 0, last_good_save = 0;  // numbered as they begin
 
   bool dirty = false;                                // it has changed since the last save began
   bool unflushed = false;                            // the VDI may lose what was written
