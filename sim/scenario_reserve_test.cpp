@@ -53,6 +53,8 @@ std::string finding(const Scenario& s, std::uint32_t node) {
 std::string lose_a_node(Scenario& s, std::uint32_t sectors, bool guests_first) {
   fill(s, objects, sectors);
   leave_free(s, {0, 1, 2}, reserve + (400u << 10));
+  const auto log_bytes = [&](std::uint32_t node) { return s.disk(node).used(FileKind::raft); };
+  const std::uint64_t log_before[] = {log_bytes(0), log_bytes(1), log_bytes(2)};
   if (guests_first) s.machine(0).order(cluster::SwitchRecovery{false});
   s.run(seconds(1));
   s.kill({3});
@@ -61,7 +63,8 @@ std::string lose_a_node(Scenario& s, std::uint32_t sectors, bool guests_first) {
   s.machine(0).order(cluster::SwitchRecovery{true});
   if (s.until([&] { return is_clean(s); }, seconds(10))) return "the epoch is clean";
   for (const std::uint32_t node : {0u, 1u, 2u})
-    if (free_on(s, node) < reserve - (256u << 10)) return "copies took the reserve";  // markers take a little
+    if (free_on(s, node) + log_bytes(node) - log_before[node] < reserve - (256u << 10))
+      return "copies took the reserve";  // markers take a little
   return s.trouble();
 }
 

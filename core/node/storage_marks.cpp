@@ -27,6 +27,7 @@ void Storage::check_marks(Time now, Effects& fx) {
 
 std::optional<cluster::MarkJournals> Storage::new_marks(Time now, bool stopping) {
   if (state_.level < journal_marks_level || marked_at_ == never || identity_.noting()) return std::nullopt;
+  if (spaces_[0].free < options_.reserve_bytes / 4) return std::nullopt;  // the log's last space is for deletions
   // Every node applies every mark, so larger clusters report less often.
   const Time interval = std::clamp(seconds(3) * state_.members.size(), seconds(10), seconds(60));
   if (!stopping && now < marked_at_ + interval) return std::nullopt;
