@@ -134,6 +134,8 @@ void Faults::lose_nodes(FaultClass kind) {
   std::uint32_t wanted = 1 + static_cast<std::uint32_t>(choose(tolerated));
   if (wanted > 1 && choose(2) == 0) wanted = 1;
   if (world_.config.faults & (bit(FaultClass::rot) | bit(FaultClass::lost_write))) wanted = 1;
+  // A cluster without VDIs of its own gets those of a mirror, with the redundancy of the other cluster.
+  if (wanted > 1 && world_.config.vdis == 0) wanted = std::clamp(world_.spare_copies(), 1u, wanted);
   std::uint32_t targets = 0;
   for (std::uint32_t i = 0; i < wanted; ++i) {
     const std::uint32_t node = any_node();
