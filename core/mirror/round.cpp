@@ -6,7 +6,11 @@ namespace sd::mirror {
 
 Round::Round(const Options& options, const client::MirrorJob& job, History& history)
     : options_(options), job_(job), history_(history) {
-  out_.push_back({Step::hello, client::MirrorHello{{client::pack(job.view)}}});
+  greet();
+}
+
+void Round::greet() {
+  out_.push_back({Step::hello, client::MirrorHello{{client::pack(job_.view)}}});
   setup_bytes_ += out_.back().frame_size();
 }
 
@@ -57,6 +61,8 @@ bool Round::on_plan(std::string_view bytes) {
   if (!plan) return false;
   if (job_.serial == 0 || plan->manifest.serial != job_.serial || plan->manifest.term != job_.view.term) {
     outcome_ = Outcome::done;
+  } else if (!transfer_ && ticket_ && plan->manifest.base == plan_.manifest.base) {
+    start_transfer();
   } else if (!transfer_) {
     plan_ = std::move(*plan);
     out_.push_back({Step::begin, client::MirrorBegin{}, 0, client::pack(plan_.manifest)});
@@ -72,13 +78,24 @@ bool Round::on_plan(std::string_view bytes) {
 }
 
 bool Round::on_ticket(std::string_view bytes) {
-  auto ticket = client::unpack<client::MirrorTicket>(bytes);
-  if (!ticket || ticket->progress.objects >= plan_.manifest.objects()) return false;
-  for (std::size_t i = 0; i < plan_.sources.size(); ++i)
-    if ((ticket->incremental >> i & 1) == 0) plan_.sources[i].base_size = 0;
-  ticket->progress.sent_bytes += setup_bytes_;
-  transfer_.emplace(options_, history_, std::move(plan_), *ticket);
+  ticket_ = client::unpack<client::MirrorTicket>(bytes);
+  if (!ticket_ || ticket_->progress.objects >= plan_.manifest.objects()) return false;
+  bool incremental = true;
+  for (std::size_t i = 0; i < plan_.sources.size(); ++i) {
+    if ((ticket_->incremental >> i & 1) != 0) continue;
+    plan_.sources[i].base_size = 0;
+    incremental = false;
+  }
+  if (incremental)
+    start_transfer();
+  else
+    greet();
   return true;
+}
+
+void Round::start_transfer() {
+  ticket_->progress.sent_bytes += setup_bytes_;
+  transfer_.emplace(options_, history_, std::move(plan_), *ticket_);
 }
 
 }  // namespace sd::mirror

@@ -2,6 +2,9 @@
 //
 //   hello -> report -> begin -> (batch -> advance -> report)...
 //
+// An earlier transfer can commit between hello and begin, which replaces the base. So before any VDI is sent in full,
+// hello and report are repeated, and begin too if the base has changed.
+//
 // Each view that the peer returns is reported to the local log. So is the first failure, which ends the round.
 #pragma once
 #include "core/mirror/transfer.hpp"
@@ -29,6 +32,8 @@ class Round {
   bool on_view(std::string_view bytes);
   bool on_plan(std::string_view bytes);
   bool on_ticket(std::string_view bytes);
+  void greet();
+  void start_transfer();
   void report(const cluster::MirrorView& peer);
 
   const Options& options_;
@@ -36,7 +41,8 @@ class Round {
   History& history_;
   Queries out_;
   client::MirrorPlan plan_;
-  std::uint64_t setup_bytes_ = 0;  // sent before the transfer
+  std::optional<client::MirrorTicket> ticket_;  // for plan_
+  std::uint64_t setup_bytes_ = 0;               // sent before the transfer
   std::optional<Transfer> transfer_;
   bool yielding_ = false;
   Outcome outcome_ = Outcome::running;

@@ -85,6 +85,28 @@ TEST(MirrorTransfer, IsThrottledAndResumesWithAnotherAgent) {
   EXPECT_EQ(World::status(w.a).changed_bytes, 128 * block);
 }
 
+TEST(MirrorTransfer, StaysIncrementalIfASupersededOneCommitsLate) {
+  World w;
+  w.write(w.a, "x", 0, 16 * block);
+  w.pair();
+  w.write(w.a, "x", 0);
+  w.network = [](std::uint32_t number) { return number == MirrorAdvance::number ? Fate::delayed : Fate::served; };
+  w.sync(w.a);
+  const cluster::MirrorTransfer old = w.b.log.mirrors.by_name.at("m").transfer;
+  ASSERT_NE(old.ticket, 0u);
+  w.write(w.a, "x", block);
+  w.restart_agents();
+  w.network = [&](std::uint32_t number) {
+    if (number == MirrorBegin::number) w.b.apply(cluster::AdvanceTransfer{{"m"}, old.ticket, {old.manifest.objects()}});
+    return Fate::served;
+  };
+  EXPECT_EQ(w.a.ask(MirrorSync{"m", true}), "");
+  w.run();
+  EXPECT_TRUE(w.in_sync());
+  EXPECT_EQ(World::status(w.b).transfers, 3u);
+  EXPECT_EQ(World::status(w.b).changed_bytes, block);
+}
+
 TEST(MirrorTransfer, ReplacesAnObjectWhoseBaseDiffers) {
   World w;
   w.write(w.a, "x", 0);
