@@ -333,5 +333,22 @@ TEST(Restart, BackAtOnceUnderTheSameIdentity) {
   EXPECT_EQ(s.settle(), "");
 }
 
+TEST(RestartedLeader, StampsTheFirstCommandWithTheTime) {
+  constexpr std::uint64_t wall_s = 1'900'000'000;
+  Scenario s({});
+  s.power_off_all();
+  for (std::uint32_t node = 0; node < 3; ++node) {
+    s.machine(node).set_wall_clock(seconds(wall_s));
+    s.slow_links(node, 100);
+  }
+  s.start({0, 1, 2});
+  std::uint32_t leader = 0;
+  ASSERT_TRUE(s.until([&] { return s.status(leader = (leader + 1) % 3).leader; }));
+  ASSERT_LT(s.state(leader).level, protection_level) << "it has not applied its log yet";
+  ASSERT_TRUE(s.machine(leader).order(cluster::SetGrace{12'345}));
+  ASSERT_TRUE(s.until([&] { return s.state(leader).grace_ms == 12'345; }));
+  EXPECT_GE(s.state(leader).clock.wall_s, wall_s);
+}
+
 }  // namespace scenario_restart_test
 }  // namespace sd::sim

@@ -281,7 +281,7 @@ std::uint64_t ControlPlane::propose(Time now, cluster::CommandBody body) {
 
 void ControlPlane::send_proposals(Time now) {
   const bool reachable = context_.raft->is_leader() || context_.raft->leader() != 0;
-  proposals_.send(now, reachable, [&](const std::string& command) {
+  proposals_.send(now, reachable && !ticker_.is_catching_up(), [&](const std::string& command) {
     ticker_.before_command(now);
     context_.propose(now, command);
   });
@@ -294,6 +294,7 @@ void ControlPlane::on_propose(Time now, NodeId from, peer::Propose&& proposal) {
   if (const auto* remove = command->body.get_if<cluster::Remove>();
       remove && remove->leave && !leader_.may_leave(*remove))
     return;
+  if (command->number != 0 && ticker_.is_catching_up()) return;  // it is sent again
   if (command->number != 0) ticker_.before_command(now);
   context_.raft->propose(now, std::move(proposal.command), context_.fx.raft);
 }

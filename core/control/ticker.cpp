@@ -29,6 +29,12 @@ void Ticker::tick(Time now) {
     append(now, *reading);
 }
 
+bool Ticker::is_catching_up() const {
+  const raft::Raft& raft = *context_.raft;
+  return wall_offset_ && raft.is_leader() && context_.state.level < protection_level &&
+         raft.term_at(std::max(context_.state.applied, raft.snapshot_index())) != raft.term();
+}
+
 void Ticker::before_command(Time now) {
   const auto reading = read(now);
   if (reading && (reading->wall_s != wall_s_ || reading->elapsed_ms >= 1000)) append(now, *reading);

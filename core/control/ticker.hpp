@@ -15,6 +15,8 @@ class Ticker {
   // These do nothing unless this node leads.
   void tick(Time now);
   void before_command(Time now);  // the command then sees a clock that is less than a second old
+  // A leader that has restarted does not know whether its log takes Ticks until it has applied it. Commands wait.
+  bool is_catching_up() const;
 
  private:
   std::optional<cluster::Tick> read(Time now);
