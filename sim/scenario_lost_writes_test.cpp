@@ -125,6 +125,20 @@ std::string with_a_restored_image(Shape shape, bool whole_node = false, unsigned
   return s.settle();
 }
 
+TEST(JournalMarks, AreRecordedAtAStopUnlessTheDriveIsFull) {
+  for (const bool full : {false, true}) {
+    Scenario s({});
+    ASSERT_TRUE(s.write_all(0, 1));
+    ASSERT_EQ(s.flush(0), Answer::ok);
+    ASSERT_TRUE(s.state(0).journal_marks.empty());
+    if (full) s.fill_disk(2);
+    s.run(seconds(2));
+    s.stop({2});
+    s.run(seconds(1));
+    EXPECT_EQ(s.state(0).journal_marks.size(), full ? 0u : 1u);
+  }
+}
+
 TEST(RestoredImage, OfARunningNodeUndoesNoFlushedWrite) {
   for (const std::uint64_t extents : {std::uint64_t{0}, extent_bytes}) {
     EXPECT_EQ(with_a_restored_image({.copies = 2, .extent_bytes = extents}, true), "");
