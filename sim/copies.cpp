@@ -248,8 +248,7 @@ std::string compare_strips(const std::vector<Strip>& strips, Redundancy code, bo
 
 std::string compare_copies(World& world, const cluster::State& state, const std::vector<NodeId>& ids,
                            UsageChecker& usage) {
-  const FaultSet bad_disks =
-      bit(FaultClass::read_error) | bit(FaultClass::full) | bit(FaultClass::lost_write) | bit(FaultClass::lying_sync);
+  const FaultSet bad_disks = bit(FaultClass::lost_write) | bit(FaultClass::lying_sync);
   const std::uint32_t left_out = world.config.faults & bad_disks ? world.faults->bad_disk() : world.config.nodes;
   const bool rotten = (world.config.faults & bit(FaultClass::rot)) != 0;
   std::vector<std::unique_ptr<CopyReader>> readers;

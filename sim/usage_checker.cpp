@@ -83,8 +83,8 @@ UsageChecker::UsageChecker(World& world, bool has_models)
       has_models_(has_models && !world.op && !world.snapshots && !world.evil),
       placement_(world.nodes.front()->node()->state()),
       all_(survey_now(world)) {
-  const FaultSet bad_drives = bit(FaultClass::read_error) | bit(FaultClass::full) | bit(FaultClass::lost_write) |
-                              bit(FaultClass::lying_sync) | bit(FaultClass::rot);
+  const FaultSet bad_drives =
+      bit(FaultClass::read_error) | bit(FaultClass::lost_write) | bit(FaultClass::lying_sync) | bit(FaultClass::rot);
   if ((world.config.faults & bad_drives) != 0) bad_drive_ = world.faults->bad_disk();
   for (std::uint32_t i = 0; i < world.config.nodes; ++i) without_.push_back(survey_now(world, {}, i));
 }
