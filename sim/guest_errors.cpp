@@ -85,7 +85,11 @@ std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, 
     if (changes_data(error.kind) && seen.old_retry_at > error.began && config.remembered_writes < max_recent &&
         config.upgrade != Config::Upgrade::none)
       return Excuse::old_retry;
-    // A change of shared data may copy the pieces at its ends.
+    if (config.data_strips == 1 && config.upgrade == Config::Upgrade::none && !seen.damage_without_spare)
+      return seen.damage.lacked_good_copy(error.first, error.count, error.began, config)
+                 ? std::optional(Excuse::no_good_copy)
+                 : std::nullopt;
+    // With erasure coding or at an old level, a change of shared data needs the whole pieces at its ends.
     const std::uint64_t margin =
         config.snapshots && changes_data(error.kind) ? limits::piece_size / limits::sector_size : 0;
     const std::uint64_t first = error.first - std::min(error.first, margin);

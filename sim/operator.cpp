@@ -187,7 +187,7 @@ void Operator::poll() {
     case Step::reading:
       if (!answered()) return;
       for (const std::size_t asked : asked_)
-        if (guest_->answer(asked) != Guest::Answer::ok) return read_back();
+        if (guest_->answer(asked) != Guest::Answer::ok && !world_.evil) return read_back();  // a liar may spoil it
       return enter(Step::over);
     case Step::working: break;
   }

@@ -116,6 +116,52 @@ TEST(DamagedBlocks, AnUnalignedWriteSucceedsIfEachReplicaHasLostAnotherEnd) {
   }
 }
 
+// --- A lost block in a snapshot
+
+void lose_a_shared_block(Scenario& s) {
+  fill_and_restart(s);
+  EXPECT_EQ(s.order(client::VdiSnapshot{"vol0", "s"}), "");
+  for (const std::uint64_t sector : {16u, 80u}) damage_sector(s, sector, {0, 1, 2, 3});  // one row of a 2:1 code
+  EXPECT_EQ(s.read(0, 16, 8), Answer::error);
+}
+
+void expect_whole_after_flatten(Scenario& s) {
+  EXPECT_EQ(s.order(client::VdiFlatten{"vol0", 2}), "");
+  EXPECT_EQ(s.delete_disk("vol0@s"), "");
+  EXPECT_EQ(s.settle(), "");
+}
+
+TEST(LostSharedBlock, FailsOnlyTheRequestsThatNeedIt) {
+  for (const std::uint64_t extents : {0u, 64u << 20}) {
+    Scenario s({.nodes = 4, .copies = 2, .extent_bytes = extents, .objects = 2});
+    lose_a_shared_block(s);
+    const auto inside = s.ask(OpClass::write, 0, 17, 1), beside = s.ask(OpClass::write, 0, 25, 1);
+    EXPECT_EQ(s.wait(inside), Answer::error);
+    EXPECT_EQ(s.wait(beside), Answer::ok);
+    EXPECT_EQ(s.trim(0, 35, 30), Answer::ok);
+    EXPECT_EQ(s.trim(0, 200, 1000), Answer::ok);
+    EXPECT_NE(s.order(client::VdiFlatten{"vol0", 2}), "");
+    EXPECT_EQ(s.read(0, 16, 8), Answer::error);
+    EXPECT_EQ(s.read(0, 24, 56), Answer::ok);
+    EXPECT_EQ(s.write(0, 15, 10), Answer::ok);
+    EXPECT_EQ(s.write(0, 80, 8), Answer::ok);
+    expect_whole_after_flatten(s);
+  }
+}
+
+TEST(LostSharedBlock, IsReplacedByATrimThatKeepsItsNeighbours) {
+  for (const std::uint32_t strips : {1u, 2u}) {
+    Scenario s({.nodes = 4, .copies = 2, .data_strips = strips, .objects = 2});
+    lose_a_shared_block(s);
+    const auto inside = s.ask(OpClass::write, 0, 17, 1), elsewhere = s.ask(OpClass::write, 0, object - 9, 1);
+    EXPECT_EQ(s.wait(inside), Answer::error);
+    EXPECT_EQ(s.wait(elsewhere), Answer::ok);
+    EXPECT_EQ(s.trim(0, 16, 72), Answer::ok);
+    EXPECT_EQ(s.read(0, 0, 256), Answer::ok);
+    expect_whole_after_flatten(s);
+  }
+}
+
 // --- A lost index
 
 // Objects 0 to 15 are written, and after the snapshot a part of the first 8 again.

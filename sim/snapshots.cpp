@@ -169,7 +169,8 @@ void Snapshots::poll() {
         return [this, answer](std::size_t asked) { return viewer_->answer(asked) == answer; };
       };
       if (std::ranges::any_of(asked_, is(Guest::Answer::pending))) return;
-      const bool all = std::ranges::all_of(asked_, is(Guest::Answer::ok));
+      // A liar may have spoilt the snapshot, which is then deleted (Evil::restore_disks).
+      const bool all = world_.evil || std::ranges::all_of(asked_, is(Guest::Answer::ok));
       looks_ += all || !finishing_;
       if (looks_ < (world_.config.chains ? 1 : 4) || (finishing_ && !all)) {
         look();

@@ -91,7 +91,8 @@ struct Op {
   bool trims = false;             // write, zero: ObjectRequest::trims
   bool exactly_once = false;      // write, zero, recall: made at retries_level
   bool loses = false;  // zero of a whole new object: its blocks are lost instead. Ends with not_found if it is not new
-  std::uint16_t row_strips = 0;  // write: see IoRequest
+  std::uint16_t row_strips = 0;     // write: see IoRequest
+  std::uint32_t copied_pieces = 0;  // write: these stay missing, but the blocks at its ends need no copy
   Payload payload;
   Origin origin;
   Attempt attempt = Attempt::any;

@@ -101,6 +101,12 @@ bool CopyUps::add(std::uint32_t index, Pieces pieces, const Blocks& blocks) {
   return true;
 }
 
+void CopyUps::set_for_trim(std::uint32_t index, const Blocks& covered) {
+  Copy& copy = copies_.at(index);
+  copy.for_trim = true;
+  copy.trimmed |= covered;
+}
+
 void CopyUps::start_some() {
   while (look_) {
     const auto idle = [](const auto& entry) {
@@ -184,6 +190,7 @@ void CopyUps::copy_pieces(std::uint32_t index, Copy& copy) {
   copy.stage = Stage::copying;
   copy.left = blocks_of(copy.wanted) | (copy.singles & ~copy.own);
   copy.parts = 1;
+  copy.gaps = {};
   // What the disk has written itself must be durable as well when the rest of the piece is zeros.
   copy.stored = !copy.fresh && copy.wanted != 0;
   if ((copy.renews || (copy.fresh && has_absent_replica(context_, index))) && !SD_BUG(entry_before_object))
@@ -214,7 +221,8 @@ void CopyUps::go_on(std::uint32_t index, Copy& copy) {
   while (copy.left.any() && copy.parts <= parts_at_once && copy.status == Status::ok && !outdated(copy)) {
     while (!copy.left.test(first)) ++first;
     std::uint32_t end = first + 1;
-    while (end % blocks_per_piece != 0 && copy.left.test(end)) ++end;
+    const bool singly = (copy.gaps.pieces >> first / blocks_per_piece & 1) != 0;
+    while (!singly && end % blocks_per_piece != 0 && copy.left.test(end)) ++end;
     copy.left &= ~blocks_between(first, end);
     const std::uint32_t offset = first * limits::block_size;
     ancestors_.read({Ancestors::Question::Why::copy, index, copy.from, offset}, copy.from, index, offset,
@@ -234,10 +242,23 @@ void CopyUps::go_on(std::uint32_t index, Copy& copy) {
   }
 }
 
+void CopyUps::on_unreadable(Copy& copy, std::uint32_t offset) {
+  const Pieces piece = pieces_touched(offset, 1);
+  if ((copy.gaps.pieces & piece) != 0)
+    copy.gaps.unreadable.set(offset / limits::block_size);
+  else
+    copy.left |= (blocks_of(copy.wanted) | copy.singles) & blocks_of(piece) & ~copy.own;
+  copy.gaps.pieces |= piece;
+}
+
 // In a piece that becomes present, zeros stay a hole. A single block of zeros has to hide the ancestors' data.
 void CopyUps::on_read(std::uint32_t index, std::uint32_t offset, Status status, const Payload& payload) {
   Copy* copy = find(index, Stage::copying);
   if (!copy) return;
+  if (status == Status::damaged && context_.state.level >= lost_entries_level) {
+    on_unreadable(*copy, offset);
+    return go_on(index, *copy);
+  }
   if (copy->status == Status::ok) copy->status = status;
   if (copy->status == Status::ok && !outdated(*copy)) {
     const Slice data = joined(payload, context_.pool);
@@ -285,7 +306,9 @@ void CopyUps::on_flushed(std::uint32_t index, bool ok) {
 void CopyUps::enter(std::uint32_t index, Copy& copy) {
   if (copy.stage != Stage::uncertain) {
     SD_SOMETIMES(!copy.fresh, piece_copied_later);
-    copy.made.missing &= ~(copy.wanted | copy.zeros);
+    copy.gaps.unreadable &= ~copy.trimmed;
+    copy.gaps.pieces = pieces_of(copy.gaps.unreadable) & copy.wanted;
+    copy.made.missing &= ~(copy.wanted | copy.zeros) | copy.gaps.pieces;
     if (copy.made.missing == 0 || SD_BUG(copy_partly)) copy.made = {context_.vid};
   }
   copy.stage = Stage::entering;
@@ -321,6 +344,7 @@ std::optional<std::uint32_t> CopyUps::due_entry() const {
 void CopyUps::failed(std::uint32_t index, Copy& copy, Status status) {
   copy.wanted = copy.zeros = 0;
   copy.singles.reset();
+  copy.trimmed.reset();
   copy.wanted_by_some = false;
   copy.stage = Stage::spoilt;
   look_ = true;

@@ -32,6 +32,11 @@ namespace sd::volume_detail {
 class CopyUps {
  public:
   using Known = ObjectMap::Object;
+  // What a copy has left to the ancestor, because it has no good copy of some blocks (docs/design/lost-data.md).
+  struct Gaps {
+    Blocks unreadable;
+    Pieces pieces = 0;  // they stay missing, although all their other blocks were copied
+  };
   // Does what is asked for, and says when it is done, perhaps at once.
   class Host {
    public:
@@ -56,8 +61,9 @@ class CopyUps {
   // Directly after want(): the copy also makes these pieces present, and takes these single blocks. False if it has
   // already begun.
   bool add(std::uint32_t index, Pieces pieces, const Blocks& blocks);
-  // A trim waits for the copy: it takes no more than it must, and may use the drives' reserve.
-  void set_for_trim(std::uint32_t index) { copies_.at(index).for_trim = true; }
+  // A trim waits for the copy: it takes no more than it must, and may use the drives' reserve. It can do without
+  // the blocks that the trim covers.
+  void set_for_trim(std::uint32_t index, const Blocks& covered);
   bool is_for_trim(std::uint32_t index) const { return has(index) && copies_.at(index).for_trim; }
   void start_some();
   // False: no copy is being made of this object.
@@ -75,6 +81,7 @@ class CopyUps {
   void enter_again(std::uint32_t index) { enter(index, copies_.at(index)); }
   // The object that is being entered, as it is then; nothing if none is.
   const Known* entering(std::uint32_t index) const;
+  const Gaps& gaps(std::uint32_t index) const { return copies_.at(index).gaps; }  // while it is being entered
   // The disk has, or may have, an object of its own there, although the index does not say so yet.
   bool may_exist(std::uint32_t index) const;
   // Some such object was made in an earlier generation.
@@ -122,6 +129,8 @@ class CopyUps {
     Time enter_at = 0;             // uncertain: when the entry is to be written again
     std::uint32_t parts = 0;       // reads and writes under way, and whoever begins some
     bool stored = false;           // something that has to be flushed
+    Blocks trimmed;                // by those who wait
+    Gaps gaps;                     // while copying, its pieces are read block by block
     Status status = Status::ok;
   };
 
@@ -129,6 +138,7 @@ class CopyUps {
   void copy_pieces(std::uint32_t index, Copy& copy);
   void go_on(std::uint32_t index, Copy& copy);
   void store(std::uint32_t index, Copy& copy, std::uint32_t offset, Slice data);
+  static void on_unreadable(Copy& copy, std::uint32_t offset);
   void renew(std::uint32_t index, Copy& copy);
   void enter(std::uint32_t index, Copy& copy);
   void failed(std::uint32_t index, Copy& copy, Status status);

@@ -21,6 +21,11 @@ Pieces pieces_torn(std::uint32_t offset, std::uint32_t length) {
   return (offset % limits::block_size != 0 ? pieces_touched(offset, 1) : 0) |
          (end % limits::block_size != 0 ? pieces_touched(end - 1, 1) : 0);
 }
+
+Blocks blocks_covered(std::uint32_t offset, std::uint32_t length) {
+  const std::uint32_t first = (offset + limits::block_size - 1) / limits::block_size;
+  return blocks_between(first, (offset + length) / limits::block_size);
+}
 }  // namespace
 
 bool Index::load(std::uint32_t page) {
@@ -52,6 +57,10 @@ void Index::on_page(std::uint32_t page, Status status, const Payload& block) {
   SD_SOMETIMES(status != Status::ok, index_page_fails);
   if (status != Status::ok) return page_failed(page, status);
   std::vector<ObjectMap::Object> entries = ObjectMap::entries_of(block, context_.vid);
+  const auto is_foreign = [&](const ObjectMap::Object& entry) {
+    return entry.owner != 0 && entry.owner != context_.vid;
+  };
+  if (std::ranges::any_of(entries, is_foreign)) return page_failed(page, Status::damaged);
   has_tombstones_ |= std::ranges::find(entries, ObjectMap::tombstone_of(context_.vid)) != entries.end();
   has_tombstones_ |= std::ranges::any_of(entries, &ObjectMap::Object::lost);
   if (ancestors_.ask_owners(page))
@@ -117,7 +126,7 @@ Vid Index::source(std::uint32_t index) const {
 bool Index::may_write(const Op& op) const {
   const std::uint32_t index = op.cause.entry;
   return takes_blocks() && has_own(index) && !copies_.has(index) &&
-         (map_.object(index).missing & pieces_torn(op.offset, op.length)) == 0;
+         (map_.object(index).missing & pieces_torn(op.offset, op.length) & ~op.copied_pieces) == 0;
 }
 
 // A trim that reaches the end of what is shared leaves nothing to be copied behind it.
@@ -143,7 +152,7 @@ void Index::write_entry(std::uint32_t index, std::uint64_t id) {
                                                                         : pieces_touched(op.offset, op.length);
     const Pieces zeros = op.kind == Op::Kind::zero ? pieces_covered(op.offset, trimmed_length(op)) : 0;
     copies_.want(index, known, touched & ~zeros, zeros);
-    if (op.trims) copies_.set_for_trim(index);
+    if (op.trims) copies_.set_for_trim(index, blocks_covered(op.offset, op.kind == Op::Kind::zero ? op.length : 0));
     return;
   }
   if (!first) return;
@@ -250,10 +259,28 @@ void Index::end_drop(std::uint32_t index, const Drop& drop, Status status) {
   for (const std::uint64_t id : drop.held) waiters_.admit(id);
 }
 
+// False if the operation needs an unreadable block. Otherwise it is prepared to run in pieces that stay missing.
+bool Index::can_go_around(Op& op, const CopyUps::Gaps& gaps) const {
+  if (op.kind != Op::Kind::write && op.kind != Op::Kind::zero) return false;
+  if ((pieces_touched(op.offset, op.length) & gaps.pieces) == 0) return true;
+  const Blocks needed = gaps.unreadable & ~blocks_covered(op.offset, op.length);
+  if (!takes_blocks() || needed.test(op.offset / limits::block_size) ||
+      needed.test((op.offset + op.length - 1) / limits::block_size))
+    return false;
+  op.copied_pieces |= gaps.pieces;
+  if (op.kind == Op::Kind::zero) {  // a hole would not hide the ancestor's data
+    op.kind = Op::Kind::write;
+    op.trims = false;
+    op.payload.push_back(context_.pool.zeros(op.length));
+  }
+  return true;
+}
+
 void Index::on_entry_written(std::uint32_t index, Status status) {
   const bool ok = status == Status::ok;
   const ObjectMap::Object* copied = copies_.entering(index);
   const ObjectMap::Object written = copied ? *copied : ObjectMap::Object{context_.vid};
+  const CopyUps::Gaps gaps = copied ? copies_.gaps(index) : CopyUps::Gaps{};
   const auto waiting = map_.on_written(index, ok ? written : ObjectMap::Object{});
   if (copied) {
     if (!ok) map_.forget(ObjectMap::page_of(index));  // it may be set all the same
@@ -262,10 +289,10 @@ void Index::on_entry_written(std::uint32_t index, Status status) {
     objects_.begin(Oid::data(context_.vid, index));
   }
   for (const std::uint64_t id : waiting) {
-    if (ok)
+    if (ok && (gaps.unreadable.none() || can_go_around(*context_.ops.find(id), gaps)))
       waiters_.admit(id);
     else
-      context_.finish(id, status);
+      context_.finish(id, ok ? Status::damaged : status);
   }
 }
 

@@ -120,6 +120,7 @@ class Index final : private CopyUps::Host {
   ObjectMap::Object entry_after(Drop::Of of) const;
   void end_drop(std::uint32_t index, const Drop& drop, Status status);
   std::uint32_t trimmed_length(const replication::Op& op) const;
+  bool can_go_around(replication::Op& op, const CopyUps::Gaps& gaps) const;
   void set_entry(std::uint32_t index);
   void write_to_index(std::uint32_t index, const ObjectMap::Object& object, replication::Op::Cause::Purpose purpose);
   void cleared(std::uint32_t index);
