@@ -67,10 +67,10 @@ std::string configuration(std::uint64_t seed, const BatchOptions& options) {
 
 // Whether it means something to the largest cluster. A misspelt word must not pass for a test of what it names.
 bool understood(const std::string& word) {
-  Config config;
-  config.nodes = 30;
-  config.gateways = 29;
-  return apply_override(config, word);
+  Config small, large;
+  large.nodes = 30;
+  large.gateways = 29;
+  return apply_override(large, word) || apply_override(small, word);
 }
 
 void print_report(std::uint64_t seed, const Report& r, double real) {

@@ -380,8 +380,11 @@ void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, Gate
 
 void Gateway::on_request(Time now, NodeId from, peer::GatewayRequest&& message, GatewayEffects& out) {
   using Stage = Forwarder::Known::Stage;
+  // A request for a node whose address this one has taken says nothing about the requests for this one.
+  const cluster::Vdi* vdi = state_.disk(message.vid, message.created_index);
+  const bool for_self = vdi && vdi->owner == self_ && vdi->owner_since == message.owner_index;
   Forwarder::Known* known =
-      state_.member(from) ? forwarders_[from].on_request(now, message.id, message.oldest) : nullptr;
+      state_.member(from) ? forwarders_[from].on_request(now, message.id, for_self ? message.oldest : 0) : nullptr;
   if (!known) return;
   SD_SOMETIMES(known->stage != Stage::to_begin, forward_repeated);
   if (known->stage == Stage::answered)

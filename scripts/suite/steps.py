@@ -111,6 +111,8 @@ def seeds(jobs: int, long: bool) -> Iterator[Step]:
         yield step(f"seeds, {name}", f"{SERVICESIM} {name}", 5000 if long else 500)
         yield step(f"{name} determinism", f"{SERVICESIM} {name} --check-determinism", 10)
         yield step(f"{name} planted bugs", f"{SERVICESIM} {name} --bugs --recorded sim/seeds/{name}-bugs.txt", 1000)
+    yield Step("sim replay", f"{SIM} --replay sim/regressions/request-for-the-former-node-at-an-address.txt",
+               Load.ONE_CPU, ("build sim",))
     yield Step("sim nfs, commit beside a refused write", f"{SERVICESIM} nfs --seed 2751", Load.ONE_CPU, ("build sim",))
 
 
