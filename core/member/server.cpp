@@ -56,7 +56,7 @@ void explain_incomplete(const Context& context, const ObjectInfo& info, Reply& r
   if (!info.lost_metadata && reply.blind_through == 0) return;
   reply.cause = Reply::Cause::damage;
   if (info.lost_metadata) reply.blind_through = info.never_loaded ? context.before_start() : Reply::blind_always;
-  if (context.state.level < causes_level) reply.blind_through = Reply::blind_always;
+  if (context.state.level < causes_level) reply.blind_through |= Reply::blind_by_damage;
 }
 
 // After the loss of a disk, what is here may be what a move left behind.

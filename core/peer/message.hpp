@@ -295,7 +295,9 @@ struct ObjectReply {
   // epochs that began up to this log index. 0: it is not so.
   std::uint64_t blind_through = 0;
   static constexpr std::uint64_t blind_always = UINT64_MAX;
-  // query: why the copy is incomplete. Below causes_level, `blind_always` stands for `damage`.
+  // Below causes_level this bit of it stands for Cause::damage. Older releases take the member for blind in all epochs.
+  static constexpr std::uint64_t blind_by_damage = std::uint64_t{1} << 63;
+  // query: why the copy is incomplete.
   enum class Cause : std::uint8_t { unknown, interrupted, damage } cause = Cause::unknown;
   bool needs_room = false;    // this replica lacks objects that it has no space for
   bool journal_full = false;  // see StoreDone

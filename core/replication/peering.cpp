@@ -26,7 +26,8 @@ constexpr Time pull_patience = seconds(6);
 sd::replication::Answer answer_of(NodeId from, const Reply& reply) {
   Answer answer{from, reply.newest(), reply.incomplete, reply.strip, {}, reply.blind_through};
   answer.interrupted = reply.cause == Reply::Cause::interrupted;
-  answer.ruined = reply.cause == Reply::Cause::damage || reply.blind_through == Reply::blind_always;
+  answer.ruined = reply.cause == Reply::Cause::damage || (reply.blind_through & Reply::blind_by_damage) != 0;
+  answer.blind_through &= ~Reply::blind_by_damage;
   if (reply.pending.empty()) return answer;
   answer.earlier.push_back(reply.version);
   answer.earlier.insert(answer.earlier.end(), reply.pending.begin(), reply.pending.end() - 1);
