@@ -79,9 +79,8 @@ class Volume final : private replication::OpOwner,
   }
   // Call periodically while the epoch is clean: removes objects that trims have emptied.
   void remove_trimmed(Time now, VolumeEffects& out);
-  bool has_trimmed() const {
-    return removals_.pending() || recovery_.lists_pending();
-  }  // objects that may have to be removed
+  // Objects may have to be removed, or entered in the index.
+  bool has_trimmed() const { return removals_.pending() || recovery_.lists_pending() || index_.wants_entries(); }
   bool recovered() const;
   SweepProgress sweep() const { return recovery_.progress(); }
   using CacheHits = volume_detail::CachedReads::Hits;
