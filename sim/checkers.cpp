@@ -103,6 +103,13 @@ void Checkers::check_one_server(const NodeMachine& machine, const Node::Standing
       const cluster::Vdi* theirs = other->node()->state().find(vid);
       if (!theirs || theirs->owner == vdi.owner || theirs->created_index != vdi.created_index) continue;
       const Node::Standing there = other->standing();
+      // Nothing can stop a liar from announcing that it has left, and serving on.
+      const auto has_left = [&](const NodeMachine& liar, const NodeMachine& observer) {
+        if (!world_.evil || !world_.evil->lies() || liar.id() != world_.evil->node()) return false;
+        const cluster::Member* member = observer.node()->state().member(world_.evil->id());
+        return !member || !member->up;
+      };
+      if (has_left(*other, machine) || has_left(machine, *other)) continue;
       // An owner that has handed the VDI over may not have heard yet that the log has applied that.
       if (there.serving && theirs->owner == there.id && NodeInvariants::serves(*machine.node(), vid) &&
           NodeInvariants::serves(*other->node(), vid))

@@ -188,6 +188,16 @@ std::string misplaced_on_drives(const PoolChecker& pools, const std::vector<std:
   return holders.empty() ? "" : pools.misplaced(oid, holders, doubtful < readers.size() ? 1 : 0);
 }
 
+bool lacks_only_lost_blocks(const World& world, Oid oid, std::uint32_t chunk, std::uint16_t damaged) {
+  const std::uint64_t base =
+      std::uint64_t{oid.index()} * limits::object_size + std::uint64_t{chunk} * limits::chunk_size;
+  for (std::uint64_t block = 0; block < limits::blocks_per_chunk; ++block)
+    if ((damaged >> block & 1) != 0 &&
+        !world.circumstances.damage.may_be_lost((base + block * limits::block_size) / limits::sector_size, 1))
+      return false;
+  return oid.is_data() && damaged != 0;
+}
+
 std::string text_of(const Version& v) {
   return std::to_string(v.log_index()) + "." + std::to_string(v.round()) + "." + std::to_string(v.sequence);
 }
@@ -367,6 +377,8 @@ std::string compare_copies(World& world, const cluster::State& state, const std:
       for (const std::uint32_t i : holders) {
         const StoreDone found = readers[i]->read_chunk(oid, chunk);
         if (found.status == Status::damaged && unchecked && i == world.faults->bad_disk()) continue;
+        if (found.status == Status::damaged && lacks_only_lost_blocks(world, oid, chunk, found.damaged_blocks))
+          continue;
         if (found.status != Status::ok) return name + " cannot be read at rest at " + world.nodes[i]->name();
         if (content && *content != digest(found))
           return name + ", chunk " + std::to_string(chunk) + ", differs at " + world.nodes[i]->name();

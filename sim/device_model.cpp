@@ -317,8 +317,14 @@ void DeviceModel::lose_power(bool all) {
   flushed_before_ = 0;
 }
 
+void DeviceModel::retire() {
+  retired_inconclusive_ = inconclusive();
+  sectors_.clear();
+  ops_ = std::vector<Op>(1);
+}
+
 std::uint64_t DeviceModel::inconclusive() const {
-  std::uint64_t sum = 0;
+  std::uint64_t sum = retired_inconclusive_;
   for (const auto& [number, sector] : sectors_) sum += sector.inconclusive();
   return sum;
 }

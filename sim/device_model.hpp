@@ -48,6 +48,8 @@ class DeviceModel {
   std::unique_ptr<DeviceModel> begin_cut() const;
   // ... and when it is there: of `origin`, and a volume of its own from now on.
   void end_cut(const DeviceModel& origin, std::uint32_t volume);
+  // The VDI is deleted and no guest uses it. Frees the histories; the verdict and the counts stay.
+  void retire();
 
   // An operation begins; its number is its name and, for a write, its value. [first, first + count) are sectors; none
   // for a flush.
@@ -124,7 +126,7 @@ class DeviceModel {
   Tick power_tick_ = 0;
   std::uint32_t losses_ = 0;  // of power
   Tick flushed_before_ = 0;
-  std::uint64_t checked_ = 0;
+  std::uint64_t checked_ = 0, retired_inconclusive_ = 0;
   std::optional<Violation> violation_;
 };
 

@@ -433,7 +433,7 @@ void Guest::complete(nbd::Completion& completion) {
                          allocated() && allocated()->covers(op.began, op.first, op.count), op.first, op.count});
   if (vm_.standing == Vm::Standing::holds || vm_.standing == Vm::Standing::doomed)
     vm_.lost.push_back({op.id, export_name_, gateway_, stream_, 0});
-  if (op.scripted && !world_.config.break_plan) {
+  if (op.scripted && !world_.config.break_plan && !world_.circumstances.damage.may_be_lost(op.first, op.count)) {
     script_.push_back({op.kind, op.first, op.count});
     retry_at_ = world_.now + retry_pause;
   } else {

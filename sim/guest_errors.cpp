@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <charconv>
+#include <utility>
 
 namespace sd::sim {
 
@@ -60,7 +61,23 @@ std::uint32_t DamageRecord::nodes_near(std::uint64_t first, std::uint64_t count,
   return nodes;
 }
 
+void DamageRecord::note_absent(std::uint32_t node, Time now, Time until) {
+  if (std::exchange(absent_until_[node], until) < now) absent_since_[node] = now;
+}
+
+void DamageRecord::note_failed_change(std::uint64_t first, std::uint64_t count, Time began, const Config& config) {
+  if (std::ranges::none_of(absent_since_, [&](const auto& each) { return each.second >= began; })) return;
+  for (std::uint64_t block = first / sectors_per_block; block * sectors_per_block < first + count; ++block)
+    if (lacked_good_copy(block * sectors_per_block, 1, began, config)) lost_.insert(block);
+}
+
+bool DamageRecord::may_be_lost(std::uint64_t first, std::uint64_t count) const {
+  const auto block = lost_.lower_bound(first / sectors_per_block);
+  return block != lost_.end() && *block * sectors_per_block < first + count;
+}
+
 bool DamageRecord::lacked_good_copy(std::uint64_t first, std::uint64_t count, Time since, const Config& config) const {
+  if (may_be_lost(first, count)) return true;
   std::uint32_t absent = 0;
   for (const auto& [node, until] : absent_until_)
     if (until > since) absent |= 1u << node;

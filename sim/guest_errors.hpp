@@ -40,7 +40,11 @@ inline constexpr Time long_wait = seconds(25);
 class DamageRecord {
  public:
   void add(std::uint64_t sector, std::uint32_t node) { nodes_[sector / sectors_per_block] |= 1u << node; }
-  void note_absent(std::uint32_t node, Time until) { absent_until_[node] = until; }
+  void note_absent(std::uint32_t node, Time now, Time until);
+  // A change has ended without success. If the good copy of a damaged block left meanwhile, it may have applied the
+  // change alone: then no copy has the block's committed contents.
+  void note_failed_change(std::uint64_t first, std::uint64_t count, Time began, const Config& config);
+  bool may_be_lost(std::uint64_t first, std::uint64_t count) const;
   // With damage in these sectors, or in a stripe that may hold them.
   std::uint32_t nodes_near(std::uint64_t first, std::uint64_t count, const Config& config) const;
   // Whether some damaged block of the range may have had no good copy on a current node since then.
@@ -49,7 +53,8 @@ class DamageRecord {
  private:
   static constexpr std::uint64_t sectors_per_block = limits::block_size / limits::sector_size;
   std::map<std::uint64_t, std::uint32_t> nodes_;  // by block
-  std::map<std::uint32_t, Time> absent_until_;
+  std::map<std::uint32_t, Time> absent_since_, absent_until_;
+  std::set<std::uint64_t> lost_;  // blocks
 };
 
 // Where nodes with bad drives have found damage, in any VDI. Such faults hit any page, and only the store knows

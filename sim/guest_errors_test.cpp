@@ -67,13 +67,24 @@ TEST_F(GuestErrors, RecordedDamageExcusesOnlyItsBlockWhileNoGoodCopyIsThere) {
   };
   config.copies = 3;
   seen.damage.add(17, 0);
-  seen.damage.note_absent(1, seconds(11));
-  seen.damage.note_absent(2, seconds(9));
+  seen.damage.note_absent(1, seconds(5), seconds(11));
+  seen.damage.note_absent(2, seconds(5), seconds(9));
   EXPECT_FALSE(read(16));
-  seen.damage.note_absent(2, seconds(11));
+  seen.damage.note_absent(2, seconds(5), seconds(11));
   EXPECT_EQ(read(16), Excuse::no_good_copy);
   EXPECT_FALSE(read(8));
   EXPECT_FALSE(read(24));
+}
+
+TEST_F(GuestErrors, AFailedWriteLosesADamagedBlockOnlyIfTheGoodCopyLeftDuringIt) {
+  config.copies = 2;
+  seen.damage.add(17, 0);
+  seen.damage.note_absent(1, seconds(5), seconds(9));
+  seen.damage.note_failed_change(0, 32, seconds(6), config);
+  EXPECT_FALSE(seen.damage.may_be_lost(0, 32));
+  seen.damage.note_failed_change(0, 32, seconds(4), config);
+  EXPECT_TRUE(seen.damage.may_be_lost(16, 1));
+  EXPECT_FALSE(seen.damage.may_be_lost(0, 16) || seen.damage.may_be_lost(24, 8));
 }
 
 TEST_F(GuestErrors, ATightDriveExcusesOnlyWritesOfNewBlocks) {

@@ -1,6 +1,7 @@
 #include "sim/snapshots.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "sim/node_machine.hpp"
 #include "sim/pool_operator.hpp"
@@ -90,6 +91,7 @@ void Snapshots::begin_looking() {
     viewer_->attach(name_, *model_);
     viewer_->pin(static_cast<MachineId>(choose(world_.gateways())));
   }
+  if (deleted_) std::exchange(deleted_, nullptr)->retire();
   looks_ = 0;
   look();
   enter(Step::looking, 0);
@@ -183,6 +185,7 @@ void Snapshots::poll() {
         return enter(Step::resting, choose(milliseconds(400)));
       }
       remove();
+      deleted_ = model_;
       return enter(Step::deleting, 0);
     }
     case Step::deleting:

@@ -56,6 +56,7 @@ class Snapshots {
   bool clone_ = false;
   std::string name_, tag_;
   DeviceModel* model_ = nullptr;
+  DeviceModel* deleted_ = nullptr;  // the viewer still has it
   std::vector<std::size_t> asked_;
   std::vector<Kept> kept_;
   MachineId flattener_id_ = 0;

@@ -53,7 +53,7 @@ void World::watch_circumstances() {
     if (node >= config.nodes - config.gateways ||
         (nodes[node]->running() && is_current(*state, nodes[node]->standing().id)))
       continue;
-    circumstances.damage.note_absent(node, now + milliseconds(100));
+    circumstances.damage.note_absent(node, now, now + milliseconds(100));
     ++absent;
   }
   if (absent > 0 && std::exchange(spares_seen_at_, state->applied) != state->applied) spares_ = spare_copies_of(*state);
@@ -70,6 +70,8 @@ void World::watch_circumstances() {
 void World::judge(const std::string& guest, const GuestError& error) {
   watch_circumstances();
   if (const auto excuse = excuse_for(error, config, circumstances)) {
+    if (*excuse == Excuse::no_good_copy && error.kind != OpClass::read && error.kind != OpClass::cache)
+      circumstances.damage.note_failed_change(error.first, error.count, error.began, config);
     ++excuses_[static_cast<std::size_t>(*excuse)];
     return;
   }
