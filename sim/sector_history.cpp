@@ -1,6 +1,7 @@
 #include "sim/sector_history.hpp"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -194,41 +195,74 @@ struct Search {
   std::set<std::pair<OpId, std::string>> tried;
   std::string done;  // a flag for each operation; vector<bool> would be compared bit by bit
   std::size_t budget = 100'000;
+  std::map<OpId, std::vector<std::size_t>> by_value;
+
+  static constexpr OpId unread = UINT32_MAX;  // stands for all data that no read has returned
+
+  void prepare() {
+    std::ranges::sort(ops, {}, &Op::invoked);
+    done.assign(ops.size(), false);
+    for (std::size_t i = 0; i < ops.size(); ++i) by_value[ops[i].value].push_back(i);
+    for (Op& op : ops)
+      if (!op.read && op.value != 0 && by_value[op.value].size() == 1) op.value = unread;
+  }
 
   bool run(OpId value) {
     if (budget == 0) return true;
     --budget;
     // Reads of the present value can be taken at once: that never spoils a later choice.
     std::vector<std::size_t> taken;
+    Tick horizon = 0;
     for (bool again = true; again;) {
       again = false;
-      const Tick horizon = earliest_return();
-      for (std::size_t i = 0; i < ops.size() && ops[i].invoked < horizon; ++i)
-        if (!done[i] && ops[i].read && ops[i].value == value) {
+      horizon = earliest_return();
+      for (std::size_t i = next_open(0); i < ops.size() && ops[i].invoked < horizon; i = next_open(i + 1))
+        if (ops[i].read && ops[i].value == value) {
           done[i] = true;
           taken.push_back(i);
           again = true;
         }
     }
-    const Tick horizon = earliest_return();
     bool found = horizon == no_tick;
-    if (!found && tried.insert({value, done}).second) {
-      for (std::size_t i = 0; i < ops.size() && ops[i].invoked < horizon && !found; ++i) {
-        if (done[i] || ops[i].read) continue;
+    if (!found && may_overwrite(value) && tried.insert({value, done}).second) {
+      for (const std::size_t i : next_writes(horizon)) {
         done[i] = true;
-        found = run(ops[i].value);
+        found = found || run(ops[i].value);
         done[i] = false;
       }
     }
     for (const std::size_t i : taken) done[i] = false;
     return found;
   }
+  std::size_t next_open(std::size_t from) const { return done.find('\0', from); }
+  Tick deadline(std::size_t i) const { return ops[i].optional ? no_tick : ops[i].returned; }
   // Everything that begins after this must wait; no_tick if all that must happen has happened.
   Tick earliest_return() const {
     Tick earliest = no_tick;
-    for (std::size_t i = 0; i < ops.size(); ++i)
-      if (!done[i] && !ops[i].optional) earliest = std::min(earliest, ops[i].returned);
+    for (std::size_t i = next_open(0); i < ops.size() && ops[i].invoked < earliest; i = next_open(i + 1))
+      earliest = std::min(earliest, deadline(i));
     return earliest;
+  }
+  // Not if a read still needs the data, and no write can bring it back.
+  bool may_overwrite(OpId value) {
+    const auto any_open = [&](bool read) {
+      return std::ranges::any_of(by_value[value], [&](std::size_t i) { return !done[i] && ops[i].read == read; });
+    };
+    return value == 0 || !any_open(true) || any_open(false);
+  }
+  // Writes of one value can change places, so only the most urgent one is tried.
+  std::vector<std::size_t> next_writes(Tick horizon) const {
+    std::vector<std::size_t> writes;
+    for (std::size_t i = next_open(0); i < ops.size() && ops[i].invoked < horizon; i = next_open(i + 1)) {
+      if (ops[i].read) continue;
+      const auto same = std::ranges::find(writes, ops[i].value, [&](std::size_t each) { return ops[each].value; });
+      if (same == writes.end())
+        writes.push_back(i);
+      else if (deadline(i) < deadline(*same))
+        *same = i;
+    }
+    std::ranges::sort(writes, {}, [&](std::size_t i) { return std::pair(deadline(i), i); });
+    return writes;
   }
 };
 
@@ -245,8 +279,7 @@ bool SectorHistory::search() {
     search.ops.push_back({false, cluster.value, cluster.invoked, std::min(cluster.returned, cluster.limit), !answered});
   }
   for (const Read& read : reads_) search.ops.push_back({true, read.value, read.invoked, read.returned, false});
-  std::sort(search.ops.begin(), search.ops.end(), [](const auto& a, const auto& b) { return a.invoked < b.invoked; });
-  search.done.assign(search.ops.size(), false);
+  search.prepare();
   Values first = base_;
   if (first.empty()) first.push_back(0);
   for (const OpId value : first) {
