@@ -10,18 +10,21 @@ using limits::block_size;
 
 namespace {
 constexpr unsigned max_log_reads = 8;  // of one block, from the two copies in turn
+
+void read_first_block(Context& context) {
+  context.disk(DiskOp::Kind::read, extent_file, make_tag(Tag::log, 0), 0, block_size);
 }
+}  // namespace
 
 void ExtentLogReader::start(bool is_new) {
   is_new_ = is_new;
-  if (is_new)
-    context_.disk(DiskOp::Kind::read, extent_file, make_tag(Tag::log, 0), 0, block_size);
-  else
-    context_.disk(sync_and_evict(extent_file, make_tag(Tag::log, 0)));
+  context_.disk(sync_and_evict(extent_file, make_tag(Tag::log, 0)));
 }
 
 void ExtentLogReader::on_disk(const DiskDone& done) {
   const bool is_read = done.kind == DiskOp::Kind::read;
+  const bool evicted = !is_read && failures_ == 0 && (done.status == Status::ok || done.status == Status::not_found);
+  if (is_new_ && evicted) return read_first_block(context_);
   if (is_read ? done.status == Status::io_error && failures_ + 1 == max_log_reads : done.status != Status::ok)
     return context_.fail("cannot access the metadata log: " + std::string(to_string(done.status)));
   if (is_new_)
@@ -38,7 +41,7 @@ void ExtentLogReader::go_on_creating(const DiskDone& done) {
   switch (done.kind) {
     case DiskOp::Kind::read:
       ++failures_;
-      if (done.status == Status::io_error) return start(true);
+      if (done.status == Status::io_error) return read_first_block(context_);
       if (!is_zero(done.data.bytes()))
         return context_.fail("cannot open the extent store: both superblocks are missing");
       return context_.disk(extent_write(tag, 0, context_.zeros.part(0, block_size)));
