@@ -409,6 +409,7 @@ void ObjectLog::ready(Object& object) {
   if (winner.log_index() == context_.generation) object.round = std::max(object.round, winner.round());
   end_peering(object);
   object.doubts = {};
+  object.damaged.clear();  // those that were not repaired are no longer replicas
   object.refused_since = never;
   object.ready = true;
   // Writes that were under way: the members hold them, or they are sent again as writes of this generation.
