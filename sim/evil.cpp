@@ -106,6 +106,8 @@ void Evil::check(const NodeMachine& machine) {
       return id_of(other->id(), false) == id && other->running() && !other->stopping() && other->incarnations() == 1;
     });
   };
+  if (machine.id() == node_ && machine.standing().leader)  // a leader can evict nodes by silence alone
+    std::erase_if(honest_, [&](const auto& each) { return !state.is_up(each.first, each.second); });
   for (const auto& [id, incarnation] : honest_)
     if (!state.is_up(id, incarnation) && !gave_up(id))
       world_.fail(Violation::Class::safety, "node " + id_text(id) + " was put out of the cluster by a lie");

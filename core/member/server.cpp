@@ -82,7 +82,8 @@ void Server::start(NodeId from, Request&& request, bool copying) {
   }
   if (op == Op::query && request.blocks) return context_.answer(from, inventory(context_, request));
   if (op == Op::query && !SD_BUG(query_passes_first) && waits_for_first(from, request)) return;
-  if (op == Op::query && request.version.round() > 0) fence(request.oid, request.version.generation);
+  if (op == Op::query && request.version.round() > 0 && request.version.log_index() <= request.generation)
+    fence(request.oid, request.version.generation);
   if (changes(request) && !is_numbered_by_owner(request)) {
     context_.answer(from, context_.reply_to(request, Status::invalid));
     return;

@@ -53,20 +53,23 @@ void Index::load_wanted() {
   for (const std::uint32_t page : map_.unknown_pages()) load(page);
 }
 
-void Index::on_page(std::uint32_t page, Status status, const Payload& block) {
+bool Index::on_page(std::uint32_t page, Status status, const Payload& block) {
   SD_SOMETIMES(status != Status::ok, index_page_fails);
-  if (status != Status::ok) return page_failed(page, status);
   std::vector<ObjectMap::Object> entries = ObjectMap::entries_of(block, context_.vid);
   const auto is_foreign = [&](const ObjectMap::Object& entry) {
     return entry.owner != 0 && entry.owner != context_.vid;
   };
-  if (std::ranges::any_of(entries, is_foreign)) return page_failed(page, Status::damaged);
+  if (status != Status::ok || std::ranges::any_of(entries, is_foreign)) {
+    page_failed(page, status == Status::ok ? Status::damaged : status);
+    return false;
+  }
   has_tombstones_ |= std::ranges::find(entries, ObjectMap::tombstone_of(context_.vid)) != entries.end();
   has_tombstones_ |= std::ranges::any_of(entries, &ObjectMap::Object::lost);
   if (ancestors_.ask_owners(page))
     half_loaded_[page] = std::move(entries);
   else
     page_loaded(page, std::move(entries));
+  return true;
 }
 
 void Index::on_ancestors_page(std::uint32_t page, Status status, const Payload& owners) {

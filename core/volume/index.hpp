@@ -93,7 +93,7 @@ class Index final : private CopyUps::Host {
   // Likewise for an empty object, whose entry becomes a tombstone; then Waiters::removed.
   void remove(std::uint32_t index);
   // Operations of the index have ended.
-  void on_page(std::uint32_t page, Status status, const Payload& block);
+  bool on_page(std::uint32_t page, Status status, const Payload& block);  // false: the page is unusable
   void on_ancestors_page(std::uint32_t page, Status status, const Payload& owners);
   void on_entry_written(std::uint32_t index, Status status);
   void on_entry_dropped(std::uint32_t index, Status status);

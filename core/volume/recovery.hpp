@@ -41,6 +41,7 @@ class DiskRecovery {
   // This generation's scan has not compared all lists yet. One that ran before an upgrade is repeated, because only the
   // lists show the objects that trims emptied.
   bool lists_pending() const;
+  void pause() { until_ = 0; }  // until the next start(), so that a failed step is not retried at once
   // While an operation of the kind `inventory` is in flight.
   void on_inventory(NodeId from, const peer::ObjectReply& reply);
   void repeat_inventory();

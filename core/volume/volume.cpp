@@ -418,7 +418,9 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
       index_.copies().on_looked(cause.entry, status, OwnBlocks::decode(payload));
       return;
     case Op::Cause::Purpose::client: finish_part(cause.io, cause.part, status, std::move(payload)); return;
-    case Op::Cause::Purpose::load_page: index_.on_page(cause.entry, status, payload); return;
+    case Op::Cause::Purpose::load_page:
+      if (!index_.on_page(cause.entry, status, payload)) recovery_.pause();
+      return;
     case Op::Cause::Purpose::set_entry: index_.on_entry_written(cause.entry, status); return;
     case Op::Cause::Purpose::drop_entry: index_.on_entry_dropped(cause.entry, status); return;
     case Op::Cause::Purpose::copy_up: index_.copies().on_stored(cause.entry, status); return;
