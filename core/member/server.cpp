@@ -59,6 +59,15 @@ void explain_incomplete(const Context& context, const ObjectInfo& info, Reply& r
   if (context.state.level < causes_level) reply.blind_through |= Reply::blind_by_damage;
 }
 
+// Below lost_disk_level a reply cannot say that the replica is blind. An incomplete copy covers no epoch either.
+bool must_pose_as_incomplete(const Context& context, const Reply& reply) {
+  if (context.state.level >= lost_disk_level) return false;
+  const std::uint64_t through = context.blind_through(true);
+  const auto later = std::ranges::upper_bound(context.state.epochs, through, {}, &cluster::EpochRecord::log_index);
+  const bool rewritten = later != context.state.epochs.end() && reply.version.log_index() >= later->log_index;
+  return through != 0 && through >= context.state.forced_at && !rewritten;
+}
+
 // After the loss of a disk, what is here may be what a move left behind.
 Reply inventory(const Context& context, const Request& request) {
   Reply reply = context.reply_to(request, Status::ok, std::nullopt);
@@ -370,6 +379,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
     reply.exists = Context::is_here(done);
     reply.blind_through = context_.blind_through(!served.perhaps_lost);
     if (reply.incomplete && !served.perhaps_lost) explain_incomplete(context_, done.info, reply);
+    if (served.from != context_.self && must_pose_as_incomplete(context_, reply)) reply.incomplete = true;
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }

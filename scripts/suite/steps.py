@@ -34,6 +34,7 @@ FEATURES = (
     ("vhost-user", "holders=0 upgrade=0 vhost=1", 100, 3000),
     ("pools", "pools=1 rack_loss=1 relabel=1", 50, 4000),
     ("upgrades", "upgrade=1", 30, 2000),
+    ("damaged journals, old levels", "faults=journal_rot,kill upgrade=2 chaos_ms=50000", 30, 1000),
     ("a node that lies", "faults=evil", 30, 2000))
 
 # Every scripts/tests/*/test-NAME.sh is a step, except those that other scripts call or that have steps of their own.
