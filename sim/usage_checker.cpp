@@ -145,6 +145,7 @@ std::string UsageChecker::check_models(const cluster::State& state) const {
   for (std::size_t i = 0; i < world_.config.vdis && !bad_drive_ && !world_.faults->exceeded_plan(); ++i) {
     const cluster::Vdi* vdi = state.find("vol" + std::to_string(i));
     if (!vdi || vdi->parent != 0 || !all_.covers(redundancy_of(vdi->copies, vdi->policy), vdi->vid)) continue;
+    if (vdi->policy != 0 && surveyed_entry(all_, vdi->vid).estimated) continue;  // a strip is on a node that is down
     const auto [live, touched] = world_.models[i]->live_blocks();
     const std::uint64_t used = surveyed_entry(all_, vdi->vid).used / limits::block_size;
     // A rebuilt strip may have blocks that only other strips of its row had.
