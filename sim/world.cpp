@@ -282,6 +282,8 @@ bool World::collected() {
     // A pass that is under way may have been where a block rotted since.
     if (first) scrubs_wanted_.push_back(recovery.scrub_passes + 2);
     all = all && recovery.collected && (!scrubs_often(config) || recovery.scrub_passes >= scrubs_wanted_[i]);
+    // A damaged journal can leave damaged blocks. The first scrub repairs them, right after the recovery.
+    if ((circumstances.struck & bit(FaultClass::journal_rot)) != 0) all = all && recovery.scrub_passes > 0;
   }
   return all && census_is_over(*this);
 }
