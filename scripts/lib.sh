@@ -444,3 +444,10 @@ use_free_ports() {
   done
   die "no range of 64 ports is free"
 }
+
+# stay_full DIRECTORY: space that a node had reserved for its last writes can be free again, so that it is just short
+# of full. This leaves 4 MB less than its reserve on the small file system that is mounted there.
+stay_full() {
+  local spare_kb=$(( $(df -k --output=avail "$1" | tail -n 1) - 60 * 1024 ))
+  (( spare_kb <= 0 )) || fallocate -l "${spare_kb}K" "$1/ballast"
+}

@@ -93,8 +93,9 @@ check "it takes most of the space, then says that there is none" guest fill $(( 
 step "$(used_mb) MB of $size are in use"
 check "all of it can be read" guest verify
 check_exit 4 'no space.*add a node or free some space' "dog is refused too, and told what to do" eval "test_data 64M | dog_on 0 vdi write disk 1500M"
+[[ -n $SD_STORE ]] || stay_full "$mounted"
 check_exit 6 'error: the drive of node .* is full' "dog cluster check says that the disk is full" wait_says_full
-check "so does the log, and names it" grep -q "drive $(node_drive 0) has .* it is full" "$(node_log 0)"
+check "so does the log, and names it" wait_until 20 "the log line" grep -q "drive $(node_drive 0) has .* it is full" "$(node_log 0)"
 check "what is there can be written over, more of it than the journal holds" guest overwrite
 
 phase "The node starts while it is full"

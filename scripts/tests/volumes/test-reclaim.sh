@@ -80,9 +80,7 @@ for round in {0..14}; do
   guest vm "${writes[@]}" || break
 done
 check "the guest's writes are refused" test "$round" -lt 14
-# Space that was reserved for the last writes can be free again. This leaves 4 MB less than the node's reserve.
-spare_kb=$(( $(df -k --output=avail "$data" | tail -n 1) - 60 * 1024 ))
-(( spare_kb <= 0 )) || must fallocate -l "${spare_kb}K" "$data/ballast"
+must stay_full "$data"
 check "the node is full" wait_until 20 "a full node" is_full
 check_exit 4 "not enough free space" "flattening reports the lack of space" dog_on 0 vdi flatten vm
 before=$(stored_kb)
