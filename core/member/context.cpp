@@ -20,9 +20,13 @@ ObjectKey Context::key_of(Oid oid, std::uint8_t strip) const {
   return {oid, strips.empty() ? std::uint8_t{0} : strips.front()};
 }
 
+// A first copy looks like a leftover until it ends, and its end may be queued before this removal.
 void Context::forget(Oid oid) {
+  const cluster::Vdi* vdi = state.find(oid.vid());
+  if (!vdi) return;
+  const Version created{Version::generation_of(vdi->created_index, 0), 0};
   for (const std::uint8_t strip : store.strips(oid))
-    store.remove(now, jobs.insert(Ignored{}), {oid, strip}, out->store);
+    store.remove(now, jobs.insert(Ignored{}), {oid, strip}, out->store, created);
 }
 
 void Context::look(const Look& look, ObjectKey key) {
