@@ -65,7 +65,7 @@ std::string configuration(std::uint64_t seed, const BatchOptions& options) {
   return options.protection ? protection::plan_text(seed) : to_text(config_of(seed, options.overrides));
 }
 
-// Whether it means something to the largest cluster. A misspelt word must not pass for a test of what it names.
+// Whether it means something to a cluster of some size. A misspelt word must not pass for a test of what it names.
 bool understood(const std::string& word) {
   Config small, large;
   large.nodes = 30;

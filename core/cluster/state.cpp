@@ -14,7 +14,7 @@ Result State::apply(std::uint64_t index, const Command& command) {
   applied = index;
   if (const auto answer = outcomes.admit(command)) return *answer;
   const Result result = command.body.visit([&](const auto& body) { return perform(*this, index, body); });
-  if (!command.body.get_if<MarkJournals>()) {  // marks are frequent, and these two visit all VDIs
+  if (!command.body.get_if<MarkJournals>()) {  // marks are frequent, and a recall may visit all VDIs
     recall_needed_members(*this, index);
     lift_barriers(*this);
   }
