@@ -167,6 +167,23 @@ TEST_F(GatewayTest, AnOwnerRefusesWhatWasSentWhileItOwnedTheDiskAnEarlierTime) {
 #endif
 }
 
+TEST_F(GatewayTest, ARequestForTheFormerNodeAtThisAddressDoesNotHideOlderOnes) {
+  owned_by(self, 20);
+  const auto forward = [&](std::uint64_t id, std::uint64_t owner_index) {
+    peer::GatewayRequest request;
+    request.id = request.oldest = id;
+    request.vid = vid;
+    request.created_index = 5;
+    request.length = 4096;
+    request.owner_index = owner_index;
+    gateway_.on_request(now_, other, std::move(request), fx_);
+  };
+  forward(9, 10);
+  EXPECT_EQ(gateway_.under_way(), 0u);
+  forward(3, 20);
+  EXPECT_EQ(gateway_.under_way(), 1u);
+}
+
 TEST_F(GatewayTest, ANodeThatHasNotReadItsLogDoesNotDenyADisk) {
   state_.vdis.clear();
   const auto answer_to = [&](std::uint64_t id) {
