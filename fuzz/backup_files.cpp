@@ -11,7 +11,7 @@
 #include <cstdlib>
 #include <string>
 
-#include "apps/dog/image_format.hpp"
+#include "apps/dog/images/image_format.hpp"
 #include "runtime/backup/backup_header.hpp"
 #include "runtime/backup/backup_stream.hpp"
 #include "runtime/backup/error.hpp"

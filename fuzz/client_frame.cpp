@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "core/client/fake_backend.hpp"
-#include "core/client/service.hpp"
+#include "core/admin/fake_backend.hpp"
+#include "core/admin/service.hpp"
 
 using namespace sd;
 

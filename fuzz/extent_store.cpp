@@ -5,7 +5,7 @@
 #include <span>
 #include <string>
 
-#include "core/store/extent_image.hpp"
+#include "core/store/testing/extent_image.hpp"
 
 namespace {
 

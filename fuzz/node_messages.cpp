@@ -12,13 +12,13 @@
 #include <map>
 #include <string>
 
+#include "core/api/protocol.hpp"
 #include "core/base/fields.hpp"
-#include "core/client/protocol.hpp"
 #include "core/node/node.hpp"
 #include "core/peer/detours.hpp"
 #include "core/peer/receiver.hpp"
 #include "core/raft/message.hpp"
-#include "core/store/memory_disk.hpp"
+#include "core/store/testing/memory_disk.hpp"
 
 using namespace sd;
 

@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "core/store/store_bench.hpp"
+#include "core/store/testing/store_bench.hpp"
 
 namespace {
 

@@ -8,8 +8,8 @@
 
 #include "core/base/random.hpp"
 #include "runtime/services/catalog/catalog.hpp"
-#include "sim/disk_user.hpp"
-#include "sim/node_machine.hpp"
+#include "sim/guests/disk_user.hpp"
+#include "sim/machines/node_machine.hpp"
 
 namespace sd {
 namespace {

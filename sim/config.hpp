@@ -8,8 +8,8 @@
 
 #include "core/base/time.hpp"
 #include "core/node/node.hpp"
-#include "sim/disk.hpp"
-#include "sim/network.hpp"
+#include "sim/machines/disk.hpp"
+#include "sim/machines/network.hpp"
 
 namespace sd::sim {
 

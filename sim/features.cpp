@@ -6,7 +6,7 @@
 
 #include "core/base/assert.hpp"
 #include "sim/feature_setup.hpp"
-#include "sim/upgrade.hpp"
+#include "sim/operators/upgrade.hpp"
 
 namespace sd::sim {
 

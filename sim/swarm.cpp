@@ -6,7 +6,7 @@
 #include <type_traits>
 
 #include "sim/config.hpp"
-#include "sim/endurance.hpp"
+#include "sim/faults/endurance.hpp"
 #include "sim/features.hpp"
 
 namespace sd::sim {

@@ -13,13 +13,13 @@
 #include <vector>
 
 #include "core/base/sim_probe.hpp"
-#include "sim/allocated_blocks.hpp"
+#include "sim/checkers/allocated_blocks.hpp"
+#include "sim/checkers/device_model.hpp"
+#include "sim/checkers/guest_errors.hpp"
 #include "sim/config.hpp"
-#include "sim/datagrams.hpp"
-#include "sim/device_model.hpp"
 #include "sim/event_queue.hpp"
-#include "sim/guest_errors.hpp"
-#include "sim/network.hpp"
+#include "sim/machines/datagrams.hpp"
+#include "sim/machines/network.hpp"
 #include "sim/trace_hash.hpp"
 
 namespace sd::sim {

@@ -3,7 +3,7 @@
 #include <bit>
 
 #include "core/cluster/placement.hpp"
-#include "sim/node_machine.hpp"
+#include "sim/machines/node_machine.hpp"
 #include "sim/world.hpp"
 
 namespace sd::sim {

@@ -6,9 +6,9 @@
 #include <set>
 #include <utility>
 
-#include "apps/dog/node_names.hpp"
-#include "core/client/cluster_view.hpp"
-#include "core/client/named_disks.hpp"
+#include "apps/dog/node/node_names.hpp"
+#include "core/admin/cluster_view.hpp"
+#include "core/admin/named_disks.hpp"
 #include "runtime/secure/keys.hpp"
 
 namespace sd::dog {

@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "core/client/protocol.hpp"
-#include "core/client/report.hpp"
+#include "core/api/protocol.hpp"
+#include "core/api/report.hpp"
 #include "runtime/backup/vdi_client.hpp"
 #include "runtime/client/cluster_client.hpp"
 #include "runtime/net/address.hpp"

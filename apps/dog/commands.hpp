@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "apps/dog/client.hpp"
-#include "apps/dog/node_names.hpp"
-#include "apps/dog/table.hpp"
+#include "apps/dog/node/node_names.hpp"
+#include "apps/dog/output/table.hpp"
 #include "core/base/redundancy.hpp"
 #include "runtime/backup/context.hpp"
 

@@ -7,8 +7,8 @@
 #include <numeric>
 #include <vector>
 
+#include "apps/dog/cluster/pools.hpp"
 #include "apps/dog/commands.hpp"
-#include "apps/dog/pools.hpp"
 
 namespace sd::dog {
 

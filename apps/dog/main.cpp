@@ -10,22 +10,22 @@
 #include <nlohmann/json.hpp>
 #include <span>
 
-#include "apps/dog/absent.hpp"
+#include "apps/dog/cluster/pools.hpp"
 #include "apps/dog/commands.hpp"
-#include "apps/dog/commands_attach.hpp"
-#include "apps/dog/commands_catalog.hpp"
-#include "apps/dog/commands_map.hpp"
-#include "apps/dog/commands_mirror.hpp"
-#include "apps/dog/commands_sideline.hpp"
 #include "apps/dog/complete.hpp"
-#include "apps/dog/pools.hpp"
-#include "apps/dog/protection.hpp"
-#include "apps/dog/terminal.hpp"
+#include "apps/dog/guests/commands_attach.hpp"
+#include "apps/dog/guests/commands_map.hpp"
+#include "apps/dog/node/absent.hpp"
+#include "apps/dog/node/commands_sideline.hpp"
+#include "apps/dog/output/terminal.hpp"
+#include "apps/dog/protection/commands_mirror.hpp"
+#include "apps/dog/protection/protection.hpp"
+#include "apps/dog/services/commands_catalog.hpp"
 #include "apps/node_client/local_node.hpp"
 #include "apps/options/settings.hpp"
+#include "core/api/printable_text.hpp"
+#include "core/api/size_text.hpp"
 #include "core/base/program_version.hpp"
-#include "core/client/printable_text.hpp"
-#include "core/client/size_text.hpp"
 
 namespace sd::dog {
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "core/client/printable_text.hpp"
+#include "core/api/printable_text.hpp"
 
 namespace sd::options {
 

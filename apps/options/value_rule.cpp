@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "apps/options/config_file.hpp"
-#include "core/client/size_text.hpp"
+#include "core/api/size_text.hpp"
 
 namespace sd::options {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "core/client/bound_name.hpp"
-#include "core/client/cluster_view.hpp"
-#include "core/client/pool_space.hpp"
+#include "core/admin/cluster_view.hpp"
+#include "core/api/bound_name.hpp"
+#include "core/space/pool_space.hpp"
 
 namespace sd::sheepfs {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "core/client/protocol.hpp"
-#include "core/client/space_account.hpp"
+#include "core/api/protocol.hpp"
+#include "core/space/space_account.hpp"
 #include "runtime/client/cluster_client.hpp"
 #include "runtime/client/node_survey.hpp"
 #include "runtime/net/address.hpp"

@@ -16,7 +16,7 @@
 #include "apps/sheepfs/disk_file.hpp"
 #include "apps/sheepfs/filesystem.hpp"
 #include "apps/sheepfs/tree.hpp"
-#include "core/client/internal_vdis.hpp"
+#include "core/api/internal_vdis.hpp"
 
 namespace sd::sheepfs {
 

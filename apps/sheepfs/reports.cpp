@@ -6,11 +6,11 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
+#include "core/admin/cluster_view.hpp"
+#include "core/api/printable_text.hpp"
 #include "core/base/redundancy.hpp"
-#include "core/client/cluster_check.hpp"
-#include "core/client/cluster_view.hpp"
-#include "core/client/degraded_report.hpp"
-#include "core/client/printable_text.hpp"
+#include "core/health/cluster_check.hpp"
+#include "core/health/degraded_report.hpp"
 
 namespace sd::sheepfs {
 

@@ -22,8 +22,8 @@
 #include "planted_bugs.hpp"
 #include "seed_hashes.hpp"
 #include "shrink.hpp"
+#include "sim/checkers/recorded_history.hpp"
 #include "sim/protection/run.hpp"
-#include "sim/recorded_history.hpp"
 #include "sim/words.hpp"
 #include "soak.hpp"
 #include "stopwatch.hpp"
@@ -363,8 +363,9 @@ int main(int argc, char** argv) {
              "where --shrink and --keep write (default: sim/regressions/OUTCOME-SEED.txt); with --soak a directory "
              "(default: soak-failures)");
   app.option("--replay", replay_file, "run a regression file");
-  app.option("--check-history", history_file,
-             "judge what real clients recorded (sim/recorded_history.hpp has the format); - is standard input");
+  app.option(
+      "--check-history", history_file,
+      "judge what real clients recorded (sim/checkers/recorded_history.hpp has the format); - is standard input");
   app.option("--trace", page_file, "with --seed: write the run as a web page");
   app.flag("--epoch-costs", epochs, "measure what a change of the cluster costs a node, at 10, 50 and 200 members");
   app.flag("--packet-costs", packets, "measure how many packets the machine of the data plane handles");

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "sim/data_plane.hpp"
-#include "sim/raft_scripts.hpp"
+#include "sim/io_path/data_plane.hpp"
+#include "sim/scenarios/raft_scripts.hpp"
 #include "stopwatch.hpp"
 
 namespace sd::sim {
@@ -47,7 +47,7 @@ bool try_script(const SimBugInfo& bug) {
   return !said.empty();
 }
 
-// The small data plane (sim/data_plane.hpp) comes by these soon, and whole clusters hardly do.
+// The small data plane (sim/io_path/data_plane.hpp) comes by these soon, and whole clusters hardly do.
 struct OfDataPlane {
   SimBug bug;
   bool coded;
@@ -82,8 +82,8 @@ bool try_data_plane(const SimBugInfo& bug, RecordedSeeds& recorded) {
   return false;
 }
 
-// Hardly a seed reaches these, and scenarios of their own do (sim/scenario_bugs_test.cpp), or a random test of one
-// machine (core/store/store_crash_test.cpp, core/disks/disks_test.cpp, core/datagram/sessions_test.cpp): the unit tests
+// Hardly a seed reaches these, and scenarios of their own do (sim/scenarios/scenario_bugs_test.cpp), or a random test of one
+// machine (core/store/store_crash_test.cpp, core/drives/disks_test.cpp, core/datagram/sessions_test.cpp): the unit tests
 // of the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {

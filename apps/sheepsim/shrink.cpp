@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
-#include "sim/checker_name.hpp"
+#include "sim/checkers/checker_name.hpp"
 
 namespace sd::sim {
 

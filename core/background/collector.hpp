@@ -23,7 +23,7 @@
 
 #include "core/base/time.hpp"
 #include "core/cluster/placement.hpp"
-#include "core/disks/disks.hpp"
+#include "core/drives/disks.hpp"
 #include "core/peer/message.hpp"
 
 namespace sd {

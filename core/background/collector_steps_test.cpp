@@ -5,7 +5,7 @@
 
 #include "core/background/collector.hpp"
 #include "core/cluster/some_members.hpp"
-#include "core/store/store_bench.hpp"
+#include "core/store/testing/store_bench.hpp"
 
 namespace sd {
 namespace collector_steps_test {

@@ -4,7 +4,7 @@
 
 #include "core/base/codec.hpp"
 #include "core/cluster/some_members.hpp"
-#include "core/store/store_bench.hpp"
+#include "core/store/testing/store_bench.hpp"
 
 namespace sd {
 namespace collector_test {

@@ -13,8 +13,8 @@
 #include <string>
 #include <tuple>
 
+#include "core/api/protection_protocol.hpp"
 #include "core/base/time.hpp"
-#include "core/client/protection_protocol.hpp"
 
 namespace sd::backup {
 

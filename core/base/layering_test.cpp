@@ -125,15 +125,22 @@ Folders linked_folders(const std::vector<std::string>& cmake) {
   return folders;
 }
 
+// The nearest of the known folders above the file; empty if there is none.
+std::string library_of(std::string path, const Folders& known) {
+  while (!path.empty() && !known.contains(path)) path.resize(path.contains('/') ? path.rfind('/') : 0);
+  return path;
+}
+
 // What the files include, tests left out.
 Folders included_folders(const std::vector<SourceFile>& files, const Folders& known) {
   Folders folders;
   for (const SourceFile& file : files) {
-    if (file.is_test() || !known.contains(file.folder())) continue;
-    auto& used = folders[file.folder()];
+    const std::string own = library_of(file.path, known);
+    if (file.is_test() || own.empty()) continue;
+    auto& used = folders[own];
     for_each_include(file, [&](std::size_t, const std::string& name) {
-      const std::string folder = name.substr(0, name.rfind('/'));
-      if (known.contains(folder) && folder != file.folder()) used.insert(folder);
+      const std::string folder = library_of(name, known);
+      if (!folder.empty() && folder != own) used.insert(folder);
     });
   }
   return folders;
@@ -188,7 +195,7 @@ TEST(Layering, AFolderIncludesWhatCMakeLinksToItAndLinksWhatItIncludes) {
   }
   for (const SourceFile& file : source_files())
     if (file.top() == "core") {
-      EXPECT_TRUE(linked.contains(file.folder())) << file.path << ": no sd_folder() names its folder";
+      EXPECT_NE(library_of(file.path, linked), "") << file.path << ": no sd_folder() names its folder";
     }
   EXPECT_EQ(cycle(included), "") << "folders that use each other are one folder";
 }

@@ -121,7 +121,7 @@ constexpr std::array rules = {
     Rule{"core/", "notice("},
     Rule{"core/", "notices.push_back("},
     Rule{"core/", "wait_for_members("},
-    Rule{"core/client/", "fail("},
+    Rule{"core/admin/", "fail("},
     Rule{"core/control/", "fail("},
     Rule{"core/node/", "fail("},
     Rule{"core/node/", "why = "},

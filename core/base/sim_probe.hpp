@@ -103,7 +103,7 @@ struct ProbeInfo {
   std::string_view what;
 };
 
-// What seeds drawn at random reach hardly or not at all. A scenario of its own (sim/scenario_*_test.cpp) takes each of
+// What seeds drawn at random reach hardly or not at all. A scenario of its own (sim/scenarios/) takes each of
 // these paths and says so (Scenario::came_by); all others must be reached by the seeds of `sheepsim --probes`.
 inline constexpr Probe probes_of_scenarios[] = {
     Probe::establishes_twice,      Probe::first_write_voids,         Probe::index_page_fails,

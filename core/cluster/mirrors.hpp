@@ -181,7 +181,7 @@ struct Mirrors {
   static void fields(auto& m, auto& f) { f.values(m.by_name, max_mirrors, &Mirror::name); }
 };
 
-// --- Commands of operators. core/client/mirror_protocol.hpp describes their effects.
+// --- Commands of operators. core/api/mirror_protocol.hpp describes their effects.
 
 struct SetMirror {
   VdiName name;

@@ -22,7 +22,7 @@
 #include "core/base/random.hpp"
 #include "core/base/slice.hpp"
 #include "core/control/former_drives.hpp"
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 
 namespace sd::control {
 

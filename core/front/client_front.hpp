@@ -1,6 +1,6 @@
 // The client port (`dog` and its like) as a front. What requests mean is client::Service's; this carries it.
 #pragma once
-#include "core/client/service.hpp"
+#include "core/admin/service.hpp"
 #include "core/front/front.hpp"
 
 namespace sd::front {

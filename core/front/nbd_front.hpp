@@ -26,8 +26,8 @@
 #include <string>
 
 #include "core/access/rules.hpp"
-#include "core/client/memory_budget.hpp"
-#include "core/client/patience.hpp"
+#include "core/admin/memory_budget.hpp"
+#include "core/admin/patience.hpp"
 #include "core/front/front.hpp"
 #include "core/front/locks.hpp"
 #include "core/front/space_retries.hpp"

@@ -7,7 +7,7 @@
 #include <map>
 #include <optional>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 #include "core/cluster/io_limits_rates.hpp"
 #include "core/front/front.hpp"
 #include "core/front/locks.hpp"

@@ -24,13 +24,13 @@
 #include <set>
 #include <vector>
 
-#include "core/gateway/conversion.hpp"
-#include "core/gateway/cuts.hpp"
 #include "core/gateway/forwarder.hpp"
-#include "core/gateway/handover.hpp"
 #include "core/gateway/open_changes.hpp"
-#include "core/gateway/reclaim.hpp"
 #include "core/gateway/trim_order.hpp"
+#include "core/ownership/handover.hpp"
+#include "core/vdi_jobs/conversion.hpp"
+#include "core/vdi_jobs/cuts.hpp"
+#include "core/vdi_jobs/reclaim.hpp"
 #include "core/volume/volume.hpp"
 
 namespace sd {

@@ -15,7 +15,7 @@
 #include "core/cluster/placement.hpp"
 #include "core/cluster/state.hpp"
 #include "core/cluster/throttle.hpp"
-#include "core/disks/disks.hpp"
+#include "core/drives/disks.hpp"
 #include "core/member/reserve.hpp"
 #include "core/peer/listing.hpp"
 #include "core/peer/message.hpp"

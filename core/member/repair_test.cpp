@@ -8,7 +8,7 @@
 #include "core/base/crc32c.hpp"
 #include "core/base/sim_bug_list.hpp"
 #include "core/member/replica.hpp"
-#include "core/store/store_bench.hpp"
+#include "core/store/testing/store_bench.hpp"
 
 namespace sd {
 namespace repair_test {

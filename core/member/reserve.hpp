@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "core/cluster/state.hpp"
-#include "core/disks/disks.hpp"
+#include "core/drives/disks.hpp"
 #include "core/peer/message.hpp"
 
 namespace sd::member_detail {

@@ -6,8 +6,8 @@
 #include <set>
 #include <utility>
 
+#include "core/api/printable_text.hpp"
 #include "core/base/assert.hpp"
-#include "core/client/printable_text.hpp"
 #include "core/mirror/in_flight.hpp"
 #include "core/mirror/round.hpp"
 

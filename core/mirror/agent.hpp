@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "core/api/protocol.hpp"
 #include "core/base/log_line.hpp"
 #include "core/base/time.hpp"
-#include "core/client/protocol.hpp"
 
 namespace sd::mirror {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/client/bound_name.hpp"
+#include "core/api/bound_name.hpp"
 #include "core/cluster/sources.hpp"
 
 namespace sd::mirror {

@@ -2,7 +2,7 @@
 #pragma once
 #include <deque>
 
-#include "core/client/mirror_wire.hpp"
+#include "core/api/mirror_wire.hpp"
 #include "core/mirror/query.hpp"
 
 namespace sd::mirror {

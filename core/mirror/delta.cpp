@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "core/api/mirror_wire.hpp"
 #include "core/base/runs.hpp"
-#include "core/client/mirror_wire.hpp"
 
 namespace sd::mirror {
 

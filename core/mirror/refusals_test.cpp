@@ -1,5 +1,5 @@
 // Bad input from operators and from the other cluster.
-#include "core/client/mirror_wire.hpp"
+#include "core/api/mirror_wire.hpp"
 #include "core/mirror/world_test.hpp"
 
 namespace sd::mirror {

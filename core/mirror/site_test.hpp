@@ -6,8 +6,8 @@
 #include <map>
 #include <utility>
 
+#include "core/admin/service.hpp"
 #include "core/base/runs.hpp"
-#include "core/client/service.hpp"
 #include "core/volume/object_map.hpp"
 
 namespace sd::mirror::site_test {

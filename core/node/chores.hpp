@@ -2,10 +2,10 @@
 #pragma once
 #include <optional>
 
+#include "core/api/node_status.hpp"
 #include "core/background/collector.hpp"
 #include "core/background/purge.hpp"
 #include "core/background/scrub.hpp"
-#include "core/client/node_status.hpp"
 #include "core/member/replica.hpp"
 #include "core/volume/io.hpp"
 

@@ -4,8 +4,8 @@
 #include <span>
 #include <vector>
 
-#include "core/client/node_status.hpp"
-#include "core/disk/disk.hpp"
+#include "core/api/node_status.hpp"
+#include "core/file_io/disk.hpp"
 #include "core/peer/outbox.hpp"
 
 namespace sd {

@@ -8,7 +8,7 @@
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
 #include "core/base/sim_bug.hpp"
-#include "core/client/drive_findings.hpp"
+#include "core/health/drive_findings.hpp"
 
 namespace sd {
 

@@ -7,7 +7,7 @@
 // identity (core/control/identity.hpp) has the same of each disk. At each start, and when a disk is added, the label is
 // written first and the identity then, so after a crash in between the label names the incarnation before as well. A
 // disk of which the two do not agree is refused, with the reason; it may be emptied and added as a new one. A disk that
-// the node has had and does not find is lost: the node says so for as long as that matters (core/disks/disks.hpp).
+// the node has had and does not find is lost: the node says so for as long as that matters (core/drives/disks.hpp).
 //
 // A drive that has failed or is missing is also kept as a FormerDrive, beyond recovery and across restarts, until a new
 // drive is used at its path, it is taken back, or an operator dismisses it.

@@ -16,7 +16,7 @@
 #include <span>
 #include <vector>
 
-#include "core/client/node_status.hpp"
+#include "core/api/node_status.hpp"
 #include "core/peer/message.hpp"
 
 namespace sd {

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string>
 
+#include "core/api/node_status.hpp"
+#include "core/api/protocol.hpp"
 #include "core/base/latencies.hpp"
-#include "core/client/node_status.hpp"
-#include "core/client/protocol.hpp"
 #include "core/store/store.hpp"
 
 namespace sd {

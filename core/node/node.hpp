@@ -1,5 +1,5 @@
 // One sheep: every machine composed, and the whole of what a driver sees. The simulator and the production runtime
-// drive this class, its store loops (core/disks/store_loop.hpp), and nothing else.
+// drive this class, its store loops (core/drives/store_loop.hpp), and nothing else.
 //
 // The driver owns time, byte streams and disks:
 // - Streams: the driver accepts connections on three services and dials where `Effects::dial` says; each connection is
@@ -14,7 +14,7 @@
 //   plane that is sealed with a connection's key, the connection's `other_end` is the one who has proved it.
 // - Ends: nodes tell by how a connection ends whether the process that dialled it is over. So a driver resets those
 //   that it has dialled when the node closes them; only a process that is over ends them in order.
-// - Disks: perform `Effects::disk` under the contract of core/disk/disk.hpp, hand each result to `on_disk`.
+// - Disks: perform `Effects::disk` under the contract of core/file_io/disk.hpp, hand each result to `on_disk`.
 // - Loops: with NodeOptions::loops above 1, give `Effects::orders` to the StoreLoop that each names, and their reports
 //   to `on_reports`. The operations of stores then come from those loops, and their results go there.
 // - Time: call `tick` at `next_deadline()` or soon after; earlier or spurious calls are harmless.
@@ -27,6 +27,9 @@
 #include <vector>
 
 #include "core/access/principal.hpp"
+#include "core/api/drive_setup.hpp"
+#include "core/api/node_status.hpp"
+#include "core/api/usage_protocol.hpp"
 #include "core/base/dial_result.hpp"
 #include "core/base/ids.hpp"
 #include "core/base/level.hpp"
@@ -34,12 +37,9 @@
 #include "core/base/stream_handler.hpp"
 #include "core/base/tenure.hpp"
 #include "core/base/time.hpp"
-#include "core/client/drive_setup.hpp"
-#include "core/client/node_status.hpp"
-#include "core/client/usage_protocol.hpp"
 #include "core/cluster/state.hpp"
-#include "core/disk/disk.hpp"
-#include "core/disks/loop_messages.hpp"
+#include "core/drives/loop_messages.hpp"
+#include "core/file_io/disk.hpp"
 #include "core/peer/message.hpp"
 #include "core/vhost/system.hpp"
 

@@ -3,7 +3,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
-#include "core/client/slow_findings.hpp"
+#include "core/health/slow_findings.hpp"
 #include "core/node/node_impl.hpp"
 
 namespace sd {

@@ -1,7 +1,7 @@
-#include "core/client/cluster_check.hpp"
-#include "core/client/cluster_view.hpp"
-#include "core/client/mirror_findings.hpp"
-#include "core/client/schedule_status.hpp"
+#include "core/admin/cluster_view.hpp"
+#include "core/health/cluster_check.hpp"
+#include "core/health/mirror_findings.hpp"
+#include "core/health/schedule_status.hpp"
 #include "core/node/node_impl.hpp"
 
 namespace sd {

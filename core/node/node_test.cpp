@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "core/peer/message.hpp"
-#include "core/store/memory_disk.hpp"
+#include "core/store/testing/memory_disk.hpp"
 
 namespace sd {
 namespace node_test {

@@ -5,7 +5,7 @@
 
 #include "core/base/random.hpp"
 #include "core/base/sim_bug.hpp"
-#include "core/client/slow_findings.hpp"
+#include "core/health/slow_findings.hpp"
 #include "core/node/drive_trial.hpp"
 
 namespace sd {

@@ -8,12 +8,12 @@
 #include <map>
 #include <memory>
 
-#include "core/client/fullness.hpp"
-#include "core/client/protocol.hpp"
-#include "core/disks/disks.hpp"
+#include "core/api/protocol.hpp"
+#include "core/drives/disks.hpp"
 #include "core/node/disk_watch.hpp"
 #include "core/node/further_disks.hpp"
 #include "core/node/node.hpp"
+#include "core/space/fullness.hpp"
 
 namespace sd {
 

@@ -1,8 +1,8 @@
-// A node's part in counting allocated space (core/client/usage_survey.hpp). It uses only what is in memory.
+// A node's part in counting allocated space (core/space/usage_survey.hpp). It uses only what is in memory.
 #pragma once
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 #include "core/cluster/placement.hpp"
-#include "core/disks/disks.hpp"
+#include "core/drives/disks.hpp"
 
 namespace sd {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "core/base/time.hpp"
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 #include "core/raft/message.hpp"
 
 namespace sd::raft {

@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "core/base/slice.hpp"
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 #include "core/raft/message.hpp"
 
 namespace sd::raft {

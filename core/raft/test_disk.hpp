@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "core/base/random.hpp"
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 
 namespace sd::raft {
 

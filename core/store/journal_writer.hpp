@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "core/store/context.hpp"
+#include "core/store/file/placed_files.hpp"
 #include "core/store/journal.hpp"
-#include "core/store/placed_files.hpp"
 
 namespace sd::store_detail {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "core/store/context.hpp"
-#include "core/store/direct_data.hpp"
+#include "core/store/extent/direct_data.hpp"
 #include "core/store/object.hpp"
 
 namespace sd::store_detail {

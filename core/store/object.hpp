@@ -5,8 +5,8 @@
 #include <memory>
 #include <vector>
 
-#include "core/store/direct_data.hpp"
-#include "core/store/extent_object.hpp"
+#include "core/store/extent/direct_data.hpp"
+#include "core/store/extent/extent_object.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/object_meta.hpp"
 #include "core/store/overlay.hpp"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "core/store/context.hpp"
+#include "core/store/file/version_table.hpp"
 #include "core/store/object.hpp"
-#include "core/store/version_table.hpp"
 
 namespace sd::store_detail {
 

@@ -8,11 +8,11 @@
 #include <deque>
 
 #include "core/store/changes.hpp"
-#include "core/store/fresh_writes.hpp"
+#include "core/store/file/fresh_writes.hpp"
+#include "core/store/file/placer.hpp"
 #include "core/store/journal_writer.hpp"
 #include "core/store/layout.hpp"
 #include "core/store/object_cache.hpp"
-#include "core/store/placer.hpp"
 #include "core/store/reads.hpp"
 #include "core/store/write_back.hpp"
 

@@ -8,8 +8,8 @@
 
 #include "core/base/assert.hpp"
 #include "core/store/census.hpp"
-#include "core/store/extent_layout.hpp"
-#include "core/store/file_layout.hpp"
+#include "core/store/extent/extent_layout.hpp"
+#include "core/store/file/file_layout.hpp"
 #include "core/store/opening.hpp"
 #include "core/store/operations.hpp"
 #include "core/store/store_invariants.hpp"

@@ -59,7 +59,7 @@
 #include "core/base/slice.hpp"
 #include "core/base/status.hpp"
 #include "core/base/time.hpp"
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 #include "core/store/allocation.hpp"
 
 namespace sd {

@@ -21,9 +21,9 @@
 
 #include "core/base/crc32c.hpp"
 #include "core/base/sim_bug_list.hpp"
-#include "core/store/both_stores.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/store_invariants.hpp"
+#include "core/store/testing/both_stores.hpp"
 
 namespace sd {
 namespace store_crash_test {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "core/store/context.hpp"
-#include "core/store/direct_data.hpp"
+#include "core/store/extent/direct_data.hpp"
 #include "core/store/object_meta.hpp"
 
 namespace sd {

@@ -26,8 +26,8 @@
 #include <string>
 #include <string_view>
 
-#include "core/disk/write_ledger.hpp"
-#include "core/extent/range_set.hpp"
+#include "core/file_io/write_ledger.hpp"
+#include "core/store/extent/range_set.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/store_invariants.hpp"
 

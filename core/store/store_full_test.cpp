@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/sim_bug_list.hpp"
-#include "core/store/store_bench.hpp"
+#include "core/store/testing/store_bench.hpp"
 
 namespace sd {
 namespace store_full_test {

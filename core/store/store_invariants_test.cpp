@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "core/store/changes.hpp"
-#include "core/store/file_layout.hpp"
+#include "core/store/file/file_layout.hpp"
 #include "core/store/journal_writer.hpp"
 #include "core/store/object_cache.hpp"
 #include "core/store/write_back.hpp"

@@ -4,10 +4,10 @@
 #include <algorithm>
 #include <cstring>
 
-#include "core/store/both_stores.hpp"
 #include "core/store/journal.hpp"
 #include "core/store/object_meta.hpp"
 #include "core/store/store_invariants.hpp"
+#include "core/store/testing/both_stores.hpp"
 
 namespace sd {
 namespace store_pending_test {

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/crc32c.hpp"
-#include "core/store/both_stores.hpp"
+#include "core/store/testing/both_stores.hpp"
 
 namespace sd {
 namespace store_repair_test {

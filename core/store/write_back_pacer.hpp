@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "core/base/time.hpp"
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 
 namespace sd::store_detail {
 

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/store/context.hpp"
-#include "core/store/store_bench.hpp"
+#include "core/store/testing/store_bench.hpp"
 
 namespace sd::store_detail {
 namespace write_back_pacer_test {

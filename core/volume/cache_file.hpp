@@ -11,7 +11,7 @@
 #include "core/base/payload.hpp"
 #include "core/base/slot_table.hpp"
 #include "core/base/time.hpp"
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 
 namespace sd {
 

@@ -5,7 +5,7 @@
 
 #include "core/base/ids.hpp"
 #include "core/base/limits.hpp"
-#include "core/client/space_account.hpp"
+#include "core/space/space_account.hpp"
 #include "runtime/backup/interruption.hpp"
 
 namespace sd::backup {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 #include "runtime/backup/archive.hpp"
 #include "runtime/backup/vdi_settings.hpp"
 

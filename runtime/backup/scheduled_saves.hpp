@@ -1,7 +1,7 @@
 // The saves of schedules. Each records the cluster, schedule and run that made it, and only that run removes it. Both
 // functions may be repeated after a crash at any point. They install no signal handlers.
 #pragma once
-#include "core/client/protection_protocol.hpp"
+#include "core/api/protection_protocol.hpp"
 #include "runtime/backup/archive.hpp"
 #include "runtime/backup/context.hpp"
 

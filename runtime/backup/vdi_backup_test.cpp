@@ -7,7 +7,7 @@
 
 #include <thread>
 
-#include "core/client/permission.hpp"
+#include "core/admin/permission.hpp"
 #include "runtime/backup/interruption.hpp"
 #include "runtime/backup/memory_cluster_test.hpp"
 #include "runtime/backup/vdi_restore.hpp"

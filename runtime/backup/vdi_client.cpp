@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 #include <chrono>
 #include <thread>
+#include "core/api/internal_vdis.hpp"
 #include "core/base/ids.hpp"
-#include "core/client/internal_vdis.hpp"
 
 namespace sd::backup {
 

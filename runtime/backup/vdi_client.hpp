@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 #include <vector>
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 #include "runtime/backup/error.hpp"
 #include "runtime/client/cluster_client.hpp"
 

@@ -6,8 +6,8 @@
 #include <limits>
 #include <nlohmann/json.hpp>
 
+#include "core/api/printable_text.hpp"
 #include "core/base/node_labels.hpp"
-#include "core/client/printable_text.hpp"
 #include "core/cluster/pools.hpp"
 #include "runtime/backup/context.hpp"
 

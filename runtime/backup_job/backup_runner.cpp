@@ -6,9 +6,9 @@
 #include <condition_variable>
 #include <mutex>
 
+#include "core/api/printable_text.hpp"
+#include "core/api/size_text.hpp"
 #include "core/backup/job_queue.hpp"
-#include "core/client/printable_text.hpp"
-#include "core/client/size_text.hpp"
 #include "runtime/backup/scheduled_saves.hpp"
 #include "runtime/bucket/archive_bucket.hpp"
 

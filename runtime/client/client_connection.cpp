@@ -16,9 +16,9 @@
 #include <span>
 #include <utility>
 
+#include "core/api/printable_text.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
-#include "core/client/printable_text.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/secure/channel.hpp"
 

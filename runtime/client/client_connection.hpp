@@ -1,6 +1,6 @@
 // A blocking connection to a sheep's client port, for programs that ask one thing after the other.
 //
-// Frames are a 4-byte big-endian length and that many bytes (doc of the protocol: core/client).
+// Frames are a 4-byte big-endian length and that many bytes (doc of the protocol: core/api).
 #pragma once
 #include <cstdint>
 #include <expected>
@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 
 namespace sd::secure {
 class Keys;

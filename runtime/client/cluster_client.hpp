@@ -17,8 +17,8 @@
 #include <string_view>
 #include <vector>
 
-#include "core/client/protocol.hpp"
-#include "core/client/report.hpp"
+#include "core/api/protocol.hpp"
+#include "core/api/report.hpp"
 #include "runtime/client/client_connection.hpp"
 #include "runtime/client/paging.hpp"
 #include "runtime/net/address.hpp"

@@ -1,11 +1,11 @@
-// Runs a survey of allocated space (core/client/usage_survey.hpp) over connections of its own. It blocks.
+// Runs a survey of allocated space (core/space/usage_survey.hpp) over connections of its own. It blocks.
 #pragma once
 #include <atomic>
 #include <memory>
 #include <span>
 
 #include "core/base/time.hpp"
-#include "core/client/usage_survey.hpp"
+#include "core/space/usage_survey.hpp"
 #include "runtime/client/client_connection.hpp"
 
 namespace sd::runtime {

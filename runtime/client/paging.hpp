@@ -2,7 +2,7 @@
 #pragma once
 #include <vector>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 
 namespace sd::runtime {
 

@@ -9,8 +9,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "core/api/protocol.hpp"
 #include "core/base/codec.hpp"
-#include "core/client/protocol.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/secure/keys.hpp"
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 #include "runtime/services/relay/asio_fiber.hpp"
 #include "runtime/services/relay/stream.hpp"
 

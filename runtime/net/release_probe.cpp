@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::runtime {

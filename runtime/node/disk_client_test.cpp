@@ -14,7 +14,7 @@
 #include <future>
 #include <thread>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 #include "runtime/client/client_connection.hpp"
 #include "runtime/node/data_directory.hpp"
 #include "runtime/node/loop.hpp"

@@ -1,4 +1,4 @@
-// Performs a node's disk operations (the contract is core/disk/disk.hpp) on the files of its data directory.
+// Performs a node's disk operations (the contract is core/file_io/disk.hpp) on the files of its data directory.
 //
 // Used by one thread. `start` only notes the operation; `poll` makes the system calls and hands out results, so a
 // result never arrives inside the call that asked for it. What the page cache can take or give at once is done in
@@ -29,7 +29,7 @@
 #include <vector>
 
 #include "core/base/latencies.hpp"
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 #include "runtime/node/disk_engine.hpp"
 #include "runtime/node/file_cache.hpp"
 #include "runtime/os/log.hpp"

@@ -1,4 +1,4 @@
-// One suite for every engine, with and without encryption: all must keep the contract of core/disk/disk.hpp on a real
+// One suite for every engine, with and without encryption: all must keep the contract of core/file_io/disk.hpp on a real
 // file system.
 #include "runtime/node/disk_driver.hpp"
 

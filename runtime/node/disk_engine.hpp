@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 #include "runtime/node/file_cache.hpp"
 
 namespace sd::runtime {

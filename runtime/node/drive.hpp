@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "core/client/drive_setup.hpp"
+#include "core/api/drive_setup.hpp"
 #include "runtime/node/data_directory.hpp"
 #include "runtime/node/extent_image.hpp"
 

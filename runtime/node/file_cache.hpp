@@ -10,7 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 #include "runtime/node/store_layout.hpp"
 
 namespace sd::runtime {

@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "core/disk/disk.hpp"
+#include "core/file_io/disk.hpp"
 
 namespace sd::runtime {
 

@@ -4,7 +4,7 @@
 #include <mutex>
 #include <thread>
 
-#include "core/disks/store_loop.hpp"
+#include "core/drives/store_loop.hpp"
 #include "runtime/node/data_directory.hpp"
 #include "runtime/node/disk_driver.hpp"
 #include "runtime/os/mailbox.hpp"

@@ -71,7 +71,8 @@ def scripts(source: Path) -> Iterator[str]:
 
 def finding_codes(source: Path) -> Iterator[str]:
     """Taken from the source, because most findings need a fault that a short test cannot cause."""
-    for path in [*source.glob("core/client/*.?pp"), *source.glob("core/services/monitor/*.?pp")]:
+    folders = ("core/client", "core/health", "core/services/monitor")  # the first is that of releases up to 0.2.0
+    for path in (path for folder in folders for path in source.glob(f"{folder}/*.?pp")):
         if "test" not in path.name:
             yield from (f"finding {code}" for code in re.findall(r'"([A-Z][A-Z_]{2,}[A-Z])"', path.read_text()))
 

@@ -18,7 +18,7 @@ SLOW_TESTS = {
            r"|AlteredDisk\.Outlives|DataPlaneChaos\.|PlantedBugs\.|Owners\.|AddedNode\.|Pools\.|FairShares\.|Limits\.",
     "core_store": r"StoreCrash\.|ExtentCounts\.",
     "core_raft": r"RaftChaos\.|RaftBugDeathTest\.",
-    "core_gateway": r".*PlantedBugs"}
+    "core_vdi_jobs": r".*PlantedBugs"}
 SLOW = "|".join(f"^{folder}/({names})" for folder, names in SLOW_TESTS.items())
 TIMED = "^runtime|^secure"  # these have sockets, threads and clocks
 TSAN_TESTS = "core_base_test runtime_os_test runtime_net_test runtime_client_test runtime_node_test"

@@ -6,7 +6,7 @@
 Several clients read, write (with and without FUA), trim, zero and flush each disk through different nodes, many requests at a time. A
 client whose connection breaks, or gets no answer for --patience seconds, goes on through another node; what was under way then counts
 as unknown. Payloads name their disk, sector, operation and client, with a checksum, in every 32 bytes. HISTORY is in the format of
-sim/recorded_history.hpp, for `sheepsim --check-history`, with times of CLOCK_MONOTONIC in nanoseconds.
+sim/checkers/recorded_history.hpp, for `sheepsim --check-history`, with times of CLOCK_MONOTONIC in nanoseconds.
 
 It is led through its standard input, one command a line, each answered with one line, "ok ..." or "late ...":
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/client/bound_name.hpp"
+#include "core/api/bound_name.hpp"
 #include "core/cluster/mirror_cuts.hpp"
 
 namespace sd::sim::protection {

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 #include "sim/protection/context.hpp"
 
 namespace sd::sim::protection {

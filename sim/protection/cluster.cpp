@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "core/client/cluster_check.hpp"
-#include "sim/faults.hpp"
-#include "sim/vdi_mover.hpp"
+#include "core/health/cluster_check.hpp"
+#include "sim/faults/faults.hpp"
+#include "sim/operators/vdi_mover.hpp"
 
 namespace sd::sim::protection {
 

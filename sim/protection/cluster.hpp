@@ -3,7 +3,7 @@
 #include <functional>
 #include <string>
 
-#include "sim/log_follower.hpp"
+#include "sim/checkers/log_follower.hpp"
 #include "sim/protection/caller.hpp"
 #include "sim/protection/context.hpp"
 

@@ -5,7 +5,7 @@
 // read from an image, or from a clone or mirror of it, never changes. A power loss of a whole cluster may take the
 // writes that were not yet durable.
 //
-// Not checked: that two reads of a live VDI agree about a write in flight. sim/device_model.hpp does that.
+// Not checked: that two reads of a live VDI agree about a write in flight. sim/checkers/device_model.hpp does that.
 #pragma once
 #include <array>
 #include <deque>

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/client/mirror_findings.hpp"
+#include "core/health/mirror_findings.hpp"
 #include "sim/protection/trash_checker.hpp"
 
 namespace sd::sim::protection {

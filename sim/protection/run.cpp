@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <deque>
 
-#include "sim/admin.hpp"
+#include "sim/operators/admin.hpp"
 #include "sim/protection/auditor.hpp"
 #include "sim/protection/backup_jobs.hpp"
 #include "sim/protection/mirror_link.hpp"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <ranges>
 
-#include "core/client/schedule_status.hpp"
 #include "core/cluster/target.hpp"
+#include "core/health/schedule_status.hpp"
 
 namespace sd::sim::protection {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "core/client/schedule_status.hpp"
 #include "core/cluster/lineage.hpp"
 #include "core/cluster/time_text.hpp"
+#include "core/health/schedule_status.hpp"
 
 namespace sd::sim::protection {
 

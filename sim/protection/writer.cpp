@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "sim/node_machine.hpp"
+#include "sim/machines/node_machine.hpp"
 
 namespace sd::sim::protection {
 

@@ -5,10 +5,10 @@
 #include <set>
 #include <utility>
 
+#include "core/api/finding_subject.hpp"
 #include "core/base/ids.hpp"
 #include "core/base/redundancy.hpp"
-#include "core/client/drive_findings.hpp"
-#include "core/client/finding_subject.hpp"
+#include "core/health/drive_findings.hpp"
 #include "core/services/monitor/pool_status.hpp"
 #include "core/services/monitor/protection_status.hpp"
 

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 
 namespace sd::monitor {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/client/internal_vdis.hpp"
+#include "core/api/internal_vdis.hpp"
 
 namespace sd::monitor {
 

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "core/api/protocol.hpp"
 #include "core/base/redundancy.hpp"
-#include "core/client/protocol.hpp"
-#include "core/client/space_account.hpp"
+#include "core/space/space_account.hpp"
 
 namespace sd::monitor {
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "core/base/ids.hpp"
-#include "core/client/drive_findings.hpp"
+#include "core/health/drive_findings.hpp"
 #include "core/services/monitor/view_json.hpp"
 #include "core/services/monitor/views.hpp"
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "core/client/pool_space.hpp"
 #include "core/services/monitor/look.hpp"
+#include "core/space/pool_space.hpp"
 
 namespace sd::monitor {
 

@@ -4,10 +4,10 @@
 
 #include "core/base/ids.hpp"
 #include "core/base/node_labels.hpp"
-#include "core/client/fullness.hpp"
 #include "core/services/monitor/pool_status.hpp"
 #include "core/services/monitor/view_json.hpp"
 #include "core/services/monitor/views.hpp"
+#include "core/space/fullness.hpp"
 
 namespace sd::monitor {
 

@@ -3,7 +3,7 @@
 #include <nlohmann/json_fwd.hpp>
 #include <vector>
 
-#include "core/client/protocol.hpp"
+#include "core/api/protocol.hpp"
 #include "core/services/monitor/exposition.hpp"
 
 namespace sd::monitor {

@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "core/api/internal_vdis.hpp"
 #include "core/base/ids.hpp"
 #include "core/base/node_labels.hpp"
-#include "core/client/internal_vdis.hpp"
 #include "core/services/monitor/family_tree.hpp"
 #include "core/services/monitor/protection_status.hpp"
 #include "core/services/monitor/view_json.hpp"

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "core/base/time.hpp"
-#include "core/client/pool_space.hpp"
+#include "core/space/pool_space.hpp"
 #include "runtime/client/client_connection.hpp"
 
 namespace sd::services {

@@ -5,12 +5,12 @@
 #include <functional>
 #include <future>
 
+#include "core/admin/cluster_view.hpp"
 #include "core/base/level.hpp"
-#include "core/client/cluster_check.hpp"
-#include "core/client/cluster_view.hpp"
-#include "core/client/degraded_report.hpp"
-#include "core/client/pool_space.hpp"
 #include "core/cluster/pools.hpp"
+#include "core/health/cluster_check.hpp"
+#include "core/health/degraded_report.hpp"
+#include "core/space/pool_space.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::monitor {

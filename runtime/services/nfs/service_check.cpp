@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "core/client/printable_text.hpp"
+#include "core/api/printable_text.hpp"
 #include "runtime/services/nfs/service_parts.hpp"
 
 namespace sd::nfs {

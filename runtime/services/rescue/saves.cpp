@@ -7,7 +7,7 @@
 #include <ctime>
 #include <map>
 
-#include "core/client/internal_vdis.hpp"
+#include "core/api/internal_vdis.hpp"
 #include "core/services/nfs/label.hpp"
 #include "runtime/backup/archive_tasks.hpp"
 #include "runtime/backup/interruption.hpp"

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <thread>
 
-#include "core/client/internal_vdis.hpp"
+#include "core/api/internal_vdis.hpp"
 #include "runtime/backup/interruption.hpp"
 
 namespace sd::rescue {

@@ -1,7 +1,7 @@
 // Numbers and times, written as dog writes them.
 
 /**
- * Rounds down, as format_size in core/client/size_text.cpp does.
+ * Rounds down, as format_size in core/api/size_text.cpp does.
  * @param {number} bytes
  */
 export function size(bytes) {

@@ -1,0 +1,215 @@
+// Commands about members that come and go: draining, the grace time, and going on after a loss for good.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <thread>
+
+#include "apps/dog/cluster/pools.hpp"
+#include "apps/dog/commands.hpp"
+#include "apps/dog/output/table.hpp"
+#include "apps/dog/protection/protection.hpp"
+#include "core/api/printable_text.hpp"
+
+namespace sd::dog {
+
+namespace {
+
+void print_drain(const Options& options, const NodeNames& names, const client::NodeEntry& node, bool drained,
+                 const std::string& text) {
+  if (options.json)
+    fmt::print("{}\n", json({{"id", id_text(node.id)}, {"draining", node.draining}, {"drained", drained}}).dump(2));
+  else
+    fmt::print("{} {}\n", names.text(node), text);
+}
+
+// Empty unless the drain cannot finish because no node can take over the vote. An even number of voters gives up one
+// vote without a successor (core/cluster/voters.cpp).
+std::string vote_note(const client::ClusterReport& report, const client::NodeEntry* node) {
+  const auto can_vote = [](const client::NodeEntry& other) { return other.up && !other.voter && !other.draining; };
+  if (!node || !node->voter || !node->draining || std::ranges::any_of(report.nodes, can_vote) ||
+      std::ranges::count_if(report.nodes, &client::NodeEntry::voter) % 2 == 0)
+    return "";
+  return "\nnote: the drain finishes only when another node can take over its vote; add a node or a witness";
+}
+
+// The kind of failure domain of which some VDI has too few without the node; empty if all have enough.
+std::string domain_short_without(Client& client, const std::vector<client::PoolEntry>& pools, NodeId node) {
+  const Details details(client);
+  const auto vdis = all_vdis(client, false);
+  for (const client::PoolEntry& pool : pools) {
+    const std::size_t left = domains_up(pool, node);
+    const auto lacks = [&](const auto& vdi) { return vdi.copies > left && details.of(vdi).pool == pool.name; };
+    if (has_node(pool, node) && std::ranges::any_of(vdis, lacks)) return pool.domain;
+  }
+  return {};
+}
+
+void drain(const Options& options, Client& client, const std::string& name, bool on, bool wait) {
+  auto report = cluster_report(client);
+  const client::NodeEntry* node = &find_node(options, client, report, name);
+  const std::string id = id_text(node->id);
+  const NodeNames& names = client.names();  // like the pools, fetched before the node leaves the list
+  const auto pools = pools_of(client);
+  // An address means the node that is up there. Whoever drains it may well think of the one before.
+  if (on && !id.starts_with(name) && !names.is_called(*node, name) &&
+      std::ranges::count(report.nodes, node->address, &client::NodeEntry::address) > 1)
+    throw CommandError(exit_code::usage, fmt::format("several nodes have had the address {}; use the node ID", name));
+  const bool nothing_to_do = node->draining == on;
+  client::NodeEntry before = *node;
+  before.draining = on;
+  if (!nothing_to_do) client.call(client::NodeDrain{node->id, on});
+  const auto look = [&] {
+    report = cluster_report(client);
+    const auto at = std::ranges::find(report.nodes, id, [](const auto& each) { return id_text(each.id); });
+    node = at == report.nodes.end() ? nullptr : &*at;
+  };
+  look();
+  if (const std::string early = vote_note(report, node); wait && !early.empty() && !options.json)
+    fmt::print(stderr, "{} is being drained.{}\n", names.text(*node), early);
+  while (on && wait && node && !(node->drained && !node->voter)) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(500));
+    look();
+  }
+  const std::string note = vote_note(report, node);
+  if (on && !before.witness && (!node || !node->up)) {
+    if (const std::string domain = domain_short_without(client, pools, before.id); !domain.empty())
+      return print_drain(options, names, before, !node,
+                         "is down and is being removed. Too few " + domain +
+                             "s remain to replace its copies: some VDIs stay degraded until a node is added." + note);
+  }
+  if (!node)
+    return print_drain(options, names, before, true,
+                       "has been removed from the cluster: it was down, and all its data is on other nodes.");
+  const bool drained = node->drained && !node->voter;
+  if (on && !node->up)
+    return print_drain(options, names, *node, drained,
+                       "is down. Once its data has been recovered from the other nodes, it is removed from the "
+                       "cluster; --wait waits for that." +
+                           note);
+  print_drain(options, names, *node, drained,
+              !on       ? nothing_to_do ? "is not being drained; nothing to do."
+                                        : "is no longer draining and receives its share of the data while it is up."
+              : drained ? "is drained: all its data is on other nodes, and it can be stopped."
+                        : "is being drained and keeps serving meanwhile. Stop it when `dog node list` shows it as "
+                          "drained, or use --wait to wait for that." +
+                              note);
+}
+
+// "90", "90s", "10m", "1h30m", "2d": milliseconds.
+std::uint32_t parse_grace(const std::string& text) {
+  constexpr std::uint64_t longest = 30 * 24 * 3600;
+  std::uint64_t seconds = 0;
+  std::string_view rest = text;
+  do {
+    std::uint64_t number = 0;
+    const auto parsed = std::from_chars(rest.data(), rest.data() + rest.size(), number);
+    rest.remove_prefix(static_cast<std::size_t>(parsed.ptr - rest.data()));
+    constexpr std::string_view units = "smhd";
+    constexpr std::uint64_t factors[] = {1, 60, 3600, 86400};
+    const std::size_t unit = rest.empty() ? 0 : units.find(rest.front());
+    if (parsed.ec != std::errc() || unit == units.npos || number > longest / factors[unit] ||
+        (seconds += number * factors[unit]) > longest)
+      throw CommandError(exit_code::usage,
+                         fmt::format("'{}' is not a duration of at most 30 days, such as 90s, 10m, 1h30m or 2d", text));
+    rest.remove_prefix(rest.empty() ? 0 : 1);
+  } while (!rest.empty());
+  return static_cast<std::uint32_t>(seconds * 1000);
+}
+
+void grace(const Options& options, Client& client, const std::string& time) {
+  if (!time.empty()) client.call(client::GraceTime{parse_grace(time)});
+  const auto report = cluster_report(client);
+  if (options.json)
+    fmt::print("{}\n", json({{"grace_s", report.grace_ms / 1000}}).dump(2));
+  else if (report.grace_ms == 0)
+    fmt::print("Recovery starts as soon as a node goes down.\n");
+  else
+    fmt::print("Recovery starts when a node has been down for {}.\n", grace_text(report.grace_ms));
+}
+
+void recover_force(const Options& options, Client& client, bool yes, bool damaged) {
+  const auto report = cluster_report(client);
+  const bool no_majority = report.leader == 0;
+  if (damaged && (no_majority || !report.waits_for.empty()))
+    throw CommandError(
+        exit_code::not_now,
+        "nodes that are down may have intact copies; start them, or declare them lost without --damaged");
+  if (!no_majority && report.waits_for.empty() && !damaged)
+    throw CommandError(exit_code::failed, "there is nothing to force: no data is waiting for a node that is down");
+  std::string names;
+  for (const auto& address : report.waits_for) names += "\n  " + client.names().text(address);
+  std::string warning = "These nodes will be declared permanently lost:" + names + "\n\n";
+  if (no_majority)
+    warning +=
+        "No majority of the voters is reachable. This node will continue alone, with a new cluster log.\n"
+        "  - Recent changes to VDIs, owners and members that this node has not received are lost.\n"
+        "  - All other nodes are rejected; each can rejoin only as a new node, with a new data directory. Keep the "
+        "old\n"
+        "    directories until `dog vdi check` passes for every VDI.\n"
+        "  - If the missing nodes are only partitioned, they keep running, and there will be two clusters.\n";
+  warning +=
+      "  - Writes stored only on the lost nodes are lost: those objects revert to the version on other nodes, or "
+      "become\n"
+      "    unreadable if there is none.\n";
+  if (damaged) warning = "Objects without an intact copy will stop waiting for one.\n\n";
+  warning +=
+      "  - Writes stored only in a damaged journal are lost: those objects revert to older data.\n"
+      "  - An object whose metadata is damaged in every copy is unreadable until it is rewritten.";
+  confirm_loss(warning, yes);
+  client.call(client::RecoverForce{no_majority});
+  if (options.json) {
+    fmt::print("{}\n", json({{"given_up", report.waits_for}, {"new_configuration", no_majority}}).dump(2));
+  } else if (damaged) {
+    fmt::print("The damaged copies are accepted.\n");
+  } else if (no_majority) {
+    fmt::print(
+        "This node continues alone. If `dog cluster info` shows that data is still waiting for other nodes, run the "
+        "same command again to declare them lost.\n");
+  } else {
+    fmt::print("{} declared lost.\n", counted(report.waits_for.size(), "node is", "nodes are"));
+  }
+}
+
+}  // namespace
+
+void add_membership_commands(CLI::App& app, const Options& options, Client& client) {
+  auto* node = app.get_subcommand("node");
+  auto* cluster = app.get_subcommand("cluster");
+  auto name = std::make_shared<std::string>();
+  auto* sub = node->add_subcommand("drain", "Move all data off a node so that it can be removed");
+  sub->footer(examples({{"dog node drain 10.0.0.4:7000", "by address"},
+                        {"dog node drain 5482", "by ID prefix; follow the progress with: dog node list"}}));
+  sub->add_option("NODE", *name, "Node name, address, ID or ID prefix")->required();
+  auto wait = std::make_shared<bool>(false);
+  sub->add_flag("--wait", *wait, "Wait until all its data is on other nodes");
+  sub->callback([&options, &client, name, wait] { drain(options, client, *name, true, *wait); });
+  sub = node->add_subcommand("undrain", "Cancel a drain, so that the node stores data again");
+  sub->footer(examples({{"dog node undrain 10.0.0.4:7000", "data moves back to it"}}));
+  sub->add_option("NODE", *name, "Node name, address, ID or ID prefix")->required();
+  sub->callback([&options, &client, name] { drain(options, client, *name, false, false); });
+
+  auto time = std::make_shared<std::string>();
+  sub = cluster->add_subcommand("grace", "Show or set how long a node may be down before recovery starts");
+  sub->footer(examples({{"dog cluster grace", "show the grace time"},
+                        {"dog cluster grace 1h", "allow an hour for maintenance"},
+                        {"dog cluster grace 0", "start recovery immediately"}}));
+  sub->add_option("TIME", *time, "Duration such as 90s, 10m, 1h30m or 2d; 0 starts recovery immediately");
+  sub->callback([&options, &client, time] { grace(options, client, *time); });
+
+  auto yes = std::make_shared<bool>(false);
+  auto* recover = cluster->add_subcommand("recover", "Control recovery, or continue after nodes are permanently lost")
+                      ->require_subcommand(1);
+  sub = recover->add_subcommand("force", "Declare the awaited nodes lost; data stored only on them is lost");
+  sub->footer(examples({{"dog cluster recover force", "shows what would be lost, and asks"},
+                        {"dog -a 10.0.0.1 cluster recover force", "without a majority, 10.0.0.1 continues alone"}}));
+  sub->add_flag("--yes", *yes, "Do not ask for confirmation");
+  auto damaged = std::make_shared<bool>(false);
+  sub->add_flag("--damaged", *damaged, "With all nodes up, accept what damaged journals or metadata have lost");
+  sub->callback([&options, &client, yes, damaged] { recover_force(options, client, *yes, *damaged); });
+}
+
+}  // namespace sd::dog

@@ -1,0 +1,102 @@
+#include "apps/dog/protection/protection.hpp"
+
+#include <fmt/format.h>
+
+#include "apps/dog/vdi/limits_text.hpp"
+#include "core/api/internal_vdis.hpp"
+#include "core/api/printable_text.hpp"
+#include "core/cluster/pools.hpp"
+#include "core/cluster/time_text.hpp"
+#include "core/cluster/trash.hpp"
+
+namespace sd::dog {
+
+void expect_tag(const std::string& tag) {
+  expect_name(tag);
+  if (tag.starts_with('.'))
+    throw CommandError(exit_code::usage, "tags that begin with a dot are reserved for internal use");
+}
+
+std::uint32_t duration_argument(const std::string& text) {
+  const auto span_s = cluster::parse_duration(text);
+  if (!span_s)
+    throw CommandError(exit_code::usage, fmt::format("'{}' is not a valid duration: {}", text, span_s.error()));
+  return *span_s;
+}
+
+json time_json(std::uint64_t wall_s) { return wall_s == 0 ? json() : json(cluster::time_text(wall_s)); }
+
+void print_result(const Options& options, const json& result, const std::string& line) {
+  fmt::print("{}\n", options.json ? result.dump(2) : client::printable(line));
+}
+
+void TrashChoice::add_options(CLI::App& command) {
+  command.add_flag("--trash", trash_, "Keep the data in the trash, for the cluster's retention time or else 7 days");
+  command.add_option("--keep", keep_, "Keep the data in the trash for this long, such as 30d")->type_name("TIME");
+  command.add_flag("--permanent", permanent_, "Bypass the trash")->excludes("--trash", "--keep");
+}
+
+std::uint32_t TrashChoice::keep_s(Client& client, const std::string& name) const {
+  if (!keep_.empty()) {
+    if (const std::uint32_t span_s = duration_argument(keep_); span_s != 0) return span_s;
+    throw CommandError(exit_code::usage, "--keep 0 keeps nothing; to bypass the trash, pass --permanent");
+  }
+  if (permanent_ || (!trash_ && (name.contains('@') || client::is_hidden_name(name)))) return 0;
+  const std::uint32_t usual_s = trash_retention_s(client);
+  return usual_s == 0 && trash_ ? cluster::default_trash_keep_s : usual_s;
+}
+
+std::uint32_t trash_retention_s(Client& client) {
+  try {
+    return client.report<client::TrashPage>(client::TrashList{UINT64_MAX}).keep_s;
+  } catch (const NotSupported&) {
+    return 0;
+  }
+}
+
+std::string trash_note(const char* what, std::uint32_t keep_s) {
+  if (keep_s == 0) return {};
+  return fmt::format(" The trash keeps {} for {}; see `dog trash list`.", what, cluster::duration_text(keep_s));
+}
+
+Details::Details(Client& client, const std::string& name) {
+  try {
+    for (const auto& page : client.pages_until_done<client::VdiDetailsPage>(client::VdiDetails{name}))
+      for (const auto& entry : page.entries) {
+        entries_.emplace(entry.identity, entry);
+        times_.emplace(entry.vid, entry.created_s);
+      }
+  } catch (const NotSupported&) {
+    return;
+  }
+}
+
+client::VdiDetailsEntry Details::of(const client::VdiEntry& vdi) const {
+  const auto at = entries_.find(vdi.taken);
+  return at == entries_.end() ? client::VdiDetailsEntry{.pool = std::string(cluster::default_pool_name)} : at->second;
+}
+
+void Details::add_to(json& out, const client::VdiEntry& vdi) const {
+  const client::VdiDetailsEntry entry = of(vdi);
+  out["created"] = time_json(entry.created_s);
+  out["protected"] = entry.is_protected;
+  out["read_only"] = entry.read_only || vdi.snapshot;
+  out["pool"] = entry.pool;
+  out["moving_to"] = text_or_null(entry.next_pool);
+  out["shares_from"] = text_or_null(entry.shared_pool);
+  out["limits"] = limits_json(entry.limits);
+}
+
+void note_shared_pools(const Options& options, Client& client, const std::vector<std::string>& vdis) {
+  if (options.json) return;
+  try {
+    for (const std::string& name : vdis)
+      if (const auto pool = Details(client, name).of(find_vdi(client, name)).shared_pool; !pool.empty())
+        fmt::print(stderr, "note: unchanged data stays in pool '{}' until you run `dog vdi flatten {}`\n",
+                   client::printable(pool), client::printable(name));
+  } catch (const CommandError&) {
+    return;  // the command itself has succeeded
+  }
+}
+
+}  // namespace sd::dog

@@ -1,0 +1,123 @@
+#include "core/admin/call.hpp"
+
+#include <utility>
+
+#include "core/api/bound_name.hpp"
+#include "core/api/printable_text.hpp"
+#include "core/base/assert.hpp"
+#include "core/cluster/lineage.hpp"
+
+namespace sd::client {
+
+void Call::unsupported(const char* what) {
+  fail(SdError::no_support, std::string(what) + ": not supported by this version");
+}
+
+bool Call::refuses(const cluster::Objection& objection) {
+  if (objection) fail(to_error(objection.status), objection.text);
+  return static_cast<bool>(objection);
+}
+
+bool Call::usable() {
+  if (!backend.state().formatted) {
+    // After a start nothing of the log is known to be committed before there is a leader.
+    if (backend.status().leader_id == 0)
+      fail(SdError::again, "the node has reached no majority since it started, so it does not know the cluster state");
+    else
+      fail(SdError::wait_for_format, "the cluster is not formatted; run `dog cluster format`");
+    return false;
+  }
+  if (backend.state().shut_down) {
+    fail(SdError::shutdown, "the cluster is shut down; start its nodes again");
+    return false;
+  }
+  return true;
+}
+
+const cluster::Vdi* Call::entry(Vid vid) {
+  if (!usable()) return nullptr;
+  const cluster::Vdi* vdi = backend.state().find(vid);
+  return vdi && (vdi->frozen != 0 || is_staging(*vdi)) && !vdi->deleting ? vdi : live(vid);
+}
+
+const cluster::Vdi* Call::live(Vid vid) {
+  if (!usable()) return nullptr;
+  const cluster::Vdi* vdi = backend.state().find(vid);
+  if (vdi && vdi->is_disk() && !is_staging(*vdi)) return vdi;
+  fail(SdError::no_vdi, "no VDI has number " + std::to_string(vid));
+  return nullptr;
+}
+
+const cluster::Vdi* Call::live(const std::string& name) {
+  if (!usable()) return nullptr;
+  const cluster::Vdi* vdi = find_by_name(backend.state(), name);
+  if (!vdi && name.find('@') != std::string::npos)
+    fail(SdError::no_tag, "there is no snapshot " + quoted(name) + "; see `dog vdi tree`");
+  else if (!vdi)
+    fail(SdError::no_vdi, "no VDI is named " + quoted(name) + "; see `dog vdi list`");
+  return vdi;
+}
+
+const cluster::Vdi* Call::changeable(const std::string& name) {
+  const cluster::Vdi* vdi = live(name);
+  if (vdi && (cluster::is_in_trash(vdi->name) || is_staging(*vdi))) {
+    refuses(cluster::change_objection(backend.state(), *vdi, cluster::Change::rename));
+    return nullptr;
+  }
+  if (!vdi || vdi->frozen == 0) return vdi;
+  fail(SdError::read_only,
+       quoted(name) + " is a snapshot and is read-only; `dog vdi clone` makes a writable VDI from it");
+  return nullptr;
+}
+
+bool Call::in_range(const cluster::Vdi& vdi, std::uint64_t offset, std::uint64_t length) {
+  if (offset <= vdi.size && length <= vdi.size - offset) return true;
+  fail(SdError::invalid_parms,
+       "the range extends past the end of the VDI, which has " + std::to_string(vdi.size) + " bytes");
+  return false;
+}
+
+// Whoever has a key is named. Others are known by where they come from; there may be many of them, and what is no audit
+// is left out when there is too much of it.
+void Call::audit(const std::string& what) {
+  if (who.role != access::Role::unknown)
+    effects.log.push_back({LogLine::Level::audit, access::to_string(who) + ": " + printable(what)});
+  else
+    effects.log.push_back(
+        {LogLine::Level::info, "unauthenticated client at " + backend.origin_of(stream) + ": " + printable(what)});
+}
+
+bool Call::refuses_obsolete() {
+  Service::Open& open = service.sessions_.at(stream);
+  if (!open.obsolete) return false;
+  fail(SdError::again, "the node was out of the cluster, so this request may be outdated and was not run; retry");
+  if (!open.closing) service.close(stream, open, effects);
+  return true;
+}
+
+void Call::propose(cluster::CommandBody body, Waiting waiting) {
+  if (refuses_obsolete()) return;
+  // A transfer records its progress every few seconds; only its start is audited.
+  if (!body.is<cluster::ReportMirror, cluster::AdvanceTransfer>()) audit(waiting.what);
+  waiting.stream = stream;
+  waiting.slot = slot;
+  const std::uint64_t ticket = backend.propose(std::move(body));
+  if (ticket == 0) return fail(SdError::again, waiting.what + ": " + std::string(to_string(Status::busy)));
+  const bool fresh = service.proposals_.emplace(ticket, std::move(waiting)).second;
+  SD_ASSERT(fresh, "a ticket names one proposal");
+}
+
+void Call::io(IoRequest request, Waiting waiting) {
+  if ((request.kind == IoRequest::Kind::write || request.kind == IoRequest::Kind::zero) && refuses_obsolete()) return;
+  waiting.stream = stream;
+  waiting.slot = slot;
+  const bool transfers_data = request.kind == IoRequest::Kind::read || request.kind == IoRequest::Kind::write;
+  if (const cluster::Vdi* vdi = transfers_data ? backend.state().find(request.vid) : nullptr)
+    service.open_vdis_.on_io(stream, *vdi);
+  const std::uint64_t ticket = backend.io(std::move(request));
+  if (ticket == 0) return fail(SdError::again, waiting.what + ": " + std::string(to_string(Status::busy)));
+  const bool fresh = service.ios_.emplace(ticket, std::move(waiting)).second;
+  SD_ASSERT(fresh, "a ticket names one request");
+}
+
+}  // namespace sd::client

@@ -1,0 +1,216 @@
+#include "core/admin/handlers/cluster_requests.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/admin/cluster_view.hpp"
+#include "core/base/program_version.hpp"
+#include "core/cluster/domains.hpp"
+#include "core/cluster/drain.hpp"
+#include "core/cluster/vdi_name.hpp"
+#include "core/health/cluster_check.hpp"
+#include "core/health/degraded_report.hpp"
+
+namespace sd::client {
+
+namespace {
+// "md" is no layout of its own: every node may have several disks.
+constexpr std::string_view store_names[] = {"", "plain", "tree", "md"};
+}  // namespace
+
+void ClusterRequests::on(MakeFs& request) {
+  const cluster::State& state = call_.backend.state();
+  const bool force = call_.own() && (request.flags & format_force) != 0;
+  if (state.formatted && !force)
+    return call_.fail(SdError::invalid_parms,
+                      "the cluster is already formatted; --force formats it again and deletes every VDI");
+  if (call_.refuses(cluster::format_objection(state))) return;
+  if ((request.flags & static_cast<std::uint16_t>(~format_force)) != 0 || (request.flags != 0 && !call_.own()))
+    return call_.unsupported("format flags");
+  if (std::ranges::find(store_names, request.store) == std::end(store_names))
+    return call_.fail(SdError::no_store, "the store layout must be 'plain' or 'tree'");
+  const bool tree = request.store == "tree";
+  if (tree && state.level_when_formatted() < tree_level)
+    return call_.fail(SdError::no_store, "not all nodes support the store layout 'tree'; see `dog upgrade status`");
+  const std::uint8_t copies = request.copies == 0 ? call_.backend.default_copies() : request.copies;
+  if (copies > limits::max_copies)
+    return call_.fail(SdError::invalid_parms, "at most " + std::to_string(limits::max_copies) + " copies are possible");
+  const cluster::Pool all = cluster::all_nodes_by_zone();
+  const std::size_t zones = storing_zones(state, all, false);
+  if (zones == 0) return call_.fail(SdError::halt, "no storage node is up; start one, or wait until one has joined");
+  if (request.copy_policy != 0) {
+    const std::string problem = policy_problem(request.copy_policy, state, all, zones);
+    if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
+  } else if (copies > zones)
+    return call_.fail(SdError::halt,
+                      std::to_string(copies) +
+                          " copies need nodes in as many zones; zones with nodes up: " + std::to_string(zones) +
+                          "; start nodes in more zones (--zone), or request fewer with --copies" +
+                          zone_shortage(state, all, Redundancy::copies(copies)));
+  Waiting waiting;
+  waiting.what = "format";
+  const cluster::Format format{call_.backend.random().next(), copies, force, request.copy_policy};
+  call_.propose(tree ? cluster::CommandBody(cluster::FormatTree{format}) : format, std::move(waiting));
+}
+
+void ClusterRequests::on(ShutdownCluster&) {
+  Waiting waiting;
+  waiting.what = "shutdown";
+  call_.propose(cluster::Shutdown{}, std::move(waiting));
+}
+
+void ClusterRequests::on(StatCluster&) {
+  using State = ReferenceClusterInfo::State;
+  const cluster::State& state = call_.backend.state();
+  ReferenceClusterInfo info;
+  info.epoch = state.epoch();
+  info.nr_copies = state.copies;
+  info.copy_policy = state.policy;
+  info.status = !state.formatted                   ? State::wait_for_format
+                : state.shut_down                  ? State::shutdown
+                : waits_for(call_.backend).empty() ? State::ok
+                                                   : State::wait_for_join;
+  info.default_store = state.tree ? "tree" : "plain";
+  info.nodes = node_list(state, call_.backend.status());
+  call_.done(Data{encode(info)});
+}
+
+void ClusterRequests::on(GetClusterInfo&) {
+  StatCluster same;
+  on(same);
+}
+
+void ClusterRequests::on(GetStoreList&) {
+  call_.done(Data{bincode::to_bytes(std::vector<std::string>{"plain", "tree"})});
+}
+
+// The store leaves nothing behind that would need it.
+void ClusterRequests::on(Cleanup&) { call_.done(Success{}); }
+
+void ClusterRequests::on(ClusterStatus&) {
+  const cluster::State& state = call_.backend.state();
+  const NodeStatus status = call_.backend.status();
+  ClusterReport report;
+  report.formatted = state.formatted;
+  report.shut_down = state.shut_down;
+  report.uuid = state.uuid;
+  report.copies = state.copies;
+  report.policy = state.policy;
+  report.epoch = state.epoch();
+  report.clean_epoch = state.epochs.empty() ? 0 : state.epochs.front().epoch;
+  for (const auto& [vid, vdi] : state.vdis) {
+    if (!vdi.is_disk() || cluster::is_reserved_name(vdi.name)) continue;
+    ++report.vdis;
+    // Those of the system are as large as a disk can be, and hold little.
+    if (!vdi.name.starts_with('.')) report.vdi_bytes += vdi.size;
+  }
+  report.node = status.id;
+  report.leader = status.leader_id;
+  report.term = status.term;
+  report.serving = status.serving;
+  report.trouble = status.trouble;
+  const std::vector<NodeId> voters = call_.backend.voters(), awaited = state.missing();
+  for (const auto& [id, member] : state.members)
+    report.nodes.push_back({id, starts_of(member.incarnation), to_string(member.address), member.zone, member.vnodes,
+                            member.up, id == status.leader_id, member.placed, member.draining, state.is_drained(id),
+                            member.witness, std::ranges::binary_search(voters, id),
+                            std::ranges::binary_search(awaited, id)});
+  report.grace_ms = state.grace_ms;
+  report.waits_for = waits_for(call_.backend);
+  report.recovery_off = state.recovery_off;
+  report.starting = status.starting;
+  call_.done(Data{bincode::to_bytes(report)});
+}
+
+void ClusterRequests::on(ClusterCheck&) {
+  call_.done(Data{
+      bincode::to_bytes(check_cluster(call_.backend.state(), call_.backend.status(), call_.backend.gone_members()))});
+}
+
+void ClusterRequests::on(DegradedVdis& request) {
+  const bool has_leader = call_.backend.status().leader_id != 0;
+  call_.done(Data{bincode::to_bytes(degraded_page(call_.backend.state(), request.first_vid, has_leader))});
+}
+
+void ClusterRequests::on(UpgradeStatus&) {
+  const cluster::State& state = call_.backend.state();
+  const Levels can = call_.backend.status().levels;
+  UpgradeReport report{program_version(), can.oldest, can.newest, state.level, state.possible_level(), {}};
+  for (const auto& [id, member] : state.members)
+    report.members.push_back({to_string(member.address), member.up, member.newest});
+  call_.done(Data{bincode::to_bytes(report)});
+}
+
+// If some are upgraded and others are not, whoever asks believes that all are.
+void ClusterRequests::on(UpgradeFinalize&) {
+  const cluster::State& state = call_.backend.state();
+  const Level possible = state.possible_level();
+  std::string behind;
+  bool some_can = false;
+  for (const auto& [id, member] : state.members) {
+    some_can = some_can || member.newest > possible;
+    if (member.newest <= state.level) behind += (behind.empty() ? "" : ", ") + node_text(member);
+  }
+  if (possible == state.level && some_can)
+    return call_.fail(SdError::invalid_parms,
+                      "all nodes must support the next format level, including those that are down: upgrade " + behind +
+                          "; remove a permanently lost node with `dog node drain NODE`");
+  Waiting waiting;
+  waiting.what = "raise the format level of the cluster to " + std::to_string(possible);
+  waiting.without_nodes = "a node that does not support it has just joined; see `dog upgrade status`";
+  call_.propose(cluster::RaiseLevel{possible}, std::move(waiting));
+}
+
+void ClusterRequests::on(NodeDrain& request) {
+  const cluster::Member* member = call_.backend.state().member(request.id);
+  if (!member) return call_.fail(SdError::not_found, "no node has this id; see `dog node list`");
+  Waiting waiting;
+  waiting.what = (request.on ? "drain " : "undrain ") + node_text(*member);
+  const cluster::State& state = call_.backend.state();
+  if (const cluster::Pool* pool = shortage_without(state, *member).pool)
+    waiting.without_nodes = "too few " + pool->domain + "s would remain for the required copies" +
+                            in_pool_text(state, *pool) + "; " + how_to_add_domain(*pool) +
+                            (pool->domain == node_domain ? "" : " or in the same one") +
+                            " first, or lower the redundancy of the " +
+                            (state.pools.size() == 1 ? "cluster (`dog cluster alter-copy`)" : "pool (`dog pool set`)") +
+                            " and of its VDIs (`dog vdi alter-copy`)";
+  call_.propose(cluster::Drain{request.id, request.on}, std::move(waiting));
+}
+
+void ClusterRequests::on(GraceTime& request) {
+  Waiting waiting;
+  waiting.what = "set the grace time";
+  call_.propose(cluster::SetGrace{request.milliseconds}, std::move(waiting));
+}
+
+void ClusterRequests::on(ClusterAlterCopy& request) {
+  if (!call_.usable()) return;
+  const cluster::State& state = call_.backend.state();
+  const std::string problem =
+      redundancy_problem(request.copies, request.policy, state, state.pools.at(cluster::default_pool));
+  if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
+  Waiting waiting;
+  waiting.what = "change the default redundancy";
+  call_.propose(cluster::AlterDefault{request.copies, request.policy}, std::move(waiting));
+}
+
+void ClusterRequests::on(AlterClusterCopy& request) {
+  ClusterAlterCopy same{request.copies, request.copy_policy};
+  on(same);
+}
+
+void ClusterRequests::on(RecoverForce& request) {
+  if (request.new_configuration) {
+    call_.audit("force a new cluster configuration with this node alone");
+    if (const std::string why = call_.backend.force_new_configuration(); !why.empty())
+      return call_.fail(SdError::invalid_parms, why);
+    return call_.done(Success{});
+  }
+  if (call_.backend.status().leader_id == 0)
+    return call_.fail(SdError::again, "no leader: a majority of the voters cannot be reached");
+  Waiting waiting;
+  waiting.what = "declare the nodes that are down lost";
+  call_.propose(cluster::GiveUp{}, std::move(waiting));
+}
+
+}  // namespace sd::client

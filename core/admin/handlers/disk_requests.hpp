@@ -1,0 +1,45 @@
+// Requests about disks as a whole: they are created, found, listed, locked, resized and deleted.
+#pragma once
+#include "core/admin/call.hpp"
+
+namespace sd::client {
+
+class DiskRequests {
+ public:
+  explicit DiskRequests(Call& call) : call_(call) {}
+
+  void on(NewVdi& request);
+  void on(VdiCreate& request);
+  void on(VdiCreateInPool& request);
+  void on(DelVdi& request);
+  void on(VdiDelete& request);
+  void on(VdiResize& request);
+  void on(VdiAlterCopy& request);
+  void on(AlterVdiCopy& request);
+  void on(VdiMoveToPool& request);
+  void on(LockVdi& request);
+  void on(ReleaseVdi& request);
+  void on(VdiTrack& request);
+  void on(EntryTrack& request);
+  void on(GetVdiInfo& request);
+  void on(ReadVdis&);
+  void on(VdiList& request);
+  void on(VdiDetails& request);
+  void on(VdiSetAttribute& request);
+  void on(VdiAttributes& request);
+
+ private:
+  void create(const std::string& name, std::uint64_t size, std::uint8_t copies, std::uint8_t policy,
+              const cluster::Pool* named_pool = nullptr);
+  void alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy,
+             const cluster::Pool* named_pool = nullptr);
+  void remove(const std::string& name, bool force);
+  void track(const cluster::Vdi& vdi, std::uint64_t object);
+  bool named_well(const std::string& name);
+  bool sized_well(std::uint64_t size);
+  bool live_version(std::uint32_t snap_id);
+
+  Call& call_;
+};
+
+}  // namespace sd::client

@@ -1,0 +1,21 @@
+// The floor on redundancy (core/cluster/min_copies.hpp) in the unit that users see: copies, or strips.
+#pragma once
+#include "core/admin/call.hpp"
+
+namespace sd::client {
+
+// Why `replicas` is no floor for this redundancy; empty if it is one, or 0.
+std::string min_copies_problem(unsigned replicas, Redundancy redundancy);
+
+class MinCopiesRequests {
+ public:
+  explicit MinCopiesRequests(Call& call) : call_(call) {}
+
+  void on(SetMinCopies& request);
+  void on(GetMinCopies& request);
+
+ private:
+  Call& call_;
+};
+
+}  // namespace sd::client

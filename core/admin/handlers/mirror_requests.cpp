@@ -1,0 +1,141 @@
+// The requests of operators and of this cluster's agent.
+#include "core/admin/handlers/mirror_requests.hpp"
+
+#include <utility>
+
+#include "core/api/mirror_wire.hpp"
+#include "core/cluster/mirror_cuts.hpp"
+#include "core/health/mirror_findings.hpp"
+
+namespace sd::client {
+
+namespace {
+
+using MirrorAction = cluster::ControlMirror::Action;
+
+const cluster::MirrorCut* sendable_cut(const cluster::State& state, const cluster::Mirror& mirror) {
+  const cluster::MirrorCut* cut = next_to_send(mirror);
+  if (!cut || mirror.paused || mirror.split()) return nullptr;
+  for (const auto& [name] : mirror.vdis.members)
+    if (const cluster::Vdi* snapshot = snapshot_in_cut(state, name, cut->serial); snapshot && !snapshot->sealed)
+      return nullptr;
+  return cut;
+}
+
+cluster::MirroredVdi describe_for_mirror(const cluster::State& state, const cluster::Vdi& snapshot, bool incremental) {
+  cluster::MirroredVdi vdi{snapshot.name, snapshot.size, snapshot.copies, snapshot.policy, incremental};
+  vdi.pool = {state.pools.at(snapshot.pool).name};
+  if (const access::DiskList* list = state.list_of(snapshot)) {
+    vdi.has_acl = true;
+    vdi.acl = *list;
+  }
+  const std::uint64_t identity = state.find(snapshot.name)->known_as;
+  for (auto at = state.attributes.lower_bound({identity, {}});
+       at != state.attributes.end() && at->first.known_as == identity; ++at)
+    vdi.attributes.emplace_back(cluster::VdiName{at->first.key}, at->second);
+  return vdi;
+}
+
+void reply_with_plan(Call& call, const cluster::Mirror& mirror) {
+  const cluster::State& state = call.backend.state();
+  MirrorPlan plan;
+  if (const cluster::MirrorCut* cut = sendable_cut(state, mirror)) {
+    plan.manifest = {{mirror.name}, {mirror.vdis.name}, mirror.id, mirror.term, cut->serial, mirror.current};
+    plan.manifest.taken_s = cut->at.wall_s;
+    plan.manifest.is_final = mirror.role == cluster::MirrorRole::demoting && cut == &mirror.cuts.back();
+    for (const auto& [name] : mirror.vdis.members) {
+      const cluster::Vdi* snapshot = snapshot_in_cut(state, name, cut->serial);
+      const cluster::Vdi* base = snapshot_in_cut(state, name, mirror.current);
+      if (!snapshot) continue;  // it joined after the cut
+      plan.manifest.vdis.push_back(describe_for_mirror(state, *snapshot, base != nullptr));
+      plan.sources.push_back({snapshot->known_as, base ? base->known_as : 0, base ? base->size : 0});
+    }
+  }
+  call.done(Data{pack(plan)});
+}
+
+}  // namespace
+
+void MirrorRequests::reply_after(std::optional<cluster::CommandBody> command, const std::string& action,
+                                 const std::string& name, Reply reply) {
+  Waiting waiting;
+  waiting.what = action + " mirror " + quoted(name);
+  waiting.then = [name, send = std::move(reply)](Call& call, const Payload&) {
+    if (const cluster::Mirror* mirror = find_mirror(call.backend.state(), name)) return send(call, *mirror);
+    call.refuses(cluster::no_such_mirror(name));
+  };
+  if (!command) return waiting.then(call_, {});
+  call_.propose(std::move(*command), std::move(waiting));
+}
+
+void MirrorRequests::on(const MirrorSet& request) {
+  const cluster::Mirror defaults;
+  const cluster::Mirror* known = find_mirror(state(), request.name);
+  const cluster::Mirror& before = known ? *known : defaults;
+  cluster::SetMirror set{{request.name}, request.create ? call_.backend.random().next() | 1 : 0, {request.group}};
+  for (const std::string& name : request.vdis) set.vdis.members.push_back({name});
+  set.policy = {request.every_s.value_or(before.policy.every_s), request.max_lag_s.value_or(before.policy.max_lag_s),
+                request.rate.value_or(before.policy.rate)};
+  set.remote.name = request.remote.empty() ? before.remote.name : request.remote;
+  for (const std::string& address : request.addresses) set.remote.addresses.push_back({address});
+  if (request.addresses.empty()) set.remote.addresses = before.remote.addresses;
+  set.paused = request.paused.value_or(before.paused);
+  set.forget_peer = request.forget_peer;
+  set.recheck_peer = request.recheck_peer;
+  call_.propose_checked(std::move(set), (request.create ? "create mirror " : "change mirror ") + quoted(request.name));
+}
+
+void MirrorRequests::on(const MirrorSync& request) {
+  call_.propose_checked(cluster::ControlMirror{{request.name}, MirrorAction::sync, request.restart},
+                        "sync mirror " + quoted(request.name));
+}
+
+void MirrorRequests::on(const MirrorPromote& request) {
+  const cluster::ControlMirror promote{{request.name}, MirrorAction::promote, request.force};
+  if (!call_.usable() || call_.refuses(objection(state(), promote))) return;
+  reply_after(promote, request.force ? "force the promotion of" : "promote", request.name,
+              [](Call& call, const cluster::Mirror& mirror) {
+                call.done(Data{bincode::to_bytes(mirror_status(call.backend.state(), mirror, call.backend.wall_s()))});
+              });
+}
+
+void MirrorRequests::on(const MirrorDemote& request) {
+  call_.propose_checked(cluster::ControlMirror{{request.name}, MirrorAction::demote, request.discard},
+                        "demote mirror " + quoted(request.name) + (request.discard ? " and discard its changes" : ""));
+}
+
+void MirrorRequests::on(const MirrorDelete& request) {
+  call_.propose_checked(cluster::ControlMirror{{request.name}, MirrorAction::remove, request.force},
+                        "delete mirror " + quoted(request.name));
+}
+
+void MirrorRequests::on(const MirrorList& request) {
+  if (!state().formatted && !call_.usable()) return;
+  MirrorPage page;
+  for (const auto& [name, mirror] : state().mirrors.by_name)
+    if (request.name.empty() || request.name == name)
+      page.mirrors.push_back(mirror_status(state(), mirror, call_.backend.wall_s()));
+  if (page.mirrors.empty() && !request.name.empty())
+    call_.refuses(cluster::no_such_mirror(request.name));
+  else
+    call_.done(Data{bincode::to_bytes(page)});
+}
+
+void MirrorRequests::on(const MirrorJobs&) {
+  MirrorJobList list;
+  for (const auto& [name, mirror] : state().mirrors.by_name) {
+    if (!call_.backend.runs_jobs() || !mirror.sends() || mirror.remote.name.empty()) continue;
+    const cluster::MirrorCut* cut = sendable_cut(state(), mirror);
+    list.jobs.push_back({view_of(state(), mirror), mirror.remote, cut ? cut->serial : 0});
+  }
+  call_.done(Data{pack(list)});
+}
+
+void MirrorRequests::on(const MirrorReport& request) {
+  const auto report = unpack<cluster::ReportMirror>(request.report.value);
+  if (!report) return malformed();
+  if (!call_.usable() || call_.refuses(objection(state(), *report))) return;
+  reply_after(has_effect(state(), *report) ? report : std::nullopt, "update", report->name.text, reply_with_plan);
+}
+
+}  // namespace sd::client

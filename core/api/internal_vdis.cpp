@@ -1,0 +1,102 @@
+#include "core/api/internal_vdis.hpp"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "core/cluster/domains.hpp"
+#include "core/services/nfs/label.hpp"
+
+namespace sd::client {
+
+bool is_save_vdi(std::string_view name) { return name.starts_with(".save.s3.") || name.starts_with(".save.nfs."); }
+
+bool is_internal_name(std::string_view name) {
+  return name.starts_with(nfs::disk_prefix) || name.starts_with(services::s3_prefix) || is_save_vdi(name);
+}
+
+std::string filesystem_of_vdi(std::string_view name) {
+  if (const auto labelled = nfs::filesystem_on(name)) return *labelled;
+  const std::string data_prefix = nfs::data_disk_of("");
+  if (!name.starts_with(data_prefix) || name.contains("@.")) return {};
+  return std::string(name.substr(data_prefix.size()));
+}
+
+// The catalog whose bodies this VDI holds; empty for any other VDI.
+static std::string catalog_of_s3_data(std::string_view name) {
+  if (!name.starts_with(services::s3_prefix) || name.contains('@')) return {};
+  for (services::CatalogId catalog = 0; catalog < services::max_catalogs; ++catalog)
+    if (const std::string data = services::vdi_name(services::s3_prefix, catalog, "data");
+        name == data || name.starts_with(data + "."))
+      return services::catalog_vdi(services::s3_prefix, catalog);
+  return {};
+}
+
+bool is_s3_data_vdi(std::string_view name) { return !catalog_of_s3_data(name).empty(); }
+
+std::optional<services::CatalogId> catalog_of_vdi(std::string_view prefix, std::string_view name) {
+  for (services::CatalogId catalog = 0; name.starts_with(prefix) && catalog < services::max_catalogs; ++catalog)
+    if (name == services::catalog_vdi(prefix, catalog)) return catalog;
+  return std::nullopt;
+}
+
+std::string required_vdi(std::string_view name) {
+  if (is_s3_data_vdi(name)) return catalog_of_s3_data(name);
+  if (is_save_vdi(name) && name.contains('+')) return std::string(name.substr(0, name.find('+')));
+  const std::string filesystem = filesystem_of_vdi(name);
+  if (filesystem.empty()) return {};
+  if (const std::string label = nfs::disk_of(filesystem); name != label) return label;
+  // The label of a snapshot exists before its data do.
+  return nfs::is_snapshot(filesystem) ? nfs::disk_of(nfs::origin_of(filesystem)) : nfs::data_disk_of(filesystem);
+}
+
+std::vector<std::string> orphaned_vdis(const cluster::State& state) {
+  std::vector<std::string> orphans;
+  for (const auto& [vid, vdi] : state.vdis) {
+    if (!is_internal_name(vdi.name) || (!vdi.is_disk() && !vdi.is_snapshot())) continue;
+    const std::string required = required_vdi(vdi.full_name());
+    if (!required.empty() && !state.find(std::string_view(required))) orphans.push_back(vdi.full_name());
+  }
+  std::ranges::sort(orphans);
+  return orphans;
+}
+
+// Whether the pool never puts two copies in one domain of that kind.
+static bool keeps_apart(const cluster::State& state, const cluster::Pool& pool, const std::string& kind) {
+  cluster::Pool judged = pool;
+  judged.domain = kind;
+  std::map<std::string, std::string> own_domains;
+  for (const auto& [id, member] : state.members) {
+    const std::string own = cluster::domain_of(pool, member), other = cluster::domain_of(judged, member);
+    if (!own.empty() && (other.empty() || own_domains.emplace(other, own).first->second != own)) return false;
+  }
+  return true;
+}
+
+static void check_catalog_domain(const cluster::State& state, const std::string& service, std::string_view prefix,
+                                 std::vector<Finding>& findings) {
+  std::set<cluster::PoolId> of_data, of_metadata;
+  for (const auto& [name, vid] : state.live_disks())
+    if (name.starts_with(prefix))
+      (is_s3_data_vdi(name) || name.starts_with(nfs::data_disk_of("")) ? of_data : of_metadata)
+          .insert(state.find(vid)->pool);
+  for (const cluster::PoolId data_id : of_data)
+    for (const cluster::PoolId metadata_id : of_metadata) {
+      const cluster::Pool &data = state.pools.at(data_id), &metadata = state.pools.at(metadata_id);
+      if (keeps_apart(state, metadata, data.domain)) continue;
+      findings.push_back({Severity::note,
+                          "CATALOG_DOMAIN",
+                          service + " keeps names and small contents in pool '" + metadata.name +
+                              "', so its data in pool '" + data.name + "' may not survive the loss of a " +
+                              data.domain + "; run `dog catalog move " + service + " --pool " + data.name + "`",
+                          {}});
+      return;
+    }
+}
+
+void add_catalog_domain_findings(const cluster::State& state, std::vector<Finding>& findings) {
+  check_catalog_domain(state, "s3", services::s3_prefix, findings);
+  check_catalog_domain(state, "nfs", nfs::disk_prefix, findings);
+}
+
+}  // namespace sd::client

@@ -1,0 +1,33 @@
+// The VDIs in which the NFS server (.fs.*) and the S3 gateway (.http.*) keep their data, recognised by name.
+#pragma once
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/api/protocol.hpp"
+#include "core/cluster/state.hpp"
+#include "core/services/host/names.hpp"
+
+namespace sd::client {
+
+// Listings leave these out: internal VDIs, and the temporary VDIs and snapshots of dog.
+inline bool is_hidden_name(std::string_view name) { return name.starts_with('.') || name.contains("@."); }
+bool is_internal_name(std::string_view name);
+bool is_save_vdi(std::string_view name);  // made by `dog catalog save`
+
+// The file system (NAME or NAME@TAG) whose label or data this VDI holds; empty for any other VDI.
+std::string filesystem_of_vdi(std::string_view name);
+bool is_s3_data_vdi(std::string_view name);
+// The number of the catalog that this VDI is, for the service with that prefix.
+std::optional<services::CatalogId> catalog_of_vdi(std::string_view prefix, std::string_view name);
+
+// The VDI without which this one is an orphan; empty if it needs none.
+std::string required_vdi(std::string_view name);
+// Sorted by name.
+std::vector<std::string> orphaned_vdis(const cluster::State& state);
+
+// CATALOG_DOMAIN: a service has data in a pool whose failure domain its catalogs do not respect.
+void add_catalog_domain_findings(const cluster::State& state, std::vector<Finding>& findings);
+
+}  // namespace sd::client

@@ -1,0 +1,182 @@
+// Requests of the client port about mirrors (docs/design/mirror.md). Unless a comment says otherwise, the reply is
+// Success. The traits are those of protection_protocol.hpp, and `from_peer`, which admits a mirror key.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/api/bincode.hpp"
+#include "core/base/payload.hpp"
+
+namespace sd::client {
+
+// --- From operators
+
+// Creates a mirror, with this cluster as its primary, or changes one. Empty members keep their value or default. The
+// secondary appears at the first contact under the same name; it needs a remote of its own before it can send.
+struct MirrorSet {
+  static constexpr std::uint32_t number = 1400;
+  static constexpr bool needs_current_state = true;
+  std::string name;
+  bool create = false;
+  std::vector<std::string> vdis = {};           // all members, or ...
+  std::string group = {};                       // ... the group to follow; only on the primary
+  std::string remote = {};                      // selects the key files; see access::valid_name
+  std::vector<std::string> addresses = {};      // of the remote's client ports; only the agent's driver parses them
+  std::optional<std::uint32_t> every_s = {};    // default 300
+  std::optional<std::uint32_t> max_lag_s = {};  // default 0: three intervals, and at least a minute
+  std::optional<std::uint64_t> rate = {};       // bytes per second; default 0: no limit
+  std::optional<bool> paused = {};
+  bool forget_peer = false;   // accept a key of another name; a primary also accepts a new or rebuilt remote cluster
+  bool recheck_peer = false;  // the peer's role is unknown until the next contact
+  static void fields(auto& s, auto&& f) {
+    f(s.name, s.create, s.vdis, s.group, s.remote, s.addresses, s.every_s, s.max_lag_s, s.rate, s.paused, s.forget_peer,
+      s.recheck_peer);
+  }
+};
+
+// Takes a snapshot as soon as the previous one is sent. To wait for it, read MirrorEntry::next_serial before this
+// request, and poll until MirrorEntry::serial is at least that.
+struct MirrorSync {
+  static constexpr std::uint32_t number = 1401;
+  static constexpr bool needs_current_state = true;
+  std::string name;
+  bool restart = false;  // abort the transfer in progress
+  static void fields(auto& s, auto&& f) { f(s.name, s.restart); }
+};
+
+// Makes the VDIs writable; does nothing on a primary. Needs `force` unless MirrorEntry::promotable, so also to undo a
+// demotion. -> Data(MirrorEntry), whose snapshot_s and lag_s tell how old a former secondary's data are.
+struct MirrorPromote {
+  static constexpr std::uint32_t number = 1402;
+  static constexpr bool needs_current_state = true;
+  std::string name;
+  bool force = false;
+  static void fields(auto& s, auto&& f) { f(s.name, s.force); }
+};
+
+// Makes the VDIs read-only and takes the final snapshot. The role is "demoting" until the peer has that, and then
+// "secondary". A retry does nothing.
+struct MirrorDemote {
+  static constexpr std::uint32_t number = 1403;
+  static constexpr bool needs_current_state = true;
+  std::string name;
+  // Become the secondary at once: the VDIs' state goes to the trash, and they return to MirrorEntry::serial.
+  bool discard = false;
+  static void fields(auto& s, auto&& f) { f(s.name, s.discard); }
+};
+
+// On this side only. The VDIs stay and are writable, which needs `force` if they were not.
+struct MirrorDelete {
+  static constexpr std::uint32_t number = 1404;
+  static constexpr bool needs_current_state = true;
+  std::string name;
+  bool force = false;
+  static void fields(auto& s, auto&& f) { f(s.name, s.force); }
+};
+
+struct MirrorList {  // -> Data(MirrorPage)
+  static constexpr std::uint32_t number = 1405;
+  static constexpr bool needs_current_state = true, observes = true;
+  std::string name = {};  // only this one, which must exist; empty: all
+  static void fields(auto& s, auto&& f) { f(s.name); }
+};
+
+struct MirrorEntry {
+  std::string name;
+  std::string role;   // primary, demoting or secondary
+  std::string state;  // the first that applies: split-brain, no-remote, paused, error, syncing, promotable, idle
+  std::vector<std::string> vdis;
+  std::string group, remote;
+  std::vector<std::string> addresses;
+  std::uint64_t peer_cluster = 0;  // its uuid; 0: no contact yet
+  std::uint32_t every_s = 0, max_lag_s = 0;
+  std::uint64_t rate = 0;
+  bool paused = false;
+  bool split = false;       // both sides were promoted
+  bool promotable = false;  // without force
+  // The newest snapshot that the secondary is known to have, as VDI@tag on both sides; 0 and empty: none.
+  std::uint64_t serial = 0, snapshot_s = 0;
+  std::string tag;
+  std::uint64_t next_serial = 0;
+  std::uint64_t lag_s = 0;  // the age of that snapshot, or else of the mirror
+  bool lagging = false;
+  std::uint64_t done_objects = 0, total_objects = 0;  // of the transfer in progress
+  std::uint64_t transfers = 0;                        // completed
+  // Of the last one: the blocks that differed, and the frames of its requests, without attempts that failed.
+  std::uint64_t changed_bytes = 0, sent_bytes = 0;
+  std::string error;  // why it makes no progress; empty once it does
+  static void fields(auto& s, auto&& f) {
+    f(s.name, s.role, s.state, s.vdis, s.group, s.remote, s.addresses, s.peer_cluster, s.every_s, s.max_lag_s, s.rate,
+      s.paused, s.split, s.promotable, s.serial, s.snapshot_s, s.tag, s.next_serial, s.lag_s, s.lagging, s.done_objects,
+      s.total_objects, s.transfers, s.changed_bytes, s.sent_bytes, s.error);
+  }
+};
+struct MirrorPage {
+  std::vector<MirrorEntry> mirrors;  // by name
+  static void fields(auto& s, auto&& f) { f(s.mirrors); }
+};
+
+// --- From an agent to its own node. Records here and below are packed: see mirror_wire.hpp.
+
+struct MirrorJobs {  // -> Data(MirrorJobList), which is empty unless the node runs jobs
+  static constexpr std::uint32_t number = 1410;
+  static void fields(auto&, auto&&) {}
+};
+
+struct MirrorReport {  // -> Data(MirrorPlan)
+  static constexpr std::uint32_t number = 1411;
+  bincode::Bytes report;  // cluster::ReportMirror
+  static void fields(auto& s, auto&& f) { f(s.report); }
+};
+
+// --- From an agent to the other cluster
+
+struct MirrorHello {  // -> Data(cluster::MirrorView)
+  static constexpr std::uint32_t number = 1420;
+  static constexpr bool needs_current_state = true, from_peer = true;
+  bincode::Bytes view;  // cluster::MirrorView
+  static void fields(auto& s, auto&& f) { f(s.view); }
+};
+
+struct MirrorBegin {  // -> Data(MirrorTicket)
+  static constexpr std::uint32_t number = 1421;
+  static constexpr bool from_peer = true;
+  Payload data = {};  // cluster::MirrorManifest
+  static void fields(auto&, auto&&) {}
+};
+
+// Changes extents of one object of a staging VDI.
+struct MirrorWrite {
+  static constexpr std::uint32_t number = 1422;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0;  // numbered as in cluster::MirrorProgress
+  std::uint8_t extents = 0;
+  Payload data = {};  // the bytes of the extents that are not zeros, then each MirrorExtent
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object, s.extents); }
+};
+
+// Flushes the staging VDI that has this object.
+struct MirrorFlush {
+  static constexpr std::uint32_t number = 1423;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0;
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object); }
+};
+
+struct MirrorDigest {  // -> Data(the mirror_digest of the object, as read back)
+  static constexpr std::uint32_t number = 1424;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, object = 0;
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.object); }
+};
+
+struct MirrorAdvance {  // -> Data(cluster::MirrorView); see cluster::AdvanceTransfer
+  static constexpr std::uint32_t number = 1425;
+  static constexpr bool from_peer = true;
+  std::uint64_t ticket = 0, objects = 0, changed_bytes = 0, sent_bytes = 0;
+  static void fields(auto& s, auto&& f) { f(s.ticket, s.objects, s.changed_bytes, s.sent_bytes); }
+};
+
+}  // namespace sd::client

@@ -1,0 +1,221 @@
+#include "core/drives/disks.hpp"
+
+#include <gtest/gtest.h>
+
+#include "core/base/sim_bug_list.hpp"
+#include "core/store/testing/store_bench.hpp"
+
+namespace sd {
+namespace disks_test {
+
+constexpr Oid oid = Oid::data(1, 0);
+constexpr Version first{1, 1}, second{1, 2};
+
+// A node's disks and a clock. Every call runs to its end.
+class Node {
+ public:
+  ~Node() { stop(); }
+
+  // What one store by itself holds on a disk: the object, or a strip of it, with so many writes; `pending`: that are
+  // not settled.
+  void write_alone(std::uint8_t number, int writes, std::uint8_t strip = 0, bool pending = false) {
+    StoreOptions options = testing::small_journal();
+    options.disk = number;
+    Store store(options, pool_, number + 1u);
+    store.open(now_, fx_);
+    run(store);
+    Version before;
+    for (const Version version : {first, second}) {
+      if (writes-- == 0) break;
+      const Slice data = pool_.zeros(limits::block_size);
+      if (pending)
+        store.prepare(now_, 1, {oid, strip}, version, before, Prepare::put, 0, limits::block_size, data, fx_);
+      else
+        store.write(now_, 1, {oid, strip}, version, before, 0, data, fx_);
+      run(store);
+      before = version;
+    }
+    store.flush(now_, 2, fx_);
+    run(store);
+    fx_ = {};
+    disk_.kill();
+  }
+  void start(std::uint8_t count) {
+    disks_ = std::make_unique<Disks>(testing::small_journal(), 1, pool_, 7);
+    for (std::uint8_t number = 0; number < count; ++number) disks_->add(now_, number, number + 1u, fx_);
+    run(*disks_);
+  }
+  // The driver reports the size of the drive once, while the store opens.
+  void start_on(ExtentDrive sizes) {
+    disk_.create(sizes);
+    disks_ = std::make_unique<Disks>(testing::small_journal(), 1, pool_, 7);
+    disks_->add(now_, 0, 1, fx_, Disks::Past::unknown, {}, sizes);
+    disks_->set_space(0, sizes.extent_bytes, sizes.extent_bytes);
+    run(*disks_);
+  }
+  void stop() {
+    disks_.reset();
+    fx_ = {};
+  }
+  Disks& disks() { return *disks_; }
+  std::string_view violation() const { return disk_.durability.violation(); }
+
+  // Moves what is to be moved, at most so many times.
+  void rebalance(int moves = 100) {
+    while (moves-- > 0) {
+      const auto next = disks_->mover().next_to_move([](Oid) { return true; });
+      if (!next) return;
+      disks_->mover().move(now_, *next, 1, fx_);
+      while (disks_->mover().moving()) {
+        run(*disks_);
+        for (StoreDone& done : std::exchange(fx_.done, {})) disks_->mover().on_moving(now_, std::move(done), fx_);
+      }
+    }
+  }
+  Version version_of(Oid object) {
+    fx_.done.clear();
+    disks_->query(now_, 1, object, fx_);
+    run(*disks_);
+    return fx_.done.at(0).info.version;
+  }
+  // Writes the object and flushes, while the syncs of one drive fail.
+  Status flush_with_failing(std::uint8_t number) {
+    disk_.inject = [number](const DiskOp& op) {
+      return op.kind == DiskOp::Kind::sync && op.file.disk == number ? Status::io_error : Status::ok;
+    };
+    disks_->write(now_, 1, oid, second, first, 0, pool_.zeros(limits::block_size), fx_);
+    run(*disks_);
+    return flush();
+  }
+  Status flush() {
+    fx_.done.clear();
+    disks_->flush(now_, 2, fx_);
+    run(*disks_);
+    for (StoreDone& done : fx_.done)
+      if (disks_->ended(done)) return done.status;
+    return Status::invalid;
+  }
+  void remove(std::uint8_t number) { disks_->take_out(now_, number, "it is gone", fx_); }
+  std::size_t holders() const {
+    std::size_t holders = 0;
+    disks_->each([&](std::uint8_t, const Store& store) { holders += store.holds(oid); });
+    return holders;
+  }
+
+ private:
+  void run(auto& stores) {
+    do {
+      stores.flush_batch(now_, fx_);
+      for (DiskOp& op : std::exchange(fx_.disk, {})) disk_.submit(std::move(op));
+      if (disk_.in_flight() > 0) stores.on_disk(now_, disk_.complete_any(), fx_);
+    } while (disk_.in_flight() > 0 || !fx_.disk.empty());
+  }
+
+  BufferPool pool_;
+  testing::MemoryDisk disk_{pool_, 3};
+  StoreEffects fx_;
+  Time now_ = seconds(1);
+  std::unique_ptr<Disks> disks_;
+};
+
+// As a crash leaves an object after its move, when others have written to it since.
+Version version_after_a_crash(int writes_here, int writes_there) {
+  Node node;
+  node.write_alone(0, writes_here);
+  node.write_alone(1, writes_there);
+  node.start(2);
+  EXPECT_TRUE(node.disks().holds_back(oid)) << "nobody knows yet which counts";
+  node.rebalance();
+  EXPECT_FALSE(node.disks().holds_back(oid));
+  EXPECT_EQ(node.holders(), 1u);
+  return node.version_of(oid);
+}
+
+TEST(Disks, AnExtentStoreReportsItsOwnSpaceAsSoonAsItIsOpen) {
+  Node node;
+  node.start_on({1u << 20, 8u << 20});
+  const StoreStats own = node.disks().stats();
+  EXPECT_LT(own.total_bytes, 8u << 20);
+  EXPECT_EQ(node.disks().infos().at(0).total, own.total_bytes);
+  EXPECT_EQ(node.disks().infos().at(0).free, own.free_bytes);
+}
+
+TEST(Disks, OfAnObjectThatIsOnTwoTheNewerCounts) {
+  EXPECT_EQ(version_after_a_crash(1, 2), second);
+  EXPECT_EQ(version_after_a_crash(2, 1), second);
+  EXPECT_EQ(version_after_a_crash(2, 2), second);
+}
+
+// Else it is held back for ever, and with it the request that would settle what is pending.
+TEST(Disks, OfAnObjectThatIsOnTwoWhatCanMoveJoinsWhatCannot) {
+  for (const std::uint8_t pending : {0, 1}) {
+    Node node;
+    node.write_alone(0, 1, 1, pending == 0);
+    node.write_alone(1, 1, 2, pending == 1);
+    node.start(2);
+    EXPECT_TRUE(node.disks().holds_back(oid));
+    node.rebalance(2);
+    EXPECT_FALSE(node.disks().holds_back(oid));
+    EXPECT_EQ(node.disks().strips(oid), (std::vector<std::uint8_t>{1, 2}));
+  }
+}
+
+TEST(Disks, AnObjectLeavesADiskThatIsEmptied) {
+  Node node;
+  node.write_alone(0, 2);
+  node.start(2);
+  node.disks().empty(0, true);
+  node.rebalance();
+  EXPECT_EQ(node.holders(), 1u);
+  EXPECT_EQ(node.version_of(oid), second);
+  EXPECT_EQ(node.violation(), "");
+}
+
+TEST(Disks, WhatALostDiskHadIsNotDenied) {
+  Node node;
+  node.write_alone(1, 1);
+  node.start(2);
+  EXPECT_FALSE(node.disks().missing_since());
+  node.remove(1);
+  EXPECT_EQ(node.disks().take_failed(), std::vector<std::uint8_t>{1});
+  node.disks().miss(9);
+  EXPECT_TRUE(node.disks().holds_back(oid)) << "until it is written down that the disk is lost";
+  EXPECT_TRUE(node.disks().loss_is_noted());
+  EXPECT_FALSE(node.disks().holds_back(oid));
+  EXPECT_TRUE(node.disks().missing_since());
+  node.disks().miss_nothing();
+  EXPECT_FALSE(node.disks().missing_since());
+}
+
+TEST(Disks, NoFlushSucceedsUntilTheLossOfADriveIsNoted) {
+  Node node;
+  node.write_alone(1, 1);
+  node.start(2);
+  EXPECT_EQ(node.flush_with_failing(1), Status::unavailable);
+  EXPECT_EQ(node.flush(), Status::unavailable);
+  node.disks().loss_is_noted();
+  EXPECT_EQ(node.flush(), Status::ok);
+}
+
+#ifdef SD_SIM_BUGS
+TEST(PlantedBugs, TheOlderOfTwoStays) {
+  planted_bug = SimBug::keep_older_double;
+  const Version one = version_after_a_crash(1, 2), other = version_after_a_crash(2, 1);
+  planted_bug = SimBug::count;
+  EXPECT_TRUE(one == first || other == first);
+}
+
+TEST(PlantedBugs, AMoveWithoutAFlushIsSeenAtOnce) {
+  Node node;
+  node.write_alone(0, 2);
+  node.start(2);
+  node.disks().empty(0, true);
+  planted_bug = SimBug::move_unflushed;
+  node.rebalance();
+  planted_bug = SimBug::count;
+  EXPECT_NE(node.violation(), "");
+}
+#endif
+
+}  // namespace disks_test
+}  // namespace sd

@@ -1,0 +1,87 @@
+#include "core/drives/mover.hpp"
+
+#include "core/base/assert.hpp"
+#include "core/base/sim_probe.hpp"
+
+namespace sd::disks {
+
+namespace {
+constexpr std::size_t looks_at_once = 4096;  // objects of which the place is looked up in one call
+}  // namespace
+
+// After a crash in the middle of a move an object may be on two disks.
+void Mover::on_opened(const Disk& disk) {
+  for (const Disk& other : disks_.all) {
+    if (!other.used || &other == &disk) continue;
+    for (const Oid oid : disk.store->objects())
+      if (other.store->holds(oid)) doubles_.try_emplace(oid);
+  }
+  SD_SOMETIMES(!doubles_.empty(), object_on_two_disks);
+}
+
+void Mover::on_failed(const Disk& disk) {
+  if (uses(disk)) move_->abort();
+}
+
+void Mover::forget_singles() {
+  std::erase_if(doubles_, [&](const auto& each) { return disks_.holders(each.first).size() < 2; });
+}
+
+std::optional<Oid> Mover::next_to_move(const std::function<bool(Oid)>& may_move) {
+  if (move_ || disks_.all.size() < 2) return {};
+  forget_singles();
+  for (const auto& [oid, back] : doubles_)
+    if (may_move(oid)) return oid;
+  if (scanned_) return {};
+  for (std::size_t looks = 0; looks < looks_at_once; ++looks) {
+    if (scan_.disk >= disks_.all.size()) {
+      // What was in use is looked at again in the next pass.
+      scanned_ = !scan_.skipped;
+      scan_ = {};
+      return {};
+    }
+    const Disk& disk = disks_.all[scan_.disk];
+    if (!std::exchange(scan_.listed, true) && disk.used) scan_.objects = disk.store->objects();
+    if (scan_.next >= scan_.objects.size()) {
+      scan_ = {scan_.disk + 1, {}, 0, false, scan_.skipped};
+      continue;
+    }
+    const Oid oid = scan_.objects[scan_.next++];
+    if (!disk.store->holds(oid) || !disks_.better_place(oid, disk)) continue;
+    if (may_move(oid)) return oid;
+    scan_.skipped = true;
+  }
+  return {};
+}
+
+void Mover::move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out) {
+  const std::vector<const Disk*> places = disks_.holders(oid);
+  SD_ASSERT(!places.empty() && !move_, "what is moved is there, and nothing else is moved");
+  const bool back = places.size() > 1 && doubles_[oid];
+  const Disk* from = places[back ? 1 : 0];
+  const Disk* to = places.size() > 1 ? places[back ? 0 : 1] : disks_.better_place(oid, *from);
+  SD_ASSERT(to, "it has a better place");
+  move_.emplace(oid, *from->store, *to->store, ticket, pool_);
+  move_->start(now, out);
+}
+
+bool Mover::on_moving(Time now, StoreDone&& done, StoreEffects& out) {
+  SD_ASSERT(move_ && move_->ticket() == done.ticket, "one object is moved at a time");
+  if (!move_->on_store(now, std::move(done), out)) return false;
+  const Oid oid = move_->oid();
+  moved_objects_ += move_->complete();
+  moved_bytes_ += move_->bytes();
+  if (!move_->complete()) scan_.skipped = true;
+  move_.reset();
+  if (disks_.holders(oid).size() < 2)
+    doubles_.erase(oid);
+  else
+    doubles_[oid] = !doubles_[oid];
+  return true;
+}
+
+std::string_view Mover::check_state() const {
+  return disks_.all.size() == 1 && !doubles_.empty() ? "with one disk no object is on two" : "";
+}
+
+}  // namespace sd::disks

@@ -1,0 +1,61 @@
+// Brings the objects of a node to the disks where they should be, in the background and one at a time (move.hpp): after
+// a disk was added, while one is emptied, when one is nearly full, and when a crash has left an object on two.
+#pragma once
+#include <functional>
+#include <map>
+#include <optional>
+#include <string_view>
+
+#include "core/drives/disk_ring.hpp"
+#include "core/drives/move.hpp"
+
+namespace sd::disks {
+
+class Mover {
+ public:
+  Mover(const DiskRing& disks, BufferPool& pool) : disks_(disks), pool_(pool) {}
+
+  // One that is not where it should be, and that `may_move`. It looks at so many objects only, and goes on the next
+  // time.
+  std::optional<Oid> next_to_move(const std::function<bool(Oid)>& may_move);
+  void move(Time now, Oid oid, std::uint64_t ticket, StoreEffects& out);
+  // The answer to the call of that ticket. True: the move has ended.
+  bool on_moving(Time now, StoreDone&& done, StoreEffects& out);
+  bool moving() const { return move_.has_value(); }
+  std::uint64_t moved_objects() const { return moved_objects_; }
+  std::uint64_t moved_bytes() const { return moved_bytes_; }
+  // It is being moved, or it is on two disks and nobody has looked yet which counts.
+  bool holds_back(Oid oid) const { return (move_ && move_->oid() == oid) || doubles_.contains(oid); }
+  bool uses(const Disk& disk) const { return move_ && move_->uses(*disk.store); }
+
+  void on_opened(const Disk& disk);
+  void on_failed(const Disk& disk);  // before it is removed; forget_singles afterwards
+  void forget_singles();
+  // Objects may belong elsewhere now.
+  void look_again() { scan_ = {}, scanned_ = false; }
+  // Likewise, but a search that is under way goes on.
+  void try_again() { scanned_ = false; }
+  // Names an invariant that does not hold; empty if all do.
+  std::string_view check_state() const;
+
+ private:
+  const DiskRing& disks_;
+  BufferPool& pool_;
+  std::optional<Move> move_;
+  // What is on two disks, and whether it is tried the other way round next time: a strip of which something is pending
+  // cannot move, the others can join it.
+  std::map<Oid, bool> doubles_;
+  // The search for objects that are on the wrong disk.
+  struct Scan {
+    std::size_t disk = 0;
+    std::vector<Oid> objects;
+    std::size_t next = 0;
+    bool listed = false;
+    bool skipped = false;  // something was in use
+  };
+  Scan scan_;
+  bool scanned_ = true;  // nothing is on a wrong disk
+  std::uint64_t moved_objects_ = 0, moved_bytes_ = 0;
+};
+
+}  // namespace sd::disks

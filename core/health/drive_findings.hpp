@@ -1,0 +1,22 @@
+// The findings about data drives that a node should be using and is not.
+#pragma once
+#include <optional>
+#include <string>
+
+#include "core/api/node_status.hpp"
+#include "core/api/protocol.hpp"
+
+namespace sd::client {
+
+// Quoted if necessary, so that an advised command works when it is pasted into a shell.
+std::string as_shell_word(const std::string& text);
+
+// DISK_FAILED or DISK_REFUSED; nothing if the drive is in use, was unplugged, or has failed and was dismissed.
+std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node, const std::string& address);
+
+// It stays until an operator replaces or dismisses the drive. Release 4e04082 reports DISK_FAILED as a note.
+inline bool is_failed_drive(const Finding& finding) {
+  return finding.code == "DISK_FAILED" || (finding.code == "DISK_REFUSED" && finding.severity != Severity::note);
+}
+
+}  // namespace sd::client

@@ -1,0 +1,124 @@
+#include "core/health/pool_findings.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "core/api/internal_vdis.hpp"
+#include "core/base/name_list.hpp"
+#include "core/base/size_format.hpp"
+#include "core/cluster/domains.hpp"
+#include "core/cluster/quota.hpp"
+
+namespace sd::client {
+
+namespace pool_checks {
+
+using cluster::in_quotes;
+using cluster::Member;
+using cluster::Pool;
+using cluster::State;
+using Findings = std::vector<Finding>;
+
+void own_labels(const State& state, const NodeStatus& status, Findings& findings) {
+  const Member* self = state.member(status.id);
+  if (!self) return;
+  if (const cluster::Objection no = cluster::labels_objection(state, *self, status.labels))
+    findings.push_back({Severity::warning, "LABELS_REFUSED",
+                        "node " + node_text(*self) + " keeps its former name, class and location: " + no.text,
+                        to_string(self->address)});
+}
+
+void unused_nodes(const State& state, Findings& findings) {
+  NameList unused;
+  for (const auto& [id, member] : state.members) {
+    const auto wants = [&node = member](const auto& each) { return has_class_of(each.second, node); };
+    if (is_storage_node(state, member) && std::ranges::none_of(state.pools, wants))
+      unused.add(short_node_text(member) +
+                 (member.labels.node_class.empty() ? " (no class)" : " (" + member.labels.node_class + ")"));
+  }
+  if (unused.count() == 0) return;
+  findings.push_back({Severity::note,
+                      "NODE_UNUSED",
+                      unused.counted("storage node is", "storage nodes are") + " in no pool: " + unused.text() +
+                          "; run `dog pool create NAME --class CLASS`, or restart each with a pool's --class",
+                      {}});
+}
+
+void nodes_of(const State& state, const Pool& pool, Findings& findings) {
+  NameList lacking, classes;
+  std::set<std::string_view> seen{""};
+  for (const auto& [id, member] : state.members) {
+    if (!has_class_of(pool, member) || !is_storage_node(state, member)) continue;
+    if (lacks_domain(pool, member)) lacking.add(short_node_text(member));
+    if (seen.insert(member.labels.node_class).second) classes.add(member.labels.node_class);
+  }
+  if (lacking.count() > 0)
+    findings.push_back({Severity::warning,
+                        "NODE_WITHOUT_DOMAIN",
+                        "pool " + in_quotes(pool.name) + " does not use " + lacking.counted("node", "nodes") +
+                            " whose location has no " + in_quotes(pool.domain) + ": " + lacking.text() +
+                            "; restart each with `sheep --location " + pool.domain + "=NAME`",
+                        {}});
+  if (pool.node_class.empty() && classes.count() > 1)
+    findings.push_back({Severity::note,
+                        "POOL_MIXED",
+                        "pool 'default' mixes the classes " + classes.text() +
+                            "; choose one with `dog pool set default --class CLASS`, or keep all with --class any",
+                        {}});
+}
+
+void majority(const State& state, const Pool& pool, Findings& findings) {
+  std::set<std::string_view> places;
+  for (const auto& [id, member] : state.members) places.insert(location_value(member.labels.location, pool.domain));
+  if (places.size() != 2) return;
+  findings.push_back({Severity::note,
+                      "TWO_DOMAINS",
+                      "the cluster spans " + domains_text(pool, 2) + ", so pool " + in_quotes(pool.name) +
+                          " stops serving if the one with most voters fails; add a node or a witness in a third " +
+                          pool.domain,
+                      {}});
+}
+
+void quota(const Pool& pool, std::uint64_t provisioned, Findings& findings) {
+  if (pool.quota == 0 || provisioned < pool.quota - pool.quota / 10) return;
+  findings.push_back({provisioned > pool.quota ? Severity::warning : Severity::note,
+                      "POOL_QUOTA",
+                      "pool " + in_quotes(pool.name) + " has provisioned " + format_size(provisioned) +
+                          " of its quota of " + format_size(pool.quota) +
+                          "; delete or move VDIs, or run `dog pool set " + pool.name + " --quota SIZE`",
+                      {}});
+}
+
+void shared_data(const State& state, Findings& findings) {
+  std::map<cluster::PoolId, NameList> sharing;
+  for (const auto& [name, vid] : state.live_disks()) {
+    const cluster::Vdi& vdi = *state.find(vid);
+    if (const Pool* other = shared_pool(state, vdi); other && vdi.successor == 0 && !cluster::is_in_trash(name))
+      sharing[vdi.pool].add(in_quotes(name) + " (" + other->name + ")");
+  }
+  for (const auto& [id, vdis] : sharing)
+    findings.push_back({Severity::note,
+                        "SHARES_OTHER_POOL",
+                        "in pool " + in_quotes(state.pools.at(id).name) + ", " +
+                            vdis.counted("VDI depends", "VDIs depend") + " on data in another pool: " + vdis.text() +
+                            "; `dog vdi flatten NAME` copies it",
+                        {}});
+}
+
+}  // namespace pool_checks
+
+void add_pool_findings(const cluster::State& state, const NodeStatus& status, std::vector<Finding>& findings) {
+  if (!state.formatted || state.level < pools_level) return;
+  pool_checks::own_labels(state, status, findings);
+  pool_checks::unused_nodes(state, findings);
+  cluster::PoolBytes provisioned = cluster::provisioned_bytes(state);
+  for (const auto& [id, pool] : state.pools) {
+    pool_checks::nodes_of(state, pool, findings);
+    pool_checks::majority(state, pool, findings);
+    pool_checks::quota(pool, provisioned[id], findings);
+  }
+  pool_checks::shared_data(state, findings);
+  add_catalog_domain_findings(state, findings);
+}
+
+}  // namespace sd::client

@@ -1,0 +1,13 @@
+// What `dog cluster check` says about labels and pools.
+#pragma once
+#include <vector>
+
+#include "core/api/node_status.hpp"
+#include "core/api/protocol.hpp"
+#include "core/cluster/state.hpp"
+
+namespace sd::client {
+
+void add_pool_findings(const cluster::State& state, const NodeStatus& status, std::vector<Finding>& findings);
+
+}  // namespace sd::client

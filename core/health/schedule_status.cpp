@@ -1,0 +1,84 @@
+#include "core/health/schedule_status.hpp"
+
+#include <algorithm>
+
+#include "core/base/sim_bug.hpp"
+#include "core/cluster/time_text.hpp"
+
+namespace sd::client {
+
+namespace {
+
+// Runs that should have begun by now. The current one counts once it is an hour late.
+std::uint64_t overdue_runs(const cluster::State& state, const cluster::Schedule& schedule) {
+  const cluster::Timetable& times = schedule.times;
+  if (!cluster::is_active(schedule)) return 0;
+  return std::max<std::uint64_t>(times.missed(state.clock.wall_s),
+                                 state.clock.wall_s >= times.next_s() + cluster::hour_s);
+}
+
+}  // namespace
+
+ScheduleEntry describe_schedule(const cluster::State& state, const cluster::Schedule& schedule) {
+  const cluster::SchedulePolicy& policy = schedule.policy;
+  ScheduleEntry entry;
+  entry.settings = {.name = schedule.name,
+                    .vdi = policy.vdi,
+                    .group = policy.group,
+                    .every_s = schedule.times.every_s,
+                    .offset_s = schedule.times.offset_s,
+                    .keep = {policy.keep.begin(), policy.keep.end()},
+                    .destination = policy.destination,
+                    .credentials = policy.credentials,
+                    .paused = policy.paused};
+  for (const cluster::ScheduleRun& run : schedule.runs) {
+    if (!cluster::is_restorable(state, run)) continue;
+    ++entry.kept;
+    entry.last_success_s = run.at.wall_s;
+  }
+  entry.error = schedule.error.empty() ? schedule.removal_error : schedule.error;
+  entry.missed_in_all = schedule.missed_in_all;
+  if (!cluster::is_active(schedule)) return entry;
+  entry.next_s = schedule.times.next_s();
+  entry.missed = SD_BUG(schedule_hides_missed_run) ? 0 : schedule.missed + overdue_runs(state, schedule);
+  entry.missed_in_all += schedule.times.missed(state.clock.wall_s);
+  if (schedule.times.due(state.clock)) entry.obstacle = cluster::run_objection(state, schedule).text;
+  return entry;
+}
+
+ScheduleRunEntry describe_run(const cluster::State& state, const cluster::Schedule& schedule,
+                              const cluster::ScheduleRun& run) {
+  ScheduleRunEntry entry{run.tag, run.at.wall_s, run.tiers, "incomplete"};
+  if (run.tiers == 0)
+    entry.state = "expired";
+  else if (cluster::is_restorable(state, run))
+    entry.state = "done";
+  else if (cluster::is_running(state, run))
+    entry.state = schedule.error.empty() ? "running" : "retrying";
+  return entry;
+}
+
+void add_schedule_findings(const cluster::State& state, std::vector<Finding>& findings) {
+  constexpr std::size_t max_of_a_kind = 8;
+  std::size_t late = 0, failed = 0;
+  for (const auto& [name, schedule] : state.schedules) {
+    if (schedule.missed == 0 && schedule.error.empty() && schedule.removal_error.empty() &&
+        overdue_runs(state, schedule) == 0)
+      continue;
+    const ScheduleEntry entry = describe_schedule(state, schedule);
+    const std::string subject = "schedule " + cluster::in_quotes(name);
+    const std::string end = entry.kept == 0
+                                ? ". It has no complete run"
+                                : ". Its last complete run began at " + cluster::time_text(entry.last_success_s);
+    const auto add = [&](const char* code, const std::string& what) {
+      findings.push_back({Severity::warning, code, subject + what + end + "; see `dog schedule list`", {}});
+    };
+    if (entry.missed > 0 && ++late <= max_of_a_kind)
+      add("SCHEDULE_MISSED", " has missed " + std::to_string(entry.missed) + (entry.missed == 1 ? " run" : " runs") +
+                                 (entry.obstacle.empty() ? "" : ": " + entry.obstacle));
+    if (!entry.error.empty() && ++failed <= max_of_a_kind)
+      add("BACKUP_FAILED", " cannot update its backups: " + entry.error);
+  }
+}
+
+}  // namespace sd::client

@@ -1,0 +1,31 @@
+#include "core/ownership/owner_policy.hpp"
+
+#include <gtest/gtest.h>
+
+#include "core/cluster/some_members.hpp"
+
+namespace sd::owner_policy_test {
+
+// Node 1 owns a VDI that node 2 uses, and serves for only 6 s at a time.
+TEST(OwnerPolicy, AnOwnerThatKeepsLosingItsLeaseStillHandsOver) {
+  cluster::State state = cluster::testing::some_members(2);
+  const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };
+  apply(cluster::Format{9, 2, false});
+  apply(cluster::CreateVdi{"a", 1u << 30, 2});
+  const cluster::Vdi& vdi = *state.find("a");
+  apply(cluster::TakeOwnership{vdi.vid, 1, 1, 0});
+  OwnerPolicy policy(1, state, seconds(10));
+  std::vector<Time> pauses;
+  for (unsigned second = 0; second < 36; ++second) {
+    if (second % 12 >= 6) continue;
+    policy.on_use(seconds(second), 2, vdi.vid, vdi.known_as);
+    policy.run_round(seconds(second), {}, [&](const OwnerPolicy::Move& move) {
+      EXPECT_GE(second, 16u) << "only the time in service counts";
+      pauses.push_back(move.pause_limit);
+      return true;
+    });
+  }
+  EXPECT_EQ(pauses, (std::vector<Time>{seconds(1), seconds(2)}));
+}
+
+}  // namespace sd::owner_policy_test

@@ -1,0 +1,360 @@
+#include "core/vdi_jobs/block_pass.hpp"
+
+#include <algorithm>
+
+#include "core/base/sim_bug.hpp"
+
+namespace sd {
+
+namespace {
+constexpr std::uint64_t listed_at_once = 1024;
+constexpr std::uint32_t window_objects = 64;
+constexpr std::size_t pass_requests_at_once = 32;
+constexpr std::size_t blocks_moved_at_once = limits::blocks_per_object;  // the extra space that a merge needs
+constexpr std::uint64_t merge_ratio = 2;
+constexpr std::size_t max_trimmed_objects = 65536;  // 3 MB; others are trimmed again in each pass
+
+// The blocks of the object that the entry inherits from its parent, wholly or in part.
+Blocks inherited_blocks(const cluster::Vdi& vdi, std::uint64_t index) {
+  const std::uint64_t bytes = vdi.inherited - std::min(vdi.inherited, index * limits::object_size);
+  const std::uint64_t blocks = (bytes + limits::block_size - 1) / limits::block_size;
+  return blocks_between(0, static_cast<std::uint32_t>(std::min<std::uint64_t>(blocks, limits::blocks_per_object)));
+}
+
+// Writes that were in flight when the entry was frozen may still copy from its ancestors.
+bool has_readers(const cluster::Vdi& vdi) { return !vdi.hidden || !vdi.sealed; }
+}  // namespace
+
+// --- Requests
+
+const cluster::Vdi* BlockPass::find(const cluster::DiskId& id) const {
+  const cluster::Vdi* vdi = state_.find(id.vid);
+  return vdi && vdi->created_index == id.created_index && !vdi->deleting ? vdi : nullptr;
+}
+
+IoRequest& BlockPass::send(const cluster::Vdi& to, IoRequest::Kind kind, std::uint64_t first, std::uint64_t count) {
+  IoRequest& request = unsent_.emplace_back(Sent{to.disk(), {}}).request;
+  request.kind = kind;
+  request.vid = to.vid;
+  request.created_index = to.known_as;
+  request.offset = first * limits::object_size;
+  request.length = count;
+  request.of_heir = true;
+  return request;
+}
+
+void BlockPass::begin(Requests& out) {
+  begin_round(Round::trim);
+  pump(out);
+}
+
+void BlockPass::on_reply(std::uint64_t number, Status status, const Payload& payload, Requests& out) {
+  const auto sent = in_flight_.extract(number);
+  if (sent.empty()) return;
+  take(sent.mapped(), status, payload);
+  pump(out);
+}
+
+void BlockPass::pump(Requests& out) {
+  while (!done() && unsent_.empty() && in_flight_.empty()) advance();
+  if (step_ != Step::adopt) tick(out);
+}
+
+void BlockPass::tick(Requests& out) {
+  for (; !unsent_.empty() && in_flight_.size() < pass_requests_at_once; unsent_.pop_front()) {
+    out.emplace_back(++memory_.last_number, unsent_.front().request);
+    in_flight_.emplace(memory_.last_number, std::move(unsent_.front()));
+  }
+}
+
+void BlockPass::take(const Sent& sent, Status status, const Payload& payload) {
+  // After a snapshot the VDI's next entry replies, and an entry that is gone may have left children.
+  const cluster::Vdi* from = find(sent.entry);
+  if (!from || from->known_as != sent.request.created_index) status = Status::stale;
+  const bool has_layers = status == Status::ok && sent.request.kind == IoRequest::Kind::layers;
+  const std::vector<Layer> layers = has_layers ? Layer::decode(payload) : std::vector<Layer>{};
+  if (has_layers && layers.size() != sent.request.length) status = Status::invalid;
+  if (status != Status::ok) {
+    if (status_ == Status::ok) status_ = status;
+    if (step_ == Step::free)
+      memory_.trimmed.erase(static_cast<std::uint32_t>(sent.request.offset / limits::object_size));
+    return;
+  }
+  switch (step_) {
+    case Step::list:
+    case Step::list_parent: on_listed(sent.request, payload); return;
+    case Step::look:
+      for (std::size_t i = 0; i < layers.size(); ++i) window_[i].layer = layers[i];
+      return;
+    case Step::survey: on_visited(*from, layers); return;
+    case Step::measure:
+      for (const Layer& layer : layers) below_ += layer.own ? std::max<std::size_t>(layer.held.count(), 1) : 0;
+      return;
+    case Step::free: freed_ = true; return;
+    case Step::adopt:
+    case Step::done: return;
+  }
+}
+
+// All requests of the step have ended.
+void BlockPass::advance() {
+  const Status status = std::exchange(status_, Status::ok);
+  if (status != Status::ok && round_ == Round::measure) {
+    step_ = Step::done;
+    return;
+  }
+  const cluster::Vdi* parent = state_.find(entry().parent);
+  switch (step_) {
+    case Step::list:
+      if (status == Status::ok && round_ != Round::measure && parent && !listed_.empty()) {
+        step_ = Step::list_parent;
+        const std::uint64_t first = listed_.begin()->first, end = std::min(next_batch_, parent->objects());
+        if (first < end) send(*parent, IoRequest::Kind::owners, first, end - first);
+        return;
+      }
+      [[fallthrough]];
+    case Step::list_parent:
+      if (status != Status::ok) {
+        failed_ = true;
+        listed_.clear();
+      }
+      return next_window();
+    case Step::look: return status == Status::ok ? begin_survey(false) : give_up_window(status);
+    case Step::survey:
+      if (status == Status::stale) return begin_survey(durable_);
+      return status == Status::ok ? visit_next() : give_up_window(status);
+    case Step::adopt:
+      if (status != Status::ok) path_.clear();  // typically for lack of space: the rest stays shared
+      return begin_survey(true);
+    case Step::free:
+      failed_ = failed_ || status != Status::ok;
+      if (status != Status::ok) path_.clear();
+      return end_window();
+    case Step::measure: return next_window();
+    case Step::done: return;
+  }
+}
+
+// --- Rounds, batches and windows
+
+void BlockPass::begin_round(Round round) {
+  round_ = round;
+  next_batch_ = singly_until_ = 0;
+  listed_.clear();
+  if (round != Round::measure) kept_ = 0;
+  list();
+}
+
+void BlockPass::end_round() {
+  step_ = Step::done;
+  if (round_ != Round::trim || failed_ || kept_ == 0 || !memory_.pool) return;
+  path_ = only_path();
+  if (!path_.empty()) begin_round(Round::measure);
+}
+
+std::vector<cluster::DiskId> BlockPass::only_path() const {
+  std::vector<cluster::DiskId> path;
+  const cluster::Vdi* last = &entry();
+  while (!has_readers(*last)) {
+    const std::vector<Vid> children = state_.children(last->vid);
+    if (children.empty() || (children.size() > 1 && !SD_BUG(fill_every_child))) return {};
+    last = state_.find(children[SD_BUG(fill_every_child) ? memory_.last_number % children.size() : 0]);
+    path.push_back(last->disk());
+  }
+  const bool same_cost = last->copies == entry().copies && last->policy == entry().policy;
+  if (last->hidden || last->owner == 0 || last->successor != 0 || !same_cost) path.clear();
+  return path;
+}
+
+void BlockPass::list() {
+  const cluster::Vdi* listed = round_ == Round::measure ? find(path_.back()) : &entry();
+  if (!listed || next_batch_ >= listed->objects()) return end_round();
+  step_ = Step::list;
+  const std::uint64_t count = std::min(listed_at_once, listed->objects() - next_batch_);
+  // Most index objects of a huge VDI do not exist, and `fua` lets the reply say so (Volume::answer_map). Skipping them
+  // can only make a measurement too small.
+  const bool may_skip = next_batch_ >= limits::index_entries_per_object && listed->successor == 0;
+  send(*listed, IoRequest::Kind::owners, next_batch_, count).fua = may_skip;
+  next_batch_ += count;
+}
+
+void BlockPass::on_listed(const IoRequest& request, const Payload& payload) {
+  auto index = static_cast<std::uint32_t>(request.offset / limits::object_size);
+  if (request.fua && total_size(payload) == 0) {
+    next_batch_ = (index / limits::index_entries_per_object + 1ull) * limits::index_entries_per_object;
+    return;
+  }
+  for (const ObjectMap::Object& object : ObjectMap::decode_answer(payload, request.length)) {
+    // Of the object, or of its tombstone.
+    const Vid holder = object.owner != 0 || SD_BUG(release_trimmed) ? object.owner : object.base;
+    if (step_ == Step::list_parent) {
+      if (const auto at = listed_.find(index); at != listed_.end()) at->second = holder != 0;
+    } else if (round_ == Round::measure ? std::ranges::count(path_, object.owner, &cluster::DiskId::vid) > 0
+                                        : holder == vid_) {
+      listed_.emplace(index, false);
+    }
+    ++index;
+  }
+}
+
+void BlockPass::next_window() {
+  if (round_ == Round::measure && below_ * merge_ratio >= kept_) return begin_round(Round::merge);
+  if (listed_.empty()) return list();
+  first_ = listed_.begin()->first;
+  const std::uint32_t most = first_ < singly_until_ ? 1 : window_objects;
+  window_.clear();
+  for (auto at = listed_.begin(); at != listed_.end() && at->first - first_ < most; at = listed_.erase(at)) {
+    window_.resize(at->first - first_ + 1);
+    window_.back().listed = true;
+    window_.back().has_base = at->second;
+  }
+  step_ = round_ == Round::measure ? Step::measure : Step::look;
+  if (step_ == Step::look) {
+    send(entry(), IoRequest::Kind::layers, first_, window_.size());
+    return;
+  }
+  for (const cluster::DiskId& id : path_)
+    if (const cluster::Vdi* each = find(id); each && first_ < each->objects())
+      send(*each, IoRequest::Kind::layers, first_, window_.size());
+}
+
+void BlockPass::give_up_window(Status status) {
+  if (status == Status::io_error && window_.size() > 1) {
+    singly_until_ = std::uint64_t{first_} + window_.size();
+    for (std::uint32_t i = 0; i < window_.size(); ++i)
+      if (window_[i].listed) listed_.emplace(first_ + i, window_[i].has_base);
+  } else {
+    failed_ = true;
+    path_.clear();
+  }
+  next_window();
+}
+
+void BlockPass::end_window() {
+  if (round_ == Round::merge && offer()) return;
+  for (const Object& object : window_)
+    if (object.layer.own) kept_ += std::max<std::size_t>((object.layer.held & object.seen).count(), 1);
+  next_window();
+}
+
+// --- Which blocks are seen
+
+void BlockPass::begin_survey(bool durable) {
+  step_ = Step::survey;
+  durable_ = durable;
+  visits_.clear();
+  std::vector<Blocks> open;
+  for (Object& object : window_) {
+    object.seen.reset();
+    open.push_back(object.layer.own ? object.matters() : Blocks{});
+  }
+  if (!SD_BUG(release_shared)) visit_children(vid_, std::move(open));
+}
+
+// Depth first, and only while some block may still be unseen: the first clones of a template usually see all of it.
+void BlockPass::visit_next() {
+  while (!visits_.empty()) {
+    Visit& visit = visits_.back();
+    if (visit.children.empty()) {
+      visits_.pop_back();
+      continue;
+    }
+    const cluster::Vdi* heir = find(visit.children.back());
+    if (!heir) return begin_survey(durable_);
+    bool matters = false;
+    for (std::size_t i = 0; i < window_.size() && !matters; ++i)
+      matters = (visit.open[i] & ~window_[i].seen & inherited_blocks(*heir, first_ + i)).any();
+    visited_sees_ = has_readers(*heir);
+    if (!matters) {
+      visit.children.pop_back();
+    } else if (heir->owner == 0) {  // never written
+      on_visited(*heir, std::vector<Layer>(window_.size()));
+    } else {
+      send(*heir, IoRequest::Kind::layers, first_, window_.size()).fua = durable_ && !SD_BUG(punch_unflushed);
+      return;
+    }
+  }
+  end_survey();
+}
+
+void BlockPass::visit_children(Vid parent, std::vector<Blocks>&& open) {
+  Visit& visit = visits_.emplace_back();
+  visit.open = std::move(open);
+  for (const Vid child : state_.children(parent)) visit.children.push_back(state_.find(child)->disk());
+}
+
+void BlockPass::on_visited(const cluster::Vdi& heir, const std::vector<Layer>& layers) {
+  std::vector<Blocks> open = visits_.back().open;
+  visits_.back().children.pop_back();
+  for (std::size_t i = 0; i < window_.size(); ++i) {
+    const Blocks covered = SD_BUG(punch_seen) ? blocks_of(pieces_of(layers[i].covered())) : layers[i].covered();
+    open[i] &= ~covered & inherited_blocks(heir, first_ + i);
+    if (visited_sees_) window_[i].seen |= open[i];
+  }
+  if (!visited_sees_) visit_children(heir.vid, std::move(open));
+}
+
+// --- Freeing and moving
+
+Blocks BlockPass::garbage(std::uint32_t index, const Object& object) const {
+  if (!coded_) return object.layer.held & ~object.seen;
+  const auto trimmed = memory_.trimmed.find(index);
+  return blocks_of(object.layer.present & ~pieces_of(object.seen) &
+                   ~(trimmed == memory_.trimmed.end() ? 0 : trimmed->second));
+}
+
+void BlockPass::end_survey() {
+  step_ = Step::free;
+  for (std::uint32_t i = 0; i < window_.size(); ++i) {
+    Object& object = window_[i];
+    if (!object.layer.own || (object.seen.any() && garbage(first_ + i, object).none())) continue;
+    if (!durable_) return begin_survey(true);
+    if (object.seen.any()) {
+      punch(first_ + i, object);
+    } else {
+      send(entry(), IoRequest::Kind::drop, first_ + i, 1);
+      memory_.trimmed.erase(first_ + i);
+      object.layer = {};
+    }
+  }
+}
+
+// One request for each gap between the blocks that stay.
+void BlockPass::punch(std::uint32_t index, Object& object) {
+  const Blocks unseen = garbage(index, object);
+  const Blocks stays = coded_ ? blocks_of(pieces_of(object.seen)) : object.layer.held & object.seen;
+  for (std::uint32_t first = 0, end = 0; first < limits::blocks_per_object; first = end + 1) {
+    bool any = false;
+    for (end = first; end < limits::blocks_per_object && !stays.test(end); ++end) any = any || unseen.test(end);
+    if (any)
+      send(entry(), IoRequest::Kind::punch, index, std::uint64_t{end - first} * limits::block_size).offset +=
+          std::uint64_t{first} * limits::block_size;
+  }
+  object.layer.held &= ~unseen;
+  if (coded_ && (memory_.trimmed.size() < max_trimmed_objects || memory_.trimmed.contains(index)))
+    memory_.trimmed[index] |= pieces_of(unseen);
+}
+
+// Asks the only descendant to copy the next few objects. False if none is left.
+bool BlockPass::offer() {
+  const cluster::Vdi* heir = path_.empty() ? nullptr : find(path_.back());
+  if (!heir || only_path().empty()) return false;
+  std::size_t blocks = 0;
+  for (std::uint32_t i = 0; i < window_.size(); ++i) {
+    Object& object = window_[i];
+    if (!object.layer.own || object.offered) continue;
+    Layer wanted;
+    wanted.own = true;
+    wanted.held = object.layer.held & object.seen;
+    if (object.has_base || coded_) wanted.present = object.layer.present & pieces_of(object.seen);
+    blocks += wanted.held.count();
+    if (blocks > blocks_moved_at_once) break;
+    object.offered = true;
+    send(*heir, IoRequest::Kind::adopt, first_ + i, 1).payload = wanted.encode(*memory_.pool);
+  }
+  if (unsent_.empty()) return false;
+  step_ = Step::adopt;
+  return true;
+}
+
+}  // namespace sd

@@ -1,0 +1,171 @@
+#include "sim/checkers/checkers.hpp"
+
+#include <algorithm>
+
+#include "core/base/sim_probe.hpp"
+#include "core/cluster/placement.hpp"
+#include "core/node/node_invariants.hpp"
+#include "sim/checkers/pool_checker.hpp"
+#include "sim/faults/evil.hpp"
+#include "sim/guests/guest.hpp"
+#include "sim/machines/node_machine.hpp"
+#include "sim/world.hpp"
+
+namespace sd::sim {
+
+namespace {
+constexpr std::uint32_t status_every = 8;  // steps
+}
+
+void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
+  const cluster::State& state = machine.node()->state();
+  if (state.applied == seen.applied) return;
+  if (state.applied < seen.applied)
+    world_.fail(Violation::Class::safety, machine.name() + " goes back in the cluster log");
+  seen.applied = state.applied;
+  if (world_.tracing()) {
+    std::string text = "applied " + std::to_string(state.applied) + ": epoch " + std::to_string(state.epoch()) +
+                       " since " + std::to_string(state.epochs.empty() ? 0 : state.epochs.front().epoch);
+    for (const auto& [vid, vdi] : state.vdis) {
+      const cluster::Member* owner = state.member(vdi.owner);
+      text += ", " + vdi.name + " owned by " + (owner ? to_string(owner->address) : "nobody") + " since " +
+              std::to_string(vdi.owner_index);
+    }
+    world_.trace(machine.name(), text);
+  }
+  for (const auto& [vid, vdi] : state.vdis) {
+    if (!vdi.is_disk()) continue;
+    std::uint64_t& newest = owner_indices_[vdi.name];
+    newest = std::max(newest, vdi.owner_since);
+  }
+  scratch_.clear();
+  state.encode(scratch_);
+  const std::uint64_t digest = std::hash<std::string>{}(scratch_);
+  const auto [at, first] = states_.try_emplace(state.applied, AtIndex{digest, machine.id()});
+  if (!first && at->second.digest != digest)
+    world_.fail(Violation::Class::safety, machine.name() + " and node" + std::to_string(at->second.node) +
+                                              " hold different cluster states at log index " +
+                                              std::to_string(state.applied));
+  if (first && !world_.pools) check_write_path(state);
+  if (world_.evil) world_.evil->check(machine);
+}
+
+void Checkers::check_write_path(const cluster::State& state) {
+  if (world_.config.min_copies > 0) floor.on_state(state, world_.pools ? &world_.pools->model() : nullptr);
+  check_sidelined(state);
+}
+
+// Looks at the acting sets of real objects, where the rule that it checks counts zones.
+void Checkers::check_sidelined(const cluster::State& state) {
+  if (std::ranges::none_of(state.members, [](const auto& each) { return each.second.sidelined; })) return;
+  const PoolModel* model = world_.pools ? &world_.pools->model() : nullptr;
+  const cluster::Placement placement(state);
+  for (const auto& [vid, vdi] : state.vdis) {
+    bool affected = false, taken_out = false;
+    for (const auto& [id, member] : state.members) {
+      if (vdi.deleting || !member.sidelined) continue;
+      if (model && model->domain(model->entries.at(vid).pool, model->machine_of(member)).empty()) continue;
+      affected = true;
+      // A flapping member was never taken out: it went down, and has not been readmitted.
+      taken_out = taken_out || member.probation.cause != cluster::Probation::Cause::flapping;
+    }
+    for (std::uint32_t index = 0; affected && index < std::min<std::uint64_t>(vdi.objects(), 64); ++index) {
+      const Oid oid = Oid::data(vid, index);
+      const Redundancy wanted = vdi.redundancy(oid);
+      const std::size_t left = placement.acting(vdi, oid).size();
+      if (left < wanted.data || (taken_out && left == wanted.data && left < wanted.size()))
+        return world_.fail(Violation::Class::safety,
+                           "a node is sidelined although object " + to_string(oid) + " is not redundant without it");
+    }
+  }
+}
+
+std::uint64_t Checkers::owner_index(const std::string& disk) const {
+  const auto at = owner_indices_.find(disk);
+  return at == owner_indices_.end() ? 0 : at->second;
+}
+
+std::uint64_t Checkers::oldest_index() const {
+  std::uint64_t oldest = UINT64_MAX;
+  for (const auto& machine : world_.nodes)
+    if (machine->running()) oldest = std::min(oldest, machine->node()->state().applied);
+  return oldest == UINT64_MAX ? 0 : oldest;
+}
+
+void Checkers::check_one_server(const NodeMachine& machine, const Node::Standing& status) {
+  if (!status.serving) return;
+  for (const auto& [vid, vdi] : machine.node()->state().vdis) {
+    if (vdi.owner != status.id || vdi.deleting) continue;
+    if (vdi.is_disk())
+      for (const auto& guest : world_.guests) guest->served(vdi.name, vdi.owner_since);
+    for (const auto& other : world_.nodes) {
+      if (other->id() == machine.id() || !other->running()) continue;
+      const cluster::Vdi* theirs = other->node()->state().find(vid);
+      if (!theirs || theirs->owner == vdi.owner || theirs->created_index != vdi.created_index) continue;
+      const Node::Standing there = other->standing();
+      // Nothing can stop a liar from announcing that it has left, and serving on.
+      const auto has_left = [&](const NodeMachine& liar, const NodeMachine& observer) {
+        if (!world_.evil || !world_.evil->lies() || liar.id() != world_.evil->node()) return false;
+        const cluster::Member* member = observer.node()->state().member(world_.evil->id());
+        return !member || !member->up;
+      };
+      if (has_left(*other, machine) || has_left(machine, *other)) continue;
+      // An owner that has handed the VDI over may not have heard yet that the log has applied that.
+      if (there.serving && theirs->owner == there.id && NodeInvariants::serves(*machine.node(), vid) &&
+          NodeInvariants::serves(*other->node(), vid))
+        world_.fail(Violation::Class::safety, "two nodes serve volume " + std::to_string(vid) +
+                                                  " at one time: " + machine.name() + ", owner since log index " +
+                                                  std::to_string(vdi.owner_index) + ", and " + other->name() +
+                                                  ", owner since " + std::to_string(theirs->owner_index));
+    }
+  }
+}
+
+void Checkers::after_step(const NodeMachine& machine, std::uint32_t step) {
+  if (world_.evil && world_.evil->about_log()) return;
+  if (seen_.size() <= machine.id()) seen_.resize(machine.id() + 1);
+  Seen& seen = seen_[machine.id()];
+  if (seen.incarnation != machine.incarnations()) {
+    seen = {};
+    seen.incarnation = machine.incarnations();
+  }
+  const std::uint64_t applied = seen.applied;
+  check_state(machine, seen);
+  if (step % status_every != 0 && seen.applied == applied) return;
+  const Node::Standing status = machine.standing();
+  if (status.term < seen.term || status.commit_index < seen.commit)
+    world_.fail(Violation::Class::safety, machine.name() + "'s term or commit index goes back");
+  // No fault of the run damages what is stored: then nothing may count as damaged, and nothing be replaced.
+  if ((world_.config.faults & (damaging_faults | bit(FaultClass::evil))) == 0 && !world_.config.scripted &&
+      status.damaged_blocks > 0)
+    world_.fail(Violation::Class::safety, machine.name() + " took blocks for damaged that nobody has damaged");
+#ifdef SD_SIM_BUGS
+  // Nor does any fault change a strip together with its checksums.
+  if (!world_.config.scripted && !world_.evil && probes_reached[static_cast<std::size_t>(Probe::strips_do_not_fit)])
+    world_.fail(Violation::Class::safety, "strips of an object do not fit each other");
+#endif
+  seen.term = status.term;
+  seen.commit = status.commit_index;
+  check_one_server(machine, status);
+  if (!status.leader) return;
+  const auto [at, first] = leaders_.try_emplace(status.term, machine.id());
+  if (!first && at->second != machine.id())
+    world_.fail(Violation::Class::safety, "two leaders in term " + std::to_string(status.term) + ": node" +
+                                              std::to_string(at->second) + " and " + machine.name());
+}
+
+void Checkers::on_fatal(const NodeMachine& machine) {
+  world_.trace(machine.name(), "gives up: " + machine.node()->fatal());
+  // A liar may say so much of itself that nobody listens to it any more. And it may tell a node that has no lease, and
+  // so cannot know better, that its disk is old.
+  if (world_.evil && (world_.evil->about_log() || world_.evil->node() == machine.id() ||
+                      (world_.evil->lies() && !machine.node()->status(machine.local_time()).has_lease)))
+    return;
+  // A full disk is none: a full node starts, and runs.
+  if ((world_.config.faults & damaging_faults) == 0 && machine.disk.stats().injected_errors == 0 &&
+      machine.disk.oldest(world_.now) < machine.options().disk_patience * 9 / 10)  // by its own clock
+    world_.fail(Violation::Class::safety,
+                machine.name() + " gives up although its disk has no faults: " + machine.node()->fatal());
+}
+
+}  // namespace sd::sim
