@@ -84,7 +84,7 @@ bool Evil::restore_disks() {
       world_.guests[i]->attach(new_name(disk), *models[disk]);
       if (i % config.guests_per_vdi == 0) world_.guests[i]->begin_rewrite();
     }
-    world_.models.swap(models);
+    former_models_ = std::exchange(world_.models, std::move(models));
     over_ = true;
   }
   // Snapshots and clones may have been changed too.

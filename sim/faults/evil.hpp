@@ -20,7 +20,9 @@
 #include <cstdint>
 #include <map>
 
+#include <memory>
 #include "core/base/ids.hpp"
+#include "sim/checkers/device_model.hpp"
 #include "sim/machines/fake_channel.hpp"
 #include "sim/machines/network.hpp"
 
@@ -55,6 +57,7 @@ class Evil {
   MachineId node_;
   std::uint64_t true_ones_;
   bool about_log_;
+  std::vector<std::unique_ptr<DeviceModel>> former_models_;  // the operators' guests may still use them
   bool lies_ = false, is_out_ = false, over_ = false;
   Time next_order_ = 0;
   std::map<NodeId, Incarnation> honest_;  // members, when the lies began
