@@ -11,6 +11,7 @@
 
 #include "core/admin/fake_backend.hpp"
 #include "core/admin/service.hpp"
+#include "core/compat/frames.hpp"
 
 using namespace sd;
 

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "core/cluster/placement.hpp"
+#include "core/compat/commands.hpp"
 
 namespace {
 constexpr sd::Levels all{1, UINT8_MAX};
@@ -25,7 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::uint64_t index = 0;
   for (std::size_t at = 1; at < size;) {
     const std::size_t length = std::min<std::size_t>(data[at], size - at - 1);
-    if (const auto command = sd::cluster::decode_command(bytes.substr(at + 1, length))) state.apply(++index, *command);
+    if (const auto command = sd::compat::decode_command(bytes.substr(at + 1, length))) state.apply(++index, *command);
     at += length + 1;
   }
   const sd::cluster::Placement placement(state);

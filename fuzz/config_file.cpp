@@ -7,7 +7,7 @@
 
 #include "apps/options/value_rule.hpp"
 #include "core/base/assert.hpp"
-#include "core/cluster/text.hpp"
+#include "core/base/text.hpp"
 
 namespace {
 

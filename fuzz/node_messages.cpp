@@ -14,6 +14,7 @@
 
 #include "core/api/protocol.hpp"
 #include "core/base/fields.hpp"
+#include "core/compat/commands.hpp"
 #include "core/node/node.hpp"
 #include "core/peer/detours.hpp"
 #include "core/peer/receiver.hpp"
@@ -50,6 +51,7 @@ class Filler {
   template <typename T>
   void fill(T& record) {
     T::fields(record, *this);
+    if constexpr (requires { T::tagged_fields(record, *this); }) T::tagged_fields(record, *this);
   }
 
   // What a list of fields asks of its visitor.
@@ -78,6 +80,7 @@ class Filler {
   void text(std::string& text, std::size_t max) { text = bytes(std::min<std::size_t>(max, byte())); }
   void rest(std::string& text) { text = bytes(byte()); }
   void last(auto& value, const auto&) { one(value); }
+  Filler& at(std::uint32_t) { return *this; }
   void demand(bool) {}  // it is the receiver's to refuse
 
   std::vector<std::uint64_t> known;
@@ -93,6 +96,11 @@ class Filler {
     value = static_cast<T>(number());
   }
   void one(bool& value) { value = byte() & 1; }
+  void one(std::string& value) { text(value, 16); }
+  template <typename T>
+  void one(std::optional<T>& value) {
+    if (byte() & 1) one(value.emplace());
+  }
   void one(Oid& oid) { oid.value = number(); }
   void one(Origin& origin) { (*this)(origin.gateway, origin.number); }
   void one(Version& version) { (*this)(version.generation, version.sequence); }
@@ -447,9 +455,7 @@ class World {
     c.number = fill_.number();
     c.body.emplace(fill_.byte() % cluster::CommandBody::count);
     c.body.visit([&](auto& body) { fill_.fill(body); });
-    std::string bytes;
-    cluster::encode(c, bytes);
-    return bytes;
+    return compat::encode_command(c, c.number % 2 == 0 ? newest_level : first_level).value_or("");
   }
   void ask_as_client() {
     const StreamId stream = node_.on_accept(now_, Service::client, fx_);

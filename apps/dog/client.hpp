@@ -13,12 +13,14 @@
 #include <vector>
 
 #include "core/api/protocol.hpp"
-#include "core/api/report.hpp"
+#include "core/compat/report.hpp"
 #include "runtime/backup/vdi_client.hpp"
 #include "runtime/client/cluster_client.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::dog {
+
+using Clock = std::chrono::steady_clock;
 
 // All commands share the library's errors, VDI lookups and data transfer.
 using namespace backup;

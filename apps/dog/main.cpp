@@ -26,6 +26,7 @@
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
 #include "core/base/program_version.hpp"
+#include "core/compat/frames.hpp"
 
 namespace sd::dog {
 

@@ -50,8 +50,7 @@ int Cluster::failed(const runtime::ClusterError& error) {
 
 std::expected<client::ResponseResult, int> Cluster::call(const client::SdRequest& request, std::string_view data) {
   auto reply = client_.call(request, data, retry_);
-  if (!reply && reply.error().reply_lost && reply.error().code == SdError::vdi_exist &&
-      request.is<client::VdiCreate, client::VdiCreateInPool>())
+  if (!reply && reply.error().reply_lost && reply.error().code == SdError::vdi_exist && request.is<client::VdiCreate>())
     return client::Success{};  // an earlier attempt has created it
   return with_errno(std::move(reply));
 }

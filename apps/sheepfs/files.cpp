@@ -73,7 +73,7 @@ void Filesystem::Impl::create(fuse_req_t req, fuse_ino_t parent, std::string nam
         [this, name]() -> std::expected<client::VdiEntry, int> {
           const auto created = options.pool == "default"
                                    ? cluster.call(client::VdiCreate{name, limits::sector_size, 0, 0})
-                                   : cluster.call(client::VdiCreateInPool{name, options.pool, limits::sector_size});
+                                   : cluster.call(client::VdiCreate{name, limits::sector_size, 0, 0, options.pool});
           if (!created) return std::unexpected(created.error());
           return cluster.disk(name);
         },

@@ -1,6 +1,7 @@
 #include "core/admin/answer_size.hpp"
 
 #include <algorithm>
+#include "core/compat/frames.hpp"
 
 namespace sd::client {
 
@@ -16,7 +17,7 @@ std::size_t answer_size(const SdRequest& request, const cluster::State& state) {
   if (request.is<MirrorDigest>()) return limits::object_size;  // what it reads
   if (request.is<ReadVdis>()) return (std::size_t{max_vid} + 1) / 8;
   if (const auto* list = request.get_if<VdiList>(); list && list->name.empty()) {
-    constexpr std::size_t rest_of_entry = 128;  // numbers and an address
+    const std::size_t rest_of_entry = list->with_status ? 256 : 128;  // numbers, addresses and pools
     std::size_t bytes = 0, entries = 0;
     for (auto at = state.vdis.lower_bound(list->first_vid); at != state.vdis.end() && entries < max_listed_vdis; ++at) {
       bytes += rest_of_entry + at->second.name.size();

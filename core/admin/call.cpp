@@ -6,6 +6,7 @@
 #include "core/api/printable_text.hpp"
 #include "core/base/assert.hpp"
 #include "core/cluster/lineage.hpp"
+#include "core/compat/commands.hpp"
 
 namespace sd::client {
 
@@ -97,6 +98,9 @@ bool Call::refuses_obsolete() {
 
 void Call::propose(cluster::CommandBody body, Waiting waiting) {
   if (refuses_obsolete()) return;
+  if (const Level level = backend.state().level; !compat::encode_command({0, 0, 0, body}, level))
+    return fail(SdError::no_support, waiting.what + ": the request does not fit into the cluster log at format level " +
+                                         std::to_string(level) + "; see `dog upgrade status`");
   // A transfer records its progress every few seconds; only its start is audited.
   if (!body.is<cluster::ReportMirror, cluster::AdvanceTransfer>()) audit(waiting.what);
   waiting.stream = stream;

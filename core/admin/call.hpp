@@ -6,6 +6,7 @@
 
 #include "core/admin/service.hpp"
 #include "core/cluster/target.hpp"
+#include "core/compat/report.hpp"
 
 namespace sd::client {
 
@@ -26,6 +27,7 @@ struct Call {
 
   // Each request is answered once: by one of these, or later, after one of the next two.
   void done(const ResponseResult& result) { service.answer(stream, slot, result, effects); }
+  void report(const auto& record) { done(report_for(header, record)); }
   void done_data(Payload data) { service.answer_data(stream, slot, std::move(data), effects); }
   void fail(SdError error, const std::string& message) { service.fail(stream, slot, error, message, effects); }
   void unsupported(const char* what);
@@ -35,7 +37,7 @@ struct Call {
     auto at = map.lower_bound(first);
     for (; at != map.end() && page.entries.size() < max_page_entries; ++at) add(page.entries, at->second);
     if (at != map.end()) page.next = at->first;
-    done(Data{bincode::to_bytes(page)});
+    report(page);
   }
 
   void audit(const std::string& what);  // before it is done

@@ -11,8 +11,8 @@ bool names_disks(const SdRequest& request) {
   if (request.visit([]<typename T>(const T&) { return requires { T::needs_current_state; }; })) return true;
   return request.is<NewVdi, DelVdi, LockVdi, ReleaseVdi, GetVdiInfo, ReadVdis, VdiList, VdiCreate, VdiDelete, VdiResize,
                     Snapshot, VdiSnapshot, VdiShrink, VdiClone, VdiRollback, VdiRename, VdiTree, VdiLock, VdiUnlock,
-                    VdiGrant, VdiSetAttribute, VdiAttributes, VdiHolders, VdiTransferLock, VdiReadmitHolder, VdiPin,
-                    VdiPins, VdiForceRollback, VdiForceShrink, VdiFlatten, VdiAttach, VdiDetach, ListAttachments>();
+                    VdiGrant, VdiSetAttribute, VdiAttributes, VdiHolders, VdiTransferLock, VdiReadmitHolder, VdiPins,
+                    VdiAlterCopy, VdiFlatten, VdiAttach, VdiDetach, ListAttachments>();
 }
 
 }  // namespace sd::client

@@ -89,7 +89,8 @@ void Service::serve(ServiceEffects& effects) {
 void Service::begin(StreamId stream, Session::Request& request, Backend& backend, ServiceEffects& effects) {
   const access::Principal& who = sessions_.at(stream).who;
   Call call{*this, backend, effects, stream, request.slot, request.header, who};
-  if (const std::string why = why_forbidden(request.request, who, backend); !why.empty())
+  const bool unreadable = request.header.tagged && request.request.is<Unsupported>();  // any key may learn why
+  if (const std::string why = why_forbidden(request.request, who, backend); !why.empty() && !unreadable)
     return call.fail(SdError::invalid_parms, why);
   perform(call, request);
 }
@@ -234,7 +235,7 @@ void Service::fail(StreamId stream, Session::Slot slot, SdError error, const std
                    ServiceEffects& effects) {
   const bool own = sessions_.at(stream).session.header(slot).proto_ver >= own_version;
   if (own)
-    answer(stream, slot, Failure{error, message.substr(0, bincode::max_string)}, effects);
+    answer(stream, slot, Failure{error, message.substr(0, wire::max_string)}, effects);
   else
     answer(stream, slot, Error{error}, effects);
 }
@@ -334,7 +335,8 @@ void Service::answer_check(const Waiting& waiting, const Payload& data, ServiceE
     return fail(waiting.stream, waiting.slot, SdError::system_error,
                 waiting.what + ": the VDI's owner node sent an invalid reply", effects);
   const VdiCheckReport report{found->counts, std::min(found->next, waiting.objects), waiting.objects};
-  answer(waiting.stream, waiting.slot, Data{bincode::to_bytes(report)}, effects);
+  const RequestHeader& header = sessions_.at(waiting.stream).session.header(waiting.slot);
+  answer(waiting.stream, waiting.slot, report_for(header, report), effects);
 }
 
 void Service::answer_sources(const Waiting& waiting, const Payload& data, const Backend& backend,

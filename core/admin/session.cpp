@@ -164,7 +164,7 @@ void Session::close_slot(Slot slot) {
 
 void Session::reply(Slot slot, const ResponseResult& result) {
   const RequestHeader& to = header(slot);
-  const std::string answer = frame(encode_response({to.proto_ver, to.epoch, to.id, result}));
+  const std::string answer = frame(encode_response({to.proto_ver, to.epoch, to.id, result, to.tagged}));
   out_.append_copy(answer);
   queued_ += answer.size();
   close_slot(slot);

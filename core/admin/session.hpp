@@ -19,6 +19,7 @@
 
 #include "core/api/protocol.hpp"
 #include "core/base/out_queue.hpp"
+#include "core/compat/frames.hpp"
 
 namespace sd::client {
 

@@ -1,10 +1,7 @@
 #include "core/api/internal_vdis.hpp"
 
 #include <algorithm>
-#include <map>
-#include <set>
 
-#include "core/cluster/domains.hpp"
 #include "core/services/nfs/label.hpp"
 
 namespace sd::client {
@@ -59,44 +56,6 @@ std::vector<std::string> orphaned_vdis(const cluster::State& state) {
   }
   std::ranges::sort(orphans);
   return orphans;
-}
-
-// Whether the pool never puts two copies in one domain of that kind.
-static bool keeps_apart(const cluster::State& state, const cluster::Pool& pool, const std::string& kind) {
-  cluster::Pool judged = pool;
-  judged.domain = kind;
-  std::map<std::string, std::string> own_domains;
-  for (const auto& [id, member] : state.members) {
-    const std::string own = cluster::domain_of(pool, member), other = cluster::domain_of(judged, member);
-    if (!own.empty() && (other.empty() || own_domains.emplace(other, own).first->second != own)) return false;
-  }
-  return true;
-}
-
-static void check_catalog_domain(const cluster::State& state, const std::string& service, std::string_view prefix,
-                                 std::vector<Finding>& findings) {
-  std::set<cluster::PoolId> of_data, of_metadata;
-  for (const auto& [name, vid] : state.live_disks())
-    if (name.starts_with(prefix))
-      (is_s3_data_vdi(name) || name.starts_with(nfs::data_disk_of("")) ? of_data : of_metadata)
-          .insert(state.find(vid)->pool);
-  for (const cluster::PoolId data_id : of_data)
-    for (const cluster::PoolId metadata_id : of_metadata) {
-      const cluster::Pool &data = state.pools.at(data_id), &metadata = state.pools.at(metadata_id);
-      if (keeps_apart(state, metadata, data.domain)) continue;
-      findings.push_back({Severity::note,
-                          "CATALOG_DOMAIN",
-                          service + " keeps names and small contents in pool '" + metadata.name +
-                              "', so its data in pool '" + data.name + "' may not survive the loss of a " +
-                              data.domain + "; run `dog catalog move " + service + " --pool " + data.name + "`",
-                          {}});
-      return;
-    }
-}
-
-void add_catalog_domain_findings(const cluster::State& state, std::vector<Finding>& findings) {
-  check_catalog_domain(state, "s3", services::s3_prefix, findings);
-  check_catalog_domain(state, "nfs", nfs::disk_prefix, findings);
 }
 
 }  // namespace sd::client

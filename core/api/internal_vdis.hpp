@@ -27,7 +27,4 @@ std::string required_vdi(std::string_view name);
 // Sorted by name.
 std::vector<std::string> orphaned_vdis(const cluster::State& state);
 
-// CATALOG_DOMAIN: a service has data in a pool whose failure domain its catalogs do not respect.
-void add_catalog_domain_findings(const cluster::State& state, std::vector<Finding>& findings);
-
 }  // namespace sd::client

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "core/api/bincode.hpp"
 #include "core/base/payload.hpp"
+#include "core/wire/values.hpp"
 
 namespace sd::client {
 
@@ -127,7 +127,7 @@ struct MirrorJobs {  // -> Data(MirrorJobList), which is empty unless the node r
 
 struct MirrorReport {  // -> Data(MirrorPlan)
   static constexpr std::uint32_t number = 1411;
-  bincode::Bytes report;  // cluster::ReportMirror
+  wire::Bytes report;  // cluster::ReportMirror
   static void fields(auto& s, auto&& f) { f(s.report); }
 };
 
@@ -136,7 +136,7 @@ struct MirrorReport {  // -> Data(MirrorPlan)
 struct MirrorHello {  // -> Data(cluster::MirrorView)
   static constexpr std::uint32_t number = 1420;
   static constexpr bool needs_current_state = true, from_peer = true;
-  bincode::Bytes view;  // cluster::MirrorView
+  wire::Bytes view;  // cluster::MirrorView
   static void fields(auto& s, auto&& f) { f(s.view); }
 };
 

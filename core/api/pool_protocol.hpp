@@ -1,12 +1,9 @@
-// Requests of the client port about node labels, pools and I/O limits (docs/pools.md, docs/limits.md). Unless a comment
-// says otherwise, the reply is Success. Lists, and VDI requests that name the default pool, work at every format level;
-// other changes need level 4. For the traits see protection_protocol.hpp.
+// Requests of the client port about node labels and pools (docs/pools.md). Unless a comment says otherwise, the reply
+// is Success. Lists work at every format level; changes need level 4. For the traits see protection_protocol.hpp.
 #pragma once
 #include <cstdint>
 #include <string>
 #include <vector>
-
-#include "core/cluster/io_limits.hpp"
 
 namespace sd::client {
 
@@ -85,52 +82,6 @@ struct PoolDelete {
   static constexpr bool needs_current_state = true;
   std::string name;
   static void fields(auto& s, auto&& f) { f(s.name); }
-};
-
-// -> VdiId. With `copies` and `policy` 0 the VDI gets the pool's redundancy.
-struct VdiCreateInPool {
-  static constexpr std::uint32_t number = 1504;
-  static constexpr bool needs_current_state = true;
-  std::string name, pool;
-  std::uint64_t size = 0;
-  std::uint8_t copies = 0, policy = 0;
-  static void fields(auto& s, auto&& f) { f(s.name, s.pool, s.size, s.copies, s.policy); }
-};
-
-// -> VdiId. A clone in another pool than its source gets that pool's redundancy.
-struct VdiCloneToPool {
-  static constexpr std::uint32_t number = 1505;
-  static constexpr bool needs_current_state = true;
-  std::string source, name, pool;
-  static void fields(auto& s, auto&& f) { f(s.source, s.name, s.pool); }
-};
-
-// Starts a conversion, like VdiAlterCopy. If the VDI is in that pool already, this fetches what it shares from others.
-struct VdiMoveToPool {
-  static constexpr std::uint32_t number = 1506;
-  static constexpr bool needs_current_state = true;
-  std::string name, pool;
-  std::uint8_t copies = 0, policy = 0;
-  static void fields(auto& s, auto&& f) { f(s.name, s.pool, s.copies, s.policy); }
-};
-
-// See cluster::ChargeVdi.
-struct VdiCharge {
-  static constexpr std::uint32_t number = 1507;
-  static constexpr bool needs_current_state = true;
-  std::string name;
-  std::uint64_t bytes = 0;
-  bool force = false;
-  static void fields(auto& s, auto&& f) { f(s.name, s.bytes, s.force); }
-};
-
-// See cluster::SetIoLimits.
-struct VdiLimit {
-  static constexpr std::uint32_t number = 1510;
-  static constexpr bool needs_current_state = true;
-  std::string name;
-  cluster::IoLimits limits = {};
-  static void fields(auto& s, auto&& f) { f(s.name, s.limits); }
 };
 
 }  // namespace sd::client

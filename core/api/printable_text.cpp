@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "core/cluster/text.hpp"
+#include "core/base/text.hpp"
 
 namespace sd::client {
 

@@ -33,7 +33,7 @@ struct VdiDetailsEntry {
   std::string pool = {};
   std::string next_pool = {};    // to which it is being moved; or empty
   std::string shared_pool = {};  // another pool on whose data it depends; or empty
-  std::uint64_t charged = 0;     // see VdiCharge
+  std::uint64_t charged = 0;     // see cluster::Charge
   cluster::IoLimits limits = {};
   static void fields(auto& s, auto&& f) {
     f(s.identity, s.vid, s.created_s, s.is_protected, s.read_only, s.pool_id, s.pool, s.next_pool, s.shared_pool,
@@ -46,27 +46,8 @@ struct VdiDetailsPage {
   static void fields(auto& s, auto&& f) { f(s.entries, s.next_vid); }
 };
 
-struct VdiProtect {
-  static constexpr std::uint32_t number = 1301;
-  static constexpr bool needs_current_state = true;
-  std::string name;
-  bool on = true;
-  static void fields(auto& s, auto&& f) { f(s.name, s.on); }
-};
-
 // As `keep_s`: the cluster's retention time, except for snapshots and hidden names. VdiDelete and VdiRollback use it.
 inline constexpr std::uint32_t usual_keep_s = UINT32_MAX;
-
-// VdiDelete with a choice of how long the trash keeps the VDI. With 0 it works at every level.
-struct VdiRemove {
-  static constexpr std::uint32_t number = 1302;
-  static constexpr bool needs_current_state = true;
-  std::string name;
-  bool force = false;
-  std::uint32_t keep_s = 0;
-  bool dry_run = false;  // only reply whether it would be refused
-  static void fields(auto& s, auto&& f) { f(s.name, s.force, s.keep_s, s.dry_run); }
-};
 
 // See cluster::ReplaceVdi. It ignores locks, and uses the cluster's retention time.
 struct VdiReplace {

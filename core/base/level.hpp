@@ -28,7 +28,7 @@ inline constexpr Level first_level = 1;
 inline constexpr Level own_blocks_level = 2;
 // A member that has read all of its copy says what is in it: ObjectReply::digest.
 inline constexpr Level digest_level = 2;
-// The log says which layout new stores get: cluster::FormatTree.
+// The log says which layout new stores get: cluster::Format::tree.
 inline constexpr Level tree_level = 3;
 // A member says which epochs it cannot speak for since it lost a disk (ObjectReply::blind_through), and its identity
 // file says more of each disk.
@@ -65,8 +65,6 @@ inline constexpr Level attachments_level = 4;
 inline constexpr Level protection_level = 4;
 // Node labels, pools and I/O limits: docs/design/pools.md.
 inline constexpr Level pools_level = 4;
-// Snapshots of the log keep cluster::State::forced_at.
-inline constexpr Level forced_level = 5;
 // Stores and replies say why a copy is incomplete: ObjectReply::Cause.
 inline constexpr Level causes_level = 5;
 // Retries take effect exactly once, and never fail for their age: docs/design/retries.md.
@@ -83,6 +81,8 @@ inline constexpr Level one_node_per_address_level = 5;
 inline constexpr Level journal_marks_level = 5;
 // A report of purged VDIs names its log index, so it cannot count for a later VDI with the same number.
 inline constexpr Level purged_at_level = 5;
+// Log commands and snapshots of the cluster state are tagged records: docs/design/api.md.
+inline constexpr Level tagged_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -1,37 +1,40 @@
-// Bytes of commands and of the state. Little-endian, every count bounded; the same state always gives the same bytes.
+// Bytes of commands and of the state. Every count is bounded; the same state always gives the same bytes.
 // The first of a state is its level.
 #include <utility>
 
 #include "core/base/fields.hpp"
 #include "core/cluster/state.hpp"
+#include "core/wire/record.hpp"
 
 namespace sd::cluster {
 
+struct CommandEnvelope {
+  NodeId proposer = 0;
+  Incarnation incarnation = 0;
+  std::uint64_t number = 0, kind = 0;
+  wire::Bytes body = {};
+  static void fields(auto& e, auto& f) { f(e.proposer, e.incarnation, e.number, e.kind, e.body); }
+};
+
 void encode(const Command& command, std::string& out) {
-  Writer w(out);
-  w.u8(static_cast<std::uint8_t>(command.body.index()));
-  w.u64(command.proposer);
-  w.u64(command.proposer_incarnation);
-  w.u64(command.number);
-  command.body.visit([&](const auto& body) { write_fields(w, body); });
+  CommandEnvelope envelope{command.proposer, command.proposer_incarnation, command.number, command.body.index() + 1};
+  envelope.body.value = command.body.visit([](const auto& body) { return wire::to_bytes(body); });
+  out += tagged_command + wire::to_bytes(envelope);
 }
 
 std::optional<Command> decode_command(std::string_view bytes) {
-  Reader r(bytes);
-  Command command;
-  const auto kind = r.u8();
-  command.proposer = r.u64();
-  command.proposer_incarnation = r.u64();
-  command.number = r.u64();
-  if (!command.body.emplace(kind)) return {};
-  command.body.visit([&](auto& body) { read_fields(r, body); });
-  if (!r.complete()) return {};
+  CommandEnvelope envelope;
+  if (!bytes.starts_with(tagged_command) || wire::read(bytes.substr(1), envelope) != wire::Problem::none) return {};
+  Command command{envelope.proposer, envelope.incarnation, envelope.number, {}};
+  const auto read = [&](auto& body) { return wire::read(envelope.body.value, body); };
+  if (!command.body.emplace(envelope.kind - 1) || command.body.visit(read) != wire::Problem::none) return {};
   return command;
 }
 
 void State::encode(std::string& out) const {
   Writer w(out);
   w.u8(level);
+  if (level >= tagged_level) return w.string(wire::to_bytes(*this, level));
   FieldWriter f(w, level);
   fields(*this, f);
   // Left out while nobody can do more than the first level.
@@ -47,7 +50,11 @@ std::optional<State> State::decode(std::string_view bytes, const Levels& can) {
   s.level = r.u8();
   if (!can.hold(s.level)) return {};
   FieldReader f(r, s.level);
-  fields(s, f);
+  constexpr wire::Decoding bounds{.fields_left = 1u << 26};
+  if (s.level < tagged_level)
+    fields(s, f);
+  else if (wire::read(r.string(bytes.size()), s, bounds, s.level) != wire::Problem::none || !r.complete())
+    return {};
   std::vector<std::pair<NodeId, Level>> newest;
   if (r.remaining() > 0) f.list(newest, limits::max_members);
   for (NodeId before = 0; const auto& [id, level] : newest) {

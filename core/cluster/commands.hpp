@@ -21,6 +21,7 @@
 #include "core/cluster/schedules.hpp"
 #include "core/cluster/sidelining.hpp"
 #include "core/cluster/trash.hpp"
+#include "core/cluster/vdi_properties.hpp"
 
 namespace sd::cluster {
 
@@ -29,16 +30,18 @@ struct Format {
   std::uint8_t copies = 0;
   bool force = false;
   std::uint8_t policy = 0;  // of an erasure code; then `copies` is not looked at
+  bool tree = false;        // see State::tree
   static void fields(auto& c, auto& f) { f(c.uuid, c.copies, c.force, c.policy); }
+  static void tagged_fields(auto& s, auto& f) { f.at(5)(s.tree); }
 };
 // also: a restart of a known member, whose disk has seen that incarnation of it
 struct Join {
   Member member;
   Incarnation follows = 0;
-  static void fields(auto& c, auto& f) {
-    f(c.member, c.follows);
-    f.last(c.member.newest, first_level);
-  }
+  // Of a node's first join, so that it is never on the ring of a wrong pool.
+  std::optional<LabelOptions> labels = {};
+  static void fields(auto& c, auto& f) { f(c.member, c.follows); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.labels); }
 };
 // Down; `leave`: it said so itself. `with`: others that are silent too, in the same epoch: one in between, in which
 // only they are up, would be one in which they alone may hold what was written.
@@ -55,16 +58,20 @@ struct Remove {
 struct CreateVdi {
   std::string name;
   std::uint64_t size = 0;
-  std::uint8_t copies = 0;  // 0: the cluster's
-  std::uint8_t policy = 0;  // of an erasure code; then `copies` is not looked at
+  std::uint8_t copies = 0;               // 0: the cluster's
+  std::uint8_t policy = 0;               // of an erasure code; then `copies` is not looked at
+  std::optional<std::string> pool = {};  // absent: the default pool
   static void fields(auto& c, auto& f) {
     f.text(c.name, limits::max_command);
     f(c.size, c.copies, c.policy);
   }
+  static void tagged_fields(auto& s, auto& f) { f.at(5)(s.pool); }
 };
 struct DeleteVdi {
   DiskId disk;
+  bool unless_locked = false;
   static void fields(auto& c, auto& f) { f(c.disk); }
+  static void tagged_fields(auto& s, auto& f) { f.at(2)(s.unless_locked); }
 };
 // All objects of a deleted disk are gone.
 struct PurgeVdi {
@@ -135,8 +142,10 @@ struct Forget {
 struct AlterVdi {
   DiskId disk;
   std::uint8_t copies = 0;
-  std::uint8_t policy = 0;  // of an erasure code; then `copies` is not looked at
+  std::uint8_t policy = 0;               // of an erasure code; then `copies` is not looked at
+  std::optional<std::string> pool = {};  // to move to; unless a redundancy is named, it gets that pool's
   static void fields(auto& c, auto& f) { f(c.disk, c.copies, c.policy); }
+  static void tagged_fields(auto& s, auto& f) { f.at(4)(s.pool); }
 };
 // The owner's: data objects [from, to) are at the successor, durably, and writes to them wait for the outcome.
 // `generation`: in which that is so. `finish`: all are, and the successor is the disk now.
@@ -188,15 +197,19 @@ struct SealVdi {
 struct CloneVdi {
   DiskId source;
   std::string name;
+  std::optional<std::string> pool = {};  // absent: the source's; in another it gets that pool's redundancy
   static void fields(auto& c, auto& f) {
     f(c.source);
     f.text(c.name, limits::max_command);
   }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.pool); }
 };
 // The disk is what its snapshot is. Whoever was connected to it is connected to nothing.
 struct RollbackVdi {
   DiskId disk, snapshot;
+  bool unless_locked = false;
   static void fields(auto& c, auto& f) { f(c.disk, c.snapshot); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.unless_locked); }
 };
 // Of a disk and its snapshots. Whoever is connected stays so.
 struct RenameVdi {
@@ -211,7 +224,9 @@ struct RenameVdi {
 struct ShrinkVdi {
   DiskId disk;
   std::uint64_t size = 0;
+  bool unless_locked = false;
   static void fields(auto& c, auto& f) { f(c.disk, c.size); }
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.unless_locked); }
 };
 // Its owner's word: nobody shares anything with this hidden entry any more, and its children skip it.
 struct ReleaseVdi {
@@ -271,12 +286,6 @@ struct RaiseLevel {
   static void fields(auto& c, auto& f) { f(c.level); }
 };
 
-// A format after which disks that hold no object yet keep theirs in a tree (State::tree). From tree_level on.
-struct FormatTree {
-  Format format;
-  static void fields(auto& c, auto& f) { f(c.format); }
-};
-
 // The floor on redundancy (min_copies.hpp) of a VDI, or with vid 0 of the cluster. `copies` 0 removes it.
 struct SetMinCopies {
   DiskId disk;
@@ -289,14 +298,12 @@ using CommandBody =
     OneOf<Format, Join, Remove, CreateVdi, DeleteVdi, PurgeVdi, ResizeVdi, TakeOwnership, MarkClean, Shutdown,
           SetThrottle, SetGrace, Expel, Drain, GiveUp, SwitchRecovery, Forget, AlterVdi, MoveOn, AlterDefault,
           SnapshotVdi, SealVdi, CloneVdi, RollbackVdi, RenameVdi, ReleaseVdi, ShrinkVdi, LockDisk, UnlockDisk, Secure,
-          SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, FormatTree, AttachHolder, DetachHolder,
-          TransferLock, ReadmitHolder, ReserveLock, UnlessLocked<DeleteVdi>, UnlessLocked<RollbackVdi>,
-          UnlessLocked<ShrinkVdi>, SetMinCopies, HandOver, PinVdi, Sideline, EndSideline, ReassignShare, EndProbation,
+          SetGrant, SetAttribute, SetWeights, LoseDisk, RaiseLevel, AttachHolder, DetachHolder, TransferLock,
+          ReadmitHolder, ReserveLock, SetMinCopies, HandOver, Sideline, EndSideline, ReassignShare, EndProbation,
           SwitchSidelining, UnshareVdi, Evacuate, AddAttachment, RemoveAttachment, Tick, EditGroup, SnapshotGroup,
           PassBarrier, RollbackGroup, CloneGroup, SetTrashRetention, TrashVdi, RestoreFromTrash, PurgeFromTrash,
-          ProtectVdi, SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror,
-          ReportMirror, BeginTransfer, AdvanceTransfer, ReplaceVdi, JoinWithLabels, SetLabels, SetPool, DeletePool,
-          InPool<CreateVdi>, InPool<CloneVdi>, InPool<AlterVdi>, ChargeVdi, SetIoLimits, MarkJournals>;
+          SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror, ReportMirror,
+          BeginTransfer, AdvanceTransfer, ReplaceVdi, SetLabels, SetPool, DeletePool, MarkJournals, SetVdi>;
 
 struct Command {
   NodeId proposer = 0;
@@ -305,6 +312,8 @@ struct Command {
   CommandBody body;
 };
 
+// As a tagged record after this byte. The log also holds older formats: see core/compat/commands.hpp.
+inline constexpr char tagged_command = '\xff';
 void encode(const Command& command, std::string& out);
 std::optional<Command> decode_command(std::string_view bytes);
 

@@ -97,7 +97,7 @@ TEST_F(Groups, NothingNewIsAppliedBelowItsLevel) {
   state.level = protection_level - 1;
   for (const CommandBody& body : std::vector<CommandBody>{
            Tick{1, 1}, SnapshotGroup{{id("a")}, "s"}, EditGroup{{}, {"g", {{"a"}}}}, TrashVdi{id("a"), false, 1},
-           ProtectVdi{id("a"), true}, SetTrashRetention{1}, SetSchedule{{"s"}, {"a", "", {1}}, 1}})
+           SetVdi{id("a"), {.is_protected = true}}, SetTrashRetention{1}, SetSchedule{{"s"}, {"a", "", {1}}, 1}})
     expect_refused(body, Status::not_supported);
 }
 

@@ -125,11 +125,5 @@ struct ReserveLock {
   std::uint64_t index = 0;
   static void fields(auto& c, auto& f) { f(c.vid, c.known_as, c.index); }
 };
-// A command that destroys data of `command.disk`. Fails with `locked` if that VDI is locked when it is applied.
-template <typename Destructive>
-struct UnlessLocked {
-  Destructive command;
-  static void fields(auto& c, auto& f) { f(c.command); }
-};
 
 }  // namespace sd::cluster

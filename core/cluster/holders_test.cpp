@@ -121,11 +121,11 @@ TEST_F(HeldState, KeepsItsHoldersThroughSnapshotsRenamesAndEncoding) {
 TEST_F(HeldState, RefusesADestructiveCommandThatALockOvertook) {
   ASSERT_EQ(run(SnapshotVdi{a().disk(), "s"}), Status::ok);
   ASSERT_EQ(attach("vm", 1), Status::ok);
-  EXPECT_EQ(run(UnlessLocked<DeleteVdi>{{a().disk()}}), Status::locked);
-  EXPECT_EQ(run(UnlessLocked<ShrinkVdi>{{a().disk(), 512}}), Status::locked);
-  EXPECT_EQ(run(UnlessLocked<RollbackVdi>{{a().disk(), state.find("a@s")->disk()}}), Status::locked);
+  EXPECT_EQ(run(DeleteVdi{a().disk(), true}), Status::locked);
+  EXPECT_EQ(run(ShrinkVdi{a().disk(), 512, true}), Status::locked);
+  EXPECT_EQ(run(RollbackVdi{a().disk(), state.find("a@s")->disk(), true}), Status::locked);
   ASSERT_EQ(detach(1, How::orderly), Status::ok);
-  EXPECT_EQ(run(UnlessLocked<DeleteVdi>{{a().disk()}}), Status::ok);
+  EXPECT_EQ(run(DeleteVdi{a().disk(), true}), Status::ok);
 }
 
 TEST_F(HeldState, ReservesALockForTheNextProcessOfItsNode) {

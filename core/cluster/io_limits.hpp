@@ -18,14 +18,6 @@ struct IoLimits {
   static void fields(auto& l, auto&& f) { f(l.iops, l.bandwidth, l.burst_iops, l.burst_bandwidth, l.burst_s); }
 };
 
-// Replaces all limits of the VDI.
-struct SetIoLimits {
-  DiskId vdi;
-  IoLimits limits;
-  static void fields(auto& c, auto& f) { f(c.vdi, c.limits); }
-};
-
-Objection objection(const State& state, const SetIoLimits& set);
 IoLimits io_limits_of(const State& state, const Vdi& vdi);
 
 }  // namespace sd::cluster

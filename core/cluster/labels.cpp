@@ -87,10 +87,10 @@ Objection labels_objection(const State& state, const Member& member, const Label
                               (rival->up ? "" : ", or remove that node with `dog node drain " + name + "`")};
 }
 
-Result perform(State& state, std::uint64_t index, const JoinWithLabels& join) {
+Result join_with_labels(State& state, std::uint64_t index, const Join& join) {
   if (state.member(join.member.id)) return perform(state, index, Join{join.member, 0});
-  if (const Objection no = labels_objection(state, join.member, join.labels)) return {no.status};
-  const Member member = with_labels(state, join.member, join.labels);
+  if (const Objection no = labels_objection(state, join.member, *join.labels)) return {no.status};
+  const Member member = with_labels(state, join.member, *join.labels);
   const Result result = perform(state, index, Join{member, 0});
   if (result.status == Status::ok) take_name_from_others(state, member);
   return result;

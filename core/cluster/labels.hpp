@@ -9,13 +9,6 @@ namespace sd::cluster {
 
 class State;
 
-// The first join of a node. Its labels come with it, so that it is never on the ring of a wrong pool.
-struct JoinWithLabels {
-  Member member;
-  LabelOptions labels;
-  static void fields(auto& c, auto& f) { f(c.member, c.member.newest, c.labels); }
-};
-
 // A member proposes this while its options differ from its recorded labels.
 struct SetLabels {
   NodeId id = 0;

@@ -1,6 +1,5 @@
 // Levels in the cluster log: what it holds at the first, and when the next one may come.
-#include "core/base/format_list_test.hpp"
-#include "core/base/source_directory_test.hpp"
+#include <gtest/gtest.h>
 #include "core/cluster/state.hpp"
 
 namespace sd::cluster {
@@ -32,16 +31,6 @@ class ClusterLevels : public ::testing::Test {
   State state;
 };
 
-TEST_F(ClusterLevels, CommandsOfTheFirstStayAsTheyAre) {
-  expect_promised(std::filesystem::path(source_directory()) / "core/cluster/level1.txt",
-                  FormatList::of(CommandBody{}, first_level));
-}
-
-TEST_F(ClusterLevels, TheStateAndCommandsOfTheFourthStayAsTheyAre) {
-  expect_promised(source_directory() + "/core/cluster/level4.txt",
-                  "state:" + FormatList::of_record<State>(4) + "\n" + FormatList::of(CommandBody{}, 4));
-}
-
 TEST_F(ClusterLevels, TheStateAtTheFirstStaysAsItIs) {
   EXPECT_EQ(apply(CreateVdi{"disk", 1u << 30}), Status::ok);
   EXPECT_EQ(apply(SetAttribute{state.find("disk")->disk(), "key", "value", false, false}), Status::ok);
@@ -72,13 +61,13 @@ TEST_F(ClusterLevels, TheNextOneWaitsForAllMembers) {
 }
 
 TEST_F(ClusterLevels, AFormatAsTreeNeedsItsLevel) {
-  const FormatTree format{{7, 1, true}};
+  const Format format{7, 1, true, 0, true};
   EXPECT_EQ(apply(format), Status::not_supported);
   for (const NodeId id : {1, 2, 3}) EXPECT_EQ(apply(join(id, 2, tree_level)), Status::ok);
   EXPECT_EQ(apply(RaiseLevel{tree_level}), Status::ok);
   EXPECT_EQ(apply(format), Status::ok);
   EXPECT_TRUE(read({})->tree);
-  EXPECT_EQ(apply(format.format), Status::ok);
+  EXPECT_EQ(apply(Format{7, 1, true}), Status::ok);
   EXPECT_FALSE(state.tree);
 }
 

@@ -78,6 +78,7 @@ struct MirrorView {
       f.list(v.cuts, max_mirror_cuts);
       f(v.receiving, v.received_objects, v.last);
     } else {
+      if constexpr (requires { f.at(12); }) f.at(12);  // in a tagged record the roles share no number
       f(v.odd_serials, v.policy);
       f.text(v.error, max_mirror_error);
     }

@@ -43,17 +43,4 @@ Result perform(State& state, std::uint64_t index, const HandOver& command) {
   return {};
 }
 
-Result perform(State& state, std::uint64_t index, const PinVdi& command) {
-  if (state.level < owners_level) return {Status::not_supported};
-  const Vdi* vdi = entry_of(state, command.disk);
-  if (!vdi || (!vdi->is_disk() && !vdi->is_snapshot())) return {Status::not_found};
-  if (command.node == 0) {
-    state.pins.erase(vdi->known_as);
-    return {};
-  }
-  if (!accepts_vdis(state, command.node)) return {Status::stale};
-  state.pins[vdi->known_as] = {command.node, index};
-  return {};
-}
-
 }  // namespace sd::cluster

@@ -17,16 +17,9 @@ struct HandOver {
   static void fields(auto& c, auto& f) { f(c.vid, c.known_as, c.generation, c.to); }
 };
 
-// An operator chooses the owner of a VDI or snapshot. `node` 0 removes the pin.
-struct PinVdi {
-  DiskId disk;
-  NodeId node = 0;
-  static void fields(auto& c, auto& f) { f(c.disk, c.node); }
-};
-
 struct Pin {
   NodeId node = 0;
-  std::uint64_t index = 0;  // of the PinVdi in the log
+  std::uint64_t index = 0;  // of the SetVdi in the log
   static void fields(auto& p, auto& f) { f(p.node, p.index); }
 };
 

@@ -28,7 +28,7 @@ class OwnedState : public ::testing::Test {
 
 TEST_F(OwnedState, NothingMovesBelowItsLevel) {
   EXPECT_EQ(run(to(2)), Status::not_supported);
-  EXPECT_EQ(run(PinVdi{a().disk(), 2}), Status::not_supported);
+  EXPECT_EQ(run(SetVdi{a().disk(), {.pin = 2}}), Status::not_supported);
   EXPECT_EQ(a().owner, 1u);
 }
 
@@ -57,7 +57,7 @@ TEST_F(OwnedState, AnEpochASnapshotAConversionOrADeletionMakesAHandoverVoid) {
 
 TEST_F(OwnedState, APinStaysWithItsVdiUntilThatIsDeleted) {
   upgrade();
-  ASSERT_EQ(run(PinVdi{a().disk(), 2}), Status::ok);
+  ASSERT_EQ(run(SetVdi{a().disk(), {.pin = 2}}), Status::ok);
   ASSERT_EQ(run(SnapshotVdi{a().disk(), "s"}), Status::ok);
   ASSERT_EQ(run(RollbackVdi{a().disk(), state.find("a@s")->disk()}), Status::ok);
   std::string bytes;
@@ -76,7 +76,7 @@ TEST_F(OwnedState, NodesThatAreDownDrainedOrOutOfTheWritePathAcceptNoVdis) {
   ASSERT_EQ(run(Drain{2, true}), Status::ok);
   ASSERT_EQ(run(Remove{3, 1}), Status::ok);
   state.epochs.back().members.back().up = false;
-  for (const NodeId node : {2, 3, 4, 5}) EXPECT_EQ(run(PinVdi{a().disk(), node}), Status::stale) << node;
+  for (const NodeId node : {2, 3, 4, 5}) EXPECT_EQ(run(SetVdi{a().disk(), {.pin = node}}), Status::stale) << node;
   EXPECT_TRUE(accepts_vdis(state, 1));
 }
 

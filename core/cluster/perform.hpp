@@ -12,7 +12,6 @@ namespace sd::cluster {
 // --- perform_cluster.cpp
 
 Result perform(State& state, std::uint64_t index, const Format&);
-Result perform(State& state, std::uint64_t index, const FormatTree&);
 Result perform(State& state, std::uint64_t index, const Shutdown&);
 Result perform(State& state, std::uint64_t index, const RaiseLevel&);
 Result perform(State& state, std::uint64_t index, const Secure&);
@@ -24,20 +23,13 @@ Result perform(State& state, std::uint64_t index, const AlterDefault&);
 std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t copies, std::uint8_t policy,
                                           PoolId pool = default_pool);
 
-// --- labels.cpp, pools.cpp, quota.cpp, io_limits.cpp
+// --- labels.cpp, pools.cpp, vdi_properties.cpp
 
-Result perform(State& state, std::uint64_t index, const JoinWithLabels&);
+Result join_with_labels(State& state, std::uint64_t index, const Join&);
 Result perform(State& state, std::uint64_t index, const SetLabels&);
 Result perform(State& state, std::uint64_t index, const SetPool&);
 Result perform(State& state, std::uint64_t index, const DeletePool&);
-Result perform(State& state, std::uint64_t index, const ChargeVdi&);
-Result perform(State& state, std::uint64_t index, const SetIoLimits&);
-template <typename Inner>
-Result perform(State& state, std::uint64_t index, const InPool<Inner>& in) {
-  if (state.level < pools_level) return {Status::not_supported};
-  const Pool* pool = find_pool(state, in.pool);
-  return pool ? perform(state, index, in.command, pool) : Result{Status::not_found};
-}
+Result perform(State& state, std::uint64_t index, const SetVdi&);
 
 // --- min_copies.cpp
 
@@ -69,12 +61,12 @@ void recall_needed_members(State& state, std::uint64_t index);
 
 // --- perform_disks.cpp
 
-Result perform(State& state, std::uint64_t index, const CreateVdi&, const Pool* pool = nullptr);
+Result perform(State& state, std::uint64_t index, const CreateVdi&, const Pool* pool);
 Result perform(State& state, std::uint64_t index, const DeleteVdi&);
 Result perform(State& state, std::uint64_t index, const PurgeVdi&);
 Result perform(State& state, std::uint64_t index, const ResizeVdi&);
 Result perform(State& state, std::uint64_t index, const TakeOwnership&);
-Result perform(State& state, std::uint64_t index, const AlterVdi&, const Pool* pool = nullptr);
+Result perform(State& state, std::uint64_t index, const AlterVdi&, const Pool* pool);
 Result perform(State& state, std::uint64_t index, const MoveOn&);
 Result perform(State& state, std::uint64_t index, const SetGrant&);
 Result perform(State& state, std::uint64_t index, const SetAttribute&);
@@ -85,7 +77,6 @@ void begin_deleting(State& state, Vdi& vdi);
 // --- ownership.cpp
 
 Result perform(State& state, std::uint64_t index, const HandOver&);
-Result perform(State& state, std::uint64_t index, const PinVdi&);
 
 // --- perform_locks.cpp
 
@@ -96,9 +87,6 @@ Result perform(State& state, std::uint64_t index, const AttachHolder&);
 Result perform(State& state, std::uint64_t index, const DetachHolder&);
 Result perform(State& state, std::uint64_t index, const TransferLock&);
 Result perform(State& state, std::uint64_t index, const ReadmitHolder&);
-Result perform(State& state, std::uint64_t index, const UnlessLocked<DeleteVdi>&);
-Result perform(State& state, std::uint64_t index, const UnlessLocked<RollbackVdi>&);
-Result perform(State& state, std::uint64_t index, const UnlessLocked<ShrinkVdi>&);
 void set_lock(State& state, Vdi& vdi, const DiskLock& lock);
 void give_to_holder(State& state, std::uint64_t index, Vdi& vdi, const std::string& holder);
 void release_lock(State& state, std::uint64_t index, Vdi& vdi);
@@ -124,7 +112,6 @@ Result perform(State& state, std::uint64_t index, const TrashVdi&);
 Result perform(State& state, std::uint64_t index, const ReplaceVdi&);
 Result perform(State& state, std::uint64_t index, const RestoreFromTrash&);
 Result perform(State& state, std::uint64_t index, const PurgeFromTrash&);
-Result perform(State& state, std::uint64_t index, const ProtectVdi&);
 Result perform(State& state, std::uint64_t index, const SetSchedule&);
 Result perform(State& state, std::uint64_t index, const DeleteSchedule&);
 Result perform(State& state, std::uint64_t index, const RunSchedule&);
@@ -136,7 +123,7 @@ void lift_barriers(State& state);
 
 Result perform(State& state, std::uint64_t index, const SnapshotVdi&);
 Result perform(State& state, std::uint64_t index, const SealVdi&);
-Result perform(State& state, std::uint64_t index, const CloneVdi&, const Pool* pool = nullptr);
+Result perform(State& state, std::uint64_t index, const CloneVdi&, const Pool* pool);
 Result perform(State& state, std::uint64_t index, const RollbackVdi&);
 Result perform(State& state, std::uint64_t index, const RenameVdi&);
 Result perform(State& state, std::uint64_t index, const ShrinkVdi&);

@@ -20,6 +20,7 @@ std::expected<Vdi, Status> redundancy_for(const State& state, std::uint8_t wante
 }
 
 Result perform(State& state, std::uint64_t index, const Format& format) {
+  if (format.tree && state.level_when_formatted() < tree_level) return {Status::not_supported};
   if (state.formatted && !format.force) return {Status::exists};
   if (const Objection no = format_objection(state)) return {no.status};
   const std::size_t zones = count_domains(state.members, all_nodes_by_zone(), &Member::up);
@@ -31,7 +32,7 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   if (wanted > zones) return {Status::not_enough_nodes};
   perform(state, index, RaiseLevel{state.level_when_formatted()});
   state.formatted = true;
-  state.tree = false;
+  state.tree = format.tree;
   state.shut_down = false;
   state.uuid = format.uuid;
   state.copies = static_cast<std::uint8_t>(wanted);
@@ -54,13 +55,6 @@ Result perform(State& state, std::uint64_t index, const Format& format) {
   state.io_limits.clear();
   reset_pools(state, index);
   return {};
-}
-
-Result perform(State& state, std::uint64_t index, const FormatTree& command) {
-  if (state.level_when_formatted() < tree_level) return {Status::not_supported};
-  const Result result = perform(state, index, command.format);
-  if (result.status == Status::ok) state.tree = true;
-  return result;
 }
 
 Result perform(State& state, std::uint64_t, const Shutdown&) {

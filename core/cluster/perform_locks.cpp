@@ -42,13 +42,6 @@ bool ended_with_node(const State& state, const DiskLock& lock) {
   return died_later || expelled;
 }
 
-template <typename Destructive>
-Result perform_unless_locked(State& state, std::uint64_t index, const Destructive& command) {
-  if (state.level < holders_level) return {Status::not_supported};
-  if (const Vdi* vdi = entry_of(state, command.disk); vdi && vdi->lock.held()) return {Status::locked};
-  return perform(state, index, command);
-}
-
 }  // namespace
 
 bool valid_holder_name(std::string_view name) {
@@ -210,15 +203,5 @@ Result perform(State& state, std::uint64_t, const ReadmitHolder& readmit) {
 }
 
 // --- Destructive commands
-
-Result perform(State& state, std::uint64_t index, const UnlessLocked<DeleteVdi>& guarded) {
-  return perform_unless_locked(state, index, guarded.command);
-}
-Result perform(State& state, std::uint64_t index, const UnlessLocked<RollbackVdi>& guarded) {
-  return perform_unless_locked(state, index, guarded.command);
-}
-Result perform(State& state, std::uint64_t index, const UnlessLocked<ShrinkVdi>& guarded) {
-  return perform_unless_locked(state, index, guarded.command);
-}
 
 }  // namespace sd::cluster

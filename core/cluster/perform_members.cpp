@@ -78,6 +78,7 @@ void begin_epoch(State& state, std::uint64_t index) {
 }  // namespace
 
 Result perform(State& state, std::uint64_t index, const Join& join) {
+  if (join.labels) return join_with_labels(state, index, join);
   const Member& wanted = join.member;
   if (wanted.id == 0) return {Status::invalid};
   const auto found = state.members.find(wanted.id);

@@ -52,29 +52,8 @@ struct DeletePool {
   static void fields(auto& c, auto& f) { f.text(c.name, max_label); }
 };
 
-// CreateVdi, CloneVdi or AlterVdi, with the resulting VDI in this pool. Unless the command names a redundancy, a VDI
-// that is new to the pool gets the pool's.
-template <typename Inner>
-struct InPool {
-  std::string pool;
-  Inner command;
-  static void fields(auto& c, auto& f) {
-    f.text(c.pool, max_label);
-    f(c.command);
-  }
-};
-
-// Sets Vdi::charged. An increase is refused with no_space if it exceeds the quota, unless it is forced.
-struct ChargeVdi {
-  DiskId vdi;
-  std::uint64_t bytes = 0;
-  bool force = false;
-  static void fields(auto& c, auto& f) { f(c.vdi, c.bytes, c.force); }
-};
-
 Objection objection(const State& state, const SetPool& set);
 Objection objection(const State& state, const DeletePool& remove);
-Objection objection(const State& state, const ChargeVdi& charge);
 // Whether stored objects would get other nodes. The command must meet no objection.
 bool moves_data(const State& state, const SetPool& set);
 

@@ -26,7 +26,7 @@ class Pools : public testing::Log {
     run(MarkClean{state.epoch()});
     run(SetPool{"fast", true, "ssd", "rack", 3});
   }
-  static JoinWithLabels joining(NodeId node, const NodeLabels& labels) {
+  static Join joining(NodeId node, const NodeLabels& labels) {
     Member member;
     member.id = node;
     member.incarnation = 1;
@@ -34,11 +34,9 @@ class Pools : public testing::Log {
     member.zone = static_cast<std::uint32_t>(node);
     member.vnodes = 128;
     member.newest = newest_level;
-    return {member, {labels, "host"}};
+    return {member, 0, LabelOptions{labels, "host"}};
   }
-  static InPool<CreateVdi> fast_vdi(const std::string& name, std::uint64_t size = unit) {
-    return {"fast", {name, size}};
-  }
+  static CreateVdi fast_vdi(const std::string& name, std::uint64_t size = unit) { return {name, size, 0, 0, "fast"}; }
   std::vector<ActingSet> places(std::string_view pool) const {
     const Placement placement(state);
     std::vector<ActingSet> all(200);
@@ -68,7 +66,7 @@ TEST_F(Pools, CopiesGoToTheClassAndToDifferentRacks) {
 }
 
 TEST_F(Pools, ANodeAndItsReplacementAreOneFailureDomain) {
-  JoinWithLabels replacement = joining(10, {"", "ssd", "rack=r5"});
+  Join replacement = joining(10, {"", "ssd", "rack=r5"});
   replacement.member.id = 20;
   ASSERT_EQ(run(replacement), Status::ok);
   expect_advice(SetPool{"wide", true, "ssd", "node", 7}, "would have 6");
@@ -104,8 +102,8 @@ TEST_F(Pools, ARestartWithoutOptionsKeepsTheLabels) {
 }
 
 TEST_F(Pools, OnlyAReplacementGetsATakenName) {
-  JoinWithLabels join = joining(20, {"host"});
-  EXPECT_THAT(labels_objection(state, join.member, join.labels).text, HasSubstr("--name host-7020"));
+  Join join = joining(20, {"host"});
+  EXPECT_THAT(labels_objection(state, join.member, *join.labels).text, HasSubstr("--name host-7020"));
   expect_refused(join, Status::exists);
   expect_refused(SetLabels{11, 1, {{"host"}}}, Status::exists);
   run(Remove{10, 1});
@@ -143,9 +141,9 @@ TEST_F(Pools, RefusalsSayWhatWouldWork) {
 
 TEST_F(Pools, AMoveLeavesSnapshotsBehind) {
   run(SnapshotVdi{id("a"), "old"});
-  EXPECT_EQ(run(InPool<AlterVdi>{"fast", {id("a")}}), Status::ok);
-  EXPECT_EQ(run(InPool<AlterVdi>{"fast", {id("a")}}), Status::ok);
-  expect_refused(InPool<AlterVdi>{"default", {id("a")}}, Status::busy);
+  EXPECT_EQ(run(AlterVdi{id("a"), 0, 0, "fast"}), Status::ok);
+  EXPECT_EQ(run(AlterVdi{id("a"), 0, 0, "fast"}), Status::ok);
+  expect_refused(AlterVdi{id("a"), 0, 0, "default"}, Status::busy);
   expect_advice(DeletePool{"fast"}, "'a'");
   finish_move("a");
   EXPECT_EQ(pool_of("a"), "fast");
@@ -172,7 +170,7 @@ TEST_F(Pools, AGroupIsClonedIntoAPoolWholeOrNotAtAll) {
 TEST_F(Pools, APoolIsInUseWhileAnotherSharesItsData) {
   run(fast_vdi("image"));
   run(TakeOwnership{vdi("image").vid, 1, 1, 0});
-  EXPECT_EQ(run(InPool<CloneVdi>{"default", {id("image"), "vm"}}), Status::ok);
+  EXPECT_EQ(run(CloneVdi{id("image"), "vm", "default"}), Status::ok);
   run(DeleteVdi{id("image")});
   expect_advice(DeletePool{"fast"}, "'vm'; run `dog vdi flatten");
   run(DeleteVdi{id("vm")});
@@ -186,7 +184,7 @@ TEST_F(Pools, EveryWayIntoAPoolRespectsItsQuota) {
   run(fast_vdi("big", 3 * unit));
   run(SnapshotVdi{id("big"), "s"});
   run(ShrinkVdi{id("big"), 2 * unit});
-  EXPECT_EQ(run(InPool<AlterVdi>{"fast", {id("a")}}), Status::ok);
+  EXPECT_EQ(run(AlterVdi{id("a"), 0, 0, "fast"}), Status::ok);
   EXPECT_EQ(run(fast_vdi(".fs..data.x", 100 * unit)), Status::ok);
   EXPECT_EQ(provisioned_bytes(state)[vdi("big").pool], 3 * unit);
   expect_refused(fast_vdi("more"), Status::no_space);
@@ -194,12 +192,12 @@ TEST_F(Pools, EveryWayIntoAPoolRespectsItsQuota) {
   expect_refused(ResizeVdi{id("a"), 2 * unit}, Status::no_space);
   expect_refused(CloneVdi{id("big"), "more"}, Status::no_space);
   expect_refused(CloneGroup{{id("big@s")}, {"", {{"more"}}}}, Status::no_space);
-  expect_refused(InPool<CloneVdi>{"fast", {id("b"), "more"}}, Status::no_space);
-  expect_refused(InPool<AlterVdi>{"fast", {id("b")}}, Status::no_space);
+  expect_refused(CloneVdi{id("b"), "more", "fast"}, Status::no_space);
+  expect_refused(AlterVdi{id("b"), 0, 0, "fast"}, Status::no_space);
   expect_refused(RollbackVdi{id("big"), id("big@s")}, Status::no_space);
   expect_refused(RollbackGroup{{id("big@s")}}, Status::no_space);
   expect_refused(RestoreFromTrash{1, {"gone"}}, Status::no_space);
-  expect_refused(ChargeVdi{id(".fs..data.x"), unit}, Status::no_space);
+  expect_refused(SetVdi{id(".fs..data.x"), {.charge = cluster::Charge{unit}}}, Status::no_space);
   expect_refused(RenameVdi{id(".fs..data.x"), "x"}, Status::no_space);
   expect_refused(ReplaceVdi{{id("big")}, id(".fs..data.x")}, Status::no_space);
   EXPECT_EQ(run(AlterVdi{id("big"), 2}), Status::ok);
@@ -210,8 +208,8 @@ TEST_F(Pools, EveryWayIntoAPoolRespectsItsQuota) {
 TEST_F(Pools, AMoveIsRefusedIfSomeObjectsCouldNotBeWritten) {
   run(Remove{10, 1});
   ASSERT_TRUE(state.member(10)->placed);
-  expect_refused(InPool<AlterVdi>{"fast", {id("a"), 1}}, Status::not_enough_nodes);
-  EXPECT_EQ(run(InPool<AlterVdi>{"fast", {id("a"), 3}}), Status::ok);
+  expect_refused(AlterVdi{id("a"), 1, 0, "fast"}, Status::not_enough_nodes);
+  EXPECT_EQ(run(AlterVdi{id("a"), 3, 0, "fast"}), Status::ok);
 }
 
 TEST_F(Pools, NamesMustDifferByMoreThanCase) { expect_refused(SetPool{"Fast", true, "ssd"}, Status::exists); }
@@ -231,9 +229,9 @@ TEST_F(Pools, DataIsNotSentToDomainsThatAreDown) {
   run(Remove{10, 1});
   expect_refused(SetLabels{11, 1, {{"", "hdd"}}}, Status::not_enough_nodes);
   run(Remove{11, 1});
-  expect_refused(InPool<AlterVdi>{"fast", {id("a")}}, Status::not_enough_nodes);
+  expect_refused(AlterVdi{id("a"), 0, 0, "fast"}, Status::not_enough_nodes);
   expect_advice(SetPool{"default", false, "ssd", "rack"}, "start the missing nodes");
-  EXPECT_EQ(run(InPool<AlterVdi>{"fast", {id("a"), 2}}), Status::ok);
+  EXPECT_EQ(run(AlterVdi{id("a"), 2, 0, "fast"}), Status::ok);
 }
 
 TEST_F(Pools, VotersStayWithZonesThatContainWholeDomains) {
@@ -258,7 +256,7 @@ TEST_F(Pools, NothingIsRecordedBelowTheirLevel) {
   expect_refused(SetPool{"p", true}, Status::not_supported);
   expect_refused(SetLabels{1, 1, {{"n"}}}, Status::not_supported);
   expect_refused(joining(9, {}), Status::not_supported);
-  expect_refused(InPool<CreateVdi>{"default", {"v", unit}}, Status::not_supported);
+  expect_refused(CreateVdi{"v", unit, 0, 0, "default"}, Status::not_supported);
 }
 
 }  // namespace sd::cluster::pools_test

@@ -76,22 +76,13 @@ Objection arrival_objection(const State& state, const Vdi& vdi, PoolId pool) {
   return quota_objection(state, {{pool, counted_bytes(vdi, vdi.name)}});
 }
 
-Objection objection(const State& state, const ChargeVdi& charge) {
-  if (Objection no = level_objection(state, pools_level)) return no;
-  const Vdi* vdi = find_target(state, charge.vdi);
-  if (!vdi || !vdi->is_disk()) return no_such_vdi(charge.vdi.name);
-  if (!is_service_vdi(vdi->name) || charge.bytes > vdi->size)
+Objection charge_objection(const State& state, const Vdi& vdi, const Charge& charge) {
+  if (!is_service_vdi(vdi.name) || charge.bytes > vdi.size)
     return {Status::invalid, "only the VDI of a service has a charge, of at most its size"};
-  if (charge.force || charge.bytes <= vdi->charged) return {};
+  if (charge.force || charge.bytes <= vdi.charged) return {};
   PoolBytes needed;
-  add_to_its_pools(state, *vdi, charge.bytes - vdi->charged, needed);
+  add_to_its_pools(state, vdi, charge.bytes - vdi.charged, needed);
   return quota_objection(state, needed);
-}
-
-Result perform(State& state, std::uint64_t, const ChargeVdi& charge) {
-  if (const Objection no = objection(state, charge)) return {no.status};
-  entry_of(state, charge.vdi)->charged = charge.bytes;
-  return {};
 }
 
 }  // namespace sd::cluster

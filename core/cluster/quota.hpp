@@ -24,6 +24,7 @@ Objection quota_objection(const State& state, const PoolBytes& needed);
 Objection rename_quota_objection(const State& state, const Vdi& vdi, std::string_view name);
 Objection growth_objection(const State& state, const Vdi& vdi, std::uint64_t size);
 Objection new_vdi_objection(const State& state, std::string_view name, std::uint64_t size, PoolId pool);
+Objection charge_objection(const State& state, const Vdi& vdi, const Charge& charge);
 // For a move into the pool.
 Objection arrival_objection(const State& state, const Vdi& vdi, PoolId pool);
 

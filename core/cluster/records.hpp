@@ -49,7 +49,7 @@ struct Member {
   bool left = false;            // down because it said so itself
   bool has_keys = false;        // it can speak with a key
   bool weighed = false;         // an operator has set its vnodes: what it says itself when it joins does not count
-  Level newest = first_level;   // that the program can do which it ran last; encoded apart
+  Level newest = first_level;   // that the program can do which it ran last
   bool sidelined = false;       // up, but out of the write path: RingMember::up is false for it
   Probation probation = {};
   NodeLabels labels = {};
@@ -64,6 +64,7 @@ struct Member {
     if (f.level >= sideline_level) f(m.sidelined, m.probation);
     if (f.level >= pools_level) f(m.labels, m.outside_default);
   }
+  static void tagged_fields(auto& m, auto& f) { f.at(17)(m.newest); }
 };
 
 // One configuration of the data ring.

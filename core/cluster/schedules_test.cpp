@@ -51,10 +51,10 @@ TEST_F(Schedules, ForeignAndProtectedSnapshotsStay) {
   run(DeleteVdi{id("a@auto-20300107-000100")});
   run(SnapshotVdi{id("a"), "auto-20300107-000100"});
   pass(60);
-  run(ProtectVdi{id("a@auto-20300107-000200"), true});
+  run(SetVdi{id("a@auto-20300107-000200"), {.is_protected = true}});
   pass(620);
   EXPECT_EQ(snapshots(), 4u);
-  run(ProtectVdi{id("a@auto-20300107-000200"), false});
+  run(SetVdi{id("a@auto-20300107-000200"), {.is_protected = false}});
   pass(1);
   EXPECT_EQ(snapshots(), 3u);
   EXPECT_TRUE(has("a@auto-20300107-000100") && has("a@auto-20300107-000300"));
@@ -108,7 +108,7 @@ TEST_F(Schedules, ASaveDoesNotHideAFailedRemoval) {
 TEST_F(Schedules, BadPoliciesAreRefused) {
   create(".fs.home", 1);
   expect_refused(SetSchedule{{"s"}, {".fs.home", "", {1}}, 60}, Status::invalid);
-  expect_refused(ProtectVdi{id(".fs.home"), true}, Status::invalid);
+  expect_refused(SetVdi{id(".fs.home"), {.is_protected = true}}, Status::invalid);
   expect_refused(SetSchedule{{"s"}, {"a", "", {}}, 60}, Status::invalid);
   expect_refused(SetSchedule{{"s"}, {"a", "", {UINT32_MAX, 2}}, 60}, Status::invalid);
   expect_refused(SetSchedule{{"s"}, {"a", "", {1}}, 0}, Status::invalid);

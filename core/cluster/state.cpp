@@ -9,11 +9,29 @@
 
 namespace sd::cluster {
 
+// Handles the fields that several commands have.
+template <typename T>
+static Result perform_any(State& state, std::uint64_t index, const T& command) {
+  if constexpr (requires { command.unless_locked; }) {
+    if (command.unless_locked && state.level < holders_level) return {Status::not_supported};
+    const Vdi* vdi = command.unless_locked ? entry_of(state, command.disk) : nullptr;
+    if (vdi && vdi->lock.held()) return {Status::locked};
+  }
+  if constexpr (among<T, CreateVdi, CloneVdi, AlterVdi>) {
+    if (!command.pool) return perform(state, index, command, nullptr);
+    if (state.level < pools_level) return {Status::not_supported};
+    const Pool* pool = find_pool(state, *command.pool);
+    return pool ? perform(state, index, command, pool) : Result{Status::not_found};
+  } else {
+    return perform(state, index, command);
+  }
+}
+
 Result State::apply(std::uint64_t index, const Command& command) {
   SD_ASSERT(index > applied, "commands are applied in the order of the log");
   applied = index;
   if (const auto answer = outcomes.admit(command)) return *answer;
-  const Result result = command.body.visit([&](const auto& body) { return perform(*this, index, body); });
+  const Result result = command.body.visit([&](const auto& body) { return perform_any(*this, index, body); });
   if (!command.body.get_if<MarkJournals>()) {  // marks are frequent, and a recall may visit all VDIs
     recall_needed_members(*this, index);
     lift_barriers(*this);

@@ -52,7 +52,7 @@ class State {
   std::map<std::uint64_t, VdiAttachments> attachments;  // by Vdi::known_as; from attachments_level on
   std::uint64_t attachments_version = 0;                // grows with each change to them
   Level level = first_level;                            // of everything that the cluster's nodes say and store
-  // Log index of the last GiveUp. No command depends on it, so below forced_level a node may forget it.
+  // Log index of the last GiveUp. No command depends on it, so below tagged_level a node may forget it.
   std::uint64_t forced_at = 0;
   std::uint64_t level_since = 0;  // log index; known from next_level on
   // From protection_level on:
@@ -169,9 +169,11 @@ class State {
       f(s.pools_index);
       f.map(s.io_limits, limits::max_vdis);
     }
-    if (f.level >= forced_level) f(s.forced_at);
-    if (f.level >= journal_marks_level) f.map(s.journal_marks, limits::max_members);
-    if (f.level >= next_level) f(s.level_since);
+  }
+  static void tagged_fields(auto& s, auto& f) {
+    f.at(36)(s.forced_at);
+    f.at(37).map(s.journal_marks, limits::max_members);
+    if (f.level >= next_level) f.at(1000)(s.level_since);
   }
 };
 

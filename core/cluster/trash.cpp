@@ -186,20 +186,6 @@ bool trash_is_consistent(const State& state) {
 
 // --- Protection
 
-Objection objection(const State& state, const ProtectVdi& protect) {
-  if (Objection no = level_objection(state)) return no;
-  const Vdi* vdi = find_target(state, protect.vdi);
-  if (!vdi || (!vdi->is_disk() && !vdi->is_snapshot())) return no_such_vdi(protect.vdi.name);
-  if (is_in_trash(vdi->name)) return change_objection(state, *vdi, Change::remove);
-  return protect.on ? hidden_name_objection(vdi->name) : Objection{};
-}
-
-Result perform(State& state, std::uint64_t, const ProtectVdi& protect) {
-  if (const Objection no = objection(state, protect)) return {no.status};
-  entry_of(state, protect.vdi)->is_protected = protect.on;
-  return {};
-}
-
 Objection format_objection(const State& state) {
   for (const auto& [vid, vdi] : state.vdis)
     if (vdi.is_protected && (vdi.is_disk() || vdi.is_snapshot())) return change_objection(state, vdi, Change::remove);

@@ -76,20 +76,12 @@ struct PurgeFromTrash {
   static void fields(auto& c, auto& f) { f(c.id); }
 };
 
-// Of a VDI or a snapshot.
-struct ProtectVdi {
-  DiskId vdi;
-  bool on = false;
-  static void fields(auto& c, auto& f) { f(c.vdi, c.on); }
-};
-
 class State;
 Objection objection(const State& state, const SetTrashRetention& set);
 Objection objection(const State& state, const TrashVdi& trash);
 Objection objection(const State& state, const ReplaceVdi& replace);
 Objection objection(const State& state, const RestoreFromTrash& restore);
 Objection objection(const State& state, const PurgeFromTrash& purge);
-Objection objection(const State& state, const ProtectVdi& protect);
 Objection format_objection(const State& state);  // a format would delete a protected VDI
 
 bool trash_due(const State& state, const Clock& now);

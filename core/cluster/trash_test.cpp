@@ -67,7 +67,7 @@ TEST_F(TrashCan, ARollbackKeepsWhatItDiscards) {
 }
 
 TEST_F(TrashCan, ProtectionOutlastsEveryChangeOfTheEntry) {
-  run(ProtectVdi{id("a"), true});
+  run(SetVdi{id("a"), {.is_protected = true}});
   run(SnapshotVdi{id("a"), "s"});
   run(AlterVdi{id("a"), 2, 0});
   run(MoveOn{vdi("a").disk(), state.generation(vdi("a").vid), 0, 1, true});
@@ -78,8 +78,8 @@ TEST_F(TrashCan, ProtectionOutlastsEveryChangeOfTheEntry) {
   expect_refused(ShrinkVdi{id("a"), 512}, Status::read_only);
   expect_refused(ReplaceVdi{{id("a")}, id("b")}, Status::read_only);
   expect_refused(Format{2, 1, true}, Status::read_only);
-  run(ProtectVdi{id("a"), false});
-  run(ProtectVdi{id("a@s"), true});
+  run(SetVdi{id("a"), {.is_protected = false}});
+  run(SetVdi{id("a@s"), {.is_protected = true}});
   expect_refused(TrashVdi{id("a"), true, 1}, Status::read_only);
   EXPECT_EQ(run(DeleteVdi{id("a")}), Status::ok);
 }

@@ -1,7 +1,7 @@
 #include "core/cluster/vdi_name.hpp"
 
 #include "core/base/limits.hpp"
-#include "core/cluster/text.hpp"
+#include "core/base/text.hpp"
 
 namespace sd::cluster {
 

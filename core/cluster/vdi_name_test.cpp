@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "core/cluster/text.hpp"
+#include "core/base/text.hpp"
 
 namespace sd::cluster {
 namespace vdi_name_test {

@@ -5,6 +5,7 @@
 #include "core/base/limits.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/state.hpp"
+#include "core/compat/commands.hpp"
 
 namespace sd::control {
 
@@ -13,7 +14,7 @@ void AddressBook::read_log(const raft::Raft& raft) {
   for (std::uint64_t index = raft.snapshot_index() + 1; index <= logged_until_; ++index) {
     const raft::Entry& entry = raft.entry(index);
     if (entry.kind != raft::Entry::Kind::command) continue;
-    const auto command = cluster::decode_command(entry.data);
+    const auto command = compat::decode_command(entry.data);
     const auto* join = command ? command->body.get_if<cluster::Join>() : nullptr;
     if (!join) continue;
     logged_[join->member.id] = join->member.incarnation;

@@ -27,7 +27,7 @@ bool may_ask_for(const cluster::State& state, NodeId from, const cluster::Comman
     const Vdi* vdi = state.find(hand_over->vid);
     return vdi && vdi->owner == from;
   }
-  return !command.body.is<Join, JoinWithLabels, Expel, Forget, MarkClean, PurgeVdi, Tick>();
+  return !command.body.is<Join, Expel, Forget, MarkClean, PurgeVdi, Tick>();
 }
 
 }  // namespace sd::control

@@ -3,13 +3,13 @@
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
+#include "core/compat/commands.hpp"
 
 namespace sd::control {
 
 void Context::propose(Time now, cluster::CommandBody body) {
-  std::string bytes;
-  cluster::encode({identity.id(), identity.incarnation(), 0, std::move(body)}, bytes);
-  propose(now, std::move(bytes));
+  auto bytes = compat::encode_command({identity.id(), identity.incarnation(), 0, std::move(body)}, state.level);
+  if (bytes) propose(now, std::move(*bytes));
 }
 
 void Context::propose(Time now, std::string command) {

@@ -4,6 +4,7 @@
 
 #include "core/base/rejoin_advice.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/compat/commands.hpp"
 #include "core/control/asked_for.hpp"
 
 namespace sd::control {
@@ -21,7 +22,9 @@ void ControlPlane::open(Time now, BufferPool& pool, std::uint64_t random_seed) {
   r.election_timeout_max = context_.options.election_timeout_max;
   r.heartbeat = context_.options.heartbeat;
   r.snapshot_threshold = context_.options.snapshot_threshold;
-  r.readable_command = [](std::string_view bytes) { return cluster::decode_command(bytes).has_value(); };
+  r.readable_command = [newest = context_.options.levels.newest](std::string_view bytes) {
+    return compat::decode_command(bytes, newest).has_value();
+  };
   r.readable_snapshot = [can = context_.options.levels](std::string_view bytes) {
     return cluster::State::decode(bytes, can).has_value();
   };
@@ -106,7 +109,7 @@ void ControlPlane::apply(raft::Entry& entry, Time now) {
     context_.state.skip(entry.index);
     return;
   }
-  const auto command = cluster::decode_command(entry.data);
+  const auto command = compat::decode_command(entry.data);
   if (!command) {
     context_.fx.fatal = "the cluster log contains a command that this version does not know; upgrade this node";
     return;
@@ -274,7 +277,8 @@ bool ControlPlane::adopts() const {
 
 std::uint64_t ControlPlane::propose(Time now, cluster::CommandBody body) {
   if (context_.stage != Stage::running) return 0;
-  const std::uint64_t number = proposals_.add(now, context_.self(), context_.identity.incarnation(), std::move(body));
+  const std::uint64_t number =
+      proposals_.add(now, context_.self(), context_.identity.incarnation(), std::move(body), context_.state.level);
   if (number != 0) send_proposals(now);
   return number;
 }
@@ -289,7 +293,7 @@ void ControlPlane::send_proposals(Time now) {
 
 void ControlPlane::on_propose(Time now, NodeId from, peer::Propose&& proposal) {
   if (context_.stage < Stage::running || !context_.raft->is_leader()) return;
-  const auto command = cluster::decode_command(proposal.command);
+  const auto command = compat::decode_command(proposal.command, context_.state.level);
   if (!command || !may_ask_for(context_.state, from, *command)) return;
   if (const auto* remove = command->body.get_if<cluster::Remove>();
       remove && remove->leave && !leader_.may_leave(*remove))

@@ -172,7 +172,7 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   if (with_labels && !request.has_labels && !SD_BUG(promote_unheard)) return;  // it has not applied the log yet
   if (with_labels && labels_objection(state, member, request.labels)) return;
   if (!leadership_->may_let_in(now, request.id)) return;
-  if (with_labels) return context_.propose(now, cluster::JoinWithLabels{member, request.labels});
+  if (with_labels) return context_.propose(now, cluster::Join{member, 0, request.labels});
   context_.propose(now, cluster::Join{member, known ? known->incarnation : 0});
 }
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/cluster/state.hpp"
+#include "core/compat/commands.hpp"
 
 namespace sd::control {
 
@@ -12,11 +13,12 @@ constexpr Time leader_patience = seconds(5);  // longer than an election takes
 constexpr Time give_up = seconds(30);
 }  // namespace
 
-std::uint64_t Proposals::add(Time now, NodeId self, Incarnation incarnation, cluster::CommandBody body) {
-  if (proposals_.size() >= max_under_way) return 0;
+std::uint64_t Proposals::add(Time now, NodeId self, Incarnation incarnation, cluster::CommandBody body, Level level) {
+  auto bytes = compat::encode_command({self, incarnation, next_, std::move(body)}, level);
+  if (!bytes || proposals_.size() >= max_under_way) return 0;
   const std::uint64_t number = next_++;
   Proposal proposal;
-  cluster::encode({self, incarnation, number, std::move(body)}, proposal.command);
+  proposal.command = std::move(*bytes);
   proposal.deadline = now + leader_patience;
   proposals_.emplace(number, std::move(proposal));
   return number;

@@ -22,7 +22,7 @@ class Proposals {
   using Outcome = std::pair<std::uint64_t, cluster::Result>;
 
   // The number by which its outcome is told, in every incarnation from 1; 0: too many under way.
-  std::uint64_t add(Time now, NodeId self, Incarnation incarnation, cluster::CommandBody body);
+  std::uint64_t add(Time now, NodeId self, Incarnation incarnation, cluster::CommandBody body, Level level);
   // Those that are due: `reachable` says whether there is a leader to send to.
   void send(Time now, bool reachable, const std::function<void(const std::string& command)>& send);
   // Whoever asked is gone: it is not sent again. (It may be carried out yet, once.)

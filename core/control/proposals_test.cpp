@@ -27,7 +27,7 @@ class ProposalsTest : public ::testing::Test {
 };
 
 TEST_F(ProposalsTest, AreRepeatedUntilTheStateShowsTheOutcome) {
-  const auto number = proposals_.add(0, 1, 1, cluster::Shutdown{});
+  const auto number = proposals_.add(0, 1, 1, cluster::Shutdown{}, newest_level);
   EXPECT_EQ(number, 1u);
   const Sent first = sent(0);
   ASSERT_EQ(first.size(), 1u);
@@ -40,7 +40,7 @@ TEST_F(ProposalsTest, AreRepeatedUntilTheStateShowsTheOutcome) {
 }
 
 TEST_F(ProposalsTest, ThatNobodyWaitsForAreNotRepeated) {
-  const auto number = proposals_.add(0, 1, 1, cluster::Shutdown{});
+  const auto number = proposals_.add(0, 1, 1, cluster::Shutdown{}, newest_level);
   EXPECT_EQ(sent(0).size(), 1u);
   proposals_.forget(number);
   EXPECT_EQ(sent(seconds(1)), Sent{});
@@ -48,7 +48,7 @@ TEST_F(ProposalsTest, ThatNobodyWaitsForAreNotRepeated) {
 }
 
 TEST_F(ProposalsTest, WithoutALeaderFailForGood) {
-  const auto number = proposals_.add(0, 1, 1, cluster::Shutdown{});
+  const auto number = proposals_.add(0, 1, 1, cluster::Shutdown{}, newest_level);
   EXPECT_EQ(sent(seconds(4), false), Sent{});
   EXPECT_TRUE(proposals_.done().empty());
   EXPECT_EQ(sent(seconds(5), false), Sent{});
@@ -59,7 +59,7 @@ TEST_F(ProposalsTest, WithoutALeaderFailForGood) {
 }
 
 TEST_F(ProposalsTest, ThatWereSentAreGivenUpLaterAndMayStillHappen) {
-  proposals_.add(0, 1, 1, cluster::Shutdown{});
+  proposals_.add(0, 1, 1, cluster::Shutdown{}, newest_level);
   EXPECT_EQ(sent(seconds(4)).size(), 1u);
   EXPECT_EQ(sent(seconds(33), false), Sent{});
   EXPECT_TRUE(proposals_.done().empty());
@@ -70,11 +70,11 @@ TEST_F(ProposalsTest, ThatWereSentAreGivenUpLaterAndMayStillHappen) {
 
 TEST_F(ProposalsTest, AreRefusedWhenTheStateCouldNotRememberTheirOutcomes) {
   for (std::size_t i = 0; i < Proposals::max_under_way; ++i)
-    EXPECT_NE(proposals_.add(0, 1, 1, cluster::Shutdown{}), 0u);
-  EXPECT_EQ(proposals_.add(0, 1, 1, cluster::Shutdown{}), 0u);
+    EXPECT_NE(proposals_.add(0, 1, 1, cluster::Shutdown{}, newest_level), 0u);
+  EXPECT_EQ(proposals_.add(0, 1, 1, cluster::Shutdown{}, newest_level), 0u);
   sent(seconds(30));
   EXPECT_EQ(proposals_.under_way(), 0u);
-  EXPECT_NE(proposals_.add(0, 1, 1, cluster::Shutdown{}), 0u);
+  EXPECT_NE(proposals_.add(0, 1, 1, cluster::Shutdown{}, newest_level), 0u);
 }
 
 }  // namespace proposals_test

@@ -64,6 +64,9 @@ class Check {
   CheckReport sorted() const;
 
  private:
+  void add(cluster::PoolId pool, Severity severity, const char* code, std::string text) {
+    report_.findings.push_back({severity, code, std::move(text), {}, pool_subject(state_, pool)});
+  }
   void add(Severity severity, const char* code, std::string text, std::string node = {}) {
     report_.findings.push_back({severity, code, std::move(text), std::move(node)});
   }
@@ -187,12 +190,12 @@ void Check::redundancy() {
                                                                to_string(cluster::requested_redundancy(vdi)) + ")");
   }
   for (const auto& [pool, vdis] : weak_vdis)
-    add(Severity::warning, "WEAK_VDI",
+    add(pool, Severity::warning, "WEAK_VDI",
         counted(vdis.count(), "VDI shares", "VDIs share") + " data that has less redundancy than requested" +
             in_pool_text(state_, state_.pools.at(pool)) + ": " + vdis.text() + "; " + finalize +
             "run `dog vdi alter-copy NAME` with the requested --copies or --copy-policy");
   for (const auto& [pool, snapshots] : weak_snapshots)
-    add(Severity::note, "WEAK_SNAPSHOT",
+    add(pool, Severity::note, "WEAK_SNAPSHOT",
         counted(snapshots.count(), "snapshot shares", "snapshots share") +
             " data that has less redundancy than requested" + in_pool_text(state_, state_.pools.at(pool)) + ": " +
             snapshots.text() + "; to protect its contents, " + finalize +
@@ -212,7 +215,7 @@ void Check::write_floor() {
       waiting[vdi.pool].add("'" + name + "' (" + std::to_string(known->second) + " of " + std::to_string(floor) + ")");
   }
   for (const auto& [pool, vdis] : waiting)
-    add(Severity::error, "BELOW_MIN_COPIES",
+    add(pool, Severity::error, "BELOW_MIN_COPIES",
         "writes wait" + in_pool_text(state_, state_.pools.at(pool)) +
             ", because fewer replicas are available than --min-copies requires: " + vdis.text() +
             "; bring the nodes back, or accept the risk with `dog vdi alter-copy NAME --min-copies N`");
@@ -343,7 +346,7 @@ void Check::advice() {
             ": once the new release works well, run `dog upgrade finalize`; after that, nodes cannot be downgraded");
   for (const auto& [id, pool] : state_.pools)
     if (state_.formatted && default_redundancy(state_, pool).size() == 1)
-      add(Severity::note, "ONE_COPY",
+      add(id, Severity::note, "ONE_COPY",
           "new VDIs" + in_pool_text(state_, pool) + " have one copy: losing one drive loses data");
   if (state_.members.size() == 2)
     add(Severity::note, "TWO_NODES",

@@ -95,7 +95,7 @@ TEST_F(Advice, NamesAFewOfManyDegradedVdisAndListsThemAll) {
     backend.apply(cluster::CreateVdi{std::string(i % 10 == 0 ? 240 : 1, 'v') + std::to_string(i), limits::object_size});
   backend.apply(cluster::Remove{3, 1, false});
   EXPECT_THAT(text_of("FEW_COPIES"), ::testing::StartsWith("4100 VDIs need"));
-  EXPECT_LT(text_of("FEW_COPIES").size(), bincode::max_string / 2);
+  EXPECT_LT(text_of("FEW_COPIES").size(), wire::max_string / 2);
   const DegradedVdiPage first = degraded_page(backend.state(), 0, true);
   const DegradedVdiPage second = degraded_page(backend.state(), first.next_vid, true);
   EXPECT_EQ(first.vdis.size() + second.vdis.size(), count);

@@ -5,6 +5,7 @@
 
 #include "core/base/name_list.hpp"
 #include "core/cluster/domains.hpp"
+#include "core/health/pool_findings.hpp"
 
 namespace sd::client {
 
@@ -55,7 +56,8 @@ void add_pool_degradation(const cluster::State& state, const cluster::Pool& pool
                         names.counted("VDI needs", "VDIs need") + " more copies than there are usable " + pool.domain +
                             "s" + in_pool_text(state, pool) + " (" + std::to_string(zones) +
                             "). Degraded: " + names.text() + cause(every_object),
-                        {}});
+                        {},
+                        pool_subject(state, pool.id)});
   }
   if (!some_objects.empty()) {
     const NameList names = some_objects.names();
@@ -63,14 +65,16 @@ void add_pool_degradation(const cluster::State& state, const cluster::Pool& pool
                         "DEGRADED",
                         "objects of " + names.counted("VDI", "VDIs") + " can lack copies" + in_pool_text(state, pool) +
                             ". Degraded, at worst: " + names.text() + cause(some_objects),
-                        {}});
+                        {},
+                        pool_subject(state, pool.id)});
   }
   if (!elsewhere.empty())
     findings.push_back({Severity::warning,
                         "DEGRADED_ELSEWHERE",
                         "VDIs" + in_pool_text(state, pool) + " depend on degraded data in another pool: " +
                             elsewhere.names().text() + "; `dog cluster check` without --pool gives the cause",
-                        {}});
+                        {},
+                        pool_subject(state, pool.id)});
 }
 
 }  // namespace
@@ -92,14 +96,13 @@ std::string degraded_until_recovered(const cluster::State& state) {
 }
 
 DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader) {
-  constexpr std::size_t page_size = 4096;
   DegradedVdiPage page;
   page.current = has_leader;
   page.recovering = state.formatted && state.epochs.size() > 1;
   const auto degraded = cluster::degraded_vdis(state, Horizon::now);
   std::map<std::tuple<cluster::PoolId, std::uint8_t, std::uint8_t>, std::uint32_t> cause_of;  // by pool and redundancy
   auto at = degraded.lower_bound(first_vid);
-  for (; at != degraded.end() && page.vdis.size() < page_size; ++at) {
+  for (; at != degraded.end() && page.vdis.size() < max_listed_vdis; ++at) {
     const Redundancy wanted = at->second.wanted;
     const auto [cause, is_new] = cause_of.try_emplace({at->second.pool, wanted.data, wanted.parity},
                                                       static_cast<std::uint32_t>(page.causes.size()));

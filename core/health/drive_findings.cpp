@@ -29,7 +29,7 @@ std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node
            (has_path ? "; replace it, then run `dog node md plug " + arguments + "`" : "");
   }
   if (drive.needs_operator) text += ". To continue without it, run `dog node md dismiss " + arguments + "`";
-  text.resize(std::min(text.size(), bincode::max_string));
+  text.resize(std::min(text.size(), wire::max_string));
   return Finding{drive.needs_operator ? Severity::warning : Severity::note, refused ? "DISK_REFUSED" : "DISK_FAILED",
                  std::move(text), address};
 }

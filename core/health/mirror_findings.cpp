@@ -84,7 +84,8 @@ void add_mirror_findings(const cluster::State& state, std::vector<Finding>& find
   for (const auto& [name, mirror] : state.mirrors.by_name) {
     const MirrorEntry entry = mirror_status(state, mirror, state.clock.wall_s);
     const auto add = [&](Severity severity, const char* code, const std::string& text) {
-      findings.push_back({severity, code, "mirror " + cluster::in_quotes(entry.name) + " " + text, {}});
+      findings.push_back(
+          {severity, code, "mirror " + cluster::in_quotes(entry.name) + " " + text, {}, {"mirror", entry.name}});
     };
     if (entry.split)
       add(Severity::error, "MIRROR_SPLIT_BRAIN",

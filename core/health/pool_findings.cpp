@@ -8,6 +8,7 @@
 #include "core/base/size_format.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/quota.hpp"
+#include "core/services/nfs/label.hpp"
 
 namespace sd::client {
 
@@ -58,13 +59,15 @@ void nodes_of(const State& state, const Pool& pool, Findings& findings) {
                         "pool " + in_quotes(pool.name) + " does not use " + lacking.counted("node", "nodes") +
                             " whose location has no " + in_quotes(pool.domain) + ": " + lacking.text() +
                             "; restart each with `sheep --location " + pool.domain + "=NAME`",
-                        {}});
+                        {},
+                        {"pool", pool.name}});
   if (pool.node_class.empty() && classes.count() > 1)
     findings.push_back({Severity::note,
                         "POOL_MIXED",
                         "pool 'default' mixes the classes " + classes.text() +
                             "; choose one with `dog pool set default --class CLASS`, or keep all with --class any",
-                        {}});
+                        {},
+                        {"pool", pool.name}});
 }
 
 void majority(const State& state, const Pool& pool, Findings& findings) {
@@ -76,7 +79,8 @@ void majority(const State& state, const Pool& pool, Findings& findings) {
                       "the cluster spans " + domains_text(pool, 2) + ", so pool " + in_quotes(pool.name) +
                           " stops serving if the one with most voters fails; add a node or a witness in a third " +
                           pool.domain,
-                      {}});
+                      {},
+                      {"pool", pool.name}});
 }
 
 void quota(const Pool& pool, std::uint64_t provisioned, Findings& findings) {
@@ -86,7 +90,8 @@ void quota(const Pool& pool, std::uint64_t provisioned, Findings& findings) {
                       "pool " + in_quotes(pool.name) + " has provisioned " + format_size(provisioned) +
                           " of its quota of " + format_size(pool.quota) +
                           "; delete or move VDIs, or run `dog pool set " + pool.name + " --quota SIZE`",
-                      {}});
+                      {},
+                      {"pool", pool.name}});
 }
 
 void shared_data(const State& state, Findings& findings) {
@@ -102,10 +107,49 @@ void shared_data(const State& state, Findings& findings) {
                         "in pool " + in_quotes(state.pools.at(id).name) + ", " +
                             vdis.counted("VDI depends", "VDIs depend") + " on data in another pool: " + vdis.text() +
                             "; `dog vdi flatten NAME` copies it",
-                        {}});
+                        {},
+                        {"pool", state.pools.at(id).name}});
+}
+
+// Whether the pool never puts two copies in one domain of that kind.
+static bool keeps_apart(const cluster::State& state, const cluster::Pool& pool, const std::string& kind) {
+  cluster::Pool judged = pool;
+  judged.domain = kind;
+  std::map<std::string, std::string> own_domains;
+  for (const auto& [id, member] : state.members) {
+    const std::string own = cluster::domain_of(pool, member), other = cluster::domain_of(judged, member);
+    if (!own.empty() && (other.empty() || own_domains.emplace(other, own).first->second != own)) return false;
+  }
+  return true;
+}
+
+static void check_catalog_domain(const cluster::State& state, const std::string& service, std::string_view prefix,
+                                 std::vector<Finding>& findings) {
+  std::set<cluster::PoolId> of_data, of_metadata;
+  for (const auto& [name, vid] : state.live_disks())
+    if (name.starts_with(prefix))
+      (is_s3_data_vdi(name) || name.starts_with(nfs::data_disk_of("")) ? of_data : of_metadata)
+          .insert(state.find(vid)->pool);
+  for (const cluster::PoolId data_id : of_data)
+    for (const cluster::PoolId metadata_id : of_metadata) {
+      const cluster::Pool &data = state.pools.at(data_id), &metadata = state.pools.at(metadata_id);
+      if (keeps_apart(state, metadata, data.domain)) continue;
+      findings.push_back({Severity::note,
+                          "CATALOG_DOMAIN",
+                          service + " keeps names and small contents in pool '" + metadata.name +
+                              "', so its data in pool '" + data.name + "' may not survive the loss of a " +
+                              data.domain + "; run `dog catalog move " + service + " --pool " + data.name + "`",
+                          {},
+                          {"pool", metadata.name}});
+      return;
+    }
 }
 
 }  // namespace pool_checks
+
+FindingSubject pool_subject(const cluster::State& state, cluster::PoolId pool) {
+  return state.pools.size() == 1 ? FindingSubject{} : FindingSubject{"pool", state.pools.at(pool).name};
+}
 
 void add_pool_findings(const cluster::State& state, const NodeStatus& status, std::vector<Finding>& findings) {
   if (!state.formatted || state.level < pools_level) return;
@@ -118,7 +162,8 @@ void add_pool_findings(const cluster::State& state, const NodeStatus& status, st
     pool_checks::quota(pool, provisioned[id], findings);
   }
   pool_checks::shared_data(state, findings);
-  add_catalog_domain_findings(state, findings);
+  pool_checks::check_catalog_domain(state, "s3", services::s3_prefix, findings);
+  pool_checks::check_catalog_domain(state, "nfs", nfs::disk_prefix, findings);
 }
 
 }  // namespace sd::client

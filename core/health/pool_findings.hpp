@@ -10,4 +10,7 @@ namespace sd::client {
 
 void add_pool_findings(const cluster::State& state, const NodeStatus& status, std::vector<Finding>& findings);
 
+// None if the cluster has only that pool, like cluster::in_pool_text.
+FindingSubject pool_subject(const cluster::State& state, cluster::PoolId pool);
+
 }  // namespace sd::client

@@ -1,6 +1,7 @@
 #include "core/mirror/in_flight.hpp"
 
 #include <algorithm>
+#include "core/compat/frames.hpp"
 
 namespace sd::mirror {
 

@@ -27,7 +27,7 @@ TEST(MirrorPools, ANewCopyGoesToThePoolOfTheSameNameOrToTheDefault) {
   World w;
   for (const auto& [vdi, pool] : {std::pair("x", "fast"), std::pair("y", "other")}) {
     ASSERT_EQ(w.a.ask(PoolSet{pool, true}), "");
-    ASSERT_EQ(w.a.ask(VdiMoveToPool{vdi, pool}), "");
+    ASSERT_EQ(w.a.ask(VdiAlterCopy{vdi, 0, 0, pool}), "");
   }
   for (const char* pool : {"unused", "fast"}) ASSERT_EQ(w.b.ask(PoolSet{pool, true}), "");
   w.pair();
@@ -40,7 +40,7 @@ TEST(MirrorPools, AMovedCopyLeavesNothingInItsFormerPool) {
   w.write(w.a, "x", 0);
   w.pair();
   ASSERT_EQ(w.b.ask(PoolSet{"cold", true}), "");
-  ASSERT_EQ(w.b.ask(VdiMoveToPool{"x", "cold"}), "");
+  ASSERT_EQ(w.b.ask(VdiAlterCopy{"x", 0, 0, "cold"}), "");
   finish_conversions(w.b);
   for (const std::uint64_t offset : {block, 2 * block}) {
     w.write(w.a, "x", offset);

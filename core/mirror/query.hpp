@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "core/api/protocol.hpp"
+#include "core/compat/frames.hpp"
 
 namespace sd::mirror {
 

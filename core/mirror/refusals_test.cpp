@@ -80,7 +80,7 @@ TEST(MirrorRefusals, OfChangesToItsVdisUntilItIsDeleted) {
     EXPECT_THAT(site->ask(VdiDelete{snapshot}), HasSubstr("in use"));
     EXPECT_EQ(site->ask(VdiClone{snapshot, "drill"}), "");
     EXPECT_EQ(w.write(*site, "drill", 0), "");
-    site->apply(cluster::ProtectVdi{site->log.find(snapshot)->disk(), true});
+    site->apply(cluster::SetVdi{site->log.find(snapshot)->disk(), {.is_protected = true}});
     EXPECT_EQ(site->ask(MirrorDelete{"m", true}), "");
     EXPECT_EQ(w.write(*site, "x", 0), "");
     EXPECT_EQ(site->log.live_disks().size(), 3u);

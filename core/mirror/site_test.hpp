@@ -8,6 +8,7 @@
 
 #include "core/admin/service.hpp"
 #include "core/base/runs.hpp"
+#include "core/compat/frames.hpp"
 #include "core/volume/object_map.hpp"
 
 namespace sd::mirror::site_test {

@@ -4,6 +4,7 @@
 
 #include <list>
 
+#include "core/compat/frames.hpp"
 #include "core/health/mirror_findings.hpp"
 #include "core/mirror/agent.hpp"
 #include "core/mirror/site_test.hpp"

@@ -52,7 +52,7 @@ client::TrafficReport IoCounters::by_disk(Time now, const cluster::State& state)
   client::TrafficReport report;
   report.now_us = static_cast<std::uint64_t>(now / microseconds(1));
   for (const auto& [known_as, counted] : disks_) {
-    if (report.disks.size() == client::bincode::max_elements) break;
+    if (report.disks.size() == wire::max_elements) break;
     if (const cluster::Vdi* vdi = state.disk(counted.vid, known_as))
       report.disks.push_back({vdi->name, counted.traffic});
   }

@@ -60,7 +60,7 @@ client::CacheHitList Node::Impl::Fronts::cache_hits() const {
   client::CacheHitList list;
   if (!node_.gateway) return list;
   for (const auto& [vid, hits] : node_.gateway->cache_hits())
-    if (const cluster::Vdi* vdi = state().find(vid); vdi && list.disks.size() < client::bincode::max_elements)
+    if (const cluster::Vdi* vdi = state().find(vid); vdi && list.disks.size() < wire::max_elements)
       list.disks.push_back({vdi->full_name(), hits.read, hits.hit});
   return list;
 }

@@ -211,10 +211,10 @@ client::UsageReport usage_in_objects(const Disks& store, const cluster::State& s
   }
   for (client::StoredDisk& disk : report.disks)
     disk.objects = (disk.objects + limits::blocks_per_object - 1) / limits::blocks_per_object;
-  if (report.disks.size() > client::bincode::max_elements) {
-    std::ranges::nth_element(report.disks, report.disks.begin() + client::bincode::max_elements, std::greater(),
+  if (report.disks.size() > wire::max_elements) {
+    std::ranges::nth_element(report.disks, report.disks.begin() + wire::max_elements, std::greater(),
                              &client::StoredDisk::objects);
-    report.disks.resize(client::bincode::max_elements);
+    report.disks.resize(wire::max_elements);
     std::ranges::sort(report.disks, {}, &client::StoredDisk::vid);
   }
   return report;

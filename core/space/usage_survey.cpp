@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "core/api/report.hpp"
+#include "core/compat/report.hpp"
 #include "core/space/usage_merge.hpp"
 
 namespace sd::client {
@@ -101,7 +101,7 @@ class Surveyor {
     for (std::size_t i = 0; i < questions.size(); ++i) {
       const std::size_t node = questions[i].node;
       State& state = survey_.nodes[node].state;
-      auto page = report_from_bytes<UsagePage>(replies[i].bytes);
+      auto page = report_from<UsagePage>(replies[i].data);
       if (page && !is_in_order(*page, questions[i].request)) page.reset();
       if (replies[i].kind == ReplyKind::refused) {
         survey_.whole_objects = true;
@@ -140,7 +140,7 @@ class Surveyor {
       const auto replies = source_.ask(questions);
       for (std::size_t i = 0; i < questions.size(); ++i) {
         const std::size_t node = questions[i].node;
-        const auto page = report_from_bytes<UsagePage>(replies[i].bytes);
+        const auto page = report_from<UsagePage>(replies[i].data);
         if (!page) survey_.nodes[node].state = State::silent;
         if (!page || page->uncounted == 0) continue;
         const auto [at_first, since_ms] = first.try_emplace(node, page->uncounted, waited_ms_).first->second;
@@ -230,7 +230,7 @@ class Surveyor {
     const auto node = std::ranges::find_if(survey_.nodes, &UsageSurvey::Node::gives_figures) - survey_.nodes.begin();
     for (VdiDetails request;;) {
       const Question question{static_cast<std::size_t>(node), request};
-      const auto page = report_from_bytes<VdiDetailsPage>(source_.ask({&question, 1}).front().bytes);
+      const auto page = report_from<VdiDetailsPage>(source_.ask({&question, 1}).front().data);
       if (!page) return survey_.pool_of.clear();
       for (const VdiDetailsEntry& entry : page->entries) {
         if (entry.next_pool.empty())
@@ -250,7 +250,7 @@ class Surveyor {
       if (survey_.nodes[i].state < State::silent) questions.push_back({i, StoredObjects{}});
     const auto replies = source_.ask(questions);
     for (std::size_t i = 0; i < questions.size(); ++i) {
-      const auto report = report_from_bytes<UsageReport>(replies[i].bytes);
+      const auto report = report_from<UsageReport>(replies[i].data);
       survey_.nodes[questions[i].node].state = report ? State::counted : State::silent;
       if (!report) continue;
       for (const StoredDisk& disk : report->disks) survey_.entries[disk.vid].replicas += disk.objects;

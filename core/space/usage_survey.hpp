@@ -28,7 +28,7 @@ class UsageSource {
   };
   struct Reply {
     enum class Kind : std::uint8_t { silent, refused, data } kind = Kind::silent;
-    std::string bytes{};
+    Data data{};
   };
   virtual ~UsageSource() = default;
   // One reply for each question. No node is asked twice in one call.

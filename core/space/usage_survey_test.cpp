@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "core/base/random.hpp"
+#include "core/compat/report.hpp"
 #include "core/space/usage_merge.hpp"
 
 namespace sd::client {
@@ -35,7 +36,9 @@ struct Source final : UsageSource {
   }
 };
 
-UsageSource::Reply data(const auto& report) { return {UsageSource::Reply::Kind::data, bincode::to_bytes(report)}; }
+UsageSource::Reply data(const auto& report) {
+  return {UsageSource::Reply::Kind::data, report_for({.tagged = true}, report)};
+}
 
 TEST(UsageSurvey, CountsListedObjectsOnceWhereverPagesEnd) {
   constexpr std::uint32_t objects = 20'000;

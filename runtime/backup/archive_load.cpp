@@ -276,7 +276,7 @@ void Loading::name(const std::string& disk, const std::string& name, bool in_the
 void expect_removable(VdiClient& client, const std::set<std::string>& disks) try {
   for (const auto& vdi : all_vdis(client))
     if (disks.contains(vdi.name.substr(0, vdi.name.find('@'))))
-      client.call(client::VdiRemove{vdi.name, true, client::usual_keep_s, true});
+      client.call(client::VdiDelete{vdi.name, true, client::usual_keep_s, true});
 } catch (const NotSupported&) {
   return;  // that release protects nothing
 }

@@ -49,7 +49,7 @@ TEST_F(ArchiveTasks, LoadsEachVdiIntoItsPoolWithItsLimits) {
   cluster.pools.pools = {{.name = "fast"}};
   create("v", 4096);
   create_in_pool(vdis, "w", 4096, "fast", {});
-  vdis.call(client::VdiLimit{"w", {.iops = 100}});
+  vdis.call(client::VdiSet{"w", {.limits = cluster::IoLimits{.iops = 100}}});
   ASSERT_EQ(save("one"), 0);
   delete_all_vdis();
   ASSERT_EQ(load("one"), 0);

@@ -14,6 +14,7 @@
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/random.hpp"
+#include "core/compat/frames.hpp"
 #include "runtime/backup/context.hpp"
 #include "runtime/backup/file_io.hpp"
 #include "runtime/backup/vdi_settings.hpp"
@@ -128,20 +129,16 @@ class MemoryCluster {
   }
   Reply on(const client::VdiCreate& request) {
     add_child({}, request.name).image.size = request.size;
-    return client::Success{};
-  }
-  Reply on(const client::VdiCreateInPool& request) {
-    on(client::VdiCreate{request.name, request.size});
-    named(request.name).settings.pool = request.pool;
+    if (request.pool) named(request.name).settings.pool = *request.pool;
     return client::Success{};
   }
   Reply on(const client::PoolList&) {
     expect_supported();
     return report(pools);
   }
-  Reply on(const client::VdiLimit& request) {
+  Reply on(const client::VdiSet& request) {
     expect_supported();
-    named(request.name).settings.limits = request.limits;
+    named(request.name).settings.limits = request.to.limits.value();
     return client::Success{};
   }
   Reply on(const client::VdiDetails& request) {
@@ -155,6 +152,8 @@ class MemoryCluster {
     return report(page);
   }
   Reply on(const client::VdiDelete& request) {
+    if (request.keep_s) expect_supported();
+    if (request.dry_run) return client::Success{};
     named(request.name).name.clear();
     return client::Success{};
   }
@@ -190,10 +189,6 @@ class MemoryCluster {
   }
   void expect_supported() const {
     if (old_release) throw NotSupported(exit_code::failed, "not supported");
-  }
-  Reply on(const client::VdiRemove& request) {
-    expect_supported();
-    return request.dry_run ? client::Success{} : on(client::VdiDelete{request.name});
   }
   static Reply on(const client::VdiReplace&) { throw NotSupported(exit_code::failed, "as below format level 4"); }
   Reply on(const client::GroupSnapshot& request) {

@@ -49,7 +49,7 @@ TEST_F(VdiBackup, RestoresThePoolAndTheLimits) {
   cluster.pools.pools = {{.name = "fast"}, {.name = "slow"}};
   const cluster::IoLimits limits{100, 1u << 20, 200, 2u << 20, 5};
   create_in_pool(vdis, "v", 4096, "fast", {});
-  vdis.call(client::VdiLimit{"v", limits});
+  vdis.call(client::VdiSet{"v", {.limits = limits}});
   take_snapshot(vdis, "v", "a");
   ASSERT_EQ(save("a"), 0);
   const auto restored = [&](const RestoreOptions& options) {

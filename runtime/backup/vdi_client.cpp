@@ -104,7 +104,7 @@ client::VdiEntry take_snapshot(VdiClient& client, const std::string& vdi, const 
 }
 
 void delete_permanently(VdiClient& client, const std::string& vdi) try {
-  client.call(client::VdiRemove{vdi, true, 0});
+  client.call(client::VdiDelete{vdi, true, 0});
 } catch (const NotSupported&) {
   client.call(client::VdiDelete{vdi, true});
 }

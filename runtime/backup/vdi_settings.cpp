@@ -56,7 +56,7 @@ VdiSettings settings_of(VdiClient& client, const std::string& name) try {
 
 void restore_limits(const Context& context, VdiClient& client, const std::string& vdi,
                     const cluster::IoLimits& limits) try {
-  if (limits != cluster::IoLimits{}) client.call_until_done(client::VdiLimit{vdi, limits});
+  if (limits != cluster::IoLimits{}) client.call_until_done(client::VdiSet{vdi, {.limits = limits}});
 } catch (const NotSupported& error) {
   context.warn(fmt::format("the I/O limits were not restored: {}", error.what()));
 }
@@ -87,7 +87,7 @@ void create_in_pool(VdiClient& client, const std::string& name, std::uint64_t si
   if (pool == cluster::default_pool_name)
     client.call(client::VdiCreate{name, size, redundancy.copies, redundancy.policy});
   else
-    client.call(client::VdiCreateInPool{name, pool, size, redundancy.copies, redundancy.policy});
+    client.call(client::VdiCreate{name, size, redundancy.copies, redundancy.policy, pool});
 }
 
 }  // namespace sd::backup

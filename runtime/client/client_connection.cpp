@@ -16,9 +16,11 @@
 #include <span>
 #include <utility>
 
+#include "core/api/envelope.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/limits.hpp"
+#include "core/compat/frames.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/secure/channel.hpp"
 
@@ -126,7 +128,8 @@ ClientConnection::ClientConnection(ClientConnection&& other) noexcept
       peer_(std::move(other.peer_)),
       secured_(std::move(other.secured_)),
       timeout_ms_(other.timeout_ms_),
-      last_id_(other.last_id_) {}
+      last_id_(other.last_id_),
+      tagged_(other.tagged_) {}
 
 ClientConnection& ClientConnection::operator=(ClientConnection&& other) noexcept {
   std::swap(fd_, other.fd_);
@@ -134,6 +137,7 @@ ClientConnection& ClientConnection::operator=(ClientConnection&& other) noexcept
   std::swap(secured_, other.secured_);
   std::swap(timeout_ms_, other.timeout_ms_);
   std::swap(last_id_, other.last_id_);
+  std::swap(tagged_, other.tagged_);
   return *this;
 }
 
@@ -247,14 +251,23 @@ std::expected<std::size_t, std::string> ClientConnection::receive_plainly(char* 
 
 std::expected<client::ResponseResult, CallFailure> ClientConnection::call(const client::SdRequest& request,
                                                                           std::string_view data) {
-  const auto body = exchange(client::encode_request({client::own_version, 0, ++last_id_}, request, data));
+  const bool tagged = tagged_ && has_envelope(request);
+  if (!tagged && !has_positional_form(request))
+    return std::unexpected(CallFailure{peer_ + " runs a release that does not support this request; upgrade it",
+                                       client::SdError::no_support});
+  const auto body = exchange(client::encode_request({client::own_version, 0, ++last_id_, tagged}, request, data));
   if (!body) return std::unexpected(CallFailure{body.error(), std::nullopt});
   auto response = client::decode_response(*body);
   if (!response || response->id != last_id_)
     return std::unexpected(CallFailure{
         peer_ + " does not speak the Sheepdog protocol (is another program listening there?)", std::nullopt});
-  if (const auto* failure = std::get_if<client::Failure>(&response->result))
-    return std::unexpected(CallFailure{client::printable(failure->message), failure->error});
+  const auto* failure = std::get_if<client::Failure>(&response->result);
+  // An older node calls the envelope unsupported, or denies it to a key that is not an admin's. It has run nothing.
+  if (failure && tagged && !response->tagged && (secured_ || failure->error == client::SdError::no_support)) {
+    tagged_ = false;
+    return call(request, data);
+  }
+  if (failure) return std::unexpected(CallFailure{client::printable(failure->message), failure->error});
   if (const auto* error = std::get_if<client::Error>(&response->result))
     return std::unexpected(CallFailure{std::string(to_string(error->error)), error->error});
   return std::move(response->result);

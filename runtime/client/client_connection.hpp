@@ -49,6 +49,8 @@ class ClientConnection {
   // limits::max_client_frame bytes. The error says why nothing came.
   std::expected<std::string, std::string> exchange_unframed(std::string_view bytes);
 
+  // Management requests are tagged until this is switched off, or the node turns out to be older.
+  void set_tagged(bool tagged) { tagged_ = tagged; }
   // For requests that take longer than connecting may.
   void set_timeout(int timeout_ms) { timeout_ms_ = timeout_ms; }
 
@@ -69,6 +71,7 @@ class ClientConnection {
   std::unique_ptr<Secured> secured_;  // null: plain
   int timeout_ms_ = 0;
   std::uint32_t last_id_ = 0;  // of a request
+  bool tagged_ = true;
 };
 
 }  // namespace sd::runtime

@@ -37,7 +37,9 @@ ClusterResult<ClientConnection> ClusterClient::connect_to(const HostPort& node) 
   auto connection = open();
   // 1739b1e has no TLS, and is the only release that does not know UpgradeStatus.
   if (!connection || options_.keys || !options_.check_release) return connection;
+  connection->set_tagged(false);
   const auto reply = connection->call(client::UpgradeStatus{});
+  connection->set_tagged(true);
   if (reply) return connection;
   const CallFailure& failure = reply.error();
   if (!failure.error) return std::unexpected(ClusterError{Kind::unreachable, failure.message});

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "core/api/protocol.hpp"
-#include "core/api/report.hpp"
+#include "core/compat/report.hpp"
 #include "runtime/client/client_connection.hpp"
 #include "runtime/client/paging.hpp"
 #include "runtime/net/address.hpp"
@@ -68,7 +68,7 @@ struct ClusterClientOptions {
 template <typename Report>
 std::optional<Report> decode_report(const client::ResponseResult& reply) {
   const auto* data = std::get_if<client::Data>(&reply);
-  return data ? client::report_from_bytes<Report>(data->bytes) : std::nullopt;
+  return data ? client::report_from<Report>(*data) : std::nullopt;
 }
 
 class ClusterClient {

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "core/base/codec.hpp"
+#include "core/compat/frames.hpp"
 
 namespace sd::runtime {
 namespace cluster_client_test {

@@ -51,7 +51,7 @@ class ConnectedUsageSource final : public client::UsageSource {
     }
     auto result = connection->call(question.request);
     if (auto* data = result ? std::get_if<client::Data>(&*result) : nullptr)
-      return {Reply::Kind::data, std::move(data->bytes)};
+      return {Reply::Kind::data, std::move(*data)};
     connection.reset();
     if (result) return {};
     // To a key that may only observe, an older node denies an unknown request instead of calling it unsupported.

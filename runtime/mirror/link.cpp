@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/base/codec.hpp"
+#include "core/compat/frames.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::mirror {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/api/protocol.hpp"
+#include "core/compat/frames.hpp"
 #include "runtime/net/address.hpp"
 
 namespace sd::runtime {

@@ -9,6 +9,7 @@ boost_development=$(any_of libboost-context1.{81..99}-dev)
 
 libraries=(
   liburing-dev libblkid-dev libisal-dev libxxhash-dev libzstd-dev libssl-dev libcli11-dev libspdlog-dev libfmt-dev
+  libprotozero-dev
   nlohmann-json3-dev libfuse3-dev libsqlite3-dev libpugixml-dev libtomlplusplus-dev libnl-genl-3-dev libcurl4-openssl-dev
 )
 for_building=(g++ cmake ninja-build 'pkgconf|pkg-config' ccache "${libraries[@]}")

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "core/compat/finding_subject.hpp"
 #include "core/health/cluster_check.hpp"
 #include "core/health/drive_findings.hpp"
 #include "sim/checkers/pool_checker.hpp"
@@ -65,6 +66,9 @@ std::string check_findings(const World& world) {
   for (const auto& machine : world.nodes) {
     const cluster::State& state = machine->node()->state();
     const client::CheckReport report = client::check_cluster(state, machine->node()->status(machine->local_time()));
+    for (const client::Finding& finding : report.findings)
+      if (subject_in_text(finding) != finding.subject)
+        return "released programs see another subject in " + finding.code;
     if (std::string wrong = check_drive_findings(world, *machine, report); !wrong.empty()) return wrong;
     if (std::string wrong = check_redundancy_findings(world, state, report); !wrong.empty()) return wrong;
   }

@@ -69,7 +69,7 @@ void LimitChecker::order(const std::string& name, const Watched& vdi) {
   if (world_.tracing())
     world_.trace("limits", name + ": " + std::to_string(limits.iops) + " IOPS, " + std::to_string(limits.bandwidth) +
                                " bytes/s, burst " + std::to_string(limits.burst_s) + " s");
-  machine.order(cluster::SetIoLimits{cluster::target_of(machine.node()->state(), *entry), limits});
+  machine.order(cluster::SetVdi{cluster::target_of(machine.node()->state(), *entry), {.limits = limits}});
 }
 
 void LimitChecker::remove_limits() {
@@ -81,7 +81,7 @@ void LimitChecker::remove_limits() {
     if (vdi.is_disk() && vdis_.contains(vdi.name) && state.io_limits.contains(vdi.known_as))
       limited.push_back(cluster::target_of(state, vdi));
   for (const cluster::DiskId& vdi : limited)
-    if (machine.running()) machine.order(cluster::SetIoLimits{vdi, {}});
+    if (machine.running()) machine.order(cluster::SetVdi{vdi, {.limits = cluster::IoLimits{}}});
 }
 
 // After a rollback the name means another VDI, and the check begins again.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/compat/commands.hpp"
 #include "core/node/node_invariants.hpp"
 #include "core/raft/raft.hpp"
 
@@ -22,7 +23,7 @@ void LogFollower::on_step(Time now, const NodeMachine& machine) {
     const auto [at, fresh] = appended_.try_emplace({index, entry.term});
     if (!fresh) break;
     if (entry.kind != raft::Entry::Kind::command) continue;
-    at->second = {cluster::decode_command(entry.data), now, machine.wall_clock() / seconds(1)};
+    at->second = {compat::decode_command(entry.data), now, machine.wall_clock() / seconds(1)};
     if (const auto& command = at->second.command; command && on_append) on_append(machine.id(), command->body);
   }
   while (after_.applied < machine.node()->state().applied) {

@@ -72,13 +72,13 @@ std::string PoolChecker::check_entries(const cluster::State& state) const {
 }
 
 std::string PoolChecker::check_quotas(const Transition& change, const PoolModel& before) const {
-  const auto* create = change.command.get_if<cluster::InPool<cluster::CreateVdi>>();
+  const auto* create = change.command.get_if<cluster::CreateVdi>();
   for (const auto& [name, pool] : model_.pools) {
     const std::uint64_t bytes = model_.provisioned(change.after, name),
                         most = pool.quota != 0 ? pool.quota : UINT64_MAX;
     if (bytes > most && bytes > before.provisioned(change.before, name))
       return "pool " + name + " grows past its quota";
-    if (create && create->pool == name && change.refusal == Status::no_space && bytes + create->command.size <= most)
+    if (create && create->pool == name && change.refusal == Status::no_space && bytes + create->size <= most)
       return "pool " + name + " refuses a VDI that fits its quota";
   }
   return {};

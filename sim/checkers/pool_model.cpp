@@ -36,8 +36,7 @@ void PoolModel::follow(const Transition& change) {
     pools.at("default").redundancy = redundancy_of(format->copies, format->policy);
   if (const auto* set = change.did<cluster::SetPool>()) set_pool(*set);
   if (const auto* remove = change.did<cluster::DeletePool>()) pools.erase(remove->name);
-  if (const auto* alter = change.did<cluster::AlterVdi>()) convert(change, *alter, {});
-  if (const auto* move = change.did<cluster::InPool<cluster::AlterVdi>>()) convert(change, move->command, move->pool);
+  if (const auto* alter = change.did<cluster::AlterVdi>()) convert(change, *alter, alter->pool.value_or(""));
   for (const auto& [vid, vdi] : change.after.vdis)
     if (!vdi.deleting && !entries.contains(vid)) entries.emplace(vid, new_entry(change, vdi));
   std::erase_if(entries, [&](const auto& each) { return change.after.vdis.at(each.first).deleting; });
@@ -47,8 +46,8 @@ void PoolModel::follow_nodes(const Transition& change) {
   for (const auto& [id, member] : change.after.members) {
     const MachineId node = machine_of(member);
     if (!change.before.member(id)) {
-      const auto* join = change.did<cluster::JoinWithLabels>();
-      relabel(change.before, node, join ? join->labels.given : NodeLabels{}, true);
+      const auto* join = change.did<cluster::Join>();
+      relabel(change.before, node, join && join->labels ? join->labels->given : NodeLabels{}, true);
       machines[node].id = id;
     }
     if (machines[node].id != id) continue;
@@ -102,12 +101,9 @@ PoolModel::Entry PoolModel::new_entry(const Transition& change, const cluster::V
   // A VDI continues where it was after a snapshot, a clone or a rollback.
   if (const cluster::Vdi* former = change.before.find(vdi.name)) return entries.at(newest_entry(*former));
   if (const auto* create = change.did<cluster::CreateVdi>())
-    return in_pool({}, "default", create->copies, create->policy);
-  if (const auto* create = change.did<cluster::InPool<cluster::CreateVdi>>())
-    return in_pool({}, create->pool, create->command.copies, create->command.policy);
-  if (const auto* clone = change.did<cluster::InPool<cluster::CloneVdi>>())
-    return in_pool(source(clone->command.source), clone->pool);
-  if (const auto* clone = change.did<cluster::CloneVdi>()) return source(clone->source);
+    return in_pool({}, create->pool.value_or("default"), create->copies, create->policy);
+  if (const auto* clone = change.did<cluster::CloneVdi>())
+    return clone->pool ? in_pool(source(clone->source), *clone->pool) : source(clone->source);
   if (const auto* trash = change.did<cluster::TrashVdi>()) return source(trash->vdi);
   return entries.at(vdi.parent);
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/compat/frames.hpp"
 #include "sim/checkers/device_model.hpp"
 #include "sim/faults/faults.hpp"
 #include "sim/machines/node_machine.hpp"
@@ -32,8 +33,9 @@ class InstantUsageSource final : public client::UsageSource {
     for (const Question& question : questions) {
       NodeMachine& machine = *world_.nodes[question.node];
       const auto* usage = question.request.get_if<client::SpaceUsage>();
-      replies.push_back({Reply::Kind::data, usage ? client::bincode::to_bytes(machine.usage(*usage))
-                                                  : pools_of_vdis(machine.node()->state())});
+      replies.push_back(
+          {Reply::Kind::data,
+           {usage ? client::bincode::to_bytes(machine.usage(*usage)) : pools_of_vdis(machine.node()->state())}});
     }
     return replies;
   }

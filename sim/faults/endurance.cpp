@@ -99,11 +99,11 @@ void Endurance::impair() {
 // A pin orders that all requests cross that node's link, as if the guests were attached there.
 void Endurance::unpin_from(MachineId node) {
   const cluster::State& state = newest_state();
-  std::vector<cluster::PinVdi> commands;
+  std::vector<cluster::SetVdi> commands;
   for (const auto& [vid, vdi] : state.vdis)
     if (const cluster::Pin* pin = cluster::pin_of(state, vdi); pin && pin->node == world_.nodes[node]->standing().id)
-      commands.push_back({cluster::target_of(state, vdi), 0});
-  for (const cluster::PinVdi& command : commands) world_.nodes[far_end()]->order(command);
+      commands.push_back({cluster::target_of(state, vdi), {.pin = 0}});
+  for (const cluster::SetVdi& command : commands) world_.nodes[far_end()]->order(command);
 }
 
 bool Endurance::poll() {

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <functional>
 
+#include "core/compat/commands.hpp"
 #include "core/raft/message.hpp"
 
 namespace sd::sim {
@@ -309,9 +310,7 @@ std::string Liar::false_command() {
         command.body = cluster::TakeOwnership{vdi.vid, victim.id, victim.incarnation, vdi.owner_index};
       }
   }
-  std::string bytes;
-  cluster::encode(command, bytes);
-  return bytes;
+  return compat::encode_command(command, state.level).value_or("");
 }
 
 }  // namespace sd::sim

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/compat/frames.hpp"
+#include "core/compat/report.hpp"
 #include "sim/faults/evil.hpp"
 #include "sim/world.hpp"
 
@@ -66,7 +68,7 @@ void Admin::on_checked(const client::SdResponse& response) {
     return check_next();
   const auto* data = std::get_if<client::Data>(&response.result);
   if (!data) return again(pause);
-  const auto report = client::bincode::from_bytes<client::VdiCheckReport>(data->bytes);
+  const auto report = client::report_from<client::VdiCheckReport>(*data);
   auto& asked = *next_.get_if<client::VdiCheck>();
   if (!report || report->next > report->end || !report->gets_on_from(asked.first)) {
     world_.fail(Violation::Class::safety, "a check of a disk does not get on");
@@ -104,6 +106,7 @@ void Admin::order(const client::SdRequest& request, std::optional<MachineId> nod
 void Admin::ask(const client::SdRequest& request) {
   client::RequestHeader header;
   header.id = ++last_stream_;
+  header.tagged = header.id % 2 == 0 || !has_positional_form(request);  // programs of all releases take turns
   ++asks_;
   out_.append_copy(client::frame(client::encode_request(header, request)));
   stream_ = last_stream_;
@@ -155,7 +158,7 @@ void Admin::answer(const client::SdResponse& response) {
     return again(1);
   }
   if (const auto* data = std::get_if<client::Data>(&response.result)) {
-    const auto report = client::bincode::from_bytes<client::ClusterReport>(data->bytes);
+    const auto report = client::report_from<client::ClusterReport>(*data);
     if (!report) {
       world_.fail(Violation::Class::safety, "a cluster report cannot be read");
       return;

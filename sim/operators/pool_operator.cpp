@@ -121,7 +121,8 @@ void PoolOperator::move_vdi() {
   if (!vdi || (world_.config.faults & bit(FaultClass::tight)) != 0) return;
   cluster::AlterVdi alter{cluster::target_of(state(), *vdi)};
   if (choose(4) == 0) draw_redundancy(alter.copies, alter.policy);
-  order(cluster::InPool<cluster::AlterVdi>{any_pool(), alter});
+  alter.pool = any_pool();
+  order(alter);
 }
 
 void PoolOperator::use_own_vdi() {
@@ -132,8 +133,8 @@ void PoolOperator::use_own_vdi() {
     if (!state().trash.items.empty() && choose(2) == 0)
       return order(cluster::RestoreFromTrash{state().trash.items.begin()->first, {name}});
     if (const cluster::Vdi* source = any_vdi(state().snapshots(), ""))
-      return order(cluster::InPool<cluster::CloneVdi>{any_pool(), {source->disk(), name}});
-    return order(cluster::InPool<cluster::CreateVdi>{any_pool(), {name, size}});
+      return order(cluster::CloneVdi{source->disk(), name, any_pool()});
+    return order(cluster::CreateVdi{name, size, 0, 0, any_pool()});
   }
   const cluster::DiskId target = cluster::target_of(state(), *vdi);
   const cluster::Vdi* snapshot = state().find(name + "@s");

@@ -115,7 +115,7 @@ void Snapshots::ask_for_it() {
   if (!disk) return;
   if (world_.tracing()) world_.trace("snapshots", "wants " + name_);
   if (clone_ && world_.pool_operator && world_.all_up() && now->level >= pools_level)
-    order(cluster::InPool<cluster::CloneVdi>{world_.pool_operator->any_pool(), {disk->disk(), name_}});
+    order(cluster::CloneVdi{disk->disk(), name_, world_.pool_operator->any_pool()});
   else if (clone_)
     order(cluster::CloneVdi{disk->disk(), name_});
   else

@@ -22,7 +22,7 @@ void VdiMover::poll() {
   const cluster::Vdi& vdi = any_of(state.vdis);
   const NodeId node = choose(4) == 0 ? 0 : any_of(state.members).id;
   if (world_.tracing()) world_.trace("mover", "pins " + vdi.full_name() + " to node " + id_text(node));
-  machine.order(cluster::PinVdi{cluster::target_of(state, vdi), node});
+  machine.order(cluster::SetVdi{cluster::target_of(state, vdi), {.pin = node}});
 }
 
 }  // namespace sd::sim

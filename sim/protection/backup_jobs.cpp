@@ -1,4 +1,5 @@
 #include "sim/protection/backup_jobs.hpp"
+#include "core/compat/frames.hpp"
 
 namespace sd::sim::protection {
 

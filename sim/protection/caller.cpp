@@ -1,4 +1,5 @@
 #include "sim/protection/caller.hpp"
+#include "core/compat/frames.hpp"
 
 namespace sd::sim::protection {
 

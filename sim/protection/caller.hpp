@@ -6,6 +6,7 @@
 #include <string>
 
 #include "core/api/protocol.hpp"
+#include "core/compat/report.hpp"
 #include "sim/protection/context.hpp"
 
 namespace sd::sim::protection {
@@ -19,7 +20,7 @@ inline const client::Data* data_of(const Reply& reply) { return reply ? std::get
 template <typename T>
 std::optional<T> decoded(const Reply& reply) {
   const client::Data* data = data_of(reply);
-  return data ? client::bincode::from_bytes<T>(data->bytes) : std::nullopt;
+  return data ? client::report_from<T>(*data) : std::nullopt;
 }
 
 class Caller final : public Host {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/compat/frames.hpp"
 #include "core/health/cluster_check.hpp"
 #include "sim/faults/faults.hpp"
 #include "sim/operators/vdi_mover.hpp"
@@ -50,7 +51,7 @@ void Cluster::trace_entries(const Transition& change) {
 }
 
 void Cluster::call(const client::SdRequest& request, OnReply done) {
-  caller.send(any_node(), client::encode_request({}, request), std::move(done));
+  caller.send(any_node(), client::encode_request({.tagged = true}, request), std::move(done));
 }
 
 void Cluster::order(const std::string& what, const client::SdRequest& request) {

@@ -22,7 +22,7 @@ std::map<std::string, const cluster::Vdi*> sources_of(const Transition& change) 
     const cluster::Vdi* snapshot = cluster::find_target(change.before, id);
     sources[snapshot->name] = snapshot;
   };
-  if (const auto* one = change.did<cluster::UnlessLocked<cluster::RollbackVdi>>()) roll_back(one->command.snapshot);
+  if (const auto* one = change.did<cluster::RollbackVdi>()) roll_back(one->snapshot);
   if (const auto* group = change.did<cluster::RollbackGroup>()) std::ranges::for_each(group->snapshots, roll_back);
   if (const auto* group = change.did<cluster::CloneGroup>())
     for (std::size_t i = 0; i < group->snapshots.size(); ++i)

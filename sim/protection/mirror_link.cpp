@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include "core/compat/frames.hpp"
 
 namespace sd::sim::protection {
 

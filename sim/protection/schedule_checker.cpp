@@ -29,7 +29,6 @@ bool all_usable(const Identities& entries, const std::set<std::uint64_t>& snapsh
 
 bool was_asked_to_delete(const Transition& change, const cluster::Vdi& snapshot) {
   const auto* plain = change.did<cluster::DeleteVdi>();
-  if (const auto* guarded = change.did<cluster::UnlessLocked<cluster::DeleteVdi>>()) plain = &guarded->command;
   return plain && cluster::find_target(change.before, plain->disk) == &snapshot;
 }
 

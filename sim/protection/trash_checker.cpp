@@ -80,10 +80,10 @@ void TrashChecker::check_departures(const Transition& change) {
 }
 
 void TrashChecker::check_protection(const Transition& change) {
-  if (const auto* protect = change.did<cluster::ProtectVdi>()) {
+  if (const auto* protect = change.did<cluster::SetVdi>(); protect && protect->to.is_protected) {
     const std::uint64_t identity = cluster::find_target(change.before, protect->vdi)->known_as;
     protected_.erase(identity);
-    if (protect->on) protected_.insert(identity);
+    if (*protect->to.is_protected) protected_.insert(identity);
   }
   for (const cluster::Vdi* vdi : change.gone) {
     if (protected_.erase(vdi->known_as) == 0) continue;

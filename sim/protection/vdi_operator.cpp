@@ -94,7 +94,7 @@ void VdiOperator::clone() {
 
 void VdiOperator::remove() {
   const std::string vdi = any_vdi();
-  if (context_.one_in(2)) return site_.order("delete " + vdi, client::VdiRemove{vdi, false, any_keep_s()});
+  if (context_.one_in(2)) return site_.order("delete " + vdi, client::VdiDelete{vdi, false, any_keep_s()});
   const std::string snapshot = vdi + "@" + any_tag(vdi);
   site_.order("delete " + snapshot, client::VdiDelete{snapshot});
 }
@@ -114,7 +114,8 @@ void VdiOperator::protect() {
   std::string name = any_vdi();
   if (context_.one_in(2)) name += "@" + any_tag(name);
   if (const cluster::Vdi* vdi = site_.state().find(name))
-    site_.order((vdi->is_protected ? "unprotect " : "protect ") + name, client::VdiProtect{name, !vdi->is_protected});
+    site_.order((vdi->is_protected ? "unprotect " : "protect ") + name,
+                client::VdiSet{name, {.is_protected = !vdi->is_protected}});
 }
 
 void VdiOperator::resize() {
@@ -172,9 +173,9 @@ std::string VdiOperator::delete_everything() {
     const std::string name = vdi->full_name();
     if (name.starts_with('.') || vdi->tag.starts_with('.')) continue;
     if (vdi->is_protected)
-      site_.order("unprotect " + name, client::VdiProtect{name, false});
+      site_.order("unprotect " + name, client::VdiSet{name, {.is_protected = false}});
     else
-      site_.order("delete " + name, client::VdiRemove{name});
+      site_.order("delete " + name, client::VdiDelete{name, false, 0});
   }
   if (!state.vdis.empty()) return "entry " + state.vdis.begin()->second.full_name() + " is left over";
   const bool clean = state.barriers.empty() && state.attributes.empty() && state.grants.empty();

@@ -5,6 +5,7 @@
 
 #include "core/base/crc32c.hpp"
 #include "core/cluster/placement.hpp"
+#include "core/compat/report.hpp"
 #include "core/store/object_meta.hpp"
 #include "sim/operators/admin.hpp"
 
@@ -280,7 +281,7 @@ Scenario::DiskCheck Scenario::check_disk(std::uint32_t vdi, std::optional<std::u
   DiskCheck sum;
   while (!sum.done && order(client::VdiCheck{"vol" + std::to_string(vdi), sum.next}, node).empty()) {
     const auto* data = std::get_if<client::Data>(&world_->admin->reply()->result);
-    const auto step = data ? client::bincode::from_bytes<client::VdiCheckReport>(data->bytes) : std::nullopt;
+    const auto step = data ? client::report_from<client::VdiCheckReport>(*data) : std::nullopt;
     if (!step || !step->gets_on_from(sum.next)) break;
     sum.add(*step);
     sum.done = sum.next >= sum.end;

@@ -158,8 +158,8 @@ TEST(LockedVdi, IsDestroyedOnlyByForce) {
   c.guest(c.old_node).switch_off();
   c.guest(c.owner).switch_off();
   ASSERT_EQ(c.s.order(client::VdiTransferLock{"vol0", "b", "a"}), "");
-  EXPECT_EQ(c.s.order(client::VdiForceRollback{"vol0", "s"}), "");
-  EXPECT_EQ(c.s.order(client::VdiForceShrink{"vol0", 512}, c.owner), "");
+  EXPECT_EQ(c.s.order(client::VdiRollback{"vol0", "s", true}), "");
+  EXPECT_EQ(c.s.order(client::VdiShrink{"vol0", 512, true}, c.owner), "");
   EXPECT_EQ(c.holders().current, "b");
   EXPECT_TRUE(c.holders().is_fenced("a"));
   EXPECT_EQ(c.s.order(client::VdiDelete{"vol0", true}, c.owner), "");

@@ -22,10 +22,10 @@ struct Limited {
     EXPECT_EQ(s.write(0, 0, 8), Answer::ok);
     set(limits);
   }
-  void set(const IoLimits& limits) { EXPECT_EQ(s.order(client::VdiLimit{"vol0", limits}), ""); }
+  void set(const IoLimits& limits) { EXPECT_EQ(s.order(client::VdiSet{"vol0", {.limits = limits}}), ""); }
   LoadClient& add(const Load& load) { return clients.emplace_back(s.world(), load); }
   void move_to(std::uint32_t node) {
-    EXPECT_EQ(s.order(client::VdiPin{"vol0", s.status(node).id}), "");
+    EXPECT_EQ(s.order(client::VdiSet{"vol0", {.pin = s.status(node).id}}), "");
     EXPECT_TRUE(s.until([&] { return s.owner() == node; }, seconds(3)));
   }
   // The requests that all clients complete in this time, at the start of which `event` happens.
@@ -138,7 +138,9 @@ TEST(Limits, ASplitRequestCountsOnceAndATrimMovesNoBytes) {
 
 TEST(Limits, TheFirstRequestFindsAnOwnerAndAFullBurst) {
   Limited c({});
-  ASSERT_EQ(c.s.order(client::VdiLimit{"vol1", {.iops = 10, .burst_iops = 100, .burst_s = 2}}), "");
+  ASSERT_EQ(
+      c.s.order(client::VdiSet{"vol1", {.limits = cluster::IoLimits{.iops = 10, .burst_iops = 100, .burst_s = 2}}}),
+      "");
   c.add({.vdi = "vol1", .node = 2, .depth = 4});
   EXPECT_NEAR(c.count(seconds(2)), 200, 15);
 }

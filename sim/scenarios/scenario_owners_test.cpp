@@ -28,7 +28,7 @@ struct Cluster {
     if (!guest(node).started()) guest(node).start_at(node);
     guest(node).run_as("vm");
   }
-  std::string pin(std::uint32_t node) { return s.order(client::VdiPin{"vol0", s.status(node).id}); }
+  std::string pin(std::uint32_t node) { return s.order(client::VdiSet{"vol0", {.pin = s.status(node).id}}); }
   bool serves(std::uint32_t node) {
     return NodeInvariants::serves(*s.machine(node).node(), s.state(node).find("vol0")->vid);
   }
@@ -198,7 +198,7 @@ TEST(Owners, APinOutlastsClientsSnapshotsAndRestarts) {
   EXPECT_EQ(c.s.write(0, 0, 8), Answer::ok);
   c.s.start({1});
   EXPECT_TRUE(c.s.until([&] { return c.s.owner() == 1; }, 5 * delay));
-  ASSERT_EQ(c.s.order(client::VdiPin{"vol0", 0}), "");
+  ASSERT_EQ(c.s.order(client::VdiSet{"vol0", {.pin = 0}}), "");
   EXPECT_TRUE(c.s.until([&] { return c.s.owner() == 0; }, 3 * delay));
   EXPECT_TRUE(c.s.read_all(0));
   EXPECT_EQ(c.s.trouble(), "");
@@ -277,7 +277,7 @@ std::string request_is_lost_before_a_snapshot() {
   const auto write = c.s.ask(OpClass::write, gateway, 0, 8);
   c.s.run(milliseconds(200));
   EXPECT_EQ(c.s.order(client::VdiSnapshot{"vol0", "s"}, leader), "");
-  EXPECT_EQ(c.s.order(client::VdiPin{"vol0", c.s.status(leader).id}, leader), "");
+  EXPECT_EQ(c.s.order(client::VdiSet{"vol0", {.pin = c.s.status(leader).id}}, leader), "");
   return c.s.wait(write, seconds(5)) == Answer::ok ? c.s.settle() : "the write hangs";
 }
 

@@ -21,8 +21,8 @@ struct TwoPools : Scenario {
                   .labels = "ssd/r0 ssd/r1 ssd/r2 ssd/r3 hdd/r0 hdd/r1 hdd/r2"}) {
     EXPECT_EQ(order(client::PoolSet{"fast", true, "ssd", "rack"}), "");
     EXPECT_EQ(order(client::PoolSet{"bulk", true, "hdd", "rack"}), "");
-    EXPECT_EQ(order(client::VdiMoveToPool{"vol0", "fast"}), "");
-    EXPECT_EQ(order(client::VdiMoveToPool{"vol1", "bulk"}), "");
+    EXPECT_EQ(order(client::VdiAlterCopy{"vol0", 0, 0, "fast"}), "");
+    EXPECT_EQ(order(client::VdiAlterCopy{"vol1", 0, 0, "bulk"}), "");
     run(seconds(2));
     work();
   }
@@ -126,7 +126,7 @@ TEST(Pools, AMoveIntoAPoolThatFillsUpWaitsForSpace) {
     s.disk(node).config.capacity = s.disk(node).used() + s.machine(node).options().reserve_bytes + (1u << 20);
     s.machine(node).tell_space();
   }
-  ASSERT_EQ(s.order(client::VdiMoveToPool{"vol0", "bulk"}), "");
+  ASSERT_EQ(s.order(client::VdiAlterCopy{"vol0", 0, 0, "bulk"}), "");
   s.run(seconds(10));
   EXPECT_EQ(s.pool_of("vol0"), "fast");
   EXPECT_TRUE(s.read_all(1));
@@ -139,7 +139,7 @@ TEST(Pools, AMoveIntoAPoolThatFillsUpWaitsForSpace) {
 TEST(Pools, ARollbackAfterAMoveReadsTheSnapshotFromTheOldPool) {
   TwoPools s;
   ASSERT_EQ(s.snapshot_disk(0, "s", 1), "");
-  ASSERT_EQ(s.order(client::VdiMoveToPool{"vol0", "bulk", 0, Redundancy{2, 1}.policy()}), "");
+  ASSERT_EQ(s.order(client::VdiAlterCopy{"vol0", 0, Redundancy{2, 1}.policy(), "bulk"}), "");
   ASSERT_TRUE(s.write_all(0, objects) && s.await_pool("bulk"));
   ASSERT_EQ(s.roll_back(0, "s", 1), "");
   EXPECT_TRUE(s.write_all(1, objects / 2) && s.read_all(1));
@@ -165,7 +165,7 @@ TEST(Pools, AnOwnerNoticesThatTheRemainingReplicasLostPower) {
     ASSERT_EQ(s.order(client::GraceTime{600'000}), "");
     if (in_pool) {
       ASSERT_EQ(s.order(client::PoolSet{"fast", true, "ssd", "rack"}), "");
-      ASSERT_EQ(s.order(client::VdiMoveToPool{"vol0", "fast"}), "");
+      ASSERT_EQ(s.order(client::VdiAlterCopy{"vol0", 0, 0, "fast"}), "");
     }
     s.run(seconds(1));
     Scenario::Nodes replicas;

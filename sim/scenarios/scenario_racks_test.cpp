@@ -70,8 +70,8 @@ void expect_little_moves(std::uint32_t copies, std::uint32_t data_strips, std::s
               .tune = [](Config& config) { config.check_every = 1024; }});
   ASSERT_EQ(s.order(client::PoolSet{"fast", true, "ssd", "rack"}), "");
   ASSERT_EQ(s.order(client::PoolSet{"bulk", true, "hdd", "rack", 1}), "");
-  ASSERT_EQ(s.order(client::VdiMoveToPool{"vol0", "fast"}), "");
-  ASSERT_EQ(s.order(client::VdiMoveToPool{"vol1", "bulk"}), "");
+  ASSERT_EQ(s.order(client::VdiAlterCopy{"vol0", 0, 0, "fast"}), "");
+  ASSERT_EQ(s.order(client::VdiAlterCopy{"vol1", 0, 0, "bulk"}), "");
   ASSERT_TRUE(s.write_all(2, objects) && s.write_all(0, 40, 1) && await_rest(s));
   std::vector<std::uint64_t> expected = transfers(s);
   s.label(added, rack);

@@ -293,7 +293,7 @@ std::string read_while_the_block_is_freed() {
     for (Time delay = 0; delay < seconds(1); delay += milliseconds(250)) {
       Cluster s({.nodes = 3, .copies = 3, .follow_delay = seconds(600)});
       if (!s.write_blocks(0, 64) || s.order(client::VdiSnapshot{"vol0", "s"}) != "") return "no snapshot";
-      if (!s.write_blocks(64, merges ? 64 : 1) || s.order(client::VdiPin{"vol0", s.status(1).id}) != "")
+      if (!s.write_blocks(64, merges ? 64 : 1) || s.order(client::VdiSet{"vol0", {.pin = s.status(1).id}}) != "")
         return "no pin";
       if (!s.until([&] { return s.owner() == 1; }) || s.read(1, 8, 8) != Answer::ok) return "not moved";
       if (s.delete_disk("vol0@s", 1) != "") return "not deleted";
@@ -316,7 +316,7 @@ TEST(MergedSnapshot, GivesNoFreedBlockToAReadInFlight) { EXPECT_EQ(read_while_th
 TEST(ShrunkVdi, GivesBackItsEndByBlocks) {
   Cluster s({.nodes = 1, .copies = 1});
   ASSERT_TRUE(s.write_blocks(0, 64));
-  ASSERT_EQ(s.order(client::VdiForceShrink{"vol0", 10 * block + 512}), "");
+  ASSERT_EQ(s.order(client::VdiShrink{"vol0", 10 * block + 512, true}), "");
   EXPECT_EQ(s.data_blocks(), 11u);
   EXPECT_EQ(s.read(0, 0, 10 * block_sectors + 1), Answer::ok);
   EXPECT_EQ(s.trouble(), "");

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "core/cluster/redundancy.hpp"
+#include "core/compat/report.hpp"
 #include "sim/operators/admin.hpp"
 #include "sim/scenarios/scenario.hpp"
 
@@ -25,7 +26,7 @@ bool alter(Scenario& s, const std::string& name, Redundancy wanted) {
 std::string finding(Scenario& s, std::string_view code) {
   EXPECT_EQ(s.order(client::ClusterCheck{}, 0), "");
   const auto& data = std::get<client::Data>(s.world().admin->reply()->result);
-  const auto report = client::bincode::from_bytes<client::CheckReport>(data.bytes);
+  const auto report = client::report_from<client::CheckReport>(data);
   for (const client::Finding& each : report.value().findings)
     if (each.code == code) return each.text;
   return {};

@@ -165,7 +165,7 @@ TEST(SlowNode, ACutBetweenTwoOwnersIsBypassed) { EXPECT_EQ(cut_the_link_between_
 
 TEST(SlowNode, APinIsSuspendedWhileItsNodeIsSidelined) {
   Cluster c({.nodes = 3, .copies = 3, .objects = 4, .follow_delay = seconds(1)});
-  ASSERT_EQ(c.s.order(client::VdiPin{"vol0", c.victim_id}), "");
+  ASSERT_EQ(c.s.order(client::VdiSet{"vol0", {.pin = c.victim_id}}), "");
   ASSERT_TRUE(c.s.until([&] { return c.s.owner() == c.victim; }));
   c.slow_drive();
   EXPECT_TRUE(c.work_until([&] { return c.s.owner() == c.owner; }, seconds(20)));

@@ -13,7 +13,6 @@
 #include "apps/dog/output/table.hpp"
 #include "apps/dog/protection/protection.hpp"
 #include "apps/dog/services/commands_catalog.hpp"
-#include "core/api/finding_subject.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
 #include "core/space/space_account.hpp"
@@ -188,7 +187,7 @@ json as_json(const client::CheckReport& report) {
     findings.push_back({{"code", finding.code},
                         {"severity", severity_names[static_cast<std::size_t>(finding.severity)]},
                         {"node", finding.node.empty() ? json() : json(finding.node)},
-                        {"pool", pool_of(finding).empty() ? json() : json(pool_of(finding))},
+                        {"pool", finding.subject.pool().empty() ? json() : json(finding.subject.pool())},
                         {"text", finding.text}});
   return findings;
 }
@@ -248,7 +247,7 @@ client::CheckReport findings_for(const Options& options, Client& client, const s
     if (!finding.node.empty())
       return !relevant.contains(finding.node) &&
              (finding.code.starts_with("NODE_") || finding.code.starts_with("DISK_"));
-    return !pool_of(finding).empty() && pool_of(finding) != name && finding.code != "CATALOG_DOMAIN";
+    return !finding.subject.pool().empty() && finding.subject.pool() != name && finding.code != "CATALOG_DOMAIN";
   });
   return report;
 }

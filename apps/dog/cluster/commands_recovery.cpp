@@ -20,7 +20,6 @@ namespace sd::dog {
 namespace {
 
 using client::format_size;
-using Clock = std::chrono::steady_clock;
 
 struct NodeView {
   std::string address;

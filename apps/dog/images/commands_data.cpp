@@ -92,7 +92,6 @@ void read(const Options& options, Client& client, const DataArguments& arguments
 // Until the range is full or the file ends; returns how many bytes came. `head` was read from the file before.
 std::uint64_t copy_in(const Options& options, Client& client, const client::VdiEntry& vdi, const Range& range, int fd,
                       std::uint64_t expected, std::string head = {}) {
-  using Clock = std::chrono::steady_clock;
   Progress progress("Writing", expected);
   const Options patient = allowing_for_limits(options, vdi.name);
   DiskWriter writer(context_of(patient), vdi.name);

@@ -14,7 +14,7 @@
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
 #include "core/base/limits.hpp"
-#include "core/cluster/text.hpp"
+#include "core/base/text.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "runtime/backup/interruption.hpp"
 

@@ -146,10 +146,7 @@ void change(const Options& options, Client& client, const std::string& path, con
   std::optional<Client> other;
   if (!name.empty()) other.emplace(client_of(options, find_node(options, client, cluster_report(client), name)));
   Client& node = other ? *other : client;
-  if (setup == client::DriveSetup{})  // older nodes know only this request
-    node.call(client::NodeDiskChange{whole, change});
-  else
-    node.call(client::PlugDrive{whole, setup});
+  node.call(client::NodeDiskChange{whole, change, setup});
 
   const bool adds = change == DiskChange::plug || change == DiskChange::fill;
   const auto done = [&](const client::NodeDisk& disk) {

@@ -245,7 +245,6 @@ void info(const Options& options, Client& client, const std::string& name) {
 
 // What came between two looks.
 void stat(const Options& options, Client& client, unsigned interval_s, unsigned count) {
-  using Clock = std::chrono::steady_clock;
   const auto cluster = cluster_report(client);
   auto before = details_of_all(options, cluster);
   auto looked = Clock::now();

@@ -29,7 +29,7 @@ std::vector<std::string> names_to_delete(const DeleteArguments& arguments) {
   return names;
 }
 
-void send_removal(Client& client, const client::VdiRemove& request) {
+void send_removal(Client& client, const client::VdiDelete& request) {
   try {
     client.call(request);
   } catch (const NotSupported&) {
@@ -99,7 +99,7 @@ void add_protect_command(CLI::App& vdi, const Options& options, Client& client, 
                                  {"dog vdi protect db@audit", "no schedule prunes it"}})
                      : examples({{"dog vdi unprotect db", "lift the protection"}}));
   command->callback([&options, &client, name, on] {
-    client.call(client::VdiProtect{*name, on});
+    client.call(client::VdiSet{*name, {.is_protected = on}});
     print_result(options, {{"name", *name}, {"protected", on}},
                  fmt::format("'{}' is {}protected from deletion.", *name, on ? "" : "not "));
   });

@@ -251,7 +251,6 @@ std::string traffic_table(const Options& options, const std::vector<std::pair<st
 
 // Looks again and again, `count` times or until it is interrupted. `screen`: each table takes the place of the last.
 void watch_traffic(const Options& options, Client& client, const InsideArguments& arguments, bool screen) {
-  using Clock = std::chrono::steady_clock;
   if (!arguments.name.empty()) find_vdi(client, arguments.name);
   Traffic before = traffic_now(options, cluster_report(client));
   auto looked = Clock::now();

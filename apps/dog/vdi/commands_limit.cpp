@@ -72,7 +72,7 @@ void limit_vdi(const Options& options, Client& client, const LimitArguments& arg
     limits = changed_limits(limits, arguments);
     if (const cluster::Objection no = cluster::objection(limits))
       throw CommandError(exit_code::usage, no.text + present);
-    client.call(client::VdiLimit{arguments.name, limits});
+    client.call(client::VdiSet{arguments.name, {.limits = limits}});
   }
   const std::string name = client::printable(arguments.name);
   if (options.json)

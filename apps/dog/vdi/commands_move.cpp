@@ -29,7 +29,7 @@ void print_move_json(const client::VdiEntry& vdi, const json& pinned_to) {
 }
 
 void unpin_vdi(const Options& options, Client& client, const std::string& name) {
-  client.call(client::VdiPin{name, 0});
+  client.call(client::VdiSet{name, {.pin = 0}});
   if (options.json)
     print_move_json(find_changed(client, name, "the VDI was unpinned"), json());
   else
@@ -59,7 +59,7 @@ void move_vdi(const Options& options, Client& client, const MoveArguments& argum
   const client::ClusterReport cluster = cluster_report(client);
   const client::NodeEntry& node = find_new_owner(options, client, cluster, arguments);
   const std::string name = client::printable(arguments.name);
-  client.call(client::VdiPin{arguments.name, node.id});
+  client.call(client::VdiSet{arguments.name, {.pin = node.id}});
   const auto look = [&] { return find_changed(client, arguments.name, "the VDI was pinned"); };
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(options.timeout_s);
   client::VdiEntry vdi = look();

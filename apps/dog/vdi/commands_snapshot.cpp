@@ -79,7 +79,7 @@ void clone(const Options& options, Client& client, const SnapshotArguments& argu
   if (arguments.pool == source_pool) {
     client.call(client::VdiClone{source, arguments.other});
   } else {
-    client.call(client::VdiCloneToPool{source, arguments.other, arguments.pool});
+    client.call(client::VdiClone{source, arguments.other, arguments.pool});
     note_shared_pools(options, client, {arguments.other});
   }
   print_made(options, client, arguments.other, fmt::format("Created VDI '{}' from '{}'.", arguments.other, source));
@@ -102,7 +102,7 @@ void rollback(const Options& options, Client& client, const SnapshotArguments& a
     client.call(client::GroupRollback{{arguments.name}, arguments.tag, arguments.force, keep_s});
   else
     call_destructive(client, client::VdiRollback{arguments.name, arguments.tag}, arguments.force,
-                     client::VdiForceRollback{arguments.name, arguments.tag});
+                     client::VdiRollback{arguments.name, arguments.tag, true});
   print_made(options, client, arguments.name,
              fmt::format("VDI '{}' was rolled back to '{}@{}'{}. Its clients must reconnect.{}", arguments.name,
                          arguments.name, arguments.tag,

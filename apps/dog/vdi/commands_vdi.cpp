@@ -152,7 +152,7 @@ void resize(const Options& options, Client& client, const VdiArguments& argument
     if (!arguments.force) expect_unused(options, client, arguments.name);
     if (!arguments.dry_run)
       call_destructive(client, client::VdiShrink{arguments.name, size}, arguments.force,
-                       client::VdiForceShrink{arguments.name, size});
+                       client::VdiShrink{arguments.name, size, true});
   } else if (!arguments.dry_run) {
     client.call(client::VdiResize{arguments.name, size});
   }

@@ -70,7 +70,7 @@ client::VdiEntry move_to_pool(const Options& options, Client& client, const Pool
   expect_min_copies(client, move.min_copies, wish);
   if (!move.force && !is_changing(before) && (arrives || !details.shared_pool.empty()))
     expect_space_for_move(options, client, before, pool, wanted);
-  client.call(client::VdiMoveToPool{move.name, move.pool, wish.copies, wish.policy});
+  client.call(client::VdiAlterCopy{move.name, wish.copies, wish.policy, move.pool});
   if (move.min_copies) set_min_copies(client, move.name, *move.min_copies);
   if (wanted.parity < final_redundancy(before).parity && !options.json)
     fmt::print(stderr, "warning: with {} instead of {}, the VDI tolerates fewer failures\n", to_string(wanted),

@@ -106,7 +106,7 @@ void AttachmentRequests::on(ListAttachments& request) {
                               local ? backend.socket_status(each.socket) : SocketStatus{}});
     }
   }
-  call_.done(Data{bincode::to_bytes(list)});
+  call_.report(list);
 }
 
 }  // namespace sd::client

@@ -49,8 +49,8 @@ void ClusterRequests::on(MakeFs& request) {
                           zone_shortage(state, all, Redundancy::copies(copies)));
   Waiting waiting;
   waiting.what = "format";
-  const cluster::Format format{call_.backend.random().next(), copies, force, request.copy_policy};
-  call_.propose(tree ? cluster::CommandBody(cluster::FormatTree{format}) : format, std::move(waiting));
+  const cluster::Format format{call_.backend.random().next(), copies, force, request.copy_policy, tree};
+  call_.propose(format, std::move(waiting));
 }
 
 void ClusterRequests::on(ShutdownCluster&) {
@@ -119,17 +119,11 @@ void ClusterRequests::on(ClusterStatus&) {
   report.waits_for = waits_for(call_.backend);
   report.recovery_off = state.recovery_off;
   report.starting = status.starting;
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
 void ClusterRequests::on(ClusterCheck&) {
-  call_.done(Data{
-      bincode::to_bytes(check_cluster(call_.backend.state(), call_.backend.status(), call_.backend.gone_members()))});
-}
-
-void ClusterRequests::on(DegradedVdis& request) {
-  const bool has_leader = call_.backend.status().leader_id != 0;
-  call_.done(Data{bincode::to_bytes(degraded_page(call_.backend.state(), request.first_vid, has_leader))});
+  call_.report(check_cluster(call_.backend.state(), call_.backend.status(), call_.backend.gone_members()));
 }
 
 void ClusterRequests::on(UpgradeStatus&) {
@@ -138,7 +132,7 @@ void ClusterRequests::on(UpgradeStatus&) {
   UpgradeReport report{program_version(), can.oldest, can.newest, state.level, state.possible_level(), {}};
   for (const auto& [id, member] : state.members)
     report.members.push_back({to_string(member.address), member.up, member.newest});
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
 // If some are upgraded and others are not, whoever asks believes that all are.

@@ -16,7 +16,6 @@ class ClusterRequests {
   void on(Cleanup&);
   void on(ClusterStatus&);
   void on(ClusterCheck&);
-  void on(DegradedVdis& request);
   void on(UpgradeStatus&);
   void on(UpgradeFinalize&);
   void on(NodeDrain& request);

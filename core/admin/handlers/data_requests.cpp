@@ -112,7 +112,7 @@ void DataRequests::check(const cluster::Vdi& vdi, std::uint64_t first) {
   if (first == waiting.objects || vdi.owner == 0) {  // nobody ever served it, so nothing was written
     VdiCheckReport report;
     report.next = report.end = waiting.objects;
-    return call_.done(Data{bincode::to_bytes(report)});
+    return call_.report(report);
   }
   const auto length = static_cast<std::uint32_t>(std::min<std::uint64_t>(waiting.objects - first, max_checked_objects));
   call_.io({IoRequest::Kind::check, vdi.vid, first * limits::object_size, length, false, {}}, std::move(waiting));

@@ -53,19 +53,16 @@ void DiskRequests::on(NewVdi& request) {
   SnapshotRequests(call_).on(clone);
 }
 
-void DiskRequests::on(VdiCreate& request) { create(request.name, request.size, request.copies, request.policy); }
-
-void DiskRequests::on(VdiCreateInPool& request) {
-  if (const cluster::Pool* pool = requested_pool(call_, request.pool))
-    create(request.name, request.size, request.copies, request.policy, pool);
+void DiskRequests::on(VdiCreate& request) {
+  const cluster::Pool* pool = request.pool ? requested_pool(call_, *request.pool) : nullptr;
+  if (request.pool && !pool) return;
+  create(request.name, request.size, request.copies, request.policy, pool);
 }
 
 void DiskRequests::on(DelVdi& request) {
   // A request that names a snapshot must not delete the disk.
-  if (live_version(request.snap_id)) remove(request.name, false);
+  if (live_version(request.snap_id)) TrashRequests(call_).on(VdiDelete{request.name});
 }
-
-void DiskRequests::on(VdiDelete& request) { remove(request.name, request.force); }
 
 void DiskRequests::on(VdiResize& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
@@ -81,23 +78,22 @@ void DiskRequests::on(VdiResize& request) {
   call_.propose(cluster::ResizeVdi{call_.target(*vdi), request.size}, std::move(waiting));
 }
 
-void DiskRequests::on(VdiAlterCopy& request) {
-  if (const cluster::Vdi* vdi = call_.changeable(request.name)) alter(*vdi, request.copies, request.policy);
-}
-
 void DiskRequests::on(AlterVdiCopy& request) {
   if (const cluster::Vdi* vdi = call_.live(request.vid)) alter(*vdi, request.copies, request.copy_policy);
 }
 
-void DiskRequests::on(VdiMoveToPool& request) {
-  if (const cluster::Vdi* named = call_.backend.state().find(request.name); named && named->is_snapshot())
+void DiskRequests::on(VdiAlterCopy& request) {
+  if (const cluster::Vdi* named = call_.backend.state().find(request.name);
+      request.pool && named && named->is_snapshot())
     return call_.fail(SdError::read_only,
                       "a snapshot stays in its pool; to copy it, use `dog vdi clone --pool` and `dog vdi flatten`");
   const cluster::Vdi* vdi = call_.changeable(request.name);
-  if (vdi && is_s3_data_vdi(vdi->name))
+  if (!vdi) return;
+  if (!request.pool) return alter(*vdi, request.copies, request.policy);
+  if (is_s3_data_vdi(vdi->name))
     return call_.fail(SdError::invalid_parms,
                       "a bucket stays in its pool; copy its objects to a bucket in the other pool");
-  if (const cluster::Pool* pool = vdi ? requested_pool(call_, request.pool) : nullptr)
+  if (const cluster::Pool* pool = requested_pool(call_, *request.pool))
     alter(*vdi, request.copies, request.policy, pool);
 }
 
@@ -170,7 +166,7 @@ void DiskRequests::track(const cluster::Vdi& vdi, std::uint64_t object) {
       if (std::ranges::find(up, id) == up.end()) here.away.push_back(here.nodes.back());
     }
   }
-  call_.done(Data{bincode::to_bytes(places)});
+  call_.report(places);
 }
 
 void DiskRequests::on(GetVdiInfo& request) {
@@ -185,64 +181,6 @@ void DiskRequests::on(ReadVdis&) {
   for (const auto& [vid, vdi] : call_.backend.state().vdis)
     if (vdi.is_disk() || vdi.is_snapshot()) in_use.push_back(vid);
   call_.done_data({call_.pool().copy_of(vdi_bitmap(in_use))});
-}
-
-void DiskRequests::on(VdiList& request) {
-  const cluster::State& state = call_.backend.state();
-  if (!state.formatted && !call_.usable()) return;
-  VdiPage page;
-  const auto add = [&](const cluster::Vdi& vdi) {
-    const cluster::Member* owner = state.member(vdi.owner);
-    const std::string address = owner ? to_string(owner->address) : std::string();
-    VdiEntry entry{vdi.vid, vdi.full_name(), vdi.size, vdi.copies, vdi.policy, vdi.owner, address, vdi.deleting};
-    if (const cluster::Vdi* next = vdi.successor != 0 ? state.find(vdi.successor) : nullptr) {
-      entry.next_copies = next->copies;
-      entry.next_policy = next->policy;
-      entry.moved = vdi.moved;
-      entry.objects = vdi.objects();
-    }
-    entry.snapshot = vdi.frozen != 0;
-    entry.taken = vdi.known_as;
-    entry.ready = !entry.snapshot || vdi.sealed;
-    if (vdi.lock.held()) {
-      const cluster::Member* holder = state.member(vdi.lock.node);
-      entry.lock = vdi.lock.since();
-      entry.lock_address = holder ? to_string(holder->address) : std::string();
-      entry.lock_client = vdi.lock.node == 0 ? 0 : vdi.lock.attachment;
-    }
-    page.vdis.push_back(std::move(entry));
-  };
-  if (!request.name.empty()) {
-    if (const cluster::Vdi* vdi = state.find(std::string_view(request.name)); vdi && vdi->vid >= request.first_vid)
-      add(*vdi);
-  } else {
-    for (auto at = state.vdis.lower_bound(request.first_vid); at != state.vdis.end(); ++at) {
-      if (page.vdis.size() == max_listed_vdis) {
-        page.next_vid = at->first;
-        break;
-      }
-      if (at->second.predecessor == 0 && !at->second.hidden) add(at->second);
-    }
-  }
-  call_.done(Data{bincode::to_bytes(page)});
-}
-
-void DiskRequests::on(VdiDetails& request) {
-  const cluster::State& state = call_.backend.state();
-  VdiDetailsPage page;
-  const auto add = [&](const cluster::Vdi& vdi) {
-    const cluster::PoolId next = vdi.successor != 0 ? state.find(vdi.successor)->pool : vdi.pool;
-    const cluster::Pool* shared = vdi.is_disk() || !request.name.empty() ? shared_pool(state, vdi) : nullptr;
-    page.entries.push_back({vdi.known_as, vdi.vid, vdi.created_s, vdi.is_protected, vdi.read_only, vdi.pool,
-                            state.pools.at(vdi.pool).name, next == vdi.pool ? "" : state.pools.at(next).name,
-                            shared ? shared->name : "", vdi.charged, io_limits_of(state, vdi)});
-  };
-  if (const cluster::Vdi* vdi = state.find(request.name)) add(*vdi);
-  auto at = request.name.empty() ? state.vdis.lower_bound(request.first_vid) : state.vdis.end();
-  for (; at != state.vdis.end() && page.entries.size() < max_listed_vdis; ++at)
-    if (at->second.is_disk() || at->second.is_snapshot()) add(at->second);
-  if (at != state.vdis.end()) page.next_vid = at->first;
-  call_.done(Data{bincode::to_bytes(page)});
 }
 
 void DiskRequests::on(VdiSetAttribute& request) {
@@ -269,7 +207,7 @@ void DiskRequests::on(VdiAttributes& request) {
   const auto& all = call_.backend.state().attributes;
   for (auto at = all.lower_bound({vdi->known_as, {}}); at != all.end() && at->first.known_as == vdi->known_as; ++at)
     list.attributes.push_back({at->first.key, at->second.text});
-  call_.done(Data{bincode::to_bytes(list)});
+  call_.report(list);
 }
 
 void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint8_t copies, std::uint8_t policy,
@@ -299,10 +237,6 @@ void DiskRequests::create(const std::string& name, std::uint64_t size, std::uint
   if (const Redundancy usual = default_redundancy(state, pool); copies == 0 && policy == 0)
     waiting.without_nodes = redundancy_problem(usual.size(), usual.policy(), state, pool);
   propose_in_pool(call_, named_pool, cluster::CreateVdi{name, size, copies, policy}, std::move(waiting));
-}
-
-void DiskRequests::remove(const std::string& name, bool force) {
-  TrashRequests(call_).on(VdiRemove{name, force, usual_keep_s});
 }
 
 bool DiskRequests::named_well(const std::string& name) {

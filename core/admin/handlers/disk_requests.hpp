@@ -1,4 +1,4 @@
-// Requests about disks as a whole: they are created, found, listed, locked, resized and deleted.
+// Requests about disks as a whole: they are created, found, locked, resized and converted.
 #pragma once
 #include "core/admin/call.hpp"
 
@@ -10,21 +10,16 @@ class DiskRequests {
 
   void on(NewVdi& request);
   void on(VdiCreate& request);
-  void on(VdiCreateInPool& request);
   void on(DelVdi& request);
-  void on(VdiDelete& request);
   void on(VdiResize& request);
   void on(VdiAlterCopy& request);
   void on(AlterVdiCopy& request);
-  void on(VdiMoveToPool& request);
   void on(LockVdi& request);
   void on(ReleaseVdi& request);
   void on(VdiTrack& request);
   void on(EntryTrack& request);
   void on(GetVdiInfo& request);
   void on(ReadVdis&);
-  void on(VdiList& request);
-  void on(VdiDetails& request);
   void on(VdiSetAttribute& request);
   void on(VdiAttributes& request);
 
@@ -33,7 +28,6 @@ class DiskRequests {
               const cluster::Pool* named_pool = nullptr);
   void alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy,
              const cluster::Pool* named_pool = nullptr);
-  void remove(const std::string& name, bool force);
   void track(const cluster::Vdi& vdi, std::uint64_t object);
   bool named_well(const std::string& name);
   bool sized_well(std::uint64_t size);

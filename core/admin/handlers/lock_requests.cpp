@@ -79,7 +79,7 @@ void LockRequests::on(VdiHolders& request) {
       rows += 1 + entry.connections.size() + entry.fenced.size();
     }
   }
-  call_.done(Data{bincode::to_bytes(page)});
+  call_.report(page);
 }
 
 bool LockRequests::has_holders_level() {

@@ -29,8 +29,8 @@ class LockRequests {
 template <typename Destructive>
 void propose_destructive(Call& call, const cluster::Vdi& vdi, bool force, Destructive command, Waiting waiting) {
   if (!force && call.refuses(cluster::lock_objection(vdi))) return;
-  if (force || call.backend.state().level < holders_level) return call.propose(std::move(command), std::move(waiting));
-  call.propose(cluster::UnlessLocked<Destructive>{std::move(command)}, std::move(waiting));
+  command.unless_locked = !force && call.backend.state().level >= holders_level;
+  call.propose(std::move(command), std::move(waiting));
 }
 
 }  // namespace sd::client

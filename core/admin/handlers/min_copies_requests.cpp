@@ -49,7 +49,7 @@ void MinCopiesRequests::on(GetMinCopies& request) {
   if (!request.name.empty() && !vdi) return;
   const cluster::Vdi subject = floor_subject(state, vdi);
   const MinCopiesReport report{cluster::min_replicas(state, subject), subject.policy != 0, subject.min_copies != 0};
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
 }  // namespace sd::client

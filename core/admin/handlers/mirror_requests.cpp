@@ -95,7 +95,7 @@ void MirrorRequests::on(const MirrorPromote& request) {
   if (!call_.usable() || call_.refuses(objection(state(), promote))) return;
   reply_after(promote, request.force ? "force the promotion of" : "promote", request.name,
               [](Call& call, const cluster::Mirror& mirror) {
-                call.done(Data{bincode::to_bytes(mirror_status(call.backend.state(), mirror, call.backend.wall_s()))});
+                call.report(mirror_status(call.backend.state(), mirror, call.backend.wall_s()));
               });
 }
 
@@ -118,7 +118,7 @@ void MirrorRequests::on(const MirrorList& request) {
   if (page.mirrors.empty() && !request.name.empty())
     call_.refuses(cluster::no_such_mirror(request.name));
   else
-    call_.done(Data{bincode::to_bytes(page)});
+    call_.report(page);
 }
 
 void MirrorRequests::on(const MirrorJobs&) {

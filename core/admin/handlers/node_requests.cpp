@@ -69,25 +69,25 @@ void NodeRequests::on(NodeDetail&) {
   report.cache_used = s.cache_used;
   report.cache_hit = s.cache_hit;
   report.cache_missed = s.cache_missed;
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
-void NodeRequests::on(NbdHost&) { call_.done(Data{bincode::to_bytes(NbdHostReport{call_.backend.status().nbd_host})}); }
+void NodeRequests::on(NbdHost&) { call_.report(NbdHostReport{call_.backend.status().nbd_host}); }
 
 void NodeRequests::on(DiskUsers&) {
   DiskUserList list;
   list.users = call_.backend.disk_users();
   std::ranges::stable_sort(list.users, {}, &DiskUser::disk);
-  call_.done(Data{bincode::to_bytes(list)});
+  call_.report(list);
 }
 
-void NodeRequests::on(StoredObjects&) { call_.done(Data{bincode::to_bytes(call_.backend.stored_objects())}); }
+void NodeRequests::on(StoredObjects&) { call_.report(call_.backend.stored_objects()); }
 
-void NodeRequests::on(SpaceUsage& request) { call_.done(Data{bincode::to_bytes(call_.backend.usage(request))}); }
+void NodeRequests::on(SpaceUsage& request) { call_.report(call_.backend.usage(request)); }
 
-void NodeRequests::on(DiskTraffic&) { call_.done(Data{bincode::to_bytes(call_.backend.traffic())}); }
+void NodeRequests::on(DiskTraffic&) { call_.report(call_.backend.traffic()); }
 
-void NodeRequests::on(DiskCacheHits&) { call_.done(Data{bincode::to_bytes(call_.backend.cache_hits())}); }
+void NodeRequests::on(DiskCacheHits&) { call_.report(call_.backend.cache_hits()); }
 
 void NodeRequests::on(NodeStop&) {
   call_.audit("stop this node");
@@ -186,7 +186,7 @@ void NodeRequests::on(MdInfo&) {
   for (const DiskStatus& disk : call_.backend.status().disks)
     if (disk.state < DiskStatus::State::refused)
       list.disks.push_back({fnv1a(disk.path.data(), disk.path.size()), disk.total});
-  call_.done(Data{bincode::to_bytes(list)});
+  call_.report(list);
 }
 
 static NodeDisk as_node_disk(const DiskStatus& disk) {
@@ -198,22 +198,20 @@ void NodeRequests::on(NodeDisks&) {
   NodeDiskList list;
   list.misses_disk = status.misses_disk;
   for (const DiskStatus& disk : status.disks) list.disks.push_back(as_node_disk(disk));
-  call_.done(Data{bincode::to_bytes(list)});
+  call_.report(list);
 }
 
 void NodeRequests::on(NodeDrives&) {
   const NodeStatus status = call_.backend.status();
   NodeDriveList list;
   for (const DiskStatus& disk : status.disks) list.drives.push_back({as_node_disk(disk), disk.store});
-  call_.done(Data{bincode::to_bytes(list)});
+  call_.report(list);
 }
 
-void NodeRequests::on(PlugDrive& request) {
-  NodeDiskChange plug{std::move(request.path), DiskChange::plug};
-  on(plug, request.setup);
-}
-
-void NodeRequests::on(NodeDiskChange& request, const DriveSetup& setup) {
+void NodeRequests::on(NodeDiskChange& request) {
+  const DriveSetup& setup = request.setup;
+  if (setup != DriveSetup{} && request.change != DiskChange::plug)
+    return call_.unsupported("a drive setup without plug");
   constexpr const char* names[] = {"plug", "unplug", "unplug immediately", "drain", "fill"};
   if (request.path.empty() || request.path.front() != '/')
     return call_.fail(SdError::invalid_parms, "name a drive by the absolute path of its directory on the node");

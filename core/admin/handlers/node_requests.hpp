@@ -29,8 +29,7 @@ class NodeRequests {
   void on(MdUnplug&);
   void on(NodeDisks&);
   void on(NodeDrives&);
-  void on(NodeDiskChange&, const DriveSetup& setup = {});
-  void on(PlugDrive&);
+  void on(NodeDiskChange&);
   void on(DismissDrive& request);
   void on(Reweight&);
   void on(SetNodeWeights& request);

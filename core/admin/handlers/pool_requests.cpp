@@ -23,7 +23,7 @@ void PoolRequests::on(NodeLabelList&) {
   NodeLabelReport report{
       state.level >= pools_level, {}, entry(status.id, status.labels.given), status.labels.host_name};
   for (const auto& [id, member] : state.members) report.nodes.push_back(entry(id, member.labels));
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
 void PoolRequests::on(PoolList&) {
@@ -46,7 +46,7 @@ void PoolRequests::on(PoolList&) {
     ++entries.at(state.find(vid)->pool).degraded;
   PoolReport report;
   for (auto& [id, entry] : entries) report.pools.push_back(std::move(entry));
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
 void PoolRequests::on(PoolSet& request) {
@@ -56,30 +56,11 @@ void PoolRequests::on(PoolSet& request) {
   if (!request.dry_run)
     return call_.propose_checked(set, (set.create ? "create pool " : "change pool ") + quoted(set.name));
   if (!call_.usable() || call_.refuses(objection(call_.backend.state(), set))) return;
-  call_.done(Data{bincode::to_bytes(PoolSetPreview{cluster::moves_data(call_.backend.state(), set)})});
+  call_.report(PoolSetPreview{cluster::moves_data(call_.backend.state(), set)});
 }
 
 void PoolRequests::on(PoolDelete& request) {
   call_.propose_checked(cluster::DeletePool{request.name}, "delete pool " + quoted(request.name));
-}
-
-void PoolRequests::on(VdiCharge& request) {
-  if (const cluster::Vdi* vdi = call_.changeable(request.name))
-    call_.propose_checked(cluster::ChargeVdi{call_.target(*vdi), request.bytes, request.force},
-                          "set the quota charge of VDI " + quoted(request.name));
-}
-
-void PoolRequests::on(VdiLimit& request) {
-  const cluster::Vdi* vdi = call_.changeable(request.name);
-  if (!vdi) return;
-  const bool is_catalog =
-      catalog_of_vdi(services::s3_prefix, vdi->name) || catalog_of_vdi(services::nfs_prefix, vdi->name);
-  if (is_catalog && request.limits != cluster::IoLimits{})
-    return call_.fail(
-        SdError::invalid_parms,
-        "a limit on a catalog would stall its whole service; limit a data VDI instead, such as .fs..data.NAME");
-  call_.propose_checked(cluster::SetIoLimits{call_.target(*vdi), request.limits},
-                        "set the limits of VDI " + quoted(request.name));
 }
 
 }  // namespace sd::client

@@ -1,4 +1,4 @@
-// Requests about node labels, pools and I/O limits. Those that put a VDI into a pool are with their plain forms.
+// Requests about node labels and pools.
 #pragma once
 #include "core/admin/call.hpp"
 
@@ -7,13 +7,11 @@ namespace sd::client {
 // Replies with an error and returns null if there is no such pool.
 const cluster::Pool* requested_pool(Call& call, const std::string& name);
 
-// Proposes the plain command if no pool is named, or if the cluster's level has only the default pool.
+// The command names no pool if the cluster's level has only the default one.
 template <typename Command>
 void propose_in_pool(Call& call, const cluster::Pool* pool, Command command, Waiting waiting) {
-  if (pool && call.backend.state().level >= pools_level)
-    call.propose(cluster::InPool<Command>{pool->name, std::move(command)}, std::move(waiting));
-  else
-    call.propose(std::move(command), std::move(waiting));
+  if (pool && call.backend.state().level >= pools_level) command.pool = pool->name;
+  call.propose(std::move(command), std::move(waiting));
 }
 
 class PoolRequests {
@@ -24,8 +22,6 @@ class PoolRequests {
   void on(PoolList& request);
   void on(PoolSet& request);
   void on(PoolDelete& request);
-  void on(VdiCharge& request);
-  void on(VdiLimit& request);
 
  private:
   Call& call_;

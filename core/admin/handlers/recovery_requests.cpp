@@ -70,7 +70,7 @@ void RecoveryRequests::on(NodeRecovery&) {
   report.unreadable_objects = r.unreadable_objects;
   report.rate_busy = r.rates.busy;
   report.rate_idle = r.rates.idle;
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
 void RecoveryRequests::switch_recovery(bool enabled) {

@@ -52,11 +52,11 @@ void ScheduleRequests::on(ScheduleList& request) {
   SchedulePage page{{describe_schedule(state, schedule)}, {}};
   for (const cluster::ScheduleRun& run : schedule.runs)
     page.entries.front().runs.push_back(describe_run(state, schedule, run));
-  call_.done(Data{bincode::to_bytes(page)});
+  call_.report(page);
 }
 
 void ScheduleRequests::on(NextBackupJobs& request) {
-  if (!call_.backend.runs_jobs()) return call_.done(Data{bincode::to_bytes(BackupJobPage{})});
+  if (!call_.backend.runs_jobs()) return call_.report(BackupJobPage{});
   const cluster::State& state = call_.backend.state();
   call_.done_page(BackupJobPage{}, state.schedules, request.first,
                   [&](auto& jobs, const auto& schedule) { add_backup_jobs(state, schedule, jobs); });

@@ -36,7 +36,7 @@ void SecurityRequests::on(SecurityStatus&) {
   const cluster::State& state = call_.backend.state();
   const SecurityReport report{state.secure, call_.backend.takes_plain(), access::to_string(call_.who),
                               members_without_keys(state)};
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
 void SecurityRequests::on(DiskUserKeys&) {
@@ -45,7 +45,7 @@ void SecurityRequests::on(DiskUserKeys&) {
     const access::Principal who = call_.backend.principal_of(user);
     list.users.push_back({user.id, who.role == access::Role::unknown ? std::string() : access::to_string(who)});
   }
-  call_.done(Data{bincode::to_bytes(list)});
+  call_.report(list);
 }
 
 void SecurityRequests::on(VdiGrant& request) {
@@ -73,7 +73,7 @@ void SecurityRequests::on(VdiGrants& request) {
     for (const access::Grant& grant : list->grants)
       report.grants.push_back({grant.client, grant.use == access::Use::read});
   }
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
 }  // namespace sd::client

@@ -15,7 +15,7 @@ void SidelineRequests::on(SlowNodes&) {
     const bool flapping = cluster::is_flapping(member);
     if (slow || flapping) report.nodes.push_back({id, slow, flapping, member.sidelined});
   }
-  call_.done(Data{bincode::to_bytes(report)});
+  call_.report(report);
 }
 
 void SidelineRequests::on(ClusterSideline& request) {

@@ -8,7 +8,6 @@
 #include "core/admin/handlers/pool_requests.hpp"
 #include "core/cluster/lineage.hpp"
 #include "core/cluster/quota.hpp"
-#include "core/cluster/redundancy.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::client {
@@ -36,11 +35,9 @@ bool SnapshotRequests::name_is_free(const std::string& name) {
   return !call_.refuses(cluster::new_name_objection(call_.backend.state(), name));
 }
 
-void SnapshotRequests::on(VdiCloneToPool& request) {
-  if (const cluster::Pool* pool = requested_pool(call_, request.pool)) clone({request.source, request.name}, pool);
-}
-
-void SnapshotRequests::clone(const VdiClone& request, const cluster::Pool* pool) {
+void SnapshotRequests::on(VdiClone& request) {
+  const cluster::Pool* pool = request.pool ? requested_pool(call_, *request.pool) : nullptr;
+  if (request.pool && !pool) return;
   const cluster::Vdi* source = call_.live(request.source);
   if (!source || !name_is_free(request.name) || is_changing(*source)) return;
   if (call_.refuses(
@@ -52,8 +49,8 @@ void SnapshotRequests::clone(const VdiClone& request, const cluster::Pool* pool)
   propose_in_pool(call_, pool, cluster::CloneVdi{call_.target(*source), request.name}, std::move(waiting));
 }
 
-void SnapshotRequests::roll_back(const VdiRollback& request, bool force) {
-  GroupRequests(call_).roll_back({{request.name}, request.tag, force, usual_keep_s}, Waiting::Answer::vdi);
+void SnapshotRequests::on(VdiRollback& request) {
+  GroupRequests(call_).roll_back({{request.name}, request.tag, request.force, usual_keep_s}, Waiting::Answer::vdi);
 }
 
 void SnapshotRequests::on(VdiRename& request) {
@@ -66,7 +63,7 @@ void SnapshotRequests::on(VdiRename& request) {
   call_.propose(cluster::RenameVdi{call_.target(*vdi), request.new_name}, std::move(waiting));
 }
 
-void SnapshotRequests::shrink(const VdiShrink& request, bool force) {
+void SnapshotRequests::on(VdiShrink& request) {
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi || is_changing(*vdi)) return;
   if (call_.refuses(cluster::change_objection(call_.backend.state(), *vdi, cluster::Change::shrink))) return;
@@ -75,7 +72,8 @@ void SnapshotRequests::shrink(const VdiShrink& request, bool force) {
                                                   std::to_string(vdi->size) + " bytes");
   Waiting waiting;
   waiting.what = "shrink VDI " + quoted(request.name);
-  propose_destructive(call_, *vdi, force, cluster::ShrinkVdi{call_.target(*vdi), request.size}, std::move(waiting));
+  propose_destructive(call_, *vdi, request.force, cluster::ShrinkVdi{call_.target(*vdi), request.size},
+                      std::move(waiting));
 }
 
 // The shared range shrinks from its end, so the cluster log holds the progress and any client can continue.
@@ -90,7 +88,7 @@ void SnapshotRequests::on(VdiFlatten& request) {
   if (request.objects > max_flattened_objects)
     return call_.fail(SdError::invalid_parms,
                       "one request flattens at most " + std::to_string(max_flattened_objects) + " objects");
-  if (request.objects == 0) return call_.done(Data{bincode::to_bytes(FlattenReport{vdi->parent, end})});
+  if (request.objects == 0) return call_.report(FlattenReport{vdi->parent, end});
   if (vdi->parent == 0) return call_.done(Success{});
   const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(request.objects, end));
   const cluster::UnshareVdi unshare{vdi->disk(), vdi->inherited, (end - count) * limits::object_size};
@@ -99,38 +97,6 @@ void SnapshotRequests::on(VdiFlatten& request) {
   if (count == 0) return call_.propose(unshare, std::move(waiting));
   waiting.then = [unshare, waiting](Call& call, const Payload&) { call.propose(unshare, waiting); };
   call_.io({IoRequest::Kind::adopt, vdi->vid, unshare.to, count, true, {}}, std::move(waiting));
-}
-
-void SnapshotRequests::on(VdiTree& request) {
-  const cluster::State& state = call_.backend.state();
-  if (!state.formatted && !call_.usable()) return;
-  VdiTreePage page;
-  for (auto at = state.vdis.lower_bound(request.first_vid); at != state.vdis.end(); ++at) {
-    const cluster::Vdi& vdi = at->second;
-    if (page.nodes.size() == max_listed_vdis) {
-      page.next_vid = at->first;
-      break;
-    }
-    if (vdi.deleting || vdi.predecessor != 0) continue;
-    const cluster::Vdi* parent = state.find(vdi.parent);
-    const std::uint64_t order = std::max({vdi.known_as, vdi.created_index, parent ? parent->known_as : 0});
-    page.nodes.push_back(
-        {vdi.vid, vdi.parent, vdi.hidden ? std::string() : vdi.full_name(), vdi.size, order, vdi.frozen != 0});
-    if (vdi.hidden) page.hidden.push_back({vdi.vid, vdi.copies, vdi.policy});
-  }
-  call_.done(Data{bincode::to_bytes(page)});
-}
-
-void SnapshotRequests::on(WeakVdis& request) {
-  const cluster::State& state = call_.backend.state();
-  if (!state.formatted && !call_.usable()) return;
-  const auto weak = cluster::weak_vdis(state);
-  WeakVdiPage page;
-  auto at = weak.lower_bound(request.first_vid);
-  for (; at != weak.end() && page.vdis.size() < max_listed_vdis; ++at)
-    page.vdis.push_back({at->first, at->second.size(), at->second.policy()});
-  if (at != weak.end()) page.next_vid = at->first;
-  call_.done(Data{bincode::to_bytes(page)});
 }
 
 }  // namespace sd::client

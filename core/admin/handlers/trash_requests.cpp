@@ -12,11 +12,12 @@ std::uint32_t trash_time_s(const cluster::State& state, const cluster::Vdi& vdi,
   return vdi.is_disk() && !is_hidden_name(vdi.name) ? state.trash.keep_s : 0;
 }
 
-void TrashRequests::on(const VdiRemove& request) {
+void TrashRequests::on(const VdiDelete& request) {
   const cluster::Vdi* vdi = call_.live(request.name);
   if (!vdi) return;
   const cluster::State& state = call_.backend.state();
-  const cluster::TrashVdi trash{call_.target(*vdi), request.force, trash_time_s(state, *vdi, request.keep_s)};
+  const cluster::TrashVdi trash{call_.target(*vdi), request.force,
+                                trash_time_s(state, *vdi, request.keep_s.value_or(usual_keep_s))};
   if (call_.refuses(trash.keep_s != 0 ? objection(state, trash)
                                       : cluster::change_objection(state, *vdi, cluster::Change::remove)))
     return;
@@ -36,12 +37,6 @@ void TrashRequests::on(VdiReplace& request) {
   const cluster::TrashVdi removal{call_.target(*old), true, trash_time_s(call_.backend.state(), *old, usual_keep_s)};
   call_.propose_checked(cluster::ReplaceVdi{removal, call_.target(*replacement)},
                         "replace VDI " + quoted(request.name));
-}
-
-void TrashRequests::on(VdiProtect& request) {
-  if (const cluster::Vdi* vdi = call_.live(request.name))
-    call_.propose_checked(cluster::ProtectVdi{call_.target(*vdi), request.on},
-                          (request.on ? "protect VDI " : "unprotect VDI ") + quoted(request.name));
 }
 
 void TrashRequests::on(TrashRetention& request) {

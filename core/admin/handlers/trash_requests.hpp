@@ -1,4 +1,4 @@
-// Requests that delete VDIs, protect them from deletion, or use the trash.
+// Requests that delete VDIs or use the trash.
 #pragma once
 #include "core/admin/call.hpp"
 
@@ -11,9 +11,8 @@ class TrashRequests {
  public:
   explicit TrashRequests(Call& call) : call_(call) {}
 
-  void on(const VdiRemove& request);
+  void on(const VdiDelete& request);
   void on(VdiReplace& request);
-  void on(VdiProtect& request);
   void on(TrashRetention& request);
   void on(TrashList& request);
   void on(TrashRestore& request);

@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "core/api/finding_subject.hpp"
 #include "core/base/ids.hpp"
 #include "core/base/redundancy.hpp"
 #include "core/health/drive_findings.hpp"
@@ -91,8 +90,7 @@ void add_limits(Samples& samples, const Look& look, std::uint64_t cluster::IoLim
 }  // namespace
 
 std::string key_of(const client::Finding& finding) {
-  if (const auto [kind, name] = client::subject_of(finding); !kind.empty())
-    return finding.code + " " + kind + " " + name;
+  if (const auto& [kind, name] = finding.subject; !kind.empty()) return finding.code + " " + kind + " " + name;
   return finding.node.empty() ? finding.code : finding.code + " " + finding.node;
 }
 
@@ -255,7 +253,7 @@ json ClusterStory::overview() const {
     findings.push_back({{"severity", text_of(finding.severity)},
                         {"code", finding.code},
                         {"node", finding.node},
-                        {"pool", client::pool_of(finding)},
+                        {"pool", finding.subject.pool()},
                         {"text", finding.text},
                         {"since", past_.open.at(key_of(finding)).since_ms}});
   for (const Look::Node& node : look_.nodes) {

@@ -69,7 +69,7 @@ TEST(ClusterStory, ARefusedDriveAlertsUntilItIsDismissed) {
 TEST(ClusterStory, EachPoolMirrorAndScheduleHasItsOwnAlert) {
   for (const std::string kind : {"pool", "mirror", "schedule"}) {
     const auto about = [&](const std::string& name, const std::string& vdi) {
-      return client::Finding{Severity::warning, "X", "in " + kind + " '" + name + "': '" + vdi + "'", ""};
+      return client::Finding{Severity::warning, "X", "in " + kind + " '" + name + "': '" + vdi + "'", "", {kind, name}};
     };
     ClusterStory story;
     Look look = look_at(1000, 0);

@@ -97,7 +97,7 @@ Cluster::Result<Cluster::Allowance> NodeCluster::allowance(Fiber& fiber, const s
 }
 
 Cluster::Result<void> NodeCluster::charge(Fiber& fiber, const std::string& vdi, std::uint64_t bytes, bool force) {
-  return command(fiber, client::VdiCharge{vdi, bytes, force});
+  return command(fiber, client::VdiSet{vdi, {.charge = cluster::Charge{bytes, force}}});
 }
 
 }  // namespace sd::services

@@ -106,7 +106,7 @@ Cluster::Result<void> NodeCluster::create_vdi(Fiber& fiber, const std::string& n
 Cluster::Result<void> NodeCluster::create_vdi_in(Fiber& fiber, const std::string& name, std::uint64_t size,
                                                  const Storage& storage) {
   if (find_vdi(fiber, name)) return {};
-  const auto made = command(fiber, client::VdiCreateInPool{name, storage.pool, size, storage.copies, storage.policy});
+  const auto made = command(fiber, client::VdiCreate{name, size, storage.copies, storage.policy, storage.pool});
   return made || made.error().status == Status::exists ? Result<void>() : made;
 }
 

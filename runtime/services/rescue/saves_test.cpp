@@ -4,6 +4,7 @@
 
 #include <set>
 
+#include "core/compat/frames.hpp"
 #include "runtime/backup/memory_cluster_test.hpp"
 #include "runtime/services/catalog/catalog.hpp"
 #include "runtime/services/rescue/copies.hpp"

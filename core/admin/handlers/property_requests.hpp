@@ -1,15 +1,14 @@
-// Requests about the node that serves a VDI (docs/design/ownership.md).
+// Changes the properties of a VDI: protection, pin, I/O limits and quota charge.
 #pragma once
 #include "core/admin/call.hpp"
 
 namespace sd::client {
 
-class OwnerRequests {
+class PropertyRequests {
  public:
-  explicit OwnerRequests(Call& call) : call_(call) {}
+  explicit PropertyRequests(Call& call) : call_(call) {}
 
-  void on(VdiPin& request);
-  void on(VdiPins& request);
+  void on(VdiSet& request);
 
  private:
   bool accepts_vdis(NodeId node);  // otherwise replies with an error

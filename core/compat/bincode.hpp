@@ -15,17 +15,13 @@
 #include <vector>
 
 #include "core/base/codec.hpp"
+#include "core/wire/values.hpp"
 
 namespace sd::client::bincode {
 
-inline constexpr std::size_t max_string = 4096;
-inline constexpr std::size_t max_elements = 1u << 16;
-
-// Bytes that are no text: as bincode writes a Vec<u8>, with no limit but the frame's.
-struct Bytes {
-  std::string value;
-  friend bool operator==(const Bytes&, const Bytes&) = default;
-};
+using wire::Bytes;
+using wire::max_elements;
+using wire::max_string;
 
 // RFC 3629. Rust strings hold nothing else, so neither may names that its clients will read.
 bool valid_utf8(std::string_view text);

@@ -1,8 +1,8 @@
-#include "core/api/finding_subject.hpp"
+#include "core/compat/finding_subject.hpp"
 
 namespace sd::client {
 
-FindingSubject subject_of(const Finding& finding) {
+FindingSubject subject_in_text(const Finding& finding) {
   const std::string_view text = finding.text;
   const std::size_t space = text.find(" '");
   if (!finding.node.empty() || space == std::string_view::npos) return {};
@@ -10,11 +10,6 @@ FindingSubject subject_of(const Finding& finding) {
   for (const char* kind : {"pool", "mirror", "schedule"})
     if (before.ends_with(kind)) return {kind, std::string(after.substr(0, after.find('\'')))};
   return {};
-}
-
-std::string pool_of(const Finding& finding) {
-  const FindingSubject subject = subject_of(finding);
-  return subject.kind == "pool" ? subject.name : "";
 }
 
 }  // namespace sd::client

@@ -1,10 +1,11 @@
 #include "core/api/protocol.hpp"
-#include "core/api/report.hpp"
+#include "core/compat/report.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <type_traits>
+#include "core/compat/frames.hpp"
 
 namespace sd::client {
 namespace protocol_test {
@@ -57,7 +58,7 @@ struct Fill {
     v = static_cast<T>(1);
   }
   void operator()(std::string& v) { v = "näme" + std::to_string(next += 1); }
-  void operator()(bincode::Bytes& v) { (*this)(v.value); }
+  void operator()(wire::Bytes& v) { (*this)(v.value); }
   template <bincode::Record T>
   void operator()(T& v) {
     T::fields(v, [&](auto&... field) { ((*this)(field), ...); });
@@ -182,7 +183,7 @@ TEST(ClientProtocol, StringsMustBeText) {
     EXPECT_FALSE(bincode::valid_utf8(bad)) << bad;
   BufferPool pool;
   EXPECT_FALSE(decode_whole(encode_request({}, ReleaseVdi{"\xff"}), pool));
-  EXPECT_FALSE(decode_whole(encode_request({}, ReleaseVdi{std::string(bincode::max_string + 1, 'a')}), pool));
+  EXPECT_FALSE(decode_whole(encode_request({}, ReleaseVdi{std::string(wire::max_string + 1, 'a')}), pool));
 }
 
 TEST(ClientProtocol, EveryResponseComesBackAsItWasAndNoneWhenCut) {

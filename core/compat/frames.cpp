@@ -1,10 +1,12 @@
-#include "core/api/protocol.hpp"
+#include "core/compat/frames.hpp"
 
 #include <algorithm>
 #include <utility>
 
+#include "core/api/envelope.hpp"
 #include "core/base/assert.hpp"
-#include "core/cluster/text.hpp"
+#include "core/base/text.hpp"
+#include "core/compat/released_requests.hpp"
 
 namespace sd::client {
 
@@ -14,92 +16,17 @@ bool valid_utf8(std::string_view text) { return cluster::valid_utf8(text); }
 
 }  // namespace bincode
 
-std::string_view to_string(SdError error) {
-  static constexpr std::string_view names[] = {"unknown error",
-                                               "no such object",
-                                               "input/output error",
-                                               "the VDI already exists",
-                                               "invalid parameters",
-                                               "system error",
-                                               "the VDI is locked",
-                                               "no such VDI",
-                                               "no such base VDI",
-                                               "cannot read the VDI",
-                                               "cannot write the VDI",
-                                               "cannot read the base VDI",
-                                               "cannot write the base VDI",
-                                               "no such snapshot tag",
-                                               "the daemon is starting",
-                                               "the VDI is not locked",
-                                               "the cluster is shut down",
-                                               "out of memory",
-                                               "no VDI number is free",
-                                               "protocol versions differ",
-                                               "no space left",
-                                               "the cluster is not formatted",
-                                               "waiting for other nodes to join",
-                                               "joining failed",
-                                               "halted: too few nodes",
-                                               "read-only",
-                                               "incomplete",
-                                               "collecting cluster information",
-                                               "the inode is outdated",
-                                               "the epoch is outdated",
-                                               "the epoch is ahead",
-                                               "not formatted",
-                                               "invalid creation time",
-                                               "invalid epoch",
-                                               "network error",
-                                               "not in the cache",
-                                               "buffer too small",
-                                               "recovery is forced",
-                                               "no such store",
-                                               "not supported",
-                                               "the node is recovering",
-                                               "killed",
-                                               "the object already exists",
-                                               "try again",
-                                               "the object is outdated",
-                                               "cluster error",
-                                               "the VDI is not empty",
-                                               "not found"};
-  static_assert(std::size(names) == static_cast<std::size_t>(SdError::count_));
-  const auto index = static_cast<std::size_t>(error);
-  return index < std::size(names) ? names[index] : "unknown error";
-}
-
-SdError to_error(Status status) {
-  switch (status) {
-    case Status::ok: break;
-    case Status::io_error: return SdError::eio;
-    case Status::no_space: return SdError::no_space;
-    case Status::not_found: return SdError::no_vdi;
-    case Status::exists: return SdError::vdi_exist;
-    case Status::invalid: return SdError::invalid_parms;
-    case Status::not_formatted: return SdError::wait_for_format;
-    case Status::not_enough_nodes: return SdError::halt;
-    case Status::stale: return SdError::again;
-    case Status::behind: return SdError::again;
-    case Status::unavailable: return SdError::again;
-    case Status::damaged: return SdError::eio;
-    case Status::busy: return SdError::again;
-    case Status::shutting_down: return SdError::shutdown;
-    case Status::not_supported: return SdError::no_support;
-    case Status::read_only: return SdError::read_only;
-    case Status::forbidden: return SdError::invalid_parms;
-    case Status::locked: return SdError::vdi_locked;
-    case Status::undecided: return SdError::network_error;
-  }
-  return SdError::unknown;
-}
-
 // --- Requests
 
 std::string encode_request(const RequestHeader& header, const SdRequest& request, std::string_view data) {
   std::string out;
   Writer writer(out);
   bincode::encode(header, writer);
-  request.visit([&]<typename T>(const T& body) {
+  if (header.tagged && has_envelope(request)) {
+    writer.u32(envelope_variant);
+    return out + request_envelope(request);
+  }
+  const auto put = [&]<typename T>(const T& body) {
     if constexpr (std::is_same_v<T, Unsupported>)
       writer.u32(body.variant);
     else
@@ -111,8 +38,20 @@ std::string encode_request(const RequestHeader& header, const SdRequest& request
       for (const Slice& slice : body.data) writer.bytes(slice.bytes());
       writer.raw(data);
     }
-  });
+  };
+  if (const auto older = released::form_of(request))
+    older->visit(put);
+  else
+    request.visit(put);
   return out;
+}
+
+// An invalid request counts too: its node gives the error.
+bool has_positional_form(const SdRequest& request) {
+  if (!has_envelope(request)) return true;
+  const std::string bytes = encode_request({}, request);
+  const auto kept = decode_request(std::as_bytes(std::span(bytes)));
+  return !kept || request_envelope(kept->request) == request_envelope(request);
 }
 
 std::string frame(std::string_view body) {
@@ -128,11 +67,15 @@ namespace {
 // Calls f with a value-initialised request of this variant number; false if there is none.
 bool with_variant(std::uint32_t number, auto&& f) {
   bool known = false;
-  SdRequest::each_type([&]<typename T> {
-    if (T::number != number || number == Unsupported::number) return;
-    known = true;
-    f(T{});
-  });
+  const auto offer = [&]<typename T> {
+    if constexpr (T::number <= released::last_number) {
+      if (T::number != number) return;
+      known = true;
+      f(T{});
+    }
+  };
+  SdRequest::each_type(offer);
+  released::Request::each_type(offer);
   return known;
 }
 
@@ -157,6 +100,11 @@ HeadPlan plan_head(std::span<const std::byte> so_far, std::size_t body_size) {
   Reader in(so_far);
   in.bytes(header_size);
   const std::uint32_t number = in.u32();
+  const auto whole = [&](std::size_t max) -> HeadPlan {
+    if (body_size > max) return {Kind::malformed, 0};
+    return {so_far.size() < body_size ? Kind::need : Kind::whole, body_size};
+  };
+  if (number == envelope_variant) return whole(max_tagged_body);
   HeadPlan plan;
   const bool known = with_variant(number, [&]<typename T>(T) {
     if constexpr (carries_data<T>) {
@@ -173,7 +121,7 @@ HeadPlan plan_head(std::span<const std::byte> so_far, std::size_t body_size) {
           return;
         }
         const std::uint64_t claimed = in.u64();
-        if (claimed > bincode::max_string) {
+        if (claimed > wire::max_string) {
           plan = {Kind::malformed, 0};
           return;
         }
@@ -199,10 +147,7 @@ HeadPlan plan_head(std::span<const std::byte> so_far, std::size_t body_size) {
       }
       plan = {Kind::data, size};
     } else {
-      if (body_size > max_plain_body)
-        plan = {Kind::malformed, 0};
-      else
-        plan = {so_far.size() < body_size ? Kind::need : Kind::whole, body_size};
+      plan = whole(max_plain_body);
     }
   });
   if (!known) return {Kind::unsupported, min_body};
@@ -214,6 +159,7 @@ RequestHeader decode_header(std::span<const std::byte> head) {
   RequestHeader header;
   bincode::decode(in, header);
   SD_ASSERT(!in.failed(), "a head holds a header");
+  header.tagged = in.u32() == envelope_variant;
   return header;
 }
 
@@ -223,13 +169,21 @@ std::optional<DecodedRequest> decode_request(std::span<const std::byte> head, Pa
   bincode::decode(in, result.header);
   const std::uint32_t number = in.u32();
   if (in.failed()) return std::nullopt;
+  if (number == envelope_variant) {
+    result.header.tagged = true;
+    result.request = request_from_envelope({reinterpret_cast<const char*>(head.data()) + min_body, in.remaining()});
+    return result;
+  }
   const bool known = with_variant(number, [&]<typename T>(T body) {
     decode_fields(in, body);
     if constexpr (carries_data<T>) {
       if (in.u64() != total_size(data)) in.fail();
       body.data = std::move(data);
     }
-    result.request = std::move(body);
+    if constexpr (requires { body.current(); })
+      result.request = body.current();
+    else
+      result.request = std::move(body);
   });
   if (!known) {
     result.request = Unsupported{number};
@@ -295,7 +249,7 @@ void encode_nodes(const std::vector<SdNode>& nodes, Writer& out) {
 std::vector<SdNode> decode_nodes(Reader& in) {
   std::vector<SdNode> nodes;
   const auto count = in.u64();
-  if (count > bincode::max_elements || count > in.remaining()) in.fail();
+  if (count > wire::max_elements || count > in.remaining()) in.fail();
   for (std::uint64_t i = 0; i < count && !in.failed(); ++i) nodes.push_back(decode_node(in));
   return nodes;
 }
@@ -321,6 +275,10 @@ std::string encode_data_head(std::uint8_t proto_ver, std::uint32_t epoch, std::u
 std::string encode_response(const SdResponse& response) {
   std::string out;
   Writer writer(out);
+  if (const auto envelope = response.tagged ? reply_envelope(response.result) : std::nullopt) {
+    encode_response_start(response.proto_ver, response.epoch, response.id, envelope_variant, writer);
+    return out + *envelope;
+  }
   const auto index = static_cast<std::uint32_t>(response.result.index());
   const bool failure = std::holds_alternative<Failure>(response.result);
   encode_response_start(response.proto_ver, response.epoch, response.id, failure ? failure_variant : index, writer);
@@ -379,6 +337,11 @@ std::optional<SdResponse> decode_response(std::string_view body) {
     }
     case 7: response.result = NodeList{decode_nodes(in)}; break;
     case failure_variant: decoded(Failure{}); break;
+    case envelope_variant: {
+      auto result = reply_from_envelope(body.substr(min_body));
+      if (!result) return std::nullopt;
+      return SdResponse{response.proto_ver, response.epoch, response.id, std::move(*result), true};
+    }
     default: return std::nullopt;
   }
   if (!in.complete()) return std::nullopt;
@@ -445,12 +408,6 @@ std::string vdi_bitmap(std::span<const Vid> in_use) {
   for (const Vid vid : in_use)
     bits[vid / 8] = static_cast<char>(static_cast<std::uint8_t>(bits[vid / 8]) | 1u << vid % 8);
   return bits;
-}
-
-void VdiCheckReport::add(const VdiCheckReport& step) {
-  *this += step;
-  next = step.next;
-  end = step.end;
 }
 
 }  // namespace sd::client

@@ -1,4 +1,4 @@
-#include "core/cluster/text.hpp"
+#include "core/base/text.hpp"
 
 #include <algorithm>
 #include <array>

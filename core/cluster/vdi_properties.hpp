@@ -1,0 +1,34 @@
+// The one command that changes the properties of a VDI or snapshot. docs/development.md shows how to add one.
+#pragma once
+#include <optional>
+
+#include "core/cluster/io_limits.hpp"
+
+namespace sd::cluster {
+
+// Sets Vdi::charged. An increase is refused with no_space if it exceeds the quota, unless it is forced.
+struct Charge {
+  std::uint64_t bytes = 0;
+  bool force = false;
+  static void fields(auto& c, auto&& f) { f(c.bytes, c.force); }
+};
+
+// An absent property stays as it is.
+struct VdiProperties {
+  std::optional<bool> is_protected = {};
+  std::optional<NodeId> pin = {};       // the node that is to own it; 0 removes the pin
+  std::optional<IoLimits> limits = {};  // replaces all limits; not of a snapshot
+  std::optional<Charge> charge = {};    // not of a snapshot
+  static void fields(auto& p, auto&& f) { f(p.is_protected, p.pin, p.limits, p.charge); }
+};
+
+// Sets all of the properties, or none.
+struct SetVdi {
+  DiskId vdi;
+  VdiProperties to;
+  static void fields(auto& c, auto& f) { f(c.vdi, c.to); }
+};
+
+Objection objection(const State& state, const SetVdi& set);
+
+}  // namespace sd::cluster
