@@ -18,8 +18,6 @@ namespace {
 constexpr Time retry_interval = milliseconds(250);
 constexpr Time forward_again_after = seconds(2);
 constexpr Time ask_again_after = seconds(1);
-// The node that should adopt a VDI may be of an older release, or unable to reach the leader.
-constexpr Time adopt_leftovers_after = seconds(3);
 
 bool counts_objects(IoRequest::Kind kind) {
   return kind == IoRequest::Kind::map || kind == IoRequest::Kind::check || kind == IoRequest::Kind::owners ||
@@ -39,13 +37,6 @@ bool is_of_deleted_snapshot(const cluster::State& state, const IoRequest& reques
 bool was_removed(const cluster::State& state, NodeId gateway) {
   if (SD_BUG(keep_clients_when_removed) || SD_BUG(carry_out_late) || SD_BUG(number_is_disk)) return false;
   return !state.is_up(gateway);
-}
-// A clone or a rolled-back VDI has no owner before its first request, but its conversion needs one.
-std::vector<Vid> unowned_conversions(const cluster::State& state) {
-  std::vector<Vid> found;
-  for (const Vid vid : state.converting())
-    if (state.find(vid)->owner == 0) found.push_back(vid);
-  return found;
 }
 // As the pool hands it out. What a disk asks of its ancestor does not count: a request that holds memory waits for it.
 std::uint64_t memory_for(const peer::GatewayRequest& message) {
@@ -89,14 +80,6 @@ Volume& Gateway::volume(Time now, Vid vid, GatewayEffects& out) {
   return *slot;
 }
 
-Conversion& Gateway::conversion(Time now, const cluster::Vdi& disk) {
-  auto& slot = conversions_[{disk.vid, disk.created_index}];
-  if (!slot) slot = std::make_unique<Conversion>(now, disk, pool_, state_);
-  return *slot;
-}
-
-// Whether the VDI has requests in flight that started before this conversion: sent directly to its volume, or through
-// the previous conversion.
 bool Gateway::has_unconverted(const Conversion& conversion) const {
   bool any = false;
   pending_.each([&](std::uint64_t, const Pending& p) {
@@ -105,46 +88,6 @@ bool Gateway::has_unconverted(const Conversion& conversion) const {
           (p.conversion == 0 ? p.request.vid == conversion.disk() : p.request.created_index == conversion.known_as());
   });
   return any;
-}
-
-// What a conversion wants done.
-void Gateway::carry(Time now, Conversion& conversion, GatewayEffects& out) {
-  std::vector<ConversionEffects::Submission> submissions;
-  std::swap(submissions, conversion_fx_.submissions);
-  for (IoDone& done : conversion_fx_.done) out.volume.done.push_back(std::move(done));
-  conversion_fx_.done.clear();
-  for (auto& proposal : conversion_fx_.proposals) out.proposals.push_back(std::move(proposal));
-  conversion_fx_.proposals.clear();
-  for (auto& notice : conversion_fx_.notices) out.volume.notices.push_back(std::move(notice));
-  conversion_fx_.notices.clear();
-  for (auto& submission : submissions) {
-    const Vid vid = submission.request.vid;
-    const std::uint64_t ticket =
-        errands_.insert({conversion.disk(), submission.part, Errand::For::conversion, conversion.created_index()}) |
-        errand_bit;
-    const auto* vdi = state_.find(vid);
-    if (vdi && !vdi->deleting && vdi->owner == self_)
-      volume(now, vid, out).submit(now, ticket, std::move(submission.request), out.volume);
-    else
-      out.volume.done.push_back({ticket, Status::stale, {}});
-  }
-}
-
-// Starts the conversions of disks that this node owns, and ends those of others.
-void Gateway::convert(Time now, GatewayEffects& out) {
-  for (auto& [entry, conversion] : conversions_) {
-    const auto* vdi = state_.disk(conversion->disk(), conversion->known_as());
-    if (vdi && vdi->owner == self_)
-      conversion->on_state(now, conversion_fx_);
-    else
-      conversion->give_up(conversion_fx_);
-    carry(now, *conversion, out);
-  }
-  collect(now, out);
-  std::erase_if(conversions_, [&](const auto& entry) { return entry.second->over(); });
-  if (!serving_) return;
-  for (const Vid vid : state_.converting())
-    if (const auto* vdi = state_.find(vid); vdi->owner == self_) conversion(now, *vdi);
 }
 
 // A gateway that knew of this owner and this process when it first sent a request has sent it to no other. And this
@@ -250,7 +193,7 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   }
   if (serving_) {
     const auto* owner = state_.member(vdi->owner);
-    if (vdi->owner == self_ && (held_by_handover(vdi->vid) || held_by_cut(now, p, *vdi, out))) {
+    if (vdi->owner == self_ && (jobs_.held_by_handover(vdi->vid) || jobs_.held_by_cut(now, r, p.asker, *vdi, out))) {
       waiting_.insert(id);
       return;
     }
@@ -312,9 +255,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
     return;
   }
   p.conversion = vdi.created_index;
-  Conversion& through = conversion(now, vdi);
-  through.submit(now, id, std::move(copy), p.first_index < state_.generation(vdi.vid), conversion_fx_);
-  carry(now, through, out);
+  jobs_.submit_to_conversion(now, vdi, id, std::move(copy), out);
 }
 
 void Gateway::ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffects& out) {
@@ -324,17 +265,22 @@ void Gateway::ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffect
   out.proposals.push_back(cluster::TakeOwnership{vdi.vid, self_, state_.member(self_)->incarnation, vdi.owner_index});
 }
 
-// The first node on the ring that takes part in writes. This spreads VDIs over the storing nodes.
-bool Gateway::is_adopter(Vid vid) const {
-  return cluster::first_reader(placement_.of(state_, vid).acting(Oid::inode(vid), limits::max_copies), 0) == self_;
+void Gateway::ask_ancestor(Time now, AncestorRequest&& asked, GatewayEffects& out) {
+  Pending pending;
+  pending.ticket = asked.id;
+  pending.asker = asked.asker;
+  pending.asking_volume = volume_numbers_[asked.asker];
+  pending.first_index = asked.request.first_index;
+  pending.request = std::move(asked.request);
+  route(now, pending_.insert(std::move(pending)), out);
 }
 
-void Gateway::flush_for(Time now, Errand errand, GatewayEffects& out) {
-  IoRequest flush;
-  flush.kind = IoRequest::Kind::flush;
-  flush.vid = errand.disk;
-  Volume& target = volume(now, errand.disk, out);
-  target.submit(now, errands_.insert(std::move(errand)) | errand_bit, std::move(flush), out.volume);
+void Gateway::route_for_reclaim(Time now, Vid hidden, std::uint64_t number, IoRequest&& request, GatewayEffects& out) {
+  Pending pending;
+  pending.ticket = number;
+  pending.asker = hidden;
+  pending.request = std::move(request);
+  route(now, pending_.insert(std::move(pending)), out);
 }
 
 void Gateway::forward(Time now, std::uint64_t id, Pending& p, NodeId owner, GatewayEffects& out) {
@@ -511,8 +457,9 @@ void Gateway::on_cached(Time now, CacheFile::Answer&& answer, GatewayEffects& ou
 
 // Carries what volumes answer and ask until nothing is left to carry.
 void Gateway::collect(Time now, GatewayEffects& out) {
+  const auto more = [&] { return !out.volume.done.empty() || !out.volume.asked.empty() || !ancestor_answers_.empty(); };
   do {
-    while (!out.volume.done.empty() || !out.volume.asked.empty() || !ancestor_answers_.empty()) {
+    while (more()) {
       std::swap(batch_, out.volume.done);
       auto batch = std::move(batch_);
       for (IoDone& done : batch) answer(now, std::move(done), out);
@@ -521,7 +468,8 @@ void Gateway::collect(Time now, GatewayEffects& out) {
       for (AncestorRequest& asked : std::exchange(out.volume.asked, {})) ask_ancestor(now, std::move(asked), out);
       for (AncestorAnswer& each : std::exchange(ancestor_answers_, {})) answer(now, std::move(each), out);
     }
-  } while (advance_cuts(now, out) || advance_handovers(now, out) || reroute(now, out));
+    jobs_.advance_cuts(now, out);
+  } while (more() || jobs_.advance_handovers(now, out) || reroute(now, out));
 }
 
 // Not while the machines follow the log: a request could reach one that has yet to see it.
@@ -534,11 +482,7 @@ bool Gateway::reroute(Time now, GatewayEffects& out) {
 void Gateway::answer(Time now, AncestorAnswer&& answer, GatewayEffects& out) {
   IoDone& done = answer.done;
   if (answer.asking_volume == 0) {
-    const auto at = reclaims_.find(answer.asker);
-    if (at == reclaims_.end()) return;
-    Reclaim::Effects next;
-    at->second.on_answer(now, done.ticket, done.status, done.payload, next);
-    carry(now, answer.asker, next, out);
+    jobs_.on_reclaim_answer(now, answer.asker, done, out);
   } else if (const auto at = volumes_.find(answer.asker);
              at != volumes_.end() && volume_numbers_.at(answer.asker) == answer.asking_volume) {
     at->second->on_ancestor(now, done.ticket, done.status, std::move(done.payload), out.volume);
@@ -547,28 +491,7 @@ void Gateway::answer(Time now, AncestorAnswer&& answer, GatewayEffects& out) {
 
 // To whoever asked, or back in line if the volume lost its disk.
 void Gateway::answer(Time now, IoDone&& done, GatewayEffects& out) {
-  if ((done.ticket & errand_bit) != 0) {
-    const auto errand = errands_.take(done.ticket & ~errand_bit);
-    if (!errand) return;
-    if (errand->purpose == Errand::For::cut) {
-      cuts_.on_flushed(now, errand->disk, done.status == Status::ok);
-      return;
-    }
-    if (errand->purpose == Errand::For::handover) {
-      if (const auto moving = handovers_.find(errand->disk); moving != handovers_.end())
-        moving->second.on_flushed(errand->part, done.status == Status::ok);
-      return;
-    }
-    if (errand->purpose == Errand::For::reclaim) {
-      ancestor_answers_.push_back({errand->disk, 0, {errand->part, done.status, {}}});
-      return;
-    }
-    const auto at = conversions_.find({errand->disk, errand->created_index});
-    if (at == conversions_.end()) return;
-    at->second->on_done(now, errand->part, std::move(done), conversion_fx_);
-    carry(now, *at->second, out);
-    return;
-  }
+  if ((done.ticket & VdiJobs::errand_bit) != 0) return jobs_.on_done(now, std::move(done), out);
   if (const Pending* left = pending_.find(done.ticket)) on_left_volume(*left);
   if (done.status != Status::stale) {
     SD_ASSERT(pending_.find(done.ticket), "a volume answers each request once");
@@ -608,19 +531,18 @@ void Gateway::route_waiting(Time now, GatewayEffects& out) {
 void Gateway::on_state(Time now, GatewayEffects& out) {
   if (const auto* me = state_.member(self_); !me || !me->up) member_since_ = 0;
   forget_retries();
-  pass_barriers(false, out);
+  jobs_.pass_barriers(false, out);
   for (auto& [vid, volume] : volumes_) volume->on_state(now, out.volume);
   collect(now, out);
-  convert(now, out);
+  jobs_.convert(now, out);
   for (auto at = volumes_.begin(); at != volumes_.end();) {
     const auto* vdi = state_.find(at->first);
     const bool over = !vdi || vdi->deleting || vdi->owner != self_ || !at->second->usable();
     if (over) volume_numbers_.erase(at->first);
     at = over ? volumes_.erase(at) : std::next(at);
   }
-  end_handovers(now, out);
+  jobs_.forget_ended(now, out);
   std::erase_if(forwarders_, [&](const auto& entry) { return !state_.member(entry.first); });
-  cuts_.keep([&](Vid vid) { return state_.unsealed().contains(vid) && state_.find(vid)->owner == self_; });
   // Forwarded to a node that is not the owner now, or is again and was not in between; or to a process that is over.
   std::vector<std::uint64_t> lost;
   for (const auto& [number, id] : forwarded_) {
@@ -660,40 +582,24 @@ void Gateway::set_serving(Time now, bool serving, GatewayEffects& out) {
   if (serving) on_state(now, out);
   serving_ = serving;
   for (auto& [vid, volume] : volumes_) volume->set_serving(now, serving && !is_released(vid), out.volume);
-  if (serving) convert(now, out);
+  if (serving) jobs_.convert(now, out);
   if (serving) route_waiting(now, out);
   collect(now, out);
 }
 
 Time Gateway::next_deadline() const {
-  Time next = waiting_.empty() && forwarded_.empty() && state_.hidden().empty() ? never : next_tick_;
-  if (!unowned_conversions(state_).empty() || !state_.barriers.empty()) next = next_tick_;
+  Time next = waiting_.empty() && forwarded_.empty() ? never : next_tick_;
   for (const auto& [vid, volume] : volumes_) next = std::min(next, volume->next_deadline());
-  if (serving_)
-    for (const auto& [entry, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
-  for (const auto& [vid, handover] : handovers_) next = std::min(next, handover.next_deadline());
-  return std::min(next, cuts_.next_deadline());
+  return std::min(next, jobs_.next_deadline(next_tick_));
 }
 
 void Gateway::tick(Time now, GatewayEffects& out) {
   for (auto& [vid, volume] : volumes_) volume->tick(now, out.volume);
-  if (serving_)
-    for (auto& [entry, conversion] : conversions_) {
-      if (conversion->rests() && has_unconverted(*conversion) && !SD_BUG(move_under_writes))
-        conversion->rest_until(now + retry_interval);
-      if (const auto moved_all = conversion->lingers_since();
-          moved_all && !all_have_passed(now, {entry.first, *moved_all}, out))
-        conversion->linger_until(now + retry_interval);
-      conversion->tick(now, conversion_fx_);
-      carry(now, *conversion, out);
-    }
+  jobs_.tick(now, out);
   collect(now, out);
   if (now < next_tick_) return;
   next_tick_ = now + retry_interval;
-  pass_barriers(true, out);
-  reclaim(now, out);
-  for (const Vid vid : unowned_conversions(state_))
-    if (serving_ && is_adopter(vid)) ask_for_ownership(now, *state_.find(vid), out);
+  jobs_.poll(now, out);
   std::vector<std::uint64_t> late;
   for (const auto& [number, id] : forwarded_)
     if (now >= pending_.find(id)->again_at && !waiting_.contains(id)) late.push_back(id);
@@ -712,30 +618,14 @@ void Gateway::tick(Time now, GatewayEffects& out) {
   collect(now, out);
 }
 
-bool Gateway::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out) {
-  if (!serving_) return false;
-  if (std::exchange(recovered_epoch_, state_.epoch()) != state_.epoch()) recovering_since_ = now;
-  const bool adopts_all = adopt && (now - recovering_since_ >= adopt_leftovers_after || SD_BUG(adopt_at_leader));
-  bool complete = true;
-  for (const auto& [vid, vdi] : state_.vdis) {
-    // Never owned: never written. But what it shares has to move if it gets another redundancy.
-    if (vdi.deleting || (vdi.owner == 0 && vdi.successor == 0)) continue;
-    const auto* owner = state_.member(vdi.owner);
-    if (vdi.owner == self_) {
-      Volume& v = volume(now, vid, out);
-      v.recover(now, budget, out.volume);
-      if (!v.recovered()) complete = false;
-    } else if (vdi.predecessor == 0 && (!owner || !owner->up)) {
-      if (adopts_all || (is_adopter(vid) && !SD_BUG(adopt_at_leader))) ask_for_ownership(now, vdi, out);
-    }
-  }
-  collect(now, out);
-  return complete;
-}
-
-void Gateway::renew_baselines(Time now, std::size_t budget, GatewayEffects& out) {
-  for (auto& [vid, volume] : volumes_) volume->renew_baseline(now, budget, out.volume);
-  collect(now, out);
+bool Gateway::serves(Vid vid) const {
+  const cluster::Vdi* vdi = state_.find(vid);
+  if (!serving_ || !vdi || vdi->owner != self_) return false;
+  bool serves = !jobs_.held_by_handover(vid);
+  pending_.each([&](std::uint64_t, const Pending& each) {
+    serves = serves || (each.where == Pending::Where::volume && each.request.vid == vid);
+  });
+  return serves;
 }
 
 std::map<Vid, Volume::CacheHits> Gateway::cache_hits() const {
@@ -766,8 +656,7 @@ SweepProgress Gateway::sweep() const {
 std::string_view Gateway::check_state() const {
   for (const auto& [vid, volume] : volumes_)
     if (std::string_view broken = volume->check_state(); !broken.empty()) return broken;
-  for (const auto& [entry, conversion] : conversions_)
-    if (std::string_view broken = conversion->check_state(); !broken.empty()) return broken;
+  if (std::string_view broken = jobs_.check_state(); !broken.empty()) return broken;
   for (const std::uint64_t id : waiting_) {
     const Pending* pending = pending_.find(id);
     if (!pending || pending->where != Pending::Where::waiting) return "what waits is a request that waits";

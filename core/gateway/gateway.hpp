@@ -17,7 +17,6 @@
 //   grows when a named holder attaches or detaches: writes of its open connections are then sent again under the new
 //   index, and those of a closed connection are not.
 #pragma once
-#include <boost/container/flat_map.hpp>
 #include <boost/container/flat_set.hpp>
 #include <map>
 #include <memory>
@@ -27,25 +26,16 @@
 #include "core/gateway/forwarder.hpp"
 #include "core/gateway/open_changes.hpp"
 #include "core/gateway/trim_order.hpp"
-#include "core/ownership/handover.hpp"
-#include "core/vdi_jobs/conversion.hpp"
-#include "core/vdi_jobs/cuts.hpp"
-#include "core/vdi_jobs/reclaim.hpp"
+#include "core/vdi_jobs/vdi_jobs.hpp"
 #include "core/volume/volume.hpp"
 
 namespace sd {
 
-struct GatewayEffects {
-  VolumeEffects volume;  // volume.requests: to members, also to this node itself
-  std::vector<std::pair<NodeId, peer::Message>> messages;
-  std::vector<IoDone> done;
-  std::vector<cluster::CommandBody> proposals;  // may be repeated; nobody waits for the outcome
-};
-
-class Gateway {
+class Gateway final : private VdiJobs::Host {
  public:
   Gateway(NodeId self, Incarnation incarnation, BufferPool& pool, const cluster::State& state,
           const cluster::Placement& placement, const replication::Limits& limits = {}, BlockCache* cache = nullptr);
+  Gateway(Gateway&&) = delete;  // its jobs refer to it
 
   // done: ok, io_error, no_space, not_found (no such disk), invalid (outside the disk), locked (somebody else has
   // attached it exclusively, or this client has lost it), unavailable (gave up).
@@ -63,24 +53,24 @@ class Gateway {
   void tick(Time now, GatewayEffects& out);
   Time next_deadline() const;
 
-  // Starts to move an entry that this node owns to another node; see Handover. False if that is not possible now.
-  static constexpr std::size_t max_handovers = 4;
-  bool hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out);
-  // The handover is proposed, so the next owner may be serving.
-  bool is_released(Vid vid) const;
   // Of an entry whose owner is not up. At most one proposal a second.
-  void ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffects& out);
+  void ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffects& out) override;
   // For checkers: this node would start a request of the entry now, or has one in flight. Takes linear time.
   bool serves(Vid vid) const;
 
-  // Scans the VDIs that this node owns, and adopts its share of those whose owner is down; with `adopt`, also those
-  // that no other node adopts. True when all owned ones are redundant in the current generation.
-  bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out);
-  // Instead of that while all is redundant: see Volume.
-  void renew_baselines(Time now, std::size_t budget, GatewayEffects& out);
-  // Likewise (gateway_trim.cpp).
-  void remove_trimmed(Time now, std::size_t budget, GatewayEffects& out);
-  bool has_trimmed() const;
+  // Background jobs: see VdiJobs.
+  bool hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out) {
+    return jobs_.hand_over(now, vid, to, pause_limit, out);
+  }
+  bool is_released(Vid vid) const { return jobs_.is_released(vid); }
+  bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out) {
+    return jobs_.recover(now, budget, adopt, out);
+  }
+  void renew_baselines(Time now, std::size_t budget, GatewayEffects& out) { jobs_.renew_baselines(now, budget, out); }
+  void remove_trimmed(Time now, std::size_t budget, GatewayEffects& out) { jobs_.remove_trimmed(now, budget, out); }
+  bool has_trimmed() const { return jobs_.has_trimmed(); }
+  bool reclaimed() const { return jobs_.reclaimed(); }
+
   // See ObjectRequest::is_for_gateway.
   peer::ObjectReply reply_to(const peer::ObjectRequest& request);
   // False if it is none of retry_messages.hpp.
@@ -94,8 +84,6 @@ class Gateway {
   std::size_t under_way() const { return pending_.size(); }
   std::size_t checks_under_way() const;  // of those
   std::size_t volumes() const { return volumes_.size(); }
-  // Deleted snapshots of this node's have nothing that could be given back, as far as is known.
-  bool reclaimed() const;
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
 
@@ -130,7 +118,6 @@ class Gateway {
 
     bool is_own_change() const { return from == 0 && request.is_change(); }
   };
-  static constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket
   struct Horizon {
     std::vector<NodeId> unheard;
     Time ask_at = 0;
@@ -140,59 +127,37 @@ class Gateway {
     std::uint64_t asking_volume = 0;
     IoDone done;  // `ticket`: the question's number
   };
-  // What a conversion asked a volume for; or the flush of a snapshot that is being taken; or what is to be dropped;
-  // or a flush of a handover.
-  struct Errand {
-    enum class For : std::uint8_t { conversion, cut, reclaim, handover };
-    Vid disk = 0;
-    std::uint64_t part = 0;
-    For purpose = For::conversion;
-    std::uint64_t created_index = 0;  // of a conversion's entry
-  };
 
   void route(Time now, std::uint64_t id, GatewayEffects& out);
   void forward(Time now, std::uint64_t id, Pending& pending, NodeId owner, GatewayEffects& out);
   void finish(Time now, std::uint64_t id, Status status, Payload&& payload, GatewayEffects& out);
-  void collect(Time now, GatewayEffects& out);
+  void collect(Time now, GatewayEffects& out) override;
   replication::Attempt attempt_of(const Pending& pending, const cluster::Vdi& vdi);
   Status judge_lock(Pending& pending, const cluster::Vdi& vdi) const;
   bool earlier_changes_are_over(const cluster::Vdi& vdi);
-  Volume& volume(Time now, Vid vid, GatewayEffects& out);
-  Conversion& conversion(Time now, const cluster::Vdi& disk);
-  bool has_unconverted(const Conversion& conversion) const;
-  void carry(Time now, Conversion& conversion, GatewayEffects& out);
-  void convert(Time now, GatewayEffects& out);
-  void route_waiting(Time now, GatewayEffects& out);
+  Volume& volume(Time now, Vid vid, GatewayEffects& out) override;
+  bool has_unconverted(const Conversion& conversion) const override;
+  void route_waiting(Time now, GatewayEffects& out) override;
   void answer(Time now, IoDone&& done, GatewayEffects& out);
   void answer(Time now, AncestorAnswer&& answer, GatewayEffects& out);
   void ask_ancestor(Time now, AncestorRequest&& asked, GatewayEffects& out);
+  void route_for_reclaim(Time now, Vid hidden, std::uint64_t number, IoRequest&& request, GatewayEffects& out) override;
+  void queue_for_reclaim(Vid hidden, IoDone&& done) override {
+    ancestor_answers_.push_back({hidden, 0, std::move(done)});
+  }
   void serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, GatewayEffects& out);
-  bool is_adopter(Vid vid) const;
-  void flush_for(Time now, Errand errand, GatewayEffects& out);
-  bool held_by_cut(Time now, const Pending& pending, const cluster::Vdi& vdi, GatewayEffects& out);
-  void pass_barriers(bool again, GatewayEffects& out);
-  bool advance_cuts(Time now, GatewayEffects& out);
-  void reclaim(Time now, GatewayEffects& out);
-  void carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out);
-  bool needs_scan_after_handover(const cluster::Vdi& vdi) const;
   bool is_ahead_of_log(const Pending& pending, const cluster::Vdi& vdi) const;
   bool reroute(Time now, GatewayEffects& out);
   // gateway_retries.cpp
   peer::TrimsReply reply_to(const peer::TrimsQuery& query) const;
   bool has_passed(const peer::HorizonQuery& horizon) const;
-  // Call it until it is true. Then no retry needs the records that the entry had at that index.
-  bool all_have_passed(Time now, const peer::HorizonQuery& horizon, GatewayEffects& out);
+  bool all_have_passed(Time now, const peer::HorizonQuery& horizon, GatewayEffects& out) override;
   TrimOrder::Verdict order_with_trims(Time now, const IoRequest& change, const cluster::Vdi& vdi, bool retried,
                                       GatewayEffects& out);
   void on_trims(Time now, NodeId from, const peer::TrimsReply& reply, GatewayEffects& out);
   void on_left_volume(const Pending& pending);
+  bool may_outrun_replicas(Time now, Vid vid) const override;
   void forget_retries();
-  // gateway_handovers.cpp
-  bool may_hand_over(const cluster::Vdi& vdi) const;
-  bool held_by_handover(Vid vid) const;
-  Handover::Progress handover_progress(Time now, const Volume& source, Vid vid) const;
-  bool advance_handovers(Time now, GatewayEffects& out);
-  void end_handovers(Time now, GatewayEffects& out);
 
   NodeId self_;
   BufferPool& pool_;
@@ -202,22 +167,11 @@ class Gateway {
   BlockCache* cache_;
   bool serving_ = false;
   std::uint64_t member_since_ = 0;  // a log index since which this process is up without a break; 0: none yet
-  boost::container::flat_map<Vid, std::unique_ptr<Volume>> volumes_;
+  VdiJobs::Volumes volumes_;
   std::map<Vid, std::uint64_t> volume_numbers_;
   std::uint64_t last_volume_ = 0;
-  Cuts cuts_;
-  std::uint64_t passed_barrier_ = 0;
-  std::map<Vid, Handover> handovers_;
-  std::uint64_t last_handover_ = 0;
-  Epoch recovered_epoch_ = 0;  // of the last call of `recover` ...
-  Time recovering_since_ = 0;  // ... and when it was first called in that epoch
-  std::map<Vid, Reclaim> reclaims_;
+  VdiJobs jobs_{self_, pool_, state_, placement_, *this, volumes_, serving_};
   std::vector<AncestorAnswer> ancestor_answers_;
-  // By the entry's id and created_index. A conversion stays until its requests end, and by then a later entry may have
-  // the same id.
-  std::map<std::pair<Vid, std::uint64_t>, std::unique_ptr<Conversion>> conversions_;
-  SlotTable<Errand> errands_;
-  ConversionEffects conversion_fx_;
   SlotTable<Pending> pending_;
   std::set<std::uint64_t> waiting_;                   // pending ids, by id
   std::map<std::uint64_t, std::uint64_t> forwarded_;  // number -> pending id

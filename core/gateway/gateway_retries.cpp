@@ -122,6 +122,11 @@ void Gateway::on_left_volume(const Pending& p) {
   reroute_ = true;
 }
 
+bool Gateway::may_outrun_replicas(Time now, Vid vid) const {
+  const auto at_risk = [&](const auto& each) { return each.second.may_outrun_replicas(now, vid); };
+  return state_.level < retries_level && std::ranges::any_of(forwarders_, at_risk);
+}
+
 void Gateway::forget_retries() {
   open_changes_.forget_idle();
   for (auto at = trim_orders_.begin(); at != trim_orders_.end();)

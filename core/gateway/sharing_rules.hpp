@@ -5,11 +5,6 @@
 
 namespace sd {
 
-// The reply is about one entry. The next entry of the same VDI, after a snapshot, would give another.
-inline bool describes_entry(IoRequest::Kind kind) {
-  return kind == IoRequest::Kind::owners || kind == IoRequest::Kind::layers;
-}
-
 // The request would copy shared data into an entry that cannot take it now.
 bool refuses_copy(const cluster::State& state, const cluster::Vdi& vdi, IoRequest::Kind kind);
 

@@ -20,6 +20,11 @@ inline bool goes_on_from(const cluster::Vdi& disk, const cluster::Vdi& snapshot)
   return disk.parent == snapshot.vid && disk.created_index == snapshot.frozen && disk.known_as < snapshot.known_as;
 }
 
+// The reply is about one entry. The next entry of the same VDI, after a snapshot, would give another.
+inline bool describes_entry(IoRequest::Kind kind) {
+  return kind == IoRequest::Kind::owners || kind == IoRequest::Kind::layers;
+}
+
 class Cuts {
  public:
   // What is to be done about a snapshot that this node owns and that is not sealed.

@@ -1,42 +1,42 @@
-// The gateway's part in snapshots: cuts, group barriers, requests to ancestors, and reclaiming deleted snapshots.
+// The owner's part in snapshots: cuts, group barriers, and reclaiming deleted snapshots.
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
-#include "core/gateway/gateway.hpp"
-#include "core/gateway/sharing_rules.hpp"
+#include "core/vdi_jobs/vdi_jobs.hpp"
 
 namespace sd {
 
 // A snapshot is complete when the writes are over that began before it, and durable: until then the disk that goes on
 // takes no others, and nobody else sees the snapshot.
-bool Gateway::held_by_cut(Time now, const Pending& p, const cluster::Vdi& vdi, GatewayEffects& out) {
-  if (!state_.barriers.empty() && p.request.is_change() && !(SD_BUG(trim_passes_barrier) && p.request.is_trim()) &&
+bool VdiJobs::held_by_cut(Time now, const IoRequest& request, Vid asked_by, const cluster::Vdi& vdi,
+                          GatewayEffects& out) {
+  if (!state_.barriers.empty() && request.is_change() && !(SD_BUG(trim_passes_barrier) && request.is_trim()) &&
       cluster::waits_at_barrier(state_, vdi))
     return true;
   if (vdi.frozen != 0 && !vdi.sealed) {
     // The disk that goes on may read it, but not ask whose its objects are, which writes under way may change.
-    const cluster::Vdi* asker = state_.find(p.asker);
-    const bool asks_owners = describes_entry(p.request.kind);
+    const cluster::Vdi* asker = state_.find(asked_by);
+    const bool asks_owners = describes_entry(request.kind);
     return !asker || !goes_on_from(*asker, vdi) || (asks_owners && cuts_.holds(vdi.vid, IoRequest::Kind::write));
   }
   const cluster::Vdi* parent = state_.find(vdi.parent);
   if (!parent || parent->sealed) return false;
-  if (parent->owner == self_ && goes_on_from(vdi, *parent)) return cuts_.holds(parent->vid, p.request.kind);
-  if (const auto* owner = state_.member(parent->owner); !owner || !owner->up) ask_for_ownership(now, *parent, out);
+  if (parent->owner == self_ && goes_on_from(vdi, *parent)) return cuts_.holds(parent->vid, request.kind);
+  if (const auto* owner = state_.member(parent->owner); !owner || !owner->up)
+    host_.ask_for_ownership(now, *parent, out);
   return true;
 }
 
 // Tells the other owners of a group cut that writes which begin here no longer enter it.
-void Gateway::pass_barriers(bool again, GatewayEffects& out) {
+void VdiJobs::pass_barriers(bool again, GatewayEffects& out) {
   const std::uint64_t index = cluster::barrier_to_pass(state_, self_);
   if (index == 0 || (index == passed_barrier_ && !again)) return;
   passed_barrier_ = index;
   out.proposals.push_back(cluster::PassBarrier{self_, index});
 }
 
-// True if something that was asked of a volume may be answered by now.
-bool Gateway::advance_cuts(Time now, GatewayEffects& out) {
-  if (!serving_ || state_.unsealed().empty()) return false;
+void VdiJobs::advance_cuts(Time now, GatewayEffects& out) {
+  if (!serving_ || state_.unsealed().empty()) return;
   bool released = false;
   for (const Vid vid : state_.unsealed()) {
     const cluster::Vdi& vdi = *state_.find(vid);
@@ -50,11 +50,10 @@ bool Gateway::advance_cuts(Time now, GatewayEffects& out) {
     if (next.flush) flush_for(now, {vid, 0, Errand::For::cut}, out);
     if (next.seal) out.proposals.push_back(cluster::SealVdi{vdi.disk()});
   }
-  if (released) route_waiting(now, out);
-  return !out.volume.done.empty() || !out.volume.asked.empty() || !ancestor_answers_.empty();
+  if (released) host_.route_waiting(now, out);
 }
 
-void Gateway::reclaim(Time now, GatewayEffects& out) {
+void VdiJobs::reclaim(Time now, GatewayEffects& out) {
   const auto is_mine = [&](Vid vid) {
     const cluster::Vdi* vdi = state_.hidden().contains(vid) ? state_.find(vid) : nullptr;
     return vdi && vdi->sealed && vdi->owner == self_;
@@ -67,41 +66,35 @@ void Gateway::reclaim(Time now, GatewayEffects& out) {
     if (const auto at = volumes_.find(vid); at != volumes_.end() && at->second->copying()) continue;
     Reclaim::Effects next;
     Reclaim& job = reclaims_.try_emplace(vid, now, *state_.find(vid), state_, &pool_).first->second;
-    if (all_have_passed(now, {vid, state_.find(vid)->frozen}, out)) job.tick(now, next);
+    if (host_.all_have_passed(now, {vid, state_.find(vid)->frozen}, out)) job.tick(now, next);
     carry(now, vid, next, out);
   }
 }
 
-void Gateway::carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out) {
+void VdiJobs::carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out) {
   const cluster::Vdi* vdi = state_.find(hidden);
   if (!vdi || vdi->deleting || vdi->owner != self_) return;  // it is over at the next look
   for (auto& [number, request] : from.requests) {
     if (request.kind == IoRequest::Kind::drop || request.kind == IoRequest::Kind::punch) {
       const std::uint64_t ticket = errands_.insert({hidden, number, Errand::For::reclaim}) | errand_bit;
-      volume(now, hidden, out).submit(now, ticket, std::move(request), out.volume);
-      continue;
+      host_.volume(now, hidden, out).submit(now, ticket, std::move(request), out.volume);
+    } else {
+      host_.route_for_reclaim(now, hidden, number, std::move(request), out);
     }
-    Pending pending;
-    pending.ticket = number;
-    pending.asker = hidden;
-    pending.request = std::move(request);
-    route(now, pending_.insert(std::move(pending)), out);
   }
   if (from.release) out.proposals.push_back(cluster::ReleaseVdi{vdi->disk()});
 }
 
-bool Gateway::reclaimed() const {
-  return std::ranges::all_of(reclaims_, [](const auto& entry) { return entry.second.rests(); });
+void VdiJobs::on_reclaim_answer(Time now, Vid hidden, const IoDone& done, GatewayEffects& out) {
+  const auto at = reclaims_.find(hidden);
+  if (at == reclaims_.end()) return;
+  Reclaim::Effects next;
+  at->second.on_answer(now, done.ticket, done.status, done.payload, next);
+  carry(now, hidden, next, out);
 }
 
-void Gateway::ask_ancestor(Time now, AncestorRequest&& asked, GatewayEffects& out) {
-  Pending pending;
-  pending.ticket = asked.id;
-  pending.asker = asked.asker;
-  pending.asking_volume = volume_numbers_[asked.asker];
-  pending.first_index = asked.request.first_index;
-  pending.request = std::move(asked.request);
-  route(now, pending_.insert(std::move(pending)), out);
+bool VdiJobs::reclaimed() const {
+  return std::ranges::all_of(reclaims_, [](const auto& entry) { return entry.second.rests(); });
 }
 
 }  // namespace sd

@@ -1,58 +1,55 @@
-// The part of Gateway that drives handovers (handover.hpp).
+// The part of VdiJobs that drives handovers (core/ownership/handover.hpp).
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
-#include "core/gateway/gateway.hpp"
+#include "core/vdi_jobs/vdi_jobs.hpp"
 
 namespace sd {
 
 // A conversion, a snapshot that is being taken and a reclaim pass send requests of their own, so they finish first.
-bool Gateway::may_hand_over(const cluster::Vdi& vdi) const {
+bool VdiJobs::may_hand_over(const cluster::Vdi& vdi) const {
   const cluster::Vdi* parent = state_.find(vdi.parent);
   if ((vdi.frozen != 0 && !vdi.sealed) || (parent && !parent->sealed)) return false;
   if (const auto at = reclaims_.find(vdi.vid); at != reclaims_.end() && !at->second.rests()) return false;
   return std::ranges::none_of(conversions_, [&](const auto& each) { return each.second->known_as() == vdi.known_as; });
 }
 
-bool Gateway::hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out) {
+bool VdiJobs::hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out) {
   const cluster::Vdi* vdi = state_.find(vid);
   if (!serving_ || state_.level < owners_level || !vdi || vdi->owner != self_) return false;
   if (handovers_.size() >= max_handovers || handovers_.contains(vid) || !may_hand_over(*vdi)) return false;
   const cluster::HandOver command{vid, vdi->known_as, state_.generation(vid), to};
   if (!cluster::may_commit(state_, command)) return false;
   handovers_.try_emplace(vid, now, command, ++last_handover_, pause_limit);
-  collect(now, out);
+  host_.collect(now, out);
   return true;
 }
 
-bool Gateway::held_by_handover(Vid vid) const {
+bool VdiJobs::held_by_handover(Vid vid) const {
   const auto at = handovers_.find(vid);
   return at != handovers_.end() && at->second.holds_requests() && !(SD_BUG(serve_after_release) && is_released(vid));
 }
 
-bool Gateway::is_released(Vid vid) const {
+bool VdiJobs::is_released(Vid vid) const {
   const auto at = handovers_.find(vid);
   return at != handovers_.end() && at->second.released();
 }
 
-Handover::Progress Gateway::handover_progress(Time now, const Volume& source, Vid vid) const {
+Handover::Progress VdiJobs::handover_progress(Time now, const Volume& source, Vid vid) const {
   if (!source.idle()) return {.checking = source.checking()};
   // While the history is open, the next owner's recovery scan finishes any repair or commit that is interrupted.
   const bool finished = source.next_deadline() == never || state_.epochs.size() > 1;
-  const auto at_risk = [&](const auto& each) {
-    return state_.level < retries_level && each.second.may_outrun_replicas(now, vid);
-  };
-  return {.drained = true, .at_rest = finished && std::ranges::none_of(forwarders_, at_risk)};
+  return {.drained = true, .at_rest = finished && !host_.may_outrun_replicas(now, vid)};
 }
 
 // True if there may be something to collect.
-bool Gateway::advance_handovers(Time now, GatewayEffects& out) {
+bool VdiJobs::advance_handovers(Time now, GatewayEffects& out) {
   bool acted = false, aborted = false;
   for (auto at = handovers_.begin(); at != handovers_.end();) {
     const auto current = at++;
     auto& [vid, handover] = *current;
     if (!cluster::may_commit(state_, handover.command())) continue;  // left to end_handovers
-    Volume& source = volume(now, vid, out);
+    Volume& source = host_.volume(now, vid, out);
     switch (handover.advance(now, handover_progress(now, source, vid))) {
       case Handover::Action::none: continue;
       case Handover::Action::flush: flush_for(now, {vid, handover.number(), Errand::For::handover}, out); break;
@@ -70,28 +67,18 @@ bool Gateway::advance_handovers(Time now, GatewayEffects& out) {
     }
     acted = true;
   }
-  if (aborted) route_waiting(now, out);
+  if (aborted) host_.route_waiting(now, out);
   return acted;
 }
 
 // Forgets the handovers that the log has applied or made void. Every volume must have seen the state by now.
-void Gateway::end_handovers(Time now, GatewayEffects& out) {
+void VdiJobs::end_handovers(Time now, GatewayEffects& out) {
   std::erase_if(handovers_, [&](const auto& entry) {
     if (cluster::may_commit(state_, entry.second.command())) return false;
     if (const auto kept = volumes_.find(entry.first); kept != volumes_.end())
       kept->second->set_serving(now, serving_, out.volume);
     return true;
   });
-}
-
-bool Gateway::serves(Vid vid) const {
-  const cluster::Vdi* vdi = state_.find(vid);
-  if (!serving_ || !vdi || vdi->owner != self_) return false;
-  bool serves = !held_by_handover(vid);
-  pending_.each([&](std::uint64_t, const Pending& each) {
-    serves = serves || (each.where == Pending::Where::volume && each.request.vid == vid);
-  });
-  return serves;
 }
 
 }  // namespace sd

@@ -1,0 +1,139 @@
+#include "core/vdi_jobs/vdi_jobs.hpp"
+
+#include <algorithm>
+
+#include "core/base/sim_bug.hpp"
+
+namespace sd {
+
+namespace {
+constexpr Time job_retry_interval = milliseconds(250);
+
+// A clone or a rolled-back VDI has no owner before its first request, but its conversion needs one.
+std::vector<Vid> unowned_conversions(const cluster::State& state) {
+  std::vector<Vid> found;
+  for (const Vid vid : state.converting())
+    if (state.find(vid)->owner == 0) found.push_back(vid);
+  return found;
+}
+}  // namespace
+
+Conversion& VdiJobs::conversion(Time now, const cluster::Vdi& disk) {
+  auto& slot = conversions_[{disk.vid, disk.created_index}];
+  if (!slot) slot = std::make_unique<Conversion>(now, disk, pool_, state_);
+  return *slot;
+}
+
+void VdiJobs::submit_to_conversion(Time now, const cluster::Vdi& vdi, std::uint64_t ticket, IoRequest&& request,
+                                   GatewayEffects& out) {
+  const bool repeated = request.first_index < state_.generation(vdi.vid);
+  Conversion& through = conversion(now, vdi);
+  through.submit(now, ticket, std::move(request), repeated, conversion_fx_);
+  carry(now, through, out);
+}
+
+// What a conversion wants done.
+void VdiJobs::carry(Time now, Conversion& conversion, GatewayEffects& out) {
+  std::vector<ConversionEffects::Submission> submissions;
+  std::swap(submissions, conversion_fx_.submissions);
+  for (IoDone& done : conversion_fx_.done) out.volume.done.push_back(std::move(done));
+  conversion_fx_.done.clear();
+  for (auto& proposal : conversion_fx_.proposals) out.proposals.push_back(std::move(proposal));
+  conversion_fx_.proposals.clear();
+  for (auto& notice : conversion_fx_.notices) out.volume.notices.push_back(std::move(notice));
+  conversion_fx_.notices.clear();
+  for (auto& submission : submissions) {
+    const Vid vid = submission.request.vid;
+    const std::uint64_t ticket =
+        errands_.insert({conversion.disk(), submission.part, Errand::For::conversion, conversion.created_index()}) |
+        errand_bit;
+    const auto* vdi = state_.find(vid);
+    if (vdi && !vdi->deleting && vdi->owner == self_)
+      host_.volume(now, vid, out).submit(now, ticket, std::move(submission.request), out.volume);
+    else
+      out.volume.done.push_back({ticket, Status::stale, {}});
+  }
+}
+
+// Starts the conversions of disks that this node owns, and ends those of others.
+void VdiJobs::convert(Time now, GatewayEffects& out) {
+  for (auto& [entry, conversion] : conversions_) {
+    const auto* vdi = state_.disk(conversion->disk(), conversion->known_as());
+    if (vdi && vdi->owner == self_)
+      conversion->on_state(now, conversion_fx_);
+    else
+      conversion->give_up(conversion_fx_);
+    carry(now, *conversion, out);
+  }
+  host_.collect(now, out);
+  std::erase_if(conversions_, [&](const auto& entry) { return entry.second->over(); });
+  if (!serving_) return;
+  for (const Vid vid : state_.converting())
+    if (const auto* vdi = state_.find(vid); vdi->owner == self_) conversion(now, *vdi);
+}
+
+void VdiJobs::flush_for(Time now, Errand errand, GatewayEffects& out) {
+  IoRequest flush;
+  flush.kind = IoRequest::Kind::flush;
+  flush.vid = errand.disk;
+  Volume& target = host_.volume(now, errand.disk, out);
+  target.submit(now, errands_.insert(std::move(errand)) | errand_bit, std::move(flush), out.volume);
+}
+
+void VdiJobs::on_done(Time now, IoDone&& done, GatewayEffects& out) {
+  const auto errand = errands_.take(done.ticket & ~errand_bit);
+  if (!errand) return;
+  if (errand->purpose == Errand::For::cut) {
+    cuts_.on_flushed(now, errand->disk, done.status == Status::ok);
+  } else if (errand->purpose == Errand::For::handover) {
+    if (const auto moving = handovers_.find(errand->disk); moving != handovers_.end())
+      moving->second.on_flushed(errand->part, done.status == Status::ok);
+  } else if (errand->purpose == Errand::For::reclaim) {
+    host_.queue_for_reclaim(errand->disk, {errand->part, done.status, {}});
+  } else if (const auto at = conversions_.find({errand->disk, errand->created_index}); at != conversions_.end()) {
+    at->second->on_done(now, errand->part, std::move(done), conversion_fx_);
+    carry(now, *at->second, out);
+  }
+}
+
+void VdiJobs::forget_ended(Time now, GatewayEffects& out) {
+  end_handovers(now, out);
+  cuts_.keep([&](Vid vid) { return state_.unsealed().contains(vid) && state_.find(vid)->owner == self_; });
+}
+
+Time VdiJobs::next_deadline(Time next_poll) const {
+  Time next = state_.hidden().empty() ? never : next_poll;
+  if (!unowned_conversions(state_).empty() || !state_.barriers.empty()) next = next_poll;
+  if (serving_)
+    for (const auto& [entry, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
+  for (const auto& [vid, handover] : handovers_) next = std::min(next, handover.next_deadline());
+  return std::min(next, cuts_.next_deadline());
+}
+
+void VdiJobs::tick(Time now, GatewayEffects& out) {
+  if (!serving_) return;
+  for (auto& [entry, conversion] : conversions_) {
+    if (conversion->rests() && host_.has_unconverted(*conversion) && !SD_BUG(move_under_writes))
+      conversion->rest_until(now + job_retry_interval);
+    if (const auto moved_all = conversion->lingers_since();
+        moved_all && !host_.all_have_passed(now, {entry.first, *moved_all}, out))
+      conversion->linger_until(now + job_retry_interval);
+    conversion->tick(now, conversion_fx_);
+    carry(now, *conversion, out);
+  }
+}
+
+void VdiJobs::poll(Time now, GatewayEffects& out) {
+  pass_barriers(true, out);
+  reclaim(now, out);
+  for (const Vid vid : unowned_conversions(state_))
+    if (serving_ && is_adopter(vid)) host_.ask_for_ownership(now, *state_.find(vid), out);
+}
+
+std::string_view VdiJobs::check_state() const {
+  for (const auto& [entry, conversion] : conversions_)
+    if (std::string_view broken = conversion->check_state(); !broken.empty()) return broken;
+  return {};
+}
+
+}  // namespace sd

@@ -1,0 +1,138 @@
+// The background jobs of the VDIs that a node owns: conversions, cuts, reclaim, recovery scans and handovers. This
+// class starts and ends their machines, and carries their requests to the volumes. Its host routes clients' requests.
+#pragma once
+#include <boost/container/flat_map.hpp>
+
+#include "core/ownership/handover.hpp"
+#include "core/vdi_jobs/conversion.hpp"
+#include "core/vdi_jobs/cuts.hpp"
+#include "core/vdi_jobs/reclaim.hpp"
+#include "core/volume/volume.hpp"
+
+namespace sd {
+
+struct GatewayEffects {
+  VolumeEffects volume;  // volume.requests: to members, also to this node itself
+  std::vector<std::pair<NodeId, peer::Message>> messages;
+  std::vector<IoDone> done;
+  std::vector<cluster::CommandBody> proposals;  // may be repeated; nobody waits for the outcome
+};
+
+class VdiJobs {
+ public:
+  using Volumes = boost::container::flat_map<Vid, std::unique_ptr<Volume>>;
+  // The node's gateway. It may call back into the jobs while it routes or collects.
+  class Host {
+   public:
+    virtual Volume& volume(Time now, Vid vid, GatewayEffects& out) = 0;
+    virtual void collect(Time now, GatewayEffects& out) = 0;
+    virtual void route_waiting(Time now, GatewayEffects& out) = 0;
+    virtual void ask_for_ownership(Time now, const cluster::Vdi& vdi, GatewayEffects& out) = 0;
+    // Both lead to on_reclaim_answer(), when the host next collects replies.
+    virtual void route_for_reclaim(Time now, Vid hidden, std::uint64_t number, IoRequest&& request,
+                                   GatewayEffects& out) = 0;
+    virtual void queue_for_reclaim(Vid hidden, IoDone&& done) = 0;
+    // Call it until it is true. Then no retry needs the records that the entry had at that index.
+    virtual bool all_have_passed(Time now, const peer::HorizonQuery& horizon, GatewayEffects& out) = 0;
+    // Whether the VDI has requests in flight that started before this conversion: sent directly to its volume, or
+    // through the previous conversion.
+    virtual bool has_unconverted(const Conversion& conversion) const = 0;
+    // Whether Forwarder::may_outrun_replicas holds for any gateway.
+    virtual bool may_outrun_replicas(Time now, Vid vid) const = 0;
+
+   protected:
+    ~Host() = default;
+  };
+  static constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket: the reply goes to on_done()
+
+  // `volumes` and `serving` are the host's, which keeps them up to date.
+  VdiJobs(NodeId self, BufferPool& pool, const cluster::State& state, const cluster::Placement& placement, Host& host,
+          const Volumes& volumes, const bool& serving)
+      : self_(self),
+        pool_(pool),
+        state_(state),
+        placement_(placement),
+        host_(host),
+        volumes_(volumes),
+        serving_(serving) {}
+
+  // A held request waits for Host::route_waiting(). `asked_by`: the entry that made it; 0: a client or another node.
+  bool held_by_cut(Time now, const IoRequest& request, Vid asked_by, const cluster::Vdi& vdi, GatewayEffects& out);
+  bool held_by_handover(Vid vid) const;
+  // For a VDI with a successor. The reply arrives like a volume's.
+  void submit_to_conversion(Time now, const cluster::Vdi& vdi, std::uint64_t ticket, IoRequest&& request,
+                            GatewayEffects& out);
+  void on_done(Time now, IoDone&& done, GatewayEffects& out);
+  void on_reclaim_answer(Time now, Vid hidden, const IoDone& done, GatewayEffects& out);
+  // Call these whenever all replies of the volumes are collected.
+  void advance_cuts(Time now, GatewayEffects& out);
+  bool advance_handovers(Time now, GatewayEffects& out);
+  // Call these in order when the log has advanced. The volumes see the new state after the first.
+  void pass_barriers(bool again, GatewayEffects& out);
+  void convert(Time now, GatewayEffects& out);
+  void forget_ended(Time now, GatewayEffects& out);
+  void tick(Time now, GatewayEffects& out);
+  void poll(Time now, GatewayEffects& out);  // a few times a second
+  Time next_deadline(Time next_poll) const;
+
+  // Starts to move an entry that this node owns to another node; see Handover. False if that is not possible now.
+  static constexpr std::size_t max_handovers = 4;
+  bool hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out);
+  // The handover is proposed, so the next owner may be serving.
+  bool is_released(Vid vid) const;
+  // Scans the VDIs that this node owns, and adopts its share of those whose owner is down; with `adopt`, also those
+  // that no other node adopts. True when all owned ones are redundant in the current generation.
+  bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out);
+  // Instead of that while all is redundant: see Volume.
+  void renew_baselines(Time now, std::size_t budget, GatewayEffects& out);
+  // Likewise.
+  void remove_trimmed(Time now, std::size_t budget, GatewayEffects& out);
+  bool has_trimmed() const;
+  // Deleted snapshots of this node's have nothing that could be given back, as far as is known.
+  bool reclaimed() const;
+  std::string_view check_state() const;
+
+ private:
+  // What a conversion asked a volume for; or the flush of a snapshot that is being taken; or what is to be dropped;
+  // or a flush of a handover.
+  struct Errand {
+    enum class For : std::uint8_t { conversion, cut, reclaim, handover };
+    Vid disk = 0;
+    std::uint64_t part = 0;
+    For purpose = For::conversion;
+    std::uint64_t created_index = 0;  // of a conversion's entry
+  };
+
+  Conversion& conversion(Time now, const cluster::Vdi& disk);
+  void carry(Time now, Conversion& conversion, GatewayEffects& out);
+  bool is_adopter(Vid vid) const;
+  void flush_for(Time now, Errand errand, GatewayEffects& out);
+  void reclaim(Time now, GatewayEffects& out);
+  void carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out);
+  bool needs_scan_after_handover(const cluster::Vdi& vdi) const;
+  bool may_hand_over(const cluster::Vdi& vdi) const;
+  Handover::Progress handover_progress(Time now, const Volume& source, Vid vid) const;
+  void end_handovers(Time now, GatewayEffects& out);
+
+  NodeId self_;
+  BufferPool& pool_;
+  const cluster::State& state_;
+  const cluster::Placement& placement_;
+  Host& host_;
+  const Volumes& volumes_;
+  const bool& serving_;
+  Cuts cuts_;
+  std::uint64_t passed_barrier_ = 0;
+  std::map<Vid, Handover> handovers_;
+  std::uint64_t last_handover_ = 0;
+  Epoch recovered_epoch_ = 0;  // of the last call of `recover` ...
+  Time recovering_since_ = 0;  // ... and when it was first called in that epoch
+  std::map<Vid, Reclaim> reclaims_;
+  // By the entry's id and created_index. A conversion stays until its requests end, and by then a later entry may have
+  // the same id.
+  std::map<std::pair<Vid, std::uint64_t>, std::unique_ptr<Conversion>> conversions_;
+  SlotTable<Errand> errands_;
+  ConversionEffects conversion_fx_;
+};
+
+}  // namespace sd

@@ -1,0 +1,64 @@
+// The owner's recovery scans, and its part in removing trimmed objects (core/volume/removals.hpp).
+#include <algorithm>
+
+#include "core/base/sim_bug.hpp"
+#include "core/vdi_jobs/vdi_jobs.hpp"
+
+namespace sd {
+
+namespace {
+// The node that should adopt a VDI may be of an older release, or unable to reach the leader.
+constexpr Time adopt_leftovers_after = seconds(3);
+}  // namespace
+
+// The first node on the ring that takes part in writes. This spreads VDIs over the storing nodes.
+bool VdiJobs::is_adopter(Vid vid) const {
+  return cluster::first_reader(placement_.of(state_, vid).acting(Oid::inode(vid), limits::max_copies), 0) == self_;
+}
+
+bool VdiJobs::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out) {
+  if (!serving_) return false;
+  if (std::exchange(recovered_epoch_, state_.epoch()) != state_.epoch()) recovering_since_ = now;
+  const bool adopts_all = adopt && (now - recovering_since_ >= adopt_leftovers_after || SD_BUG(adopt_at_leader));
+  bool complete = true;
+  for (const auto& [vid, vdi] : state_.vdis) {
+    // Never owned: never written. But what it shares has to move if it gets another redundancy.
+    if (vdi.deleting || (vdi.owner == 0 && vdi.successor == 0)) continue;
+    const auto* owner = state_.member(vdi.owner);
+    if (vdi.owner == self_) {
+      Volume& v = host_.volume(now, vid, out);
+      v.recover(now, budget, out.volume);
+      if (!v.recovered()) complete = false;
+    } else if (vdi.predecessor == 0 && (!owner || !owner->up)) {
+      if (adopts_all || (is_adopter(vid) && !SD_BUG(adopt_at_leader))) host_.ask_for_ownership(now, vdi, out);
+    }
+  }
+  host_.collect(now, out);
+  return complete;
+}
+
+void VdiJobs::renew_baselines(Time now, std::size_t budget, GatewayEffects& out) {
+  for (auto& [vid, volume] : volumes_) volume->renew_baseline(now, budget, out.volume);
+  host_.collect(now, out);
+}
+
+// Only the last owner knew which objects it had trimmed. A scan finds them, as it does after a failure.
+bool VdiJobs::needs_scan_after_handover(const cluster::Vdi& vdi) const {
+  if (vdi.owner != self_ || vdi.deleting || vdi.handed_over != state_.generation(vdi.vid)) return false;
+  const auto known = volumes_.find(vdi.vid);
+  return known == volumes_.end() || !known->second->recovered();
+}
+
+void VdiJobs::remove_trimmed(Time now, std::size_t budget, GatewayEffects& out) {
+  for (const auto& [vid, vdi] : state_.vdis)
+    if (needs_scan_after_handover(vdi)) host_.volume(now, vid, out).recover(now, budget, out.volume);
+  for (auto& [vid, volume] : volumes_) volume->remove_trimmed(now, out.volume);
+  host_.collect(now, out);
+}
+
+bool VdiJobs::has_trimmed() const {
+  return std::ranges::any_of(volumes_, [](const auto& entry) { return entry.second->has_trimmed(); }) ||
+         std::ranges::any_of(state_.vdis, [&](const auto& entry) { return needs_scan_after_handover(entry.second); });
+}
+
+}  // namespace sd
