@@ -29,7 +29,7 @@ ExtentDrive StoredMember::extents(std::uint8_t number) const {
   return {options_.store.journal_bytes, 4u << 20};
 }
 
-StoredMember::~StoredMember() { StoredMember::stop(false); }
+StoredMember::~StoredMember() { stop(false); }
 
 void StoredMember::start(Time now) {
   disks_ = std::make_unique<Disks>(options_.store, 1, pool_, random_.next());
