@@ -22,6 +22,23 @@ warns_only_of() {
 README_setup() { :; }
 README_verify() { :; }
 
+install_setup() {
+  cp scripts/packaging/sheep.conf /etc/sheepdog
+  export SHEEPDOG_SHEEP_STORE_SIZE=512M  # the stores are in memory
+}
+install_before_three_machines_2() {
+  for address in 10.0.0.{2,3}; do
+    start_daemon "$address" sheep --config /etc/sheepdog/sheep.conf --bind-addr "$address" --seed 10.0.0.1:7000 \
+      "/var/lib/$address"
+  done
+}
+install_verify() {
+  json_holds 'map(.store) == ["extent", "extent", "extent"]' node md info --all
+  json_holds '.copies == 3 and .min_copies == 2' vdi info vm1
+  dog cluster check
+  if nbdinfo nbd://10.0.0.1/vm1; then die "a client without a key was served"; fi
+}
+
 volumes_setup() { start_site 6; }
 volumes_before_roll_back_1() { stop_guest; }
 volumes_verify() {

@@ -24,8 +24,11 @@ from test_docs_markdown import Page  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[3]
 USER_PAGES = ["operations", "volumes", "backups", "s3", "files", "monitoring", "troubleshooting", "configuration",
-              "locks", "catalogs", "vhost-user", "stores", "protection", "pools", "limits"]
+              "locks", "catalogs", "vhost-user", "stores", "protection", "pools", "limits", "install"]
 README_SECTION = "try-it-by-hand"
+# Pages of which only some sections run. test-package.sh follows the install page on systems with the packages.
+SECTIONS = {"README.md": {README_SECTION},
+            "docs/install.md": {"prepare-the-nodes", "three-machines", "connect-a-client"}}
 PAGE_TIMEOUT_S = 400
 CANNOT_RUN_HERE = 77
 
@@ -33,7 +36,7 @@ CANNOT_RUN_HERE = 77
 def steps(page):
     """The blocks to run, each with its first and last line as shell code."""
     for block in page.blocks:
-        if block.not_run or (page.name == "README.md" and README_SECTION not in block.headings):
+        if block.not_run or (page.name in SECTIONS and SECTIONS[page.name].isdisjoint(block.headings)):
             continue
         if block.language == "sh":
             yield block, "", "end_block $?"
