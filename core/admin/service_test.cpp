@@ -1157,5 +1157,18 @@ TEST_F(ServiceTest, AClusterIsMadeSecureByWhoCanGoOnAfterwards) {
   EXPECT_TRUE(backend.state().secure);
 }
 
+TEST_F(ServiceTest, AnUnreadableEnvelopeGetsItsReasonAndKeepsTheConnection) {
+  const auto refusal = [&](const SdRequest& request, const std::string& more = {}) {
+    send(frame(encode_request({.tagged = true}, request) + more), 1, 7);
+    const SdResponse response = responses().at(0);
+    EXPECT_TRUE(response.tagged);
+    return std::get<Failure>(response.result);
+  };
+  EXPECT_EQ(refusal(ClusterStatus{}, "\x78\x01").error, SdError::no_support);
+  EXPECT_EQ(refusal(ClusterStatus{}, "\x78").error, SdError::invalid_parms);
+  for (const std::size_t size : {wire::max_string + 1, max_tagged_body})
+    EXPECT_THAT(refusal(VdiDelete{std::string(size, 'x')}).message, HasSubstr("too long"));
+}
+
 }  // namespace service_test
 }  // namespace sd::client

@@ -33,8 +33,6 @@ class Page:
                 block = Block(line.strip()[3:], number, list(headings.values()), comment[1] if comment else "")
             elif block:
                 block.lines.append(line)
-            elif anchor := re.fullmatch(r'<a id="([\w-]+)"></a>', line):
-                self.anchors.append(anchor[1])
             elif heading := re.match(r"(#+) (.*)", line):
                 depth = len(heading[1])
                 headings = {d: anchor for d, anchor in headings.items() if d < depth}

@@ -6,7 +6,7 @@
 #   scripts/test-release-upgrade.sh [--from COMMIT] [--old DIR] [--keep] [--preset NAME]
 #
 #     --from COMMIT  the release: d8b67ccc (0.2.0, the default) or 4e04082
-#     --old DIR   use the sheep and dog in DIR. By default the previous release is built from the Git history, once,
+#     --old DIR   use the programs in DIR. By default the previous release is built from the Git history, once,
 #                 in build/release-COMMIT/; without that history the exit code is 77.
 set -uo pipefail
 # shellcheck source=scripts/compat/namespace.sh
@@ -20,14 +20,14 @@ new=$SD_BIN
 build_previous_release() {
   local tree=$SD_ROOT/build/release-$commit
   old=$tree/build/release/bin
-  [[ ! -e $tree/built ]] || return 0
+  [[ ! -e $tree/built || ! -x $old/shepherd ]] || return 0
   git -C "$SD_ROOT" cat-file -e "$commit^{commit}" 2>/dev/null ||
     not_here "commit $commit is not in this clone's history (run git fetch --unshallow, or pass --old DIR)"
   step "building $commit in $tree"
   mkdir -p "$tree" && git -C "$SD_ROOT" archive "$commit" | tar -x -C "$tree" || return 1
   (cd "$tree" && cmake --preset release -DCMAKE_C_COMPILER=gcc -DCMAKE_CXX_COMPILER=g++ -DCMAKE_CXX_FLAGS=-w \
     -DCMAKE_CXX_FLAGS_RELWITHDEBINFO='-Og -DNDEBUG' &&
-    cmake --build --preset release -j "$SD_JOBS" --target sheep dog) \
+    cmake --build --preset release -j "$SD_JOBS" --target sheep dog shepherd) \
     >"$tree/build.log" 2>&1 || { tail -n 30 "$tree/build.log"; return 1; }
   touch "$tree/built"
 }
@@ -78,6 +78,32 @@ clients_progress() {
 }
 end_services() { touch "$work/services.stop"; wait "$services" || { cat "$work/services.log"; return 1; }; }
 
+# Runs the commands whose requests and log commands are translated, and checks their effects through node 2.
+change_properties() {
+  local command words
+  for command in 'pool create p' 'vdi create a 8M --pool p' 'vdi snapshot a -s s' 'vdi clone a@s b --pool default' \
+    'vdi move b --pool p' 'vdi lock take b' 'vdi resize b 4M --allow-shrink --force' 'vdi rollback a -s s --force' \
+    'vdi protect b' 'vdi limit b --iops 70' "vdi move b $SD_BIND:$(node_port 1)"; do
+    read -ra words <<<"$command"
+    dog_on "$1" "${words[@]}" || return 1
+  done
+  dog_on 2 --json vdi list b | jq --exit-status \
+    '.[0] | debug | .pool == "p" and .size == 4194304 and .protected and .limits.iops == 70 and .pinned_to != null' &&
+    dog_on "$1" vdi unprotect b && dog_on "$1" vdi delete a@s a b --force --permanent &&
+    wait_until 60 "the pool to be empty" dog_on "$1" pool delete p
+}
+check_properties() { (( old_level < 4 )) || check "$1" with "$2" change_properties "$3"; }
+monitor_sees_vdis() {
+  curl -fsS "http://127.0.0.1:$(http_port 3)/healthz" && curl -fsS "http://127.0.0.1:$(http_port 3)/metrics" | grep coded-image
+}
+monitor() {
+  local pid status=0
+  "$1/shepherd" --seed "$SD_BIND:$(node_port 2)" -p "$(http_port 3)" --heartbeat-interval 0.2 "$(mktemp -dp "$work")" &
+  pid=$!
+  wait_until 60 "the monitor" monitor_sees_vdis || status=1
+  kill "$pid" && wait "$pid" && return $status
+}
+
 # switch NODE DIR WHAT: restarts the node with the programs in DIR. Snapshots of the VDIs under load are then taken
 # through it, so that each mix of releases applies commands and copies on write.
 switches=0
@@ -103,6 +129,9 @@ check "all clients make progress" clients_progress
 phase "Rolling upgrade"
 switch 0 "$new" "is upgraded"
 switch 1 "$new" "is upgraded"
+check_properties "the new dog changes VDIs through a new node" "$new" 0
+check_properties "and through an old one" "$new" 2
+check "the new shepherd monitors both releases" monitor "$new"
 check_exit 1 '' "finalize is refused while a node runs $commit" dog_on 0 upgrade finalize
 switch 2 "$new" "is upgraded"
 switch 0 "$old" "goes back to $commit"
@@ -134,6 +163,8 @@ for command in 'cluster info' 'cluster check' 'cluster df' 'node list' 'node inf
   check "dog ${command%% /*}" with "$old" dog_on 1 "${words[@]}"
 done
 check "it reads the snapshots" with "$old" snapshots_intact 1
+check_properties "it changes VDIs" "$old" 1
+[[ ! -x $old/shepherd ]] || check "the shepherd of $commit monitors them" monitor "$old"
 check "all nodes stop cleanly" stop_all
 
 (( old_level < 4 )) || { summary; exit; }  # the rest is about the upgrade to pools
