@@ -76,6 +76,10 @@ TEST(Layering, MachinesTouchNothingOfTheWorld) {
   for (const SourceFile& file : source_files()) {
     if ((file.top() != "core" && file.top() != "sim") || file.is_test()) continue;
     for_each_include(file, [&](std::size_t line, const std::string& name) {
+      if (file.path == "core/base/calendar.cpp" && name == "chrono") {
+        for (const auto* word : {"clock", "now(", "zone"}) EXPECT_FALSE(file.text().contains(word)) << word;
+        return;
+      }
       if (const auto why = why_forbidden_in_machines(name); !why.empty())
         ADD_FAILURE() << file.path << ":" << line << " includes <" << name << ">: " << why;
     });

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 
+#include "core/base/calendar.hpp"
 #include "core/cluster/clock.hpp"
 
 namespace sd::cluster {
@@ -27,33 +28,19 @@ std::uint32_t unit_span_s(std::string_view name) {
   return 0;
 }
 
-struct CivilDate {
-  std::uint64_t year = 1970, month = 1, day = 1;
-};
-
-CivilDate date_of(std::uint64_t wall_s) {
-  CivilDate date;
-  std::uint64_t days = std::min(wall_s, max_wall_s) / day_s;
-  const auto leap = [&] { return date.year % (date.year % 100 == 0 ? 400 : 4) == 0 ? 1u : 0u; };
-  for (; days >= 365 + leap(); ++date.year) days -= 365 + leap();
-  for (const unsigned length : {31u, 28 + leap(), 31u, 30u, 31u, 30u, 31u, 31u, 30u, 31u, 30u}) {
-    if (days < length) break;
-    days -= length;
-    ++date.month;
-  }
-  date.day += days;
-  return date;
+CalendarTime date_of(std::uint64_t wall_s) {
+  return calendar_time(static_cast<std::int64_t>(std::min(wall_s, max_wall_s)) * 1000);
 }
 
-std::string two_digits(std::uint64_t number) { return std::to_string(100 + number).substr(1); }
+std::string two_digits(std::int64_t number) { return std::to_string(100 + number).substr(1); }
 
 }  // namespace
 
 std::string time_text(std::uint64_t wall_s) {
   if (wall_s == 0) return "-";
-  const CivilDate date = date_of(wall_s);
+  const CalendarTime date = date_of(wall_s);
   return std::to_string(date.year) + "-" + two_digits(date.month) + "-" + two_digits(date.day) + "T" +
-         two_digits(wall_s / hour_s % 24) + ":" + two_digits(wall_s / 60 % 60) + ":" + two_digits(wall_s % 60) + "Z";
+         two_digits(date.hour) + ":" + two_digits(date.minute) + ":" + two_digits(date.second) + "Z";
 }
 
 std::string tag_time_text(std::uint64_t wall_s) {
@@ -64,8 +51,8 @@ std::string tag_time_text(std::uint64_t wall_s) {
 }
 
 std::uint64_t month_of(std::uint64_t wall_s) {
-  const CivilDate date = date_of(wall_s);
-  return date.year * 12 + date.month - 1;
+  const CalendarTime date = date_of(wall_s);
+  return static_cast<std::uint64_t>(date.year * 12 + date.month - 1);
 }
 
 std::string duration_text(std::uint64_t span_s) {

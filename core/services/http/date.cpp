@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdio>
 
+#include "core/base/calendar.hpp"
 #include "core/services/http/text.hpp"
 
 namespace sd::http {
@@ -14,47 +15,12 @@ constexpr std::array<std::string_view, 12> months = {"Jan", "Feb", "Mar", "Apr",
                                                      "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
 constexpr std::array<std::string_view, 7> weekdays = {"Thu", "Fri", "Sat", "Sun",
                                                       "Mon", "Tue", "Wed"};  // 0: 1970-01-01
-constexpr std::int64_t day_ms = 86'400'000;
 
-struct Civil {
-  std::int64_t year = 1970, month = 1, day = 1, hour = 0, minute = 0, second = 0, millisecond = 0;
-};
-
-// Days since 1970 of a date of the Gregorian calendar, and back (Howard Hinnant, chrono-Compatible Low-Level Date
-// Algorithms).
-std::int64_t days_of(std::int64_t year, std::int64_t month, std::int64_t day) {
-  year -= month <= 2;
-  const std::int64_t era = (year >= 0 ? year : year - 399) / 400, of_era = year - era * 400;
-  const std::int64_t of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-  return era * 146097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719468;
-}
-
-Civil civil_of(Moment moment) {
-  std::int64_t days = moment / day_ms, rest = moment % day_ms;
-  if (rest < 0) {
-    --days;
-    rest += day_ms;
-  }
-  days += 719468;
-  const std::int64_t era = (days >= 0 ? days : days - 146096) / 146097, of_era = days - era * 146097;
-  const std::int64_t year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
-  const std::int64_t of_year = of_era - (365 * year + year / 4 - year / 100), month = (5 * of_year + 2) / 153;
-  Civil c;
-  c.day = of_year - (153 * month + 2) / 5 + 1;
-  c.month = month < 10 ? month + 3 : month - 9;
-  c.year = year + era * 400 + (c.month <= 2);
-  c.hour = rest / 3'600'000;
-  c.minute = rest / 60'000 % 60;
-  c.second = rest / 1000 % 60;
-  c.millisecond = rest % 1000;
-  return c;
-}
-
-std::optional<Moment> moment_of(const Civil& c) {
+std::optional<Moment> moment_of(const CalendarTime& c) {
   if (c.month < 1 || c.month > 12 || c.day < 1 || c.day > 31 || c.hour > 24 || c.minute > 59 || c.second > 60 ||
       c.year > 9999)
     return std::nullopt;
-  return ((days_of(c.year, c.month, c.day) * 24 + c.hour) * 60 + c.minute) * 60'000 + c.second * 1000 + c.millisecond;
+  return ((days_since_1970(c) * 24 + c.hour) * 60 + c.minute) * 60'000 + c.second * 1000 + c.millisecond;
 }
 
 template <typename... Arguments>
@@ -93,7 +59,7 @@ struct Scanner {
     text.remove_prefix(std::min<std::size_t>(3, text.size()));
     return at - months.begin() + 1;
   }
-  void time(Civil& c) {
+  void time(CalendarTime& c) {
     c.hour = number(1, 2);
     expect(":");
     c.minute = number(2, 2);
@@ -113,15 +79,15 @@ struct Scanner {
 }  // namespace
 
 std::string http_date(Moment moment) {
-  const Civil c = civil_of(moment);
-  const std::int64_t day = ((days_of(c.year, c.month, c.day) % 7) + 7) % 7;
+  const CalendarTime c = calendar_time(moment);
+  const std::int64_t day = ((days_since_1970(c) % 7) + 7) % 7;
   return print("%s, %02d %s %04d %02d:%02d:%02d GMT", weekdays[static_cast<std::size_t>(day)].data(),
                static_cast<int>(c.day), months[static_cast<std::size_t>(c.month - 1)].data(), static_cast<int>(c.year),
                static_cast<int>(c.hour), static_cast<int>(c.minute), static_cast<int>(c.second));
 }
 
 std::string iso_date(Moment moment, bool fractions) {
-  const Civil c = civil_of(moment);
+  const CalendarTime c = calendar_time(moment);
   const std::string seconds =
       print("%04d-%02d-%02dT%02d:%02d:%02d", static_cast<int>(c.year), static_cast<int>(c.month),
             static_cast<int>(c.day), static_cast<int>(c.hour), static_cast<int>(c.minute), static_cast<int>(c.second));
@@ -129,7 +95,7 @@ std::string iso_date(Moment moment, bool fractions) {
 }
 
 std::string basic_date(Moment moment) {
-  const Civil c = civil_of(moment);
+  const CalendarTime c = calendar_time(moment);
   return print("%04d%02d%02dT%02d%02d%02dZ", static_cast<int>(c.year), static_cast<int>(c.month),
                static_cast<int>(c.day), static_cast<int>(c.hour), static_cast<int>(c.minute),
                static_cast<int>(c.second));
@@ -137,7 +103,7 @@ std::string basic_date(Moment moment) {
 
 std::optional<Moment> parse_http_date(std::string_view text) {
   Scanner in{trim(text)};
-  Civil c;
+  CalendarTime c;
   if (const auto comma = in.text.find(','); comma != std::string_view::npos) {
     in.text.remove_prefix(comma + 1);
     in.spaces();
@@ -171,7 +137,7 @@ std::optional<Moment> parse_http_date(std::string_view text) {
 
 std::optional<Moment> parse_iso_date(std::string_view text) {
   Scanner in{trim(text)};
-  Civil c;
+  CalendarTime c;
   c.year = in.number(4, 4);
   in.expect("-");
   c.month = in.number(2, 2);
@@ -195,7 +161,7 @@ std::optional<Moment> parse_iso_date(std::string_view text) {
 
 std::optional<Moment> parse_basic_date(std::string_view text) {
   Scanner in{text};
-  Civil c;
+  CalendarTime c;
   c.year = in.number(4, 4);
   c.month = in.number(2, 2);
   c.day = in.number(2, 2);

@@ -24,7 +24,8 @@ TEST(Text, EncodesAndDecodes) {
     EXPECT_EQ(from_base64(to_base64(text)), text);
   EXPECT_EQ(to_base64("foobar"), "Zm9vYmFy");
   EXPECT_FALSE(from_base64("abc"));
-  EXPECT_FALSE(from_base64("a=bc"));
+  for (const auto* bad : {"a=bc", "a===", "====", "YQ==YQ==", "    YWJj", "YWJj\r\n\r\n", "YW-_"})
+    EXPECT_FALSE(from_base64(bad)) << bad;
   EXPECT_EQ(from_hex("00ff7"), std::string("\0\xff", 2));
   EXPECT_EQ(xml_escape("<a&\"\x01>"), "&lt;a&amp;&quot;&#1;&gt;");
 }

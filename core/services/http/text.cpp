@@ -1,8 +1,11 @@
 #include "core/services/http/text.hpp"
 
+#include <openssl/evp.h>
+
 #include <algorithm>
-#include <array>
 #include <charconv>
+
+#include "core/base/text.hpp"
 
 namespace sd::http {
 
@@ -78,39 +81,21 @@ std::string from_hex(std::string_view text) {
 }
 
 std::string to_base64(std::string_view bytes) {
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (std::size_t i = 0; i < bytes.size(); i += 3) {
-    const auto at = [&](std::size_t n) {
-      return n < bytes.size() ? static_cast<std::uint32_t>(static_cast<unsigned char>(bytes[n])) : 0u;
-    };
-    const std::uint32_t group = at(i) << 16 | at(i + 1) << 8 | at(i + 2);
-    out += base64_digits[group >> 18];
-    out += base64_digits[group >> 12 & 63];
-    out += i + 1 < bytes.size() ? base64_digits[group >> 6 & 63] : '=';
-    out += i + 2 < bytes.size() ? base64_digits[group & 63] : '=';
-  }
+  std::string out((bytes.size() + 2) / 3 * 4, '\0');
+  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()), reinterpret_cast<const unsigned char*>(bytes.data()),
+                  static_cast<int>(bytes.size()));
   return out;
 }
 
 std::optional<std::string> from_base64(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
-  std::size_t padding = 0;
-  while (padding < 2 && text.ends_with('=')) {
-    text.remove_suffix(1);
-    ++padding;
-  }
-  std::string out;
-  std::uint32_t bits = 0, count = 0;
-  for (const char c : text) {
-    const auto digit = base64_digits.find(c);
-    if (digit == std::string_view::npos) return std::nullopt;
-    bits = bits << 6 | static_cast<std::uint32_t>(digit);
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    out += static_cast<char>(bits >> count & 0xff);
-  }
+  if (text.empty()) return "";
+  // OpenSSL would accept blanks at the ends, and padding anywhere.
+  const std::string_view padding = text.substr(std::min(text.find_first_not_of(base64_digits), text.size()));
+  if (text.size() % 4 != 0 || !std::string_view("==").starts_with(padding)) return std::nullopt;
+  std::string out(text.size() / 4 * 3, '\0');
+  EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()), reinterpret_cast<const unsigned char*>(text.data()),
+                  static_cast<int>(text.size()));
+  out.resize(out.size() - padding.size());
   return out;
 }
 
@@ -183,22 +168,6 @@ std::string xml_escape(std::string_view text) {
   return out;
 }
 
-bool is_utf8(std::string_view text) {
-  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-  for (std::size_t i = 0; i < text.size();) {
-    const unsigned char first = byte(i);
-    const std::size_t size = first < 0x80 ? 1 : first >> 5 == 6 ? 2 : first >> 4 == 14 ? 3 : first >> 3 == 30 ? 4 : 0;
-    if (size == 0 || i + size > text.size()) return false;
-    std::uint32_t code = size == 1 ? first : first & (0xff >> (size + 1));
-    for (std::size_t n = 1; n < size; ++n) {
-      if (byte(i + n) >> 6 != 2) return false;
-      code = code << 6 | (byte(i + n) & 63);
-    }
-    static constexpr std::array<std::uint32_t, 5> least = {0, 0, 0x80, 0x800, 0x10000};
-    if (code < least[size] || code > 0x10ffff || (code >= 0xd800 && code < 0xe000)) return false;
-    i += size;
-  }
-  return true;
-}
+bool is_utf8(std::string_view text) { return cluster::valid_utf8(text); }
 
 }  // namespace sd::http
