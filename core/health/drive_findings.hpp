@@ -8,9 +8,6 @@
 
 namespace sd::client {
 
-// Quoted if necessary, so that an advised command works when it is pasted into a shell.
-std::string as_shell_word(const std::string& text);
-
 // DISK_FAILED or DISK_REFUSED; nothing if the drive is in use, was unplugged, or has failed and was dismissed.
 std::optional<Finding> unused_drive_finding(const DiskStatus& drive, NodeId node, const std::string& address);
 

@@ -7,6 +7,7 @@
 
 #include "core/base/codec.hpp"
 #include "core/base/crc32c.hpp"
+#include "core/base/shell_command.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/health/drive_findings.hpp"
 
@@ -180,8 +181,8 @@ void FurtherDisks::judge_missing() {
     if (entry.fresh && entry.state == State::labelling && (missing || (former && former->failed)))
       refuse(entry,
              "it is empty while a drive of this node is missing: check that the drive is mounted. If it is a "
-             "replacement, run `dog node md plug " +
-                 client::as_shell_word(entry.path) + " " + id_text(identity_.id()) + "`");
+             "replacement, run `" +
+                 shell_command("dog node md plug", {entry.path, id_text(identity_.id())}) + "`");
   }
   if (missing) pending_records_ = std::move(records);
 }

@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <cstring>
 #include <nlohmann/json.hpp>
+#include "core/base/shell_command.hpp"
 #include "runtime/backup/backup_header.hpp"
 #include "runtime/backup/backup_stream.hpp"
 #include "runtime/backup/changes.hpp"
@@ -112,8 +113,8 @@ BackupResult back_up_vdi(const Context& context, VdiClient& client, const Backup
   if (!arguments.since.empty()) {
     if (!vdi.snapshot)
       throw CommandError(exit_code::usage,
-                         fmt::format("an incremental backup needs a snapshot: dog vdi backup {}@TAG --since {}", disk,
-                                     arguments.since));
+                         fmt::format("an incremental backup needs a snapshot: {}",
+                                     shell_command("dog vdi backup", {disk + "@TAG"}, {"--since", arguments.since})));
     const auto before = find_vdi(client, disk + "@" + arguments.since);
     about["since"] = as_json(mark_of(client, before));
     since = {before.name, before.size};

@@ -8,6 +8,7 @@
 #include <set>
 #include <sstream>
 #include "core/base/crc32c.hpp"
+#include "core/base/shell_command.hpp"
 #include "runtime/backup/changes.hpp"
 #include "runtime/backup/interruption.hpp"
 #include "runtime/backup/snapshot_digests.hpp"
@@ -168,9 +169,8 @@ Unfinished take_unfinished(const Context& context, VdiClient& client, const Back
   }
   const std::string note = attributes_of(client, earlier->name)[restored_key], ours = unfinished_text(about);
   if (earlier->size != about.size || (!note.empty() && !note.starts_with(ours)))
-    throw CommandError(exit_code::exists,
-                       fmt::format("another backup is partly restored as '{}'; to discard it: dog vdi delete {}", name,
-                                   earlier->name));
+    throw CommandError(exit_code::exists, fmt::format("another backup is partly restored as '{}'; to discard it: {}",
+                                                      name, shell_command("dog vdi delete", {earlier->name})));
   expect_same_pool(client, earlier->name, arguments);
   if (!note.empty()) std::from_chars(note.data() + ours.size(), note.data() + note.size(), taken.offset);
   client.call(client::VdiRename{earlier->name, taken.disk});
@@ -217,9 +217,8 @@ std::uint64_t restore_rest(const Context& context, VdiClient& client, BackupRead
     bytes = write_rest(context, client, reader, about, unfinished);
     if (reader.has_digest()) digest = read_digest(context, {unfinished.disk, about.size});
   } catch (const CommandError& error) {
-    throw CommandError(error.code,
-                       fmt::format("{}; the partial restore is kept for --resume. To discard it: dog vdi delete {}",
-                                   error.what(), unfinished.disk));
+    throw CommandError(error.code, fmt::format("{}; the partial restore is kept for --resume. To discard it: {}",
+                                               error.what(), shell_command("dog vdi delete", {unfinished.disk})));
   }
   try {
     if (reader.has_digest()) expect_digest(reader, digest);
@@ -247,8 +246,8 @@ client::VdiEntry expect_base(const Context& context, VdiClient& client, const Ba
   if (!same_contents(context, {name, vdi.size}, {snapshot->name, snapshot->size}))
     throw CommandError(exit_code::failed,
                        fmt::format("VDI '{}' was modified after it was restored; nothing was changed. To discard the "
-                                   "modifications: dog vdi rollback {} -s {}",
-                                   name, name, since.tag));
+                                   "modifications: {}",
+                                   name, shell_command("dog vdi rollback", {name}, {"-s", since.tag})));
   for (const Attachment& attached : context.attachments())
     if (attached.vdi == name)
       throw CommandError(exit_code::in_use,

@@ -27,6 +27,7 @@
 #include "runtime/secure/expiry.hpp"
 #include "runtime/secure/key_file.hpp"
 
+#include "core/base/shell_command.hpp"
 #include "runtime/secure/owned.hpp"
 
 namespace sd::secure {
@@ -293,9 +294,8 @@ std::expected<std::string, std::string> Authority::all_revoked() const {
 
 std::expected<void, std::string> Authority::begin_rotation(int days) {
   if (roots_.size() > 1)
-    return std::unexpected(
-        "a root replacement is already in progress: renew all certificates, then run `dog security rotate " +
-        directory_ + " --finish`");
+    return std::unexpected("a root replacement is already in progress: renew all certificates, then run `" +
+                           shell_command("dog security rotate", {directory_}, {"--finish"}) + "`");
   if (auto ok = add_root(days); !ok) return ok;
   return save();
 }
@@ -348,7 +348,7 @@ std::expected<Issued, std::string> Authority::record_for(const Request& request)
     return std::unexpected(
         fmt::format("{0} is the name of a node; choose another name, or renew its certificate with "
                     "`dog security issue node {0} --ca {1}`",
-                    name, directory_));
+                    name, shell_word(directory_)));
   const auto serial = draw(), drawn = draw();
   if (!serial || !drawn) return std::unexpected(serial ? drawn.error() : serial.error());
   Issued one{*serial, roots_.back(), request.role, name, 0, 0, 0, request.addresses};
@@ -376,9 +376,9 @@ std::expected<std::string, std::string> Authority::issue(const Request& request)
   const std::time_t now = std::time(nullptr), root_expires = about_issuer.front().expires;
   one.expires = now + request.days.value_or(Request::default_days) * day;
   if (root_expires <= now || (request.days && one.expires > root_expires))
-    return std::unexpected(
-        fmt::format("the root certificate is valid only until {}: {}replace it with `dog security rotate {}`",
-                    date_text(root_expires), root_expires <= now ? "" : "omit --days, or ", directory_));
+    return std::unexpected(fmt::format("the root certificate is valid only until {}: {}replace it with `{}`",
+                                       date_text(root_expires), root_expires <= now ? "" : "omit --days, or ",
+                                       shell_command("dog security rotate", {directory_})));
   one.expires = std::min(one.expires, root_expires);
 
   const bool serves = one.role == access::Role::node;

@@ -7,16 +7,15 @@
 #include <filesystem>
 #include <fstream>
 
+#include "core/base/shell_command.hpp"
+
 namespace sd::secure {
 
 namespace {
 
 constexpr std::string_view authority_prefix = "# Sheepdog CA directory: ";
 
-bool needs_no_quoting(std::string_view word) {
-  constexpr std::string_view safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._+-:@";
-  return !word.empty() && word.find_first_not_of(safe) == std::string_view::npos;
-}
+bool needs_no_quoting(std::string_view word) { return shell_word(word) == word; }
 
 // Authority::add_root chooses this name.
 bool issued_by_dog(const Certificate& entry) {
@@ -33,7 +32,7 @@ std::string run_on_authority(const std::string& command, const std::string& auth
 std::string issue_command(const access::Principal& holder, const std::vector<std::string>& addresses,
                           const std::string& authority) {
   std::string command = fmt::format("dog security issue {} {} --ca {}", access::to_string(holder.role), holder.name,
-                                    authority_argument(authority));
+                                    shell_word(authority_argument(authority)));
   if (holder.role != access::Role::node) return command;
   command += " --id " + id_text(holder.node);
   if (std::ranges::all_of(addresses, needs_no_quoting))
@@ -49,10 +48,12 @@ std::string external_advice(const Certificate& entry) {
 std::string root_advice(const Certificate& root, const Chain& entries, const std::string& authority) {
   const auto newest = std::ranges::find_if(
       entries, [](const Certificate& entry) { return entry.kind == Certificate::Kind::root && issued_by_dog(entry); });
-  const std::string rotate = "dog security rotate " + authority_argument(authority);
-  if (newest->subject == root.subject) return run_on_authority(rotate, authority) + " and follow the steps it prints";
+  const auto rotate = [&](const std::vector<std::string>& options) {
+    return run_on_authority(shell_command("dog security rotate", {authority_argument(authority)}, options), authority);
+  };
+  if (newest->subject == root.subject) return rotate({}) + " and follow the steps it prints";
   return fmt::format("a new root exists; when all certificates are renewed, {} and distribute the updated files",
-                     run_on_authority(rotate + " --finish", authority));
+                     rotate({"--finish"}));
 }
 
 std::string advice_for(const Certificate& entry, const Chain& entries, const std::string& authority) {

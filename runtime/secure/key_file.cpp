@@ -15,6 +15,8 @@
 #include <cstring>
 #include <utility>
 
+#include "core/base/shell_command.hpp"
+
 namespace sd::secure {
 
 namespace {
@@ -84,7 +86,8 @@ std::expected<std::string, std::string> read_private_file(const std::string& pat
   ::close(fd);
   if (!known || n < 0) return std::unexpected(fmt::format("cannot read the key file {}: {}", path, cause()));
   if ((about.st_mode & S_IRWXO) != 0)
-    return std::unexpected(fmt::format("key file {0} is accessible to all users: run `chmod 600 {0}`", path));
+    return std::unexpected(
+        fmt::format("key file {0} is accessible to all users: run `{1}`", path, shell_command("chmod 600", {path})));
   if (size > max_file) {
     OPENSSL_cleanse(text.data(), text.size());
     return std::unexpected(fmt::format("the key file {} is larger than {} KiB", path, max_file >> 10));

@@ -18,6 +18,7 @@
 #include "runtime/secure/expiry.hpp"
 #include "runtime/secure/key_file.hpp"
 
+#include "core/base/shell_command.hpp"
 #include "runtime/secure/owned.hpp"
 
 namespace sd::secure {
@@ -190,7 +191,8 @@ std::expected<void, std::string> Keys::Impl::load_certificates() {
 std::expected<void, std::string> Keys::Impl::load_own() {
   struct stat about{};
   if (::stat(private_key.c_str(), &about) == 0 && (about.st_mode & S_IRWXO) != 0)
-    return std::unexpected(fmt::format("private key {0} is accessible to all users: run `chmod 600 {0}`", private_key));
+    return std::unexpected(fmt::format("private key {0} is accessible to all users: run `{1}`", private_key,
+                                       shell_command("chmod 600", {private_key})));
   BIO* file = BIO_new_file(certificate.c_str(), "r");
   own.reset(file ? PEM_read_bio_X509(file, nullptr, nullptr, nullptr) : nullptr);
   BIO_free(file);

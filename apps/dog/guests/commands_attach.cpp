@@ -7,6 +7,7 @@
 
 #include "apps/dog/guests/guest_config.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/base/shell_command.hpp"
 #include "core/cluster/attachments.hpp"
 
 namespace sd::dog {
@@ -91,7 +92,7 @@ void attach_vdi(const Options& options, const AttachArguments& arguments) {
              libvirt ? "<memoryBacking><source type='memfd'/><access mode='shared'/></memoryBacking>"
                      : "-m 2G -object memory-backend-memfd,id=ram,size=2G,share=on -machine memory-backend=ram");
   fmt::print("{}\n", libvirt ? libvirt_disk(entry, arguments.target)
-                             : shell_words(qemu_arguments(entry, arguments.reconnect())));
+                             : shell_command("", {}, qemu_arguments(entry, arguments.reconnect())).substr(1));
 }
 
 bool lock_lists_guest(Client& node, const AttachmentEntry& entry) {
@@ -110,8 +111,8 @@ void detach_vdi(const Options& options, const AttachArguments& arguments) {
     return !(at == 0 ? each.local : each.node == at) || !arguments.names(each);
   });
   if (found.empty())
-    throw CommandError(exit_code::missing,
-                       fmt::format("VDI '{}' is not attached there; see `dog vdi attachments {}`", name, name));
+    throw CommandError(exit_code::missing, fmt::format("VDI '{}' is not attached there; see `{}`", name,
+                                                       shell_command("dog vdi attachments", {name})));
   if (found.size() > 1)
     throw CommandError(exit_code::usage,
                        fmt::format("VDI '{}' has several sockets there; choose one with --socket", name));

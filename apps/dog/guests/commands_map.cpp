@@ -14,6 +14,7 @@
 #include "apps/dog/images/child_process.hpp"
 #include "core/api/internal_vdis.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/base/shell_command.hpp"
 #include "core/cluster/holders.hpp"
 #include "runtime/map/daemon.hpp"
 #include "runtime/map/kernel_device.hpp"
@@ -130,10 +131,9 @@ void expect_attachable(Client& client, const map::Mapping& mapping) {
           fmt::format("VDI '{}' is locked by {}; stop that client or map a snapshot. See `dog vdi lock show`", vdi.name,
                       lock_text(client, vdi)));
     if (std::ranges::count(entry.fenced, mapping.holder) > 0)
-      throw CommandError(
-          exit_code::in_use,
-          fmt::format("holder '{}' is fenced; choose another with --holder, or run: dog vdi lock readmit {} {}",
-                      mapping.holder, vdi.name, mapping.holder));
+      throw CommandError(exit_code::in_use,
+                         fmt::format("holder '{}' is fenced; choose another with --holder, or run: {}", mapping.holder,
+                                     shell_command("dog vdi lock readmit", {vdi.name, mapping.holder})));
   }
 }
 
@@ -148,8 +148,8 @@ std::optional<map::Mapping> same_mapping(const map::Registry& registry, const ma
                            : other.holder != wanted.holder       ? "with another holder"
                                                                  : nullptr;
     if (!conflict) return other;
-    throw CommandError(exit_code::exists, fmt::format("'{}' is already mapped here {}; first run: dog vdi unmap {}",
-                                                      other.name, conflict, other.name));
+    throw CommandError(exit_code::exists, fmt::format("'{}' is already mapped here {}; first run: {}", other.name,
+                                                      conflict, shell_command("dog vdi unmap", {other.name})));
   }
   return std::nullopt;
 }

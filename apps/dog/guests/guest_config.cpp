@@ -2,9 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <cctype>
-
 #include "core/services/http/text.hpp"
 
 namespace sd::dog {
@@ -26,18 +23,6 @@ std::vector<std::string> qemu_arguments(const client::AttachmentEntry& entry, Re
           "-device",
           fmt::format("vhost-user-blk-pci,chardev=sheepdog{}{}", entry.id,
                       entry.queues == 0 ? "" : fmt::format(",num-queues={}", entry.queues))};
-}
-
-std::string shell_words(const std::vector<std::string>& words) {
-  const auto plain = [](unsigned char c) {
-    return std::isalnum(c) || std::string_view("_-.,/:=@+").contains(static_cast<char>(c));
-  };
-  std::string line;
-  for (const std::string& word : words) {
-    if (!line.empty()) line += ' ';
-    line += std::ranges::all_of(word, plain) ? word : "'" + with_replaced(word, '\'', "'\\''") + "'";
-  }
-  return line;
 }
 
 // libvirt accepts neither <readonly/> nor <serial> for this type of disk. The device reports both.

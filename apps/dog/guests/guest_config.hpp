@@ -11,7 +11,6 @@ namespace sd::dog {
 enum class ReconnectOption : std::uint8_t { seconds, milliseconds };
 
 std::vector<std::string> qemu_arguments(const client::AttachmentEntry& entry, ReconnectOption reconnect);
-std::string shell_words(const std::vector<std::string>& words);
 // A <disk> element. `target` is the device's name in the domain, such as vda.
 std::string libvirt_disk(const client::AttachmentEntry& entry, const std::string& target);
 

@@ -13,6 +13,7 @@
 #include "core/api/size_text.hpp"
 #include "core/base/limits.hpp"
 #include "core/base/redundancy.hpp"
+#include "core/base/shell_command.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "runtime/backup/archive_tasks.hpp"
 #include "runtime/backup/interruption.hpp"
@@ -138,7 +139,8 @@ void list(const Options& options, const ArchiveArguments& arguments) {
   if (options.json)
     fmt::print("{}\n", out.dump(2));
   else if (out.empty() && damaged.empty() && options.output.empty())
-    fmt::print("There are no saves. Create one: dog cluster snapshot save {}\n", arguments.directory);
+    fmt::print("There are no saves. Create one: {}\n",
+               shell_command("dog cluster snapshot save", {arguments.directory}));
   else
     print(options, table);
   if (!damaged.empty()) throw CommandError(exit_code::failed, damaged);

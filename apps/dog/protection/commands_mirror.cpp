@@ -8,6 +8,7 @@
 #include "apps/dog/protection/mirror_status.hpp"
 #include "apps/dog/protection/protection.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/base/shell_command.hpp"
 #include "core/cluster/time_text.hpp"
 #include "runtime/secure/remote_keys.hpp"
 
@@ -72,7 +73,7 @@ void MirrorCommands::create() {
   report(mirror,
          fmt::format("Created mirror '{}', which sends {} every {}.", name, counted(mirror.vdis.size(), "VDI", "VDIs"),
                      cluster::duration_text(mirror.every_s)),
-         "To test the connection and wait for the first copy: dog mirror sync " + name);
+         "To test the connection and wait for the first copy: " + shell_command("dog mirror sync", {name}));
 }
 
 void MirrorCommands::set() {
@@ -132,7 +133,7 @@ void MirrorCommands::demote() {
     throw CommandError(exit_code::failed, "another command has cancelled the demotion; see `dog mirror status`");
   report(mirror,
          fmt::format("Demoted mirror '{}'. Its VDIs are read-only, and the other cluster has all writes.", name),
-         "Next, on the other cluster: dog mirror promote " + name);
+         "Next, on the other cluster: " + shell_command("dog mirror promote", {name}));
 }
 
 void MirrorCommands::promote() {
@@ -145,7 +146,8 @@ void MirrorCommands::promote() {
     result += fmt::format(" Its data are {} old: writes after {} are missing.", cluster::age_text(mirror.lag_s),
                           cluster::time_text(mirror.snapshot_s));
   report(mirror, result,
-         mirror.remote.empty() ? fmt::format("To send changes back: dog mirror set {} --remote REMOTE --to ADDR", name)
+         mirror.remote.empty() ? "To send changes back: " +
+                                     shell_command("dog mirror set", {name}, {"--remote", "REMOTE", "--to", "ADDR"})
                                : "");
 }
 

@@ -5,6 +5,7 @@
 #include "apps/dog/vdi/limits_text.hpp"
 #include "core/api/internal_vdis.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/base/shell_command.hpp"
 #include "core/cluster/pools.hpp"
 #include "core/cluster/time_text.hpp"
 #include "core/cluster/trash.hpp"
@@ -92,8 +93,8 @@ void note_shared_pools(const Options& options, Client& client, const std::vector
   try {
     for (const std::string& name : vdis)
       if (const auto pool = Details(client, name).of(find_vdi(client, name)).shared_pool; !pool.empty())
-        fmt::print(stderr, "note: unchanged data stays in pool '{}' until you run `dog vdi flatten {}`\n",
-                   client::printable(pool), client::printable(name));
+        fmt::print(stderr, "note: unchanged data stays in pool '{}' until you run `{}`\n", client::printable(pool),
+                   shell_command("dog vdi flatten", {name}));
   } catch (const CommandError&) {
     return;  // the command itself has succeeded
   }

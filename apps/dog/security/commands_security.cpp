@@ -15,6 +15,7 @@
 #include "core/access/names.hpp"
 #include "core/access/rules.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/base/shell_command.hpp"
 #include "runtime/node/data_directory.hpp"
 #include "runtime/node/extent_device.hpp"
 #include "runtime/secure/authority.hpp"
@@ -89,7 +90,7 @@ void change_disk_key(const Options& options, const SecurityArguments& a) {
   }
   say(options, {{"directory", a.path}, {"file", a.new_key}},
       fmt::format("The drive key of {} is now {} instead of {}. Start its node with --disk-key {}.", a.path, a.new_key,
-                  a.old_key, a.new_key));
+                  a.old_key, shell_word(a.new_key)));
 }
 
 void issue_from_key(const Options& options, const SecurityArguments& a, access::Role role) {
@@ -112,14 +113,14 @@ void issue_from_key(const Options& options, const SecurityArguments& a, access::
   say(options, {{"file", path}, {"key", name}},
       role == access::Role::client
           ? fmt::format("Created {0}/keys.psk for client {1}. Grant it access with: dog vdi acl VDI allow {1}\n"
-                        "QEMU:  -object tls-creds-psk,id=tls0,endpoint=client,dir={0},username={2}\n"
+                        "QEMU:  -object tls-creds-psk,id=tls0,endpoint=client,dir={3},username={2}\n"
                         "       -blockdev driver=nbd,tls-creds=tls0,...\n"
                         "libnbd: nbds://{2}@HOST/VDI?tls-psk-file={0}/keys.psk",
-                        directory, a.name, name)
+                        directory, a.name, name, shell_word(directory))
       : role == access::Role::mirror
           ? fmt::format("Created {} for mirror {}.\n{}", path, a.name, mirror_key_advice(directory))
-          : fmt::format("Created {0} for {1}. Use it with: dog --cluster-key {0} cluster check", path,
-                        access::to_string(access::Principal{role, a.name, 0, {}, {}})));
+          : fmt::format("Created {0} for {1}. Use it with: dog --cluster-key {2} cluster check", path,
+                        access::to_string(access::Principal{role, a.name, 0, {}, {}}), shell_word(path)));
 }
 
 // --- Certificates
@@ -135,8 +136,8 @@ void init(const Options& options, const SecurityArguments& a) {
   const auto authority = must(secure::Authority::create(a.path, a.days));
   say(options, {{"directory", a.path}},
       fmt::format("Created a certificate authority in {0}. Keep it private and back it up; nodes do not need it.\n"
-                  "Next, for each node:  dog security issue node NAME --ca {0} --address ADDRESS",
-                  a.path));
+                  "Next, for each node:  dog security issue node NAME --ca {1} --address ADDRESS",
+                  a.path, shell_word(a.path)));
 }
 
 std::string certificate_advice(const secure::Issued& one, const std::string& directory, bool renewed) {
@@ -205,7 +206,8 @@ void revoke(const Options& options, const SecurityArguments& a) {
 void finish_rotation(const Options& options, const SecurityArguments& a, secure::Authority& authority) {
   std::string commands;
   for (const secure::Issued& one : authority.not_renewed())
-    commands += fmt::format("\n  dog security issue {} {} --ca {}", access::to_string(one.role), one.name, a.path);
+    commands +=
+        fmt::format("\n  dog security issue {} {} --ca {}", access::to_string(one.role), one.name, shell_word(a.path));
   if (!commands.empty() && !a.force)
     throw CommandError(exit_code::in_use,
                        "certificates of the old root would stop working. Renew and install them first:" + commands +
@@ -235,12 +237,12 @@ void rotate(const Options& options, const SecurityArguments& a) {
       fmt::format(
           "Added a new root, which signs all certificates from now on. Continue in this order:\n"
           "  1. Copy {0}/NAME/* to every node, administrator, monitor and client, so that they trust both roots.\n"
-          "  2. Renew every certificate except those of nodes (`dog security issue ROLE NAME --ca {0}`) and copy\n"
+          "  2. Renew every certificate except those of nodes (`dog security issue ROLE NAME --ca {1}`) and copy\n"
           "     the files. Restart or migrate every guest: QEMU reads its certificates only at startup.\n"
           "  3. Renew the certificates of the nodes and copy the files.\n"
-          "  4. Run `dog security rotate {0} --finish` and copy all files again.\n"
+          "  4. Run `{2}` and copy all files again.\n"
           "Nodes and monitors reload their files without a restart.",
-          a.path));
+          a.path, shell_word(a.path), shell_command("dog security rotate", {a.path}, {"--finish"})));
 }
 
 void list(const Options& options, const SecurityArguments& a) {

@@ -12,6 +12,7 @@
 #include "apps/dog/vdi/conversion.hpp"
 #include "core/api/internal_vdis.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/base/shell_command.hpp"
 #include "core/services/nfs/label.hpp"
 #include "runtime/backup/vdi_settings.hpp"
 #include "runtime/services/rescue/inspect.hpp"
@@ -200,9 +201,9 @@ void CatalogCommand::salvage() const {
         {"rows", result.rows},
         {"lost", lost},
         {"unrepaired", unrepaired}},
-       fmt::format("{}Kept {}{}. When you no longer need the previous state: dog catalog delete-save {} {}", text,
-                   counted(result.rows, "row", "rows"), text.empty() ? "; nothing was lost" : "", service_name,
-                   result.save));
+       fmt::format("{}Kept {}{}. When you no longer need the previous state: {}", text,
+                   counted(result.rows, "row", "rows"), text.empty() ? "; nothing was lost" : "",
+                   shell_command("dog catalog delete-save", {std::string(service_name), result.save})));
   if (!unrepaired.empty())
     throw CommandError(exit_code::unhealthy,
                        "the rows were salvaged but not made consistent; salvage again when a node runs the service");

@@ -16,6 +16,7 @@
 #include "apps/dog/services/service_admin.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
+#include "core/base/shell_command.hpp"
 #include "core/services/nfs/label.hpp"
 #include "runtime/backup/vdi_settings.hpp"
 
@@ -72,8 +73,9 @@ void update_usage(const Options& options, Client& client, std::span<Found> all) 
 // The NFS port also serves MOUNT, so this needs no rpcbind.
 std::string mount_command(const Options& options, Client& client, const std::string& name) {
   const json reply = try_holder(options, client, {{"do", "port"}});
-  return fmt::format("mount -t nfs -o vers=3,tcp,nolock,{}port={},mountport={} NODE:/{} /mnt",
-                     nfs::is_snapshot(name) ? "ro," : "", reply.value("port", 2049), reply.value("port", 2050), name);
+  return fmt::format("mount -t nfs -o vers=3,tcp,nolock,{}port={},mountport={} {} /mnt",
+                     nfs::is_snapshot(name) ? "ro," : "", reply.value("port", 2049), reply.value("port", 2050),
+                     shell_word("NODE:/" + name));
 }
 
 // Nothing if the label is damaged or not written yet.
@@ -100,10 +102,9 @@ std::string pool_of_data(Client& client, const std::string& name) try {
 Found read(Client& client, const std::string& name) {
   auto blocks = read_blocks(client, name);
   if (!blocks)
-    throw CommandError(
-        exit_code::failed,
-        fmt::format("VDI {} does not contain a file system label; if it is damaged, `dog fs set {}` restores it",
-                    nfs::disk_of(name), name));
+    throw CommandError(exit_code::failed,
+                       fmt::format("VDI {} does not contain a file system label; if it is damaged, `{}` restores it",
+                                   nfs::disk_of(name), shell_command("dog fs set", {name})));
   if (nfs::is_snapshot(name))
     blocks->label = nfs::snapshot_label(read(client, nfs::origin_of(name)).label, blocks->label.id);
   return {*blocks, name, pool_of_data(client, name)};
@@ -124,7 +125,7 @@ std::vector<Found> read_all(Client& client) {
     if (read_blocks(client, name) && (!nfs::is_snapshot(name) || read_blocks(client, nfs::origin_of(name))))
       all.push_back(read(client, name));
     else
-      fmt::print(stderr, "note: '{0}' has no readable label; see `dog fs info {0}`\n", name);
+      fmt::print(stderr, "note: '{0}' has no readable label; see `{1}`\n", name, shell_command("dog fs info", {name}));
   return all;
 }
 
@@ -220,8 +221,8 @@ void create_filesystem(const Options& options, Client& client, const FsArguments
   if (has_orphaned_data(client, arguments.name))
     throw CommandError(exit_code::exists,
                        fmt::format("an earlier file system of this name left its data behind; to delete them: "
-                                   "dog vdi delete {}",
-                                   nfs::data_disk_of(arguments.name)));
+                                   "{}",
+                                   shell_command("dog vdi delete", {nfs::data_disk_of(arguments.name)})));
   // The data disk first: its redundancy may be refused, and then nothing is left behind.
   create_in_pool(client, nfs::data_disk_of(arguments.name), nfs::data_disk_size, arguments.pool, wish);
   create_label_vdi(client, arguments.name);
@@ -411,8 +412,9 @@ void check_filesystem(const Options& options, Client& client, const FsArguments&
         {"name", found.name}, {"good", problems.empty()}, {"files", found.used.files}, {"problems", problems}};
     fmt::print("{}\n", out.dump(2));
   } else if (problems.empty()) {
-    fmt::print("Names, links and objects of {} are consistent.\n`dog vdi check {}` reads every copy of the contents.\n",
-               counted(found.used.files, "file", "files"), nfs::data_disk_of(found.name));
+    fmt::print("Names, links and objects of {} are consistent.\n`{}` reads every copy of the contents.\n",
+               counted(found.used.files, "file", "files"),
+               shell_command("dog vdi check", {nfs::data_disk_of(found.name)}));
   } else {
     for (const std::string& problem : problems)
       fmt::print("{}: {}\n", toned(Tone::bad, "error"), client::printable(problem));

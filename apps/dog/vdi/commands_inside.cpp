@@ -20,6 +20,7 @@
 #include "core/api/size_text.hpp"
 #include "core/base/codec.hpp"
 #include "core/base/redundancy.hpp"
+#include "core/base/shell_command.hpp"
 
 namespace sd::dog {
 
@@ -81,9 +82,9 @@ void list_objects(const Options& options, Client& client, const InsideArguments&
          {std::to_string(run.count)},
          {format_size(run.first * limits::object_size)}});
   if (!runs.empty()) fmt::print("{}", table.text());
-  fmt::print("{} of {} each may hold data ({}). {}: dog vdi track {} NUMBER\n",
-             counted(objects.size(), "object", "objects"), format_size(limits::object_size), redundancy,
-             unless_plain(options, "To locate one", "Who holds one"), client::printable(arguments.name));
+  fmt::print("{} of {} each may hold data ({}). {}: {}\n", counted(objects.size(), "object", "objects"),
+             format_size(limits::object_size), redundancy, unless_plain(options, "To locate one", "Who holds one"),
+             shell_command("dog vdi track", {arguments.name, "NUMBER"}));
 }
 
 struct Tracked {

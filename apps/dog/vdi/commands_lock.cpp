@@ -9,6 +9,7 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/output/table.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/base/shell_command.hpp"
 #include "core/cluster/holders.hpp"
 
 namespace sd::dog {
@@ -119,8 +120,8 @@ void take(const Options& options, Client& client, const std::string& name) {
     throw CommandError(exit_code::failed, fmt::format("'{}' is a snapshot and is read-only; it needs no lock", name));
   client.call(client::VdiLock{name});
   print_lock(options, client, name,
-             fmt::format("VDI '{}' is locked against changes and new clients. To release it: dog vdi lock unlock {}",
-                         name, name));
+             fmt::format("VDI '{}' is locked against changes and new clients. To release it: {}", name,
+                         shell_command("dog vdi lock unlock", {name})));
 }
 
 void unlock(const Options& options, Client& client, const std::string& name) {

@@ -12,6 +12,7 @@
 #include "apps/dog/vdi/conversion.hpp"
 #include "apps/dog/vdi/min_copies.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/base/shell_command.hpp"
 
 namespace sd::dog {
 
@@ -59,6 +60,7 @@ void move_vdi(const Options& options, Client& client, const MoveArguments& argum
   const client::ClusterReport cluster = cluster_report(client);
   const client::NodeEntry& node = find_new_owner(options, client, cluster, arguments);
   const std::string name = client::printable(arguments.name);
+  const std::string unpin = shell_command("dog vdi move", {arguments.name}, {"--auto"});
   client.call(client::VdiSet{arguments.name, {.pin = node.id}});
   const auto look = [&] { return find_changed(client, arguments.name, "the VDI was pinned"); };
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(options.timeout_s);
@@ -67,13 +69,13 @@ void move_vdi(const Options& options, Client& client, const MoveArguments& argum
     if (std::chrono::steady_clock::now() >= deadline)
       throw CommandError(exit_code::failed,
                          fmt::format("VDI '{0}' is pinned to {1} but has not moved yet; its owner keeps trying. See "
-                                     "`dog cluster check`, or cancel with `dog vdi move {0} --auto`",
-                                     name, client.names().text(node)));
+                                     "`dog cluster check`, or cancel with `{2}`",
+                                     name, client.names().text(node), unpin));
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
   if (options.json) return print_move_json(vdi, node.address);
-  fmt::print("VDI '{0}' {1} {2}, and stays there until you run `dog vdi move {0} --auto`.\n", name,
-             vdi.owner == node.id ? "is served by" : "will move to", client.names().text(node));
+  fmt::print("VDI '{0}' {1} {2}, and stays there until you run `{3}`.\n", name,
+             vdi.owner == node.id ? "is served by" : "will move to", client.names().text(node), unpin);
   for (const auto& user : users_of_disks(options, client, arguments.name).users)
     if (user.node != node.address)
       fmt::print("Requests of this client are forwarded: {}\n", client::printable(user_text(user)));
