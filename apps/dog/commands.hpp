@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "apps/dog/arguments/quantities.hpp"
 #include "apps/dog/client.hpp"
 #include "apps/dog/node/node_names.hpp"
 #include "apps/dog/output/table.hpp"
@@ -58,8 +59,6 @@ std::string entry_name(const client::VdiTreeNode& node);  // its name, or "(dele
 std::string state_text(const client::NodeEntry& node);  // "up", "down (grace)"
 std::string zone_text(const client::NodeEntry& node);
 
-// "20G"; throws, as usage, if it is none. `what` it is: size, offset, length.
-std::uint64_t size_argument(const std::string& text, const char* what);
 // Throw, as usage, if no VDI can have that size or name.
 void expect_disk_size(std::uint64_t size);
 void expect_name(const std::string& name);

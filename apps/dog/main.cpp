@@ -136,10 +136,10 @@ std::string usage_problem(const CLI::App& app, const sd::options::Settings& sett
     problem = "unexpected arguments:";
     for (const std::string& word : unknown) problem += " " + word;
   }
-  // The parser's words for a text where a number has to be.
+  // The parser's words for a value that its variable cannot hold.
   constexpr std::string_view no_number = "Could not convert: ";
   if (const std::size_t equals = problem.find(" = "); problem.starts_with(no_number) && equals != problem.npos)
-    problem = fmt::format("{}: '{}' is not a number", problem.substr(no_number.size(), equals - no_number.size()),
+    problem = fmt::format("{}: '{}' is out of range", problem.substr(no_number.size(), equals - no_number.size()),
                           problem.substr(equals + 3));
   constexpr std::string_view before_value = ": Value ", before_range = " not in range ";
   if (const std::size_t at = problem.find(before_value), end = problem.rfind(before_range);
@@ -193,6 +193,24 @@ void allow_empty_arguments(const CLI::App& command, sd::options::Settings& setti
   for (const CLI::App* inner : command.get_subcommands({})) allow_empty_arguments(*inner, settings);
 }
 
+// The type name in the help marks an option as a number. CLI11 alone would read 030 as 24, and -1 as 2^64 - 1.
+void read_numbers(CLI::App& command) {
+  using sd::options::Unit;
+  static const std::map<std::string, Unit> units{{"INT", {}},         {"UINT", {}},   {"N", {}},
+                                                 {"COUNT", {}},       {"OBJECT", {}}, {"SECONDS", Unit::seconds},
+                                                 {"DAYS", Unit::days}};
+  for (CLI::Option* option : command.get_options()) {
+    const std::string type = option->get_type_name();
+    if (const auto at = units.find(type.substr(0, type.find(':'))); at != units.end())
+      option->transform([unit = at->second](const std::string& text) {
+        const auto number = read_number(text, unit);
+        if (!number) throw CLI::ValidationError(number.error());
+        return std::to_string(*number);
+      });
+  }
+  for (CLI::App* inner : command.get_subcommands({})) read_numbers(*inner);
+}
+
 // Without an address from the command line, the environment or dog.conf, takes that of the local node.
 void choose_address(const CLI::App& app, const sd::options::Settings& settings, Options& options) {
   const CLI::Option* address = app.get_option("--address");
@@ -243,8 +261,8 @@ void add_options(CLI::App& app, sd::options::Settings& settings, Options& option
   app.add_flag("--json", options.json, "Print JSON; same as -o json");
   app.add_flag("-v,--verbose", options.verbose, "Log each request and its latency to standard error");
   settings.rule(app.get_option("--address")) = {.kind = Kind::names, .empty = Empty::nowhere};
-  settings.rule(app.get_option("--port")) = {.kind = Kind::integer};
-  settings.rule(app.get_option("--timeout")) = {.kind = Kind::integer, .unit = Unit::seconds};
+  settings.rule(app.get_option("--port")) = {.kind = Kind::integer, .leading_zeros = true};
+  settings.rule(app.get_option("--timeout")) = {.kind = Kind::integer, .unit = Unit::seconds, .leading_zeros = true};
   settings.rule(app.get_option("--output")) = {.kind = Kind::choice, .words = forms};
 }
 
@@ -314,6 +332,7 @@ int run(int argc, char** argv) {
   add_check_commands(app, options, client);
   add_documentation_commands(app, options, client);
   allow_empty_arguments(app, settings);
+  read_numbers(app);
   app.footer(footer);  // last: commands inherit it
 
   std::vector<std::string> words(argv + 1, argv + argc);

@@ -38,14 +38,16 @@ std::optional<std::uint64_t> unit_us(std::string_view name) {
   if (is_one_of(name, {"ms", "msec", "millisecond", "milliseconds"})) return 1000;
   if (is_one_of(name, {"s", "sec", "secs", "second", "seconds"})) return second_us;
   if (is_one_of(name, {"m", "min", "mins", "minute", "minutes"})) return 60 * second_us;
-  if (is_one_of(name, {"h", "hr", "hour", "hours"})) return 3600 * second_us;
+  if (is_one_of(name, {"h", "hr", "hrs", "hour", "hours"})) return 3600 * second_us;
   if (is_one_of(name, {"d", "day", "days"})) return 86400 * second_us;
+  if (is_one_of(name, {"w", "wk", "wks", "week", "weeks"})) return 7 * (86400 * second_us);
   return std::nullopt;
 }
 
-// "30s", "1.5 min", "1h30m", in lower case.
+// "30s", "1.5 min", "1h30m", "hourly", in lower case.
 std::optional<std::uint64_t> duration_us(std::string_view text) {
-  constexpr std::uint64_t longest_us = 1000 * 86400 * second_us;  // above every option's range, and far from overflow
+  constexpr std::uint64_t longest_us = 100'000 * (86400 * second_us);  // above every range, and far from overflow
+  if (is_one_of(text, {"secondly", "minutely", "hourly", "daily", "weekly"})) return unit_us(text.substr(0, 1));
   std::uint64_t sum = 0;
   while (!text.empty()) {
     const std::string whole(take_all(text, digits));
@@ -65,6 +67,7 @@ std::optional<std::uint64_t> duration_us(std::string_view text) {
 Normalized normalize_duration(const ValueRule& rule, std::string_view value) {
   const auto us = duration_us(lower_case(value));
   const char* name = rule.unit == Unit::seconds        ? "seconds"
+                     : rule.unit == Unit::days         ? "days"
                      : rule.unit == Unit::milliseconds ? "milliseconds"
                                                        : "microseconds";
   const std::uint64_t unit = *unit_us(name);
@@ -85,13 +88,14 @@ Normalized normalize_size(std::string_view value) {
   return std::to_string(*bytes / mebibyte + (*bytes % mebibyte != 0));
 }
 
-// CLI11 reads 010 as eight. Neither that nor ten is a safe guess.
-Normalized normalize_decimal(std::string_view value) {
+// CLI11 reads 010 as eight. For a node's zone or port, neither that nor ten is a safe guess.
+Normalized normalize_decimal(const ValueRule& rule, std::string_view value) {
   std::string_view number = value;
   take_all(number, "+");
   if (take_all(number, "0").empty() || number.size() == 1 || number.find_first_of("89") != number.npos)
     return std::string(number);
   if (number.empty()) return "0";
+  if (rule.leading_zeros) return std::string(number);
   return std::unexpected(fmt::format("'{}' could be octal or decimal; write it without leading zeros", value));
 }
 
@@ -101,7 +105,7 @@ Normalized normalize_number(const ValueRule& rule, std::string_view value) {
   if (rule.kind == Kind::real) {
     std::strtod(text.c_str(), &end);
   } else {
-    if (consists_of(value.substr(value.starts_with('+')), digits)) return normalize_decimal(value);
+    if (consists_of(value.substr(value.starts_with('+')), digits)) return normalize_decimal(rule, value);
     if (!value.starts_with("0b")) std::strtoll(text.c_str(), &end, 0);  // only glibc 2.38 and later read binary
   }
   if (end == text.data() + text.size()) return text;

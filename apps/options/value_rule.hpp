@@ -18,7 +18,7 @@ enum class Kind : std::uint8_t {
 };
 
 // The unit of a number that has no suffix.
-enum class Unit : std::uint8_t { none, mebibytes, microseconds, milliseconds, seconds };
+enum class Unit : std::uint8_t { none, mebibytes, microseconds, milliseconds, seconds, days };
 
 // Where an empty value is accepted, from lenient to strict. It usually comes from an unset variable in a template.
 enum class Empty : std::uint8_t {
@@ -34,6 +34,7 @@ struct ValueRule {
   Empty empty = Empty::in_environment;
   std::vector<std::string> words = {};  // matched in any case; a number may have some too, such as "auto"
   std::string advice = {};              // follows the error for a value that is not a number
+  bool leading_zeros = false;           // 030 is 30; otherwise it is refused
 };
 
 // `value` in the spelling that CLI11 converts: "2G" becomes "2048", "Yes" "true", "a, b" "a,b". Ranges and choices are

@@ -1,9 +1,7 @@
-// Times and durations as people read and type them. Times are seconds since 1970, and are shown in UTC.
+// Times and durations as people read them. Times are seconds since 1970, and are shown in UTC.
 #pragma once
 #include <cstdint>
-#include <expected>
 #include <string>
-#include <string_view>
 
 namespace sd::cluster {
 
@@ -12,7 +10,5 @@ std::string tag_time_text(std::uint64_t wall_s);  // 20300131-120000
 std::uint64_t month_of(std::uint64_t wall_s);     // counted from the year 0
 std::string duration_text(std::uint64_t span_s);  // 1d2h30m; exact
 std::string age_text(std::uint64_t span_s);       // 1d2h; the two largest units
-// "90s", "1h30m", "7 days", "hourly" or "0", up to max_duration_s. The error is a sentence.
-std::expected<std::uint32_t, std::string> parse_duration(std::string_view text);
 
 }  // namespace sd::cluster

@@ -226,15 +226,8 @@ void print_throttle(const Options& options, std::uint64_t busy, std::uint64_t id
 
 void set_throttle(const Options& options, Client& client, const std::string& busy, const std::string& idle) {
   const auto before = client.report<client::RecoveryReport>(client::NodeRecovery{});
-  const auto parsed = [](const std::string& text, std::uint64_t old) -> std::uint64_t {
-    if (text.empty()) return old;
-    if (text == "none") return 0;
-    const auto size = client::parse_size(text);
-    if (!size || *size == 0)
-      throw CommandError(exit_code::usage, "invalid rate; give bytes per second, such as 32M, or none");
-    return *size;
-  };
-  const client::SetThrottle wanted{parsed(busy, before.rate_busy), parsed(idle, before.rate_idle)};
+  const client::SetThrottle wanted{busy.empty() ? before.rate_busy : limit_argument("--busy", busy),
+                                   idle.empty() ? before.rate_idle : limit_argument("--idle", idle)};
   if (!busy.empty() || !idle.empty()) client.call_until_done(wanted);
   print_throttle(options, wanted.busy, wanted.idle);
 }

@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -99,29 +98,12 @@ void drain(const Options& options, Client& client, const std::string& name, bool
                               note);
 }
 
-// "90", "90s", "10m", "1h30m", "2d": milliseconds.
-std::uint32_t parse_grace(const std::string& text) {
-  constexpr std::uint64_t longest = 30 * 24 * 3600;
-  std::uint64_t seconds = 0;
-  std::string_view rest = text;
-  do {
-    std::uint64_t number = 0;
-    const auto parsed = std::from_chars(rest.data(), rest.data() + rest.size(), number);
-    rest.remove_prefix(static_cast<std::size_t>(parsed.ptr - rest.data()));
-    constexpr std::string_view units = "smhd";
-    constexpr std::uint64_t factors[] = {1, 60, 3600, 86400};
-    const std::size_t unit = rest.empty() ? 0 : units.find(rest.front());
-    if (parsed.ec != std::errc() || unit == units.npos || number > longest / factors[unit] ||
-        (seconds += number * factors[unit]) > longest)
-      throw CommandError(exit_code::usage,
-                         fmt::format("'{}' is not a duration of at most 30 days, such as 90s, 10m, 1h30m or 2d", text));
-    rest.remove_prefix(rest.empty() ? 0 : 1);
-  } while (!rest.empty());
-  return static_cast<std::uint32_t>(seconds * 1000);
-}
-
 void grace(const Options& options, Client& client, const std::string& time) {
-  if (!time.empty()) client.call(client::GraceTime{parse_grace(time)});
+  if (!time.empty()) {
+    const std::uint32_t span_s = duration_argument(time, true);
+    if (span_s > 30 * 24 * 3600) throw CommandError(exit_code::usage, "the grace time is at most 30 days");
+    client.call(client::GraceTime{span_s * 1000});
+  }
   const auto report = cluster_report(client);
   if (options.json)
     fmt::print("{}\n", json({{"grace_s", report.grace_ms / 1000}}).dump(2));

@@ -8,6 +8,7 @@
 #include "apps/dog/protection/mirror_status.hpp"
 #include "apps/dog/protection/protection.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/api/size_text.hpp"
 #include "core/base/shell_command.hpp"
 #include "core/cluster/time_text.hpp"
 #include "runtime/secure/remote_keys.hpp"
@@ -58,7 +59,7 @@ MirrorEntry MirrorCommands::store() {
   if (no_tls) settings.remote = secure::plain_remote;
   if (every) settings.every_s = duration_argument(*every);
   if (max_lag) settings.max_lag_s = duration_argument(*max_lag);
-  if (rate) settings.rate = size_argument(*rate, "rate");
+  if (rate) settings.rate = client::parse_size(*rate) == 0u ? 0 : limit_argument("--rate", *rate);
   client.call(settings);
   return read_mirror(client, name);
 }

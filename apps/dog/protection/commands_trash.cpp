@@ -122,7 +122,7 @@ void add_trash_commands(CLI::App& app, const Options& options, Client& client) {
   for (CLI::App* each : {restorer, purger})
     each->add_option("--id", arguments->id, "ID of the item, from `dog trash list`")
         ->check(CLI::PositiveNumber)
-        ->type_name("ID");
+        ->type_name("N");
   restorer->add_option("--as", arguments->new_name, "Restore under another name")->type_name("NEW");
   purger->add_flag("--all", arguments->all, "Purge all items, or all with that name");
   purger->add_flag("-y,--yes", arguments->yes, "Do not ask for confirmation");

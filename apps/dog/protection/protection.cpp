@@ -18,13 +18,6 @@ void expect_tag(const std::string& tag) {
     throw CommandError(exit_code::usage, "tags that begin with a dot are reserved for internal use");
 }
 
-std::uint32_t duration_argument(const std::string& text) {
-  const auto span_s = cluster::parse_duration(text);
-  if (!span_s)
-    throw CommandError(exit_code::usage, fmt::format("'{}' is not a valid duration: {}", text, span_s.error()));
-  return *span_s;
-}
-
 json time_json(std::uint64_t wall_s) { return wall_s == 0 ? json() : json(cluster::time_text(wall_s)); }
 
 void print_result(const Options& options, const json& result, const std::string& line) {

@@ -17,8 +17,6 @@ void snapshot_together(const Options& options, Client& client, const std::vector
                        const std::string& tag);
 void expect_tag(const std::string& tag);
 
-// In seconds. Throws a usage error.
-std::uint32_t duration_argument(const std::string& text);
 json time_json(std::uint64_t wall_s);  // RFC 3339; null for 0
 // `result` with --json, and otherwise the line.
 void print_result(const Options& options, const json& result, const std::string& line);

@@ -359,7 +359,7 @@ void add_security_commands(CLI::App& app, const Options& options, Client& client
     sub->add_option_function<int>(
            "--days", [a](const int& n) { a->days = n; }, "Validity in days")
         ->check(CLI::Range(0, 36500))
-        ->type_name("N")
+        ->type_name("DAYS")
         ->default_str(std::to_string(usual));
   };
 

@@ -172,13 +172,7 @@ json as_json(const Found& found) {
 
 // Changes what was given, and nothing else.
 void apply(const FsArguments& arguments, nfs::Label& label) {
-  if (!arguments.quota.empty()) {
-    const auto quota = client::parse_size(arguments.quota);
-    if (!quota)
-      throw CommandError(exit_code::usage,
-                         "'" + arguments.quota + "' is not a size; use a value such as 20G, or 0 for no limit");
-    label.quota = *quota;
-  }
+  if (!arguments.quota.empty()) label.quota = quota_argument(arguments.quota);
   if (!arguments.access.empty()) label.read_only = arguments.access == "ro";
   if (!arguments.root.empty()) label.squash_root = arguments.root == "squash";
   if (arguments.clients.empty()) return;
@@ -255,7 +249,11 @@ void set_filesystem(const Options& options, Client& client, const FsArguments& a
   apply(arguments, found.label);
   write(client, arguments.name, found.label);
   update_usage(options, client, {&found, 1});  // which also puts the settings into effect
-  if (options.json) fmt::print("{}\n", as_json(found).dump(2));
+  if (options.json)
+    fmt::print("{}\n", as_json(found).dump(2));
+  else if (read_number(arguments.quota).value_or(0) > 0)
+    fmt::print(stderr, "note: a number without a unit means bytes; the quota is {}\n",
+               client::format_size(found.label.quota));
 }
 
 void list_filesystems(const Options& options, Client& client) {

@@ -34,12 +34,6 @@ json ask(const Options& options, Client& client, const json& request) {
   return ask_service(options, client, s3_service, request);
 }
 
-std::uint64_t quota_argument(const std::string& text) {
-  const auto size = client::parse_size(text);
-  if (!size) throw CommandError(exit_code::usage, fmt::format("'{}' is not a size; use a value such as 20G", text));
-  return *size;
-}
-
 std::string bound(const json& value, bool size) {
   const auto number = value.get<std::uint64_t>();
   return number == 0 ? "-" : size ? client::format_size(number) : std::to_string(number);

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <memory>
 #include <optional>
 
@@ -28,26 +27,6 @@ struct LimitArguments {
 
   bool changes() const { return clear || iops || bandwidth || burst_iops || burst_bandwidth || burst_s; }
 };
-
-// 0 for "none".
-std::uint64_t limit_argument(const std::string& option, const std::string& text, bool is_size) {
-  if (text == "none") return 0;
-  if (is_size && (text.ends_with("b/s") || text.ends_with("bps") || text.contains("bit")))
-    throw CommandError(exit_code::usage, fmt::format("'{}' may mean bits: give bytes per second, such as `{} 100M`",
-                                                     client::printable(text), option));
-  std::uint64_t value = 0;
-  if (is_size)
-    value = client::parse_size(text.substr(0, text.size() - (text.ends_with("/s") ? 2 : 0))).value_or(0);
-  else if (const char* end = text.data() + text.size(); std::from_chars(text.data(), end, value).ptr != end)
-    value = 0;
-  if (value == 0)
-    throw CommandError(exit_code::usage,
-                       fmt::format("'{1}' is not a limit: use {3} above zero, such as `{0} {2}`, or `{0} none` to "
-                                   "remove the limit",
-                                   option, client::printable(text), is_size ? "100M" : "500",
-                                   is_size ? "a size" : "a plain whole number"));
-  return value;
-}
 
 // A burst goes with its sustained rate.
 cluster::IoLimits changed_limits(cluster::IoLimits limits, const LimitArguments& given) {
@@ -105,14 +84,14 @@ void add_limit_command(CLI::App& vdi, const Options& options, Client& client) {
     const auto read = [option, is_size, &value](const std::string& text) {
       value = limit_argument(option, text, is_size);
     };
-    command->add_option_function<std::string>(option, read, help)->type_name(is_size ? "SIZE" : "N");
+    command->add_option_function<std::string>(option, read, help)->type_name(is_size ? "SIZE" : "IOPS");
   };
   rate("--iops", arguments->iops, "Requests per second, or none");
   rate("--bandwidth", arguments->bandwidth, "Bytes read and written per second, such as 100M, or none");
   rate("--burst-iops", arguments->burst_iops, "Requests per second during a burst, or none");
   rate("--burst-bandwidth", arguments->burst_bandwidth, "Bytes per second during a burst, or none");
   command->add_option("--burst-seconds", arguments->burst_s, "Length of a burst at its full rate (default: 10)")
-      ->type_name("N")
+      ->type_name("SECONDS")
       ->check(CLI::Range(1, 3600).description(""));
   command->add_flag("--clear", arguments->clear, "Remove all limits that this command does not set");
   command->callback([&options, &client, arguments] { limit_vdi(options, client, *arguments); });

@@ -107,6 +107,7 @@ std::string pool_text(const client::VdiDetailsEntry& vdi) {
 // A fraction such as 2.2T is rounded up to whole sectors. A number of bytes is taken as it is.
 std::uint64_t vdi_size_argument(const std::string& text) {
   const std::uint64_t size = size_argument(text, "size");
+  if (size > limits::max_vdi_size) expect_disk_size(size);  // before a sum can overflow
   return text.contains('.') ? (size + limits::sector_size - 1) / limits::sector_size * limits::sector_size : size;
 }
 
@@ -383,18 +384,6 @@ void expect_name(const std::string& name) {
   if (!problem.empty()) throw CommandError(exit_code::usage, problem);
 }
 
-std::uint64_t size_argument(const std::string& text, const char* what) {
-  const auto size = client::parse_size(text);
-  if (size) return *size;
-  if (size.error() == client::NoSize::too_large)
-    throw CommandError(exit_code::usage, fmt::format("'{}' is too large: the maximum VDI size is 16P", text));
-  throw CommandError(
-      exit_code::usage,
-      fmt::format(
-          "'{}' is not a valid {}: give a number of bytes, optionally with K, M, G, T or P, such as 20G or 1.5T", text,
-          what));
-}
-
 RedundancyWish redundancy_wish(unsigned copies, const std::string& policy) {
   if (policy.empty()) return {static_cast<std::uint8_t>(copies), 0};
   if (copies != 0) throw CommandError(exit_code::usage, "pass either --copies or --copy-policy, not both");
@@ -412,13 +401,17 @@ void add_redundancy_options(CLI::App* command, unsigned& copies, std::string& po
     if (text.contains(':'))
       policy = text;
     else
-      CLI::detail::lexical_cast(text, copies);
+      copies = static_cast<unsigned>(*read_number(text));
   };
   const CLI::Range range(1u, static_cast<unsigned>(limits::max_copies));
-  const auto problem = [range](std::string& text) { return text.contains(':') ? std::string() : range(text); };
+  const auto problem = [range](std::string& text) {
+    if (text.contains(':')) return std::string();
+    const auto number = read_number(text);
+    return number ? range(std::to_string(*number)) : number.error();
+  };
   command->add_option_function<std::string>("-c,--copies", take, "Number of copies of each object" + what)
       ->check(CLI::Validator(problem, range.get_description()))
-      ->type_name("N");
+      ->type_name("COPIES");
   command->add_option("--copy-policy", policy, "Use erasure coding: D data and P parity strips, one per failure domain")
       ->type_name("D:P");
 }
