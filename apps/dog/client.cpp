@@ -9,6 +9,7 @@
 #include "apps/dog/node/node_names.hpp"
 #include "core/admin/cluster_view.hpp"
 #include "core/admin/named_disks.hpp"
+#include "core/api/internal_vdis.hpp"
 #include "runtime/secure/keys.hpp"
 
 namespace sd::dog {
@@ -102,6 +103,30 @@ std::size_t zones_up(const client::ClusterReport& report) {
   for (const client::NodeEntry& node : report.nodes)
     if (node.up && node.vnodes > 0) zones.insert(node.zone);
   return zones.size();
+}
+
+client::VdiListing list_vdis(Client& client, const std::string& name, bool hidden) {
+  auto all = client::list_with_status(name, [&]<typename Page>(const Page&, const auto& request) {
+    try {
+      return name.empty() ? client.pages<Page>(request) : client.pages_until_done<Page>(request);
+    } catch (const NotSupported&) {
+      return std::vector<Page>();
+    }
+  });
+  all.vdis = runtime::join_pages({client::VdiPage{std::move(all.vdis)}});
+  if (!hidden) std::erase_if(all.vdis, [](const auto& vdi) { return client::is_hidden_name(vdi.name); });
+  if (name.empty() || !all.vdis.empty()) return all;
+  throw CommandError(exit_code::missing, fmt::format("VDI '{}' not found; see `dog vdi list`", name));
+}
+
+client::VdiDetailsEntry details_of(Client& client, const std::string& name) {
+  client::VdiDetailsEntry usual{.vid = find_vdi(client, name).vid, .pool = std::string(cluster::default_pool_name)};
+  try {
+    const auto page = client.report_until_done<client::VdiDetailsPage>(client::VdiDetails{name});
+    return page.entries.empty() ? usual : page.entries.front();
+  } catch (const NotSupported&) {
+    return usual;
+  }
 }
 
 CommandError Client::invalid_reply() const {

@@ -14,6 +14,7 @@
 
 #include "core/api/protocol.hpp"
 #include "core/compat/report.hpp"
+#include "core/compat/vdi_listing.hpp"
 #include "runtime/backup/vdi_client.hpp"
 #include "runtime/client/cluster_client.hpp"
 #include "runtime/net/address.hpp"
@@ -84,6 +85,11 @@ class Client final : public VdiClient {
 client::ClusterReport cluster_report(Client& client);
 // Those with a node that is up and stores data.
 std::size_t zones_up(const client::ClusterReport& report);
+
+// With VdiEntry::status, sorted as by all_vdis. With a name, exactly that VDI; throws if there is none.
+client::VdiListing list_vdis(Client& client, const std::string& name = {}, bool hidden = true);
+// Cheaper for the node than list_vdis, and allowed with a client's key. Throws if there is no such VDI.
+client::VdiDetailsEntry details_of(Client& client, const std::string& name);
 
 // What each node that is up says for itself.
 template <typename Report>

@@ -155,17 +155,16 @@ void check_one(const Options& options, Client& client, const std::string& name) 
   check_entries(client, ancestors_of(tree, now == tree.end() ? vdi.vid : now->vid), checked);
   Checked all{name, {}};
   for (const Checked& each : checked) all.found.add(each.found);
-  const VdiHealth health(options, client);
-  client::VdiEntry current = vdi;
-  if (now != tree.end()) current.vid = now->vid;
+  auto listing = list_vdis(client, name);
+  add_space_causes(options, client, listing);
   if (options.json) {
     json out = as_json(all);
-    health.add_to(out, current);
+    add_health(out, listing, listing.vdis.front());
     for (const Checked& each : checked) out["parts"].push_back(as_json(each));
     fmt::print("{}\n", out.dump(2));
   } else {
     print_table(options, checked);
-    const std::string degraded = health.text(current);
+    const std::string degraded = health_text(listing, listing.vdis.front());
     print_advice(checked, degraded.empty() ? "see `dog cluster check`" : "the VDI is " + degraded);
     if (all.good()) fmt::print("{}\n", toned(Tone::good, "Every copy is good."));
   }
@@ -219,11 +218,10 @@ std::vector<Checked> check_all(Client& client) {
 
 // Its VDIs and snapshots, and their ancestors in any pool.
 std::vector<Checked> check_pool(Client& client, const std::string& pool) {
-  const Details details(client);
   const client::Lineage lineage(whole_tree(client));
-  auto vdis = all_vdis(client);
-  std::erase_if(vdis,
-                [&](const auto& vdi) { return details.of(vdi).pool != pool && details.of(vdi).next_pool != pool; });
+  auto vdis = list_vdis(client).vdis;
+  std::erase_if(
+      vdis, [&](const auto& vdi) { return vdi.status.details.pool != pool && vdi.status.details.next_pool != pool; });
   const auto chains = lineage.chains(vdis);
   const std::set<std::uint32_t> wanted(chains.begin(), chains.end());
   auto entries = vdi_tree(client);

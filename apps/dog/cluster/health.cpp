@@ -21,62 +21,42 @@ client::CheckReport ask_for_findings(const Options& options, Client& client) {
   return client::join_findings(std::move(report), others);
 }
 
-VdiHealth::VdiHealth(const Options& options, Client& client) {
-  bool recovering = false;
-  try {
-    for (const auto& page : client.pages_until_done<client::DegradedVdiPage>(client::DegradedVdis{})) {
-      current_ = page.current;
-      recovering = page.recovering;
-      for (const client::DegradedVdi& vdi : page.vdis) {
-        if (vdi.cause >= page.causes.size()) throw client.invalid_reply();
-        degraded_[vdi.vid] = {client::shortfall_of(vdi), page.causes[vdi.cause]};
-      }
-    }
-  } catch (const NotSupported&) {
-    supported_ = false;
-  }
-  if (!recovering || degraded_.empty()) return;
+void add_space_causes(const Options& options, Client& client, client::VdiListing& listing) {
+  if (!listing.recovering || listing.causes.empty()) return;
   Options briefly = options;
   briefly.timeout_s = 1;
   const std::string full = client::recovery_lacks_space(ask_for_findings(briefly, client));
   if (full.empty()) return;
-  for (auto& [vid, vdi] : degraded_) vdi.cause += ". " + full;
+  for (std::string& cause : listing.causes) cause += ". " + full;
 }
 
-void VdiHealth::add_to(json& out, const client::VdiEntry& vdi) const {
-  const auto at = degraded_.find(vdi.vid);
-  if (at == degraded_.end()) {
-    out["degraded"] = current_ ? json(false) : json();
-    return;
-  }
-  const auto& [shortfall, cause] = at->second;
-  out["degraded"] = true;
-  out["degradation"] = {{"available", shortfall.available}, {"wanted", shortfall.wanted.size()}, {"cause", cause}};
+void add_health(json& out, const client::VdiListing& listing, const client::VdiEntry& vdi) {
+  const auto& degraded = vdi.status.degraded;
+  out["degraded"] = degraded || listing.current ? json(degraded.has_value()) : json();
+  if (degraded)
+    out["degradation"] = {
+        {"available", degraded->available}, {"wanted", degraded->copies}, {"cause", listing.causes[degraded->cause]}};
 }
 
-Table::Cell VdiHealth::marked(std::string text, const client::VdiEntry& vdi) const {
-  const auto at = degraded_.find(vdi.vid);
-  if (at == degraded_.end()) return {std::move(text)};
-  return {text + ", degraded: " + to_string(at->second.shortfall), Tone::warning, text};
-}
-
-std::string VdiHealth::text(const client::VdiEntry& vdi) const {
-  const auto at = degraded_.find(vdi.vid);
-  if (supported_ && !current_) return "possibly degraded: the contacted node cannot reach a majority";
-  if (at == degraded_.end()) return {};
-  const auto& [shortfall, cause] = at->second;
+std::string health_text(const client::VdiListing& listing, const client::VdiEntry& vdi) {
+  if (listing.reports_health && !listing.current)
+    return "possibly degraded: the contacted node cannot reach a majority";
+  if (!vdi.status.degraded) return {};
+  const auto shortfall = client::shortfall_of(*vdi.status.degraded);
   const int spare = shortfall.available - shortfall.wanted.data;
   return fmt::format("degraded: at worst {}, which {}. Cause: {}", to_string(shortfall),
                      spare < 0
                          ? "is too few to read"
                          : "tolerates " + counted(static_cast<std::uint64_t>(spare), "more failure", "more failures"),
-                     client::printable(cause));
+                     client::printable(listing.causes[vdi.status.degraded->cause]));
 }
 
 void warn_if_degraded(const Options& options, Client& client, const client::VdiEntry& vdi) {
   try {
-    if (const VdiHealth health(options, client); health.is_degraded(vdi))
-      fmt::print(stderr, "warning: VDI '{}' is {}\n", client::printable(vdi.name), health.text(vdi));
+    auto listing = list_vdis(client, vdi.name);
+    add_space_causes(options, client, listing);
+    if (const auto& now = listing.vdis.front(); now.status.degraded)
+      fmt::print(stderr, "warning: VDI '{}' is {}\n", client::printable(vdi.name), health_text(listing, now));
   } catch (const CommandError& error) {
     fmt::print(stderr, "warning: cannot tell whether VDI '{}' is degraded: {}\n", client::printable(vdi.name),
                error.what());

@@ -72,8 +72,7 @@ std::vector<PoolFigures> pool_figures(Client& client, const client::NodeSpaces& 
   for (const client::PoolEntry& pool : pools_of(client))
     all.push_back({pool, client::pool_space(pool, nodes, usual_redundancy(pool)), space.used()});
   if (all.size() == 1) return all;
-  const Details details(client);
-  for (PoolFigures& figures : all) figures.used = space.used_in(figures.pool, details);
+  for (PoolFigures& figures : all) figures.used = space.used_in(figures.pool);
   return all;
 }
 
@@ -129,7 +128,7 @@ void show_pool(const Options& options, Client& client, const std::string& name) 
   const auto pool = pool_named(client, name);
   const auto spaces = node_spaces(options, cluster);
   const PoolFigures figures{pool, client::pool_space(pool, spaces, usual_redundancy(pool)),
-                            ClusterSpace(options, client, cluster).used_in(pool, Details(client))};
+                            ClusterSpace(options, client, cluster).used_in(pool)};
   json out = pool_json(figures);
   out["members"] = json::array();
   using Align = Table::Align;

@@ -114,7 +114,7 @@ void explain_space(Client& client, const client::SpaceAccount& account, std::spa
 
 ClusterSpace::ClusterSpace(const Options& options, Client& client, const client::ClusterReport& report) {
   if (!report.formatted) return;
-  vdis_ = all_vdis(client, true);
+  vdis_ = list_vdis(client).vdis;
   account_ = used_space(options, client, {});
   for (const client::VdiEntry& vdi : vdis_) sum_ += account_.of(vdi);
 }
@@ -134,7 +134,7 @@ std::optional<std::uint64_t> ClusterSpace::stored() const {
   return sum_.if_complete(sum_.stored + account_.awaiting_removal());
 }
 
-client::VdiSpace ClusterSpace::used_in(const client::PoolEntry& pool, const Details& details) const {
+client::VdiSpace ClusterSpace::used_in(const client::PoolEntry& pool) const {
   if (account_.survey.whole_objects) return sum_;  // such a cluster has one pool
   client::VdiSpace space;
   if (const auto at = account_.survey.pools.find(pool.id); at != account_.survey.pools.end())
@@ -143,7 +143,7 @@ client::VdiSpace ClusterSpace::used_in(const client::PoolEntry& pool, const Deta
              .metadata = at->second.metadata,
              .estimated = at->second.estimated};
   space.complete = std::ranges::all_of(vdis_, [&](const client::VdiEntry& vdi) {
-    const auto in = details.of(vdi);
+    const auto& in = vdi.status.details;
     return (in.pool != pool.name && in.next_pool != pool.name && in.shared_pool != pool.name) ||
            account_.of(vdi).complete;
   });

@@ -25,8 +25,6 @@ std::string used_text(const client::VdiSpace& space);  // for `vdi info`
 void explain_space(Client& client, const client::SpaceAccount& account, std::span<const client::VdiEntry> vdis,
                    bool stored);
 
-class Details;
-
 // What `dog cluster df` shows besides the space of the nodes' file systems.
 class ClusterSpace {
  public:
@@ -36,7 +34,7 @@ class ClusterSpace {
   std::optional<std::uint64_t> stored_on(std::uint64_t node) const;
   std::optional<std::uint64_t> stored() const;
   const client::VdiSpace& used() const { return sum_; }
-  client::VdiSpace used_in(const client::PoolEntry& pool, const Details& details) const;
+  client::VdiSpace used_in(const client::PoolEntry& pool) const;
   void describe(json& out) const;
   void describe(json& out, std::uint64_t node) const;
   void print_summary(Client& client, std::uint64_t provisioned) const;

@@ -37,11 +37,10 @@ std::string vote_note(const client::ClusterReport& report, const client::NodeEnt
 
 // The kind of failure domain of which some VDI has too few without the node; empty if all have enough.
 std::string domain_short_without(Client& client, const std::vector<client::PoolEntry>& pools, NodeId node) {
-  const Details details(client);
-  const auto vdis = all_vdis(client, false);
+  const auto vdis = list_vdis(client, {}, false).vdis;
   for (const client::PoolEntry& pool : pools) {
     const std::size_t left = domains_up(pool, node);
-    const auto lacks = [&](const auto& vdi) { return vdi.copies > left && details.of(vdi).pool == pool.name; };
+    const auto lacks = [&](const auto& vdi) { return vdi.copies > left && vdi.status.details.pool == pool.name; };
     if (has_node(pool, node) && std::ranges::any_of(vdis, lacks)) return pool.domain;
   }
   return {};

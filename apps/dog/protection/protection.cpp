@@ -2,11 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "apps/dog/vdi/limits_text.hpp"
 #include "core/api/internal_vdis.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/base/shell_command.hpp"
-#include "core/cluster/pools.hpp"
 #include "core/cluster/time_text.hpp"
 #include "core/cluster/trash.hpp"
 
@@ -53,39 +51,11 @@ std::string trash_note(const char* what, std::uint32_t keep_s) {
   return fmt::format(" The trash keeps {} for {}; see `dog trash list`.", what, cluster::duration_text(keep_s));
 }
 
-Details::Details(Client& client, const std::string& name) {
-  try {
-    for (const auto& page : client.pages_until_done<client::VdiDetailsPage>(client::VdiDetails{name}))
-      for (const auto& entry : page.entries) {
-        entries_.emplace(entry.identity, entry);
-        times_.emplace(entry.vid, entry.created_s);
-      }
-  } catch (const NotSupported&) {
-    return;
-  }
-}
-
-client::VdiDetailsEntry Details::of(const client::VdiEntry& vdi) const {
-  const auto at = entries_.find(vdi.taken);
-  return at == entries_.end() ? client::VdiDetailsEntry{.pool = std::string(cluster::default_pool_name)} : at->second;
-}
-
-void Details::add_to(json& out, const client::VdiEntry& vdi) const {
-  const client::VdiDetailsEntry entry = of(vdi);
-  out["created"] = time_json(entry.created_s);
-  out["protected"] = entry.is_protected;
-  out["read_only"] = entry.read_only || vdi.snapshot;
-  out["pool"] = entry.pool;
-  out["moving_to"] = text_or_null(entry.next_pool);
-  out["shares_from"] = text_or_null(entry.shared_pool);
-  out["limits"] = limits_json(entry.limits);
-}
-
 void note_shared_pools(const Options& options, Client& client, const std::vector<std::string>& vdis) {
   if (options.json) return;
   try {
     for (const std::string& name : vdis)
-      if (const auto pool = Details(client, name).of(find_vdi(client, name)).shared_pool; !pool.empty())
+      if (const auto pool = details_of(client, name).shared_pool; !pool.empty())
         fmt::print(stderr, "note: unchanged data stays in pool '{}' until you run `{}`\n", client::printable(pool),
                    shell_command("dog vdi flatten", {name}));
   } catch (const CommandError&) {

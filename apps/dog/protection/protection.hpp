@@ -1,6 +1,5 @@
 // The commands of docs/protection.md, and what they share.
 #pragma once
-#include <map>
 #include <optional>
 
 #include "apps/dog/commands.hpp"
@@ -53,19 +52,6 @@ void roll_back_together(const Options& options, Client& client, client::GroupRol
 std::uint32_t trash_retention_s(Client& client);
 // A sentence to append to a message; empty for 0.
 std::string trash_note(const char* what, std::uint32_t keep_s);
-
-// Creation times, flags, pools and limits, of one VDI or of all. A node of an older release reports none.
-class Details {
- public:
-  explicit Details(Client& client, const std::string& name = {});
-  client::VdiDetailsEntry of(const client::VdiEntry& vdi) const;
-  std::uint64_t created_s(Vid vid) const { return times_.contains(vid) ? times_.at(vid) : 0; }
-  void add_to(json& out, const client::VdiEntry& vdi) const;
-
- private:
-  std::map<std::uint64_t, client::VdiDetailsEntry> entries_;  // by identity, which outlasts a snapshot
-  std::map<Vid, std::uint64_t> times_;
-};
 
 // After a clone or rollback: prints a note for each VDI that now reads data from another pool.
 void note_shared_pools(const Options& options, Client& client, const std::vector<std::string>& vdis);

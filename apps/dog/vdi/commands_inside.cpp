@@ -206,9 +206,8 @@ DetailsByName details_by_name(const Options& options, const client::ClusterRepor
   if (cluster.leader == 0) return {};
   const Options briefly = impatient(options);
   Client client(briefly);
-  const Details details(client);
   DetailsByName all;
-  for (const client::VdiEntry& vdi : all_vdis(client)) all[vdi.name] = details.of(vdi);
+  for (const client::VdiEntry& vdi : list_vdis(client).vdis) all[vdi.name] = vdi.status.details;
   return all;
 } catch (const CommandError&) {
   return {};

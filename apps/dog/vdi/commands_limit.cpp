@@ -44,8 +44,7 @@ cluster::IoLimits changed_limits(cluster::IoLimits limits, const LimitArguments&
 }
 
 void limit_vdi(const Options& options, Client& client, const LimitArguments& arguments) {
-  const client::VdiEntry vdi = find_vdi(client, arguments.name);
-  cluster::IoLimits limits = Details(client, arguments.name).of(vdi).limits;
+  cluster::IoLimits limits = details_of(client, arguments.name).limits;
   if (arguments.changes()) {
     const std::string present = limits == cluster::IoLimits{} ? "" : ". Its present limits: " + limits_text(limits);
     limits = changed_limits(limits, arguments);
@@ -55,7 +54,7 @@ void limit_vdi(const Options& options, Client& client, const LimitArguments& arg
   }
   const std::string name = client::printable(arguments.name);
   if (options.json)
-    fmt::print("{}\n", json({{"name", vdi.name}, {"limits", limits_json(limits)}}).dump(2));
+    fmt::print("{}\n", json({{"name", arguments.name}, {"limits", limits_json(limits)}}).dump(2));
   else if (limits == cluster::IoLimits{})
     fmt::print("VDI '{}' has no limits.\n", name);
   else
@@ -66,7 +65,7 @@ void limit_vdi(const Options& options, Client& client, const LimitArguments& arg
 
 Options allowing_for_limits(Options options, const std::string& name) {
   Client client(options);
-  const cluster::IoLimits set = Details(client, name).of(find_vdi(client, name)).limits;
+  const cluster::IoLimits set = details_of(client, name).limits;
   const cluster::IoWork in_flight{Workers::count, Workers::count * limits::object_size};
   options.timeout_s += static_cast<int>(2 * cluster::time_for(set, in_flight) / seconds(1));  // a guest may get half
   return options;

@@ -83,17 +83,6 @@ void move_vdi(const Options& options, Client& client, const MoveArguments& argum
 
 }  // namespace
 
-std::map<std::string, std::string> pinned_vdis(Client& client) {
-  std::map<std::string, std::string> pins;
-  try {
-    for (const auto& page : client.pages_until_done<client::PinPage>(client::VdiPins{}))
-      for (const auto& pin : page.pins) pins.emplace(pin.vdi, pin.node);
-  } catch (const NotSupported&) {
-    return {};
-  }
-  return pins;
-}
-
 void add_move_command(CLI::App& vdi, const Options& options, Client& client) {
   auto arguments = std::make_shared<MoveArguments>();
   auto* command =

@@ -75,7 +75,7 @@ void snapshot(const Options& options, Client& client, const SnapshotArguments& a
 void clone(const Options& options, Client& client, const SnapshotArguments& arguments) {
   expect_name(arguments.other);
   const std::string source = arguments.name + (arguments.tag.empty() ? "" : "@" + arguments.tag);
-  const auto source_pool = arguments.pool.empty() ? "" : Details(client, source).of(find_vdi(client, source)).pool;
+  const auto source_pool = arguments.pool.empty() ? "" : details_of(client, source).pool;
   if (arguments.pool == source_pool) {
     client.call(client::VdiClone{source, arguments.other});
   } else {
@@ -153,7 +153,9 @@ std::vector<VdiTreeNode> related(std::vector<VdiTreeNode> nodes, const std::stri
   return found;
 }
 
-json as_json(const std::vector<VdiTreeNode>& nodes, const Details& details) {
+json as_json(const std::vector<VdiTreeNode>& nodes, const client::VdiListing& listing) {
+  std::map<Vid, std::uint64_t> created_s;
+  for (const auto& vdi : listing.vdis) created_s[vdi.vid] = vdi.status.details.created_s;
   json out = json::array();
   for (const VdiTreeNode& node : nodes)
     out.push_back({{"vid", node.vid},
@@ -161,14 +163,14 @@ json as_json(const std::vector<VdiTreeNode>& nodes, const Details& details) {
                    {"name", node.name.empty() ? json() : json(node.name)},
                    {"size", node.size},
                    {"snapshot", node.snapshot},
-                   {"created", time_json(details.created_s(node.vid))}});
+                   {"created", time_json(created_s[node.vid])}});
   return out;
 }
 
 void tree(const Options& options, Client& client, const SnapshotArguments& arguments) {
   const auto nodes = related(vdi_tree(client), arguments.name);
   if (options.json) {
-    fmt::print("{}\n", as_json(nodes, Details(client)).dump(2));
+    fmt::print("{}\n", as_json(nodes, list_vdis(client)).dump(2));
     return;
   }
   std::multimap<std::uint32_t, const VdiTreeNode*> children;

@@ -54,34 +54,21 @@ unsigned percent_moved(const client::VdiEntry& vdi) {
 
 Redundancy requested(const client::VdiEntry& vdi) { return redundancy_of(vdi.copies, vdi.policy); }
 
-// The redundancy that VDIs really have: the weakest of anything that they read from.
-class Effective {
- public:
-  Effective() = default;  // for a VDI that shares nothing
-  explicit Effective(Client& client) {
-    try {
-      for (const auto& page : client.pages_until_done<client::WeakVdiPage>(client::WeakVdis{}))
-        for (const auto& vdi : page.vdis) weak_.emplace(vdi.vid, redundancy_of(vdi.copies, vdi.policy));
-    } catch (const NotSupported&) {  // an older sheep knows only what was requested
-    }
-  }
-  bool is_weak(const client::VdiEntry& vdi) const { return weak_.contains(vdi.vid); }
-  Redundancy of(const client::VdiEntry& vdi) const { return is_weak(vdi) ? weak_.at(vdi.vid) : requested(vdi); }
+// The redundancy that a VDI really has: the weakest of anything that it reads from.
+Redundancy effective(const client::VdiEntry& vdi) {
+  return vdi.status.weak ? redundancy_of(vdi.status.weak->copies, vdi.status.weak->policy) : requested(vdi);
+}
 
- private:
-  std::map<std::uint32_t, Redundancy> weak_;
-};
-
-json as_json(const client::VdiEntry& vdi, const Effective& effective) {
+json as_json(const client::VdiEntry& vdi) {
   json out = {{"name", vdi.name},
               {"vid", vdi.vid},
               {"size", vdi.size},
-              {"copies", effective.of(vdi).size()},
-              {"policy", policy_json(effective.of(vdi).policy())},
+              {"copies", effective(vdi).size()},
+              {"policy", policy_json(effective(vdi).policy())},
               {"owner", vdi.owner_address.empty() ? json() : json(vdi.owner_address)},
               {"snapshot", vdi.snapshot},
               {"locked", vdi.lock != 0}};
-  if (effective.is_weak(vdi)) out["requested"] = {{"copies", vdi.copies}, {"policy", policy_json(vdi.policy)}};
+  if (vdi.status.weak) out["requested"] = {{"copies", vdi.copies}, {"policy", policy_json(vdi.policy)}};
   if (is_changing(vdi))
     out["changing"] = {{"copies", vdi.next_copies},
                        {"policy", policy_json(vdi.next_policy)},
@@ -91,12 +78,32 @@ json as_json(const client::VdiEntry& vdi, const Effective& effective) {
 }
 
 // "3 copies", "1 copy (requested: 4:2)", or "3 copies -> 4:2 (40 %)".
-std::string redundancy_text(const client::VdiEntry& vdi, const Effective& effective) {
-  const std::string now = to_string(effective.of(vdi));
+std::string redundancy_text(const client::VdiEntry& vdi) {
+  const std::string now = to_string(effective(vdi));
   if (!is_changing(vdi))
-    return effective.is_weak(vdi) ? fmt::format("{} (requested: {})", now, to_string(requested(vdi))) : now;
+    return vdi.status.weak ? fmt::format("{} (requested: {})", now, to_string(requested(vdi))) : now;
   return fmt::format("{} -> {} ({} %)", now, to_string(redundancy_of(vdi.next_copies, vdi.next_policy)),
                      percent_moved(vdi));
+}
+
+Table::Cell redundancy_cell(const client::VdiEntry& vdi) {
+  const std::string text = redundancy_text(vdi);
+  if (!vdi.status.degraded) return {text};
+  return {text + ", degraded: " + to_string(client::shortfall_of(*vdi.status.degraded)), Tone::warning, text};
+}
+
+void add_status(json& out, Client& client, const client::VdiListing& listing, const client::VdiEntry& vdi) {
+  add_health(out, listing, vdi);
+  const client::VdiDetailsEntry& details = vdi.status.details;
+  out["created"] = time_json(details.created_s);
+  out["protected"] = details.is_protected;
+  out["read_only"] = details.read_only || vdi.snapshot;
+  out["pool"] = details.pool;
+  out["moving_to"] = text_or_null(details.next_pool);
+  out["shares_from"] = text_or_null(details.shared_pool);
+  out["limits"] = limits_json(details.limits);
+  out["owner_name"] = client.names().as_json(vdi.owner);
+  out["pinned_to"] = text_or_null(vdi.status.pinned_to);
 }
 
 // "fast", or "default -> fast" during a move.
@@ -123,7 +130,7 @@ void create(const Options& options, Client& client, const VdiArguments& argument
   warn_if_degraded(options, client, made);
   if (client::is_hidden_name(arguments.name) && !options.json)
     fmt::print(stderr, "note: names that begin with a dot are listed only by `dog vdi list --all`\n");
-  json out = as_json(made, {});
+  json out = as_json(made);
   out["pool"] = arguments.pool;
   if (options.json)
     fmt::print("{}\n", out.dump(2));
@@ -181,32 +188,32 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
     return print_min_copies(options, client, arguments.name);
   }
   expect_min_copies(client, arguments.min_copies, wish);
-  const Effective before(client);
-  const auto keeping = std::ranges::count_if(all_vdis(client, false), [&](const auto& each) {
-    return each.name.starts_with(arguments.name + "@") && before.of(each) != redundancy_of(wish.copies, wish.policy);
+  const auto keeping = std::ranges::count_if(list_vdis(client, {}, false).vdis, [&](const auto& each) {
+    return each.name.starts_with(arguments.name + "@") && effective(each) != redundancy_of(wish.copies, wish.policy);
   });
   client.call(client::VdiAlterCopy{arguments.name, wish.copies, wish.policy});
   if (arguments.min_copies) set_min_copies(client, arguments.name, *arguments.min_copies);
-  const auto vdi = follow_conversion(options, client, arguments.name, !arguments.no_wait);
-  const Effective effective(client);
-  if (!is_changing(vdi) && effective.of(vdi) != redundancy_of(wish.copies, wish.policy))
+  follow_conversion(options, client, arguments.name, !arguments.no_wait);
+  const auto vdi = list_vdis(client, arguments.name).vdis.front();
+  if (!is_changing(vdi) && effective(vdi) != redundancy_of(wish.copies, wish.policy))
     throw CommandError(exit_code::failed,
                        fmt::format("VDI '{}' has {}: it was recreated or converted again in the meantime",
-                                   arguments.name, redundancy_text(vdi, effective)));
+                                   arguments.name, redundancy_text(vdi)));
   if (options.json)
-    fmt::print("{}\n", as_json(vdi, effective).dump(2));
+    fmt::print("{}\n", as_json(vdi).dump(2));
   else if (is_changing(vdi))
     fmt::print("VDI '{}': {}. The conversion continues in the background; `dog vdi list` shows its progress.\n",
-               arguments.name, redundancy_text(vdi, effective));
+               arguments.name, redundancy_text(vdi));
   else
-    fmt::print("VDI '{}' now has {}.\n", arguments.name, redundancy_text(vdi, effective));
+    fmt::print("VDI '{}' now has {}.\n", arguments.name, redundancy_text(vdi));
   if (keeping > 0 && !options.json)
     fmt::print("Snapshots are not converted: {} of this VDI {} a different redundancy.\n", keeping,
                keeping == 1 ? "has" : "have");
 }
 
 void list(const Options& options, Client& client, const VdiArguments& arguments) {
-  auto vdis = all_vdis(client, arguments.all);
+  auto listing = list_vdis(client, {}, arguments.all);
+  auto& vdis = listing.vdis;
   if (const std::string& wanted = arguments.name; !wanted.empty())
     std::erase_if(vdis, [&](const auto& vdi) {
       const auto fits = [&](const std::string& name) {
@@ -214,15 +221,14 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       };
       return !fits(vdi.name) && !fits(vdi.name.substr(0, vdi.name.find('@')));
     });
-  const Details details(client);
   if (!arguments.only_pool.empty())
-    std::erase_if(vdis, [&details, pool = pool_named(client, arguments.only_pool).name](const auto& vdi) {
-      return details.of(vdi).pool != pool && details.of(vdi).next_pool != pool;
+    std::erase_if(vdis, [pool = pool_named(client, arguments.only_pool).name](const auto& vdi) {
+      return vdi.status.details.pool != pool && vdi.status.details.next_pool != pool;
     });
   const bool needs_space = !vdis.empty() && (!arguments.names_only || arguments.sort == "used");
   const auto used = needs_space ? used_space(options, client, vdis) : client::SpaceAccount{};
   if (arguments.sort == "created")
-    std::ranges::sort(vdis, {}, [&](const auto& vdi) { return std::pair(details.of(vdi).created_s, vdi.taken); });
+    std::ranges::sort(vdis, {}, [&](const auto& vdi) { return std::pair(vdi.status.details.created_s, vdi.taken); });
   if (arguments.sort == "size") std::ranges::stable_sort(vdis, std::greater(), &client::VdiEntry::size);
   if (arguments.sort == "used")
     std::ranges::stable_sort(vdis, std::greater(), [&](const auto& vdi) { return used.of(vdi).used; });
@@ -236,8 +242,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     for (const auto& vdi : vdis) fmt::print("{}\n", client::printable(vdi.name));
     return;
   }
-  const Effective effective(client);
-  const VdiHealth health(options, client);
+  add_space_causes(options, client, listing);
   const bool wide = options.output == "wide";
   std::map<std::string, std::string> users;
   if (wide || options.json)
@@ -246,16 +251,12 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
       text += (text.empty() ? "" : ", ") + user_text(user);
     }
   if (options.json) {
-    const auto pins = pinned_vdis(client);
     json out = json::array();
     for (const auto& vdi : vdis) {
-      out.push_back(as_json(vdi, effective));
+      out.push_back(as_json(vdi));
       add_used(out.back(), used.of(vdi));
       out.back()["in_use"] = users.contains(vdi.name);
-      health.add_to(out.back(), vdi);
-      details.add_to(out.back(), vdi);
-      out.back()["owner_name"] = client.names().as_json(vdi.owner);
-      out.back()["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
+      add_status(out.back(), client, listing, vdi);
     }
     fmt::print("{}\n", out.dump(2));
     return;
@@ -277,7 +278,7 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
   if (wide) columns.insert(columns.end(), {{"SHARED", Align::right}, {"CLIENTS"}});
   const bool dated = options.output != "plain";
   const bool limited = dated && std::ranges::any_of(vdis, [&](const auto& vdi) {
-                         return details.of(vdi).limits != cluster::IoLimits{};
+                         return vdi.status.details.limits != cluster::IoLimits{};
                        });
   if (dated) columns.insert(columns.end(), {{"POOL"}, {"CREATED"}});
   if (limited) columns.push_back({"LIMITS"});
@@ -288,12 +289,12 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
     std::vector<Table::Cell> row{{vdi.name},
                                  size_cell(vdi.size),
                                  used_cell(used.of(vdi)),
-                                 health.marked(redundancy_text(vdi, effective), vdi),
+                                 redundancy_cell(vdi),
                                  {fmt::format("{:06x}", vdi.vid)},
                                  {vdi.owner_address.empty() ? "-" : client.names().text(vdi.owner, vdi.owner_address)}};
     if (wide) row.push_back(known_size_cell(shared[i]));
     if (wide) row.push_back({users.contains(vdi.name) ? users[vdi.name] : "-"});
-    const auto more = details.of(vdi);
+    const auto& more = vdi.status.details;
     if (dated) row.insert(row.end(), {{pool_text(more)}, {cluster::time_text(more.created_s)}});
     if (limited) row.push_back(text_cell(short_limits_text(more.limits)));
     table.add(std::move(row));
@@ -303,26 +304,21 @@ void list(const Options& options, Client& client, const VdiArguments& arguments)
 }
 
 void info(const Options& options, Client& client, const VdiArguments& arguments) {
-  const auto vdi = find_vdi(client, arguments.name);
-  const Effective effective(client);
+  auto listing = list_vdis(client, find_vdi(client, arguments.name).name);
+  const client::VdiEntry& vdi = listing.vdis.front();
   const client::SpaceAccount space = used_space(options, client, {&vdi, 1});
   const client::VdiSpace used = space.of(vdi);
   const auto shared = shared_space(options, space, {&vdi, 1}).front();
   const auto users = users_of_disks(options, client, arguments.name);
   const MinCopies floor(client, arguments.name);
-  const Details details(client, arguments.name);
-  const VdiHealth health(options, client);
-  const auto pins = pinned_vdis(client);
+  add_space_causes(options, client, listing);
   if (options.json) {
-    json out = as_json(vdi, effective);
+    json out = as_json(vdi);
     add_used(out, used);
     add_stored(out, used);
     out["shared"] = shared ? json(*shared) : json();
     out["min_copies"] = floor.as_json();
-    health.add_to(out, vdi);
-    details.add_to(out, vdi);
-    out["owner_name"] = client.names().as_json(vdi.owner);
-    out["pinned_to"] = pins.contains(vdi.name) ? json(pins.at(vdi.name)) : json();
+    add_status(out, client, listing, vdi);
     out["clients"] = json::array();
     for (const auto& user : users.users)
       out["clients"].push_back({{"address", user.user.address.empty() ? json() : json(user.user.address)},
@@ -334,19 +330,19 @@ void info(const Options& options, Client& client, const VdiArguments& arguments)
   fmt::print("Name:       {}\nNumber:     {:06x}\nSize:       {} ({} bytes)\n", client::printable(vdi.name), vdi.vid,
              client::format_size(vdi.size), vdi.size);
   fmt::print("Used:       {}\nShared:     {}\nRedundancy: {}\nServed by:  {}\n", used_text(used),
-             known_size_cell(shared).text, redundancy_text(vdi, effective),
+             known_size_cell(shared).text, redundancy_text(vdi),
              vdi.owner_address.empty() ? "no node yet" : client.names().text(vdi.owner, vdi.owner_address));
-  const auto more = details.of(vdi);
+  const auto& more = vdi.status.details;
   fmt::print(
       "Pool:       {}{}\n", client::printable(pool_text(more)),
       more.shared_pool.empty() ? "" : fmt::format("; shares data in pool '{}'", client::printable(more.shared_pool)));
   if (!vdi.snapshot) fmt::print("Limits:     {}\n", limits_text(more.limits));
   fmt::print("Min copies: {}\n", floor.text());
-  fmt::print("Created:    {}\n", cluster::time_text(details.of(vdi).created_s));
-  if (details.of(vdi).is_protected) fmt::print("Protected:  from deletion\n");
-  if (details.of(vdi).read_only) fmt::print("Read-only:  yes\n");
-  if (const std::string text = health.text(vdi); !text.empty()) fmt::print("Health:     {}\n", text);
-  if (pins.contains(vdi.name)) fmt::print("Pinned to:  {}\n", client.names().text(pins.at(vdi.name)));
+  fmt::print("Created:    {}\n", cluster::time_text(vdi.status.details.created_s));
+  if (vdi.status.details.is_protected) fmt::print("Protected:  from deletion\n");
+  if (vdi.status.details.read_only) fmt::print("Read-only:  yes\n");
+  if (const std::string text = health_text(listing, vdi); !text.empty()) fmt::print("Health:     {}\n", text);
+  if (!vdi.status.pinned_to.empty()) fmt::print("Pinned to:  {}\n", client.names().text(vdi.status.pinned_to));
   if (vdi.lock != 0) fmt::print("Locked:     by {}\n", client::printable(lock_text(client, vdi)));
   for (const auto& user : users.users) fmt::print("Client:     {}\n", client::printable(user_text(user)));
   explain_space(client, space, {&vdi, 1}, true);

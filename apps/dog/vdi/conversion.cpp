@@ -61,7 +61,7 @@ client::VdiEntry move_to_pool(const Options& options, Client& client, const Pool
   expect_pools_level(client);
   const client::VdiEntry before = find_vdi(client, move.name);
   const client::PoolEntry pool = pool_named(client, move.pool);
-  const auto details = Details(client, move.name).of(before);
+  const auto details = details_of(client, move.name);
   const bool arrives = details.pool != pool.name && details.next_pool != pool.name;
   const Redundancy wanted = move.wish.copies + move.wish.policy != 0 ? redundancy_of(move.wish.copies, move.wish.policy)
                             : arrives                                ? usual_redundancy(pool)
@@ -76,7 +76,7 @@ client::VdiEntry move_to_pool(const Options& options, Client& client, const Pool
     fmt::print(stderr, "warning: with {} instead of {}, the VDI tolerates fewer failures\n", to_string(wanted),
                to_string(final_redundancy(before)));
   client::VdiEntry vdi = follow_conversion(options, client, move.name, !move.no_wait);
-  if (!is_changing(vdi) && Details(client, move.name).of(vdi).pool != move.pool)
+  if (!is_changing(vdi) && details_of(client, move.name).pool != move.pool)
     throw CommandError(exit_code::failed,
                        fmt::format("VDI '{}' is not in pool '{}': it was recreated or moved again in the meantime",
                                    move.name, move.pool));
@@ -84,10 +84,9 @@ client::VdiEntry move_to_pool(const Options& options, Client& client, const Pool
 }
 
 void print_pool_move(const Options& options, Client& client, const client::VdiEntry& vdi, const std::string& pool) {
-  const Details details(client);
   std::vector<std::string> left;
-  for (const client::VdiEntry& each : all_vdis(client))
-    if (each.name.starts_with(vdi.name + "@") && details.of(each).pool != pool) left.push_back(each.name);
+  for (const client::VdiEntry& each : list_vdis(client).vdis)
+    if (each.name.starts_with(vdi.name + "@") && each.status.details.pool != pool) left.push_back(each.name);
   const Redundancy redundancy = final_redundancy(vdi);
   std::string text =
       fmt::format("VDI '{}' is {} pool '{}', with {}.{}", vdi.name, is_changing(vdi) ? "moving to" : "in", pool,
