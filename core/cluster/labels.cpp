@@ -84,7 +84,9 @@ Objection labels_objection(const State& state, const Member& member, const Label
   return {Status::exists, "the name " + in_quotes(name) + " belongs to the node at " + to_string(rival->address) +
                               "; choose another, such as --name " +
                               free_node_name(state, member, name.substr(0, max_label)) +
-                              (rival->up ? "" : ", or remove that node with `dog node drain " + name + "`")};
+                              (rival->up ? ""
+                                         : ". To replace that node, join under the other name, run `dog node drain " +
+                                               name + "`, then restart with --name " + name)};
 }
 
 Result join_with_labels(State& state, std::uint64_t index, const Join& join) {

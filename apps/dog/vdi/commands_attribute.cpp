@@ -8,6 +8,7 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/output/table.hpp"
 #include "core/api/printable_text.hpp"
+#include "core/base/limits.hpp"
 
 namespace sd::dog {
 
@@ -20,6 +21,10 @@ struct AttributeArguments {
 
 void set(const Options& options, Client& client, const AttributeArguments& arguments) {
   if (arguments.remove && !arguments.value.empty()) throw CommandError(exit_code::usage, "--delete takes no value");
+  if (arguments.key.size() > limits::max_attribute_key || arguments.value.size() > limits::max_attribute_value)
+    throw CommandError(exit_code::failed,
+                       fmt::format("the attribute is too long: a key has at most {} bytes, a value at most {}",
+                                   limits::max_attribute_key, limits::max_attribute_value));
   client.call(
       client::VdiSetAttribute{arguments.name, arguments.key, arguments.value, arguments.remove, arguments.fresh});
   if (options.json)

@@ -56,9 +56,11 @@ void serve_admin(http::Exchange& exchange, Host& host, const TlsPolicy& policy) 
   const bool authenticated = request.via == http::Via::admin || policy.plain_nodes;
   if (!authenticated || !(host.holds(secret) || host.is_current(secret))) return exchange.respond(403, {});
   const bool cbor = request.headers.get("content-type") == cbor_type;
-  const std::string body = exchange.read_text(cbor ? max_cbor_request : max_json_request).value_or("");
+  const std::size_t limit = cbor ? max_cbor_request : max_json_request;
+  const auto body = exchange.read_text(limit);
   const Json reply =
-      host.on_call(exchange, cbor ? decode_cbor(body) : http::parse_json(body, max_json_request).value_or(Json()));
+      body ? host.on_call(exchange, cbor ? decode_cbor(*body) : http::parse_json(*body, limit).value_or(Json()))
+           : failure(400, "a name or value is too long: a request has at most " + std::to_string(limit) + " bytes");
   exchange.respond(status_of(reply), {{"content-type", std::string(cbor ? cbor_type : "application/json")}},
                    cbor ? encode_cbor(reply) : reply.dump(2, ' ', false, Json::error_handler_t::replace) + "\n");
 }
