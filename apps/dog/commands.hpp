@@ -72,13 +72,14 @@ std::vector<Vid> sources_of(Client& client, const std::string& name, std::uint64
 
 // As `-o` says.
 void print(const Options& options, const Table& table);
-// For a table that stays aligned under `-o plain`. Scripts may read that form, so its words never change.
+// Scripts read `-o plain`, so its words never change.
 inline const char* unless_plain(const Options& options, const char* text, const char* plain) {
   return options.output == "plain" ? plain : text;
 }
 inline Table::Cell text_cell(const std::string& text) { return {text.empty() ? "-" : text}; }
 inline json text_or_null(const std::string& text) { return text.empty() ? json() : json(text); }
 Table::Cell size_cell(std::uint64_t bytes);
+inline Table::Cell quota_cell(std::uint64_t bytes) { return bytes == 0 ? Table::Cell{"-"} : size_cell(bytes); }
 inline Table::Cell known_size_cell(std::optional<std::uint64_t> bytes) {
   return bytes ? size_cell(*bytes) : Table::Cell{"-"};
 }

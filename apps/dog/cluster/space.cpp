@@ -177,13 +177,10 @@ void show_space(const Options& options, Client& client, const std::string& name,
   const auto shared = shared_space(options, account, vdis);
   json out = json::array();
   using Align = Table::Align;
-  Table table({{"NAME"},
-               {"SIZE", Align::right},
-               {"USED", Align::right},
-               {"SHARED", Align::right},
-               {unless_plain(options, "RAW USED", "ON NODES"), Align::right}});
+  Table table(
+      {{"NAME"}, {"SIZE", Align::right}, {"USED", Align::right}, {"SHARED", Align::right}, {"RAW USED", Align::right}});
   const auto cell = [](const client::VdiSpace& space, std::uint64_t bytes) {
-    return Table::Cell{space.complete ? format_size(bytes) : "-"};
+    return known_size_cell(space.if_complete(bytes));
   };
   std::uint64_t size = 0;
   client::VdiSpace sum;
@@ -197,19 +194,20 @@ void show_space(const Options& options, Client& client, const std::string& name,
     out.back()["shared"] = bytes_or_null(shared[i]);
     add_stored(out.back(), space);
     table.add({{vdi.name},
-               {format_size(vdi.size)},
+               size_cell(vdi.size),
                cell(space, space.used),
                known_size_cell(shared[i]),
                cell(space, space.stored)});
   }
-  if (vdis.size() > 1) table.add({{"all"}, {format_size(size)}, cell(sum, sum.used), {""}, cell(sum, sum.stored)});
-  fmt::print("{}", options.json ? out.dump(2) + "\n" : table.text());
-  if (!options.json && options.output != "plain" && sum.complete) {
+  if (vdis.size() > 1) table.add({{"all"}, size_cell(size), cell(sum, sum.used), {""}, cell(sum, sum.stored)});
+  if (options.json) return fmt::print("{}\n", out.dump(2));
+  print(options, table);
+  if (options.output != "plain" && sum.complete) {
     if (sum.metadata > 0) fmt::print("Metadata takes another {} on the nodes.\n", format_size(sum.metadata));
     if (sum.inherited > 0)
       fmt::print("USED includes {} that deleted or implicit snapshots keep for sharing.\n", format_size(sum.inherited));
   }
-  if (!options.json) explain_space(client, account, vdis, true);
+  explain_space(client, account, vdis, true);
 }
 
 }  // namespace sd::dog

@@ -280,7 +280,7 @@ void list(const Options& options, const SecurityArguments& a) {
                                                           : good   ? Tone::good
                                                                    : Tone::bad}});
   }
-  fmt::print("{}", table.text());
+  print(options, table);
 }
 
 // --- What the cluster keeps
@@ -294,14 +294,15 @@ void acl(const Options& options, Client& client, const SecurityArguments& a) {
         clients.push_back({{"client", grant.client}, {"read_only", grant.read_only}});
       fmt::print("{}\n", json({{"name", a.disk}, {"listed", report.listed}, {"clients", clients}}).dump(2));
     } else if (report.grants.empty()) {
-      fmt::print("{}\n", report.listed ? "The access list is empty: only administrators may use this VDI."
-                                       : "This VDI has no access list. Client keys are refused, unless the node "
-                                         "accepts connections without a key; then any client may use it.");
+      fmt::print(options.output == "plain" ? stderr : stdout, "{}\n",
+                 report.listed ? "The access list is empty: only administrators may use this VDI."
+                               : "This VDI has no access list. Client keys are refused, unless the node "
+                                 "accepts connections without a key; then any client may use it.");
     } else {
       Table table({{"CLIENT"}, {"ACCESS"}});
       for (const auto& grant : report.grants)
         table.add({{grant.client}, {grant.read_only ? "read" : "read and write"}});
-      fmt::print("{}", table.text());
+      print(options, table);
     }
     return;
   }

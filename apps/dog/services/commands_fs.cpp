@@ -265,9 +265,8 @@ void list_filesystems(const Options& options, Client& client) {
     fmt::print("{}\n", out.dump(2));
     return;
   }
-  if (all.empty()) {
-    fmt::print("{}\n", unless_plain(options, "There are no file systems. Create one: dog fs create NAME",
-                                    "There is no file system. `dog fs create` makes one."));
+  if (all.empty() && options.output != "plain") {
+    fmt::print("There are no file systems. Create one: dog fs create NAME\n");
     return;
   }
   using Align = Table::Align;
@@ -279,15 +278,15 @@ void list_filesystems(const Options& options, Client& client) {
   Table table(columns);
   for (const Found& found : all) {
     std::vector<Table::Cell> row({{found.name},
-                                  {client::format_size(found.used.bytes)},
+                                  size_cell(found.used.bytes),
                                   {std::to_string(found.used.files)},
-                                  {found.label.quota == 0 ? "-" : client::format_size(found.label.quota)},
+                                  quota_cell(found.label.quota),
                                   {access_text(options, found)},
                                   {clients_text(found.label)}});
     if (pools) row.push_back({found.pool});
     table.add(row);
   }
-  fmt::print("{}", table.text());
+  print(options, table);
   for (const Found& found : all)
     if (found.used.pending > 0 && options.output != "plain")
       fmt::print("{}: {} still to be freed\n", found.name, counted(found.used.pending, "object", "objects"));

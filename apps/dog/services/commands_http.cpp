@@ -69,8 +69,8 @@ void run(const Options& options, Client& client, const json& request, const Prin
     print(answer);
 }
 
-void print_users(const json& users) {
-  if (users.empty()) {
+void print_users(const Options& options, const json& users) {
+  if (users.empty() && options.output != "plain") {
     fmt::print("There are no users. Add one: dog http user add NAME\n");
     return;
   }
@@ -88,14 +88,14 @@ void print_users(const json& users) {
                {user["name"].get<std::string>()},
                {std::to_string(user["buckets"].get<std::uint64_t>())},
                {std::to_string(user["objects"].get<std::uint64_t>())},
-               {client::format_size(user["bytes"].get<std::uint64_t>())},
+               size_cell(user["bytes"].get<std::uint64_t>()),
                {keys}});
   }
-  fmt::print("{}", table.text());
+  print(options, table);
 }
 
 void print_buckets(const Options& options, const json& buckets) {
-  if (buckets.empty()) {
+  if (buckets.empty() && options.output != "plain") {
     fmt::print("There are no buckets.\n");
     return;
   }
@@ -107,25 +107,25 @@ void print_buckets(const Options& options, const json& buckets) {
                                       {"OWNER"},
                                       {"OBJECTS", Align::right},
                                       {"BYTES", Align::right},
-                                      {unless_plain(options, "MAX OBJECTS", "MOST OBJECTS"), Align::right},
-                                      {unless_plain(options, "MAX BYTES", "MOST BYTES"), Align::right},
+                                      {"MAX OBJECTS", Align::right},
+                                      {"MAX BYTES", Align::right},
                                       {"VERSIONS"},
-                                      {unless_plain(options, "VDI", "DISK")}});
+                                      {"VDI"}});
   if (pools) columns.push_back({"POOL"});
   Table table(columns);
   for (const json& bucket : buckets) {
     std::vector<Table::Cell> row({{bucket["name"].get<std::string>()},
                                   {bucket["owner"].get<std::string>()},
                                   {std::to_string(bucket["objects"].get<std::uint64_t>())},
-                                  {client::format_size(bucket["bytes"].get<std::uint64_t>())},
+                                  size_cell(bucket["bytes"].get<std::uint64_t>()),
                                   {bound(bucket["max_objects"], false)},
-                                  {bound(bucket["max_bytes"], true)},
+                                  quota_cell(bucket["max_bytes"].get<std::uint64_t>()),
                                   {bucket["versioning"].get<std::string>()},
                                   {bucket["disk"].get<std::string>()}});
     if (pools) row.push_back({pool_of(bucket)});
     table.add(row);
   }
-  fmt::print("{}", table.text());
+  print(options, table);
 }
 
 void add_user_commands(CLI::App& http, const Options& options, Client& client,
@@ -148,7 +148,9 @@ void add_user_commands(CLI::App& http, const Options& options, Client& client,
   });
   sub = user->add_subcommand("list", "List users, their usage and their keys");
   sub->footer(examples({{"dog http user list", "bucket and object counts, bytes and access keys"}}));
-  sub->callback([&options, &client] { run(options, client, {{"do", "user-list"}}, print_users); });
+  sub->callback([&options, &client] {
+    run(options, client, {{"do", "user-list"}}, [&](const json& users) { print_users(options, users); });
+  });
   sub = user->add_subcommand("remove", "Remove a user who has no buckets");
   sub->add_option("ID", a->id, "User ID")->required();
   sub->footer(examples({{"dog http user remove alice", "the user's keys stop working"}}));

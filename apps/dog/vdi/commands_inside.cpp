@@ -349,25 +349,20 @@ void clients(const Options& options, Client& client, const InsideArguments& argu
     fmt::print("{}\n", out.dump(2));
     return;
   }
-  Table table({{"NAME"},
-               {"CLIENT"},
-               {"NODE"},
-               {"EXCLUSIVE"},
-               {unless_plain(options, "AGE", "SINCE"), Table::Align::right},
-               {"KEY"}});
+  Table table({{"NAME"}, {"CLIENT"}, {"NODE"}, {"EXCLUSIVE"}, {"AGE", Table::Align::right}, {"KEY"}});
   for (const auto& [node, user, node_text] : found.users) {
     const std::string key = keys.of({node, user}).value_or("unknown");
     table.add({{user.disk},
                {user.address.empty() ? unless_plain(options, "local socket", "on the node's machine") : user.address},
                {node_text},
                {user.exclusive ? "yes" : "no"},
-               {duration_text(user.seconds)},
+               {duration_text(user.seconds), Tone::plain, std::to_string(user.seconds)},
                {key.empty() ? "none" : key}});
   }
-  if (found.users.empty())
-    fmt::print("{}\n", unless_plain(options, "No clients are connected.", "Nobody is connected."));
+  if (found.users.empty() && options.output != "plain")
+    fmt::print("No clients are connected.\n");
   else
-    fmt::print("{}", table.text());
+    print(options, table);
   for (const auto& node : found.silent)
     fmt::print(stderr, "dog: node {} does not reply; its clients are unknown\n", node);
 }

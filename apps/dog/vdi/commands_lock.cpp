@@ -77,13 +77,13 @@ void list_locks(const Options& options, Client& client) {
     fmt::print("{}\n", out.dump(2));
     return;
   }
-  if (locks.empty()) {
+  if (locks.empty() && options.output != "plain") {
     fmt::print("No VDI is attached exclusively.\n");
     return;
   }
   Table table({{"NAME"}, {"HELD BY"}});
   for (const Lock& lock : locks) table.add({{lock.vdi.name}, {holder_text(client, lock)}});
-  fmt::print("{}", table.text());
+  print(options, table);
 }
 
 void show_lock(const Options& options, Client& client, const std::string& name) {
