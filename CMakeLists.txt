@@ -294,7 +294,7 @@ target_sources(${library_of_runtime_monitor} PRIVATE ${CMAKE_BINARY_DIR}/page.cp
 
 # apps/NAME/ is the program NAME; apps/daemon/ is what the programs that run a node share, apps/options/ what all do.
 add_custom_target(programs)
-sd_folder(options apps/options core_api CLI11::CLI11 fmt::fmt)
+sd_folder(options apps/options core_api core_base CLI11::CLI11 fmt::fmt)
 target_link_libraries(options PRIVATE tomlplusplus::tomlplusplus)
 sd_folder(daemon apps/daemon options core_base runtime_net runtime_node runtime_os)
 sd_folder(legacy apps/legacy core_base fmt::fmt)  # reads the data directories of release 1739b1e

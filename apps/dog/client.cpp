@@ -119,14 +119,12 @@ client::VdiListing list_vdis(Client& client, const std::string& name, bool hidde
   throw CommandError(exit_code::missing, fmt::format("VDI '{}' not found; see `dog vdi list`", name));
 }
 
-client::VdiDetailsEntry details_of(Client& client, const std::string& name) {
-  client::VdiDetailsEntry usual{.vid = find_vdi(client, name).vid, .pool = std::string(cluster::default_pool_name)};
-  try {
-    const auto page = client.report_until_done<client::VdiDetailsPage>(client::VdiDetails{name});
-    return page.entries.empty() ? usual : page.entries.front();
-  } catch (const NotSupported&) {
-    return usual;
-  }
+client::VdiDetailsEntry details_of(Client& client, const std::string& name) try {
+  find_vdi(client, name);
+  const auto page = client.report_until_done<client::VdiDetailsPage>(client::VdiDetails{name});
+  return page.entries.empty() ? client::VdiDetailsEntry{} : page.entries.front();
+} catch (const NotSupported&) {
+  return {.pool = std::string(cluster::default_pool_name)};
 }
 
 CommandError Client::invalid_reply() const {

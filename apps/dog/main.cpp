@@ -185,16 +185,12 @@ std::string default_file(const CLI::App& app) {
   return ::access(path.c_str(), R_OK) != 0 && app.count("--address") > 0 ? "" : path;
 }
 
-// Any other empty argument is refused, so that `vdi write NAME "$UNSET"` does not overwrite offset 0.
-void allow_empty_arguments(const CLI::App& command, sd::options::Settings& settings) {
+// The type name in the help marks an option as a number. CLI11 alone would read 030 as 24, and -1 as 2^64 - 1.
+// Most empty arguments are refused, so that `vdi write NAME "$UNSET"` does not overwrite offset 0.
+void set_value_rules(CLI::App& command, sd::options::Settings& settings) {
   for (const char* name : {"value", "words", "--prefix", "--name", "--email", "--since"})
     if (const CLI::Option* option = command.get_option_no_throw(name))
       settings.rule(option).empty = sd::options::Empty::anywhere;
-  for (const CLI::App* inner : command.get_subcommands({})) allow_empty_arguments(*inner, settings);
-}
-
-// The type name in the help marks an option as a number. CLI11 alone would read 030 as 24, and -1 as 2^64 - 1.
-void read_numbers(CLI::App& command) {
   using sd::options::Unit;
   static const std::map<std::string, Unit> units{{"INT", {}},         {"UINT", {}},   {"N", {}},
                                                  {"COUNT", {}},       {"OBJECT", {}}, {"SECONDS", Unit::seconds},
@@ -208,7 +204,7 @@ void read_numbers(CLI::App& command) {
         return std::to_string(*number);
       });
   }
-  for (CLI::App* inner : command.get_subcommands({})) read_numbers(*inner);
+  for (CLI::App* inner : command.get_subcommands({})) set_value_rules(*inner, settings);
 }
 
 // Without an address from the command line, the environment or dog.conf, takes that of the local node.
@@ -331,8 +327,7 @@ int run(int argc, char** argv) {
   add_catalog_commands(app, options, client);
   add_check_commands(app, options, client);
   add_documentation_commands(app, options, client);
-  allow_empty_arguments(app, settings);
-  read_numbers(app);
+  set_value_rules(app, settings);
   app.footer(footer);  // last: commands inherit it
 
   std::vector<std::string> words(argv + 1, argv + argc);

@@ -8,6 +8,7 @@
 
 #include "apps/options/config_file.hpp"
 #include "core/api/size_text.hpp"
+#include "core/base/node_labels.hpp"
 
 namespace sd::options {
 
@@ -139,12 +140,7 @@ std::string joined_names(std::string_view value) {
 
 }  // namespace
 
-std::string lower_case(std::string_view text) {
-  std::string out(text);
-  for (char& c : out)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return out;
-}
+std::string lower_case(std::string_view text) { return lower_case_label(text); }
 
 std::expected<std::string, std::string> normalize(const ValueRule& rule, std::string_view value) {
   if (value.empty() || consists_of(value, spaces)) return "";

@@ -11,7 +11,6 @@
 #include "apps/dog/commands.hpp"
 #include "apps/dog/output/progress.hpp"
 #include "apps/dog/output/table.hpp"
-#include "apps/dog/protection/protection.hpp"
 #include "apps/dog/services/commands_catalog.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"

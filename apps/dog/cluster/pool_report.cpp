@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <set>
 
-#include "apps/dog/protection/protection.hpp"
 #include "core/api/size_text.hpp"
 #include "core/base/node_labels.hpp"
 

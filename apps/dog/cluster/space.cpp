@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "apps/dog/protection/protection.hpp"
 #include "core/api/size_text.hpp"
 #include "core/space/shared_space.hpp"
 #include "runtime/client/node_survey.hpp"

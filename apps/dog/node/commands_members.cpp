@@ -10,8 +10,6 @@
 #include "apps/dog/cluster/pools.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/output/table.hpp"
-#include "apps/dog/protection/protection.hpp"
-#include "core/api/printable_text.hpp"
 
 namespace sd::dog {
 

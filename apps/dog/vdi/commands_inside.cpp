@@ -13,7 +13,6 @@
 #include "apps/dog/cluster/space.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/output/table.hpp"
-#include "apps/dog/protection/protection.hpp"
 #include "apps/dog/security/client_keys.hpp"
 #include "apps/dog/vdi/limits_text.hpp"
 #include "core/api/printable_text.hpp"

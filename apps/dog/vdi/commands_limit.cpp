@@ -5,10 +5,8 @@
 #include <memory>
 #include <optional>
 
-#include "apps/dog/protection/protection.hpp"
 #include "apps/dog/vdi/limits_text.hpp"
 #include "core/api/printable_text.hpp"
-#include "core/api/size_text.hpp"
 #include "core/cluster/io_limits_rates.hpp"
 #include "runtime/backup/transfer.hpp"
 

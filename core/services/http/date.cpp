@@ -16,13 +16,6 @@ constexpr std::array<std::string_view, 12> months = {"Jan", "Feb", "Mar", "Apr",
 constexpr std::array<std::string_view, 7> weekdays = {"Thu", "Fri", "Sat", "Sun",
                                                       "Mon", "Tue", "Wed"};  // 0: 1970-01-01
 
-std::optional<Moment> moment_of(const CalendarTime& c) {
-  if (c.month < 1 || c.month > 12 || c.day < 1 || c.day > 31 || c.hour > 24 || c.minute > 59 || c.second > 60 ||
-      c.year > 9999)
-    return std::nullopt;
-  return ((days_since_1970(c) * 24 + c.hour) * 60 + c.minute) * 60'000 + c.second * 1000 + c.millisecond;
-}
-
 template <typename... Arguments>
 std::string print(const char* format, Arguments... arguments) {
   std::array<char, 64> buffer;
@@ -74,6 +67,13 @@ struct Scanner {
     skip(":");
     return (west ? -1 : 1) * (hours * 60 + number(2, 2)) * 60'000;
   }
+  // Nothing unless the whole text was read, and is a date.
+  std::optional<Moment> finish(const CalendarTime& c, std::int64_t zone_ms) const {
+    if (failed || !text.empty() || c.month < 1 || c.month > 12 || c.day < 1 || c.day > 31 || c.hour > 24 ||
+        c.minute > 59 || c.second > 60 || c.year > 9999)
+      return std::nullopt;
+    return ((days_since_1970(c) * 24 + c.hour) * 60 + c.minute) * 60'000 + c.second * 1000 + c.millisecond - zone_ms;
+  }
 };
 
 }  // namespace
@@ -95,10 +95,9 @@ std::string iso_date(Moment moment, bool fractions) {
 }
 
 std::string basic_date(Moment moment) {
-  const CalendarTime c = calendar_time(moment);
-  return print("%04d%02d%02dT%02d%02d%02dZ", static_cast<int>(c.year), static_cast<int>(c.month),
-               static_cast<int>(c.day), static_cast<int>(c.hour), static_cast<int>(c.minute),
-               static_cast<int>(c.second));
+  std::string text = iso_date(moment, false);
+  std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
+  return text;
 }
 
 std::optional<Moment> parse_http_date(std::string_view text) {
@@ -127,12 +126,7 @@ std::optional<Moment> parse_http_date(std::string_view text) {
     c.year = in.number(4, 4);
   }
   in.spaces();
-  if (!in.skip("GMT") && !in.skip("UTC") && !in.skip("Z")) {
-    const std::int64_t zone = in.zone();
-    const auto moment = moment_of(c);
-    return in.failed || !in.text.empty() || !moment ? std::nullopt : std::optional(*moment - zone);
-  }
-  return in.failed || !in.text.empty() ? std::nullopt : moment_of(c);
+  return in.finish(c, in.skip("GMT") || in.skip("UTC") || in.skip("Z") ? 0 : in.zone());
 }
 
 std::optional<Moment> parse_iso_date(std::string_view text) {
@@ -155,8 +149,7 @@ std::optional<Moment> parse_iso_date(std::string_view text) {
     }
     if (!in.skip("Z")) zone = in.zone();
   }
-  const auto moment = moment_of(c);
-  return in.failed || !in.text.empty() || !moment ? std::nullopt : std::optional(*moment - zone);
+  return in.finish(c, zone);
 }
 
 std::optional<Moment> parse_basic_date(std::string_view text) {
@@ -170,7 +163,7 @@ std::optional<Moment> parse_basic_date(std::string_view text) {
   c.minute = in.number(2, 2);
   c.second = in.number(2, 2);
   in.expect("Z");
-  return in.failed || !in.text.empty() ? std::nullopt : moment_of(c);
+  return in.finish(c, 0);
 }
 
 }  // namespace sd::http

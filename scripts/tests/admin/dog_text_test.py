@@ -55,7 +55,7 @@ def test_a_long_attribute_is_told_the_limit(node):
 
 
 def test_plain_lists_have_only_rows(cluster):
-    node, = cluster.start(1, "--journal-size", "32", "--poll-us", "0", "--http", "--http-port", str(cluster.ports[4]))
+    node, = cluster.start(1, "--journal-size", "32", "--poll-us", "0", "--http-port", str(cluster.ports[4]))
 
     def plain(command):
         return [line.split("\t") for line in node.run_dog("-o", "plain", *command.split()).stdout.splitlines()]
