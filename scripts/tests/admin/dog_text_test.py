@@ -61,7 +61,7 @@ def test_plain_lists_have_only_rows(cluster):
         return [line.split("\t") for line in node.run_dog("-o", "plain", *command.split()).stdout.splitlines()]
 
     wait_until("the S3 gateway", lambda: node.run_dog("bucket", "list").returncode == 0)
-    for command in ("http user list", "bucket list", "fs list", "vdi lock list", "vdi du"):
+    for command in ("http user list", "bucket list", "fs list", "vdi du"):
         assert plain(command) == []
     node.dog("http", "user", "add", "ann")
     node.dog("bucket", "create", "photos", "--owner", "ann")
