@@ -23,6 +23,8 @@ Need need_of(const SdRequest& request) {
     if constexpr (among<T, VdiWrite, VdiDiscard>) need.use = access::Use::write;
     if constexpr (among<T, VdiRead, VdiFlush, VdiMap, VdiSources, VdiList, VdiDetails, VdiWrite, VdiDiscard>)
       need.disk = &body.name;
+    if constexpr (std::is_same_v<T, VdiList>)
+      if (body.with_status) need.disk = nullptr;  // the status tells about other nodes
     return need;
   });
 }

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "core/admin/fake_backend.hpp"
+#include "core/admin/permission.hpp"
 #include "core/volume/check.hpp"
 
 namespace sd::client {
@@ -1105,6 +1106,7 @@ TEST_F(ServiceTest, EachRoleAsksForWhatItMay) {
     EXPECT_EQ(may(role, DiskTraffic{}), sees);
     EXPECT_EQ(may(role, DiskCacheHits{}), sees);
     EXPECT_EQ(may(role, EntryTrack{backend.state().find("a")->vid, 0}), sees);
+    EXPECT_EQ(need_of(VdiList{0, "a", true}).disk, nullptr) << "access to the VDI is not enough";
     EXPECT_EQ(may(role, NodeStop{}), all);
     EXPECT_EQ(may(role, VdiWrite{"a", 0, false, {}}, std::string(512, 'x')), all);
   }
