@@ -154,7 +154,12 @@ void check_one(const Options& options, Client& client, const std::string& name) 
   check_entries(client, ancestors_of(tree, now == tree.end() ? vdi.vid : now->vid), checked);
   Checked all{name, {}};
   for (const Checked& each : checked) all.found.add(each.found);
-  auto listing = list_vdis(client, name);
+  client::VdiListing listing{{{vdi}}};
+  try {
+    listing = list_vdis(client, name);
+  } catch (const CommandError& error) {
+    if (error.code != exit_code::missing) throw;  // the results still hold if it was renamed meanwhile
+  }
   add_space_causes(options, client, listing);
   if (options.json) {
     json out = as_json(all);
