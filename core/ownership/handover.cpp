@@ -1,16 +1,21 @@
 #include "core/ownership/handover.hpp"
 
+#include <algorithm>
 #include "core/base/sim_bug.hpp"
 
 namespace sd {
 
 namespace {
-constexpr Time handover_prepare_limit = seconds(10);
+constexpr Time handover_prepare_limit = seconds(10), handover_longest_pause = seconds(8);
 constexpr Time handover_propose_interval = milliseconds(250);
 }  // namespace
 
 Handover::Handover(Time now, const cluster::HandOver& command, std::uint64_t number, Time pause_limit)
-    : command_(command), number_(number), pause_limit_(pause_limit), deadline_(now + handover_prepare_limit) {}
+    : command_(command),
+      number_(number),
+      pause_limit_(pause_limit),
+      began_(now),
+      deadline_(now + handover_prepare_limit) {}
 
 Handover::Action Handover::start_flush() {
   flush_ = Flush::in_flight;
@@ -24,6 +29,8 @@ Handover::Action Handover::advance(Time now, Progress progress) {
       if (flush_ == Flush::not_sent) return start_flush();
       if (flush_ != Flush::done || progress.checking) return Action::none;
       stage_ = Stage::draining;
+      // Where a flush or check is this slow, a shorter pause would only end in an abort.
+      pause_limit_ = std::max(pause_limit_, std::min(3 * (now - began_), handover_longest_pause));
       deadline_ = SD_BUG(drain_for_ever) ? never : now + pause_limit_;
       [[fallthrough]];
     case Stage::draining:

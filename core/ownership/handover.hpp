@@ -32,7 +32,7 @@ class Handover {
     abort,    // serve the requests that wait, and forget this handover
   };
 
-  // `number` identifies its flushes. `pause_limit` bounds how long requests wait before the release.
+  // `number` identifies its flushes. `pause_limit` bounds how long requests wait before the release; a slow preparation raises it.
   Handover(Time now, const cluster::HandOver& command, std::uint64_t number, Time pause_limit);
 
   // Call it whenever the progress may have changed, and at next_deadline().
@@ -53,7 +53,7 @@ class Handover {
 
   cluster::HandOver command_;
   std::uint64_t number_;
-  Time pause_limit_;
+  Time pause_limit_, began_;
   Time deadline_;  // when to abort; once released, when to propose again
   Stage stage_ = Stage::preparing;
   Flush flush_ = Flush::not_sent;

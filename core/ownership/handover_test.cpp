@@ -14,4 +14,16 @@ TEST(Handover, ClientsDoNotWaitForACheck) {
   EXPECT_TRUE(handover.holds_requests());
 }
 
+TEST(Handover, AllowsALongerPauseAfterASlowFlush) {
+  for (const auto& [flush, pause] :
+       {std::pair(milliseconds(10), seconds(1)), {seconds(1), seconds(3)}, {seconds(9), seconds(8)}}) {
+    Handover handover(0, {}, 1, seconds(1));
+    handover.advance(0, {});
+    handover.on_flushed(1, true);
+    handover.advance(flush, {});
+    EXPECT_EQ(handover.advance(flush + pause - 1, {}), Handover::Action::none);
+    EXPECT_EQ(handover.advance(flush + pause, {}), Handover::Action::abort);
+  }
+}
+
 }  // namespace sd
