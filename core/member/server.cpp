@@ -59,7 +59,8 @@ void explain_incomplete(const Context& context, const ObjectInfo& info, Reply& r
   if (context.state.level < causes_level) reply.blind_through |= Reply::blind_by_damage;
 }
 
-// Below lost_disk_level a reply cannot say that the replica is blind. An incomplete copy covers no epoch either.
+// Below lost_disk_level a reply has no blind_through, so a query's reply carries it in `chunks`. Older releases ignore
+// that. To them the copy poses as incomplete, which covers no epoch that had another replica.
 bool must_pose_as_incomplete(const Context& context, const Reply& reply) {
   if (context.state.level >= lost_disk_level) return false;
   const std::uint64_t through = context.blind_through(true);
@@ -380,6 +381,7 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
     reply.blind_through = context_.blind_through(!served.perhaps_lost);
     if (reply.incomplete && !served.perhaps_lost) explain_incomplete(context_, done.info, reply);
     if (served.from != context_.self && must_pose_as_incomplete(context_, reply)) reply.incomplete = true;
+    if (context_.state.level < lost_disk_level) reply.chunks = reply.blind_through;
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }

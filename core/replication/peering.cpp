@@ -24,9 +24,10 @@ constexpr Level lost_strips_level = 2;
 constexpr Time pull_patience = seconds(6);
 
 sd::replication::Answer answer_of(NodeId from, const Reply& reply) {
-  Answer answer{from, reply.newest(), reply.incomplete, reply.strip, {}, reply.blind_through};
+  const std::uint64_t blind_through = reply.blind_through | reply.chunks;  // the latter below lost_disk_level
+  Answer answer{from, reply.newest(), reply.incomplete, reply.strip, {}, blind_through};
   answer.interrupted = reply.cause == Reply::Cause::interrupted;
-  answer.ruined = reply.cause == Reply::Cause::damage || (reply.blind_through & Reply::blind_by_damage) != 0;
+  answer.ruined = reply.cause == Reply::Cause::damage || (blind_through & Reply::blind_by_damage) != 0;
   answer.blind_through &= ~Reply::blind_by_damage;
   if (reply.pending.empty()) return answer;
   answer.earlier.push_back(reply.version);
