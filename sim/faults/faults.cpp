@@ -516,6 +516,7 @@ void Faults::lose_disk() {
   world_.trace("faults", "disk " + std::to_string(disk) + " of node " + std::to_string(node) + " fails");
   wiped_ = true;
   world_.nodes[node]->lose_disk(disk);
+  world_.member_died();  // beyond the plan, unflushed writes may have depended on this drive
   keep(FaultClass::disk_loss, 1u << node, 0, seconds(2) + any_length());
 }
 
