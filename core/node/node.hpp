@@ -258,7 +258,7 @@ class Node {
   struct Standing {
     NodeId id = 0;
     bool serving = false, leader = false;
-    std::uint64_t term = 0, commit_index = 0;
+    std::uint64_t term = 0, commit_index = 0, durable_index = 0;
     std::uint64_t damaged_blocks = 0;  // repaired or lost
     std::size_t requests = 0;          // under way
   };

@@ -147,6 +147,7 @@ Node::Standing Node::standing(Time now) const {
           .leader = raft.is_leader(),
           .term = raft.term(),
           .commit_index = raft.commit_index(),
+          .durable_index = raft.durable_index(),
           .damaged_blocks = n.replica->stats().repaired_blocks + n.replica->stats().lost_blocks,
           .requests = n.gateway->under_way() + n.throttle->waiting()};
 }

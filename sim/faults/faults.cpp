@@ -546,6 +546,14 @@ void Faults::save_image() {
   keep(FaultClass::old_image, 1u << node, image_saved, milliseconds(60) + choose(seconds(1)));
 }
 
+// An old image is recognised only by nodes that remember its later join, also after a power loss.
+static bool all_have_synced_the_epoch(const World& world) {
+  return std::ranges::all_of(world.nodes, [](const auto& machine) {
+    if (!machine->running() || machine->node()->state().epochs.empty()) return true;
+    return machine->standing().durable_index >= machine->node()->state().epochs.back().log_index;
+  });
+}
+
 // The machine is off again and comes back with what its disk was. Often just when somebody else loses power too, and
 // the last one who has what both lost is cut off.
 void Faults::go_on_with_image(Active& fault) {
@@ -559,7 +567,7 @@ void Faults::go_on_with_image(Active& fault) {
     case image_kept: {
       if (world_.healed()) return;
       // A slow link may already be evicting the other replica. An epoch with only this one would then never be covered.
-      if (any_active(bit(FaultClass::slow_node)) || !may_forget())
+      if (any_active(bit(FaultClass::slow_node)) || !may_forget() || !all_have_synced_the_epoch(world_))
         return keep(FaultClass::old_image, targets, image_kept, milliseconds(200));
       world_.trace("faults",
                    "node " + std::to_string(machine.id()) + " loses power, and its disk is put back to the image");
