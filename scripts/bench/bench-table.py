@@ -25,6 +25,7 @@ PAIRS = [('sheep1', 'old1'), ('sheep3', 'old3')]
 SERVER_NAMES = {
     'qemu-direct': 'qemu-nbd, `cache=none`', 'sheep1': 'File store, 1 copy', 'sheep3': 'File store, 3 copies',
     'extent1': 'Extent store, 1 copy', 'extent3': 'Extent store, 3 copies',
+    'secure3': 'Extent store, 3 copies, keys',
 }
 # Of the rows with flushes: key, heading, format.
 FLUSHED_COLUMNS = [

@@ -6,6 +6,7 @@
 #   scripts/bench.sh [options]
 #     --servers LIST   of nbdkit,qemu-nbd,sheep1,sheep3 (default: all four; sheep1 is one node with one copy, sheep3 three with three)
 #                      and extent1,extent3 (the same on the extent store) and qemu-direct (qemu-nbd with cache=none)
+#                      and secure3 (extent3 with --min-copies 2 and TLS between the nodes; not with --tcp)
 #     --against DIR    also the sheep and dog in that directory, as old1 and old3, each right before or after its like: prints the ratio
 #                      of the pairs and how sure it is. `--servers sheep1,sheep3 --against DIR` tells what a change has done;
 #                      an even number of rounds is fair to both. In rows of reads the two take turns every 100 ms
@@ -40,14 +41,14 @@ if [[ -n $against ]]; then
 fi
 IFS=, read -ra server_list <<<"$servers"
 for server in "${server_list[@]}"; do
-  [[ $server =~ ^(nbdkit|qemu-nbd|qemu-direct|(sheep|old|extent)[13])$ ]] || die "unknown server $server"
+  [[ $server =~ ^(nbdkit|qemu-nbd|qemu-direct|secure3|(sheep|old|extent)[13])$ ]] || die "unknown server $server"
 done
 row_list=() flushed_rows=()
 for row in ${rows//,/ }; do
   if [[ $row =~ ^(flushed[1-9][0-9]*|overwrite)-[1-9][0-9]*$ ]]; then flushed_rows+=("$row"); else row_list+=("$row"); fi
 done
 for program in fio nbdkit qemu-nbd; do command -v $program >/dev/null || die "$program is missing; run scripts/setup.sh"; done
-[[ $servers != *sheep* && $servers != *extent* ]] || need_binaries
+[[ ! $servers =~ sheep|extent|secure ]] || need_binaries
 
 # Runs this script again in a mount namespace. The kernel releases the mount and the loop device when that ends.
 if [[ -n $loop_gb && -z ${BENCH_LOOP_DIR-} ]]; then
@@ -102,8 +103,8 @@ start_file_server() {
 }
 
 # Each sheep cluster has its directory and its ports; the functions of lib.sh follow SD_STATE and SD_NODES.
-is_cluster() { [[ $1 == sheep* || $1 == old* || $1 == extent* ]]; }
-declare -A first_port=([sheep1]=0 [sheep3]=2 [old1]=8 [old3]=10 [extent1]=16 [extent3]=18 [nbdkit]=50 [qemu-nbd]=51 [qemu-direct]=52)
+is_cluster() { [[ $1 == sheep* || $1 == old* || $1 == extent* || $1 == secure3 ]]; }
+declare -A first_port=([sheep1]=0 [sheep3]=2 [old1]=8 [old3]=10 [extent1]=16 [extent3]=18 [secure3]=24 [nbdkit]=50 [qemu-nbd]=51 [qemu-direct]=52)
 own_binaries=$SD_BIN
 enter_cluster() {
   SD_STATE=$top/$1 SD_NODES=${1: -1}
@@ -111,7 +112,12 @@ enter_cluster() {
   if [[ $1 == old* ]]; then use_binaries "$against"; else use_binaries "$own_binaries"; fi
   store_args=()
   # Room for a filled VDI, or for 75,000 new blocks per second in a thin one.
-  [[ $1 != extent* ]] || store_args=(--store extent --store-size "$(( 1024 + (size > 300 * seconds ? size : 300 * seconds) * 9 / 8 ))M")
+  [[ ! $1 =~ extent|secure ]] || store_args=(--store extent --store-size "$(( 1024 + (size > 300 * seconds ? size : 300 * seconds) * 9 / 8 ))M")
+  unset SHEEPDOG_CLUSTER_KEY
+  [[ $1 == secure3 ]] || return 0
+  [[ -e $top/cluster.key ]] || dog_on 0 security key "$top/cluster.key" >/dev/null
+  export SHEEPDOG_CLUSTER_KEY=$top/cluster.key
+  store_args+=(--cluster-key "$SHEEPDOG_CLUSTER_KEY")
 }
 # start_sheep NAME MB
 start_sheep() {
@@ -119,6 +125,9 @@ start_sheep() {
   enter_cluster "$name"
   start_cluster "${store_args[@]}" || die "$name does not start"
   format_cluster "$SD_NODES" >/dev/null || die "$name cannot be formatted"
+  if [[ $name == secure3 ]]; then
+    { dog_on 0 cluster alter-copy --min-copies 2 && dog_on 0 cluster secure on; } >/dev/null || die "$name cannot be set up"
+  fi
   dog_on 0 vdi create bench "$2M" >/dev/null || die "$name has no disk"
   if (( tcp )); then uri[$name]=$(nbd_uri 0 bench); else uri[$name]=$(nbd_unix_uri 0 bench); fi
   idle_kb[$name]=0
