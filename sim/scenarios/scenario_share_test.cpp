@@ -67,10 +67,11 @@ struct Busy {
     guest.reset();
     std::deque<LoadClient> neighbours;
     for (const Load& load : loads) neighbours.emplace_back(s.world(), load);
-    s.run(length);
+    Time took = 0;  // a p99 of a few hundred requests would be decided by three of them
+    for (; guest.done() < 1000 && took < 8 * length; took += length) s.run(length);
     EXPECT_EQ(guest.errors() + neighbours[0].errors(), 0u);
     EXPECT_EQ(s.trouble(), "");
-    return {alone, guest.p99(), seconds(guest.done()) / length, seconds(neighbours[0].done()) / length};
+    return {alone, guest.p99(), seconds(guest.done()) / took, seconds(neighbours[0].done()) / took};
   }
 
   Scenario s{{.vdis = 3, .tune = tune}};
