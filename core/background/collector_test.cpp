@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/codec.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/cluster/some_members.hpp"
 #include "core/store/testing/store_bench.hpp"
 
@@ -55,6 +56,21 @@ class CollectorTest : public ::testing::Test {
     collector_->on_reply(0, self, std::move(reply), out_);
   }
 
+  // A copy of a snapshot's object is written before the index names it.
+  bool leaves_a_copy_in_the_making() {
+    state_.apply(21, {0, 1, 0, cluster::TakeOwnership{vid_, self, 1, 0}});
+    store(Oid::data(vid_, 1), 21);
+    collector_->tick(0, true, out_);
+    answer_page(asked(), 21);
+    peer::ObjectReply reply;
+    reply.id = asked().id;
+    reply.generation = 21;
+    reply.exists = true;
+    reply.version = written_at(21);
+    collector_->on_reply(0, self, std::move(reply), out_);
+    return out_.empty();
+  }
+
   testing::StoreBench store_{testing::small_journal()};
   cluster::State state_ = cluster::testing::some_members(1);
   std::unique_ptr<cluster::Placement> placement_;
@@ -83,6 +99,16 @@ TEST_F(CollectorTest, TheIndexOfAFormerDiskOfThatNumberNamesNothing) {
   EXPECT_EQ(look.op, Op::query);
   EXPECT_EQ(look.oid, Oid::data(vid_, 0));
 }
+
+TEST_F(CollectorTest, LeavesAnUnnamedObjectOfTheCurrentGeneration) { EXPECT_TRUE(leaves_a_copy_in_the_making()); }
+
+#ifdef SD_SIM_BUGS
+TEST_F(CollectorTest, ThePlantedBugTakesIt) {
+  planted_bug = SimBug::collect_copies;
+  EXPECT_FALSE(leaves_a_copy_in_the_making());
+  planted_bug = SimBug::count;
+}
+#endif
 
 }  // namespace collector_test
 }  // namespace sd
