@@ -101,7 +101,7 @@ TEST(World, EveryRegressionPasses) {
 // So that a path on that list is not one that nothing takes.
 TEST(World, EachProbeLeftToScenariosIsAssertedByOne) {
   std::string scenarios;
-  for (const auto& entry : std::filesystem::directory_iterator(std::filesystem::path(source_directory()) / "sim")) {
+  for (const auto& entry : std::filesystem::directory_iterator(source_directory() + "/sim/scenarios")) {
     const std::string name = entry.path().filename().string();
     if (!name.starts_with("scenario_") || !name.ends_with("_test.cpp")) continue;
     std::ifstream in(entry.path());

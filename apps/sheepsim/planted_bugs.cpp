@@ -82,9 +82,9 @@ bool try_data_plane(const SimBugInfo& bug, RecordedSeeds& recorded) {
   return false;
 }
 
-// Hardly a seed reaches these, and scenarios of their own do (sim/scenarios/scenario_bugs_test.cpp), or a random test of one
-// machine (core/store/store_crash_test.cpp, core/drives/disks_test.cpp, core/datagram/sessions_test.cpp): the unit tests
-// of the debug build run them.
+// Hardly a seed reaches these, and scenarios of their own do (sim/scenarios/), or a random test of one machine
+// (core/store/store_crash_test.cpp, core/drives/disks_test.cpp, core/datagram/sessions_test.cpp): the unit tests of
+// the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {
     SimBug::stale_holder_replies, SimBug::holder_skips_lease_wait, SimBug::extent_reused_under_reader,

@@ -70,9 +70,9 @@ void add_schedule_findings(const cluster::State& state, std::vector<Finding>& fi
     const std::string end = entry.kept == 0
                                 ? ". It has no complete run"
                                 : ". Its last complete run began at " + cluster::time_text(entry.last_success_s);
+    const FindingSubject about{"schedule", name};
     const auto add = [&](const char* code, const std::string& what) {
-      findings.push_back(
-          {Severity::warning, code, subject + what + end + "; see `dog schedule list`", {}, {"schedule", name}});
+      findings.push_back({Severity::warning, code, subject + what + end + "; see `dog schedule list`", {}, about});
     };
     if (entry.missed > 0 && ++late <= max_of_a_kind)
       add("SCHEDULE_MISSED", " has missed " + std::to_string(entry.missed) + (entry.missed == 1 ? " run" : " runs") +

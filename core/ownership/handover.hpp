@@ -32,7 +32,8 @@ class Handover {
     abort,    // serve the requests that wait, and forget this handover
   };
 
-  // `number` identifies its flushes. `pause_limit` bounds how long requests wait before the release; a slow preparation raises it.
+  // `number` identifies its flushes. `pause_limit` bounds how long requests wait before the release; a slow preparation
+  // raises it.
   Handover(Time now, const cluster::HandOver& command, std::uint64_t number, Time pause_limit);
 
   // Call it whenever the progress may have changed, and at next_deadline().

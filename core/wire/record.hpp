@@ -1,5 +1,6 @@
 // Tagged records (docs/design/api.md). A record lists its fields as in core/base/fields.hpp, and they are numbered from
-// 1 in that order. A released list is frozen, because it is also a positional format. Later fields go into a second one:
+// 1 in that order. A released list is frozen, because it is also a positional format. Later fields go into a second
+// one:
 //
 //   static void tagged_fields(auto& r, auto& f) { f.at(5)(r.pool); f.at(6).text(r.note, max_note); }
 //
@@ -165,7 +166,7 @@ class RecordReader {
     } else if constexpr (std::is_same_v<T, IpAddress>) {
       const std::string_view bytes = cursor_.bytes_of(from, value.size());
       if (decoding_.require(bytes.size() == value.size(), Problem::malformed))
-        std::memcpy(value.data(), bytes.data(), value.size());
+        std::memcpy(value.data(), bytes.data(), bytes.size());
     } else if constexpr (requires { value.has_value(); }) {
       value.reset();
       if (from) get(from, value.emplace());

@@ -77,7 +77,7 @@ TEST(Record, UnknownFieldsOfAnyTypeAndDepthCanBeIgnored) {
 TEST(Record, NamesWhatIsWrong) {
   for (const std::string& bytes :
        {"\x08"s, "\x12\x05x"s, "\x00\x00"s, "\x0b"s, "\x0a\x00"s, "\x10\x01"s, "\x08\x01\x08\x02"s, "\x22\x01\x80"s})
-    EXPECT_EQ(problem_of(bytes), Problem::malformed) << testing::PrintToString(bytes);
+    EXPECT_EQ(problem_of(bytes), Problem::malformed) << ::testing::PrintToString(bytes);
   EXPECT_EQ(problem_of("\x1a\x03\x08\x80\x02"), Problem::out_of_range);
   EXPECT_EQ(problem_of("\x12\x01\xff"), Problem::not_utf8);
   EXPECT_EQ(problem_of("\x22\x04\x01\x02\x03\x04"), Problem::too_long);

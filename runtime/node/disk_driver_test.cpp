@@ -1,5 +1,5 @@
-// One suite for every engine, with and without encryption: all must keep the contract of core/file_io/disk.hpp on a real
-// file system.
+// One suite for every engine, with and without encryption: all must keep the contract of core/file_io/disk.hpp on a
+// real file system.
 #include "runtime/node/disk_driver.hpp"
 
 #include <fcntl.h>

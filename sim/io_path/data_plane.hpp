@@ -8,7 +8,7 @@
 // - A node applies the log in order, as late as it likes, and has never seen less of it than in the incarnation before.
 //
 // What is checked:
-// - Guests' reads, writes, zeros, flushes, FUA and block status, by sim/checkers/device_model.hpp: what was acknowledged stays,
+// - Guests' reads, writes, zeros, flushes, FUA and block status, by the DeviceModel: what was acknowledged stays,
 //   what was flushed survives the loss of all power, no write happens twice, a hole reads as zeros.
 // - A guest sees no error but for a reason: no room, damage while members are away, a write that is older than what
 //   members remember, a member that everybody waited for in vain.

@@ -1,5 +1,5 @@
-// The disk of one simulated machine: performs the operations of core/file_io/disk.hpp under the worst behaviour that their
-// contract allows.
+// The disk of one simulated machine: performs the operations of core/file_io/disk.hpp under the worst behaviour that
+// their contract allows.
 //
 // - An operation takes effect at one instant, its completion; until then a crash may let none, all or some of its
 //   sectors happen. With `takes_time`, reads and writes take effect from their start to their completion: some sectors

@@ -1,7 +1,8 @@
-// A disk for tests: the contract of core/file_io/disk.hpp at its worst. Operations complete in the order the test picks; a
-// power loss keeps, of each sector that was written and not synced, any of the values it had since it was last durable;
-// files that were created or removed without a directory sync may be there or not. Two operations in flight that
-// overlap stop the test. The writes of a failed sync stay readable until they are evicted, and never become durable.
+// A disk for tests: the contract of core/file_io/disk.hpp at its worst. Operations complete in the order the test
+// picks; a power loss keeps, of each sector that was written and not synced, any of the values it had since it was last
+// durable; files that were created or removed without a directory sync may be there or not. Two operations in flight
+// that overlap stop the test. The writes of a failed sync stay readable until they are evicted, and never become
+// durable.
 #pragma once
 #include <array>
 #include <cstring>
