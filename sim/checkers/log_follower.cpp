@@ -22,14 +22,17 @@ void LogFollower::on_step(Time now, const NodeMachine& machine) {
     const raft::Entry& entry = log->entry(index);
     const auto [at, fresh] = appended_.try_emplace({index, entry.term});
     if (!fresh) break;
-    if (entry.kind != raft::Entry::Kind::command) continue;
-    at->second = {compat::decode_command(entry.data), now, machine.wall_clock() / seconds(1)};
+    at->second = {{}, now, machine.wall_clock() / seconds(1), log->term_at(index - 1)};
+    if (entry.kind == raft::Entry::Kind::command) at->second.command = compat::decode_command(entry.data);
     if (const auto& command = at->second.command; command && on_append) on_append(machine.id(), command->body);
   }
   while (after_.applied < machine.node()->state().applied) {
-    // The node may have compacted its log in this step. The entry then has the last term up to that of the snapshot.
+    // The node may have compacted its log in this step. The terms then lead back from that of the snapshot.
     const std::uint64_t index = after_.applied + 1;
-    const auto next = appended_.upper_bound({index, log->term_at(std::max(index, log->snapshot_index()))});
+    std::uint64_t term = log->term_at(std::max(index, log->snapshot_index()));
+    for (std::uint64_t later = log->snapshot_index(); later > index; --later)
+      if (const auto at = appended_.find({later, term}); at != appended_.end()) term = at->second.previous_term;
+    const auto next = appended_.upper_bound({index, term});
     const bool known = next != appended_.begin() && std::prev(next)->first.first == index;
     apply(index, known ? std::prev(next)->second : Appended{});
     appended_.erase(appended_.begin(), next);

@@ -44,6 +44,7 @@ class LogFollower {
     std::optional<cluster::Command> command;
     Time at = 0;
     std::uint64_t wall_s = 0;
+    std::uint64_t previous_term = 0;
   };
   void apply(std::uint64_t index, const Appended& entry);
 
