@@ -7,6 +7,7 @@
 // Reader says that it is complete.
 //
 // What a later level of the formats brings asks for it: `if (f.level >= 2) f(r.more);` (core/base/level.hpp).
+// Log commands and the cluster state gain tagged fields instead: see core/wire/record.hpp.
 #pragma once
 #include <array>
 #include <map>

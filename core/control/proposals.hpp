@@ -21,7 +21,8 @@ class Proposals {
  public:
   using Outcome = std::pair<std::uint64_t, cluster::Result>;
 
-  // The number by which its outcome is told, in every incarnation from 1; 0: too many under way.
+  // The number by which its outcome is told, in every incarnation from 1; 0: too many under way,
+  // or the command has no format at that level.
   std::uint64_t add(Time now, NodeId self, Incarnation incarnation, cluster::CommandBody body, Level level);
   // Those that are due: `reachable` says whether there is a leader to send to.
   void send(Time now, bool reachable, const std::function<void(const std::string& command)>& send);
