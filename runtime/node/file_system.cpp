@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <linux/btrfs.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <sys/ioctl.h>
@@ -11,6 +12,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <fstream>
 #include <string_view>
 
 #include "core/store/store.hpp"
@@ -102,6 +104,23 @@ void log_support(const std::string& directory, const FileSystemType& type, const
     log.warning(fmt::format("{} is on {}, which is not supported; use ext4, XFS or btrfs", directory, type.name));
 }
 
+// statfs on btrfs counts new data as free space until a transaction commits, even after fsync. 0 without sysfs.
+std::uint64_t uncommitted_bytes(const std::string& directory) {
+  OpenFile opened;
+  opened.fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  btrfs_ioctl_fs_info_args info{};
+  if (::ioctl(opened.fd, BTRFS_IOC_FS_INFO, &info) != 0) return 0;
+  std::string uuid;
+  for (const unsigned byte : info.fsid) uuid += fmt::format("{:02x}", byte);
+  for (const std::size_t dash : {8u, 13u, 18u, 23u}) uuid.insert(dash, 1, '-');
+  std::uint64_t sum = 0;
+  for (const char* counter : {"bytes_may_use", "bytes_reserved"}) {
+    std::ifstream file(fmt::format("/sys/fs/btrfs/{}/allocation/data/{}", uuid, counter));
+    if (std::uint64_t bytes = 0; file >> bytes) sum += bytes;
+  }
+  return sum;
+}
+
 }  // namespace
 
 std::expected<void, std::string> prepare_file_systems(const std::string& directory,
@@ -138,7 +157,13 @@ UsableSpace usable_space(const struct statfs& file_system) {
 std::optional<UsableSpace> usable_space(const std::string& directory) {
   struct statfs file_system;
   if (::statfs(directory.c_str(), &file_system) != 0) return std::nullopt;
-  return usable_space(file_system);
+  if (type_of(file_system).magic != BTRFS_SUPER_MAGIC) return usable_space(file_system);
+  // In this order, a commit in between counts data twice instead of not at all.
+  const std::uint64_t uncommitted = uncommitted_bytes(directory);
+  if (::statfs(directory.c_str(), &file_system) != 0) return std::nullopt;
+  UsableSpace space = usable_space(file_system);
+  space.free -= std::min(space.free, uncommitted);
+  return space;
 }
 
 }  // namespace sd::runtime

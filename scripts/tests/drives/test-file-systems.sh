@@ -41,6 +41,7 @@ says_full() { [[ $(dog_on 0 cluster check) == *"is full"* ]]; }
 no_objects() { [[ -z $(ls "$mounted/obj") ]]; }
 digest() { guest disk 'print(hashlib.sha256(h.pread(16 * MB, 0)).hexdigest())'; }
 shows() { [[ $(digest) == "$1" ]]; }
+has_free_mb() { sync -f "$mounted" && (( $(df -m --output=avail "$mounted" | tail -1) >= $1 )); }
 use_up_inodes() { local i=0; while true >"$mounted/.other$i"; do i=$(( i + 1 )); done 2>/dev/null; }
 
 test_inodes() {
@@ -103,6 +104,7 @@ test_btrfs() {
   check "its journal is overwritten in place" eval "lsattr -l '$mounted/journal/journal' | grep No_COW"
   check "a guest fills it" guest disk 'fill(MB, MB)'
   check "overwrites go on, more than the journal holds" guest disk 'for i in range(100): h.pwrite(b"w" * MB, i * MB)'
+  check "the reserve of 128 MB is left, apart from metadata" has_free_mb 120
   kill_node 0
   check "the node starts while it is full" start || return
   check "the VDI is deleted" wait_until 30 "the node to serve" dog_on 0 vdi delete disk
