@@ -67,7 +67,8 @@ struct Busy {
     guest.reset();
     std::deque<LoadClient> neighbours;
     for (const Load& load : loads) neighbours.emplace_back(s.world(), load);
-    Time took = 0;  // a p99 of a few hundred requests would be decided by three of them
+    s.run(length);
+    Time took = length;  // a p99 of a few hundred requests would be decided by three of them
     for (; guest.done() < 1000 && took < 8 * length; took += length) s.run(length);
     EXPECT_EQ(guest.errors() + neighbours[0].errors(), 0u);
     EXPECT_EQ(s.trouble(), "");
