@@ -381,10 +381,11 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
     reply.blind_through = context_.blind_through(!served.perhaps_lost);
     if (reply.incomplete && !served.perhaps_lost) explain_incomplete(context_, done.info, reply);
     if (served.from != context_.self && must_pose_as_incomplete(context_, reply)) reply.incomplete = true;
-    if (context_.state.level < lost_disk_level) reply.chunks = reply.blind_through;
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }
+  if (r.op == Op::flush) reply.blind_through = context_.blind_through(false);
+  if (reply.blind_through != 0 && context_.state.level < lost_disk_level) reply.chunks = reply.blind_through;
   if (status == Status::ok && (r.op == Op::query || r.op == Op::fetch_info)) reply.recent = done.recent;
   if (status == Status::ok && r.op == Op::query)
     for (const PendingVersion& pending : done.pending) reply.recent.remember(pending.origin, max_recent);

@@ -291,8 +291,8 @@ struct ObjectReply {
   // blocks were damaged, or the copy changed meanwhile. A query tells it of a copy without any block.
   std::uint64_t digest = 0;
   static constexpr std::uint64_t digest_of_zeros = 1;
-  // query: this member has lost a drive or part of a journal. It cannot say what was written to the object in the
-  // epochs that began up to this log index. 0: it is not so.
+  // query, flush: this member has lost a drive or part of a journal. It cannot say what was written to the object in
+  // the epochs that began up to this log index. 0: it is not so.
   std::uint64_t blind_through = 0;
   static constexpr std::uint64_t blind_always = UINT64_MAX;
   // Below causes_level this bit of it stands for Cause::damage. Older releases take the member for blind in all epochs.

@@ -19,6 +19,7 @@
 #include "core/replication/coded_io.hpp"
 #include "core/replication/member_set.hpp"
 #include "core/replication/shortfall.hpp"
+#include "core/replication/unflushed.hpp"
 
 namespace sd::replication {
 
@@ -48,6 +49,7 @@ struct Op {
     inventory,  // see volume/inventory.hpp and volume/replica_lists.hpp
     removal,    // see volume/removals.hpp
     receipts,   // see receipts.hpp
+    peer,       // ends when the object is peered, or with not_found
   };
   // Why it was begun; means something to whoever did, and is told when it ends.
   struct Cause {
@@ -62,6 +64,7 @@ struct Op {
       copy_up,
       verify,
       removal,
+      flush,  // see volume/flush_checks.hpp
     };
     Purpose purpose = Purpose::client;
     std::uint64_t io = 0;
@@ -210,6 +213,7 @@ struct Context {
   SlotTable<Op> ops;
   Baseline baseline;
   Shortfall shortfall;
+  Unflushed unflushed;
   std::vector<NodeId> dirty;              // members that hold acknowledged writes which no flush covers yet, ordered
   std::vector<NodeId> full;               // members short of space, ordered
   std::vector<NodeId> told_without_room;  // in this generation, ordered

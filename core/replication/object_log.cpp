@@ -114,7 +114,7 @@ bool ObjectLog::is_exact(const Op& op) const {
 }
 
 bool ObjectLog::needs_dropped_records(const Object& object, const Op& op) const {
-  if (op.kind == Op::Kind::read || op.kind == Op::Kind::verify) return false;
+  if (op.kind == Op::Kind::read || op.kind == Op::Kind::verify || op.kind == Op::Kind::peer) return false;
   if (SD_BUG(retry_at_idle_object)) return false;
   if (object.records_dropped && op.origin != Origin{}) return true;
   if (!object.held_dropped) return false;
@@ -149,6 +149,11 @@ void ObjectLog::pump_ready(Object& object) {
         context_.finish(id, Status::ok, context_.zeros(op.length));
       else
         reads_.start(object, id);
+      continue;
+    }
+    if (op.kind == Op::Kind::peer) {
+      object.waiting.pop_front();
+      context_.finish(id, Status::ok);
       continue;
     }
     if (op.kind == Op::Kind::recall) {
@@ -436,6 +441,7 @@ void ObjectLog::ready(Object& object) {
   if (!done.empty())
     for (const NodeId member : object.acting) add_sorted(context_.dirty, member);
   for (const std::uint64_t id : done) {
+    context_.unflushed.add(object.oid);
     context_.ops.find(id)->waiting_for.clear();  // late answers have nothing more to say
     context_.finish(id, Status::ok);
   }

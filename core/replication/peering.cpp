@@ -71,6 +71,7 @@ Next Peering::on_reply(Op& op, NodeId from, Reply&& reply) {
     case Stage::pulling: return on_pull_reply(op, from, std::move(reply));
     case Stage::excluding: return on_exclusion_reply(op, from, reply);
     case Stage::establishing: return on_establish_reply(op, from, reply);
+    case Stage::securing:
     case Stage::flushing: return on_flush_reply(op, from, reply);
   }
   return {};
@@ -91,6 +92,7 @@ Request Peering::request_for(NodeId member) const {
     case Stage::pulling: return pull_request(member);
     case Stage::excluding: return exclusion_request(member);
     case Stage::establishing: return establishing_write(member);
+    case Stage::securing:
     case Stage::flushing: break;
   }
   return flush_request();

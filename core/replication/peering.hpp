@@ -78,6 +78,7 @@ class Peering {
     dropping,
     settling,
     pulling,
+    securing,
     excluding,
     establishing,
     flushing
@@ -120,12 +121,14 @@ class Peering {
   bool client_waits() const;
   bool holds_winner(NodeId member) const;
   Next on_no_space();
+  Next exclude();
   Next wait_for_space();
   Next read_from_holders();
   peer::ObjectRequest exclusion_request(NodeId member) const;
   Next on_exclusion_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
   void find_surplus();
   Next conclude();
+  Next flush(Stage stage);
   peer::ObjectRequest flush_request() const;
   Next on_flush_reply(Op& op, NodeId from, const peer::ObjectReply& reply);
 

@@ -51,6 +51,14 @@ Next Peering::on_no_space() {
   // A marker takes a little space. On a full drive it is written only when a client needs it.
   const auto full = [&](NodeId member) { return contains(context_.full, member); };
   if (too_few || (!for_client && std::ranges::any_of(without_room_, full))) return wait_for_space();
+  // A later flush counts on every replica that took a write, so the others first make those writes durable.
+  const auto loses_copy = [&](const Answer& answer) {
+    return answer.reply.exists && !answer.reply.incomplete && contains(without_room_, answer.from);
+  };
+  return std::ranges::any_of(answers_, loses_copy) ? flush(Stage::securing) : exclude();
+}
+
+Next Peering::exclude() {
   stage_ = Stage::excluding;
   begin(Op::Kind::establish, without_room_);
   for (const NodeId member : without_room_) context_.send(member, exclusion_request(member));
@@ -126,9 +134,15 @@ void Peering::find_surplus() {
 Next Peering::conclude() {
   const bool was_short = without_room_.empty() && context_.shortfall.contains(object_.oid);
   if (!was_short && surplus_.empty()) return {Next::Kind::ready};
-  stage_ = Stage::flushing;
-  begin(Op::Kind::establish, object_.acting);
-  for (const NodeId member : object_.acting) context_.send(member, flush_request());
+  return flush(Stage::flushing);
+}
+
+Next Peering::flush(Stage stage) {
+  stage_ = stage;
+  ActingSet replicas = object_.acting;
+  for (const NodeId member : without_room_) take(replicas, member);
+  begin(Op::Kind::establish, replicas);
+  for (const NodeId member : replicas) context_.send(member, flush_request());
   return {};
 }
 
@@ -138,6 +152,7 @@ Next Peering::on_flush_reply(Op& op, NodeId from, const Reply& reply) {
   if (reply.status != Status::ok) return {};  // retried
   take(op.waiting_for, from);
   if (!op.waiting_for.empty()) return {};
+  if (stage_ == Stage::securing) return exclude();
   context_.shortfall.set(context_.now, object_.oid, {});
   // No reply is awaited: a replica that still needs the space reports its copy again.
   for (const auto& [member, version] : surplus_) {

@@ -10,7 +10,7 @@ namespace {
 // A parked write is not acknowledged, so a reader need not see it. But a block map for a copy, or the question whether
 // a write was applied, must account for every write that came before.
 bool may_pass_parked_writes(const Op& op) {
-  if (op.kind == Op::Kind::verify) return true;
+  if (op.kind == Op::Kind::verify || op.kind == Op::Kind::peer) return true;
   return op.kind == Op::Kind::read && (!op.blocks || op.cause.purpose == Op::Cause::Purpose::own_blocks);
 }
 

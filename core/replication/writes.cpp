@@ -119,6 +119,7 @@ void Writes::on_acknowledged(Object& object, std::uint64_t id, NodeId from) {
   while (!object.writes.empty() && context_.ops.find(object.writes.front())->waiting_for.empty()) {
     const std::uint64_t done = object.writes.front();
     object.writes.pop_front();
+    context_.unflushed.add(object.oid);
     if (object.redundancy.coded()) {
       settling_.add(object.oid);
       window_.on_acknowledged(window_bytes(object, *context_.ops.find(done)));
@@ -239,12 +240,12 @@ void Writes::begin_settling(std::uint64_t flush) {
   });
 }
 
-void Writes::end_settling(std::uint64_t flush, bool ok) {
+void Writes::end_settling(std::uint64_t flush) {
   for (const auto& [oid, version] : settling_.end(flush)) {
     Object* object = queues_.find(oid);
     if (!object || !object->ready) continue;
     // The object may have begun anew meanwhile.
-    if (object->settled < version && version <= acknowledged_version(*object) && ok) {
+    if (object->settled < version && version <= acknowledged_version(*object)) {
       object->settled = version;
       start_settling(*object);
     }

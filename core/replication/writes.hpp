@@ -40,7 +40,7 @@ class Writes {
   void tick(std::uint64_t under_way);
   // A flush of all members begins, and ends: what was acknowledged before may be settled then.
   void begin_settling(std::uint64_t flush);
-  void end_settling(std::uint64_t flush, bool ok);
+  void end_settling(std::uint64_t flush);
   void on_settle_reply(std::uint64_t id, Op& op, NodeId from, const Reply& reply);
   // Members that did not say that they settled are told again.
   void repeat_settling(Op& op);

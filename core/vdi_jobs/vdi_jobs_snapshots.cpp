@@ -21,7 +21,11 @@ bool VdiJobs::held_by_cut(Time now, const IoRequest& request, Vid asked_by, cons
   }
   const cluster::Vdi* parent = state_.find(vdi.parent);
   if (!parent || parent->sealed) return false;
-  if (parent->owner == self_ && goes_on_from(vdi, *parent)) return cuts_.holds(parent->vid, request.kind);
+  // A retried FUA write may be in the snapshot already, so it needs that to be flushed.
+  const bool flushes =
+      request.fua && request.first_index != 0 && request.first_index < vdi.created_index && request.is_change();
+  if (parent->owner == self_ && goes_on_from(vdi, *parent))
+    return cuts_.holds(parent->vid, flushes ? IoRequest::Kind::flush : request.kind);
   if (const auto* owner = state_.member(parent->owner); !owner || !owner->up)
     host_.ask_for_ownership(now, *parent, out);
   return true;

@@ -13,7 +13,8 @@ using replication::Op;
 
 bool Flushes::must_wait_for(NodeId member) {
   if (context_.takes_writes(member)) return true;
-  if (context_.is_up(member)) add_sorted(passed_over_, member);
+  const auto knows = [&](const auto& period) { return period.incarnation(member) != 0; };
+  if (std::ranges::any_of(context_.placement.periods(), knows)) add_sorted(passed_over_, member);
   return false;
 }
 

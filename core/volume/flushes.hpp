@@ -1,9 +1,8 @@
 // Flushes of one disk: every member that holds acknowledged writes which no flush covers yet makes them durable.
 //
 // A flush waits for the members that are up when it begins, and for those of flushes still under way: what another
-// flush has yet to make durable counts too. A member that goes down meanwhile is not waited for: what it held alone
-// counts as lost until it is back, and the verdict knows that (core/replication/verdict.hpp). A sidelined member is
-// passed over too, since others hold what it holds. If it returns because those have failed, it is flushed after all.
+// flush has yet to make durable counts too. A member that is down or sidelined is skipped, and flushed when it returns.
+// flush_checks.hpp decides whether the others suffice.
 #pragma once
 #include <optional>
 #include <vector>
@@ -33,7 +32,7 @@ class Flushes {
 
   replication::Context& context_;
   std::vector<std::uint64_t> ops_;
-  std::vector<NodeId> passed_over_;  // sidelined members with writes that no flush covers, ordered
+  std::vector<NodeId> passed_over_;  // skipped members with writes that no flush covers, ordered
 };
 
 }  // namespace sd::volume_detail

@@ -65,6 +65,7 @@ void DiskRecovery::on_request_ended(std::uint64_t io, bool ok) {
   sweep_.on_flushed(ok);
   lists_.reset();
   inventory_.reset();
+  if (done()) context_.unflushed.clear_carried();
   if (!done() || !all_up()) return;
   const bool large = progress().found >= context_.limits.baseline_objects;
   context_.baseline.on_sweep_ended(large ? std::optional(context_.placement.current().ring) : std::nullopt);

@@ -23,6 +23,9 @@ struct Io {
   std::vector<std::uint32_t> copies;           // of a flush: the data objects that it is for, see copy_up.hpp
   std::uint64_t whole = 0;                     // of a read: the operation that it is a part of
   std::optional<std::uint64_t> flushed_since;  // of a flush: PowerWatch::time() when it began
+  std::uint64_t sync_mark = 0;                 // of a flush: from Unflushed::begin_sync
+  // The generations in which the request began, its last sync began, and it passed FlushChecks.
+  std::uint64_t began_in = 0, synced_in = 0, checked_in = 0;
 };
 
 class Requests {

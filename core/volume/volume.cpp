@@ -36,6 +36,7 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
       index_(context_, objects_, ancestors_, *this),
       flushes_(context_),
       check_(context_, objects_, index_),
+      flush_checks_(context_, objects_, index_, requests_, *this),
       power_(context_, flushes_),
       shared_reads_(context_, objects_, ancestors_, index_, requests_, *this),
       layers_(context_, objects_, ancestors_, index_, requests_, shared_reads_),
@@ -65,6 +66,7 @@ void Volume::enter(Time now, VolumeEffects& out, F&& work) {
   done_ = &out.done;
   ancestors_.begin_input(out.asked);
   work();
+  if (flush_checks_.advance()) next_tick_ = std::min(next_tick_, now + milliseconds(1));
   removals_.advance();
   index_.copies().start_some();
   if (objects_.settling().urgent()) settle();
@@ -89,6 +91,7 @@ void Volume::submit(Time now, std::uint64_t ticket, IoRequest&& request, VolumeE
   io.ticket = ticket;
   io.kind = request.kind;
   io.fua = request.fua && request.kind != IoRequest::Kind::read;
+  io.began_in = context_.generation;
   io.offset = request.offset;
   io.length = request.length;
   const std::uint64_t id = requests_.insert(std::move(io));
@@ -252,9 +255,10 @@ void Volume::admit(std::uint64_t id) {
     index_.wait(page, id);
     return;
   }
-  const Pieces shared = op.kind == Op::Kind::recall ? 0
-                        : op.blocks                 ? index_.shared(index, 0, limits::object_size)
-                                                    : index_.shared(index, op.offset, op.length);
+  const bool own_only = op.kind == Op::Kind::recall || op.kind == Op::Kind::peer;
+  const Pieces shared = own_only    ? 0
+                        : op.blocks ? index_.shared(index, 0, limits::object_size)
+                                    : index_.shared(index, op.offset, op.length);
   if (op.kind == Op::Kind::fill && (shared == 0 || !index_.has_own(index))) {
     finish(id, Status::ok, {});
     return;
@@ -272,7 +276,7 @@ void Volume::admit(std::uint64_t id) {
     return;
   }
   const bool read = op.kind == Op::Kind::read;
-  if (op.kind == Op::Kind::recall) {
+  if (own_only) {
     finish(id, Status::not_found, {});
     return;
   }
@@ -360,10 +364,27 @@ void Volume::run_checks() {
 }
 
 void Volume::start_flush(std::uint64_t io) {
-  requests_.find(io)->parts_left = 1;
-  requests_.find(io)->flushed_since = power_.time();
+  Io& request = *requests_.find(io);
+  request.parts_left = 1;
+  request.flushed_since = power_.time();
+  request.sync_mark = context_.unflushed.begin_sync();
+  request.synced_in = context_.generation;
   objects_.writes().begin_settling(io);
-  if (flushes_.start(io)) finish_part(io, 0, Status::ok, {});
+  if (flushes_.start(io)) on_synced(io);
+}
+
+void Volume::on_synced(std::uint64_t io) {
+  objects_.writes().end_settling(io);
+  power_.on_flushed(*requests_.find(io)->flushed_since);
+  if (flush_checks_.on_synced(io)) finish_part(io, 0, Status::ok, {});
+}
+
+// A new owner cannot know which replicas were excluded, so its flush would count on them.
+bool Volume::writes_through(const Io& io) const {
+  const bool excluded =
+      io.began_in == context_.generation ? !context_.shortfall.empty() : context_.shortfall.most_lacking() > 0;
+  return excluded && !io.flushed_since && (io.kind == IoRequest::Kind::write || io.kind == IoRequest::Kind::zero) &&
+         !SD_BUG(flush_skips_absent);
 }
 
 // --- Answers
@@ -391,7 +412,8 @@ void Volume::dispatch(Op& op, NodeId from, peer::ObjectReply&& reply) {
   const std::uint64_t id = reply.id;
   switch (op.kind) {
     case Op::Kind::flush:
-      if (const auto io = flushes_.on_reply(id, op, from, reply)) finish_part(*io, 0, Status::ok, {});
+      flush_checks_.on_sync_reply(from, reply);
+      if (const auto io = flushes_.on_reply(id, op, from, reply)) on_synced(*io);
       return;
     case Op::Kind::check: check_.on_reply(id, op, from, reply); return;
     case Op::Kind::inventory: recovery_.on_inventory(from, reply); return;
@@ -425,6 +447,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
     case Op::Cause::Purpose::drop_entry: index_.on_entry_dropped(cause.entry, status); return;
     case Op::Cause::Purpose::copy_up: index_.copies().on_stored(cause.entry, status); return;
     case Op::Cause::Purpose::removal: removals_.on_mapped(cause.entry, status, payload); return;
+    case Op::Cause::Purpose::flush: flush_checks_.on_peered(cause.io, status); return;
     case Op::Cause::Purpose::verify: return;
   }
 }
@@ -432,7 +455,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
 void Volume::finish_part(std::uint64_t id, std::uint32_t part, Status status, Payload&& payload) {
   Io* io = requests_.find(id);
   if (!io || !requests_.part_done(*io, part, status, std::move(payload))) return;
-  if (io->status == Status::ok && std::exchange(io->fua, false))
+  if (io->status == Status::ok && (std::exchange(io->fua, false) || writes_through(*io)))
     start_flush(id);
   else
     finish_io(id);
@@ -440,8 +463,6 @@ void Volume::finish_part(std::uint64_t id, std::uint32_t part, Status status, Pa
 
 void Volume::finish_io(std::uint64_t id) {
   const Io& io = *requests_.find(id);
-  if (io.flushed_since) objects_.writes().end_settling(id, io.status == Status::ok);
-  if (io.flushed_since && io.status == Status::ok) power_.on_flushed(*io.flushed_since);
   if (!io.internal) {
     const bool keep = worth_keeping(io);
     done_->push_back(requests_.take_answer(id));
@@ -511,6 +532,7 @@ void Volume::give_up() {
   copies_to_flush_.clear();
   flushing_copies_ = false;
   flushes_.clear();
+  flush_checks_.clear();
   check_.clear();
 }
 
@@ -540,6 +562,7 @@ void Volume::on_state(Time now, VolumeEffects& out) {
 }
 
 void Volume::begin_generation(std::uint64_t generation) {
+  context_.unflushed.end_generation(context_.generation);
   context_.generation = generation;
   context_.generation_since = context_.now;
   cached_.forget();
@@ -551,7 +574,7 @@ void Volume::begin_generation(std::uint64_t generation) {
   objects_.on_generation();
   index_.on_generation();
   run_checks();
-  for (const std::uint64_t io : flushes_.on_generation()) finish_part(io, 0, Status::ok, {});
+  for (const std::uint64_t io : flushes_.on_generation()) on_synced(io);
 }
 
 void Volume::set_serving(Time now, bool serving, VolumeEffects& out) {
@@ -569,7 +592,7 @@ void Volume::set_serving(Time now, bool serving, VolumeEffects& out) {
 
 Time Volume::next_deadline() const {
   const bool busy = context_.ops.size() > 0 || recovery_.open_objects() > 0 || !check_.idle() ||
-                    objects_.settling().wanted() || index_.wants_entries();
+                    !flush_checks_.idle() || objects_.settling().wanted() || index_.wants_entries();
   const Time next = next_tick_ == never ? 0 : next_tick_;
   return busy ? next : std::max(next, context_.shortfall.next_deadline());
 }

@@ -23,6 +23,7 @@
 #include "core/replication/object_log.hpp"
 #include "core/volume/cached_reads.hpp"
 #include "core/volume/disk_check.hpp"
+#include "core/volume/flush_checks.hpp"
 #include "core/volume/flushes.hpp"
 #include "core/volume/index.hpp"
 #include "core/volume/io.hpp"
@@ -45,6 +46,7 @@ struct VolumeEffects {
 
 class Volume final : private replication::OpOwner,
                      private volume_detail::Index::Waiters,
+                     private volume_detail::FlushChecks::Host,
                      private volume_detail::DiskRecovery::Flusher {
  public:
   // state and placement are the node's, kept up to date by it; the volume must be told of each change by on_state.
@@ -113,6 +115,7 @@ class Volume final : private replication::OpOwner,
   void flush_copy(std::uint32_t index) override;
   void look(std::uint32_t index) override { shared_reads_.ask(index, replication::Op::Cause::Purpose::copied_over); }
   void start_flush(std::uint64_t io) override;
+  void fail_flush(std::uint64_t io) override { finish_part(io, 0, Status::io_error, {}); }
   void dropped(std::uint64_t io, Status status) override { finish_part(io, 0, status, {}); }
 
   void begin(std::uint64_t io, IoRequest&& request);
@@ -120,6 +123,8 @@ class Volume final : private replication::OpOwner,
   void put_row(std::uint64_t io, IoRequest&& request);
   void split(std::uint64_t io, IoRequest&& request);
   void flush_copies();
+  void on_synced(std::uint64_t io);
+  bool writes_through(const volume_detail::Io& io) const;
   void finish_part(std::uint64_t io, std::uint32_t part, Status status, Payload&& payload);
   void finish_io(std::uint64_t io);
   bool worth_keeping(const volume_detail::Io& io);
@@ -142,6 +147,7 @@ class Volume final : private replication::OpOwner,
   volume_detail::Flushes flushes_;
   volume_detail::DiskCheck check_;
   volume_detail::Requests requests_;
+  volume_detail::FlushChecks flush_checks_;
   volume_detail::PowerWatch power_;
   volume_detail::SharedReads shared_reads_;
   volume_detail::LayerRequests layers_;

@@ -320,9 +320,16 @@ bool Faults::cut_off_with_leader() {
 bool Faults::dark_takeover() {
   const std::uint32_t one = owner();
   if (!may_lose() || one == world_.config.nodes) return false;
-  world_.trace("faults", "node " + std::to_string(one) + ", an owner, dies");
-  world_.nodes[one]->die(choose(2) == 0);
-  keep(FaultClass::dark_takeover, 1u << one, owner_gone,
+  // Two nodes may be all replicas of a write. They keep their power, so nothing is lost before the flush.
+  enum Victim : std::uint8_t { owners_machine, owners_process, owner_and_next, two_others, victims };
+  const std::uint32_t nodes = world_.config.nodes;
+  const auto victim = choose(nodes >= 5 && world_.all_up() ? victims : owner_and_next);
+  std::uint32_t targets = 1u << (victim == two_others ? (one + 2) % nodes : one);
+  if (victim >= owner_and_next) targets |= 1u << (one + 1) % nodes;
+  world_.trace("faults", "before a flush, these die: " + list(targets));
+  for (const auto& machine : world_.nodes)
+    if ((targets >> machine->id() & 1) != 0) machine->die(victim == owners_machine);
+  keep(FaultClass::dark_takeover, targets, owner_gone,
        world_.config.lease + world_.config.lease_margin + choose(seconds(1)));
   return true;
 }
@@ -330,7 +337,11 @@ bool Faults::dark_takeover() {
 // All lose power just when the flush has been answered, with the old owner still away.
 void Faults::go_on_with_takeover(Active& fault) {
   const std::uint32_t targets = fault.targets, stage = fault.other;
-  if (world_.now >= until_) return world_.nodes[static_cast<std::uint32_t>(std::countr_zero(targets))]->start();
+  if (world_.now >= until_) {
+    for (const auto& machine : world_.nodes)
+      if ((targets >> machine->id() & 1) != 0) machine->start();
+    return;
+  }
   if (stage == owner_gone) {
     for (const auto& guest : world_.guests) guest->begin_flush();
     return keep(FaultClass::dark_takeover, targets, flushing, milliseconds(5));

@@ -104,6 +104,31 @@ void degrade_and_recover(const Shape& shape, std::uint32_t sectors) {
   EXPECT_EQ(s.settle(), "");
 }
 
+// The next owner's flush reaches only replicas that were excluded from some of the writes.
+std::string flush_after_the_owner_died() {
+  Scenario s({.nodes = 5, .copies = 2, .objects = objects});
+  fill(s, objects, 64);
+  std::uint32_t index = 0;
+  while (!s.holds(0, index) || !s.holds(4, index)) ++index;
+  leave_free(s, {1, 2, 3}, reserve - (256u << 10));
+  s.kill({4});
+  s.run(seconds(15));
+  for (int i = 0; i < 8; ++i) EXPECT_EQ(s.write(1, index * Scenario::object, 64), Answer::ok);
+  EXPECT_TRUE(s.came_by(Probe::replica_excluded));
+  s.start({4});
+  s.kill({0});
+  s.wait(s.ask(OpClass::flush, 1, 0, 0), seconds(5));
+  s.power_off_all();
+  return s.settle();
+}
+
+TEST(Reserve, WritesAreSyncedWhileAReplicaIsExcluded) {
+  EXPECT_EQ(flush_after_the_owner_died(), "");
+#ifdef SD_SIM_BUGS
+  EXPECT_NE(with_bug(SimBug::flush_skips_absent, flush_after_the_owner_died), "");
+#endif
+}
+
 TEST(Reserve, GuestsUseCopiesThatSurvivorsCannotComplete) {
   degrade_and_recover({.nodes = 4, .copies = 3, .objects = objects}, 512);
 }

@@ -1,0 +1,47 @@
+// The objects of one VDI that may have acknowledged writes which no flush covers.
+//
+// A sync of the running replicas covers the writes of the current generation. Those of earlier generations are
+// *carried*: their replicas may be away, so core/volume/flush_checks.hpp has to clear them.
+//
+// The lists are bounded. After an overflow, and at a new owner, every object counts.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "core/base/ids.hpp"
+
+namespace sd::replication {
+
+class Unflushed {
+ public:
+  static constexpr std::size_t most_objects = 2048;
+
+  void add(Oid oid);
+  // Returns the mark for `on_synced`, which forgets the writes from before this call.
+  std::uint64_t begin_sync() { return ++mark_; }
+  void on_synced(std::uint64_t mark);
+  void end_generation(std::uint64_t generation);
+
+  bool carries_any() const { return carries_all_ || !carried_.empty(); }
+  std::uint64_t carried_since() const { return since_; }  // no carried write is of an older generation
+  std::optional<Oid> next_carried(Oid from) const;
+  void clear_carried();
+
+ private:
+  struct Write {
+    Oid oid;
+    std::uint64_t mark = 0;
+    friend auto operator<=>(const Write&, const Write&) = default;
+  };
+
+  std::vector<Write> writes_;
+  std::uint64_t mark_ = 1;
+  std::uint64_t overflow_ = 0;  // the last mark with writes that are not listed; 0: none
+  std::set<Oid> carried_;
+  bool carries_all_ = true;
+  std::uint64_t since_ = 0;
+};
+
+}  // namespace sd::replication

@@ -1,0 +1,163 @@
+#include "core/volume/flush_checks.hpp"
+
+#include <set>
+
+#include "core/base/sim_bug.hpp"
+
+namespace sd::volume_detail {
+
+namespace {
+constexpr std::size_t flush_check_steps = 2048, flush_check_peerings = 16;
+}  // namespace
+
+void FlushChecks::on_sync_reply(NodeId from, const peer::ObjectReply& reply) {
+  if (reply.status != Status::ok) return;
+  if (const std::uint64_t through = reply.blind_through | reply.chunks; through != 0)
+    blind_through_[from] = through;
+  else
+    blind_through_.erase(from);
+}
+
+// --- Which objects are exposed
+
+bool FlushChecks::is_awaited(const Period& period, NodeId member) const {
+  return !context_.takes_writes(member) && !period.given_up(member);
+}
+
+// As in peering, a restarted replica suffices once the absent ones have been waited for.
+bool FlushChecks::has_writes(const Period& period, NodeId member) const {
+  const auto blind = blind_through_.find(member);
+  if (!context_.takes_writes(member) || (blind != blind_through_.end() && blind->second >= period.record.log_index))
+    return false;
+  return context_.state.is_up(member, period.incarnation(member)) ||
+         context_.now - context_.generation_since >= replication::absence_patience;
+}
+
+std::span<const FlushChecks::Period> FlushChecks::periods_since(std::uint64_t generation) const {
+  std::span periods(context_.placement.periods());
+  while (periods.size() > 1 && periods[1].record.log_index <= generation) periods = periods.subspan(1);
+  return periods;
+}
+
+// The replicas of an object are in different zones.
+bool FlushChecks::may_expose(const Period& period, std::size_t excluded) const {
+  bool awaits = false;
+  std::set<std::uint32_t> weak_zones;
+  for (const cluster::RingMember& member : period.record.members) {
+    awaits = awaits || (member.up && is_awaited(period, member.id));
+    if (!member.up || !has_writes(period, member.id)) weak_zones.insert(member.zone);
+  }
+  const auto too_few = [&](Redundancy redundancy) {
+    return std::min<std::size_t>(redundancy.size(), period.ring.zones()) <
+           weak_zones.size() + excluded + redundancy.data;
+  };
+  return awaits && (too_few(context_.data_redundancy) || too_few(context_.other_redundancy));
+}
+
+bool FlushChecks::exposes(const Period& period, Oid oid, std::size_t excluded) const {
+  const Redundancy redundancy = context_.redundancy(oid);
+  const ActingSet acting = period.acting(oid, redundancy.size());
+  if (acting.size() < redundancy.data) return false;  // it could not be written
+  const auto holders = std::ranges::count_if(acting, [&](NodeId member) { return has_writes(period, member); });
+  return static_cast<std::size_t>(holders) < redundancy.data + excluded &&
+         std::ranges::any_of(acting, [&](NodeId member) { return is_awaited(period, member); });
+}
+
+// --- Checking a request
+
+FlushChecks::Check FlushChecks::check_for(const Io& io) const {
+  const cluster::Vdi& vdi = *context_.state.find(context_.vid);
+  const bool fua = io.kind != IoRequest::Kind::flush;
+  Check check;
+  check.generation = context_.generation;
+  check.spans = fua && io.began_in != context_.generation;
+  check.since = context_.unflushed.carries_any() ? context_.unflushed.carried_since() : context_.generation;
+  check.since = std::max(check.spans ? std::min(check.since, io.began_in) : check.since, vdi.created_index);
+  check.excluded = check.spans ? context_.shortfall.most_lacking() : 0;
+  const std::uint64_t bytes = io.kind == IoRequest::Kind::layers ? io.length * limits::object_size : io.length;
+  const std::uint64_t first = fua ? io.offset / limits::object_size : 0;
+  const std::uint64_t end = fua ? (io.offset + bytes + limits::object_size - 1) / limits::object_size : vdi.objects();
+  const std::uint64_t data = Oid::data(context_.vid, 0).value, index = Oid::index_object(context_.vid, 0).value;
+  check.next = {data + first};
+  check.data_end = {data + end};
+  check.index_begin = {index + first / limits::index_entries_per_object};
+  check.index_end = {index + (end + limits::index_entries_per_object - 1) / limits::index_entries_per_object};
+  return check;
+}
+
+bool FlushChecks::on_synced(std::uint64_t id) {
+  const Io& io = *requests_.find(id);
+  context_.unflushed.on_synced(io.sync_mark);
+  if (!context_.unflushed.carries_any() && io.began_in == context_.generation) return true;
+  const Check check = check_for(io);
+  const bool checked = io.checked_in == context_.generation;
+  const bool none_exposed = std::ranges::none_of(
+      periods_since(check.since), [&](const Period& period) { return may_expose(period, check.excluded); });
+  // A sync that began in an earlier generation misses the last writes of that generation.
+  if (io.synced_in == context_.generation && (none_exposed || (checked && io.kind == IoRequest::Kind::flush)))
+    context_.unflushed.clear_carried();
+  // The owner's own flushes are repeated if the generation changes.
+  if (none_exposed || checked || io.internal || SD_BUG(flush_skips_absent)) return true;
+  checks_.emplace(id, check);
+  return false;
+}
+
+// Passes one object, or a range without writes.
+void FlushChecks::step(std::uint64_t io, Check& check) {
+  if (check.next >= check.data_end) check.next = std::max(check.next, check.index_begin);
+  const Oid end = check.next < check.data_end ? check.data_end : check.index_end;
+  const Oid oid = check.spans ? check.next : context_.unflushed.next_carried(check.next).value_or(end);
+  check.next = std::min(end, {oid.value + 1});
+  if (oid >= end) return;
+  if (oid.is_data() && index_.is_blank(oid.index())) {
+    check.next = {oid.value + limits::index_entries_per_object - oid.index() % limits::index_entries_per_object};
+    return;
+  }
+  if (std::ranges::none_of(periods_since(check.since),
+                           [&](const Period& period) { return exposes(period, oid, check.excluded); }))
+    return;
+  replication::Op op;
+  op.kind = replication::Op::Kind::peer;
+  op.cause = {.purpose = replication::Op::Cause::Purpose::flush, .io = io, .entry = oid.index()};
+  const std::uint64_t id = context_.ops.insert(std::move(op));
+  ++check.peering;
+  if (oid.is_data())
+    host_.admit(id);
+  else
+    objects_.enqueue(objects_.get(oid), id);
+}
+
+// With no_space, peering has found the writes on running nodes, and only could not copy them.
+void FlushChecks::on_peered(std::uint64_t io, Status status) {
+  Check& check = checks_.at(io);
+  --check.peering;
+  if (status != Status::ok && status != Status::not_found && status != Status::no_space) check.failed = true;
+}
+
+bool FlushChecks::advance() {
+  bool more = false;
+  for (auto at = checks_.begin(); at != checks_.end();) {
+    const std::uint64_t io = at->first;
+    Check& check = at->second;
+    const auto can_step = [&] {
+      return !check.failed && check.generation == context_.generation && check.next < check.index_end &&
+             check.peering < flush_check_peerings;
+    };
+    for (std::size_t steps = 0; steps < flush_check_steps && can_step(); ++steps) step(io, check);
+    more = more || can_step();
+    if (!can_step() && check.peering == 0) {
+      end(io, checks_.extract(at).mapped());
+      more = more || checks_.contains(io);
+    }
+    at = checks_.upper_bound(io);
+  }
+  return more;
+}
+
+void FlushChecks::end(std::uint64_t io, const Check& check) {
+  if (check.failed) return host_.fail_flush(io);
+  requests_.find(io)->checked_in = check.generation;
+  host_.start_flush(io);
+}
+
+}  // namespace sd::volume_detail

@@ -1,0 +1,163 @@
+// Flushes while replicas of an unflushed write are away.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "sim/scenarios/scenario.hpp"
+#include "sim/with_bug_test.hpp"
+
+namespace sd::sim {
+namespace scenario_flush_test {
+
+using Answer = Scenario::Answer;
+constexpr std::uint32_t nodes = 5, objects = 256;
+constexpr std::uint32_t client = 0;
+
+// Node 1 owns the VDI. `target` is a flushed object that the client's node does not store.
+class Cluster : public Scenario {
+ public:
+  Cluster(Shape shape, bool on_owner) : Scenario(completed(shape)) {
+    EXPECT_TRUE(machine(0).order(cluster::SetGrace{600'000}));
+    EXPECT_EQ(read(1, 0, 8), Answer::ok);
+    EXPECT_EQ(owner(), 1u);
+    while (target < objects && (holds(client, target) || holds(1, target) != on_owner)) ++target;
+    for (std::uint32_t node = 1; node < nodes && replicas.size() < shape.copies; ++node)
+      if (holds(node, target)) replicas.push_back(node);
+    overwrite();
+    EXPECT_EQ(flush(client), Answer::ok);
+    run(seconds(7));
+  }
+
+  void overwrite() { EXPECT_EQ(write(client, target * object, 256), Answer::ok); }
+  // All nodes lose power soon after a flush was sent. The checkers demand the write if the flush succeeded.
+  std::string flush_and_lose_power() {
+    wait(ask(OpClass::flush, client, 0, 0), seconds(5));
+    power_off_all();
+    return settle();
+  }
+
+  std::uint32_t target = 0;
+  Nodes replicas;  // one more than the object can do without
+
+ private:
+  static Shape completed(Shape shape) {
+    shape.nodes = nodes;
+    shape.objects = objects;
+    return shape;
+  }
+};
+
+const Shape shapes[] = {
+    {.copies = 1}, {.copies = 2}, {.copies = 2, .data_strips = 2}, {.copies = 2, .extent_bytes = 64u << 20}};
+
+// A power loss may spare an unsynced write, hence several seeds.
+std::string all_replicas_away(Shape shape, bool on_owner) {
+  for (; shape.seed <= 4; ++shape.seed) {
+    Cluster s(shape, on_owner);
+    s.overwrite();
+    s.kill(s.replicas);
+    if (std::string trouble = s.flush_and_lose_power(); !trouble.empty()) return trouble;
+  }
+  return "";
+}
+
+std::string one_away_and_one_rebooted(bool on_owner) {
+  Cluster s({.copies = 2}, on_owner);
+  s.overwrite();
+  s.kill({s.replicas[0]});
+  s.cut_power({s.replicas[1]});
+  s.start({s.replicas[1]});
+  s.run(seconds(3));
+  return s.flush_and_lose_power();
+}
+
+TEST(Flush, DoesNotSucceedWithoutTheReplicasOfAWrite) {
+  for (const bool on_owner : {false, true}) {
+    for (const Shape& shape : shapes) EXPECT_EQ(all_replicas_away(shape, on_owner), "");
+    EXPECT_EQ(one_away_and_one_rebooted(on_owner), "");
+  }
+}
+
+#ifdef SD_SIM_BUGS
+TEST(Flush, ThatSkipsAbsentReplicasIsCaught) {
+  const auto caught = testing::HasSubstr("a flushed write is gone");
+  for (const bool on_owner : {false, true}) {
+    for (const Shape& shape : shapes)
+      EXPECT_THAT(with_bug(SimBug::flush_skips_absent, [&] { return all_replicas_away(shape, on_owner); }), caught);
+    EXPECT_THAT(with_bug(SimBug::flush_skips_absent, [&] { return one_away_and_one_rebooted(on_owner); }), caught);
+  }
+}
+#endif
+
+TEST(Flush, EndsWhenAReplicaReturns) {
+  for (const bool on_owner : {false, true})
+    for (const Shape& shape : shapes) {
+      Cluster s(shape, on_owner);
+      s.overwrite();
+      s.kill(s.replicas);
+      const auto flush = s.ask(OpClass::flush, client, 0, 0);
+      EXPECT_EQ(s.wait(flush, seconds(10)), Answer::pending);
+      s.start(s.replicas);
+      EXPECT_EQ(s.wait(flush, seconds(5)), Answer::ok);
+      s.power_off_all();
+      EXPECT_EQ(s.settle(), "");
+    }
+}
+
+TEST(Flush, FailsUntilTheReplicasAreDeclaredLost) {
+  for (const bool on_owner : {false, true}) {
+    Cluster s({.copies = 2}, on_owner);
+    s.overwrite();
+    s.kill(s.replicas);
+    EXPECT_EQ(s.flush(client), Answer::error);
+    EXPECT_EQ(s.flush(client), Answer::error);
+    EXPECT_EQ(s.order(client::RecoverForce{}, client), "");
+    EXPECT_EQ(s.flush(client), Answer::ok);
+    EXPECT_EQ(s.trouble(), "");
+  }
+}
+
+TEST(Flush, WaitsOnlyForObjectsThatItCovers) {
+  for (const bool flushed : {false, true}) {
+    Cluster s({.copies = 2}, false);
+    std::uint32_t other = 0;
+    while (!s.holds(client, other)) ++other;
+    ASSERT_EQ(s.wait(s.ask(OpClass::fua, client, other * Scenario::object, 8)), Answer::ok);
+    if (!flushed) s.overwrite();
+    s.kill(s.replicas);
+    s.run(seconds(3));
+    EXPECT_EQ(s.wait(s.ask(OpClass::fua, client, other * Scenario::object, 8), seconds(5)), Answer::ok);
+    EXPECT_EQ(s.wait(s.ask(OpClass::flush, client, 0, 0), seconds(5)), flushed ? Answer::ok : Answer::pending);
+    EXPECT_EQ(s.settle(), "");
+  }
+}
+
+TEST(Flush, OfASnapshotWaitsForTheReplicas) {
+  Cluster s({.copies = 2, .vdis = 2}, false);
+  s.overwrite();
+  s.kill(s.replicas);
+  EXPECT_NE(s.snapshot_disk(0, "early", 1, client), "");
+  EXPECT_FALSE(s.state(client).unsealed().empty());
+  s.start(s.replicas);
+  EXPECT_TRUE(s.until([&] { return s.state(client).unsealed().empty(); }));
+  EXPECT_EQ(s.flush_and_lose_power(), "");
+}
+
+TEST(Flush, DoesNotCountOnALostDrive) {
+  Cluster s({.copies = 2, .disks = 3}, false);
+  const std::uint32_t loser = s.replicas[1];
+  const auto drive = [&] {
+    for (const FileId file : s.disk(loser).files())
+      if (file.kind == FileKind::object && file.id == s.object_file(s.target).id) return file.disk;
+    return std::uint8_t{0};
+  }();
+  ASSERT_NE(drive, 0) << "the node stops without its first drive";
+  s.overwrite();
+  s.kill({s.replicas[0]});
+  s.machine(loser).lose_disk(drive);
+  s.run(seconds(3));
+  EXPECT_EQ(s.wait(s.ask(OpClass::flush, client, 0, 0), seconds(5)), Answer::pending);
+  EXPECT_EQ(s.settle(), "");
+}
+
+}  // namespace scenario_flush_test
+}  // namespace sd::sim
