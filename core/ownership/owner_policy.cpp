@@ -151,7 +151,9 @@ void OwnerPolicy::follow_users(Time now, const Start& start) {
       const auto has_stayed = [&](const User& each) {
         return is_recent(now, each.seen) && each.seen - each.since >= delay_;
       };
-      const bool steady = !used_here && std::ranges::all_of(owned.users, has_stayed);
+      // A sidelined owner does not wait: its link may delay reports so unevenly that no user seems to stay.
+      const bool steady =
+          !used_here && (state_.member(self_)->sidelined || std::ranges::all_of(owned.users, has_stayed));
       if ((steady || SD_BUG(follow_at_once)) && user.node != self_ && cluster::accepts_vdis(state_, user.node) &&
           pinned_node(*state_.find(owned.vid)) == 0)
         attempt(now, owned, user.node, "that node uses it, and this one does not", start);

@@ -7,13 +7,18 @@
 namespace sd::owner_policy_test {
 
 // Node 1 owns a VDI that node 2 uses, and serves for only 6 s at a time.
-TEST(OwnerPolicy, AnOwnerThatKeepsLosingItsLeaseStillHandsOver) {
+cluster::State state_with_a_vdi() {
   cluster::State state = cluster::testing::some_members(2);
   const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };
   apply(cluster::Format{9, 2, false});
   apply(cluster::CreateVdi{"a", 1u << 30, 2});
+  apply(cluster::TakeOwnership{state.find("a")->vid, 1, 1, 0});
+  return state;
+}
+
+TEST(OwnerPolicy, AnOwnerThatKeepsLosingItsLeaseStillHandsOver) {
+  const cluster::State state = state_with_a_vdi();
   const cluster::Vdi& vdi = *state.find("a");
-  apply(cluster::TakeOwnership{vdi.vid, 1, 1, 0});
   OwnerPolicy policy(1, state, seconds(10));
   std::vector<Time> pauses;
   for (unsigned second = 0; second < 36; ++second) {
@@ -26,6 +31,21 @@ TEST(OwnerPolicy, AnOwnerThatKeepsLosingItsLeaseStillHandsOver) {
     });
   }
   EXPECT_EQ(pauses, (std::vector<Time>{seconds(1), seconds(2)}));
+}
+
+TEST(OwnerPolicy, ASidelinedOwnerFollowsIrregularReports) {
+  for (const bool sidelined : {false, true}) {
+    cluster::State state = state_with_a_vdi();
+    state.members.at(1).sidelined = sidelined;
+    const cluster::Vdi& vdi = *state.find("a");
+    OwnerPolicy policy(1, state, seconds(10));
+    bool moved = false;
+    for (unsigned second = 0; second < 60; ++second) {
+      if (second % 5 == 0) policy.on_use(seconds(second), 2, vdi.vid, vdi.known_as);
+      policy.run_round(seconds(second), {}, [&](const OwnerPolicy::Move&) { return moved = true; });
+    }
+    EXPECT_EQ(moved, sidelined);
+  }
 }
 
 }  // namespace sd::owner_policy_test
