@@ -377,12 +377,20 @@ void NodeMachine::perform() {
     if (data_plane_) data_plane_->to_resume.push_back(stream);
   }
   for (const LogLine& line : effects_.log) on_log(line.text);
+  if (drives() > 1 && !effects_.log.empty()) note_lost_drives();
   const std::vector<Effects::Attach> plugged = std::exchange(effects_.attach, {});
   effects_.clear();
   if (ended.empty() && plugged.empty()) return;
   for (const Effects::Attach& drive : plugged) attach(drive);
   for (const StreamId stream : ended) node_->on_closed(local(now()), stream, effects_);
   after_step(10);
+}
+
+// A node logs the loss of a drive, whatever its cause.
+void NodeMachine::note_lost_drives() {
+  const std::vector<std::uint8_t> used = disks_in_use();
+  for (std::uint8_t number = 1; number < drives(); ++number)
+    if (std::ranges::find(used, number) == used.end()) disk.durability.drive_lost(number);
 }
 
 void NodeMachine::check_durability() {

@@ -158,6 +158,7 @@ class NodeMachine final : public Host {
   bool start_all(std::vector<DiskOp>& ops);  // false: the process died meanwhile
   void perform();
   void serve_guests();
+  void note_lost_drives();
   void check_durability();
   bool doomed();  // one more effect: does it die before this one?
   void schedule_tick();
