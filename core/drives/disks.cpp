@@ -232,12 +232,14 @@ std::uint64_t Disks::space_left() const {
   return most;
 }
 
-std::size_t Disks::list(Time now, std::uint64_t ticket, Oid from, std::uint32_t count, StoreEffects& out) {
+std::size_t Disks::list(Time now, std::uint64_t ticket, Oid from, std::uint32_t count, bool only_pending,
+                        StoreEffects& out) {
   std::size_t asked = 0;
   for (Disk& disk : disks_.all) {
     if (!disk.used) continue;
     StoreCall call{StoreCall::Kind::list, ticket, from};
     call.length = count;
+    call.mask = only_pending;
     call.keep_versions = keep_versions_;
     disk.store->call(now, std::move(call), out);
     ++asked;

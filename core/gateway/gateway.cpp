@@ -193,7 +193,8 @@ void Gateway::route(Time now, std::uint64_t id, GatewayEffects& out) {
   }
   if (serving_) {
     const auto* owner = state_.member(vdi->owner);
-    if (vdi->owner == self_ && (jobs_.held_by_handover(vdi->vid) || jobs_.held_by_cut(now, r, p.asker, *vdi, out))) {
+    if (vdi->owner == self_ &&
+        (jobs_.held_by_handover(vdi->vid) || jobs_.held_by_cut(now, r, p.first_index, p.asker, *vdi, out))) {
       waiting_.insert(id);
       return;
     }

@@ -77,7 +77,8 @@ void start_list(Context& context, NodeId from, Request&& request, std::vector<Oi
   for (const auto& [oid, copy] : context.copying)
     if (std::get<std::unique_ptr<Copying>>(*context.jobs.find(copy))->request().op == Request::Op::pull)
       job.unsettled.push_back(oid);
-  job.calls = context.store.list(context.now, id, job.request.oid, job.request.length, context.out->store);
+  job.calls = context.store.list(context.now, id, job.request.oid, job.request.length, job.request.incomplete,
+                                 context.out->store);
   if (job.calls > 0) return;
   job.status = Status::unavailable;
   query_unknown_versions(context, id);

@@ -194,7 +194,9 @@ struct ObjectRequest {
     // of a strip: pending writes up to `version` take effect, and, with `drop`, later ones of rounds before this one
     // go; answer: behind if the member was never at that version
     settle,
-    list,  // the objects of the VDI from `oid` on, at most `length`; the reply's payload is a Listing (listing.hpp)
+    // the objects of the VDI from `oid` on, at most `length`; the reply's payload is a Listing (listing.hpp). With
+    // `incomplete`, objects without pending writes may be left out
+    list,
     // From reserve_level on:
     // durably mark the copy incomplete, because writes after `version` will not reach it; `previous` is what the
     // replica reported; answer: behind if it has a complete copy by now

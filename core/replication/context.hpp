@@ -166,6 +166,10 @@ struct Context {
   }
   [[gnu::cold]] void notice(std::string text) { notices->push_back(std::move(text)); }
   void finish(std::uint64_t op, Status status, Payload&& payload = {}) { owner.finish(op, status, std::move(payload)); }
+  void note_unflushed(Oid oid, const ActingSet& replicas) {
+    unflushed.add(oid);
+    for (const NodeId replica : replicas) member_set::add_sorted(dirty, replica);
+  }
   Payload zeros(std::uint32_t length) const {
     Payload payload;
     for (std::uint32_t done = 0; done < length;) {

@@ -10,8 +10,6 @@
 
 namespace sd::replication {
 
-using member_set::add_sorted;
-
 namespace {
 
 constexpr std::size_t trimmed_at_once = 64;
@@ -215,6 +213,7 @@ bool ObjectLog::answered_without_members(Object& object, std::uint64_t id, const
     done = EarlierWrites::Done::yes;
   if (done == EarlierWrites::Done::yes) {
     SD_SOMETIMES(true, repeated_write_known);
+    context_.note_unflushed(object.oid, object.acting);
     // An earlier owner carried it out, and others may have seen that: doing it again could undo what was written since.
     context_.finish(id, Status::ok);
     return true;
@@ -438,10 +437,8 @@ void ObjectLog::ready(Object& object) {
   }
   // Their old contents are another matter now.
   reads_.put_in_front(object, again);
-  if (!done.empty())
-    for (const NodeId member : object.acting) add_sorted(context_.dirty, member);
+  if (!done.empty()) context_.note_unflushed(object.oid, object.acting);
   for (const std::uint64_t id : done) {
-    context_.unflushed.add(object.oid);
     context_.ops.find(id)->waiting_for.clear();  // late answers have nothing more to say
     context_.finish(id, Status::ok);
   }

@@ -25,6 +25,7 @@ class Unflushed {
   void end_generation(std::uint64_t generation);
 
   bool carries_any() const { return carries_all_ || !carried_.empty(); }
+  bool carries_all() const { return carries_all_; }
   std::uint64_t carried_since() const { return since_; }  // no carried write is of an older generation
   std::optional<Oid> next_carried(Oid from) const;
   void clear_carried();

@@ -106,6 +106,13 @@ std::vector<std::pair<Oid, Version>> PendingUpdates::name_some() {
   return some;
 }
 
+void PendingUpdates::list(const StoreCall& call) {
+  context_.finish(call.ticket, Status::ok);
+  for (const Object* o : objects_)
+    if (o->key.oid.vid() == call.key.oid.vid() && o->key.oid >= call.key.oid)
+      context_.fx->done.back().listed.push_back({o->key, {}, false});
+}
+
 std::string_view PendingUpdates::check_state() const {
   if (!has_room(0, 0)) return "only so much is pending";
   if (objects_.size() > updates_) return "an object with pending updates has one";

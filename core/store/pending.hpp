@@ -55,6 +55,8 @@ class PendingUpdates {
   std::uint64_t carry_bytes(std::size_t records = 0, std::size_t blocks = 0) const;
   // Objects with pending updates.
   const std::vector<Object*>& objects() const { return objects_; }
+  // Replies with all of them that are of the call's VDI, from its object on, unordered and without versions.
+  void list(const StoreCall& call);
   // See StoreDone::in_the_way.
   std::vector<std::pair<Oid, Version>> name_some();
   // Names an invariant that does not hold; empty if all do.

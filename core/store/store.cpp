@@ -332,6 +332,7 @@ void Store::call(Time now, StoreCall&& op, StoreEffects& effects) {
     if (!impl_->is_valid(op)) return impl_->context.finish(op.ticket, Status::invalid);
     if (!ready()) return impl_->context.finish(op.ticket, impl_->not_now());
     if (op.keep_versions) impl_->parts->cache.versions().allow();
+    if (op.kind == OpKind::list && op.mask != 0) return impl_->parts->pending.list(op);
     if (op.kind == OpKind::list) return impl_->parts->cache.versions().list(op, impl_->parts->journal.completed());
     if (op.kind == OpKind::flush) return impl_->parts->journal.flush(op.ticket);
     if (op.length == 0 && (op.kind == OpKind::write || op.kind == OpKind::prepare)) op.offset = 0;

@@ -269,7 +269,8 @@ struct StoreCall {
   Version prev{};            // end_sync: base
   std::uint32_t offset = 0;  // put_chunk, read_chunk: the chunk's number; repair: the block's
   std::uint32_t length = 0;
-  // remove: not 0: only up to `version`; settle: not 0: drop what is newer; write: not 0: all blocks are lost
+  // remove: not 0: only up to `version`; settle: not 0: drop what is newer; write: not 0: all blocks are lost;
+  // list: not 0: only objects with pending updates
   std::uint16_t mask = 0;
   Slice data{};
   std::uint16_t lost = 0;                  // put_chunk ...

@@ -84,7 +84,12 @@ void VdiJobs::on_done(Time now, IoDone&& done, GatewayEffects& out) {
   const auto errand = errands_.take(done.ticket & ~errand_bit);
   if (!errand) return;
   if (errand->purpose == Errand::For::cut) {
-    cuts_.on_flushed(now, errand->disk, done.status == Status::ok);
+    // The flush has waited for absent replicas as long as requests do. An unsealed snapshot would stop the whole VDI.
+    const bool gave_up = done.status != Status::ok && done.status != Status::stale;
+    if (const cluster::Vdi* vdi = state_.find(errand->disk); vdi && gave_up)
+      out.volume.notices.push_back("snapshot '" + vdi->full_name() +
+                                   "' has unavailable objects, whose unflushed writes it may lack");
+    cuts_.on_flushed(now, errand->disk, done.status != Status::stale);
   } else if (errand->purpose == Errand::For::handover) {
     if (const auto moving = handovers_.find(errand->disk); moving != handovers_.end())
       moving->second.on_flushed(errand->part, done.status == Status::ok);

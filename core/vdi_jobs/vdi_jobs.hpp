@@ -57,7 +57,8 @@ class VdiJobs {
         serving_(serving) {}
 
   // A held request waits for Host::route_waiting(). `asked_by`: the entry that made it; 0: a client or another node.
-  bool held_by_cut(Time now, const IoRequest& request, Vid asked_by, const cluster::Vdi& vdi, GatewayEffects& out);
+  bool held_by_cut(Time now, const IoRequest& request, std::uint64_t first_index, Vid asked_by, const cluster::Vdi& vdi,
+                   GatewayEffects& out);
   bool held_by_handover(Vid vid) const;
   // For a VDI with a successor. The reply arrives like a volume's.
   void submit_to_conversion(Time now, const cluster::Vdi& vdi, std::uint64_t ticket, IoRequest&& request,

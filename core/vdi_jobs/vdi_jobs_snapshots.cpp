@@ -8,8 +8,8 @@ namespace sd {
 
 // A snapshot is complete when the writes are over that began before it, and durable: until then the disk that goes on
 // takes no others, and nobody else sees the snapshot.
-bool VdiJobs::held_by_cut(Time now, const IoRequest& request, Vid asked_by, const cluster::Vdi& vdi,
-                          GatewayEffects& out) {
+bool VdiJobs::held_by_cut(Time now, const IoRequest& request, std::uint64_t first_index, Vid asked_by,
+                          const cluster::Vdi& vdi, GatewayEffects& out) {
   if (!state_.barriers.empty() && request.is_change() && !(SD_BUG(trim_passes_barrier) && request.is_trim()) &&
       cluster::waits_at_barrier(state_, vdi))
     return true;
@@ -22,8 +22,7 @@ bool VdiJobs::held_by_cut(Time now, const IoRequest& request, Vid asked_by, cons
   const cluster::Vdi* parent = state_.find(vdi.parent);
   if (!parent || parent->sealed) return false;
   // A retried FUA write may be in the snapshot already, so it needs that to be flushed.
-  const bool flushes =
-      request.fua && request.first_index != 0 && request.first_index < vdi.created_index && request.is_change();
+  const bool flushes = request.fua && first_index != 0 && first_index < vdi.created_index && request.is_change();
   if (parent->owner == self_ && goes_on_from(vdi, *parent))
     return cuts_.holds(parent->vid, flushes ? IoRequest::Kind::flush : request.kind);
   if (const auto* owner = state_.member(parent->owner); !owner || !owner->up)

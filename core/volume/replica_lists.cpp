@@ -47,6 +47,7 @@ void ReplicaLists::ask() {
   for (const NodeId node : op.waiting_for) {
     auto request = context_.make(peer::ObjectRequest::Op::list, op_, begin_);
     request.length = static_cast<std::uint32_t>(std::clamp<std::size_t>(context_.limits.objects, 1, peer::max_listed));
+    request.incomplete = only_pending_;
     context_.send(node, std::move(request));
   }
 }
@@ -104,6 +105,11 @@ bool ReplicaLists::covers_every_placement(const cluster::Placement::Period& peri
 Oid ReplicaLists::next(Oid oid) const {
   const auto at = std::ranges::lower_bound(copies_, oid, {}, &Copy::oid);
   return at == copies_.end() ? end_ : at->oid;
+}
+
+bool ReplicaLists::may_be_pending(Oid oid) const {
+  return std::ranges::any_of(std::ranges::equal_range(copies_, oid, {}, &Copy::oid),
+                             [](const Copy& copy) { return copy.version == Version{}; });
 }
 
 bool ReplicaLists::is_empty(Oid oid) {

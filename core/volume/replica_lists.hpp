@@ -23,13 +23,16 @@ class ReplicaLists {
     outranked,  // likewise, and a node that peering does not ask may have a newer version
   };
 
-  explicit ReplicaLists(replication::Context& context) : context_(context) {}
+  // With `only_pending`, nodes may leave out other objects, so only `next` and `may_be_pending` have a meaning.
+  explicit ReplicaLists(replication::Context& context, bool only_pending = false)
+      : context_(context), only_pending_(only_pending) {}
   ~ReplicaLists() { context_.ops.erase(op_); }
   ReplicaLists(const ReplicaLists&) = delete;
   ReplicaLists& operator=(const ReplicaLists&) = delete;
 
   // True if the lists for this object are here. Otherwise they are being fetched.
   bool cover(Oid oid);
+  std::uint64_t op() const { return op_; }
   void ask();  // again, the nodes that have not replied
   void on_reply(NodeId from, const peer::ObjectReply& reply);
 
@@ -41,6 +44,7 @@ class ReplicaLists {
   // The first object from this one on that some node lists, or else the end of the range.
   Oid next(Oid oid) const;
   Finding compare(Oid oid);
+  bool may_be_pending(Oid oid) const;
   // No acting replica lists a copy or data strip of it that has any blocks.
   bool is_empty(Oid oid);
 
@@ -61,6 +65,7 @@ class ReplicaLists {
   const Replicas& replicas_of(Oid oid);
 
   replication::Context& context_;
+  const bool only_pending_;
   std::uint64_t op_ = 0;  // 0: no request is in flight
   Oid begin_, end_;
   std::vector<Copy> copies_;                       // ordered by object once all nodes have replied

@@ -416,7 +416,9 @@ void Volume::dispatch(Op& op, NodeId from, peer::ObjectReply&& reply) {
       if (const auto io = flushes_.on_reply(id, op, from, reply)) on_synced(*io);
       return;
     case Op::Kind::check: check_.on_reply(id, op, from, reply); return;
-    case Op::Kind::inventory: recovery_.on_inventory(from, reply); return;
+    case Op::Kind::inventory:
+      if (auto* lists = flush_checks_.lists_of(id)) return lists->on_reply(from, reply);
+      return recovery_.on_inventory(from, reply);
     case Op::Kind::clear: index_.on_clear_reply(id, op, from, reply); return;
     case Op::Kind::removal: removals_.on_reply(op, from, reply); return;
     default: objects_.on_reply(id, op, from, std::move(reply)); return;
@@ -427,6 +429,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
   const Op& op = *context_.ops.find(id);
   const Op::Cause cause = op.cause;
   if (cause.purpose == Op::Cause::Purpose::verify) check_.on_verified(op, status);
+  if (cause.purpose == Op::Cause::Purpose::flush) flush_checks_.on_peered(op, status);
   if (cause.purpose == Op::Cause::Purpose::client || cause.purpose == Op::Cause::Purpose::copy_up)
     shared_reads_.on_ended(op, status);
   // An empty object that was kept for what it shares may have been filled with nothing.
@@ -447,7 +450,7 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
     case Op::Cause::Purpose::drop_entry: index_.on_entry_dropped(cause.entry, status); return;
     case Op::Cause::Purpose::copy_up: index_.copies().on_stored(cause.entry, status); return;
     case Op::Cause::Purpose::removal: removals_.on_mapped(cause.entry, status, payload); return;
-    case Op::Cause::Purpose::flush: flush_checks_.on_peered(cause.io, status); return;
+    case Op::Cause::Purpose::flush:
     case Op::Cause::Purpose::verify: return;
   }
 }
@@ -523,6 +526,7 @@ void Volume::give_up() {
   owner_ = false;
   requests_.drop(Status::stale, *done_);
   recovery_.on_generation();
+  flush_checks_.clear();
   context_.ops = {};
   objects_.clear();
   index_.clear();
@@ -532,7 +536,6 @@ void Volume::give_up() {
   copies_to_flush_.clear();
   flushing_copies_ = false;
   flushes_.clear();
-  flush_checks_.clear();
   check_.clear();
 }
 
@@ -656,7 +659,9 @@ void Volume::repeat_operations() {
       case Op::Kind::settle: objects_.writes().repeat_settling(op); return;
       case Op::Kind::room: op.object->room.repeat(context_, op); return;
       case Op::Kind::flush: flushes_.send(id, op); return;
-      case Op::Kind::inventory: recovery_.repeat_inventory(); return;
+      case Op::Kind::inventory:
+        if (auto* lists = flush_checks_.lists_of(id)) return lists->ask();
+        return recovery_.repeat_inventory();
       case Op::Kind::clear: index_.repeat_clear(id, op); return;
       case Op::Kind::check: check_.repeat(id, op); return;
       case Op::Kind::removal: removals_.repeat(op); return;

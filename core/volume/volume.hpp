@@ -115,7 +115,7 @@ class Volume final : private replication::OpOwner,
   void flush_copy(std::uint32_t index) override;
   void look(std::uint32_t index) override { shared_reads_.ask(index, replication::Op::Cause::Purpose::copied_over); }
   void start_flush(std::uint64_t io) override;
-  void fail_flush(std::uint64_t io) override { finish_part(io, 0, Status::io_error, {}); }
+  void fail_flush(std::uint64_t io, Status status) override { finish_part(io, 0, status, {}); }
   void dropped(std::uint64_t io, Status status) override { finish_part(io, 0, status, {}); }
 
   void begin(std::uint64_t io, IoRequest&& request);

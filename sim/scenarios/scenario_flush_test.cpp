@@ -70,10 +70,34 @@ std::string one_away_and_one_rebooted(bool on_owner) {
   return s.flush_and_lose_power();
 }
 
+// Two strips have the flushed write. One of them is late, and the third strip has lost it.
+std::string late_strip(bool on_owner) {
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    Cluster s({.copies = 2, .data_strips = 2, .seed = seed}, on_owner);
+    s.machine(client).order(cluster::SwitchRecovery{false});
+    s.run(seconds(1));
+    s.overwrite();
+    s.cut_power({s.replicas[0]});
+    EXPECT_EQ(s.flush(client), Answer::ok);
+    s.power_off_all();
+    for (std::uint32_t node = 0; node < nodes; ++node)
+      if (node != s.replicas[1]) s.start({node});
+    s.run(seconds(5));
+    s.reconnect(client);
+    EXPECT_NE(s.read(client, s.target * Scenario::object, 256), Answer::unknown);
+    s.machine(client).order(cluster::SwitchRecovery{true});
+    s.start({s.replicas[1]});
+    s.until([&] { return s.redundant(); });
+    if (std::string trouble = s.settle(); !trouble.empty()) return trouble;
+  }
+  return "";
+}
+
 TEST(Flush, DoesNotSucceedWithoutTheReplicasOfAWrite) {
   for (const bool on_owner : {false, true}) {
     for (const Shape& shape : shapes) EXPECT_EQ(all_replicas_away(shape, on_owner), "");
     EXPECT_EQ(one_away_and_one_rebooted(on_owner), "");
+    EXPECT_EQ(late_strip(on_owner), "");
   }
 }
 
@@ -84,6 +108,7 @@ TEST(Flush, ThatSkipsAbsentReplicasIsCaught) {
     for (const Shape& shape : shapes)
       EXPECT_THAT(with_bug(SimBug::flush_skips_absent, [&] { return all_replicas_away(shape, on_owner); }), caught);
     EXPECT_THAT(with_bug(SimBug::flush_skips_absent, [&] { return one_away_and_one_rebooted(on_owner); }), caught);
+    EXPECT_THAT(with_bug(SimBug::flush_skips_absent, [&] { return late_strip(on_owner); }), caught);
   }
 }
 #endif
@@ -131,15 +156,17 @@ TEST(Flush, WaitsOnlyForObjectsThatItCovers) {
   }
 }
 
-TEST(Flush, OfASnapshotWaitsForTheReplicas) {
+TEST(Flush, OfASnapshotWaitsAsLongAsRequestsDo) {
   Cluster s({.copies = 2, .vdis = 2}, false);
   s.overwrite();
   s.kill(s.replicas);
-  EXPECT_NE(s.snapshot_disk(0, "early", 1, client), "");
-  EXPECT_FALSE(s.state(client).unsealed().empty());
-  s.start(s.replicas);
+  const Time began = s.now();
+  s.snapshot_disk(0, "early", 1, client);
   EXPECT_TRUE(s.until([&] { return s.state(client).unsealed().empty(); }));
-  EXPECT_EQ(s.flush_and_lose_power(), "");
+  EXPECT_GE(s.now() - began, seconds(30));
+  s.start(s.replicas);
+  EXPECT_TRUE(s.until([&] { return s.redundant(); }));
+  EXPECT_EQ(s.settle(), "");
 }
 
 TEST(Flush, DoesNotCountOnALostDrive) {
