@@ -328,8 +328,9 @@ void CopyUps::on_entered(std::uint32_t index, bool ok) {
   copy->enter_at = context_.now + entry_pause;
 }
 
+// Also while the entry is being written again.
 bool CopyUps::any_uncertain() const {
-  return std::ranges::any_of(copies_, [](const auto& entry) { return entry.second.stage == Stage::uncertain; });
+  return std::ranges::any_of(copies_, [](const auto& entry) { return entry.second.enter_at != 0; });
 }
 
 std::optional<std::uint32_t> CopyUps::due_entry() const {
