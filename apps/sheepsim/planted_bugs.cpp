@@ -102,7 +102,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::serve_after_release, SimBug::hand_over_undrained, SimBug::hand_over_late, SimBug::drain_for_ever,
     SimBug::follow_at_once, SimBug::adopt_at_leader, SimBug::retry_at_snapshots_owner,
     SimBug::share_in_arrival_order, SimBug::mapped_write_fails_when_full, SimBug::disconnect_without_flush,
-    SimBug::keep_slow_leader, SimBug::never_evacuate, SimBug::serve_while_evacuating, SimBug::verify_slow_chunks,
+    SimBug::keep_slow_leader, SimBug::never_evacuate, SimBug::never_write_through, SimBug::serve_while_evacuating, SimBug::verify_slow_chunks,
     SimBug::sideline_last_copy, SimBug::sideline_over_history, SimBug::never_ask_sidelined,
     SimBug::slow_without_comparing, SimBug::ignore_unanswered,
     SimBug::read_from_slow, SimBug::no_readmission_backoff, SimBug::readmit_without_trial,
@@ -155,6 +155,7 @@ struct RareBug {
 };
 const RareBug rare_bugs[] = {
     {SimBug::repair_unchecked, {"faults=block_rot", "data_strips=1", "copies=3", "nodes=3"}},
+    {SimBug::flush_skips_absent, {"nodes=5", "copies=2", "faults=dark_takeover"}},
     {SimBug::raft_learner_counts},
     {SimBug::ignore_generation},
     {SimBug::move_unflushed},

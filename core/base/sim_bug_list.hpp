@@ -24,6 +24,7 @@
   X(remove_early, "a leader removes a member whose lease may still run")                                              \
   X(forget_incarnation, "a member that restarted counts as one that kept its volatile data")                          \
   X(flush_skips_absent, "a flush succeeds although a write is only on replicas that are away")                        \
+  X(never_write_through, "a write is acknowledged unflushed although its index entry or a replica is at risk")        \
   X(flush_one_member, "an owner flushes only its own copy")                                                           \
   X(repair_unchecked, "a damaged block is replaced by what another member has there, whatever it is")                 \
   X(collect_early, "a member removes a copy that belongs elsewhere before it is there")                               \

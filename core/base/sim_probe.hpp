@@ -113,7 +113,7 @@ inline constexpr Probe probes_of_scenarios[] = {
     Probe::lease_refused_removing, Probe::forward_behind_end,        Probe::strips_do_not_fit,
     Probe::write_recalled,         Probe::lost_object_made,          Probe::placed_lost,
     Probe::version_superseded,     Probe::reads_without_full_member, Probe::missing_copy_made,
-    Probe::pull_uses_reserve,      Probe::surplus_released,
+    Probe::pull_uses_reserve,      Probe::surplus_released,          Probe::owner_evacuates,
 };
 
 inline constexpr ProbeInfo probes[] = {

@@ -17,7 +17,17 @@ void Unflushed::add(Oid oid) {
   overflow_ = mark_;
 }
 
+bool Unflushed::add_entry(std::uint32_t index) {
+  return entries_.insert_or_assign(index, mark_).second && entries_.size() % most_objects == 0;
+}
+
+bool Unflushed::has_entry(std::uint64_t first, std::uint64_t last) const {
+  const auto at = entries_.lower_bound(first);
+  return at != entries_.end() && at->first <= last;
+}
+
 void Unflushed::on_synced(std::uint64_t mark) {
+  std::erase_if(entries_, [&](const auto& entry) { return entry.second < mark; });
   std::erase_if(writes_, [&](const Write& write) { return write.mark < mark; });
   if (overflow_ < mark) overflow_ = 0;
 }

@@ -6,6 +6,7 @@
 // The lists are bounded. After an overflow, and at a new owner, every object counts.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -24,6 +25,10 @@ class Unflushed {
   void on_synced(std::uint64_t mark);
   void end_generation(std::uint64_t generation);
 
+  // Index entries that could be lost while their data objects survive. True if there are so many that a sync is due.
+  bool add_entry(std::uint32_t index);
+  bool has_entry(std::uint64_t first, std::uint64_t last) const;
+
   bool carries_any() const { return carries_all_ || !carried_.empty(); }
   bool carries_all() const { return carries_all_; }
   std::uint64_t carried_since() const { return since_; }  // no carried write is of an older generation
@@ -39,7 +44,8 @@ class Unflushed {
 
   std::vector<Write> writes_;
   std::uint64_t mark_ = 1;
-  std::uint64_t overflow_ = 0;  // the last mark with writes that are not listed; 0: none
+  std::uint64_t overflow_ = 0;                      // the last mark with writes that are not listed; 0: none
+  std::map<std::uint64_t, std::uint64_t> entries_;  // the mark of each
   std::set<Oid> carried_;
   bool carries_all_ = true;
   std::uint64_t since_ = 0;

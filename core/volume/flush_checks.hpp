@@ -4,8 +4,8 @@
 // then peers the object, which waits or fails as it does for a read, and syncs again. While the faults are within the
 // redundancy, the zones alone show that no object is exposed. See docs/design/replication.md, "Flushes".
 //
-// Peering takes a replica that lacks an uncommitted erasure-coded write as proof that the write was never flushed. So if
-// any replica is away or has restarted, the flush also peers the objects with such writes, which commits them.
+// Peering takes a replica that lacks an uncommitted erasure-coded write as proof that the write was never flushed. So
+// if any replica is away or has restarted, the flush also peers the objects with such writes, which commits them.
 #pragma once
 #include <map>
 

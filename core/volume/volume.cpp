@@ -9,6 +9,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/cluster/min_copies.hpp"
+#include "core/volume/write_through.hpp"
 
 namespace sd {
 
@@ -379,14 +380,6 @@ void Volume::on_synced(std::uint64_t io) {
   if (flush_checks_.on_synced(io)) finish_part(io, 0, Status::ok, {});
 }
 
-// A new owner cannot know which replicas were excluded, so its flush would count on them.
-bool Volume::writes_through(const Io& io) const {
-  const bool excluded =
-      io.began_in == context_.generation ? !context_.shortfall.empty() : context_.shortfall.most_lacking() > 0;
-  return excluded && !io.flushed_since && (io.kind == IoRequest::Kind::write || io.kind == IoRequest::Kind::zero) &&
-         !SD_BUG(flush_skips_absent);
-}
-
 // --- Answers
 
 void Volume::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, VolumeEffects& out) {
@@ -446,7 +439,10 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
     case Op::Cause::Purpose::load_page:
       if (!index_.on_page(cause.entry, status, payload)) recovery_.pause();
       return;
-    case Op::Cause::Purpose::set_entry: index_.on_entry_written(cause.entry, status); return;
+    case Op::Cause::Purpose::set_entry:
+      if (volume_detail::write_through::note_entry(context_, cause.entry)) settle();
+      index_.on_entry_written(cause.entry, status);
+      return;
     case Op::Cause::Purpose::drop_entry: index_.on_entry_dropped(cause.entry, status); return;
     case Op::Cause::Purpose::copy_up: index_.copies().on_stored(cause.entry, status); return;
     case Op::Cause::Purpose::removal: removals_.on_mapped(cause.entry, status, payload); return;
@@ -458,7 +454,8 @@ void Volume::finish(std::uint64_t id, Status status, Payload&& payload) {
 void Volume::finish_part(std::uint64_t id, std::uint32_t part, Status status, Payload&& payload) {
   Io* io = requests_.find(id);
   if (!io || !requests_.part_done(*io, part, status, std::move(payload))) return;
-  if (io->status == Status::ok && (std::exchange(io->fua, false) || writes_through(*io)))
+  if (io->status == Status::ok &&
+      (std::exchange(io->fua, false) || volume_detail::write_through::is_needed(context_, *io)))
     start_flush(id);
   else
     finish_io(id);

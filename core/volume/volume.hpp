@@ -124,7 +124,6 @@ class Volume final : private replication::OpOwner,
   void split(std::uint64_t io, IoRequest&& request);
   void flush_copies();
   void on_synced(std::uint64_t io);
-  bool writes_through(const volume_detail::Io& io) const;
   void finish_part(std::uint64_t io, std::uint32_t part, Status status, Payload&& payload);
   void finish_io(std::uint64_t io);
   bool worth_keeping(const volume_detail::Io& io);

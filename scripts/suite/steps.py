@@ -31,6 +31,7 @@ FEATURES = (
     ("persisting faults", "persists=1", 60, 3000),
     ("shared data", "faults=tight,kill snapshots=1 chains=1 trims=1 moves=1", 30, 2000),
     ("damaged blocks", "faults=block_rot,kill,partition,tight", 30, 2000),
+    ("flushes without replicas", "faults=dark_takeover,kill nodes=5 copies=2", 30, 2000),
     ("vhost-user", "holders=0 upgrade=0 vhost=1", 100, 3000),
     ("pools", "pools=1 rack_loss=1 relabel=1", 50, 4000),
     ("upgrades", "upgrade=1", 30, 2000),

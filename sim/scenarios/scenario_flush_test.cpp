@@ -113,6 +113,29 @@ TEST(Flush, ThatSkipsAbsentReplicasIsCaught) {
 }
 #endif
 
+// The write's own replicas keep running.
+std::string index_loses_power() {
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    Cluster s({.copies = 2, .seed = seed}, false);
+    Scenario::Nodes holders;
+    for (std::uint32_t node = 0; node < nodes; ++node)
+      if (s.holds_index(node)) holders.push_back(node);
+    do ++s.target;
+    while (s.holds(holders[0], s.target) || s.holds(holders[1], s.target));
+    s.overwrite();
+    s.cut_power(holders);
+    if (std::string trouble = s.settle(); !trouble.empty()) return trouble;
+  }
+  return "";
+}
+
+TEST(Flush, IsImpliedIfAWriteCouldOutliveItsIndexEntry) {
+  EXPECT_EQ(index_loses_power(), "");
+#ifdef SD_SIM_BUGS
+  EXPECT_THAT(with_bug(SimBug::never_write_through, index_loses_power), testing::HasSubstr("was lost"));
+#endif
+}
+
 TEST(Flush, EndsWhenAReplicaReturns) {
   for (const bool on_owner : {false, true})
     for (const Shape& shape : shapes) {

@@ -125,7 +125,7 @@ std::string flush_after_the_owner_died() {
 TEST(Reserve, WritesAreSyncedWhileAReplicaIsExcluded) {
   EXPECT_EQ(flush_after_the_owner_died(), "");
 #ifdef SD_SIM_BUGS
-  EXPECT_NE(with_bug(SimBug::flush_skips_absent, flush_after_the_owner_died), "");
+  EXPECT_NE(with_bug(SimBug::never_write_through, flush_after_the_owner_died), "");
 #endif
 }
 

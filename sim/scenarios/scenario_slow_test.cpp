@@ -155,6 +155,7 @@ std::string cut_the_link_between_two_owners() {
   const auto writes = {c.s.ask(OpClass::write, c.owner, 0, 8, 0), c.s.ask(OpClass::write, c.victim, 0, 8, 1)};
   for (const Scenario::Asked& write : writes)
     if (c.s.wait(write, seconds(20)) != Answer::ok) return "a write hangs" + c.s.trouble();
+  EXPECT_TRUE(c.s.came_by(Probe::owner_evacuates));
   const Epoch epoch = c.s.state(c.s.leader()).epoch();
   c.s.run(seconds(20));
   EXPECT_TRUE(c.s.write_all(c.owner, 4, 0) && c.s.write_all(c.victim, 4, 1));
