@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
+#include "core/replication/context.hpp"
 
 namespace sd {
 
@@ -15,17 +16,20 @@ Cuts::Next Cuts::advance(Time now, Vid snapshot, bool changing) {
   Next next;
   if (cut.stage == Stage::draining && !changing) {
     cut.stage = Stage::flushing;
+    cut.flushing_since = now;
     next.released = true;
   }
   if (cut.stage == Stage::flushing && !cut.under_way && now >= cut.next) {
     cut.under_way = true;
     next.flush = true;
+    next.seal = overdue_.contains(snapshot);
   }
   if (cut.stage == Stage::sealing && now >= cut.next) {
     cut.next = now + repeat_cut_after;
     next.released = next.released || !cut.told;
     cut.told = true;
     next.seal = true;
+    overdue_.erase(snapshot);
   }
   return next;
 }
@@ -34,10 +38,12 @@ void Cuts::on_flushed(Time now, Vid snapshot, bool ok) {
   const auto at = cuts_.find(snapshot);
   if (at == cuts_.end()) return;
   at->second.under_way = false;
-  if (ok)
+  if (ok) {
     at->second.stage = Stage::sealing;
-  else
-    at->second.next = now + repeat_cut_after;
+    return;
+  }
+  at->second.next = now + repeat_cut_after;
+  if (now - at->second.flushing_since >= replication::absence_patience) overdue_.insert(snapshot);
 }
 
 bool Cuts::holds(Vid snapshot, IoRequest::Kind kind) const {
@@ -54,6 +60,7 @@ bool Cuts::holds(Vid snapshot, IoRequest::Kind kind) const {
 
 void Cuts::keep(const std::function<bool(Vid)>& wanted) {
   std::erase_if(cuts_, [&](const auto& entry) { return !wanted(entry.first); });
+  std::erase_if(overdue_, [&](Vid snapshot) { return !cuts_.contains(snapshot); });
 }
 
 Time Cuts::next_deadline() const {

@@ -5,9 +5,13 @@
 //
 // So the snapshot holds every write that was answered before it was asked for, and none that began afterwards. And of
 // two writes one of which began when the other was answered, it never holds the later one alone.
+//
+// An unsealed snapshot can stop its whole VDI. So one whose flush has failed for 30 s is *overdue*: it is sealed
+// anyway, but the flush is still retried, and the VDI's flushes still wait for it.
 #pragma once
 #include <functional>
 #include <map>
+#include <set>
 
 #include "core/base/time.hpp"
 #include "core/cluster/state.hpp"
@@ -38,6 +42,7 @@ class Cuts {
   void on_flushed(Time now, Vid snapshot, bool ok);
   // Whether such a request has to wait, of the disk that goes on.
   bool holds(Vid snapshot, IoRequest::Kind kind) const;
+  const std::set<Vid>& overdue() const { return overdue_; }
   // Forgets all others.
   void keep(const std::function<bool(Vid)>& wanted);
   Time next_deadline() const;
@@ -49,8 +54,10 @@ class Cuts {
     bool under_way = false;  // the flush
     bool told = false;       // those that were held
     Time next = 0;           // when to flush or to tell the log again
+    Time flushing_since = 0;
   };
   std::map<Vid, Cut> cuts_;
+  std::set<Vid> overdue_;
 };
 
 }  // namespace sd

@@ -84,12 +84,11 @@ void VdiJobs::on_done(Time now, IoDone&& done, GatewayEffects& out) {
   const auto errand = errands_.take(done.ticket & ~errand_bit);
   if (!errand) return;
   if (errand->purpose == Errand::For::cut) {
-    // The flush has waited for absent replicas as long as requests do. An unsealed snapshot would stop the whole VDI.
-    const bool gave_up = done.status != Status::ok && done.status != Status::stale;
-    if (const cluster::Vdi* vdi = state_.find(errand->disk); vdi && gave_up)
+    const std::size_t overdue = cuts_.overdue().size();
+    cuts_.on_flushed(now, errand->disk, done.status == Status::ok);
+    if (const cluster::Vdi* vdi = state_.find(errand->disk); vdi && cuts_.overdue().size() > overdue)
       out.volume.notices.push_back("snapshot '" + vdi->full_name() +
                                    "' has unavailable objects, whose unflushed writes it may lack");
-    cuts_.on_flushed(now, errand->disk, done.status != Status::stale);
   } else if (errand->purpose == Errand::For::handover) {
     if (const auto moving = handovers_.find(errand->disk); moving != handovers_.end())
       moving->second.on_flushed(errand->part, done.status == Status::ok);
@@ -103,7 +102,7 @@ void VdiJobs::on_done(Time now, IoDone&& done, GatewayEffects& out) {
 
 void VdiJobs::forget_ended(Time now, GatewayEffects& out) {
   end_handovers(now, out);
-  cuts_.keep([&](Vid vid) { return state_.unsealed().contains(vid) && state_.find(vid)->owner == self_; });
+  forget_cuts();
 }
 
 Time VdiJobs::next_deadline(Time next_poll) const {

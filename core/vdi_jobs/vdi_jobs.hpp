@@ -107,6 +107,7 @@ class VdiJobs {
   Conversion& conversion(Time now, const cluster::Vdi& disk);
   void carry(Time now, Conversion& conversion, GatewayEffects& out);
   bool is_adopter(Vid vid) const;
+  void forget_cuts();
   void flush_for(Time now, Errand errand, GatewayEffects& out);
   void reclaim(Time now, GatewayEffects& out);
   void carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out);

@@ -19,10 +19,13 @@ bool VdiJobs::held_by_cut(Time now, const IoRequest& request, std::uint64_t firs
     const bool asks_owners = describes_entry(request.kind);
     return !asker || !goes_on_from(*asker, vdi) || (asks_owners && cuts_.holds(vdi.vid, IoRequest::Kind::write));
   }
-  const cluster::Vdi* parent = state_.find(vdi.parent);
-  if (!parent || parent->sealed) return false;
   // A retried FUA write may be in the snapshot already, so it needs that to be flushed.
   const bool flushes = request.fua && first_index != 0 && first_index < vdi.created_index && request.is_change();
+  if (!cuts_.overdue().empty() && (flushes || request.kind == IoRequest::Kind::flush))
+    for (const cluster::Vdi* above = &vdi; above; above = state_.find(above->parent))
+      if (cuts_.overdue().contains(above->parent)) return true;
+  const cluster::Vdi* parent = state_.find(vdi.parent);
+  if (!parent || parent->sealed) return false;
   if (parent->owner == self_ && goes_on_from(vdi, *parent))
     return cuts_.holds(parent->vid, flushes ? IoRequest::Kind::flush : request.kind);
   if (const auto* owner = state_.member(parent->owner); !owner || !owner->up)
@@ -38,10 +41,21 @@ void VdiJobs::pass_barriers(bool again, GatewayEffects& out) {
   out.proposals.push_back(cluster::PassBarrier{self_, index});
 }
 
+void VdiJobs::forget_cuts() {
+  cuts_.keep([&](Vid vid) {
+    const cluster::Vdi* vdi = state_.find(vid);
+    return vdi && vdi->owner == self_ &&
+           (state_.unsealed().contains(vid) || (!vdi->deleting && cuts_.overdue().contains(vid)));
+  });
+}
+
 void VdiJobs::advance_cuts(Time now, GatewayEffects& out) {
-  if (!serving_ || state_.unsealed().empty()) return;
+  if (!serving_ || (state_.unsealed().empty() && cuts_.overdue().empty())) return;
+  forget_cuts();
+  std::set<Vid> open = cuts_.overdue();
+  open.insert(state_.unsealed().begin(), state_.unsealed().end());
   bool released = false;
-  for (const Vid vid : state_.unsealed()) {
+  for (const Vid vid : open) {
     const cluster::Vdi& vdi = *state_.find(vid);
     // One after the other: what is under way in the one before belongs to this one too.
     const cluster::Vdi* parent = state_.find(vdi.parent);
@@ -51,8 +65,9 @@ void VdiJobs::advance_cuts(Time now, GatewayEffects& out) {
     const auto next = cuts_.advance(now, vid, changing);
     released = released || next.released;
     if (next.flush) flush_for(now, {vid, 0, Errand::For::cut}, out);
-    if (next.seal) out.proposals.push_back(cluster::SealVdi{vdi.disk()});
+    if (next.seal && !vdi.sealed) out.proposals.push_back(cluster::SealVdi{vdi.disk()});
   }
+  forget_cuts();
   if (released) host_.route_waiting(now, out);
 }
 

@@ -19,7 +19,7 @@ ActingSet ReplicaLists::nodes_to_ask() const {
     for (const cluster::RingMember& member : period.record.members)
       if (member.up && context_.takes_writes(member.id)) nodes.insert(member.id);
   for (const auto& [id, member] : context_.state.members)
-    if (member.vnodes > 0 && context_.takes_writes(id)) nodes.insert(id);
+    if (!only_pending_ && member.vnodes > 0 && context_.takes_writes(id)) nodes.insert(id);
   return {nodes.begin(), nodes.end()};
 }
 

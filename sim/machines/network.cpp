@@ -460,9 +460,10 @@ void Network::set_blocked(MachineId from, MachineId to, bool value) {
       const MachineId receiver = c.end[1 - side].machine;
       if (sender == from && receiver == to) {
         Direction& d = c.from[side];
-        // Retransmissions of a connection follow each other at twice the distance each time.
+        // Retransmissions of a connection follow each other at twice the distance each time. TCP_USER_TIMEOUT ends
+        // it after 60 s, so at most half of that is left when the path heals.
         if (config.late_resume && (d.first < d.chunks.size() || d.fin))
-          d.resumes_at = now_ + decisions_.choose(Site::resume, now_ - path.blocked_at + 1);
+          d.resumes_at = now_ + decisions_.choose(Site::resume, std::min(now_ - path.blocked_at, seconds(30)) + 1);
         schedule_delivery(id, 1 - side);
       }
       if (sender == to && receiver == from && c.from[side].unacknowledged > 0)

@@ -192,7 +192,7 @@ void Operator::poll() {
     case Step::working: break;
   }
   if (finishing_) {
-    if (answered()) read_back();
+    if (answered() && guest_->idle()) read_back();  // requests queued for a deleted VDI go to this one
     return;
   }
   if (world_.now < until_) {

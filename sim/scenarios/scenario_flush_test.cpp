@@ -187,7 +187,10 @@ TEST(Flush, OfASnapshotWaitsAsLongAsRequestsDo) {
   s.snapshot_disk(0, "early", 1, client);
   EXPECT_TRUE(s.until([&] { return s.state(client).unsealed().empty(); }));
   EXPECT_GE(s.now() - began, seconds(30));
+  const auto flush = s.ask(OpClass::flush, client, 0, 0);
+  EXPECT_EQ(s.wait(flush, seconds(5)), Answer::pending) << "the write is in the snapshot, and not durable";
   s.start(s.replicas);
+  EXPECT_EQ(s.wait(flush, seconds(5)), Answer::ok);
   EXPECT_TRUE(s.until([&] { return s.redundant(); }));
   EXPECT_EQ(s.settle(), "");
 }
