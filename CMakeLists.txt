@@ -216,7 +216,7 @@ sd_folder(core_member core/member core_base core_cluster core_drives core_ec cor
 sd_folder(core_background core/background core_base core_cluster core_drives core_peer)
 sd_folder(core_volume core/volume core_base core_cluster core_ec core_file_io core_peer core_replication)
 sd_folder(core_ownership core/ownership core_base core_cluster)
-sd_folder(core_vdi_jobs core/vdi_jobs core_base core_cluster core_ec core_ownership core_volume)
+sd_folder(core_vdi_jobs core/vdi_jobs core_base core_cluster core_ec core_ownership core_replication core_volume)
 sd_folder(core_gateway core/gateway core_base core_cluster core_peer core_vdi_jobs core_volume)
 sd_folder(core_qos core/qos core_base core_cluster core_peer core_volume)
 sd_folder(core_control core/control core_background core_base core_cluster core_compat core_file_io core_peer core_raft)

@@ -91,6 +91,11 @@ class Scenario {
     disk(node).config.stall_per_thousand = hangs ? 1000 : 0;
     disk(node).config.stall = seconds(3600);
   }
+  // Syncs of that node take 20 s, or their usual time again.
+  void delay_syncs(std::uint32_t node, bool on) {
+    disk(node).config.sync_min = on ? seconds(20) : world_->config.disk.sync_min;
+    disk(node).config.sync_max = on ? seconds(20) : world_->config.disk.sync_max;
+  }
   SimDisk& disk(std::uint32_t node) { return machine(node).disk; }
   // as data of disks can: the rest is kept for the cluster log and for getting out of it
   void fill_disk_to_reserve(std::uint32_t node);

@@ -423,18 +423,22 @@ TEST(PlantedBugs, ARequestForADeletedDiskMeetsTheNextOfItsNumber) {
 TEST(PlantedBugs, AnObjectThatNoIndexNamedComesBackWithTheNextEntry) {
   expect_caught(SimBug::keep_orphans, [] {
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
-      Scenario s({.nodes = 5, .copies = 2, .seed = seed});
-      for (std::uint32_t object = 0; object < 6; ++object) {
-        const std::uint64_t at = object * Scenario::object;
-        for (int round = 0; round < 3; ++round) {
-          if (s.write(0, at + 64 * static_cast<std::uint64_t>(round), 8) != Answer::ok) return s.trouble();
-          s.power_off_all();
-          s.start({0, 1, 2, 3, 4});
-          if (!s.until([&] { return s.serving() == 5; })) return s.trouble();
-          s.reconnect(0);
-          if (s.read(0, at, 256) != Answer::ok) return "not answered: " + s.trouble();
-          if (!s.trouble().empty()) return s.trouble();
-        }
+      constexpr std::uint32_t nodes = 5;
+      Scenario s({.nodes = nodes, .copies = 1, .seed = seed});
+      s.machine(0).order(cluster::SwitchRecovery{false});  // a clean epoch would collect the object
+      EXPECT_EQ(s.read(0, 0, 8), Answer::ok);
+      for (const bool entry_is_late : {true, false}) {
+        for (std::uint32_t node = 0; node < nodes; ++node)
+          s.delay_syncs(node, entry_is_late ? s.holds_index(node) : s.holds(node, 0));
+        s.ask(OpClass::write, 0, entry_is_late ? 0 : 64, 8);
+        s.run(milliseconds(300));
+        s.power_off_all();
+        for (std::uint32_t node = 0; node < nodes; ++node) s.delay_syncs(node, false);
+        s.start({0, 1, 2, 3, 4});
+        s.until([&] { return s.serving() == nodes; });
+        s.reconnect(0);
+        s.read(0, 0, 256);
+        if (!s.trouble().empty()) return s.trouble();
       }
     }
     return std::string();

@@ -106,26 +106,29 @@ void degrade_and_recover(const Shape& shape, std::uint32_t sectors) {
 
 // The next owner's flush reaches only replicas that were excluded from some of the writes.
 std::string flush_after_the_owner_died() {
-  Scenario s({.nodes = 5, .copies = 2, .objects = objects});
-  fill(s, objects, 64);
-  std::uint32_t index = 0;
-  while (!s.holds(0, index) || !s.holds(4, index)) ++index;
-  leave_free(s, {1, 2, 3}, reserve - (256u << 10));
-  s.kill({4});
-  s.run(seconds(15));
-  for (int i = 0; i < 8; ++i) EXPECT_EQ(s.write(1, index * Scenario::object, 64), Answer::ok);
-  EXPECT_TRUE(s.came_by(Probe::replica_excluded));
-  s.start({4});
-  s.kill({0});
-  s.wait(s.ask(OpClass::flush, 1, 0, 0), seconds(5));
-  s.power_off_all();
-  return s.settle();
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {  // a power loss may spare an unsynced write
+    Scenario s({.nodes = 5, .copies = 2, .objects = objects, .seed = seed});
+    fill(s, objects, 64);
+    std::uint32_t index = 0;
+    while (index < objects && (!s.holds(0, index) || !s.holds(4, index))) ++index;
+    if (index == objects) continue;
+    leave_free(s, {1, 2, 3}, reserve - (256u << 10));
+    s.machine(0).order(cluster::Drain{s.status(4).id, true});
+    s.run(seconds(15));
+    for (int i = 0; i < 8; ++i) EXPECT_EQ(s.write(1, index * Scenario::object, 64), Answer::ok);
+    EXPECT_TRUE(s.came_by(Probe::replica_excluded));
+    s.kill({0});
+    s.wait(s.ask(OpClass::flush, 1, 0, 0), seconds(5));
+    s.power_off_all();
+    if (std::string trouble = s.settle(); !trouble.empty()) return trouble;
+  }
+  return "";
 }
 
 TEST(Reserve, WritesAreSyncedWhileAReplicaIsExcluded) {
   EXPECT_EQ(flush_after_the_owner_died(), "");
 #ifdef SD_SIM_BUGS
-  EXPECT_NE(with_bug(SimBug::never_write_through, flush_after_the_owner_died), "");
+  EXPECT_TRUE(with_bug(SimBug::never_write_through, flush_after_the_owner_died).contains("a flushed write is gone"));
 #endif
 }
 

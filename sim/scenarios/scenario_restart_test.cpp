@@ -173,14 +173,11 @@ TEST(ColdStart, AnObjectThatNoIndexNamesDoesNotComeBack) {
     };
     std::uint32_t index = 0;
     while (index < 7 && one_holds(index)) ++index;
-    for (const std::uint32_t node : names) s.disk(node).config.sync_min = s.disk(node).config.sync_max = seconds(20);
-    ASSERT_EQ(s.write(0, index * Scenario::object, 8), Answer::ok);
+    for (const std::uint32_t node : names) s.delay_syncs(node, true);
+    s.ask(OpClass::write, 0, index * Scenario::object, 8);
     s.run(seconds(1));
     s.power_off_all();
-    for (const std::uint32_t node : names) {
-      s.disk(node).config.sync_min = microseconds(100);
-      s.disk(node).config.sync_max = milliseconds(2);
-    }
+    for (const std::uint32_t node : names) s.delay_syncs(node, false);
     s.start({0, 1, 2, 3});
     ASSERT_TRUE(s.until([&] { return s.redundant(); })) << s.trouble();
     EXPECT_EQ(s.read(1, index * Scenario::object, 8), Answer::ok);

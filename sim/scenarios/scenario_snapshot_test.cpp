@@ -255,10 +255,11 @@ std::string lose_power_after_copies(std::uint64_t seed) {
   EXPECT_EQ(s.snapshot_disk(0, "t", 1), "");
   std::uint32_t node = 0;
   while (node < 2 && s.holds_index(node)) ++node;
-  std::vector<Scenario::Asked> writes;
-  for (std::uint32_t i = 0; i < objects; ++i) writes.push_back(s.ask(OpClass::write, 0, i * Scenario::object, 1));
-  for (const Scenario::Asked& write : writes) s.wait(write);
+  s.delay_syncs(node, true);
+  for (std::uint32_t i = 0; i < objects; ++i) s.ask(OpClass::write, 0, i * Scenario::object, 1);
+  s.run(milliseconds(100));
   s.cut_power({node});
+  s.delay_syncs(node, false);
   s.run(seconds(3));
   s.start({node});
   EXPECT_TRUE(s.until([&] { return s.serves(node); }));
