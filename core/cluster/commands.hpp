@@ -191,7 +191,9 @@ struct SnapshotVdi {
 // The owner's word.
 struct SealVdi {
   DiskId snapshot;
+  bool unflushed = false;  // see Vdi; a later command without it says that the flush has succeeded
   static void fields(auto& c, auto& f) { f(c.snapshot); }
+  static void tagged_fields(auto& s, auto& f) { f.at(2)(s.unflushed); }
 };
 // A new disk that begins with what the source holds: a snapshot, or a disk as it is now (refused as SnapshotVdi).
 struct CloneVdi {

@@ -8,6 +8,7 @@ bool DiskLookup::add(const Vdi& vdi) {
   if (vdi.predecessor != 0) return true;
   if (vdi.frozen != 0) {
     if (!vdi.sealed) unsealed.insert(vdi.vid);
+    if (vdi.unflushed) unflushed.insert(vdi.vid);
     if (vdi.hidden) hidden.insert(vdi.vid);
     return vdi.hidden || snapshots.emplace(vdi.full_name(), vdi.vid).second;
   }
@@ -22,6 +23,7 @@ void DiskLookup::remove(const Vdi& vdi) {
   converting.erase(vdi.vid);
   locked.erase(vdi.vid);
   unsealed.erase(vdi.vid);
+  unflushed.erase(vdi.vid);
   hidden.erase(vdi.vid);
   if (vdi.is_snapshot()) snapshots.erase(vdi.full_name());
   if (!vdi.is_disk()) return;

@@ -20,7 +20,7 @@ struct DiskLookup {
   std::map<std::string, Vid, std::less<>> snapshots;  // by "NAME@TAG"
   std::map<std::uint64_t, Vid> converted;             // disks that began as another entry, by Vdi::known_as
   std::set<std::pair<Vid, Vid>> children;             // parent, child
-  std::set<Vid> converting, unsealed, hidden, locked;
+  std::set<Vid> converting, unsealed, unflushed, hidden, locked;
 };
 
 }  // namespace sd::cluster

@@ -141,8 +141,10 @@ Result perform(State& state, std::uint64_t index, const SnapshotVdi& snapshot) {
 Result perform(State& state, std::uint64_t, const SealVdi& seal) {
   Vdi* vdi = entry_of(state, seal.snapshot);
   if (!vdi || vdi->frozen == 0) return {Status::not_found};
+  state.lookup.remove(*vdi);
+  vdi->unflushed = seal.unflushed && (vdi->unflushed || !vdi->sealed);
   vdi->sealed = true;
-  state.lookup.unsealed.erase(vdi->vid);
+  state.lookup.add(*vdi);
   return {};
 }
 

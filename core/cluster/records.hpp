@@ -171,6 +171,7 @@ struct Vdi {
   std::string tag;                // of a snapshot that people know
   std::uint64_t frozen = 0;       // log index since which no write of a client begins; 0: it is no snapshot
   bool sealed = false;            // of a frozen one: what had begun has ended, and is durable
+  bool unflushed = false;         // of a sealed one: it is not durable yet, because replicas are away
   bool hidden = false;            // of a frozen one: it is there for its children alone
   std::uint8_t min_copies = 0;    // see min_copies.hpp; 0: the cluster's
   std::uint64_t handed_over = 0;  // log index of the last HandOver
@@ -208,6 +209,7 @@ struct Vdi {
     if (f.level >= protection_level) f(v.created_s, v.is_protected, v.read_only);
     if (f.level >= pools_level) f(v.pool, v.charged);
   }
+  static void tagged_fields(auto& v, auto& f) { f.at(40)(v.unflushed); }
 };
 
 // A note about a disk; the state does not look at its value.

@@ -102,6 +102,7 @@ class State {
   const access::DiskList* list_of(const Vdi& disk) const;                // who may use it; null: it has no list
   const std::set<Vid>& converting() const { return lookup.converting; }  // disks that have a successor
   const std::set<Vid>& unsealed() const { return lookup.unsealed; }      // frozen, and not sealed yet
+  const std::set<Vid>& unflushed() const { return lookup.unflushed; }    // sealed, and not durable yet
   const std::set<Vid>& hidden() const { return lookup.hidden; }
   // By "NAME@TAG".
   const std::map<std::string, Vid, std::less<>>& snapshots() const { return lookup.snapshots; }

@@ -1,6 +1,7 @@
 #include "core/vdi_jobs/cuts.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/base/sim_bug.hpp"
 #include "core/replication/context.hpp"
@@ -22,28 +23,28 @@ Cuts::Next Cuts::advance(Time now, Vid snapshot, bool changing) {
   if (cut.stage == Stage::flushing && !cut.under_way && now >= cut.next) {
     cut.under_way = true;
     next.flush = true;
-    next.seal = overdue_.contains(snapshot);
+    next.seal = next.overdue = cut.overdue;
   }
   if (cut.stage == Stage::sealing && now >= cut.next) {
     cut.next = now + repeat_cut_after;
     next.released = next.released || !cut.told;
     cut.told = true;
     next.seal = true;
-    overdue_.erase(snapshot);
   }
   return next;
 }
 
-void Cuts::on_flushed(Time now, Vid snapshot, bool ok) {
+bool Cuts::on_flushed(Time now, Vid snapshot, bool ok) {
   const auto at = cuts_.find(snapshot);
-  if (at == cuts_.end()) return;
-  at->second.under_way = false;
+  if (at == cuts_.end()) return false;
+  Cut& cut = at->second;
+  cut.under_way = false;
   if (ok) {
-    at->second.stage = Stage::sealing;
-    return;
+    cut.stage = Stage::sealing;
+    return false;
   }
-  at->second.next = now + repeat_cut_after;
-  if (now - at->second.flushing_since >= replication::absence_patience) overdue_.insert(snapshot);
+  cut.next = now + repeat_cut_after;
+  return now - cut.flushing_since >= replication::absence_patience && !std::exchange(cut.overdue, true);
 }
 
 bool Cuts::holds(Vid snapshot, IoRequest::Kind kind) const {
@@ -60,7 +61,6 @@ bool Cuts::holds(Vid snapshot, IoRequest::Kind kind) const {
 
 void Cuts::keep(const std::function<bool(Vid)>& wanted) {
   std::erase_if(cuts_, [&](const auto& entry) { return !wanted(entry.first); });
-  std::erase_if(overdue_, [&](Vid snapshot) { return !cuts_.contains(snapshot); });
 }
 
 Time Cuts::next_deadline() const {

@@ -7,11 +7,10 @@
 // two writes one of which began when the other was answered, it never holds the later one alone.
 //
 // An unsealed snapshot can stop its whole VDI. So one whose flush has failed for 30 s is *overdue*: it is sealed
-// anyway, but the flush is still retried, and the VDI's flushes still wait for it.
+// anyway, as Vdi::unflushed. Each of its owners retries the flush, and the flushes of its descendants wait for that.
 #pragma once
 #include <functional>
 #include <map>
-#include <set>
 
 #include "core/base/time.hpp"
 #include "core/cluster/state.hpp"
@@ -31,18 +30,19 @@ inline bool describes_entry(IoRequest::Kind kind) {
 
 class Cuts {
  public:
-  // What is to be done about a snapshot that this node owns and that is not sealed.
+  // What is to be done about a snapshot that this node owns and that is not sealed, or not flushed.
   struct Next {
     bool released = false;  // requests that were held may go on
     bool flush = false;     // -> on_flushed
     bool seal = false;
+    bool overdue = false;  // the seal is without a flush
   };
   // `changing`: writes of it are under way. Call it whenever that may have changed.
   Next advance(Time now, Vid snapshot, bool changing);
-  void on_flushed(Time now, Vid snapshot, bool ok);
+  // True if the snapshot has just become overdue.
+  bool on_flushed(Time now, Vid snapshot, bool ok);
   // Whether such a request has to wait, of the disk that goes on.
   bool holds(Vid snapshot, IoRequest::Kind kind) const;
-  const std::set<Vid>& overdue() const { return overdue_; }
   // Forgets all others.
   void keep(const std::function<bool(Vid)>& wanted);
   Time next_deadline() const;
@@ -53,11 +53,11 @@ class Cuts {
     Stage stage = Stage::draining;
     bool under_way = false;  // the flush
     bool told = false;       // those that were held
-    Time next = 0;           // when to flush or to tell the log again
+    bool overdue = false;
+    Time next = 0;  // when to flush or to tell the log again
     Time flushing_since = 0;
   };
   std::map<Vid, Cut> cuts_;
-  std::set<Vid> overdue_;
 };
 
 }  // namespace sd

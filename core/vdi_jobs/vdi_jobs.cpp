@@ -84,9 +84,8 @@ void VdiJobs::on_done(Time now, IoDone&& done, GatewayEffects& out) {
   const auto errand = errands_.take(done.ticket & ~errand_bit);
   if (!errand) return;
   if (errand->purpose == Errand::For::cut) {
-    const std::size_t overdue = cuts_.overdue().size();
-    cuts_.on_flushed(now, errand->disk, done.status == Status::ok);
-    if (const cluster::Vdi* vdi = state_.find(errand->disk); vdi && cuts_.overdue().size() > overdue)
+    const cluster::Vdi* vdi = state_.find(errand->disk);
+    if (cuts_.on_flushed(now, errand->disk, done.status == Status::ok) && vdi && !vdi->sealed)
       out.volume.notices.push_back("snapshot '" + vdi->full_name() +
                                    "' has unavailable objects, whose unflushed writes it may lack");
   } else if (errand->purpose == Errand::For::handover) {
@@ -111,7 +110,7 @@ Time VdiJobs::next_deadline(Time next_poll) const {
   if (serving_)
     for (const auto& [entry, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
   for (const auto& [vid, handover] : handovers_) next = std::min(next, handover.next_deadline());
-  return std::min(next, cuts_.next_deadline());
+  return serving_ ? std::min(next, cuts_.next_deadline()) : next;
 }
 
 void VdiJobs::tick(Time now, GatewayEffects& out) {

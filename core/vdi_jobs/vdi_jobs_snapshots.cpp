@@ -21,16 +21,19 @@ bool VdiJobs::held_by_cut(Time now, const IoRequest& request, std::uint64_t firs
   }
   // A retried FUA write may be in the snapshot already, so it needs that to be flushed.
   const bool flushes = request.fua && first_index != 0 && first_index < vdi.created_index && request.is_change();
-  if (!cuts_.overdue().empty() && (flushes || request.kind == IoRequest::Kind::flush))
-    for (const cluster::Vdi* above = &vdi; above; above = state_.find(above->parent))
-      if (cuts_.overdue().contains(above->parent)) return true;
+  const auto wait_for = [&](const cluster::Vdi& snapshot) {
+    if (const auto* owner = state_.member(snapshot.owner); !owner || !owner->up)
+      host_.ask_for_ownership(now, snapshot, out);
+    return true;
+  };
+  if (!state_.unflushed().empty() && (flushes || request.kind == IoRequest::Kind::flush))
+    for (const cluster::Vdi* above = state_.find(vdi.parent); above; above = state_.find(above->parent))
+      if (above->unflushed && !SD_BUG(flush_skips_absent)) return wait_for(*above);
   const cluster::Vdi* parent = state_.find(vdi.parent);
   if (!parent || parent->sealed) return false;
   if (parent->owner == self_ && goes_on_from(vdi, *parent))
     return cuts_.holds(parent->vid, flushes ? IoRequest::Kind::flush : request.kind);
-  if (const auto* owner = state_.member(parent->owner); !owner || !owner->up)
-    host_.ask_for_ownership(now, *parent, out);
-  return true;
+  return wait_for(*parent);
 }
 
 // Tells the other owners of a group cut that writes which begin here no longer enter it.
@@ -44,30 +47,28 @@ void VdiJobs::pass_barriers(bool again, GatewayEffects& out) {
 void VdiJobs::forget_cuts() {
   cuts_.keep([&](Vid vid) {
     const cluster::Vdi* vdi = state_.find(vid);
-    return vdi && vdi->owner == self_ &&
-           (state_.unsealed().contains(vid) || (!vdi->deleting && cuts_.overdue().contains(vid)));
+    return vdi && vdi->owner == self_ && (state_.unsealed().contains(vid) || state_.unflushed().contains(vid));
   });
 }
 
 void VdiJobs::advance_cuts(Time now, GatewayEffects& out) {
-  if (!serving_ || (state_.unsealed().empty() && cuts_.overdue().empty())) return;
-  forget_cuts();
-  std::set<Vid> open = cuts_.overdue();
-  open.insert(state_.unsealed().begin(), state_.unsealed().end());
+  if (!serving_ || (state_.unsealed().empty() && state_.unflushed().empty())) return;
   bool released = false;
-  for (const Vid vid : open) {
+  const auto advance = [&](Vid vid) {
     const cluster::Vdi& vdi = *state_.find(vid);
     // One after the other: what is under way in the one before belongs to this one too.
     const cluster::Vdi* parent = state_.find(vdi.parent);
-    if (vdi.owner != self_ || (parent && !parent->sealed)) continue;
+    if (vdi.owner != self_ || (parent && !parent->sealed)) return;
     const auto at = volumes_.find(vid);
     const bool changing = at != volumes_.end() && at->second->changing();
     const auto next = cuts_.advance(now, vid, changing);
     released = released || next.released;
     if (next.flush) flush_for(now, {vid, 0, Errand::For::cut}, out);
-    if (next.seal && !vdi.sealed) out.proposals.push_back(cluster::SealVdi{vdi.disk()});
-  }
-  forget_cuts();
+    if (next.seal && !(next.overdue && vdi.sealed))
+      out.proposals.push_back(cluster::SealVdi{vdi.disk(), next.overdue && state_.level >= tagged_level});
+  };
+  for (const Vid vid : state_.unsealed()) advance(vid);
+  for (const Vid vid : state_.unflushed()) advance(vid);
   if (released) host_.route_waiting(now, out);
 }
 

@@ -168,8 +168,9 @@ void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::
   } else if (const auto* seal = command.get_if<cluster::SealVdi>()) {
     const cluster::Vdi* parent = state.find(state.find(seal->snapshot.vid)->parent);
     if (parent && !parent->sealed) fail("SealVdi relies on a parent that is not sealed");
-    expect_durable(state, "SealVdi",
-                   [&](const Write& write) { return write.oid.vid() == seal->snapshot.vid && !write.member_stopped; });
+    expect_durable(state, "SealVdi", [&](const Write& write) {
+      return !seal->unflushed && write.oid.vid() == seal->snapshot.vid && !write.member_stopped;
+    });
   } else if (const auto* release = command.get_if<cluster::ReleaseVdi>()) {
     for (const Oid oid : dropped_)
       if (oid.vid() == release->snapshot.vid) check_children(state, oid.vid(), oid.index(), ~Blocks{}, "ReleaseVdi");

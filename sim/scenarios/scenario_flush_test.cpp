@@ -113,13 +113,18 @@ TEST(Flush, ThatSkipsAbsentReplicasIsCaught) {
 }
 #endif
 
+Scenario::Nodes index_holders(const Scenario& s) {
+  Scenario::Nodes holders;
+  for (std::uint32_t node = 0; node < nodes; ++node)
+    if (s.holds_index(node)) holders.push_back(node);
+  return holders;
+}
+
 // The write's own replicas keep running.
 std::string index_loses_power() {
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     Cluster s({.copies = 2, .seed = seed}, false);
-    Scenario::Nodes holders;
-    for (std::uint32_t node = 0; node < nodes; ++node)
-      if (s.holds_index(node)) holders.push_back(node);
+    const Scenario::Nodes holders = index_holders(s);
     do ++s.target;
     while (s.holds(holders[0], s.target) || s.holds(holders[1], s.target));
     s.overwrite();
@@ -129,11 +134,36 @@ std::string index_loses_power() {
   return "";
 }
 
+// The object is on the index's replicas, which lose power in turn. In between, a write reaches both.
+std::string replicas_lose_power_in_turn() {
+  for (std::uint64_t seed = 1; seed <= 16; ++seed) {
+    Cluster s({.copies = 2, .seed = seed}, false);
+    if (s.holds_index(client) || s.holds_index(1)) continue;
+    const Scenario::Nodes holders = index_holders(s);
+    do ++s.target;
+    while (!s.holds(holders[0], s.target) || !s.holds(holders[1], s.target));
+    s.machine(client).order(cluster::SwitchRecovery{false});
+    s.delay_syncs(holders[1], true);
+    for (const std::uint32_t node : holders) {
+      s.overwrite();
+      s.cut_power({node});
+      s.delay_syncs(node, false);
+      s.start({node});
+      s.until([&] { return s.world().all_up(); });
+    }
+    s.machine(client).order(cluster::SwitchRecovery{true});
+    if (std::string trouble = s.settle(); !trouble.empty()) return trouble;
+  }
+  return "";
+}
+
 TEST(Flush, IsImpliedIfAWriteCouldOutliveItsIndexEntry) {
-  EXPECT_EQ(index_loses_power(), "");
+  for (const auto script : {index_loses_power, replicas_lose_power_in_turn}) {
+    EXPECT_EQ(script(), "");
 #ifdef SD_SIM_BUGS
-  EXPECT_THAT(with_bug(SimBug::never_write_through, index_loses_power), testing::HasSubstr("was lost"));
+    EXPECT_THAT(with_bug(SimBug::never_write_through, script), testing::HasSubstr("was lost"));
 #endif
+  }
 }
 
 TEST(Flush, EndsWhenAReplicaReturns) {
@@ -193,6 +223,30 @@ TEST(Flush, OfASnapshotWaitsAsLongAsRequestsDo) {
   EXPECT_EQ(s.wait(flush, seconds(5)), Answer::ok);
   EXPECT_TRUE(s.until([&] { return s.redundant(); }));
   EXPECT_EQ(s.settle(), "");
+}
+
+TEST(Flush, WaitsForAnUnflushedSnapshotAtEveryOwner) {
+  for (const bool restarts : {false, true}) {
+    Cluster s({.copies = 2, .vdis = 2, .follow_delay = seconds(1)}, false);
+    s.overwrite();
+    s.kill(s.replicas);
+    s.run(seconds(3));  // so the VDI's next entry has never had them as replicas
+    s.snapshot_disk(0, "early", 1, client);
+    ASSERT_TRUE(s.until([&] { return s.state(client).unsealed().empty(); }));
+    if (restarts) {
+      s.kill({1});
+      s.start({1});
+    } else {
+      ASSERT_EQ(s.order(client::VdiSet{"vol0", {.pin = s.status(client).id}}, client), "");
+      ASSERT_TRUE(s.until([&] { return s.owner() == client; }));
+    }
+    const auto flush = s.ask(OpClass::flush, client, 0, 0);
+    EXPECT_NE(s.wait(flush, seconds(20)), Answer::ok);
+    s.start(s.replicas);
+    EXPECT_EQ(s.wait(flush), Answer::ok);
+    EXPECT_TRUE(s.state(client).unflushed().empty());
+    EXPECT_EQ(s.settle(), "");
+  }
 }
 
 TEST(Flush, DoesNotCountOnALostDrive) {
