@@ -19,6 +19,7 @@ using Step = Served::Step;
 namespace {
 
 constexpr std::size_t max_fences = 65536;  // swept beyond this
+constexpr std::size_t max_removed = 1024;
 // Smaller writes are better off in the page cache, which joins them.
 constexpr std::size_t min_uncached_bytes = 256u << 10;
 
@@ -104,6 +105,10 @@ void Server::start(NodeId from, Request&& request, bool copying) {
     context_.answer(from, context_.reply_to(request, Status::busy, std::nullopt));
     return;
   }
+  if (op == Op::collect && request.previous.round() > 0 && request.previous.log_index() == request.generation) {
+    if (removed_.size() == max_removed) removed_.pop_front();
+    removed_.emplace_back(request.oid, request.previous.generation);
+  }
   const std::uint64_t id = context_.jobs.insert(Served{from, std::move(request), Step::done});
   begin(id, std::get<Served>(*context_.jobs.find(id)));
 }
@@ -111,7 +116,11 @@ void Server::start(NodeId from, Request&& request, bool copying) {
 // Sent before the owner asked anew: it would change what this member has answered.
 bool Server::refused(const Request& request) {
   const auto fenced = fences_.find(request.oid);
-  const bool late = fenced != fences_.end() && request.version.generation < fenced->second;
+  const auto removed_since = [&](const auto& removal) {
+    return removal.first == request.oid && request.version.generation < removal.second;
+  };
+  const bool late = (fenced != fences_.end() && request.version.generation < fenced->second) ||
+                    (request.previous == Version{} && std::ranges::any_of(removed_, removed_since));
   SD_SOMETIMES(late, request_fenced);
   return late && !SD_BUG(ignore_generation);
 }

@@ -4,7 +4,10 @@
 //   generation left is void. Writes and queries that follow wait behind it.
 // - A write of a strip stays pending until its owner says that all members have it for good, or that it never happened.
 // - A query may open a new round of its generation: writes of earlier rounds are refused from then on.
+// - So may a removal, in `previous`: a delayed first write would create the object again. Only recent removals are
+//   remembered, because garbage collection also finds such an object.
 #pragma once
+#include <deque>
 #include <map>
 #include <vector>
 
@@ -43,6 +46,7 @@ class Server {
   // requests behind a first write that is being looked into
   std::map<Oid, std::vector<std::pair<NodeId, Request>>> looking_;
   std::map<Oid, std::uint64_t> fences_;  // the lowest generation that may still write, where it is not that of the log
+  std::deque<std::pair<Oid, std::uint64_t>> removed_;  // likewise, by removals
 };
 
 }  // namespace sd::member_detail

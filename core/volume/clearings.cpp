@@ -11,7 +11,7 @@ using member_set::take;
 using replication::Op;
 using Request = peer::ObjectRequest;
 
-bool Clearings::start(std::uint32_t index, bool frees) {
+bool Clearings::start(std::uint32_t index, bool frees, std::uint32_t round) {
   Op op;
   op.kind = Op::Kind::clear;
   op.cause.entry = index;
@@ -25,7 +25,7 @@ bool Clearings::start(std::uint32_t index, bool frees) {
     clearings_.erase(index);
     return true;
   }
-  clearings_[index] = {frees, Stage::asking, {}};
+  clearings_[index] = {frees, round, Stage::asking, {}};
   const std::uint64_t id = context_.ops.insert(std::move(op));
   send(id, *context_.ops.find(id));
   return false;
@@ -41,6 +41,7 @@ void Clearings::send(std::uint64_t id, Op& op) {
       request.op = Request::Op::collect;
       // By the version: a late repetition must not remove what is written afterwards.
       request.version = std::ranges::find(clearing.holders, member, &std::pair<NodeId, Version>::first)->second;
+      request.previous.generation = Version::generation_of(context_.generation, clearing.round);  // see server.hpp
     } else if (clearing.stage != Stage::asking) {
       request = context_.make(Request::Op::flush, id, Oid::inode(context_.vid));
     }
@@ -54,7 +55,7 @@ bool Clearings::on_reply(std::uint64_t id, Op& op, NodeId from, const peer::Obje
   if (reply.generation != context_.generation) return false;  // asked again, like whatever is not done yet
   if (clearing.stage == Stage::removing && reply.status == Status::behind) {
     context_.ops.erase(id);  // it is another one by now
-    return start(index, clearing.frees);
+    return start(index, clearing.frees, clearing.round);
   }
   if (reply.status != Status::ok) return false;
   take(op.waiting_for, from);

@@ -174,7 +174,8 @@ void Index::look(std::uint32_t index) {
 }
 
 void Index::clear(std::uint32_t index) {
-  if (clearings_.start(index, drops(index))) cleared(index);
+  const replication::Object* known = objects_.find(Oid::data(context_.vid, index));
+  if (clearings_.start(index, drops(index), known ? known->round : objects_.first_round())) cleared(index);
 }
 
 // Nobody holds an object of that name any more.
