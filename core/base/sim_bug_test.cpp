@@ -53,8 +53,7 @@ TEST(SimBugs, InTheCodeAreThoseOfTheListAndHaveValuesOfTheirOwn) {
 }
 
 TEST(SimBugs, AreInTheTableOfPromises) {
-  SourceFile page{"docs/design/simulation.md",
-                  lines_of(std::filesystem::path(source_directory()) / "docs/design/simulation.md")};
+  SourceFile page{"sim/planted_bugs.md", lines_of(std::filesystem::path(source_directory()) / "sim/planted_bugs.md")};
   const std::string text = page.text();
   for (const SimBugInfo& bug : sim_bugs)
     EXPECT_NE(text.find("`" + std::string(bug.name) + "`"), text.npos)
