@@ -187,6 +187,13 @@ void VhostFront::list_users(Time now, std::vector<client::DiskUser>& users) cons
   }
 }
 
+void VhostFront::list_used_vdis(std::vector<Vid>& vids) const {
+  for (const auto& [stream, guest] : guests_) {
+    if (guest.stage != Guest::Stage::attached || !guest.has_submitted || !guest.device->started()) continue;
+    if (const cluster::Vdi* vdi = host_.state().disk(guest.vid, guest.known_as)) vids.push_back(vdi->vid);
+  }
+}
+
 // --- Requests
 
 void VhostFront::Guest::submit(std::uint32_t id, IoRequest&& io) {
@@ -196,6 +203,7 @@ void VhostFront::Guest::submit(std::uint32_t id, IoRequest&& io) {
   io.on_credit = device->stopping() && rests_until == 0 && qos::is_metered(io);
   if (io.on_credit) on_credit = {on_credit.requests + 1, on_credit.bytes + qos::bytes_moved(io)};
   ++submitted;
+  has_submitted = true;
   const Ticket ticket{&front, stream, id, io.kind, io.offset, static_cast<std::uint32_t>(io.length)};
   front.host_.submit(ticket, std::move(io));
 }

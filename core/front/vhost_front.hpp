@@ -47,6 +47,9 @@ class VhostFront final : public Front {
 
   VhostSockets& sockets() { return sockets_; }
   void list_users(Time now, std::vector<client::DiskUser>& users) const;
+  // The VDIs that should follow their guests to this node. A QEMU whose guest has migrated stays connected, and even
+  // starts its queues again after a reconnect, but it sends no request.
+  void list_used_vdis(std::vector<Vid>& vids) const;
   void check_invariants() const;
 
  private:
@@ -75,6 +78,7 @@ class VhostFront final : public Front {
     std::unique_ptr<vhost::Session> session;
     std::uint64_t lock = 0;
     std::size_t submitted = 0;  // a closed guest is kept until this is 0
+    bool has_submitted = false;
     bool awake = false;
     // A stop must be quick, so its requests pass the VDI's limits. The guest then rests for as long as they would have
     // taken, and a stop during that rest gets no credit.

@@ -9,8 +9,9 @@ void Node::Impl::move_vdis(Time now, Effects& fx) {
   const cluster::State& state = control.state();
   if (!owner_policy->due(now) || !serving || state.level < owners_level) return;
   std::vector<Vid> attached = fronts.clients.open_vdis().age(state);
-  for (const client::DiskUser& each : fronts.disk_users())
+  for (const front::NbdFront::Attachment& each : fronts.nbd.attachments())
     if (const cluster::Vdi* vdi = state.find(std::string_view(each.disk))) attached.push_back(vdi->vid);
+  fronts.guests.list_used_vdis(attached);
   const OwnerPolicy::Effects round = owner_policy->run_round(now, attached, [&](const OwnerPolicy::Move& move) {
     if (!gateway->hand_over(now, move.vdi.vid, move.to, move.pause_limit, gateway_fx)) return false;
     log(fx, LogLine::Level::info,

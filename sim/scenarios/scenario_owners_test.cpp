@@ -120,6 +120,22 @@ unsigned moves_with_visitors() {
 
 TEST(Owners, OnlyALastingClientMovesAVdi) { EXPECT_EQ(moves_with_visitors(), 1u); }
 
+TEST(Owners, AQemuWithoutItsGuestDoesNotAttractTheVdi) {
+  Cluster c({});
+  ASSERT_EQ(c.s.read(0, 0, 8), Answer::ok);
+  c.detach(0);
+  VhostVm vm(c.s.world(), {.name = "qemu", .vdi = "vol0", .holder = "vm", .host = 1, .wake = [](Time) {}});
+  std::vector<nbd::Completion> done;
+  const auto owner_after_a_while = [&] {
+    for (const Time end = c.s.now() + 4 * delay; c.s.now() < end; c.s.run(milliseconds(20))) vm.stay(done);
+    return c.s.owner();
+  };
+  EXPECT_EQ(owner_after_a_while(), 0u);
+  vm.submit(OpClass::read, 0, 8, {});
+  EXPECT_EQ(owner_after_a_while(), 1u);
+  EXPECT_EQ(done.size(), 1u);
+}
+
 TEST(Owners, AfterARollingRestartEveryVdiIsBackAtItsIdleClient) {
   Cluster c({.nodes = 5, .vdis = 10, .objects = 1});
   ASSERT_EQ(c.s.order(client::GraceTime{600'000}), "");
