@@ -183,7 +183,7 @@ std::vector<Feature> make_rows() { return {
    .needs = [](const Config& c) { return c.disks > 1 && survives_more(c); },
    .excludes = "BAD_DRIVE BAD_WRITES NEW_IDENTITY replace", .avoids = "OWN_PLAN"},
   {.name = "upgrade", .odds = one_in(Site::upgrade, 8), .needs = restarts_nodes,
-   .excludes = "OWN_PLAN NEW_IDENTITY drain replace",
+   .excludes = "OWN_PLAN NEW_IDENTITY",
    .is_on = [](const Config& c) { return c.upgrade != Config::Upgrade::none; }, .setup = setup::upgrade},
   {.name = "datagrams", .odds = one_in(Site::datagrams, 8), .flag = &Config::datagrams},
   {.name = "loops",
@@ -213,18 +213,17 @@ std::vector<Feature> make_rows() { return {
                                  d.config.workload.think_max = d.config.chaos * 2 / d.config.workload.ops; }},
   // Overwrites must succeed, so only snapshots may take their blocks away, and the cluster must be at level 4.
   {.name = "tight", .odds = one_in(Site::holders, 3), .needs = survives_more,
-   .excludes = "BAD_DRIVE BAD_WRITES NEW_IDENTITY operates upgrade disk_loss", .avoids = "OWN_PLAN",
+   .excludes = "BAD_DRIVE BAD_WRITES NEW_IDENTITY upgrade disk_loss", .avoids = "OWN_PLAN",
    .setup = [](FeatureDraw& d) { d.config.grace_ms = 0; }},
   {.name = "chains", .odds = one_in(Site::chains, 2), .needs = [](const Config& c) { return c.snapshots; },
    .flag = &Config::chains},
   {.name = "trims", .odds = one_in(Site::trims, 3), .flag = &Config::trims},
   {.name = "vhost", .odds = one_in(Site::vhost, 8),
-   .excludes = "upgrade break_plan evil holders persists lose_majority", .avoids = "AIMED", .flag = &Config::vhost},
+   .excludes = "upgrade break_plan evil lose_majority", .avoids = "AIMED", .flag = &Config::vhost},
   {.odds = every_seed, .setup = setup::extent_sizes},
   {.name = "extents", .odds = one_in(Site::extents, 2), .flag = &Config::extents},
-  // With `checks` the operator is busy.
   {.name = "plug", .odds = one_in(Site::plug, 2), .needs = [](const Config& c) { return c.disks > 1 && has_faults(c); },
-   .avoids = "OWN_PLAN checks"},
+   .avoids = "OWN_PLAN"},
   {.odds = every_seed, .setup = setup::pool_nodes},
   // Its checker follows one honest log. A lost write is a lost copy, so no data may move; lone_rot needs its own shape.
   {.name = "pools", .odds = one_in(Site::pools, 3), .needs = [](const Config& c) { return c.nodes > 1; },
@@ -241,10 +240,10 @@ std::vector<Feature> make_rows() { return {
    .setup = [](FeatureDraw& d) { d.config.chaos = std::max(d.config.chaos, seconds(50));
                                  d.config.fault_gap *= 2;
                                  d.config.workload.think_max = d.config.chaos * 2 / d.config.workload.ops; }},
-  // Guarantee 5 needs a good copy of each block, so nothing else may destroy one, nor may the redundancy change. With
-  // an erasure code, a write also makes the strip of an absent node useless for the rest of the row.
+  // Guarantee 5 needs a good copy of each block, so nothing else may destroy one. With an erasure code, a write also
+  // makes the strip of an absent node useless for the rest of the row.
   {.name = "block_rot", .odds = one_in(Site::block_rot, 2), .needs = survives_more,
-   .excludes = "rot read_error journal_rot BAD_WRITES NEW_IDENTITY disk_loss replace operates pools checks",
+   .excludes = "rot read_error journal_rot BAD_WRITES NEW_IDENTITY disk_loss replace",
    .avoids = "OWN_PLAN",
    .setup = [](FeatureDraw& d) { if (d.config.data_strips > 1) d.config.faults = bit(FaultClass::block_rot); }},
   // Faults outlast every timeout of the product, and the default grace time of ten minutes.

@@ -69,10 +69,11 @@ std::uint32_t grace_of(const Config& config) {
   return needs_all_copies && (config.faults & new_identities) != 0 ? std::min(config.grace_ms, 4000u) : config.grace_ms;
 }
 
-// Rot is found by the scrub, unless somebody checks the disks.
+// Rot is found by the scrub, unless somebody checks the disks. Checks skip snapshots, which `block_rot` may damage on
+// any node.
 bool scrubs_often(const Config& config) {
-  return (config.faults & (bit(FaultClass::rot) | bit(FaultClass::lone_rot) | bit(FaultClass::block_rot))) != 0 &&
-         !config.checks;
+  return (config.faults & bit(FaultClass::block_rot)) != 0 ||
+         ((config.faults & (bit(FaultClass::rot) | bit(FaultClass::lone_rot))) != 0 && !config.checks);
 }
 
 NodeOptions options_of(const Config& config, MachineId id) {
@@ -485,7 +486,8 @@ void World::dispatch(const Event& event) {
     case EventKind::client_timer:
       if (event.a == config.nodes + guests.size())
         admin->on_timer();
-      else if ((!op || !op->on_timer(event.a)) && (!snapshots || !snapshots->on_timer(event.a)))
+      else if ((!op || !op->on_timer(event.a)) && (!snapshots || !snapshots->on_timer(event.a)) &&
+               !faults->on_timer(event.a))
         guests[event.a - config.nodes]->on_timer();
       break;
     case EventKind::fault:
@@ -562,6 +564,7 @@ Report World::finish(bool compare) {
   op.reset();
   snapshots.reset();
   admin.reset();
+  faults.reset();
   nodes.clear();
   network.drop_everything();
   if (pool.outstanding() != 0) {

@@ -90,6 +90,8 @@ class World {
   Report run();
   // Counts the excuse for an error of this guest, or fails the run.
   void judge(const std::string& guest, const GuestError& error);
+  // A guest has given up on a request, which may have reached some replicas only.
+  void note_unanswered(OpClass kind, std::uint64_t first, std::uint64_t count, Time began);
   Circumstances circumstances;
 
   // --- For scripts (scenario.hpp)

@@ -67,10 +67,16 @@ void World::watch_circumstances() {
     circumstances.damage_without_spare = true;
 }
 
+void World::note_unanswered(OpClass kind, std::uint64_t first, std::uint64_t count, Time began) {
+  if (!changes_data(kind) || (circumstances.struck & bit(FaultClass::block_rot)) == 0) return;
+  watch_circumstances();
+  circumstances.damage.note_failed_change(first, count, began, config);
+}
+
 void World::judge(const std::string& guest, const GuestError& error) {
   watch_circumstances();
   if (const auto excuse = excuse_for(error, config, circumstances)) {
-    if (*excuse == Excuse::no_good_copy && error.kind != OpClass::read && error.kind != OpClass::cache)
+    if (*excuse == Excuse::no_good_copy && changes_data(error.kind))
       circumstances.damage.note_failed_change(error.first, error.count, error.began, config);
     ++excuses_[static_cast<std::size_t>(*excuse)];
     return;

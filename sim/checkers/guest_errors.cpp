@@ -13,10 +13,6 @@ bool may_allocate(OpClass kind) {
   return kind == OpClass::write || kind == OpClass::fua || kind == OpClass::full_zeroes;
 }
 
-bool changes_data(OpClass kind) {
-  return kind != OpClass::read && kind != OpClass::flush && kind != OpClass::status && kind != OpClass::cache;
-}
-
 std::optional<std::uint64_t> number_after(std::string_view line, std::string_view prefix, int base = 10) {
   const std::size_t at = line.find(prefix);
   std::uint64_t number = 0;
@@ -26,6 +22,10 @@ std::optional<std::uint64_t> number_after(std::string_view line, std::string_vie
 }
 
 }  // namespace
+
+bool changes_data(OpClass kind) {
+  return kind != OpClass::read && kind != OpClass::flush && kind != OpClass::status && kind != OpClass::cache;
+}
 
 void ReportedDamage::note(std::string_view line) {
   auto block = number_after(line, "damaged blocks, the first is ");

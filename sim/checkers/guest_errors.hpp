@@ -90,6 +90,7 @@ struct GuestError {
   std::uint64_t first = 0, count = 0;  // sectors
 };
 
+bool changes_data(OpClass kind);
 std::optional<Excuse> excuse_for(const GuestError& error, const Config& config, const Circumstances& seen);
 
 }  // namespace sd::sim

@@ -33,7 +33,7 @@ Endurance::Endurance(World& world)
                    world.decisions.chance(Site::persist, 1, 4)) {}
 
 void Endurance::make_room(Config& config) {
-  config.break_plan = config.vhost = config.pools = false;
+  config.break_plan = config.pools = false;
   config.upgrade = Config::Upgrade::none;
   config.copies = std::max(config.copies, 2u);
   config.nodes = std::max({config.nodes, config.gateways + config.copies, 3u});

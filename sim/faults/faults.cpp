@@ -40,6 +40,16 @@ Faults::Faults(World& world) : world_(world) {
     if (i != static_cast<std::size_t>(FaultClass::drift) && i != static_cast<std::size_t>(FaultClass::evil))
       if (world.config.faults >> i & 1) classes_.push_back(static_cast<FaultClass>(i));
   bad_disk_ = static_cast<std::uint32_t>(choose(world.config.nodes));
+  if ((world.config.faults & bit(FaultClass::plug)) != 0)
+    drive_admin_ = std::make_unique<Admin>(world, world.network.add_machine());
+}
+
+Faults::~Faults() = default;
+
+bool Faults::on_timer(MachineId machine) {
+  if (!drive_admin_ || machine != drive_admin_->id()) return false;
+  drive_admin_->on_timer();
+  return true;
 }
 
 std::uint64_t Faults::choose(std::uint64_t bound) { return world_.decisions.choose(Site::fault_plan, bound); }
@@ -53,6 +63,7 @@ Time Faults::any_length() {
 
 void Faults::begin(Time until) {
   until_ = until;
+  if (drive_admin_) drive_admin_->join();
   if (!classes_.empty()) schedule_next();
 }
 
@@ -535,18 +546,18 @@ void Faults::lose_disk() {
 bool Faults::plug_drive() {
   const std::uint32_t node = any_node();
   const std::uint8_t drives = world_.nodes[node]->drives();
-  if (drives < 2 || drives > 4 || !world_.admin->done()) return false;
+  if (drives < 2 || drives > 4 || !drive_admin_->done()) return false;
   world_.trace("faults", "a drive is plugged into node " + std::to_string(node));
-  world_.admin->order(client::NodeDiskChange{NodeMachine::drive_path(drives), client::DiskChange::plug}, node);
+  drive_admin_->order(client::NodeDiskChange{NodeMachine::drive_path(drives), client::DiskChange::plug}, node);
   keep(FaultClass::plug, node, 0, any_length());
   return true;
 }
 
 void Faults::drain_drive(std::uint32_t node) {
-  if (!world_.admin->done()) return;
+  if (!drive_admin_->done()) return;
   const auto drive = static_cast<std::uint32_t>(choose(world_.nodes[node]->drives() - 1u));
   world_.trace("faults", "drive " + std::to_string(drive) + " of node " + std::to_string(node) + " is to be drained");
-  world_.admin->order(client::NodeDiskChange{NodeMachine::drive_path(drive), client::DiskChange::drain}, node);
+  drive_admin_->order(client::NodeDiskChange{NodeMachine::drive_path(drive), client::DiskChange::drain}, node);
 }
 
 void Faults::save_image() {

@@ -17,17 +17,21 @@
 #include "sim/config.hpp"
 #include "sim/event_queue.hpp"
 #include "sim/machines/disk.hpp"
+#include "sim/machines/network.hpp"
 
 namespace sd::sim {
 
+class Admin;
 class World;
 
 class Faults {
  public:
   explicit Faults(World& world);
+  ~Faults();
   void begin(Time until);
   void on_event(const Event& event);
-  void heal_all();  // ends every fault, starts every node
+  bool on_timer(MachineId machine);  // false: that machine is not its own
+  void heal_all();                   // ends every fault, starts every node
   void all_lose_power(Time longest_outage);
   std::uint32_t bad_disk() const { return bad_disk_; }
   // With break_plan: a loss was allowed that the cluster need not survive.
@@ -92,6 +96,7 @@ class Faults {
   Time any_length();
 
   World& world_;
+  std::unique_ptr<Admin> drive_admin_;  // plugs and drains drives
   std::vector<Active> active_;
   std::vector<FaultClass> classes_;
   Time until_ = 0;

@@ -83,6 +83,9 @@ void Guest::pin(MachineId node) {
   pinned_ = node;
   if (stream_ != 0) drop("told to use another node");
   gateway_ = node;
+  if (!vhost_) return;
+  end_on_vhost("told to use another node", vhost_->switch_off());
+  boot_on_vhost();
 }
 
 void Guest::attach(std::string export_name, DeviceModel& model) {
@@ -130,6 +133,7 @@ void Guest::drop(const char* why) {
   for (const Op& op : open_) {
     model_->unknown(op.id);
     leave(op);
+    world_.note_unanswered(op.kind, op.first, op.count, op.began);
     if (vm_.standing != Vm::Standing::no_holder) lose_as_holder(op);
     if (op.asked != no_ask) answers_[op.asked] = Answer::unknown;
     if (op.scripted) script_.push_back({op.kind, op.first, op.count});
@@ -427,7 +431,8 @@ void Guest::complete(nbd::Completion& completion) {
   ++errors_;
   model_->unknown(op.id);
   if (op.asked != no_ask) answers_[op.asked] = Answer::error;
-  const bool refused = vm_.standing >= Vm::Standing::doomed && completion.status == Status::read_only;
+  // virtio has a single error.
+  const bool refused = vm_.standing >= Vm::Standing::doomed && (vhost_ || completion.status == Status::read_only);
   if ((op.asked == no_ask || judges_asks_) && !lied_to && !refused)  // scenarios judge for themselves
     world_.judge(name_, {op.kind, completion.status, op.began, world_.now,
                          allocated() && allocated()->covers(op.began, op.first, op.count), op.first, op.count});

@@ -148,6 +148,7 @@ class Guest final : public Host {
   std::uint64_t send_by_nbd(const Task& task, Slice data);
   bool can_submit() const { return vhost_ ? vhost_->can_submit() : client_->can_submit(); }
   void step_on_vhost();
+  void end_on_vhost(const char* why, bool node_knows);
 
   void ask_for_less();
   Task draw_task();

@@ -13,6 +13,7 @@ void Guest::run_as(const std::string& holder) {
   vm_.standing = Vm::Standing::holds;
   fences_ = false;  // by a new owner: vm_.lost is checked in its place
   issued_ = 0;
+  if (world_.config.vhost) return boot_on_vhost();
   if (last_stream_ == 0) return start();
   wake(world_.now + 1);
 }
@@ -20,6 +21,7 @@ void Guest::run_as(const std::string& holder) {
 void Guest::switch_off() {
   if (stream_ != 0 && client_->ready() && open_.empty() && choose(2) == 0) disconnect_cleanly();
   if (stream_ != 0) drop("it is switched off");
+  if (vhost_) end_on_vhost("it is switched off", vhost_->switch_off());
   vm_.standing = Vm::Standing::off;
   vm_.resends.clear();
   script_.clear();

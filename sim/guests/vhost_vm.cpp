@@ -37,7 +37,7 @@ void VhostVm::wake_soon() { options_.wake(world_.now + 1 + choose(microseconds(3
 
 OpClass VhostVm::nearest(OpClass kind) const {
   using enum OpClass;
-  switch (options_.read_only ? read : kind) {
+  switch (options_.holder.empty() ? read : kind) {
     case write:
     case fua: return write_through_ ? fua : write;
     case trim:
@@ -98,6 +98,11 @@ void VhostVm::step(std::vector<nbd::Completion>& completions) {
   options_.wake(world_.now + milliseconds(link_ && stage_ == Stage::running ? 100 : 10));
 }
 
+void VhostVm::stay(std::vector<nbd::Completion>& completions) {
+  talk();
+  reap(completions);
+}
+
 void VhostVm::disconnect() {
   if (!link_) return;
   world_.trace(options_.name, "loses its connection");
@@ -108,6 +113,14 @@ void VhostVm::disconnect() {
   if (stage_ == Stage::stopping) stage_ = Stage::copying;
 }
 
+bool VhostVm::switch_off() {
+  const NodeMachine& machine = *world_.nodes[host()];
+  if (machine.running() && !machine.responds()) return false;
+  disconnect();
+  detach(host(), socket(migrations_));
+  return true;
+}
+
 bool VhostVm::attached(MachineId node, const std::string& name) {
   NodeMachine& machine = *world_.nodes[node];
   if (!machine.responds()) return false;
@@ -115,8 +128,8 @@ bool VhostVm::attached(MachineId node, const std::string& name) {
   const cluster::Vdi* vdi = machine.node()->state().find(options_.vdi);
   if (!vdi || !machine.standing().serving || world_.now < order_at_) return false;
   order_at_ = world_.now + milliseconds(500);
-  machine.order(cluster::AddAttachment{
-      vdi->vid, vdi->known_as, {machine.standing().id, name, options_.read_only ? "" : "vm", "serial"}});
+  machine.order(
+      cluster::AddAttachment{vdi->vid, vdi->known_as, {machine.standing().id, name, options_.holder, "serial"}});
   return false;
 }
 

@@ -16,7 +16,7 @@ class VhostVm {
  public:
   struct Options {
     std::string name, vdi;  // `name` is unique in the run
-    bool read_only = false;
+    std::string holder;     // empty: it only reads
     MachineId host = 0;
     std::function<void(Time)> wake;  // asks for a call of `step`
   };
@@ -26,6 +26,7 @@ class VhostVm {
   ~VhostVm();
 
   void step(std::vector<nbd::Completion>& completions);
+  void stay(std::vector<nbd::Completion>& completions);  // a step without random reconnects and migrations
   // What it does in place of an NBD command.
   OpClass nearest(OpClass kind) const;
   bool can_submit() const { return stage_ != Stage::stopping && guest_.has_free_slot(); }
@@ -33,6 +34,8 @@ class VhostVm {
 
   void migrate(MachineId to);
   void disconnect();
+  // Its QEMU ends. True if the node has noticed; otherwise that may still run the requests in the queues.
+  bool switch_off();
   MachineId host() const { return options_.host; }
   bool was_stopped_since(Time time) const { return stopped_at_ != never && time <= stopped_at_; }
   std::string describe() const;

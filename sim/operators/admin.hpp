@@ -30,6 +30,7 @@ class Admin final : public Host {
   const std::optional<client::SdResponse>& reply() const { return reply_; }
   // The last order was carried out once at most: it was not asked for again.
   bool asked_once() const { return asks_ == 1; }
+  MachineId id() const { return id_; }
   bool done() const { return done_; }
   const std::string& trouble() const { return trouble_; }
 

@@ -72,7 +72,8 @@ void HaManager::act(Vm& vm) {
   }
   vm.target = finishing_ ? 0 : static_cast<std::uint32_t>((vm.guest + 1 + choose(std::max(guests - 1, 1u))) % guests);
   guest(vm, vm.target).switch_off();
-  if (vm.target != vm.guest && choose(3) == 0) {
+  // A VM on vhost-user migrates by itself, and never runs in two places (vhost_vm.hpp).
+  if (!world_.config.vhost && vm.target != vm.guest && choose(3) == 0) {
     world_.trace("ha", vm.holder() + " migrates");
     guest(vm, vm.target).run_as(vm.holder());
     vm.step = Step::migrating;
