@@ -249,6 +249,22 @@ TEST(Flush, WaitsForAnUnflushedSnapshotAtEveryOwner) {
   }
 }
 
+// A deadline in the past would make the real event loop spin.
+TEST(Flush, OfASnapshotSetsNoDeadlineWhileItsOwnerHasNoLease) {
+  for (Time wait = 0; wait < seconds(1); wait += milliseconds(250)) {  // the flush is retried each second
+    Cluster s({.copies = 2, .vdis = 2}, false);
+    s.overwrite();
+    s.kill(s.replicas);
+    s.snapshot_disk(0, "early", 1, client);
+    ASSERT_TRUE(s.until([&] { return s.state(client).unsealed().empty(); }));
+    s.run(wait);
+    s.partition({1}, {0, 2, 3, 4});
+    s.run(seconds(10));
+    ASSERT_FALSE(s.serves(1));
+    EXPECT_GT(s.machine(1).node()->next_deadline(), s.machine(1).local_time() - seconds(1));
+  }
+}
+
 TEST(Flush, DoesNotCountOnALostDrive) {
   Cluster s({.copies = 2, .disks = 3}, false);
   const std::uint32_t loser = s.replicas[1];
