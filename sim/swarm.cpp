@@ -48,6 +48,14 @@ void draw_workload(Decisions& d, Config& config) {
   load.op_timeout = seconds(2) + d.choose(Site::config, seconds(15));
 }
 
+// What only large or idle clusters would reach.
+void draw_range_limits(Decisions& d, NodeLimits& limits) {
+  if (d.chance(Site::ranges, 1, 2)) limits.scan_copies = 2u << d.choose(Site::ranges, 4);
+  if (d.chance(Site::ranges, 1, 4)) limits.history_periods = 1 + d.choose(Site::ranges, 3);
+  if (d.chance(Site::ranges, 1, 3)) limits.idle_ms = limits.attached_idle_ms = 20u << d.choose(Site::ranges, 6);
+  if (d.chance(Site::ranges, 1, 2)) limits.snapshot_entries = 1;
+}
+
 // The commands that guests send more rarely. Drawn last, so that the rest of a seed's configuration does not depend on
 // them.
 void draw_rare_commands(Decisions& d, Config& config) {
@@ -211,6 +219,7 @@ Config draw_config(Decisions& d) {
   config.remembered_writes = d.chance(Site::limits, 1, 2) ? std::uint32_t{max_recent}
                                                           : static_cast<std::uint32_t>(2 << d.choose(Site::limits, 3));
   draw_rare_commands(d, config);
+  draw_range_limits(d, config.limits);
   config.replay_window_bytes = 16u << (10 + d.choose(Site::replay, 7));
   return config;
 }

@@ -134,7 +134,7 @@ NodeOptions options_of(const Config& config, MachineId id) {
   options.forget_disks = loses_only_copies(config);
   if (config.upgrade != Config::Upgrade::none) options.levels = {first_level, config.old_release()};
   options.follow_delay = config.moves ? seconds(1) : config.persists ? seconds(5) : config.follow_delay;
-  options.scrub_rate = 64u << 20;
+  options.scrub_rate = config.measures ? 0 : 64u << 20;
   options.scrub_every = scrubs_often(config) ? seconds(5) : seconds(3600);
   return options;
 }

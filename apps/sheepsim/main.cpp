@@ -20,6 +20,7 @@
 #include "packets.hpp"
 #include "pairs.hpp"
 #include "planted_bugs.hpp"
+#include "scale.hpp"
 #include "seed_hashes.hpp"
 #include "shrink.hpp"
 #include "sim/checkers/recorded_history.hpp"
@@ -329,6 +330,7 @@ int main(int argc, char** argv) {
   bool stop_at_first = false;
   bool keep = false;
   bool epochs = false;
+  std::uint64_t scale = 0;
   bool packets = false;
   app.option("--seed", seed, "run one seed");
   app.option("--seeds", range, "run many: A..B");
@@ -368,6 +370,8 @@ int main(int argc, char** argv) {
       "judge what real clients recorded (sim/checkers/recorded_history.hpp has the format); - is standard input");
   app.option("--trace", page_file, "with --seed: write the run as a web page");
   app.flag("--epoch-costs", epochs, "measure what a change of the cluster costs a node, at 10, 50 and 200 members");
+  app.option("--scale-costs", scale,
+             "measure what events cost with up to 1, 10 or 100 times the nodes, VDIs, snapshots and objects");
   app.flag("--packet-costs", packets, "measure how many packets the machine of the data plane handles");
   app.flag("--log", log, "with --seed: print every event");
   app.option(
@@ -387,6 +391,7 @@ int main(int argc, char** argv) {
     return 1;
   }
   if (epochs) return measure_epochs();
+  if (scale != 0) return measure_scale(static_cast<std::uint32_t>(std::min<std::uint64_t>(scale, 100)));
   if (packets) return measure_packets();
   if (!history_file.empty()) return check_history(history_file);
   if (!replay_file.empty()) {

@@ -30,6 +30,13 @@ struct SetThrottle {  // -> Success; of every node
   static constexpr std::uint32_t number = 1031;
   std::uint64_t busy = 0, idle = 0;  // bytes per second while clients work, and while they do not; 0: no limit
   static void fields(auto& s, auto&& f) { f(s.busy, s.idle); }
+  bool adapts = false;  // the first follows the latency of clients' requests, and `busy` is not looked at
+  static void tagged_fields(auto& s, auto& f) { f.at(3)(s.adapts); }
+};
+struct SetScrubPeriod {  // -> Success
+  static constexpr std::uint32_t number = 1650;
+  std::uint32_t seconds = 0;
+  static void fields(auto& s, auto&& f) { f(s.seconds); }
 };
 
 using UpgradeStatus = Plain<1110>;    // -> Data(UpgradeReport)

@@ -173,6 +173,14 @@ struct RecoveryReport {  // see RecoveryStatus
       s.scrub_passes, s.scrubbed_objects, s.scrubbed_bytes, s.scrub_left, s.unreadable_objects, s.rate_busy,
       s.rate_idle);
   }
+  std::optional<std::uint64_t> seconds_left;
+  bool rate_adapts = false;
+  std::uint64_t rate_now = 0;
+  std::uint32_t scrub_period_s = 0;  // 0: the node does not tell
+  std::uint64_t scrub_age_s = 0;
+  static void tagged_fields(auto& s, auto& f) {
+    f.at(40)(s.seconds_left, s.rate_adapts, s.rate_now, s.scrub_period_s, s.scrub_age_s);
+  }
 };
 enum class DiskState : std::uint32_t { starting, used, emptying, leaving, refused, gone, count_ };
 struct NodeDisk {

@@ -1,6 +1,7 @@
 // What a node tells operators, checkers and tests about itself.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,9 +17,10 @@ namespace sd {
 // are since its start.
 struct RecoveryStatus {
   bool enabled = true;
-  bool sweeping = false;                               // some disk that it owns is not known to be redundant
-  std::uint64_t found = 0, open = 0, at = 0, end = 0;  // see SweepProgress
-  std::uint64_t pulls = 0;                             // objects being copied to this node
+  bool sweeping = false;  // some disk that it owns is not known to be redundant
+  // See SweepProgress. From ranges_level on, `at` and `end` are the leader's, and count for the whole cluster.
+  std::uint64_t found = 0, open = 0, at = 0, end = 0;
+  std::uint64_t pulls = 0;  // objects being copied to this node
   std::uint64_t pulled_objects = 0, pulled_bytes = 0, repaired_blocks = 0, lost_blocks = 0;
   // what it stores in vain in this epoch is removed
   bool collected = false;
@@ -26,8 +28,12 @@ struct RecoveryStatus {
   std::uint64_t scrub_passes = 0, scrubbed_objects = 0, scrubbed_bytes = 0, scrub_left = 0, unreadable_objects = 0;
   std::uint64_t objects_without_space = 0;  // copies or strips that this node lacks for want of space ...
   std::vector<Vid> vdis_without_space;      // ... and the first few of their VDIs
+  std::uint32_t scrub_period_s = 0;
+  std::uint64_t scrub_age_s = 0;              // of the pass that runs; 0: none does, or it is not known
+  std::optional<std::uint64_t> seconds_left;  // of recovery; only the leader can tell
   cluster::RecoveryRates rates;
-  bool busy = false;  // clients work, so the rate for that counts
+  std::uint64_t rate_now = 0;  // while clients work; see Throttle
+  bool busy = false;           // clients work, so the rate for that counts
 };
 
 // One of a node's disks. The first is that of its data directory.

@@ -1,6 +1,7 @@
 #include "core/background/collector.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/base/codec.hpp"
 #include "core/base/sim_bug.hpp"
@@ -15,39 +16,67 @@ constexpr unsigned max_repairs = 3;
 constexpr unsigned max_fruitless = 3;  // passes: what cannot be read here either is no reason to keep a copy for ever
 constexpr Time repeat_after = seconds(1);
 constexpr Time pass_every = seconds(3600);
+constexpr Time pass_time_per_object = milliseconds(75);  // on large nodes the periodic passes are rarer
 constexpr Time pass_again = seconds(5);
+constexpr Time pass_during_recovery = seconds(1);
+constexpr std::size_t pages_per_pass = 32;
 }  // namespace
 
 bool Collector::still_valid() const {
-  return !state_.epochs.empty() && (state_.epochs.size() == 1 || SD_BUG(collect_early)) &&
-         state_.epochs.back().log_index == pass_index_ && placement_.is_current(state_);
+  return !state_.epochs.empty() && state_.epochs.back().log_index == epoch_index_ && placement_.is_current(state_);
 }
 
-void Collector::begin(Time) {
+std::uint64_t Collector::stamp() const {
+  if (state_.epochs.empty()) return 0;
+  return state_.epochs.size() == 1 ? 2 * state_.epochs.back().log_index : 2 * state_.applied + 1;
+}
+
+void Collector::watch_power() {
+  if (std::exchange(watched_stamp_, state_.history_index) == state_.history_index) return;
+  for (const cluster::Vdi* kind : state_.kinds())
+    if (const auto& history = placement_.of(kind->pool).periods();
+        history.size() > 1 && cluster::fewest_intact(state_, history, kind->redundancy(Oid::inode(0))) == 0)
+      wants_all_pages_ = true;
+}
+
+bool Collector::is_due(Time now) const {
+  const Time since = now - pass_done_at_;
+  if (state_.epochs.size() > 1 && !SD_BUG(collect_early))
+    return state_.level >= ranges_level && (done_stamp_ != stamp() || again_) && since >= pass_during_recovery;
+  return done_stamp_ != stamp() || wants_all_pages_ || (again_ && since >= pass_again) ||
+         now - all_pages_at_.value_or(now) >= std::max(pass_every, objects_seen_ * pass_time_per_object);
+}
+
+void Collector::begin(Time now) {
   running_ = true;
-  if (pass_index_ != state_.epochs.back().log_index) fruitless_.clear();
-  pass_index_ = state_.epochs.back().log_index;
-  waiting_ = store_.objects();
-  next_ = 0;
+  if (!all_pages_at_) all_pages_at_ = now;
+  if (now - *all_pages_at_ >= std::max(pass_every, objects_seen_ * pass_time_per_object)) wants_all_pages_ = true;
+  reads_all_pages_ = wants_all_pages_ || state_.level < ranges_level;
+  if (reads_all_pages_) all_pages_at_ = now;
+  if (state_.epochs.size() == 1) wants_all_pages_ = false;
+  pages_left_ = pages_per_pass;
+  pass_stamp_ = stamp();
+  next_ = {};
   page_ = {};
-  candidates_.clear();
-  stats_.kept = 0;
+  stats_.kept = objects_seen_ = 0;
   again_ = false;
 }
 
 void Collector::tick(Time now, bool may, Requests& out) {
-  if (running_ && (!may || !still_valid())) {
-    running_ = false;
-    waiting_.clear();
+  if (state_.epochs.empty() || !placement_.is_current(state_)) return;
+  watch_power();
+  const bool new_epoch = epoch_index_ != state_.epochs.back().log_index;
+  epoch_index_ = state_.epochs.back().log_index;
+  if (new_epoch) fruitless_.clear();
+  if (running_ && (!may || new_epoch)) {
     candidates_.clear();
+    page_ = {};
+    pass_stamp_ = 0;
+    wants_all_pages_ = wants_all_pages_ || (reads_all_pages_ && state_.level >= ranges_level);
+    running_ = state_.level >= ranges_level;  // a large node would never get to its last objects
   }
-  if (!running_) {
-    if (!may || state_.epochs.empty() || (state_.epochs.size() != 1 && !SD_BUG(collect_early))) return;
-    if (done_index_ == state_.epochs.back().log_index && now - pass_done_at_ < (again_ ? pass_again : pass_every))
-      return;
-    if (!placement_.is_current(state_)) return;
-    begin(now);
-  }
+  if (!may || (!running_ && !is_due(now))) return;
+  if (!running_) begin(now);
   for (auto& [id, candidate] : candidates_)
     if (now - candidate.asked_at >= repeat_after) ask(now, id, candidate, out);
   if (page_.id != 0 && !page_.loaded && now - page_.asked_at >= repeat_after) ask_page(now, out);
@@ -55,16 +84,80 @@ void Collector::tick(Time now, bool may, Requests& out) {
 }
 
 void Collector::advance(Time now, Requests& out) {
-  for (std::size_t looks = 0; next_ < waiting_.size() && looks < looks_per_tick && candidates_.size() < max_candidates;
-       ++looks) {
-    if (!look_at(now, waiting_[next_], out)) return;
-    ++next_;
+  constexpr std::size_t at_once = 64;
+  for (std::size_t looks = 0;; looks += at_once) {
+    if (looks >= looks_per_tick || candidates_.size() >= max_candidates) return;
+    const std::vector<Oid> objects = store_.objects_from(next_, at_once);
+    if (objects.empty()) break;
+    for (const Oid oid : objects) {
+      if (candidates_.size() >= max_candidates || !look_at(now, oid, out)) return;
+      next_ = {oid.value + 1};
+      ++objects_seen_;
+    }
   }
-  if (next_ < waiting_.size() || !candidates_.empty()) return;
+  if (!candidates_.empty()) return;
   running_ = false;
-  waiting_.clear();
-  done_index_ = pass_index_;
+  done_stamp_ = pass_stamp_;
   pass_done_at_ = now;
+}
+
+bool Collector::is_clean(const cluster::Vdi& vdi, Oid oid) const {
+  return cluster::is_clean(state_, vdi.pool, ObjectRange::of(oid)) || SD_BUG(collect_early);
+}
+
+bool Collector::may_read_index() {
+  if (reads_all_pages_) return true;
+  return pages_left_ > 0 && pages_left_-- > 0;
+}
+
+void Collector::read_page(Time now, Requests& out) {
+  page_.id = ++last_number_;
+  page_.loaded = false;
+  page_.set.assign(page_entries, 0);
+  page_.left =
+      index_members(Oid::index_object(page_.vid, page_.number * page_entries / limits::index_entries_per_object));
+  if (page_.left.empty())
+    page_ = {};
+  else
+    ask_page(now, out);
+}
+
+Collector::Named Collector::is_named(Time now, const cluster::Vdi& vdi, Oid oid, Requests& out) {
+  if (!is_clean(vdi, Oid::index_object(vdi.vid, oid.index() / limits::index_entries_per_object))) return Named::perhaps;
+  const std::uint32_t number = oid.index() / page_entries;
+  if (page_.id == 0 || page_.vid != vdi.vid || page_.number != number) {
+    if (!may_read_index()) return Named::perhaps;
+    page_ = {};
+    page_.vid = vdi.vid;
+    page_.number = number;
+    page_.generation = state_.generation(vdi.vid);
+    if (state_.level < ranges_level || vdi.owner == 0 || SD_BUG(collect_without_owner))
+      page_.owner = Page::Owner::confirmed;
+    read_page(now, out);
+    if (page_.id == 0) return Named::perhaps;
+  }
+  if (!page_.loaded) return Named::not_known_yet;
+  if (page_.set[oid.index() % page_entries] != 0) return Named::perhaps;
+  if (page_.owner == Page::Owner::confirmed) return Named::no;
+  page_.owner = Page::Owner::asked;
+  page_.id = ++last_number_;
+  page_.loaded = false;
+  ask_page(now, out);
+  return Named::not_known_yet;
+}
+
+void Collector::on_owner(Time now, NodeId from, const peer::ObjectReply& reply, Requests& out) {
+  const cluster::Vdi* vdi = state_.find(page_.vid);
+  if (!vdi || vdi->owner != from) return;
+  page_.owner = Page::Owner::confirmed;
+  page_.generation = std::min(page_.generation, reply.generation);
+  if (reply.status == Status::ok) {
+    read_page(now, out);
+  } else {
+    page_.loaded = again_ = true;
+    std::ranges::fill(page_.set, std::uint8_t{1});
+  }
+  advance(now, out);
 }
 
 // False if that needs a page of the index that is on its way.
@@ -78,27 +171,17 @@ bool Collector::look_at(Time now, Oid oid, Requests& out) {
   } else {
     if (vdi->deleting) return true;  // being purged
     const bool index = oid == Oid::index_object(oid.vid(), oid.index());
-    if (!oid.is_data() && !index) return true;
+    if ((!oid.is_data() && !index) || !is_clean(*vdi, oid)) return true;
     const ActingSet acting = placement_.acting(*vdi, oid);
     if (oid.is_data()) {
-      const std::uint32_t number = oid.index() / page_entries;
-      if (page_.id == 0 || page_.vid != vdi->vid || page_.number != number) {
-        page_ = {};
-        page_.vid = vdi->vid;
-        page_.number = number;
-        page_.id = ++last_number_;
-        page_.generation = state_.generation(vdi->vid);
-        page_.set.resize(page_entries);
-        page_.left = index_members(Oid::index_object(vdi->vid, oid.index() / limits::index_entries_per_object));
-        if (page_.left.empty()) return false;
-        ask_page(now, out);
-      }
-      if (!page_.loaded) return false;
-      if (page_.set[oid.index() % page_entries] == 0) candidate.why = Why::orphan;
+      const Named named = is_named(now, *vdi, oid, out);
+      if (named == Named::not_known_yet) return false;
+      if (named == Named::no) candidate.why = Why::orphan;
       candidate.generation = page_.generation;
     }
     const bool belongs = std::ranges::find(acting, self_) != acting.end();
     if (index && belongs) {
+      if (!may_read_index()) return true;
       candidate.why = Why::own_index;
     } else if (candidate.why != Why::orphan) {
       if (belongs) return true;
@@ -134,7 +217,16 @@ void Collector::ask_page(Time now, Requests& out) {
   page_.asked_at = now;
   peer::ObjectRequest request = page_request(peer::ObjectRequest::Op::read);
   request.id = page_.id;
-  out.emplace_back(page_.left.back(), std::move(request));
+  const cluster::Vdi* vdi = state_.find(page_.vid);
+  if (!vdi || vdi->deleting) {
+    page_ = {};
+  } else if (page_.owner != Page::Owner::asked) {
+    out.emplace_back(page_.left.back(), std::move(request));
+  } else {  // told of a lost copy, this node takes the place of an owner that is down
+    const bool up = state_.is_up(vdi->owner);
+    request.op = up ? peer::ObjectRequest::Op::unnamed : peer::ObjectRequest::Op::lost;
+    out.emplace_back(up ? vdi->owner : self_, std::move(request));
+  }
 }
 
 void Collector::repair_page(Requests& out) {
@@ -205,6 +297,7 @@ void Collector::on_page(Time now, NodeId from, const peer::ObjectReply& reply, R
 
 void Collector::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, Requests& out) {
   if (!running_ || !still_valid()) return;
+  if (reply.id == page_.id && page_.owner == Page::Owner::asked) return on_owner(now, from, reply, out);
   if (reply.id == page_.id) return on_page(now, from, reply, out);
   const auto at = candidates_.find(reply.id);
   if (at == candidates_.end()) return;
@@ -289,7 +382,6 @@ void Collector::take_step(Time now, Candidate candidate, const peer::ObjectReply
 }
 
 std::string_view Collector::check_state() const {
-  if (running_ && next_ > waiting_.size()) return "the collector looks at what it has found only";
   if (candidates_.size() > max_candidates) return "only so many candidates are looked at";
   if (!running_ && !candidates_.empty()) return "outside of a pass nothing is a candidate";
   for (const auto& [id, candidate] : candidates_) {

@@ -1,24 +1,28 @@
 // Removes what this member stores and nobody can need: copies that belong elsewhere by now, leftovers of deleted disks,
 // objects that no index names.
 //
-// The danger is the last good copy. So nothing is looked at before the cluster log says that every object is redundant
-// in the current epoch and no older one matters; and a copy that belongs elsewhere goes only after each of its acting
+// The danger is the last good copy. So no object is looked at before the cluster log says that it is redundant in the
+// current epoch and no older one matters; and a copy that belongs elsewhere goes only after each of its acting
 // members, all `copies` of them, has said that it holds the whole object in this version or a later one. One that has
 // lost blocks of it, since nobody who was asked could read them, first takes from here what it can: a disk that cannot
-// read now may do so later, and this copy may be the last. Whatever changes the epoch or the disk's owner meanwhile
-// ends the search: it begins anew when the log says the same of the new epoch.
+// read now may do so later, and this copy may be the last. A new epoch drops the objects that are being looked
+// at; the next pass comes by them again.
 //
 // Why a removal cannot hit what is being written: it names the version that was looked at and does nothing to a newer
 // one. And an index entry is set on all members before the first write of its object is sent, so an object that was
 // there before its entry was looked up, and is not named then, is one whose entry was lost together with the power,
 // unflushed like the object. Or it is a copy of what an ancestor holds, which gets its entry when it is complete: such
-// a one was written in the present generation of its disk, and is left alone. An entry may also have been
+// a one was written in the present generation of its disk, and is left alone. The owner confirms that no
+// older one is about to get its entry. An entry may also have been
 // cleared a moment ago, so the index is flushed before an orphan goes.
 //
-// One pass looks at every object once; there is one for each epoch that becomes clean, another soon if a copy had to be
-// kept because its members did not have it just then, and now and then one more.
+// One pass looks at every object once; there is one whenever objects have become clean, another soon if a copy had to be
+// kept because its members did not have it just then, and now and then one more. Finding unnamed objects takes the pages
+// of the index, so from ranges_level on a pass reads only a few of them, unless it is one of the periodic ones or all
+// copies of some index may have lost writes.
 #pragma once
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "core/base/time.hpp"
@@ -47,8 +51,7 @@ class Collector {
   void on_reply(Time now, NodeId from, peer::ObjectReply&& reply, Requests& out);
   // Nothing is left to look at in this epoch.
   bool done() const {
-    return !running_ && !again_ && !state_.epochs.empty() && state_.epochs.size() == 1 &&
-           done_index_ == state_.epochs.back().log_index;
+    return !running_ && !again_ && state_.epochs.size() == 1 && !wants_all_pages_ && done_stamp_ == stamp();
   }
   const CollectorStats& stats() const { return stats_; }
   // Names an invariant that does not hold; empty if all do.
@@ -78,9 +81,21 @@ class Collector {
     std::uint64_t id = 0;
     Time asked_at = 0;
     unsigned damaged = 0;  // answers
+    // An object counts as unnamed only by a page that was read after the owner had confirmed.
+    enum class Owner : std::uint8_t { unasked, asked, confirmed } owner = Owner::unasked;
   };
 
+  // Changes whenever objects may have become clean.
+  std::uint64_t stamp() const;
+  void watch_power();
+  bool is_due(Time now) const;
   void begin(Time now);
+  bool is_clean(const cluster::Vdi& vdi, Oid oid) const;
+  enum class Named : std::uint8_t { not_known_yet, perhaps, no };
+  Named is_named(Time now, const cluster::Vdi& vdi, Oid oid, Requests& out);
+  bool may_read_index();
+  void read_page(Time now, Requests& out);
+  void on_owner(Time now, NodeId from, const peer::ObjectReply& reply, Requests& out);
   void advance(Time now, Requests& out);
   bool look_at(Time now, Oid oid, Requests& out);
   void ask(Time now, std::uint64_t id, Candidate& candidate, Requests& out);
@@ -98,11 +113,15 @@ class Collector {
   const cluster::State& state_;
   const cluster::Placement& placement_;
   bool running_ = false;
-  bool again_ = false;                             // something could not be judged in the last pass
-  std::uint64_t pass_index_ = 0, done_index_ = 0;  // of the epoch, in the log
+  bool again_ = false;             // something could not be judged in the last pass
+  std::uint64_t epoch_index_ = 0;  // in the log; of the objects that are being looked at
+  std::uint64_t pass_stamp_ = 0, done_stamp_ = 0, watched_stamp_ = 0;
   Time pass_done_at_ = 0;
-  std::vector<Oid> waiting_;
-  std::size_t next_ = 0;
+  std::optional<Time> all_pages_at_;  // when a pass last read all of them, or the first pass began
+  bool wants_all_pages_ = false, reads_all_pages_ = false;
+  std::size_t pages_left_ = 0;      // otherwise
+  std::uint64_t objects_seen_ = 0;  // in the last pass
+  Oid next_;
   Page page_;
   std::map<std::uint64_t, Candidate> candidates_;  // by the id of the request under way
   std::map<Oid, unsigned> fruitless_;              // repairs of this epoch that left blocks damaged

@@ -1,10 +1,13 @@
 #include "core/background/purge.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 #include "core/base/sim_bug.hpp"
 
 namespace sd {
+
+static constexpr std::size_t most_removals_per_tick = 4096;
 
 // Of too many the lowest numbers are kept: all members must be done with the same disks.
 void Purge::find_deleted(const cluster::State& state) {
@@ -13,33 +16,45 @@ void Purge::find_deleted(const cluster::State& state) {
     return !vdi || !vdi->deleting || vdi->created_index > as_of_;
   });
   as_of_ = state.applied;
-  auto at = state.vdis.lower_bound(next_);
-  for (std::size_t looks = 0; at != state.vdis.end() && looks < disks_per_tick; ++at, ++looks)
-    if (at->second.deleting) disks_.try_emplace(at->first);
-  next_ = at == state.vdis.end() ? 0 : at->first;
+  for (const Vid vid : state.lookup.deleting | std::views::take(disks_per_tick)) disks_.try_emplace(vid);
   while (disks_.size() > disks_per_tick) disks_.erase(std::prev(disks_.end()));
 }
 
-void Purge::tick(const cluster::State& state, const std::function<std::vector<Oid>()>& stored,
-                 const std::function<bool(Vid)>& busy, std::vector<peer::ObjectRequest>& out) {
+// The objects of one VDI and type are adjacent.
+static std::vector<Oid> objects_of(Vid vid, Oid from, std::size_t most, const Purge::Stored& stored) {
+  std::vector<Oid> found;
+  for (const std::uint64_t type :
+       {std::uint64_t{0}, Oid::ledger_bit, Oid::index_bit, Oid::attribute_bit, Oid::vmstate_bit, Oid::inode_bit}) {
+    const Oid first{type | Oid::data(vid, 0).value}, last{first.value + UINT32_MAX};
+    if (last < from) continue;
+    const std::vector<Oid> next = stored(std::max(first, from), 1);
+    if (next.empty()) break;
+    if (next.front() > last) continue;
+    for (const Oid oid : stored(next.front(), most - found.size()))
+      if (oid <= last) found.push_back(oid);
+    if (found.size() == most) break;
+  }
+  return found;
+}
+
+// A disk is done when a pass from its first object finds none.
+void Purge::tick(const cluster::State& state, const Stored& stored, const std::function<bool(Vid)>& busy,
+                 std::vector<peer::ObjectRequest>& out) {
   find_deleted(state);
-  std::vector<Vid> to_list;  // ascending
-  for (const auto& [vid, disk] : disks_)
-    if (!disk.done && disk.left.empty() && disk.under_way == 0 && (!busy(vid) || SD_BUG(purge_once)))
-      to_list.push_back(vid);
-  if (!to_list.empty())
-    for (const Oid oid : stored())
-      if (std::ranges::binary_search(to_list, oid.vid())) disks_[oid.vid()].left.push_back(oid);
   for (auto& [vid, disk] : disks_) {
-    if (disk.done) continue;
-    disk.done = std::ranges::binary_search(to_list, vid) && (disk.left.empty() || SD_BUG(purge_once));
-    while (!disk.left.empty() && disk.under_way < at_once) {
+    if (disk.done || disk.under_way == at_once || out.size() >= most_removals_per_tick) continue;
+    const bool begins = !disk.next;
+    if (begins && (disk.under_way > 0 || (busy(vid) && !SD_BUG(purge_once)))) continue;
+    const std::size_t room = at_once - disk.under_way;
+    const std::vector<Oid> objects = objects_of(vid, disk.next.value_or(Oid{}), room, stored);
+    disk.next = objects.size() == room ? std::optional(Oid{objects.back().value + 1}) : std::nullopt;
+    disk.done = (begins && objects.empty()) || (SD_BUG(purge_once) && !disk.next);
+    for (const Oid oid : objects) {
       peer::ObjectRequest& request = out.emplace_back();
       request.op = peer::ObjectRequest::Op::remove;
       request.vid = vid;
       request.generation = state.generation(vid);
-      request.oid = disk.left.back();
-      disk.left.pop_back();
+      request.oid = oid;
       ++disk.under_way;
     }
   }

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "core/base/ids.hpp"
@@ -17,11 +18,12 @@ namespace sd {
 
 class Purge {
  public:
-  // `stored`: the objects of this node, asked for until none is of a deleted disk. `busy`: the node still works on
-  // something that was asked of the disk before it was deleted, which may store an object yet. The requests, at most
-  // `at_once` of a disk under way, have no id yet.
-  void tick(const cluster::State& state, const std::function<std::vector<Oid>()>& stored,
-            const std::function<bool(Vid)>& busy, std::vector<peer::ObjectRequest>& out);
+  // The node's objects from this one on, in ascending order; at most so many.
+  using Stored = std::function<std::vector<Oid>(Oid, std::size_t)>;
+  // `busy`: the node still works on something that was asked of the disk before it was deleted, which may store an object
+  // yet. The requests, at most `at_once` of a disk under way, have no id yet.
+  void tick(const cluster::State& state, const Stored& stored, const std::function<bool(Vid)>& busy,
+            std::vector<peer::ObjectRequest>& out);
   void on_removed(Vid vid);
 
   // This node holds nothing of that disk any more.
@@ -32,12 +34,12 @@ class Purge {
   std::uint64_t as_of() const { return as_of_; }
 
   static constexpr std::uint32_t at_once = 64;
-  // A tick looks at so many disks and works on so many, however many the cluster has: requests wait meanwhile.
+  // A tick works on so many disks, however many the cluster has: requests wait meanwhile.
   static constexpr std::size_t disks_per_tick = 2048;
 
  private:
   struct Disk {
-    std::vector<Oid> left;
+    std::optional<Oid> next;  // of the pass over its objects
     std::uint32_t under_way = 0;
     bool done = false;
   };
@@ -45,7 +47,6 @@ class Purge {
 
   std::map<Vid, Disk> disks_;
   std::uint64_t as_of_ = 0;
-  Vid next_ = 0;  // to be looked at
 };
 
 }  // namespace sd

@@ -83,6 +83,10 @@ inline constexpr Level journal_marks_level = 5;
 inline constexpr Level purged_at_level = 5;
 // Log commands and snapshots of the cluster state are tagged records: docs/design/api.md.
 inline constexpr Level tagged_level = 5;
+// Each pool, and each range of its objects, has a history of its own: docs/design/recovery.md.
+inline constexpr Level ranges_level = 5;
+// The log keeps the scrub's period and each node's position.
+inline constexpr Level scrub_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -86,6 +86,12 @@
   X(scan_walks_index, "so many nodes are down that the recovery scan cannot rely on their lists")                 \
   X(version_superseded, "a node returns with a version that lost against a clean epoch")                          \
   X(version_table_loaded, "a store that opens takes its versions from the version table")                         \
+  X(survey_divides_vdi, "a survey divides a VDI")                                                                 \
+  X(scan_defers, "a scan leaves objects for a later turn")                                                        \
+  X(range_overdue, "a range with a long history goes first")                                                      \
+  X(range_stands_aside, "a range cannot be recovered now")                                                        \
+  X(idle_volume_ends, "the machines of an idle VDI end")                                                          \
+  X(object_stays_ready, "an object stays peered in a new generation")                                             \
   X(block_damaged, "a read finds a damaged block")
 
 namespace sd {

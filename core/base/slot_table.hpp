@@ -1,6 +1,7 @@
 // Things under way, found again by a number: slots are reused, numbers are not, so a late answer never meets another's
 // request.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -14,11 +15,20 @@ namespace sd {
 template <typename T>
 class SlotTable {
  public:
+  // Its ids differ from those of a table that has used none above `last_use`.
+  explicit SlotTable(std::uint32_t last_use) : first_use_(last_use) {}
+  SlotTable() = default;
+  std::uint32_t last_use() const {
+    std::uint32_t last = first_use_;
+    for (const auto& slot : slots_) last = std::max(last, slot->use);
+    return last;
+  }
   template <typename Value = T>
   std::uint64_t insert(Value&& value) {
     if (free_.empty()) {
       free_.push_back(static_cast<std::uint32_t>(slots_.size()));
       slots_.push_back(std::make_unique<Slot>());
+      slots_.back()->use = first_use_;
     }
     const std::uint32_t index = free_.back();
     free_.pop_back();
@@ -93,6 +103,7 @@ class SlotTable {
   std::vector<std::unique_ptr<Slot>> slots_;
   std::vector<std::uint32_t> free_;
   std::size_t live_ = 0;
+  std::uint32_t first_use_ = 0;
 };
 
 }  // namespace sd

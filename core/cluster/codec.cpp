@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "core/base/fields.hpp"
-#include "core/cluster/state.hpp"
+#include "core/cluster/state_encoder.hpp"
 #include "core/wire/record.hpp"
 
 namespace sd::cluster {
@@ -31,10 +31,56 @@ std::optional<Command> decode_command(std::string_view bytes) {
   return command;
 }
 
+// Writes the fields of a state except the VDI table, and notes where that belongs.
+struct WithoutTable : wire::RecordWriter {
+  WithoutTable(std::string& bytes, Level at) : RecordWriter(bytes, at), out(bytes) {}
+  using RecordWriter::values;
+  void values(const std::map<Vid, Vdi>&, std::size_t, Vid Vdi::*) {
+    offset = out.size();
+    field = skip();
+  }
+  std::string& out;
+  std::size_t offset = 0;
+  std::uint32_t field = 0;
+};
+
+static constexpr std::size_t state_prefix = sizeof(Level) + sizeof(std::uint32_t);  // the length of the record
+
+StateEncoder::StateEncoder(const State& state) : state_(state) {
+  constexpr std::size_t usual_entry = 128;
+  bytes_.assign(state_prefix, static_cast<char>(state.level));
+  WithoutTable f(bytes_, state.level);
+  wire::visit_fields(state, f);
+  after_table_ = bytes_.substr(f.offset);
+  bytes_.resize(f.offset);
+  bytes_.reserve(bytes_.size() + state.vdis.size() * usual_entry + after_table_.size());
+  table_field_ = f.field;
+}
+
+bool StateEncoder::step(std::size_t entries) {
+  auto at = state_.vdis.lower_bound(next_);
+  for (; at != state_.vdis.end() && entries > 0; ++at, --entries)
+    wire::append_bytes(bytes_, table_field_, wire::to_bytes(at->second, state_.level));
+  if (at != state_.vdis.end()) {
+    next_ = at->first;
+    return false;
+  }
+  bytes_ += after_table_;
+  std::string length;
+  Writer(length).u32(static_cast<std::uint32_t>(bytes_.size() - state_prefix));
+  bytes_.replace(sizeof(Level), length.size(), length);
+  return true;
+}
+
 void State::encode(std::string& out) const {
+  if (level >= tagged_level) {
+    StateEncoder encoder(*this);
+    encoder.step(SIZE_MAX);
+    out += encoder.take();
+    return;
+  }
   Writer w(out);
   w.u8(level);
-  if (level >= tagged_level) return w.string(wire::to_bytes(*this, level));
   FieldWriter f(w, level);
   fields(*this, f);
   // Left out while nobody can do more than the first level.
@@ -71,6 +117,7 @@ std::optional<State> State::decode(std::string_view bytes, const Levels& can) {
   if (!lookup) return {};
   s.lookup = std::move(*lookup);
   if (!trash_is_consistent(s) || !mirrors_are_consistent(s) || !pools_are_consistent(s)) return {};
+  if (!history_is_consistent(s)) return {};
   return s;
 }
 

@@ -10,6 +10,7 @@
 #include "core/cluster/attachments.hpp"
 #include "core/cluster/clock.hpp"
 #include "core/cluster/groups.hpp"
+#include "core/cluster/history.hpp"
 #include "core/cluster/holders.hpp"
 #include "core/cluster/io_limits.hpp"
 #include "core/cluster/journal_marks.hpp"
@@ -19,6 +20,7 @@
 #include "core/cluster/pools.hpp"
 #include "core/cluster/records.hpp"
 #include "core/cluster/schedules.hpp"
+#include "core/cluster/scrub_position.hpp"
 #include "core/cluster/sidelining.hpp"
 #include "core/cluster/trash.hpp"
 #include "core/cluster/vdi_properties.hpp"
@@ -305,7 +307,8 @@ using CommandBody =
           SwitchSidelining, UnshareVdi, Evacuate, AddAttachment, RemoveAttachment, Tick, EditGroup, SnapshotGroup,
           PassBarrier, RollbackGroup, CloneGroup, SetTrashRetention, TrashVdi, RestoreFromTrash, PurgeFromTrash,
           SetSchedule, DeleteSchedule, RunSchedule, FinishBackup, SetMirror, ControlMirror, GreetMirror, ReportMirror,
-          BeginTransfer, AdvanceTransfer, ReplaceVdi, SetLabels, SetPool, DeletePool, MarkJournals, SetVdi>;
+          BeginTransfer, AdvanceTransfer, ReplaceVdi, SetLabels, SetPool, DeletePool, MarkJournals, SetVdi,
+          MarkRangesClean, SetScrubPeriod, MarkScrub>;
 
 struct Command {
   NodeId proposer = 0;

@@ -6,6 +6,7 @@
 
 #include "core/base/name_list.hpp"
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/ancestor_fold.hpp"
 #include "core/cluster/domains.hpp"
 
 namespace sd::cluster {
@@ -25,33 +26,33 @@ struct EpochZones {
   std::uint64_t end = 0;     // log index at which the next epoch began
 };
 
-// `next` is null for the current epoch. A node that restarted may have lost writes or a drive. An epoch that changes
+// `next` is null for the current period. A node that restarted may have lost writes or a drive. A period that changes
 // nothing on the ring may report a failed drive.
-EpochZones zones_of_epoch(PoolId pool, const EpochRecord& record, const EpochRecord* next) {
+EpochZones zones_of_epoch(const EpochRecord& view, const EpochRecord* next) {
   std::set<std::uint32_t> all, impaired;
-  const EpochRecord view = pool_view(record, pool);
   for (const RingMember& member : view.members) {
     all.insert(member.zone);
     const RingMember* later = next ? ring_member_of(*next, member.id) : nullptr;
     if (!member.up || (later && later->incarnation != member.incarnation)) impaired.insert(member.zone);
   }
-  if (SD_BUG(count_nodes_as_zones)) return {record.members.size(), impaired.size(), UINT64_MAX};
-  const std::size_t failed_drives = next && next->members == record.members && next->layouts == record.layouts ? 1 : 0;
+  if (SD_BUG(count_nodes_as_zones)) return {view.members.size(), impaired.size(), UINT64_MAX};
+  const std::size_t failed_drives = next && next->members == view.members ? 1 : 0;
   return {all.size(), std::max(impaired.size(), failed_drives), next ? next->log_index : UINT64_MAX};
 }
 
 class CopyCounter {
  public:
   CopyCounter(const State& state, PoolId pool, Horizon horizon, bool awaits_nodes) : awaits_nodes_(awaits_nodes) {
-    const std::size_t count = state.epochs.size();
+    const std::vector<EpochRecord> history = history_of(state, pool);
+    const std::size_t count = history.size();
     for (std::size_t i = horizon == Horizon::now ? 0 : count - 1; i < count; ++i)
-      epochs_.push_back(zones_of_epoch(pool, state.epochs[i], i + 1 < count ? &state.epochs[i + 1] : nullptr));
+      epochs_.push_back(zones_of_epoch(history[i], i + 1 < count ? &history[i + 1] : nullptr));
   }
 
-  // Of the entry's own objects. Epochs that ended before its creation do not count.
-  std::optional<Shortfall> of(const Vdi& entry) {
+  // Of the entry's own objects. Periods that ended up to this log index do not count.
+  std::optional<Shortfall> of(const Vdi& entry, std::uint64_t since) {
     const Redundancy wanted = redundancy_of(entry.copies, entry.policy);
-    const auto first = std::ranges::upper_bound(epochs_, entry.created_index, {}, &EpochZones::end);
+    const auto first = std::ranges::upper_bound(epochs_, since, {}, &EpochZones::end);
     const std::uint8_t available = fewest_since(wanted)[static_cast<std::size_t>(first - epochs_.begin())];
     return available < wanted.size() ? std::optional(Shortfall{wanted, available, entry.pool}) : std::nullopt;
   }
@@ -184,28 +185,30 @@ std::string to_string(const Shortfall& shortfall) {
   return std::to_string(shortfall.available) + " of " + std::to_string(shortfall.wanted.size()) + unit;
 }
 
-std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon) {
+std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first, Vid last) {
   std::map<Vid, Shortfall> degraded;
   if (!state.formatted || state.epochs.empty()) return degraded;
   const bool awaits_nodes = !state.missing().empty();
   std::map<PoolId, CopyCounter> counters;
-  const auto own = [&](const Vdi& entry) {
-    return counters.try_emplace(entry.pool, state, entry.pool, horizon, awaits_nodes).first->second.of(entry);
+  const auto since = [&](const Vdi& entry, std::uint64_t index) {
+    return counters.try_emplace(entry.pool, state, entry.pool, horizon, awaits_nodes).first->second.of(entry, index);
   };
-  if (std::ranges::none_of(state.vdis, [&](const auto& entry) { return own(entry.second).has_value(); }))
+  const auto own = [&](const Vdi& entry) {
+    return since(entry, std::max(entry.created_index, clean_period(state, entry.pool, ObjectRange::of(entry.vid))));
+  };
+  if (std::ranges::none_of(state.kinds(), [&](const Vdi* entry) { return since(*entry, 0).has_value(); }))
     return degraded;
-  std::vector<std::pair<Vid, std::optional<Shortfall>>> left;  // an entry, and the worst of its ancestors
-  for (const auto& [vid, vdi] : state.vdis)
-    if (!state.find(vdi.parent)) left.emplace_back(vid, std::nullopt);
-  while (!left.empty()) {
-    const auto [vid, shared] = left.back();
-    left.pop_back();
-    const Vdi& vdi = state.vdis.at(vid);
-    std::optional<Shortfall> worst = worse_shortfall(own(vdi), shared);
-    // An entry that never had an owner holds no data for its children.
-    for (const Vid child : state.children(vid)) left.emplace_back(child, vdi.owner != 0 ? worst : shared);
+  AncestorFold<std::optional<Shortfall>> ancestors(state, std::nullopt);
+  // An entry that never had an owner holds no data for its children.
+  const auto pass_on = [&](const Vdi& entry, const std::optional<Shortfall>& shared) {
+    return entry.owner != 0 ? worse_shortfall(own(entry), shared) : shared;
+  };
+  for (auto at = state.vdis.lower_bound(first); at != state.vdis.end() && at->first <= last; ++at) {
+    const Vdi& vdi = at->second;
+    if (!vdi.is_disk() && !vdi.is_snapshot()) continue;
+    std::optional<Shortfall> worst = worse_shortfall(own(vdi), ancestors.inherited_by(vdi, pass_on));
     if (const Vdi* successor = state.find(vdi.successor)) worst = worse_shortfall(worst, own(*successor));
-    if (worst && (vdi.is_disk() || vdi.is_snapshot())) degraded.emplace(vid, *worst);
+    if (worst) degraded.emplace_hint(degraded.end(), vdi.vid, *worst);
   }
   return degraded;
 }
@@ -219,7 +222,7 @@ std::vector<Cause> causes_of_degradation(const State& state, const Pool& pool, R
   if (state.epochs.empty()) return {};
   std::vector<Cause> causes = layout_causes(state, pool, wanted);
   for (Cause& cause : absence_causes(state, pool, wanted)) causes.push_back(std::move(cause));
-  if (horizon == Horizon::after_recovery || state.epochs.size() == 1) return causes;
+  if (horizon == Horizon::after_recovery || is_clean(state, pool.id)) return causes;
   if (state.recovery_off)
     causes.push_back({Cause::Kind::recovery_off, "recovery is disabled", "run `dog cluster recover enable`"});
   else

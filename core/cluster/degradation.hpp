@@ -28,8 +28,8 @@ enum class Horizon : std::uint8_t {
   now,             // also counts the copies that recovery may not have restored yet
 };
 // All degraded VDIs and snapshots. The data of their ancestors and of a conversion in progress counts as theirs. Visits
-// each entry once.
-std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon);
+// only the entries from `first` to `last` and their ancestors, each once.
+std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first = 0, Vid last = max_vid);
 
 // Failure domains with a storage node that is running and is not being drained.
 std::size_t usable_zones(const State& state, const Pool& pool);

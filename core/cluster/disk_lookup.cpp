@@ -2,33 +2,43 @@
 
 namespace sd::cluster {
 
+static std::pair<std::uint32_t, Vid> kind_of(const Vdi& vdi) {
+  return {std::uint32_t{vdi.pool} << 24 | std::uint32_t{vdi.copies} << 16 | vdi.policy << 8 | vdi.min_copies, vdi.vid};
+}
+
 bool DiskLookup::add(const Vdi& vdi) {
-  if (vdi.deleting) return true;
+  if (vdi.deleting) return deleting.insert(vdi.vid), true;
+  kinds.insert(kind_of(vdi));
+  if (vdi.handed_over != 0) handovers.emplace(vdi.handed_over, vdi.vid);
   if (vdi.parent != 0) children.emplace(vdi.parent, vdi.vid);
   if (vdi.predecessor != 0) return true;
+  if (!vdi.hidden) known.emplace(vdi.known_as, vdi.vid);
   if (vdi.frozen != 0) {
     if (!vdi.sealed) unsealed.insert(vdi.vid);
     if (vdi.unflushed) unflushed.insert(vdi.vid);
     if (vdi.hidden) hidden.insert(vdi.vid);
     return vdi.hidden || snapshots.emplace(vdi.full_name(), vdi.vid).second;
   }
-  if (vdi.known_as != vdi.created_index) converted.emplace(vdi.known_as, vdi.vid);
   if (vdi.successor != 0) converting.insert(vdi.vid);
   if (vdi.lock.held()) locked.insert(vdi.vid);
-  return live.emplace(vdi.name, vdi.vid).second;
+  const bool is_new = live.emplace(vdi.name, vdi.vid).second;
+  if (is_new) live_bytes += vdi.size;
+  return is_new;
 }
 
 void DiskLookup::remove(const Vdi& vdi) {
   children.erase({vdi.parent, vdi.vid});
+  deleting.erase(vdi.vid);
+  kinds.erase(kind_of(vdi));
+  handovers.erase({vdi.handed_over, vdi.vid});
   converting.erase(vdi.vid);
   locked.erase(vdi.vid);
   unsealed.erase(vdi.vid);
   unflushed.erase(vdi.vid);
   hidden.erase(vdi.vid);
   if (vdi.is_snapshot()) snapshots.erase(vdi.full_name());
-  if (!vdi.is_disk()) return;
-  live.erase(vdi.name);
-  converted.erase(vdi.known_as);
+  if (const auto at = known.find(vdi.known_as); at != known.end() && at->second == vdi.vid) known.erase(at);
+  if (vdi.is_disk() && live.erase(vdi.name) > 0) live_bytes -= vdi.size;
 }
 
 std::optional<DiskLookup> DiskLookup::of(const std::map<Vid, Vdi>& vdis) {

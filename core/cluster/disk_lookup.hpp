@@ -15,12 +15,21 @@ struct DiskLookup {
   static std::optional<DiskLookup> of(const std::map<Vid, Vdi>& vdis);
   bool add(const Vdi& vdi);  // false: its name is taken
   void remove(const Vdi& vdi);
+  void change(Vdi& vdi, const auto& edit) {
+    remove(vdi);
+    edit();
+    add(vdi);
+  }
 
   std::map<std::string, Vid, std::less<>> live;       // disks, by name
   std::map<std::string, Vid, std::less<>> snapshots;  // by "NAME@TAG"
-  std::map<std::uint64_t, Vid> converted;             // disks that began as another entry, by Vdi::known_as
+  std::map<std::uint64_t, Vid> known;                 // both, by Vdi::known_as
   std::set<std::pair<Vid, Vid>> children;             // parent, child
-  std::set<Vid> converting, unsealed, unflushed, hidden, locked;
+  std::set<Vid> converting, unsealed, unflushed, hidden, locked, deleting;
+  std::set<std::pair<std::uint32_t, Vid>> kinds;      // by pool, redundancy and floor: see State::kinds
+  std::set<std::pair<std::uint64_t, Vid>> handovers;  // by Vdi::handed_over
+  std::uint64_t live_bytes = 0;                       // the sizes of the disks
+  friend bool operator==(const DiskLookup&, const DiskLookup&) = default;
 };
 
 }  // namespace sd::cluster

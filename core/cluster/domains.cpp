@@ -38,8 +38,8 @@ std::size_t count_domains(const Members& members, const Pool& pool, const std::f
 
 const Vdi* widest_entry(const State& state, PoolId pool) {
   const Vdi* widest = nullptr;
-  for (const auto& [vid, vdi] : state.vdis)
-    if (!vdi.deleting && vdi.pool == pool && (!widest || vdi.copies > widest->copies)) widest = &vdi;
+  for (const Vdi* vdi : state.kinds())
+    if (vdi->pool == pool && (!widest || vdi->copies > widest->copies)) widest = vdi;
   return widest;
 }
 
@@ -104,7 +104,7 @@ std::map<PoolId, PoolLayout> layouts_of(const State& state, const EpochRecord& e
 }
 
 EpochRecord pool_view(const EpochRecord& epoch, PoolId pool) {
-  EpochRecord view{epoch.epoch, epoch.log_index, {}};
+  EpochRecord view{epoch.epoch, epoch.period(pool), {}};
   const auto layout = epoch.layouts.find(pool);
   if (layout == epoch.layouts.end()) {
     if (pool == default_pool) view.members = epoch.members;

@@ -57,7 +57,8 @@ std::map<NodeId, std::uint32_t> voter_domains(const State& state);
 
 PoolLayout layout_of(const State& state, const Pool& pool, const EpochRecord& epoch);
 std::map<PoolId, PoolLayout> layouts_of(const State& state, const EpochRecord& epoch);
-// The epoch as the pool sees it: only its members, with their failure domain as RingMember::zone.
+// The epoch as the pool sees it: only its members, with their failure domain as RingMember::zone, and the log index of
+// its period.
 EpochRecord pool_view(const EpochRecord& epoch, PoolId pool);
 
 // --- For messages

@@ -37,11 +37,12 @@ Result perform(State& state, std::uint64_t, const SetMinCopies& set) {
   }
   Vdi* vdi = entry_of(state, set.disk);
   if (!vdi || !vdi->is_disk()) return {Status::not_found};
-  vdi->min_copies = set.copies;
-  if (vdi->successor != 0) state.vdis.at(vdi->successor).min_copies = set.copies;
+  const auto set_floor = [&](Vdi& entry) { state.lookup.change(entry, [&] { entry.min_copies = set.copies; }); };
+  set_floor(*vdi);
+  if (vdi->successor != 0) set_floor(state.vdis.at(vdi->successor));
   // The writes that an unsealed snapshot waits for are this VDI's.
   for (Vid above = vdi->parent; state.unsealed().contains(above); above = state.vdis.at(above).parent)
-    state.vdis.at(above).min_copies = set.copies;
+    set_floor(state.vdis.at(above));
   return {};
 }
 

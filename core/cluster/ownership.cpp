@@ -26,6 +26,15 @@ bool accepts_vdis(const State& state, NodeId node) {
   return at != ring.end() && at->id == node && at->up;
 }
 
+NodeId adopter_of(const State& state, Vid vid) {
+  const auto& ring = state.epochs.back().members;
+  for (std::size_t i = 0; i < ring.size(); ++i)
+    if (const RingMember& member = ring[(vid + i) % ring.size()]; member.up) return member.id;
+  for (const auto& [id, member] : state.members)
+    if (member.up && !member.witness) return id;
+  return 0;
+}
+
 // A hidden entry may have the same known_as as the clone for which it was made.
 const Pin* pin_of(const State& state, const Vdi& vdi) {
   const auto at = vdi.is_disk() || vdi.is_snapshot() ? state.pins.find(vdi.known_as) : state.pins.end();
@@ -39,7 +48,7 @@ Result perform(State& state, std::uint64_t index, const HandOver& command) {
   if (!may_commit(state, checked)) return {Status::stale};
   Vdi& vdi = state.vdis.at(command.vid);
   vdi.owner = command.to;
-  vdi.owner_index = vdi.owner_since = vdi.handed_over = index;
+  state.lookup.change(vdi, [&] { vdi.owner_index = vdi.owner_since = vdi.handed_over = index; });
   return {};
 }
 

@@ -33,5 +33,7 @@ bool accepts_vdis(const State& state, NodeId node);
 
 // Null if the entry has no pin, or its node is no longer a member.
 const Pin* pin_of(const State& state, const Vdi& vdi);
+// The node that takes the entry when its owner is down and nobody uses it. 0: no node can.
+NodeId adopter_of(const State& state, Vid vid);
 
 }  // namespace sd::cluster

@@ -17,6 +17,8 @@ Result perform(State& state, std::uint64_t index, const RaiseLevel&);
 Result perform(State& state, std::uint64_t index, const Secure&);
 Result perform(State& state, std::uint64_t index, const SwitchRecovery&);
 Result perform(State& state, std::uint64_t index, const SetThrottle&);
+Result perform(State& state, std::uint64_t index, const SetScrubPeriod&);
+Result perform(State& state, std::uint64_t index, const MarkScrub&);
 Result perform(State& state, std::uint64_t index, const SetGrace&);
 Result perform(State& state, std::uint64_t index, const AlterDefault&);
 // A disk with nothing but the pool and the redundancy that these ask for, or why it cannot have that.
@@ -31,8 +33,9 @@ Result perform(State& state, std::uint64_t index, const SetPool&);
 Result perform(State& state, std::uint64_t index, const DeletePool&);
 Result perform(State& state, std::uint64_t index, const SetVdi&);
 
-// --- min_copies.cpp
+// --- history.cpp, min_copies.cpp
 
+Result perform(State& state, std::uint64_t index, const MarkRangesClean&);
 Result perform(State& state, std::uint64_t index, const SetMinCopies&);
 
 // --- perform_members.cpp

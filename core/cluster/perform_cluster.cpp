@@ -66,6 +66,7 @@ Result perform(State& state, std::uint64_t index, const RaiseLevel& raise) {
   if (raise.level < state.level) return {Status::invalid};
   if (raise.level > state.possible_level()) return {Status::not_enough_nodes};
   if (raise.level == state.level) return {};
+  if (state.level < ranges_level && raise.level >= ranges_level) split_history(state);
   state.level = raise.level;
   state.level_since = index;
   return {};
@@ -88,6 +89,19 @@ Result perform(State& state, std::uint64_t, const SwitchRecovery& command) {
 
 Result perform(State& state, std::uint64_t, const SetThrottle& set) {
   state.recovery_rates = set.rates;
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const SetScrubPeriod& set) {
+  if (state.level < scrub_level) return {Status::not_supported};
+  state.scrub_period_s = set.seconds;
+  return {};
+}
+
+Result perform(State& state, std::uint64_t, const MarkScrub& mark) {
+  if (state.level < scrub_level) return {Status::not_supported};
+  if (!state.member(mark.id)) return {Status::not_found};
+  state.scrubs[mark.id] = mark.position;
   return {};
 }
 

@@ -42,14 +42,14 @@ void begin_deleting(State& state, Vdi& vdi) {
   state.lookup.remove(vdi);
   vdi.deleting = true;
   vdi.predecessor = 0;
+  state.lookup.add(vdi);
   if (const auto successor = state.vdis.find(std::exchange(vdi.successor, 0)); successor != state.vdis.end())
     begin_deleting(state, successor->second);
   // Hidden ones that were there for this one alone.
   for (Vid parent = vdi.parent; parent != 0;) {
     Vdi& next = state.vdis.at(parent);
     if (!next.hidden || next.deleting || !state.children(parent).empty()) return;
-    state.lookup.remove(next);
-    next.deleting = true;
+    state.lookup.change(next, [&] { next.deleting = true; });
     parent = next.parent;
   }
 }
@@ -103,6 +103,7 @@ Result perform(State& state, std::uint64_t, const PurgeVdi& purge) {
   const Vdi* vdi = entry_of(state, purge.disk);
   if (!vdi) return {Status::not_found};
   if (!vdi->deleting) return {Status::invalid};
+  state.lookup.remove(*vdi);
   state.vdis.erase(vdi->vid);
   return {};
 }
@@ -113,7 +114,7 @@ Result perform(State& state, std::uint64_t, const ResizeVdi& resize) {
   if (!size_is_valid(resize.size) || resize.size < vdi->size) return {Status::invalid};
   if (const Objection no = change_objection(state, *vdi, Change::grow)) return {no.status};
   if (const Objection no = growth_objection(state, *vdi, resize.size)) return {no.status};
-  vdi->size = resize.size;
+  state.lookup.change(*vdi, [&] { vdi->size = resize.size; });
   if (vdi->successor != 0) state.vdis.at(vdi->successor).size = resize.size;
   return {};
 }
@@ -157,9 +158,11 @@ Result perform(State& state, std::uint64_t index, const AlterVdi& alter, const P
   if (SD_BUG(pool_move_stays)) successor->pool = vdi->pool;
   // Never owned: never written. But it may share something.
   if (vdi->owner == 0 && (vdi->parent == 0 || state.level < heirs_level)) {
-    vdi->copies = successor->copies;
-    vdi->policy = successor->policy;
-    vdi->pool = successor->pool;
+    state.lookup.change(*vdi, [&] {
+      vdi->copies = successor->copies;
+      vdi->policy = successor->policy;
+      vdi->pool = successor->pool;
+    });
     return {};
   }
   if (state.vdis.size() >= limits::max_vdis) return {Status::no_space};
@@ -176,6 +179,7 @@ Result perform(State& state, std::uint64_t index, const AlterVdi& alter, const P
   vdi->successor = successor->vid;
   vdi->moved = 0;
   state.lookup.converting.insert(vdi->vid);
+  state.lookup.add(*successor);
   state.vdis.emplace(successor->vid, std::move(*successor));
   return {};
 }

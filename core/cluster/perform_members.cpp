@@ -54,7 +54,11 @@ void carry_probation(const State& state, Member before, Member& joined) {
   if (joined.sidelined) joined.placed = before.placed;
 }
 
-void begin_epoch(State& state, std::uint64_t index) {
+void note_change(const State& state, Member& member, std::uint64_t index) {
+  if (state.level >= ranges_level) member.changed_at = index;
+}
+
+void begin_epoch(State& state, std::uint64_t index, bool concerns_all = false) {
   // A member whose zone is needed gets its share back, and may still stay out of the write path. Each return to the
   // ring changes what the others are needed for.
   for (auto at = state.members.begin(); at != state.members.end();) {
@@ -70,8 +74,7 @@ void begin_epoch(State& state, std::uint64_t index) {
     if (member.has_share())
       record.members.push_back({id, member.incarnation, member.zone, member.vnodes, member.takes_writes(), false});
   if (state.level >= pools_level) record.layouts = layouts_of(state, record);
-  if (!state.formatted) state.epochs.clear();  // no data yet, so no history either
-  state.epochs.push_back(std::move(record));
+  append_epoch(state, std::move(record), concerns_all);
   end_locks_of_absent(state, index);
 }
 
@@ -94,6 +97,7 @@ Result perform(State& state, std::uint64_t index, const Join& join) {
   Member joined = wanted;
   joined.up = joined.placed = true;
   joined.left = false;
+  joined.changed_at = found != state.members.end() ? found->second.changed_at : 0;
   joined.draining = found != state.members.end() && found->second.draining;
   if (found != state.members.end() && found->second.weighed && wanted.vnodes > 0) {
     joined.vnodes = found->second.vnodes;
@@ -105,6 +109,7 @@ Result perform(State& state, std::uint64_t index, const Join& join) {
     carry_probation(state, found->second, joined);
   }
   if (found != state.members.end() && found->second == joined) return {};
+  note_change(state, joined, index);
   state.members[wanted.id] = joined;
   // A new node at the address of one that is down: that one's disk is gone, so nobody waits for it. A known one may
   // only have moved.
@@ -125,6 +130,7 @@ Result perform(State& state, std::uint64_t index, const Remove& remove) {
     found->second.up = found->second.sidelined = false;
     if (leave) return_to_write_path(found->second);  // an orderly restart is not delayed
     found->second.left = leave;
+    note_change(state, found->second, index);
     if (!state.formatted || state.grace_ms == 0) found->second.placed = false;
     return Status::ok;
   };
@@ -172,6 +178,7 @@ Result perform(State& state, std::uint64_t index, const Forget& forget) {
   if (found->second.incarnation != forget.incarnation || !state.is_forgettable(found->second)) return {Status::stale};
   state.members.erase(found);
   state.journal_marks.erase(forget.id);
+  state.scrubs.erase(forget.id);
   remove_attachments_at(state, forget.id);
   state.outcomes.forget(forget.id);
   end_locks_of_absent(state, index);
@@ -186,7 +193,7 @@ Result perform(State& state, std::uint64_t index, const GiveUp&) {
   for (auto& [id, member] : state.members)
     if (!member.up) member.placed = false;
   state.forced_at = index;
-  begin_epoch(state, index);
+  begin_epoch(state, index, true);
   return {};
 }
 
@@ -211,6 +218,7 @@ Result perform(State& state, std::uint64_t index, const SetWeights& set) {
 Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
   if (!state.is_up(lost.id, lost.incarnation)) return {Status::not_found};
   if (!has_room_for_epoch(state, EpochReason::loss)) return {Status::busy};
+  note_change(state, state.members.at(lost.id), index);
   begin_epoch(state, index);
   return {};
 }
@@ -218,6 +226,7 @@ Result perform(State& state, std::uint64_t index, const LoseDisk& lost) {
 Result perform(State& state, std::uint64_t, const MarkClean& clean) {
   if (state.epochs.empty() || clean.epoch != state.epoch()) return {Status::stale};
   state.epochs.erase(state.epochs.begin(), state.epochs.end() - 1);
+  state.clean.clear();
   return {};
 }
 
@@ -289,7 +298,7 @@ Result perform(State& state, std::uint64_t index, const Evacuate& command) {
     vdi.owner = command.to;
     vdi.owner_index = vdi.owner_since = index;
   }
-  begin_epoch(state, index);
+  begin_epoch(state, index, true);
   return {};
 }
 
@@ -334,7 +343,7 @@ void State::found_anew(std::uint64_t index, NodeId survivor, std::uint64_t old_g
   for (auto& [id, member] : members)
     if (id != survivor) member.up = member.placed = member.sidelined = false;
   if (!has_room_for_epoch(*this, EpochReason::loss)) epochs.erase(epochs.begin());
-  begin_epoch(*this, index);
+  begin_epoch(*this, index, true);
 }
 
 }  // namespace sd::cluster

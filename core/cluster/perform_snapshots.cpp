@@ -95,9 +95,11 @@ Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string
     if (state.level >= protection_level) next_identity(state);
   }
   Vdi& clone = add_child(state, index, source, name);
-  clone.pool = stored.pool;
-  clone.copies = stored.copies;
-  clone.policy = stored.policy;
+  state.lookup.change(clone, [&] {
+    clone.pool = stored.pool;
+    clone.copies = stored.copies;
+    clone.policy = stored.policy;
+  });
   if (list) state.grants.emplace(clone.known_as, *list);
   if (source.hidden && source.owner == 0)
     perform(state, index, ReleaseVdi{source.disk()});  // it holds nothing to share
@@ -114,10 +116,12 @@ Vdi& roll_back(State& state, std::uint64_t index, Vdi& vdi, const Vdi& snapshot)
     ++state.attachments_version;
   }
   if (state.level >= heirs_level) {
-    child.copies = wanted.copies;
-    child.policy = wanted.policy;
-    child.pool = wanted.pool;
-    child.min_copies = wanted.min_copies;
+    state.lookup.change(child, [&] {
+      child.copies = wanted.copies;
+      child.policy = wanted.policy;
+      child.pool = wanted.pool;
+      child.min_copies = wanted.min_copies;
+    });
     if (vdi.lock.held() && vdi.lock.node == 0) set_lock(state, child, {0, 0, vdi.lock.attachment, index});
   }
   child.created_s = vdi.created_s;
@@ -196,7 +200,7 @@ Result perform(State& state, std::uint64_t index, const ShrinkVdi& shrink) {
   if (const Objection no = change_objection(state, *vdi, Change::shrink)) return {no.status};
   if (const Status status = freezable(state, *vdi, 1); status != Status::ok) return {status};
   Vdi& smaller = vdi->owner == 0 ? *vdi : freeze(state, index, *vdi, {});  // nothing was ever written to it
-  smaller.size = shrink.size;
+  state.lookup.change(smaller, [&] { smaller.size = shrink.size; });
   smaller.inherited = std::min(smaller.inherited, shrink.size);
   return {};
 }

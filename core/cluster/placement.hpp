@@ -2,6 +2,7 @@
 #pragma once
 #include <algorithm>
 #include <array>
+#include <span>
 #include <vector>
 
 #include "core/cluster/state.hpp"
@@ -23,6 +24,7 @@ class PoolPlacement {
     // Who took part in every write to the object in that epoch: those of its members that were up. Empty: it could not
     // be written.
     ActingSet acting(Oid oid, std::size_t copies) const;
+    bool took_writes(NodeId id) const;
     // Nobody is to wait for what this member alone may hold.
     bool given_up(NodeId id) const;
 
@@ -35,6 +37,9 @@ class PoolPlacement {
   bool empty() const { return periods_.empty(); }
   // From the oldest epoch whose writes may not be everywhere yet to the current one, which is the last.
   const std::vector<Period>& periods() const { return periods_; }
+  // The history of these objects: the last of `periods`, from the one in which all of them were clean.
+  std::span<const Period> history(const State& state, ObjectRange range) const;
+  std::span<const Period> history(const State& state, Oid oid) const { return history(state, ObjectRange::of(oid)); }
   const Period& current() const { return periods_.back(); }
   ActingSet acting(Oid oid, std::size_t copies) const { return empty() ? ActingSet{} : current().acting(oid, copies); }
   // Who is up now by `state` and may have a copy of the object, however old: whose share it was in any of these epochs,
@@ -47,6 +52,7 @@ class PoolPlacement {
 
  private:
   friend class Placement;
+  PoolId pool_ = default_pool;
   std::vector<Period> periods_;
   std::vector<NodeId> slow_;
 };
@@ -81,8 +87,13 @@ class Placement {
   Ring ring_for(const EpochRecord& record) const;
 
   std::array<PoolPlacement, max_pools> pools_;
-  std::uint64_t pools_index_ = 0;
+  std::uint64_t pools_index_ = 0, history_index_ = 0, epoch_index_ = 0;
+  std::size_t epochs_ = 0;
 };
+
+// A lower bound on the copies or strips of any object with this history that are on running nodes, and cannot have lost
+// a write.
+std::size_t fewest_intact(const State& state, std::span<const Placement::Period> history, Redundancy redundancy);
 
 // Whose copy an owner reads while nothing fails: its own, or else that of the first member. 0 if there is none.
 inline NodeId first_reader(const ActingSet& members, NodeId owner) {

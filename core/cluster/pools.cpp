@@ -111,8 +111,13 @@ Objection domain_objection(const State& state, const Pool& pool, bool new_nodes)
 void erase(State& state, std::uint64_t index, PoolId id) {
   for (auto& [vid, vdi] : state.vdis)
     if (vdi.pool == id) vdi.pool = default_pool;
-  for (EpochRecord& epoch : state.epochs) epoch.layouts.erase(id);
+  for (EpochRecord& epoch : state.epochs) {
+    epoch.layouts.erase(id);
+    epoch.continues.erase(id);
+  }
   state.pools.erase(id);
+  state.clean.erase(id);
+  prune_history(state, index);
   state.pools_index = index;
 }
 

@@ -55,6 +55,8 @@ struct Member {
   NodeLabels labels = {};
   // It joined with a class that the default pool did not have. This counts until that pool is given a class.
   bool outside_default = false;
+  // Log index at which it last joined, went down or lost a drive. From ranges_level on.
+  std::uint64_t changed_at = 0;
   bool takes_writes() const { return up && !sidelined; }
   bool has_share() const { return placed && !draining && vnodes > 0; }
   friend bool operator==(const Member&, const Member&) = default;
@@ -64,7 +66,10 @@ struct Member {
     if (f.level >= sideline_level) f(m.sidelined, m.probation);
     if (f.level >= pools_level) f(m.labels, m.outside_default);
   }
-  static void tagged_fields(auto& m, auto& f) { f.at(17)(m.newest); }
+  static void tagged_fields(auto& m, auto& f) {
+    f.at(17)(m.newest);
+    f.at(50)(m.changed_at);
+  }
 };
 
 // One configuration of the data ring.
@@ -91,12 +96,19 @@ struct EpochRecord {
   std::vector<RingMember> members;
   // The default pool has none while it consists of all members, by zone. See pool_view.
   std::map<PoolId, PoolLayout> layouts = {};
+  // The pools that this epoch does not concern, each with the period that goes on: see history.hpp.
+  std::map<PoolId, std::uint64_t> continues = {};
+  std::uint64_t period(PoolId pool) const {
+    const auto at = continues.find(pool);
+    return at == continues.end() ? log_index : at->second;
+  }
   friend bool operator==(const EpochRecord&, const EpochRecord&) = default;
   static void fields(auto& e, auto& f) {
     f(e.epoch, e.log_index);
     f.list(e.members, limits::max_members);
     if (f.level >= pools_level) f.map(e.layouts, max_pools);
   }
+  static void tagged_fields(auto& e, auto& f) { f.at(5).map(e.continues, max_pools); }
 };
 
 struct VdiName {
@@ -230,10 +242,15 @@ struct AttributeValue {
 
 // How fast each member may copy in the background: bytes per second, 0: no limit.
 struct RecoveryRates {
-  std::uint64_t busy = 32u << 20;  // while requests of clients pass through it
-  std::uint64_t idle = 0;          // while none do
+  static constexpr std::uint64_t default_busy = 32u << 20;
+  std::uint64_t busy = default_busy;  // while requests of clients pass through it
+  std::uint64_t idle = 0;             // while none do
+  bool chosen = false;                // an operator has set `busy`; recorded from ranges_level on
+  // The rate only starts at `busy`, and then follows the latency of clients' requests.
+  bool adapts() const { return !chosen && busy == default_busy; }
   friend bool operator==(const RecoveryRates&, const RecoveryRates&) = default;
   static void fields(auto& r, auto& f) { f(r.busy, r.idle); }
+  static void tagged_fields(auto& r, auto& f) { f.at(3)(r.chosen); }
 };
 
 }  // namespace sd::cluster

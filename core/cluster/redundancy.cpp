@@ -1,5 +1,8 @@
 #include "core/cluster/redundancy.hpp"
 
+#include <algorithm>
+
+#include "core/cluster/ancestor_fold.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/min_copies.hpp"
 #include "core/cluster/quota.hpp"
@@ -23,19 +26,21 @@ Redundancy effective_redundancy(const State& state, const Vdi& vdi) {
   return weakest;
 }
 
-std::map<Vid, Redundancy> weak_vdis(const State& state) {
+std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first, Vid last) {
   constexpr Redundancy no_data{1, UINT8_MAX};
-  std::vector<std::pair<Vid, Redundancy>> left;  // an entry, and the weakest of its ancestors
-  for (const auto& [vid, vdi] : state.vdis)
-    if (vdi.parent == 0 && vdi.frozen != 0 && !vdi.deleting) left.emplace_back(vid, no_data);
+  const std::vector<const Vdi*> kinds = state.kinds();
+  const auto parity = [](const Vdi* vdi) { return requested_redundancy(*vdi).parity; };
+  if (std::ranges::adjacent_find(kinds, std::ranges::not_equal_to(), parity) == kinds.end()) return {};
+  AncestorFold<Redundancy> ancestors(state, no_data);
+  const auto pass_on = [](const Vdi& entry, Redundancy shared) {
+    return may_hold_data(entry) ? weaker_of(requested_redundancy(entry), shared) : shared;
+  };
   std::map<Vid, Redundancy> weak;
-  while (!left.empty()) {
-    const auto [vid, shared] = left.back();
-    left.pop_back();
-    const Vdi& vdi = *state.find(vid);
-    const Redundancy weakest = weaker_of(requested_redundancy(vdi), shared);
-    if (weakest != requested_redundancy(vdi) && !vdi.hidden) weak.emplace(vid, weakest);
-    for (const Vid child : state.children(vid)) left.emplace_back(child, may_hold_data(vdi) ? weakest : shared);
+  for (auto at = state.vdis.lower_bound(first); at != state.vdis.end() && at->first <= last; ++at) {
+    const Vdi& vdi = at->second;
+    if (vdi.deleting || vdi.hidden) continue;
+    const Redundancy weakest = weaker_of(requested_redundancy(vdi), ancestors.inherited_by(vdi, pass_on));
+    if (weakest != requested_redundancy(vdi)) weak.emplace(vdi.vid, weakest);
   }
   return weak;
 }

@@ -16,7 +16,7 @@ inline Redundancy requested_redundancy(const Vdi& vdi) { return redundancy_of(vd
 Redundancy effective_redundancy(const State& state, const Vdi& vdi);
 
 // All VDIs and snapshots whose effective redundancy is below the requested one. Visits each entry once.
-std::map<Vid, Redundancy> weak_vdis(const State& state);
+std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first = 0, Vid last = max_vid);
 
 // An entry with nothing but the pool and redundancy that the command asks for. `pool` may be null.
 Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter, const Pool* pool);

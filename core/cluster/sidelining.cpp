@@ -34,8 +34,7 @@ class ZoneCount {
 };
 
 bool history_is_covered(const State& state, PoolId pool, NodeId spared, const std::vector<Redundancy>& in_use) {
-  for (const EpochRecord& whole : state.epochs) {
-    const EpochRecord epoch = pool_view(whole, pool);
+  for (const EpochRecord& epoch : history_of(state, pool)) {
     const auto own = std::ranges::find(epoch.members, spared, &RingMember::id);
     if (own == epoch.members.end() || !own->up) continue;
     ZoneCount zones;
@@ -59,8 +58,9 @@ bool pool_can_do_without(const State& state, const Pool& pool, const Member& mem
   }
   if (uses_it && zones.intact() <= losses) return false;
   std::vector<Redundancy> in_use;
-  for (const auto& [vid, vdi] : state.vdis) {
-    if (vdi.deleting || vdi.pool != pool.id) continue;
+  for (const Vdi* kind : state.kinds()) {
+    const Vdi& vdi = *kind;
+    if (vdi.pool != pool.id) continue;
     const Redundancy redundancy = redundancy_of(vdi.copies, vdi.policy);
     const std::size_t needed = min_replicas(redundancy, std::max(spare_replicas(state, vdi), losses));
     if (uses_it && zones.copies_left(redundancy) < needed) return false;

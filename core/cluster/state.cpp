@@ -32,7 +32,7 @@ Result State::apply(std::uint64_t index, const Command& command) {
   applied = index;
   if (const auto answer = outcomes.admit(command)) return *answer;
   const Result result = command.body.visit([&](const auto& body) { return perform_any(*this, index, body); });
-  if (!command.body.get_if<MarkJournals>()) {  // marks are frequent, and a recall may visit all VDIs
+  if (!command.body.is<MarkJournals, MarkScrub>()) {  // these are frequent, and change nothing that a recall looks at
     recall_needed_members(*this, index);
     lift_barriers(*this);
   }
@@ -62,8 +62,20 @@ const Vdi* State::find(std::string_view name) const {
 const Vdi* State::disk(Vid vid, std::uint64_t known_as) const {
   const Vdi* vdi = find(vid);
   if (vdi && !vdi->deleting && vdi->predecessor == 0 && vdi->known_as == known_as) return vdi;
-  const auto at = lookup.converted.find(known_as);
-  return at == lookup.converted.end() ? nullptr : find(at->second);
+  vdi = known(known_as);
+  return vdi && vdi->is_disk() && vdi->known_as != vdi->created_index ? vdi : nullptr;
+}
+
+const Vdi* State::known(std::uint64_t known_as) const {
+  const auto at = lookup.known.find(known_as);
+  return at == lookup.known.end() ? nullptr : find(at->second);
+}
+
+std::vector<const Vdi*> State::kinds() const {
+  std::vector<const Vdi*> found;
+  for (auto at = lookup.kinds.begin(); at != lookup.kinds.end(); at = lookup.kinds.upper_bound({at->first, max_vid}))
+    found.push_back(find(at->second));
+  return found;
 }
 
 std::vector<Vid> State::children(Vid parent) const {
@@ -108,7 +120,7 @@ bool State::is_up(NodeId id, Incarnation incarnation) const {
 
 bool State::is_drained(NodeId id) const {
   const Member* m = member(id);
-  return m && m->draining && (epochs.size() == 1 || SD_BUG(drained_too_early));
+  return m && m->draining && (!is_in_open_history(*this, id) || SD_BUG(drained_too_early));
 }
 
 bool State::is_replaced(const Member& member) const {
@@ -118,8 +130,8 @@ bool State::is_replaced(const Member& member) const {
 }
 
 bool State::is_forgettable(const Member& member) const {
-  return !member.up && (epochs.size() == 1 || SD_BUG(forget_early)) &&
-         (member.draining || (!member.placed && is_replaced(member)));
+  return !member.up && (member.draining || (!member.placed && is_replaced(member))) &&
+         (!is_in_open_history(*this, member.id) || SD_BUG(forget_early));
 }
 
 std::vector<NodeId> State::missing() const {
@@ -127,15 +139,15 @@ std::vector<NodeId> State::missing() const {
     return code == 0 ? std::size_t{number} : Redundancy::of_policy(code).parity + std::size_t{1};
   };
   std::map<PoolId, std::size_t> fatal_by_pool{{default_pool, fatal_losses(policy, copies)}};
-  for (const auto& [vid, vdi] : vdis) {
-    if (vdi.deleting) continue;
-    std::size_t& fatal = fatal_by_pool.try_emplace(vdi.pool, SIZE_MAX).first->second;
-    fatal = std::min(fatal, fatal_losses(vdi.policy, vdi.copies));
+  for (const Vdi* vdi : kinds()) {
+    std::size_t& fatal = fatal_by_pool.try_emplace(vdi->pool, SIZE_MAX).first->second;
+    fatal = std::min(fatal, fatal_losses(vdi->policy, vdi->copies));
   }
   std::set<NodeId> missing;
-  for (const auto& [pool, fatal] : fatal_by_pool)
-    for (std::size_t i = 0; i + 1 < epochs.size(); ++i) {
-      const EpochRecord epoch = pool_view(epochs[i], pool);
+  for (const auto& [pool, fatal] : fatal_by_pool) {
+    const std::vector<EpochRecord> history = history_of(*this, pool);
+    for (std::size_t i = 0; i + 1 < history.size(); ++i) {
+      const EpochRecord& epoch = history[i];
       std::set<std::uint32_t> zones, lost;
       for (const RingMember& m : epoch.members) {
         zones.insert(m.zone);
@@ -145,6 +157,7 @@ std::vector<NodeId> State::missing() const {
       for (const RingMember& m : epoch.members)
         if (const Member* now = member(m.id); m.up && !m.given_up && (!now || !now->up)) missing.insert(m.id);
     }
+  }
   return {missing.begin(), missing.end()};
 }
 

@@ -41,7 +41,8 @@ class State {
   RecoveryRates recovery_rates;
   std::uint64_t applied = 0;  // log index of the last entry seen (also of entries that are not commands)
   std::map<NodeId, Member> members;
-  std::vector<EpochRecord> epochs;  // from the last clean one to the current one; never empty once a member joined
+  // Those of any object's history, and the current one; never empty once a member joined. With one, all is clean.
+  std::vector<EpochRecord> epochs;
   std::map<Vid, Vdi> vdis;
   bool secure = false;                                  // nothing is taken without a key
   std::map<std::uint64_t, access::DiskList> grants;     // by Vdi::known_as; of disks that have a list
@@ -69,6 +70,12 @@ class State {
   std::map<std::uint64_t, IoLimits> io_limits;  // by Vdi::known_as
   // From journal_marks_level on:
   std::map<NodeId, JournalMarks> journal_marks;
+  // From ranges_level on:
+  std::map<PoolId, CleanRanges> clean;  // of the pools that are not clean as a whole
+  std::uint64_t history_index = 0;      // log index at which the history of a pool last began later
+  // From scrub_level on:
+  std::uint32_t scrub_period_s = 0;  // 0: default_scrub_period_s
+  std::map<NodeId, ScrubPosition> scrubs;
 
   Outcomes outcomes;
   DiskLookup lookup;  // of `vdis`
@@ -99,6 +106,7 @@ class State {
   // The disk or snapshot that clients know by these, whichever entry it is by now; nothing if it was deleted. Of hidden
   // ones too, whose children know them.
   const Vdi* disk(Vid vid, std::uint64_t known_as) const;
+  const Vdi* known(std::uint64_t known_as) const;                        // likewise, without the hidden ones
   const access::DiskList* list_of(const Vdi& disk) const;                // who may use it; null: it has no list
   const std::set<Vid>& converting() const { return lookup.converting; }  // disks that have a successor
   const std::set<Vid>& unsealed() const { return lookup.unsealed; }      // frozen, and not sealed yet
@@ -106,6 +114,8 @@ class State {
   const std::set<Vid>& hidden() const { return lookup.hidden; }
   // By "NAME@TAG".
   const std::map<std::string, Vid, std::less<>>& snapshots() const { return lookup.snapshots; }
+  // One entry for each combination of pool, redundancy and floor that is in use.
+  std::vector<const Vdi*> kinds() const;
   std::vector<Vid> children(Vid parent) const;
   // Who may share something of the hidden entry: its children, and, of those that are hidden too, theirs.
   std::vector<Vid> heirs(Vid hidden) const;
@@ -174,6 +184,9 @@ class State {
   static void tagged_fields(auto& s, auto& f) {
     f.at(36)(s.forced_at);
     f.at(37).map(s.journal_marks, limits::max_members);
+    f.at(50).map(s.clean, max_pools);
+    f.at(51)(s.history_index, s.scrub_period_s);
+    f.at(53).map(s.scrubs, limits::max_members);
     if (f.level >= next_level) f.at(1000)(s.level_since);
   }
 };

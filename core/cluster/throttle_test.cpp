@@ -39,6 +39,32 @@ TEST(Throttle, AnotherRateIsInForceAtOnce) {
   EXPECT_TRUE(t.take(seconds(60), piece, {1, 8u << 20}));
 }
 
+// Clients' requests take 1 ms, and ten times as long once recovery copies more than the drives can spare.
+std::uint64_t mean_rate(cluster::RecoveryRates rates, std::uint64_t spare) {
+  Throttle t;
+  t.allow_adapting(true);
+  std::uint64_t bytes = 0;
+  for (Time now = seconds(1); now < seconds(62); now += milliseconds(1)) {
+    const bool copies = now >= seconds(2);
+    t.on_foreground(now);
+    t.on_served(milliseconds(copies && t.busy_rate(rates) > spare ? 10 : 1));
+    while (copies && t.take(now, piece, rates)) bytes += now >= seconds(22) ? piece : 0;
+  }
+  return bytes / 40;
+}
+
+TEST(Throttle, FollowsWhatClientsLeave) {
+  for (const std::uint64_t spare : {16u << 20, 400u << 20}) {
+    EXPECT_GT(mean_rate({}, spare), spare / 2);
+    EXPECT_LT(mean_rate({}, spare), spare);
+  }
+}
+
+TEST(Throttle, AChosenRateStays) {
+  constexpr std::uint64_t rate = cluster::RecoveryRates::default_busy;
+  EXPECT_NEAR(static_cast<double>(mean_rate({rate, 0, true}, 400u << 20)), rate, 0.05 * rate);
+}
+
 TEST(Throttle, AFewRequestsDoNotCountAsWork) {
   Throttle t;
   t.on_foreground(seconds(1));

@@ -26,7 +26,7 @@ struct Options {
   bool has_keys = false;
   Time lease = 0, lease_margin = 0, voter_patience = 0;
   Time heartbeat = 0, election_timeout_min = 0, election_timeout_max = 0;
-  std::size_t snapshot_threshold = 0;
+  std::size_t snapshot_threshold = 0, snapshot_entries = SIZE_MAX;
   Levels levels;
   LabelOptions labels;
 };

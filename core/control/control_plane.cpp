@@ -11,6 +11,7 @@ namespace sd::control {
 
 namespace {
 constexpr Time shutdown_grace = milliseconds(1500);  // for the others to learn of it from the leader
+constexpr Time between_encoding_steps = microseconds(100);
 }  // namespace
 
 // --- Life
@@ -62,10 +63,16 @@ bool ControlPlane::settle(Time now) {
   raft::Raft& raft = *context_.raft;
   raft::Effects& fx = context_.fx.raft;
   const std::uint64_t before = context_.state.applied;
-  for (note_leader(now); !fx.messages.empty() || !fx.committed.empty() || fx.install_snapshot; note_leader(now)) {
+  if (now >= encode_at_) compact(now);
+  for (note_leader(now); !fx.messages.empty() || (!fx.committed.empty() && !encoder_) || fx.install_snapshot;
+       note_leader(now)) {
     sending_.swap(fx.messages);
-    auto committed = std::exchange(fx.committed, {});
     auto snapshot = std::exchange(fx.install_snapshot, {});
+    if (snapshot) {
+      encoder_.reset();
+      encode_at_ = never;
+    }
+    auto committed = encoder_ ? decltype(fx.committed){} : std::exchange(fx.committed, {});
     for (auto& [to, message] : sending_) {
       peer::RaftFrame frame;
       frame.to = to;
@@ -85,14 +92,11 @@ bool ControlPlane::settle(Time now) {
       context_.state = std::move(*state);
       if (was_member && (lapsed || !context_.is_member())) context_.fx.removed = true;
     }
-    for (auto& entry : committed) apply(entry, now);
-    if (raft.wants_compaction(now) && !committed.empty()) {
-      std::string bytes;
-      context_.state.encode(bytes);
-      raft.compact(now, context_.state.applied, std::move(bytes), fx);
-    }
+    for (auto& entry : committed)
+      if (entry.index > context_.state.applied || !snapshot) apply(entry, now);
+    if (raft.wants_compaction(now) && !committed.empty()) compact(now);
   }
-  if (found_group_ != 0 && raft.applied_index() == raft.last_index()) found_anew(now);
+  if (found_group_ != 0 && !encoder_ && raft.applied_index() == raft.last_index()) found_anew(now);
   if (context_.state.applied == before) return false;
   if (std::string why = misfit(context_.options.levels, context_.state.level, "this program"); !why.empty())
     context_.fx.fatal = std::move(why);
@@ -101,6 +105,21 @@ bool ControlPlane::settle(Time now) {
   // A node that is not a member in this incarnation knows the cluster only as it was.
   if (!context_.state.shut_down) exit_at_ = never;
   return true;
+}
+
+void ControlPlane::compact(Time now) {
+  std::string bytes;
+  if (context_.state.level < tagged_level) {
+    context_.state.encode(bytes);
+  } else {
+    if (!encoder_) encoder_.emplace(context_.state);
+    const bool done = encoder_->step(context_.options.snapshot_entries);
+    encode_at_ = done ? never : now + between_encoding_steps;
+    if (!done) return;
+    bytes = encoder_->take();
+    encoder_.reset();
+  }
+  context_.raft->compact(now, context_.state.applied, std::move(bytes), context_.fx.raft);
 }
 
 void ControlPlane::apply(raft::Entry& entry, Time now) {
@@ -229,7 +248,7 @@ bool ControlPlane::is_current(Time now, Time since) const {
   // While a leader may grant leases there is no other, and what it has committed is all there is.
   const raft::Raft& raft = *context_.raft;
   if (leader_.may_grant(now, context_.self(), context_.identity.incarnation()) &&
-      raft.applied_index() == raft.commit_index())
+      raft.applied_index() == raft.commit_index() && (!encoder_ || context_.fx.raft.committed.empty()))
     return true;
   return lease_.is_current(since);
 }

@@ -11,6 +11,7 @@
 // at the end of each step, as long as it has something to carry, and perform `fx`.
 #pragma once
 #include "core/base/random.hpp"
+#include "core/cluster/state_encoder.hpp"
 #include "core/control/context.hpp"
 #include "core/control/joining.hpp"
 #include "core/control/labeller.hpp"
@@ -53,7 +54,7 @@ class ControlPlane {
   bool settle(Time now);
   // After the caller has acted on a changed state.
   void on_state_seen() { proposals_.look(context_.state, context_.self(), context_.identity.incarnation()); }
-  Time next_deadline() const { return context_.raft->next_deadline(); }
+  Time next_deadline() const { return std::min(context_.raft->next_deadline(), encode_at_); }
   Effects& effects() { return context_.fx; }
 
   // --- What others say
@@ -107,6 +108,7 @@ class ControlPlane {
 
  private:
   void apply(raft::Entry& entry, Time now);
+  void compact(Time now);
   void note_leader(Time now);
   void ask_for_lease(Time now);
   void send_lease_request(Time now);
@@ -121,6 +123,9 @@ class ControlPlane {
   Proposals proposals_;
   Lease lease_{context_.options.lease};
   std::uint64_t clean_ = 0;  // log index as of which all own disks were redundant
+  // While a snapshot of the state is being encoded, committed entries wait, and the node goes on serving.
+  std::optional<cluster::StateEncoder> encoder_;
+  Time encode_at_ = never;
   NodeId noted_leader_ = 0;
   decltype(raft::Effects::messages) sending_;  // empty between calls
   Time missed_at_ = never;

@@ -333,7 +333,7 @@ void Leader::mark_clean(Time now) {
         leadership_->purged_by_others(state, context_.self(), *vdi))
       context_.propose(now, cluster::PurgeVdi{vdi->disk()});
   }
-  if (state.epochs.size() >= 2 && leadership_->all_clean(state))
+  if (state.level < ranges_level && state.epochs.size() >= 2 && leadership_->all_clean(state))
     context_.propose(now, cluster::MarkClean{state.epoch()});
 }
 

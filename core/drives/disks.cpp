@@ -125,7 +125,7 @@ void Disks::take_out(Time now, std::uint8_t number, std::string why, StoreEffect
 bool Disks::is_empty(std::uint8_t number) const {
   const auto at = std::ranges::find(disks_.all, number, &Disk::number);
   if (at == disks_.all.end()) return true;
-  if (!at->used || !at->store->objects().empty() || mover_.uses(*at)) return false;
+  if (!at->used || !at->store->objects_from({}, 1).empty() || mover_.uses(*at)) return false;
   const StoreStats stats = at->store->stats();
   return stats.dirty_objects == 0 && stats.disk_in_flight == 0;  // their files are gone too
 }
@@ -157,11 +157,12 @@ void Disks::notice_changes() {
   }
 }
 
-std::vector<Oid> Disks::objects() const {
-  std::vector<Oid> all = disks_.all.front().store->objects();
+std::vector<Oid> Disks::objects_from(Oid from, std::size_t most) const {
+  std::vector<Oid> all = disks_.all.front().store->objects_from(from, most);
   for (std::size_t i = 1; i < disks_.all.size(); ++i) {
-    const std::vector<Oid> before = std::exchange(all, {}), some = disks_.all[i].store->objects();
+    const std::vector<Oid> before = std::exchange(all, {}), some = disks_.all[i].store->objects_from(from, most);
     std::ranges::set_union(before, some, std::back_inserter(all));
+    if (all.size() > most) all.resize(most);
   }
   return all;
 }
@@ -232,7 +233,7 @@ std::uint64_t Disks::space_left() const {
   return most;
 }
 
-std::size_t Disks::list(Time now, std::uint64_t ticket, Oid from, std::uint32_t count, bool only_pending,
+std::size_t Disks::list(Time now, std::uint64_t ticket, Oid from, Oid until, std::uint32_t count, bool only_pending,
                         StoreEffects& out) {
   std::size_t asked = 0;
   for (Disk& disk : disks_.all) {
@@ -240,6 +241,7 @@ std::size_t Disks::list(Time now, std::uint64_t ticket, Oid from, std::uint32_t 
     StoreCall call{StoreCall::Kind::list, ticket, from};
     call.length = count;
     call.mask = only_pending;
+    call.until = until;
     call.keep_versions = keep_versions_;
     disk.store->call(now, std::move(call), out);
     ++asked;

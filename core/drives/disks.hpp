@@ -111,13 +111,14 @@ class Disks final : public StoreCalls {
   bool ended(StoreDone& done);
   void call(Time now, StoreCall&& call, StoreEffects& out) override;
   // Calls VersionTable::list on every drive. Returns the number of replies that the ticket will get.
-  std::size_t list(Time now, std::uint64_t ticket, Oid from, std::uint32_t count, bool only_pending, StoreEffects& out);
+  std::size_t list(Time now, std::uint64_t ticket, Oid from, Oid until, std::uint32_t count, bool only_pending,
+                   StoreEffects& out);
   void keep_versions(bool allowed) { keep_versions_ = allowed; }  // see StoreCall
   void give_up_sync(ObjectKey key) override { disks_.of(key.oid).give_up_sync(key); }
   std::vector<std::uint8_t> strips(Oid oid) const override { return disks_.of(oid).strips(oid); }
   bool holds(Oid oid) const override { return disks_.of(oid).holds(oid); }
-  std::vector<Oid> objects() const override;  // of all disks
-  StoreStats stats() const;                   // likewise, added up
+  std::vector<Oid> objects_from(Oid from, std::size_t most) const override;  // of all disks
+  StoreStats stats() const;                                                  // likewise, added up
 
   // As DiskStore has them. An object that is being moved between two drives is listed once.
   void start_census(Time now, StoreEffects& out);

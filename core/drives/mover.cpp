@@ -41,12 +41,13 @@ std::optional<Oid> Mover::next_to_move(const std::function<bool(Oid)>& may_move)
       return {};
     }
     const Disk& disk = disks_.all[scan_.disk];
-    if (!std::exchange(scan_.listed, true) && disk.used) scan_.objects = disk.store->objects();
-    if (scan_.next >= scan_.objects.size()) {
-      scan_ = {scan_.disk + 1, {}, 0, false, scan_.skipped};
+    const std::vector<Oid> next = disk.used ? disk.store->objects_from(scan_.next, 1) : std::vector<Oid>{};
+    if (next.empty()) {
+      scan_ = {scan_.disk + 1, {}, scan_.skipped};
       continue;
     }
-    const Oid oid = scan_.objects[scan_.next++];
+    const Oid oid = next.front();
+    scan_.next = {oid.value + 1};
     if (!disk.store->holds(oid) || !disks_.better_place(oid, disk)) continue;
     if (may_move(oid)) return oid;
     scan_.skipped = true;

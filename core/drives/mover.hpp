@@ -48,9 +48,7 @@ class Mover {
   // The search for objects that are on the wrong disk.
   struct Scan {
     std::size_t disk = 0;
-    std::vector<Oid> objects;
-    std::size_t next = 0;
-    bool listed = false;
+    Oid next;
     bool skipped = false;  // something was in use
   };
   Scan scan_;

@@ -102,10 +102,10 @@ void RemoteStore::on_contents(const LoopReport::Contents& keys) {
 
 // --- What is known
 
-std::vector<Oid> RemoteStore::objects() const {
+std::vector<Oid> RemoteStore::objects_from(Oid from, std::size_t most) const {
   std::vector<Oid> objects;
-  for (const auto& [key, known] : known_)
-    if (objects.empty() || objects.back() != key.oid) objects.push_back(key.oid);
+  for (auto at = known_.lower_bound({from, 0}); at != known_.end() && objects.size() < most; ++at)
+    if (objects.empty() || objects.back() != at->first.oid) objects.push_back(at->first.oid);
   return objects;
 }
 

@@ -70,16 +70,6 @@ void Gateway::submit(Time now, std::uint64_t ticket, IoRequest&& request, Gatewa
   collect(now, out);
 }
 
-Volume& Gateway::volume(Time now, Vid vid, GatewayEffects& out) {
-  auto& slot = volumes_[vid];
-  if (!slot) {
-    slot = std::make_unique<Volume>(now, self_, vid, pool_, state_, placement_, limits_, cache_);
-    volume_numbers_[vid] = ++last_volume_;
-    slot->set_serving(now, serving_, out.volume);
-  }
-  return *slot;
-}
-
 bool Gateway::has_unconverted(const Conversion& conversion) const {
   bool any = false;
   pending_.each([&](std::uint64_t, const Pending& p) {
@@ -471,6 +461,8 @@ void Gateway::collect(Time now, GatewayEffects& out) {
     }
     jobs_.advance_cuts(now, out);
   } while (more() || jobs_.advance_handovers(now, out) || reroute(now, out));
+  jobs_.report_scans(out);
+  note_woken(out.volume);
 }
 
 // Not while the machines follow the log: a request could reach one that has yet to see it.
@@ -531,17 +523,13 @@ void Gateway::route_waiting(Time now, GatewayEffects& out) {
 
 void Gateway::on_state(Time now, GatewayEffects& out) {
   if (const auto* me = state_.member(self_); !me || !me->up) member_since_ = 0;
+  if (std::exchange(epoch_, state_.epoch()) != state_.epoch()) epoch_seen_at_ = now;
   forget_retries();
   jobs_.pass_barriers(false, out);
   for (auto& [vid, volume] : volumes_) volume->on_state(now, out.volume);
   collect(now, out);
   jobs_.convert(now, out);
-  for (auto at = volumes_.begin(); at != volumes_.end();) {
-    const auto* vdi = state_.find(at->first);
-    const bool over = !vdi || vdi->deleting || vdi->owner != self_ || !at->second->usable();
-    if (over) volume_numbers_.erase(at->first);
-    at = over ? volumes_.erase(at) : std::next(at);
-  }
+  end_unusable_volumes();
   jobs_.forget_ended(now, out);
   std::erase_if(forwarders_, [&](const auto& entry) { return !state_.member(entry.first); });
   // Forwarded to a node that is not the owner now, or is again and was not in between; or to a process that is over.
@@ -590,12 +578,12 @@ void Gateway::set_serving(Time now, bool serving, GatewayEffects& out) {
 
 Time Gateway::next_deadline() const {
   Time next = waiting_.empty() && forwarded_.empty() ? never : next_tick_;
-  for (const auto& [vid, volume] : volumes_) next = std::min(next, volume->next_deadline());
+  for (const Volume* volume : awake_) next = std::min(next, volume->next_deadline());
   return std::min(next, jobs_.next_deadline(next_tick_));
 }
 
 void Gateway::tick(Time now, GatewayEffects& out) {
-  for (auto& [vid, volume] : volumes_) volume->tick(now, out.volume);
+  tick_volumes(now, out);
   jobs_.tick(now, out);
   collect(now, out);
   if (now < next_tick_) return;
@@ -645,6 +633,7 @@ std::size_t Gateway::checks_under_way() const {
 SweepProgress Gateway::sweep() const {
   SweepProgress sum;
   for (const auto& [vid, volume] : volumes_) {
+    if (state_.level >= ranges_level && !volume->scans()) continue;
     const auto one = volume->sweep();
     sum.found += one.found;
     sum.open += one.open;

@@ -66,8 +66,17 @@ class Gateway final : private VdiJobs::Host {
   bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out) {
     return jobs_.recover(now, budget, adopt, out);
   }
-  void renew_baselines(Time now, std::size_t budget, GatewayEffects& out) { jobs_.renew_baselines(now, budget, out); }
-  void remove_trimmed(Time now, std::size_t budget, GatewayEffects& out) { jobs_.remove_trimmed(now, budget, out); }
+  void on_scan_request(Time now, NodeId from, const peer::ScanRequest& request, GatewayEffects& out) {
+    jobs_.on_scan_request(now, from, request, out);
+    collect(now, out);
+  }
+  void drive_scans(Time now, GatewayEffects& out) {
+    jobs_.drive_scans(now, out);
+    collect(now, out);
+  }
+  void tidy(Time now, std::size_t budget, GatewayEffects& out) { jobs_.tidy(now, budget, out); }
+  // Ends some of the volumes that nobody has used for a while. `attached`: some node has a client of this entry.
+  void end_idle_volumes(Time now, const std::function<bool(Vid)>& attached, GatewayEffects& out);
   bool has_trimmed() const { return jobs_.has_trimmed(); }
   bool reclaimed() const { return jobs_.reclaimed(); }
 
@@ -88,6 +97,7 @@ class Gateway final : private VdiJobs::Host {
   std::string_view check_state() const;
 
  private:
+  using Volumes = VdiJobs::Volumes;
   struct Pending {
     enum class Where : std::uint8_t { waiting, volume, forwarded };
     std::uint64_t ticket = 0;  // of a request from this node's fronts ...
@@ -135,7 +145,6 @@ class Gateway final : private VdiJobs::Host {
   replication::Attempt attempt_of(const Pending& pending, const cluster::Vdi& vdi);
   Status judge_lock(Pending& pending, const cluster::Vdi& vdi) const;
   bool earlier_changes_are_over(const cluster::Vdi& vdi);
-  Volume& volume(Time now, Vid vid, GatewayEffects& out) override;
   bool has_unconverted(const Conversion& conversion) const override;
   void route_waiting(Time now, GatewayEffects& out) override;
   void answer(Time now, IoDone&& done, GatewayEffects& out);
@@ -148,6 +157,12 @@ class Gateway final : private VdiJobs::Host {
   void serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, GatewayEffects& out);
   bool is_ahead_of_log(const Pending& pending, const cluster::Vdi& vdi) const;
   bool reroute(Time now, GatewayEffects& out);
+  // gateway_volumes.cpp
+  Volume& volume(Time now, Vid vid, GatewayEffects& out) override;
+  Volumes::iterator end_volume(Volumes::iterator at);
+  void end_unusable_volumes();
+  void note_woken(VolumeEffects& from);
+  void tick_volumes(Time now, GatewayEffects& out);
   // gateway_retries.cpp
   peer::TrimsReply reply_to(const peer::TrimsQuery& query) const;
   bool has_passed(const peer::HorizonQuery& horizon) const;
@@ -167,10 +182,16 @@ class Gateway final : private VdiJobs::Host {
   BlockCache* cache_;
   bool serving_ = false;
   std::uint64_t member_since_ = 0;  // a log index since which this process is up without a break; 0: none yet
-  VdiJobs::Volumes volumes_;
+  Volumes volumes_;
+  std::vector<Volume*> awake_;                // those that need ticks
+  std::map<Vid, EndedVolume> ended_volumes_;  // those that the next volume has to know of
+  std::uint32_t last_op_use_ = 0;             // of all ended ones
+  Vid next_idle_look_ = 0;
+  Epoch epoch_ = 0;
+  Time epoch_seen_at_ = never;
   std::map<Vid, std::uint64_t> volume_numbers_;
   std::uint64_t last_volume_ = 0;
-  VdiJobs jobs_{self_, pool_, state_, placement_, *this, volumes_, serving_};
+  VdiJobs jobs_{self_, pool_, state_, placement_, *this, volumes_, awake_, serving_};
   std::vector<AncestorAnswer> ancestor_answers_;
   SlotTable<Pending> pending_;
   std::set<std::uint64_t> waiting_;                   // pending ids, by id

@@ -17,8 +17,17 @@ peer::ObjectReply Gateway::reply_to(const peer::ObjectRequest& request) {
   using Asked = peer::ObjectRequest::Op;
   peer::ObjectReply reply;
   reply.id = request.id;
+  reply.asker = request.asker;
   reply.vid = request.vid;
   reply.generation = request.generation;
+  if (request.op == Asked::unnamed) {
+    const cluster::Vdi* vdi = state_.find(request.vid);
+    const auto at = volumes_.find(request.vid);
+    if (!vdi || vdi->owner != self_ || state_.generation(request.vid) != request.generation ||
+        (at != volumes_.end() && at->second->may_name_old_objects()))
+      reply.status = Status::busy;
+    return reply;
+  }
   const std::uint32_t object = request.oid.index();
   const std::uint64_t begin = std::uint64_t{object} * limits::object_size;
   // Of any VDI: a snapshot or a conversion may have given the request to another entry than the one that asks.

@@ -273,6 +273,12 @@ void Check::own_disk() {
             "does not finish, that drive may hold the only current copy of some objects: mount it, and restart the "
             "node with `--take-back-disks`",
         self_);
+  if (status_.recovery.scrub_age_s > status_.recovery.scrub_period_s)
+    add(Severity::warning, "SCRUB_OVERDUE",
+        "the scrub of node " + name_ + " has not finished within its period, so damage may go unnoticed; " +
+            counted(status_.recovery.scrub_left, "object is", "objects are") +
+            " left. Check the node's drives, or allow more time with `dog cluster scrub --period`",
+        self_);
   if (status_.recovery.unreadable_objects > 0)
     add(Severity::error, "BLOCKS_LOST",
         "node " + name_ + " has found blocks that are damaged in every copy, in " +

@@ -95,11 +95,11 @@ std::string degraded_until_recovered(const cluster::State& state) {
   return group.empty() ? "" : ". Degraded until recovered, at worst: " + group.names().text();
 }
 
-DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader) {
+DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader, Vid last_vid) {
   DegradedVdiPage page;
   page.current = has_leader;
   page.recovering = state.formatted && state.epochs.size() > 1;
-  const auto degraded = cluster::degraded_vdis(state, Horizon::now);
+  const auto degraded = cluster::degraded_vdis(state, Horizon::now, first_vid, last_vid);
   std::map<std::tuple<cluster::PoolId, std::uint8_t, std::uint8_t>, std::uint32_t> cause_of;  // by pool and redundancy
   auto at = degraded.lower_bound(first_vid);
   for (; at != degraded.end() && page.vdis.size() < max_listed_vdis; ++at) {

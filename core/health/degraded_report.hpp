@@ -13,7 +13,8 @@ std::vector<Finding> degradation_findings(const cluster::State& state);
 // A sentence that names the VDIs whose copies recovery has yet to restore; empty if there are none.
 std::string degraded_until_recovered(const cluster::State& state);
 // The reply to DegradedVdis.
-DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader);
+DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader,
+                              Vid last_vid = max_vid);
 
 inline cluster::Shortfall shortfall_of(const DegradedVdi& vdi) {
   return {redundancy_of(vdi.copies, vdi.policy), vdi.available};

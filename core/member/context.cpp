@@ -42,19 +42,32 @@ std::uint64_t Context::before_start() const {
   return through;
 }
 
-// The first epoch that counts began before the loss: a later clean one would have ended it. If everything was redundant
-// at the loss, that is the only one.
-std::uint64_t Context::blind_through(bool stored) const {
-  const bool perhaps_lost = !stored && store.missing_since();
-  if (!perhaps_lost && store.lost_writes() == 0) return 0;
+bool Context::ends_drive_loss(const cluster::Placement::Period& clean) const {
+  return clean.took_writes(self) && state.is_up(self, clean.incarnation(self)) &&
+         clean.record.log_index > *store.missing_since();
+}
+
+bool Context::may_have_lost(Oid oid) const {
+  if (!store.missing_since()) return false;
+  const auto history = placement.of(state, oid.vid()).history(state, oid);
+  return history.empty() || !ends_drive_loss(history.front());
+}
+
+// A process that has lost a drive knows when. A later one knows that an object was clean before the loss, unless the
+// drive may have had the only copy of something: then any period in which it was used counts.
+std::uint64_t Context::blind_through(cluster::PoolId of_pool, ObjectRange range, bool stored) const {
+  const auto history = placement.of(of_pool).history(state, range);
+  if (history.empty()) return 0;
+  const bool perhaps_lost = !stored && store.missing_since() && !ends_drive_loss(history.front());
   std::uint64_t through = 0;
-  for (const cluster::EpochRecord& epoch : state.epochs) {
-    const auto me = std::ranges::find(epoch.members, self, &cluster::RingMember::id);
-    const auto ran = [&](Incarnation last) {
-      return me != epoch.members.end() && starts_of(me->incarnation) <= starts_of(last);
-    };
-    if (ran(store.lost_writes()) || (perhaps_lost && (through == 0 || ran(store.missing_alone()))))
-      through = epoch.log_index;
+  if (perhaps_lost) through = std::max(history.front().record.log_index, *store.missing_since());
+  const bool one_front = range.end == range.begin + 1 || state.level < ranges_level;
+  for (const cluster::Placement::Period& period : history) {
+    const Incarnation then = period.incarnation(self);
+    const auto ran = [&](Incarnation last) { return then != 0 && starts_of(then) <= starts_of(last); };
+    const bool earlier = then != 0 && !state.is_up(self, then);
+    if (ran(store.lost_writes()) || (perhaps_lost && earlier && (!one_front || ran(store.missing_alone()))))
+      through = std::max(through, period.record.log_index);
   }
   return through;
 }

@@ -33,6 +33,7 @@ struct ReplicaEffects {
   std::vector<std::pair<NodeId, peer::ObjectReply>> replies;
   // fetches, to the source of a pull; `lost`, to an owner, perhaps this node
   std::vector<std::pair<NodeId, peer::ObjectRequest>> requests;
+  std::vector<std::pair<NodeId, peer::DigestReply>> digests;
   StoreEffects store;
 };
 
@@ -79,7 +80,8 @@ struct Served {
   std::vector<std::uint8_t> strips = {};  // left to look at; the last is being looked at
   std::optional<StoreDone> best = {};     // of those that were looked at ...
   std::uint8_t best_strip = 0;            // ... this one's
-  bool perhaps_lost = false;              // query: the object is not here, and a disk is missing
+  Time began = 0;
+  bool perhaps_lost = false;  // query: the object is not here, and a disk is missing
 };
 
 // A request for a list of objects; see lister.hpp.
@@ -91,6 +93,14 @@ struct ListJob {
   std::vector<Oid> unsettled = {};  // ordered: objects whose version this list does not report
   peer::Listing listing = {};
   std::size_t next = 0;  // the first of `listing` that may still need a query
+  // Not 0: nobody has asked. It is a page of this walk of Digests, with the objects of all VDIs before `until`.
+  std::uint64_t walk = 0;
+  Oid until = {};
+};
+
+// The flush that ends a walk of Digests.
+struct DigestFlush {
+  std::uint64_t walk = 0;
 };
 
 // The query for one object of the job `parent`.
@@ -100,7 +110,8 @@ struct ListQuery {
 };
 
 // What an answer of the store, or of another member, belongs to. Its id is the ticket of the store's calls.
-using Job = std::variant<Ignored, Moving, Look, Differences, Served, ListJob, ListQuery, std::unique_ptr<Copying>>;
+using Job =
+    std::variant<Ignored, Moving, Look, Differences, Served, ListJob, ListQuery, DigestFlush, std::unique_ptr<Copying>>;
 
 struct Context {
   Context(NodeId self_id, BufferPool& buffers, Disks& objects, const cluster::State& s, const cluster::Placement& p);
@@ -127,8 +138,16 @@ struct Context {
   void forget(Oid oid);
   // Reads a chunk of this member's own copy; the answer goes to the job look.parent.
   void look(const Look& look, ObjectKey key);
-  // Reply::blind_through of an object that is stored here, and of one that is not.
-  std::uint64_t blind_through(bool stored) const;
+  // Reply::blind_through for these objects, if they are stored here and if they are not. The highest of any of them.
+  std::uint64_t blind_through(cluster::PoolId pool, ObjectRange range, bool stored) const;
+  std::uint64_t blind_through(ObjectRange of_one_vdi, bool stored) const {
+    if (!store.missing_since() && store.lost_writes() == 0) return 0;
+    const cluster::Vdi* vdi = state.find(vid_at(of_one_vdi.begin));
+    return blind_through(vdi ? vdi->pool : cluster::default_pool, of_one_vdi, stored);
+  }
+  bool may_have_lost(Oid oid) const;  // with a drive
+  // Whether every object was redundant in this period, and that began after this node had lost a drive.
+  bool ends_drive_loss(const cluster::Placement::Period& clean) const;
   // The log index of the last epoch with an earlier incarnation of this node, or else of the first one that counts.
   std::uint64_t before_start() const;
   // What every answer says.
@@ -173,6 +192,7 @@ struct Context {
   bool full = false;  // this member is short of space
   Reserve reserve{store};
   Throttle throttle;
+  std::vector<ListJob> pages;  // complete, for Digests
   ReplicaStats stats;
   std::set<Oid> unreadable;  // with blocks that no member had, as they were last read from end to end
   // True if it is new.

@@ -18,7 +18,9 @@ void merge_drive_lists(ListJob& job) {
   std::vector<peer::Listed>& objects = job.listing.objects;
   const Vid vid = job.request.vid;
   for (const Oid oid : job.unsettled)
-    if (oid >= job.request.oid && (oid == Oid::data(vid, oid.index()) || oid == Oid::index_object(vid, oid.index())))
+    if (oid >= job.request.oid &&
+        (job.walk != 0 ? oid < job.until
+                       : oid == Oid::data(vid, oid.index()) || oid == Oid::index_object(vid, oid.index())))
       objects.push_back({oid, 0, {}});
   std::ranges::stable_sort(objects, {}, &peer::Listed::oid);
   std::size_t kept = 0;
@@ -38,12 +40,13 @@ void merge_drive_lists(ListJob& job) {
 void reply_with_list(Context& context, ListJob& job) {
   // A drive has just been lost, and that is not durable yet.
   if (context.store.holds_back(Oid::inode(job.request.vid))) job.status = Status::unavailable;
+  std::erase_if(job.listing.objects, [](const peer::Listed& object) { return object.strip == strip_is_gone; });
+  if (job.walk != 0) return context.pages.push_back(std::move(job));
   Reply reply = context.reply_to(job.request, job.status, std::nullopt);
   if (job.status == Status::ok) {
-    std::erase_if(job.listing.objects, [](const peer::Listed& object) { return object.strip == strip_is_gone; });
-    job.listing.blind_through = context.blind_through(false);
-    if (context.blind_through(true) != 0)  // only peering can tell what these versions are worth
-      for (peer::Listed& object : job.listing.objects) object.version = {};
+    job.listing.blind_through = context.blind_through(ObjectRange::of(job.request.vid), false);
+    for (peer::Listed& object : job.listing.objects)  // only peering can tell what these versions are worth
+      if (context.blind_through(ObjectRange::of(object.oid), true) != 0) object.version = {};
     reply.payload.push_back(context.pool.copy_of(peer::encode_listing(job.listing)));
   }
   context.answer(job.from, std::move(reply));
@@ -66,22 +69,33 @@ void query_unknown_versions(Context& context, std::uint64_t id) {
   context.jobs.erase(id);
 }
 
+void begin_list(Context& context, ListJob&& made) {
+  const std::uint64_t id = context.jobs.insert(std::move(made));
+  ListJob& job = list_job(context, id);
+  for (const auto& [oid, copy] : context.copying)
+    if (std::get<std::unique_ptr<Copying>>(*context.jobs.find(copy))->request().op == Request::Op::pull)
+      job.unsettled.push_back(oid);
+  job.calls = context.store.list(context.now, id, job.request.oid, job.until, job.request.length,
+                                 job.request.incomplete, context.out->store);
+  if (job.calls > 0) return;
+  job.status = Status::unavailable;
+  query_unknown_versions(context, id);
+}
+
 }  // namespace
 
 void start_list(Context& context, NodeId from, Request&& request, std::vector<Oid> first_writes) {
   if (request.length == 0 || request.length > peer::max_listed || request.oid.vid() != request.vid)
     return context.answer(from, context.reply_to(request, Status::invalid));
-  const std::uint64_t id = context.jobs.insert(ListJob{from, std::move(request)});
-  ListJob& job = list_job(context, id);
-  job.unsettled = std::move(first_writes);
-  for (const auto& [oid, copy] : context.copying)
-    if (std::get<std::unique_ptr<Copying>>(*context.jobs.find(copy))->request().op == Request::Op::pull)
-      job.unsettled.push_back(oid);
-  job.calls = context.store.list(context.now, id, job.request.oid, job.request.length, job.request.incomplete,
-                                 context.out->store);
-  if (job.calls > 0) return;
-  job.status = Status::unavailable;
-  query_unknown_versions(context, id);
+  begin_list(context, {.from = from, .request = std::move(request), .unsettled = std::move(first_writes)});
+}
+
+void start_page(Context& context, std::uint64_t walk, Oid from, Oid until, std::vector<Oid> first_writes) {
+  Request request;
+  request.oid = from;
+  request.length = peer::max_listed;
+  begin_list(context,
+             {.request = std::move(request), .unsettled = std::move(first_writes), .walk = walk, .until = until});
 }
 
 void on_drive_listed(Context& context, std::uint64_t id, const StoreDone& done) {

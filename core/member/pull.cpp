@@ -41,10 +41,10 @@ Next Pull::on_store(StoreDone&& done) {
 }
 
 bool Pull::has_taken_writes_since(Version version) const {
-  for (const cluster::EpochRecord& epoch : std::views::reverse(context_.state.epochs)) {
-    const auto self = std::ranges::lower_bound(epoch.members, context_.self, {}, &cluster::RingMember::id);
-    if (self == epoch.members.end() || self->id != context_.self || !self->up) return false;
-    if (epoch.log_index <= version.log_index()) break;
+  const auto history = context_.placement.of(context_.state, request_.vid).history(context_.state, request_.oid);
+  for (const cluster::Placement::Period& period : std::views::reverse(history)) {
+    if (!period.took_writes(context_.self)) return false;
+    if (period.record.log_index <= version.log_index()) break;
   }
   return true;
 }

@@ -46,6 +46,15 @@ void Replica::on_request(Time now, NodeId from, Request&& request, bool member, 
   admit(from, std::move(request), member);
 }
 
+void Replica::on_digest_request(Time now, NodeId from, peer::DigestRequest&& request, bool member,
+                                ReplicaEffects& out) {
+  enter(now, out);
+  member_ = member;
+  digests_.on_request(from, std::move(request));
+  digests_.advance(member);
+  settle();
+}
+
 void Replica::admit(NodeId from, Request&& request, bool member) {
   const std::uint64_t current = context_.state.generation(request.vid);
   if (request.generation > current || !member) {
@@ -54,8 +63,11 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
   }
   const auto* vdi = context_.state.find(request.vid);
   const bool deleted = vdi && vdi->deleting && request.op != Request::Op::remove;
+  // An owner that was removed keeps its idle VDIs, and may still read the log. What it sent now, no survey would see.
+  const bool removed = request.asker == peer::Asker::owner && context_.state.level >= ranges_level && vdi &&
+                       !context_.state.is_up(vdi->owner) && !SD_BUG(serve_removed_owner);
   SD_SOMETIMES(request.generation < current, request_refused);
-  if ((request.generation < current && !SD_BUG(ignore_generation)) || deleted) {
+  if (((request.generation < current || removed) && !SD_BUG(ignore_generation)) || deleted) {
     context_.answer(from, context_.reply_to(request, Status::stale));
     return;
   }
@@ -78,6 +90,7 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
     case Request::Op::in_flight:
     case Request::Op::show_receipts:
     case Request::Op::keep_receipts:
+    case Request::Op::unnamed:
     case Request::Op::lost: return;  // for an owner, not for a member
     default: server_.start(from, std::move(request), is_copying); return;
   }
@@ -103,9 +116,10 @@ void Replica::answer_space(NodeId from, const Request& request) {
 }
 
 bool Replica::wants_new_epoch(Time now) {
-  if (context_.reserve.missing() == 0 || context_.state.epochs.size() != 1 || now < next_epoch_request_) return false;
-  next_epoch_request_ = now + seconds(1);
-  return true;
+  if (context_.reserve.missing() == 0 || now < next_epoch_request_) return false;
+  const bool wanted = context_.reserve.misses_clean_object(context_.state);
+  if (wanted) next_epoch_request_ = now + seconds(1);
+  return wanted;
 }
 
 // The sender knows more of the cluster log than this node. It repeats its request, so what does not fit may go.
@@ -131,22 +145,29 @@ void Replica::on_state(Time now, bool member, ReplicaEffects& out) {
   enter(now, out);
   member_ = member;
   context_.store.keep_versions(context_.state.level >= listing_level);
+  context_.throttle.allow_adapting(context_.state.level >= ranges_level);
   context_.reserve.follow(context_.state);
-  if (context_.store.missing_since() && has_everything()) context_.store.miss_nothing();
-  if (member && context_.blind_through(true) == 0) context_.store.set_lost_writes(0);
+  if (member) forget_losses();
   admit_parked();
+  digests_.advance(member);
   settle();
 }
 
-// Every object is redundant in an epoch that began after this member lost a disk.
-bool Replica::has_everything() const {
+// A loss is over when every object that this node could have had was clean after it.
+void Replica::forget_losses() {
   const cluster::State& state = context_.state;
-  const cluster::Member* self = state.member(context_.self);
-  if (!member_ || !self || state.epochs.empty()) return false;
-  const cluster::EpochRecord& clean = state.epochs.front();
-  const auto at = std::ranges::find(clean.members, context_.self, &cluster::RingMember::id);
-  return at != clean.members.end() && at->up && at->incarnation == self->incarnation &&
-         clean.log_index > *context_.store.missing_since();
+  Disks& store = context_.store;
+  if (!store.missing_since() && store.lost_writes() == 0) return;
+  const std::uint64_t told = state.level >= ranges_level ? state.member(context_.self)->changed_at : 0;
+  bool misses = false, blind = false, recovered = told > store.missing_since().value_or(0);
+  for (const auto& [id, pool] : state.pools) {
+    const auto& periods = context_.placement.of(id).periods();
+    if (std::ranges::none_of(periods, [&](const auto& each) { return each.incarnation(context_.self) != 0; })) continue;
+    blind = blind || context_.blind_through(id, ObjectRange::all(), true) != 0;
+    (store.missing_since() && context_.ends_drive_loss(periods.front()) ? recovered : misses) = true;
+  }
+  if (recovered && !misses) store.miss_nothing();
+  if (!blind) store.set_lost_writes(0);
 }
 
 void Replica::admit_parked() {
@@ -319,6 +340,10 @@ void Replica::settle() {
       for (auto& one : batch_) on_store_done(std::move(one));
       batch_.clear();
     }
+    if (!context_.pages.empty()) {
+      for (const member_detail::ListJob& page : context_.pages) digests_.on_listed(page);
+      context_.pages.clear();
+    }
     if (!std::exchange(moved_, false)) return;
     admit_parked();
     if (context_.store.mover().moved_objects() != moved_objects_) move_next();  // what failed is tried again later
@@ -339,6 +364,9 @@ void Replica::on_store_done(StoreDone&& done) {
     member_detail::on_drive_listed(context_, id, done);
   } else if (std::get_if<member_detail::ListQuery>(job)) {
     member_detail::on_list_query(context_, id, done);
+  } else if (const auto* flush = std::get_if<member_detail::DigestFlush>(job)) {
+    digests_.on_flushed(*flush, done.status);
+    context_.jobs.erase(id);
   } else if (std::get_if<member_detail::Moving>(job)) {
     on_moving(id, std::move(done));
   } else {
@@ -364,14 +392,16 @@ void Replica::on_reply(Time now, NodeId from, Reply&& reply, ReplicaEffects& out
 // --- Time
 
 Time Replica::next_deadline() const {
-  if (context_.copying.empty()) return never;
+  const Time next = digests_.next_deadline();
+  if (context_.copying.empty()) return next;
   for (const auto& [oid, id] : context_.copying)
-    if (copying(id)->throttled()) return std::min(next_tick_, context_.throttle.free_at());
-  return next_tick_;
+    if (copying(id)->throttled()) return std::min({next, next_tick_, context_.throttle.free_at()});
+  return std::min(next, next_tick_);
 }
 
 void Replica::tick(Time now, ReplicaEffects& out) {
   enter(now, out);
+  if (now >= digests_.next_deadline()) digests_.advance(member_);
   const bool due = now >= next_tick_;
   std::vector<std::uint64_t> active;
   for (const auto& [oid, id] : context_.copying) active.push_back(id);

@@ -21,6 +21,7 @@
 
 #include "core/member/context.hpp"
 #include "core/member/copying.hpp"
+#include "core/member/digests.hpp"
 #include "core/member/server.hpp"
 #include "core/member/surplus.hpp"
 
@@ -34,6 +35,7 @@ class Replica {
   // `member`: this node is up in the cluster state, in this incarnation.
   void on_request(Time now, NodeId from, peer::ObjectRequest&& request, bool member, ReplicaEffects& out);
   void on_reply(Time now, NodeId from, peer::ObjectReply&& reply, ReplicaEffects& out);
+  void on_digest_request(Time now, NodeId from, peer::DigestRequest&& request, bool member, ReplicaEffects& out);
   // The store's answers are in out.store.done; call after everything that drove the store.
   void on_store(Time now, ReplicaEffects& out);
   // Something that was asked of that disk is under way, and may store an object yet.
@@ -75,7 +77,7 @@ class Replica {
   void enter(Time now, ReplicaEffects& out);
   void admit(NodeId from, Request&& request, bool member);
   void admit_parked();
-  bool has_everything() const;
+  void forget_losses();
   bool uses(Oid oid) const;
   void move_next();
   void on_moving(std::uint64_t id, StoreDone&& done);
@@ -95,6 +97,7 @@ class Replica {
 
   member_detail::Context context_;
   member_detail::Server server_;
+  member_detail::Digests digests_{context_, server_};
   Parked parked_;
   member_detail::SurplusScan surplus_;
   Time next_epoch_request_ = 0;

@@ -7,6 +7,21 @@
 
 namespace sd::member_detail {
 
+static bool is_clean_object(const cluster::State& state, Oid oid) {
+  const cluster::Vdi* vdi = state.find(oid.vid());
+  return vdi && cluster::is_clean(state, vdi->pool, ObjectRange::of(oid));
+}
+
+// A bounded part of the table at each call.
+bool Reserve::misses_clean_object(const cluster::State& state) {
+  constexpr std::size_t most_looks = 1024;
+  auto at = missing_.lower_bound(next_look_);
+  for (std::size_t looks = 0; at != missing_.end() && looks < most_looks; ++at, ++looks)
+    if (is_clean_object(state, at->first)) return true;
+  next_look_ = at == missing_.end() ? Oid{} : at->first;
+  return false;
+}
+
 void Reserve::on_excluded(const peer::ObjectRequest& request) {
   Exclusion& known = missing_[request.oid];
   if (known.generation != request.generation) known = {request.generation, {}};
@@ -20,7 +35,9 @@ Reserve::Table::const_iterator Reserve::next_vdi(Table::const_iterator at) const
 
 void Reserve::follow(const cluster::State& state) {
   const std::uint64_t index = state.epochs.empty() ? 0 : state.epochs.back().log_index;
-  if (std::exchange(epoch_index_, index) != index) missing_.clear();
+  // No scan would find again those of a pool that the epoch does not concern.
+  if (std::exchange(epoch_index_, index) != index)
+    std::erase_if(missing_, [&](const auto& each) { return !is_clean_object(state, each.first); });
   for (auto at = missing_.cbegin(); at != missing_.cend();) {
     const cluster::Vdi* vdi = state.find(at->first.vid());
     at = vdi && !vdi->deleting ? next_vdi(at) : missing_.erase(at, next_vdi(at));

@@ -40,6 +40,8 @@ class Reserve {
   // marker by a complete copy that lacks all later writes.
   bool fences(const peer::ObjectRequest& request) const;
   std::size_t missing() const { return missing_.size(); }
+  // Whether some of them count as clean, so that no recovery would copy them.
+  bool misses_clean_object(const cluster::State& state);
   // The first `most` VDIs that have missing objects.
   std::vector<Vid> vdis(std::size_t most) const;
   // Objects are missing, and there is still no space for them.
@@ -57,6 +59,7 @@ class Reserve {
   std::uint64_t kept_free_ = 0, claimed_ = 0;
   std::uint64_t epoch_index_ = 0;  // the log index of the epoch that `missing_` describes
   Table missing_;
+  Oid next_look_;
 };
 
 }  // namespace sd::member_detail

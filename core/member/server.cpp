@@ -62,9 +62,9 @@ void explain_incomplete(const Context& context, const ObjectInfo& info, Reply& r
 
 // Below lost_disk_level a reply has no blind_through, so a query's reply carries it in `chunks`. Older releases ignore
 // that. To them the copy poses as incomplete, which covers no epoch that had another replica.
-bool must_pose_as_incomplete(const Context& context, const Reply& reply) {
+bool must_pose_as_incomplete(const Context& context, Oid oid, const Reply& reply) {
   if (context.state.level >= lost_disk_level) return false;
-  const std::uint64_t through = context.blind_through(true);
+  const std::uint64_t through = context.blind_through(ObjectRange::of(oid), true);
   const auto later = std::ranges::upper_bound(context.state.epochs, through, {}, &cluster::EpochRecord::log_index);
   const bool rewritten = later != context.state.epochs.end() && reply.version.log_index() >= later->log_index;
   return through != 0 && through >= context.state.forced_at && !rewritten;
@@ -73,7 +73,7 @@ bool must_pose_as_incomplete(const Context& context, const Reply& reply) {
 // After the loss of a disk, what is here may be what a move left behind.
 Reply inventory(const Context& context, const Request& request) {
   Reply reply = context.reply_to(request, Status::ok, std::nullopt);
-  if (context.blind_through(false) != 0) return reply;
+  if (context.blind_through(ObjectRange::of(request.vid), false) != 0) return reply;
   Slice bits = context.pool.zeros(peer::inventory_objects / 8);
   for (std::uint32_t i = 0; i < peer::inventory_objects; ++i)
     if (context.store.holds(Oid{request.oid.value + i})) bits.mutable_data()[i / 8] |= std::byte{1} << i % 8;
@@ -83,14 +83,16 @@ Reply inventory(const Context& context, const Request& request) {
 
 }  // namespace
 
+std::vector<Oid> Server::first_writes() const {
+  std::vector<Oid> objects;
+  for (const auto& [oid, queued] : looking_) objects.push_back(oid);
+  return objects;
+}
+
 void Server::start(NodeId from, Request&& request, bool copying) {
   using Op = Request::Op;
   const Op op = request.op;
-  if (op == Op::list) {
-    std::vector<Oid> first_writes;
-    for (const auto& [oid, queued] : looking_) first_writes.push_back(oid);
-    return start_list(context_, from, std::move(request), std::move(first_writes));
-  }
+  if (op == Op::list) return start_list(context_, from, std::move(request), first_writes());
   if (op == Op::query && request.blocks) return context_.answer(from, inventory(context_, request));
   if (op == Op::query && !SD_BUG(query_passes_first) && waits_for_first(from, request)) return;
   if (op == Op::query && request.version.round() > 0 && request.version.log_index() <= request.generation)
@@ -153,6 +155,7 @@ void Server::begin(std::uint64_t id, Served& served) {
   StoreEffects& out = context_.out->store;
   const ObjectKey key = context_.key_of(r.oid, r.strip);
   served.request.strip = key.strip;
+  served.began = now;
   switch (r.op) {
     case Op::write:
     case Op::zero:
@@ -205,6 +208,7 @@ void Server::begin(std::uint64_t id, Served& served) {
     case Op::lost:
     case Op::show_receipts:
     case Op::keep_receipts:
+    case Op::unnamed:
     case Op::in_flight: break;
   }
   SD_ASSERT(false, "pulls, repairs and lists are jobs of their own, and `lost` is for an owner");
@@ -305,7 +309,7 @@ bool Server::on_store(std::uint64_t id, Served& served, StoreDone&& done) {
         done.info = {};
         done.pending.clear();
       }
-      if (done.status == Status::ok && !Context::is_here(done) && context_.store.missing_since() &&
+      if (done.status == Status::ok && !Context::is_here(done) && context_.may_have_lost(r.oid) &&
           !SD_BUG(deny_lost_disk))
         served.perhaps_lost = done.info.exists = done.info.incomplete = true;
       answer(served, done.status, done);
@@ -387,13 +391,14 @@ void Server::answer(Served& served, Status status, const StoreDone& done) {
   reply.journal_full = done.journal_full;
   if (status == Status::ok && r.op == Op::query) {
     reply.exists = Context::is_here(done);
-    reply.blind_through = context_.blind_through(!served.perhaps_lost);
+    reply.blind_through = context_.blind_through(ObjectRange::of(r.oid), !served.perhaps_lost);
     if (reply.incomplete && !served.perhaps_lost) explain_incomplete(context_, done.info, reply);
-    if (served.from != context_.self && must_pose_as_incomplete(context_, reply)) reply.incomplete = true;
+    if (served.from != context_.self && must_pose_as_incomplete(context_, r.oid, reply)) reply.incomplete = true;
     if (done.info.exists && done.info.allocated_blocks == 0) reply.digest = Reply::digest_of_zeros;
     for (const PendingVersion& pending : done.pending) reply.pending.push_back(pending.version);
   }
-  if (r.op == Op::flush) reply.blind_through = context_.blind_through(false);
+  if (r.op == Op::flush) reply.blind_through = context_.blind_through(ObjectRange::of(r.vid), false);
+  if (changes(r) || r.op == Op::read) context_.throttle.on_served(context_.now - served.began);
   if (reply.blind_through != 0 && context_.state.level < lost_disk_level) reply.chunks = reply.blind_through;
   if (status == Status::ok && (r.op == Op::query || r.op == Op::fetch_info)) reply.recent = done.recent;
   if (status == Status::ok && r.op == Op::query)

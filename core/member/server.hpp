@@ -26,6 +26,7 @@ class Server {
   bool on_store(std::uint64_t id, Served& served, StoreDone&& done);
   // Names an invariant that does not hold; empty if all do.
   std::string_view check_state() const;
+  std::vector<Oid> first_writes() const;  // objects with an accepted write that the store has not seen yet
 
  private:
   bool refused(const Request& request);

@@ -21,17 +21,16 @@ bool is_surplus(const Context& context, Oid oid) {
 }  // namespace
 
 void SurplusScan::tick(Context& context) {
-  if (context.reserve.missing() == 0) left_ = {};
-  if (!context.reserve.needs_room() || context.state.recovery_off) return;
-  if (left_.empty()) {
-    if (context.now < next_pass_) return;
-    left_ = context.store.objects();
+  if (context.reserve.missing() == 0) next_ = {};
+  if (!context.reserve.needs_room() || context.state.recovery_off || context.now < next_pass_) return;
+  const std::vector<Oid> objects = context.store.objects_from(next_, surplus_looks_per_tick);
+  if (objects.empty()) {
+    next_ = {};
+    next_pass_ = context.now + surplus_pause;
   }
-  next_pass_ = context.now + surplus_pause;
-  for (std::size_t looks = 0, reports = 0;
-       !left_.empty() && looks < surplus_looks_per_tick && reports < surplus_reports_per_tick; ++looks) {
-    const Oid oid = left_.back();
-    left_.pop_back();
+  for (std::size_t reports = 0; const Oid oid : objects) {
+    if (reports == surplus_reports_per_tick) break;
+    next_ = {oid.value + 1};
     if (!is_surplus(context, oid)) continue;
     ++reports;
     const cluster::Vdi& vdi = *context.state.find(oid.vid());

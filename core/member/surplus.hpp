@@ -1,11 +1,9 @@
 // Finds the copies that this node stores although the ring has moved them elsewhere, and reports them to their owners.
 //
-// The garbage collector removes such copies once the epoch is clean. But a full node may need their space for the very
-// objects that keep the epoch from becoming clean, for example after a node was added. The owner then removes each copy
+// The garbage collector removes such copies once they are clean. But a full node may need their space for the very
+// objects that keep a range from becoming clean, for example after a node was added. The owner then removes each copy
 // as soon as that one object is redundant without it: see replication/peering.hpp.
 #pragma once
-#include <vector>
-
 #include "core/member/context.hpp"
 
 namespace sd::member_detail {
@@ -16,7 +14,7 @@ class SurplusScan {
   void tick(Context& context);
 
  private:
-  std::vector<Oid> left_;  // of this pass
+  Oid next_;  // of this pass
   Time next_pass_ = 0;
 };
 

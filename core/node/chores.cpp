@@ -1,16 +1,34 @@
 #include "core/node/chores.hpp"
 
+#include <algorithm>
+#include <utility>
+
 #include "core/base/sim_bug.hpp"
 #include "core/replication/repair_request.hpp"
 #include "core/volume/check.hpp"
 
 namespace sd {
 
-void Chores::tick(Time now, bool member, bool serving) {
+void Chores::tick(Time now, std::uint64_t wall_s, bool member, bool serving) {
+  wall_s_ = wall_s;
   if (member) purge_deleted(now);
   collector_.tick(now, serving && !node_.state.recovery_off, requests_);
-  // Data can be newer than the checksums that a damaged journal has left. Recovery replaces both.
-  if (serving && node_.store.lost_writes() == 0) scrub(now);
+  // Data can be newer than the checksums that a damaged journal has left. Recovery replaces both, and a whole pass follows.
+  const bool lost_writes = node_.store.lost_writes() != 0;
+  if (member && !std::exchange(has_resumed_, true) && !lost_writes && node_.state.scrubs.contains(node_.self))
+    scrub_.resume(node_.state.scrubs.at(node_.self));
+  if (lost_writes) has_resumed_ = true;
+  may_scrub_ = serving && !lost_writes;
+  scrub(now);
+}
+
+std::optional<cluster::MarkScrub> Chores::scrub_mark(Time now, bool stopping) {
+  const auto position = node_.state.level >= scrub_level ? scrub_.to_save(now, stopping) : std::nullopt;
+  return position ? std::optional(cluster::MarkScrub{node_.self, *position}) : std::nullopt;
+}
+
+std::uint32_t Chores::scrub_period_s() const {
+  return node_.state.scrub_period_s != 0 ? node_.state.scrub_period_s : cluster::default_scrub_period_s;
 }
 
 std::optional<IoRequest> Chores::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
@@ -19,14 +37,18 @@ std::optional<IoRequest> Chores::on_reply(Time now, NodeId from, peer::ObjectRep
     return {};
   }
   if (from != node_.self) return {};  // the other two ask nobody else
-  if (reply.asker == peer::Asker::scrub) return on_scrubbed(reply);
+  if (reply.asker == peer::Asker::scrub) {
+    std::optional<IoRequest> check = on_scrubbed(reply);
+    if (reply.status == Status::ok) scrub(now);  // ticks alone would allow only ten objects a second
+    return check;
+  }
   node_.purge.on_removed(reply.vid);
   return {};
 }
 
 void Chores::purge_deleted(Time now) {
   std::vector<peer::ObjectRequest> requests;
-  const auto stored = [&] { return node_.store.objects(); };
+  const auto stored = [&](Oid from, std::size_t most) { return node_.store.objects_from(from, most); };
   const auto busy = [&](Vid vid) { return node_.replica.works_on(vid); };
   node_.purge.tick(node_.state, stored, busy, requests);
   for (peer::ObjectRequest& request : requests) {
@@ -36,13 +58,16 @@ void Chores::purge_deleted(Time now) {
 }
 
 void Chores::scrub(Time now) {
+  if (!may_scrub_) return;
   const cluster::State& state = node_.state;
   const auto wanted = [&](Oid oid) {
     const auto* vdi = state.find(oid.vid());
     return vdi && !vdi->deleting && !SD_BUG(scrub_nothing);
   };
-  const auto stored = [&] { return node_.store.objects(); };
-  const auto oid = scrub_.next(now, stored, wanted, node_.replica.stats().scanned_bytes);
+  const auto stored = [&](Oid from, std::size_t most) { return node_.store.objects_from(from, most); };
+  const Scrub::Circumstances node{scrub_every_ != 0 ? scrub_every_ : seconds(scrub_period_s()), wall_s_,
+                                  node_.store.stats().objects, node_.replica.stats().scanned_bytes};
+  const auto oid = scrub_.next(now, node, stored, wanted);
   if (!oid) return;
   peer::ObjectRequest request = whole_repair(state, node_.placement.of(state, oid->vid()), node_.self, *oid);
   request.asker = peer::Asker::scrub;
@@ -91,7 +116,10 @@ void Chores::describe(RecoveryStatus& r) const {
   r.kept = collected.kept;
   r.scrub_passes = scrub_.passes();
   r.scrubbed_objects = scrub_.objects();
-  r.scrub_left = scrub_.left();
+  r.scrub_left = scrub_.left(node_.store.stats().objects);
+  r.scrub_period_s = scrub_period_s();
+  const std::uint64_t began_s = scrub_.position().began_s;
+  r.scrub_age_s = began_s == 0 ? 0 : wall_s_ - std::min(wall_s_, began_s);
 }
 
 }  // namespace sd

@@ -24,10 +24,17 @@ class Chores {
     Purge& purge;
     BufferPool& pool;
   };
-  Chores(const Parts& node, Scrub scrub)
-      : node_(node), collector_(node.self, node.store, node.state, node.placement), scrub_(std::move(scrub)) {}
+  // `scrub_every`: see NodeOptions.
+  Chores(const Parts& node, std::uint64_t scrub_rate, Time scrub_every)
+      : node_(node),
+        collector_(node.self, node.store, node.state, node.placement),
+        scrub_(scrub_rate),
+        scrub_every_(scrub_every) {}
 
-  void tick(Time now, bool member, bool serving);
+  // `wall_s`: since 1970; 0 if unknown.
+  void tick(Time now, std::uint64_t wall_s, bool member, bool serving);
+  // To be proposed, if the scrub's position is due to be saved.
+  std::optional<cluster::MarkScrub> scrub_mark(Time now, bool stopping);
   // To any of the three. A request that comes back is for the disk's owner; its answer goes to `on_compared`.
   std::optional<IoRequest> on_reply(Time now, NodeId from, peer::ObjectReply&& reply);
   void on_compared(const IoDone& done);
@@ -39,12 +46,17 @@ class Chores {
 
  private:
   void purge_deleted(Time now);
+  std::uint32_t scrub_period_s() const;
   void scrub(Time now);
   std::optional<IoRequest> on_scrubbed(const peer::ObjectReply& reply);
 
   Parts node_;
   Collector collector_;
   Scrub scrub_;
+  Time scrub_every_;
+  std::uint64_t wall_s_ = 0;  // as of the last tick
+  bool may_scrub_ = false;    // likewise
+  bool has_resumed_ = false;
   Collector::Requests requests_;
   std::optional<Oid> comparing_;  // the owner checks this object for the scrub
 };

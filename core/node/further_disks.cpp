@@ -167,7 +167,7 @@ void FurtherDisks::judge_missing() {
     record.lost = missing = true;
     remember({short_drive_id(record.id), record.path, record.use != control::DiskUse::leaving});
   }
-  if (missing && identity_.has_only_copies() && !forget_) {
+  if (missing && identity_.level() < ranges_level && identity_.has_only_copies() && !forget_) {
     fatal_ =
         "a drive of this node is missing and may hold the only copy of some VDIs' data: mount or repair it. To accept "
         "the permanent loss of that data, start once with --forget-missing-disks";
@@ -289,7 +289,7 @@ bool FurtherDisks::settled() const {
 }
 
 void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::string why, std::vector<DiskOp>& disk,
-                        bool joined) {
+                        bool joined, bool redundant) {
   Entry* entry = find(number);
   if (!entry) return;
   entry->state = State::gone;
@@ -300,7 +300,7 @@ void FurtherDisks::gone(std::uint8_t number, Departure how, bool lost, std::stri
   if (how != Departure::unusable || entry->expected)
     remember({short_drive_id(entry->id), entry->path, how != Departure::unplugged});
   record->lost = true;
-  record->was_redundant = joined;
+  record->was_redundant = joined && redundant;
   if (!joined) record->stamp = entry->previous;
   if (!lost) records.erase(record);
   identity_.set_disks(std::move(records), pool_, disk);

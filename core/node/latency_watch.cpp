@@ -29,9 +29,13 @@ Time moving_average(Time mean, Time value) { return mean == 0 ? value : (3 * mea
 
 // It has missed writes of the history, so recovery copies data to it.
 bool catches_up(const cluster::State& state, const cluster::Member& member) {
-  return state.epochs.size() > 1 && std::ranges::any_of(state.epochs, [&](const cluster::EpochRecord& epoch) {
-           const auto at = std::ranges::lower_bound(epoch.members, member.id, {}, &cluster::RingMember::id);
-           return at == epoch.members.end() || at->id != member.id || !at->up;
+  const auto took_writes = [&](const cluster::EpochRecord& period) {
+    const auto at = std::ranges::lower_bound(period.members, member.id, {}, &cluster::RingMember::id);
+    return at != period.members.end() && at->id == member.id && at->up;
+  };
+  return state.epochs.size() > 1 && std::ranges::any_of(state.pools, [&](const auto& pool) {
+           const std::vector<cluster::EpochRecord> history = cluster::history_of(state, pool.first);
+           return took_writes(history.back()) && !std::ranges::all_of(history, took_writes);
          });
 }
 

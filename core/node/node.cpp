@@ -29,6 +29,7 @@ control::Options control_options(const NodeOptions& options) {
   c.election_timeout_min = options.election_timeout_min;
   c.election_timeout_max = options.election_timeout_max;
   c.snapshot_threshold = options.limits.snapshot_threshold;
+  c.snapshot_entries = options.limits.snapshot_entries;
   c.levels = options.levels;
   return c;
 }
@@ -89,10 +90,15 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   const std::uint64_t log_seed = rng.next();
   store = &storage.open(now, fx);
   replica = std::make_unique<Replica>(identity.id(), pool, *store, state, placement);
-  const replication::Limits limits{options.limits.known_objects,      options.limits.writes_per_object,
-                                   options.baseline_objects,          options.baseline_every,
-                                   options.limits.forwarded_kb << 10, options.trim_delay,
-                                   options.remembered_writes};
+  const replication::Limits limits{options.limits.known_objects,
+                                   options.limits.writes_per_object,
+                                   options.baseline_objects,
+                                   options.baseline_every,
+                                   options.limits.forwarded_kb << 10,
+                                   options.trim_delay,
+                                   options.remembered_writes,
+                                   milliseconds(options.limits.idle_ms),
+                                   milliseconds(options.limits.attached_idle_ms)};
   if (options.cache_bytes > 0)
     cache = options.cache_in_file ? std::make_unique<BlockCache>(options.cache_bytes, pool)
                                   : std::make_unique<BlockCache>(options.cache_bytes);
@@ -103,7 +109,7 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   permits = std::make_unique<qos::Permits>(identity.id(), state, [this](Vid vid) { return gateway->is_released(vid); });
   shares = std::make_unique<qos::FairShare>(identity.id(), state, options.fair_shares);
   chores.emplace(Chores::Parts{identity.id(), state, placement, *store, *replica, replica_fx, purge, pool},
-                 Scrub(options.scrub_rate, options.scrub_every));
+                 options.scrub_rate, options.scrub_every);
   control.open(now, pool, log_seed);
   log(fx, LogLine::Level::info,
       "node " + id_text(identity.id()) + ", incarnation " + std::to_string(starts_of(identity.incarnation())) +
@@ -179,6 +185,7 @@ void Node::Impl::tick(Time now, Effects& fx) {
   if (options.detours) peers.watch_links(now, fx);
   control.tell_refusals(now);
   storage.tick(now, fx);
+  if (storage.use_noted(now)) replica->on_state(now, control.is_member(), replica_fx);
   if (cache && cache->file()) cache->file()->tick(now);
   if (control.is_member() && (storage.tells_of_loss(now) || replica->wants_new_epoch(now)))
     control.propose_untracked(now, cluster::LoseDisk{identity.id(), identity.incarnation()});
@@ -208,15 +215,17 @@ void Node::Impl::tell_missing_leader(Time now, Effects& fx) {
 
 void Node::Impl::work_in_background(Time now) {
   const cluster::State& state = control.state();
-  if (serving && !state.recovery_off && state.epochs.size() >= 2 &&
+  const bool recovers = serving && !state.recovery_off;
+  if (recovers && state.level < ranges_level && state.epochs.size() >= 2 &&
       gateway->recover(now, recovery_budget, control.adopts(), gateway_fx))
     control.report_clean();
-  if (serving && !state.recovery_off && state.epochs.size() == 1) {
-    gateway->renew_baselines(now, recovery_budget, gateway_fx);
-    gateway->remove_trimmed(now, recovery_budget, gateway_fx);
-  }
+  direct_recovery(now);
+  gateway->drive_scans(now, gateway_fx);
+  if (recovers) gateway->tidy(now, recovery_budget, gateway_fx);
+  gateway->end_idle_volumes(now, [&](Vid vid) { return owner_policy->is_used(*state.find(vid)); }, gateway_fx);
   // A sidelined node is in no acting set, but its copies are kept for its return.
-  chores->tick(now, control.is_member(), serving && !sidelined());
+  chores->tick(now, control.ticker().wall_s(now), control.is_member(), serving && !sidelined());
+  if (auto mark = serving ? chores->scrub_mark(now, false) : std::nullopt) control.propose_untracked(now, *mark);
 }
 
 // --- Stop
@@ -255,6 +264,7 @@ void Node::Impl::advance_stop(Time now) {
     if (now < due.leave && control.is_member() && !fronts.locks.settled()) return;
     due.leave = never;
     if (auto marks = storage.new_marks(now, true)) control.propose_untracked(now, std::move(*marks));
+    if (auto mark = chores->scrub_mark(now, true)) control.propose_untracked(now, *mark);
     control.leave();
     due.next_phase = now + seconds(3);
   }

@@ -71,15 +71,25 @@ struct NodeLimits {
   std::size_t writes_per_object = max_recent;  // under way; more could not be remembered
   std::uint32_t batch_records = 256;           // of the journal, at least 4
   std::uint32_t batches_in_flight = 2;
-  std::uint32_t disk_ops = 32;              // in flight, of one write-back
-  std::uint32_t dirty_objects = 4096;       // changed since the last checkpoint, at least 2
-  std::size_t snapshot_threshold = 1000;    // entries of the cluster's log
-  std::uint32_t pending_updates = 8192;     // at one store, before writes to strips are refused; at least 4
-  std::uint64_t forwarded_kb = 256u << 10;  // of reads and writes that other gateways have sent to this owner
+  std::uint32_t disk_ops = 32;               // in flight, of one write-back
+  std::uint32_t dirty_objects = 4096;        // changed since the last checkpoint, at least 2
+  std::size_t snapshot_threshold = 1000;     // entries of the cluster's log
+  std::uint32_t pending_updates = 8192;      // at one store, before writes to strips are refused; at least 4
+  std::uint64_t forwarded_kb = 256u << 10;   // of reads and writes that other gateways have sent to this owner
+  std::uint32_t scan_copies = 8192;          // see recovery::Limits
+  std::size_t history_periods = 16;          // likewise
+  std::uint32_t idle_ms = 5000;              // after its last request, the machines of a VDI end ...
+  std::uint32_t attached_idle_ms = 600'000;  // ... or so much later if it has clients or a read cache
+  std::size_t snapshot_entries = 2048;       // of the VDI table are encoded in one step
 
   static void fields(auto& l, auto&& f) {
     f("known_objects", l.known_objects);
     f("writes_per_object", l.writes_per_object);
+    f("scan_copies", l.scan_copies);
+    f("history_periods", l.history_periods);
+    f("idle_ms", l.idle_ms);
+    f("attached_idle_ms", l.attached_idle_ms);
+    f("snapshot_entries", l.snapshot_entries);
     f("batch_records", l.batch_records);
     f("batches_in_flight", l.batches_in_flight);
     f("disk_ops", l.disk_ops);
@@ -155,9 +165,9 @@ struct NodeOptions {
   std::string nbd_host;        // the address of that port; empty: the node address
   vhost::SocketDirectory* vhost_sockets = nullptr;  // outlives the node; null: no vhost-user
   std::uint32_t nbd_preferred_block = 4096;
-  Time nbd_patience = 0;                      // requests that take longer fail; 0: never
-  std::uint64_t scrub_rate = 8u << 20;        // bytes per second; 0: no scrub
-  Time scrub_every = seconds(7 * 24 * 3600);  // from the beginning of one pass to that of the next
+  Time nbd_patience = 0;                // requests that take longer fail; 0: never
+  std::uint64_t scrub_rate = 8u << 20;  // at least so many bytes per second; 0: no scrub
+  Time scrub_every = 0;                 // from the beginning of one pass to that of the next; 0: as the log says
   // From this many objects on, recovery does not read the metadata of each: a store keeps a version table, and below
   // listing_level a VDI has a baseline. Fewer are read within seconds, which finds lost metadata sooner than the scrub.
   Time census_delay = seconds(60);  // from the start to the census, unless a client needs it earlier

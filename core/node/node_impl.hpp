@@ -5,6 +5,7 @@
 //   node_fronts.cpp the fronts, and what they ask
 //   node_guests.cpp vhost-user guests
 //   node_owners.cpp moves VDIs to other nodes
+//   node_recovery.cpp the leader's direction of recovery
 //   node_qos.cpp    I/O limits and fair shares
 //   node_slow.cpp   slow replicas
 #pragma once
@@ -33,6 +34,7 @@
 #include "core/qos/fair_share.hpp"
 #include "core/qos/permits.hpp"
 #include "core/qos/throttle.hpp"
+#include "core/recovery/coordinator.hpp"
 
 namespace sd {
 
@@ -186,6 +188,11 @@ struct Node::Impl final : Peers::Sink {
   void move_vdis(Time now, Effects& fx);
   void on_vdis_in_use(Time now, NodeId from, const peer::VdisInUse& report);
 
+  // --- node_recovery.cpp
+  void direct_recovery(Time now);
+  bool on_recovery_message(Time now, NodeId from, peer::Message& message);  // false if it is none
+  bool carry_recovery(Time now);
+
   // --- node_qos.cpp
   void admit(Time now, std::uint64_t ticket, IoRequest&& io);
   void start_permitted(Time now, std::uint64_t ticket, IoRequest&& io);
@@ -219,6 +226,7 @@ struct Node::Impl final : Peers::Sink {
   ReplicaEffects replica_fx;
   GatewayEffects gateway_fx;
   qos::Effects qos_fx;
+  recovery::Effects recovery_fx;
   Carried carried;
   std::uint64_t replica_requests = 0;
 
@@ -241,6 +249,8 @@ struct Node::Impl final : Peers::Sink {
   std::unique_ptr<qos::Permits> permits;
   std::unique_ptr<qos::FairShare> shares;
   std::optional<Chores> chores;
+  std::optional<recovery::Coordinator> coordinator;  // while this node leads
+  std::uint64_t coordinator_term = 0;
   LatencyWatch latency{std::min(options.lease / 3, seconds(1))};
   Probations probations{control.state(), outbox, pool, options.lease};
   DriveTrial drive_trial{outbox};

@@ -53,6 +53,12 @@ const raft::Raft* NodeInvariants::log_of(const Node& node) {
 
 bool NodeInvariants::serves(const Node& node, Vid vid) { return node.impl_->gateway->serves(vid); }
 
+peer::SentMessages NodeInvariants::sent(const Node& node) { return node.impl_->outbox.sent; }
+
+std::size_t NodeInvariants::volumes(const Node& node) {
+  return node.impl_->gateway ? node.impl_->gateway->volumes() : 0;
+}
+
 void NodeInvariants::check(const Node& node) {
   const Node::Impl& n = *node.impl_;
   if (!n.gateway) return;  // its machines do not exist yet

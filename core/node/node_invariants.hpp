@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "core/node/node.hpp"
+#include "core/peer/outbox.hpp"
 
 namespace sd {
 
@@ -29,6 +30,8 @@ class NodeInvariants {
   static std::uint64_t durable_ticket(const Node& node);
   static const raft::Raft* log_of(const Node& node);  // null until it is loaded
   static bool serves(const Node& node, Vid vid);      // see Gateway::serves
+  static peer::SentMessages sent(const Node& node);
+  static std::size_t volumes(const Node& node);
 
  private:
   struct Past;

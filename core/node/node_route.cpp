@@ -34,6 +34,7 @@ void Node::Impl::settle(Time now, Effects& fx) {
     replica->on_store(now, replica_fx);
     busy = carry_requests(now);
     busy |= carry_replies(now);
+    busy |= carry_recovery(now);
     busy |= carry_answers(now, fx);
     busy |= carry_cached(now, fx);
     if (busy) continue;
@@ -117,6 +118,8 @@ void Node::Impl::send_object_requests(Time now) {
   for (auto& [to, request] : carried.requests) {
     if (to == identity.id() && request.is_for_gateway())
       replica_fx.replies.emplace_back(to, gateway->reply_to(request));
+    else if (to == identity.id() && request.op == peer::ObjectRequest::Op::lost)
+      gateway->on_lost_copy(now, request, gateway_fx);
     else if (to == identity.id())
       replica->on_request(now, to, std::move(request), member, replica_fx);
     else
@@ -167,7 +170,9 @@ bool Node::Impl::carry_replies(Time now) {
       outbox.messages.emplace_back(to, std::move(reply));
   }
   carried.replies.clear();
-  for (auto& [to, message] : gateway_fx.messages) outbox.messages.emplace_back(to, std::move(message));
+  for (auto& [to, message] : gateway_fx.messages)
+    (std::holds_alternative<peer::ScanReply>(message) ? recovery_fx.messages : outbox.messages)
+        .emplace_back(to, std::move(message));
   gateway_fx.messages.clear();
   return busy;
 }
@@ -254,7 +259,7 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
     probations.on_reply(now, node, *timed);
   } else if (auto* known = std::get_if<peer::KnownIncarnation>(&message)) {
     if (known->to == identity.id()) peers.on_known_incarnation(now, known->incarnation, from.address, fx);
-  } else if (!gateway->on_retry_message(now, node, message, gateway_fx)) {
+  } else if (!gateway->on_retry_message(now, node, message, gateway_fx) && !on_recovery_message(now, node, message)) {
     on_qos_message(now, node, message);
     carry_qos(now);
   }

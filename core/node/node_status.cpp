@@ -16,6 +16,13 @@ RecoveryStatus Node::Impl::recovery_at(Time now) const {
   r.open = sweep.open;
   r.at = sweep.at;
   r.end = sweep.end;
+  if (state.level >= ranges_level) {
+    const auto progress = coordinator ? coordinator->progress(now) : recovery::Coordinator::Progress{};
+    r.sweeping = sweep.end > 0;
+    r.at = progress.done;
+    r.end = std::max<std::uint64_t>(progress.all, coordinator && state.epochs.size() > 1);
+    if (progress.left) r.seconds_left = *progress.left / seconds(1) + 1;
+  }
   r.pulls = replica->pulling();
   const ReplicaStats& stats = replica->stats();
   r.pulled_objects = stats.pulled_objects;
@@ -29,6 +36,7 @@ RecoveryStatus Node::Impl::recovery_at(Time now) const {
   r.objects_without_space = replica->reserve().missing();
   r.vdis_without_space = replica->reserve().vdis(6);
   r.rates = state.recovery_rates;
+  r.rate_now = replica->throttle().busy_rate(r.rates);
   r.busy = replica->throttle().busy(now);
   return r;
 }
@@ -113,11 +121,8 @@ NodeMetrics Node::Impl::metrics_at(Time now) const {
   m.clean_epoch = cluster.epochs.empty() ? 0 : cluster.epochs.front().epoch;
   m.members_up = client::members_up(cluster);
   m.members_down = cluster.members.size() - m.members_up;
-  for (const auto& [vid, vdi] : cluster.vdis) {
-    if (!vdi.is_disk()) continue;
-    ++m.disks;
-    m.disk_bytes += vdi.size;
-  }
+  m.disks = cluster.live_disks().size();
+  m.disk_bytes = cluster.lookup.live_bytes;
   for (const auto& [id, member] : cluster.members) m.members_sidelined += member.sidelined;
   for (const ReplicaLatency& each : m.status.replicas) m.replicas.emplace_back(control.name_of(each.id), each);
   m.findings = client::check_cluster(cluster, m.status, control.gone_members());

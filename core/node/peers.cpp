@@ -111,6 +111,7 @@ void Peers::flush_outbox(Time now, StreamEffects& fx) {
   const Endpoint here = peer_port_of(advertised_);
   for (auto& [to, message] : outbox_.messages) {
     if (to == identity_.id()) continue;
+    outbox_.sent.count(message);
     take_detour(to, message);
     if (peer::is_about_objects(message) && send_by_datagrams(now, to, message, fx)) continue;
     const auto address = control_.address_of(to);

@@ -97,7 +97,7 @@ Disks& Storage::open(Time now, Effects& fx) {
 bool Storage::use_noted(Time now) {
   if (!store_ || identity_.noting()) return false;
   use_further_disks(now);
-  return store_->loss_is_noted();
+  return !loss_awaits_epoch_ && store_->loss_is_noted();
 }
 
 void Storage::set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t total, std::uint64_t inodes) {
@@ -219,23 +219,21 @@ void Storage::release_refused(const FurtherDisks::Entry& disk, Effects& fx) {
 // Before recovery has finished, the node may still hold data of any pool.
 bool Storage::has_only_copies() const {
   const cluster::Member* self = state_.member(identity_.id());
-  return std::ranges::any_of(state_.vdis, [&](const auto& entry) {
-    const cluster::Vdi& vdi = entry.second;
-    if (vdi.deleting || vdi.redundancy(Oid::data(vdi.vid, 0)).parity > 0) return false;
-    return !self || state_.epochs.size() > 1 || has_class_of(state_.pools.at(vdi.pool), *self);
+  return std::ranges::any_of(state_.kinds(), [&](const cluster::Vdi* vdi) {
+    if (vdi->redundancy(Oid::data(vdi->vid, 0)).parity > 0) return false;
+    return !self || !cluster::is_clean(state_, vdi->pool) || has_class_of(state_.pools.at(vdi->pool), *self);
   });
 }
 
-// What is on a disk of this node is elsewhere too, as far as it knows. If not, the disk deserves another try: the node
-// gives itself up, and finds the disk as it was when it starts anew.
+// What is on a disk of this node is elsewhere too, as far as it knows.
 bool Storage::can_do_without_a_disk(bool log_applied) const {
   if (!log_applied) return options_.forget_disks || !identity_.has_only_copies();
   if (has_only_copies()) return false;
   if (const cluster::Member* self = state_.member(identity_.id()); self && self->sidelined) return true;
-  if (state_.epochs.size() != 1) return false;
+  if (state_.epochs.empty() || cluster::is_in_open_history(state_, identity_.id())) return false;
   std::map<cluster::PoolId, std::set<std::uint32_t>> zones;  // of this node's pools
   for (const auto& [id, pool] : state_.pools) {
-    const cluster::EpochRecord epoch = cluster::pool_view(state_.epochs.front(), id);
+    const cluster::EpochRecord epoch = cluster::pool_view(state_.epochs.back(), id);
     if (std::ranges::count(epoch.members, identity_.id(), &cluster::RingMember::id) == 0) continue;
     for (const cluster::RingMember& member : epoch.members) {
       if (!member.up) return false;
@@ -243,10 +241,8 @@ bool Storage::can_do_without_a_disk(bool log_applied) const {
     }
   }
   // An epoch is clean also when there are too few zones for all copies.
-  return std::ranges::all_of(state_.vdis, [&](const auto& entry) {
-    const cluster::Vdi& vdi = entry.second;
-    return vdi.deleting || !zones.contains(vdi.pool) ||
-           zones[vdi.pool].size() > vdi.redundancy(Oid::data(vdi.vid, 0)).data;
+  return std::ranges::all_of(state_.kinds(), [&](const cluster::Vdi* vdi) {
+    return !zones.contains(vdi->pool) || zones[vdi->pool].size() > vdi->redundancy(Oid::data(vdi->vid, 0)).data;
   });
 }
 
@@ -257,7 +253,9 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
   }
   const std::vector<std::uint8_t> failed = store_->take_failed();
   if (failed.empty()) return false;
-  if (!can_do_without_a_disk(log_applied)) {
+  const bool redundant = can_do_without_a_disk(log_applied);
+  // Older releases cannot tell the others which writes are in doubt, so the drive gets another try after a restart.
+  if (!redundant && (identity_.level() < ranges_level || SD_BUG(failed_drive_stops_node))) {
     const FurtherDisks::Entry* disk = further_.find(failed.front());
     const std::string path = disk ? disk->path : "";
     fail("drive " + path +
@@ -274,11 +272,13 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
     const bool wanted = disk && disk->use == DiskUse::leaving;
     log(fx, LogLine::Level::error, "drive " + path + " is no longer used; its objects are recovered from other nodes");
     further_.gone(number, wanted ? Departure::unplugged : Departure::failed, true,
-                  wanted ? "it was unplugged before it was drained" : DiskStatus::has_failed, fx.disk, joined);
+                  wanted ? "it was unplugged before it was drained" : DiskStatus::has_failed, fx.disk, joined,
+                  redundant);
     detach_wanted_.push_back(number);
   }
   tell_loss_after_ = std::max<std::uint64_t>(state_.applied, 1);
   told_loss_at_ = 0;
+  loss_awaits_epoch_ = loss_awaits_epoch_ || (!redundant && !SD_BUG(serve_before_loss_is_logged));
   store_->miss(tell_loss_after_);
   store_->miss_alone(further_.missed_alone());
   return true;
@@ -320,8 +320,12 @@ void Storage::tick(Time now, Effects& fx) {
   identity_.note_first_emptied(disks.front().emptying, pool_, fx.disk);
   if (!further_.entries().empty() && std::exchange(copies_seen_at_, state_.applied) != state_.applied)
     identity_.note_only_copies(has_only_copies(), pool_, fx.disk);
-  if (tell_loss_after_ != 0 && !state_.epochs.empty() && state_.epochs.back().log_index > tell_loss_after_)
+  if (const cluster::Member* self = state_.member(identity_.id());
+      self && self->incarnation == identity_.incarnation() &&
+      (state_.level < ranges_level ? state_.epochs.back().log_index : self->changed_at) > tell_loss_after_) {
     tell_loss_after_ = 0;
+    loss_awaits_epoch_ = false;
+  }
   if (!store_->missing_since() && further_.misses_some()) further_.miss_nothing(fx.disk);
   if (store_->lost_writes() == 0) identity_.note_lost_writes(false, pool_, fx.disk);
 }

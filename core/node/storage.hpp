@@ -1,5 +1,5 @@
 // A node's disks from their arrival to their end: it opens their stores, carries out what operators ask, watches space
-// and silence, and decides whether the node can go on without one.
+// and silence, and below ranges_level decides whether the node can go on without one.
 //
 // Whose a disk is, FurtherDisks finds out. Which of them holds an object, Disks knows.
 //
@@ -102,6 +102,7 @@ class Storage {
   // The cluster is to be told of a lost disk: until an epoch has begun after this log index; 0: it knows.
   std::uint64_t tell_loss_after_ = 0;
   Time told_loss_at_ = 0;
+  bool loss_awaits_epoch_ = false;    // peering would not look for what the drive alone had in the current one
   Time marked_at_ = never;            // never: the marks of the last incarnation are not checked yet
   std::uint64_t copies_seen_at_ = 0;  // log index up to which the identity knows whether there are only copies
 };

@@ -10,6 +10,8 @@ namespace sd {
 namespace {
 
 constexpr std::size_t max_tracked_users = 4;  // of one VDI; others are ignored
+constexpr std::size_t entries_per_round = 4096, pins_per_round = 1024, adoptions_per_round = 256;
+constexpr std::size_t moves_tried_per_round = 64;
 constexpr Time first_pause_limit = seconds(1);
 
 // The margin keeps one VDI that follows a client from causing a move in the other direction.
@@ -19,7 +21,8 @@ bool is_piled_up(std::size_t load, std::size_t least) { return load >= least + s
 
 OwnerPolicy::Effects OwnerPolicy::run_round(Time now, std::span<const Vid> attached, const Start& start) {
   // This node was not serving, and may have missed reports. That time counts neither as use nor as idleness.
-  if (!is_recent(now, next_round_))
+  if (!is_recent(now, next_round_)) {
+    applied_.clear();
     for (auto& [key, owned] : owned_) {
       owned.last_used = now;
       for (User& user : owned.users) {
@@ -28,28 +31,30 @@ OwnerPolicy::Effects OwnerPolicy::run_round(Time now, std::span<const Vid> attac
         user.seen += gap;
       }
     }
+  }
+  applied_.emplace_back(now, state_.applied);
+  while (applied_.size() > 1 && now - applied_[1].first >= 2 * delay_) applied_.pop_front();
   next_round_ = now + interval();
   ++rounds_;
   if (std::exchange(epoch_, state_.epoch()) != state_.epoch()) epoch_seen_ = now;
   Effects out;
-  Loads loads = survey(now, out);
+  forget_unused(now);
+  const std::vector<Vid> own = survey(out);
   report_use(now, attached, out);
-  follow_pins(now, start);
-  // A move during recovery would restart the scan of that VDI.
-  if (state_.epochs.size() > 1) return out;
+  follow_pins(now, start, out);
   follow_users(now, start);
   // After a restart, VDIs return to their clients before the others are balanced around them.
-  if (now - epoch_seen_ >= 2 * delay_) rebalance(now, std::move(loads), start);
+  if (now - epoch_seen_ >= 2 * delay_) rebalance(now, own, start);
   return out;
 }
 
 void OwnerPolicy::on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as) {
   if (!is_recent(now, next_round_)) return;  // see run_round
   const cluster::Vdi* vdi = state_.disk(vid, known_as);
-  const auto at = vdi ? owned_.find(key_of(*vdi)) : owned_.end();
-  if (at == owned_.end()) return;
-  at->second.last_used = now;
-  std::vector<User>& users = at->second.users;
+  if (!vdi || vdi->owner != self_) return;
+  Owned& owned = owned_of(*vdi);
+  owned.last_used = now;
+  std::vector<User>& users = owned.users;
   const auto user = std::ranges::find(users, node, &User::node);
   if (user != users.end())
     *user = {node, is_recent(now, user->seen) ? user->since : now, now};
@@ -64,33 +69,53 @@ NodeId OwnerPolicy::pinned_node(const cluster::Vdi& vdi) const {
   return pin->node == vdi.owner || cluster::accepts_vdis(state_, pin->node) ? pin->node : 0;
 }
 
+bool OwnerPolicy::is_used(const cluster::Vdi& vdi) const {
+  const auto at = owned_.find(key_of(vdi));
+  return at != owned_.end() && !at->second.users.empty();
+}
+
+OwnerPolicy::Owned& OwnerPolicy::owned_of(const cluster::Vdi& vdi) {
+  Owned& owned = owned_[key_of(vdi)];
+  if (owned.owner_since != vdi.owner_since) {
+    owned = {};
+    owned.owner_since = vdi.owner_since;
+  }
+  owned.vid = vdi.vid;
+  return owned;
+}
+
 // Makes owned_ agree with the cluster state.
-OwnerPolicy::Loads OwnerPolicy::survey(Time now, Effects& out) {
-  Loads loads;
-  for (const auto& [id, member] : state_.members)
-    if (member.up) loads[id] = 0;
-  for (auto& [key, owned] : owned_) owned.vid = 0;
-  for (const auto& [vid, vdi] : state_.vdis) {
-    if (vdi.deleting || vdi.predecessor != 0) continue;
-    if (const auto load = loads.find(vdi.owner); load != loads.end())
-      ++load->second;
-    else if (pinned_node(vdi) == self_)
-      out.take.push_back(vid);
-    if (vdi.owner != self_) continue;
-    Owned& owned = owned_[key_of(vdi)];
-    if (owned.owner_since != vdi.owner_since) {
-      owned = {};
-      owned.owner_since = vdi.owner_since;
-      owned.last_used = now;
-    }
-    owned.vid = vid;
+void OwnerPolicy::forget_unused(Time now) {
+  for (auto& [key, owned] : owned_) {
+    const cluster::Vdi* vdi = state_.disk(owned.vid, key.first);
+    const bool stays = vdi && key_of(*vdi) == key && vdi->owner == self_ && vdi->owner_since == owned.owner_since;
     // A user that has left counts for as long as it had stayed, up to the delay: a guest may only be rebooting.
     std::erase_if(owned.users, [&](const User& user) {
       return !is_recent(now, user.seen + std::min(user.seen - user.since, delay_));
     });
+    const bool matters = !owned.users.empty() || now < std::max(owned.last_used, owned.next_attempt) + 2 * delay_;
+    owned.vid = stays && matters ? vdi->vid : 0;
   }
   std::erase_if(owned_, [](const auto& entry) { return entry.second.vid == 0; });
-  return loads;
+}
+
+// Goes on through the VDI table, and returns the entries of this node that it has passed.
+std::vector<Vid> OwnerPolicy::survey(Effects& out) {
+  std::vector<Vid> own;
+  auto at = state_.vdis.lower_bound(next_vid_);
+  for (std::size_t looks = 0; at != state_.vdis.end() && looks < entries_per_round; ++at, ++looks) {
+    const cluster::Vdi& vdi = at->second;
+    if (vdi.deleting || vdi.predecessor != 0 || vdi.owner == 0) continue;
+    ++counting_[vdi.owner];
+    if (vdi.owner == self_) own.push_back(vdi.vid);
+    const cluster::Member* owner = state_.member(vdi.owner);
+    if (state_.level >= ranges_level && (!owner || (!owner->up && !owner->placed)) &&
+        out.take.size() < adoptions_per_round && cluster::adopter_of(state_, vdi.vid) == self_)
+      out.take.push_back(vdi.vid);
+  }
+  next_vid_ = at == state_.vdis.end() ? 0 : at->first;
+  if (next_vid_ == 0) loads_ = std::exchange(counting_, {});
+  return own;
 }
 
 // The owner of a VDI that is in use reads from the VDI's ancestors, and so uses them.
@@ -124,27 +149,32 @@ bool OwnerPolicy::attempt(Time now, Owned& owned, NodeId to, std::string_view re
   return true;
 }
 
-void OwnerPolicy::follow_pins(Time now, const Start& start) {
-  if (state_.pins.empty()) return;
-  for (auto& [key, owned] : owned_) {
-    const cluster::Vdi& vdi = *state_.find(owned.vid);
-    const NodeId to = pinned_node(vdi);
-    if (to == 0 || to == self_) continue;
-    const std::uint64_t index = cluster::pin_of(state_, vdi)->index;
+void OwnerPolicy::follow_pins(Time now, const Start& start, Effects& out) {
+  auto at = state_.pins.lower_bound(next_pin_);
+  for (std::size_t looks = 0; at != state_.pins.end() && looks < pins_per_round; ++at, ++looks) {
+    const cluster::Vdi* vdi = state_.known(at->first);
+    const NodeId to = vdi ? pinned_node(*vdi) : 0;
+    if (to == self_ && !state_.is_up(vdi->owner)) out.take.push_back(vdi->vid);
+    if (to == 0 || to == self_ || vdi->owner != self_) continue;
+    Owned& owned = owned_of(*vdi);
+    const std::uint64_t index = at->second.index;
     if (std::exchange(owned.pin_index, index) != index) {
       owned.attempts = 0;
       owned.next_attempt = 0;
     }
     // A new pin takes effect at once. A VDI returns to a restarted node only after recovery.
-    if (state_.epochs.size() == 1 || index > state_.epochs.back().log_index)
+    if (cluster::is_clean(state_, *vdi) || index > state_.epochs.back().log_index)
       attempt(now, owned, to, "it is pinned there", start);
   }
+  next_pin_ = at == state_.pins.end() ? 0 : at->first;
 }
 
 void OwnerPolicy::follow_users(Time now, const Start& start) {
   for (const bool snapshots : {false, true})  // VDIs first: only a few moves run at a time
     for (auto& [key, owned] : owned_) {
-      if (key.second != snapshots || owned.users.empty()) continue;
+      // A move during recovery would restart the scan of that VDI.
+      if (key.second != snapshots || owned.users.empty() || !cluster::is_clean(state_, *state_.find(owned.vid)))
+        continue;
       // Of several users, the first is as good as any. Each is better than an owner that is none of them.
       const bool used_here = std::ranges::find(owned.users, self_, &User::node) != owned.users.end();
       const User& user = SD_BUG(follow_at_once) ? owned.users.back() : owned.users.front();
@@ -160,7 +190,10 @@ void OwnerPolicy::follow_users(Time now, const Start& start) {
     }
 }
 
-void OwnerPolicy::rebalance(Time now, Loads loads, const Start& start) {
+void OwnerPolicy::rebalance(Time now, std::span<const Vid> candidates, const Start& start) {
+  if (now - applied_.front().first < 2 * delay_) return;
+  Loads& loads = loads_;
+  std::erase_if(loads, [&](const auto& each) { return !state_.is_up(each.first); });
   Loads targets;
   for (const cluster::RingMember& member : state_.epochs.back().members)
     if (member.up) targets[member.id] = loads[member.id];
@@ -175,11 +208,18 @@ void OwnerPolicy::rebalance(Time now, Loads loads, const Start& start) {
     if (has_too_many(node, fewest)) givers.push_back(node);
   if (givers.empty() || givers[rounds_ % givers.size()] != self_) return;
   auto target = least();
-  for (auto& [key, owned] : owned_) {
-    if (now - owned.last_used < 2 * delay_ || pinned_node(*state_.find(owned.vid)) != 0) continue;
-    if (target->first == self_ || !has_too_many(self_, target->second)) return;
-    if (!attempt(now, owned, target->first, "it has no client, and that node serves fewer VDIs", start)) continue;
+  std::size_t tried = 0;
+  for (const Vid vid : candidates) {
+    const cluster::Vdi& vdi = *state_.find(vid);
+    const auto known = owned_.find(key_of(vdi));
+    if (vdi.owner_since > applied_.front().second || pinned_node(vdi) != 0 || !cluster::is_clean(state_, vdi) ||
+        (known != owned_.end() && now - known->second.last_used < 2 * delay_))
+      continue;
+    if (target->first == self_ || !has_too_many(self_, target->second) || ++tried > moves_tried_per_round) return;
+    if (!attempt(now, owned_of(vdi), target->first, "it has no client, and that node serves fewer VDIs", start))
+      continue;
     --loads[self_];
+    ++loads[target->first];
     ++target->second;
     target = least();
   }

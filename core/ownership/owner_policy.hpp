@@ -5,8 +5,11 @@
 // 2. to a node that uses it, once all its users have been other nodes for `delay`; or else
 // 3. if nobody has used it for twice `delay` and the owner has too many VDIs, to the storing node with the fewest.
 //
+// From ranges_level on, the VDIs of a node that is down stay with it until somebody needs them, or its grace time ends.
+//
 // Nothing here affects safety: reports may be lost, late or wrong.
 #pragma once
+#include <deque>
 #include <functional>
 #include <map>
 #include <span>
@@ -33,15 +36,16 @@ class OwnerPolicy {
   using Start = std::function<bool(const Move&)>;
   struct Effects {
     std::map<NodeId, std::vector<std::pair<Vid, std::uint64_t>>> in_use;  // by owner: vid and known_as, for on_use
-    std::vector<Vid> take;                                                // pinned here, and without a running owner
+    std::vector<Vid> take;  // without a running owner, and this node is to have them
   };
 
   OwnerPolicy(NodeId self, const cluster::State& state, Time delay) : self_(self), state_(state), delay_(delay) {}
 
   bool due(Time now) const { return now >= next_round_; }
-  // `attached`: the VDIs and snapshots that clients have open at this node. Takes time linear in the VDI table.
+  // `attached`: the VDIs and snapshots that clients have open at this node. Looks at a bounded part of the VDI table.
   Effects run_round(Time now, std::span<const Vid> attached, const Start& start);
   void on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as);
+  bool is_used(const cluster::Vdi& vdi) const;  // an entry of this node, by some node's clients
 
  private:
   // A node that has reported the VDI without a gap from `since` to `seen`.
@@ -66,12 +70,14 @@ class OwnerPolicy {
   Time interval() const { return delay_ / rounds_per_delay; }
   bool is_recent(Time now, Time seen) const { return now <= seen + 3 * interval(); }
   NodeId pinned_node(const cluster::Vdi& vdi) const;
-  Loads survey(Time now, Effects& out);
+  Owned& owned_of(const cluster::Vdi& vdi);
+  void forget_unused(Time now);
+  std::vector<Vid> survey(Effects& out);
   void report_use(Time now, std::span<const Vid> attached, Effects& out);
   bool attempt(Time now, Owned& owned, NodeId to, std::string_view reason, const Start& start);
-  void follow_pins(Time now, const Start& start);
+  void follow_pins(Time now, const Start& start, Effects& out);
   void follow_users(Time now, const Start& start);
-  void rebalance(Time now, Loads loads, const Start& start);
+  void rebalance(Time now, std::span<const Vid> candidates, const Start& start);
 
   NodeId self_;
   const cluster::State& state_;
@@ -80,7 +86,11 @@ class OwnerPolicy {
   std::uint64_t rounds_ = 0;
   Epoch epoch_ = 0;
   Time epoch_seen_ = 0;
-  std::map<Key, Owned> owned_;
+  std::map<Key, Owned> owned_;                          // those that were used or tried to be moved lately
+  std::deque<std::pair<Time, std::uint64_t>> applied_;  // the log index of each recent round
+  Vid next_vid_ = 0;                                    // of the survey
+  Loads counting_, loads_;                              // in this pass of the survey, and as of the last one
+  std::uint64_t next_pin_ = 0;
 };
 
 }  // namespace sd

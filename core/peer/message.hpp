@@ -36,6 +36,7 @@
 #include "core/base/redundancy.hpp"
 #include "core/base/status.hpp"
 #include "core/base/time.hpp"
+#include "core/peer/recovery_messages.hpp"
 #include "core/peer/retry_messages.hpp"
 
 namespace sd::peer {
@@ -208,6 +209,9 @@ struct ObjectRequest {
     // From retries_level on, likewise to a gateway, about the changes whose numbers are in `have`. Reply: `receipts`.
     show_receipts,
     keep_receipts,  // they are durably applied to this object
+    // From ranges_level on, from a collector to the owner. Reply: ok if no object of an earlier generation can still get
+    // its index entry, else busy
+    unnamed,
   };
   std::uint64_t id = 0;
   Asker asker = Asker::owner;
@@ -240,13 +244,14 @@ struct ObjectRequest {
   bool trims = false;   // write, zero: on behalf of a trim; see StoreCall::trims
   Payload payload;
 
-  bool is_for_gateway() const { return op == Op::in_flight || op == Op::show_receipts || op == Op::keep_receipts; }
+  bool is_for_gateway() const { return op >= Op::in_flight; }
 
   static void fields(auto& m, auto& f) {
     f(m.id);
     f.choice(m.asker, Asker::stop);
     static_assert(listing_level == trim_level && reserve_level == trim_level);
-    f.choice(m.op, f.level >= retries_level ? Op::keep_receipts : f.level >= trim_level ? Op::in_flight : Op::settle);
+    static_assert(ranges_level == retries_level);
+    f.choice(m.op, f.level >= retries_level ? Op::unnamed : f.level >= trim_level ? Op::in_flight : Op::settle);
     f(m.vid, m.generation, m.oid, m.version, m.previous, m.offset, m.length, m.source, m.origin);
     f(m.fua, m.incomplete, m.damaged, m.blocks, m.background);
     f(m.strip, m.delta, m.drop, m.settled, m.redundancy.data, m.redundancy.parity);
@@ -462,10 +467,11 @@ struct Relayed {
   }
 };
 
-using Message = std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest,
-                             ObjectReply, GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse,
-                             TrialRequest, TrialReply, PermitRequest, PermitReply, QuietVdis, TrimsQuery, TrimsReply,
-                             HorizonQuery, HorizonPassed, Ping, Relayed>;
+using Message =
+    std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest, ObjectReply,
+                 GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse, TrialRequest, TrialReply,
+                 PermitRequest, PermitReply, QuietVdis, TrimsQuery, TrimsReply, HorizonQuery, HorizonPassed, Ping,
+                 Relayed, DigestRequest, DigestReply, ScanRequest, ScanReply>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 

@@ -17,9 +17,9 @@ void Permits::on_state(Time now, bool serving, Effects& out) {
     return !state_.io_limits.contains(entry.first) || !state_.disk(entry.second.vid, entry.first);
   });
   if (accounts_.size() < state_.io_limits.size())
-    for (const auto& [vid, vdi] : state_.vdis)
-      if (state_.io_limits.contains(vdi.known_as) && state_.disk(vid, vdi.known_as))
-        accounts_.try_emplace(vdi.known_as, Account{vid, RateLimiter(now, Start::full), {}, {}});
+    for (const auto& [known_as, limits] : state_.io_limits)
+      if (const cluster::Vdi* vdi = accounts_.contains(known_as) ? nullptr : state_.known(known_as))
+        accounts_.try_emplace(known_as, Account{vdi->vid, RateLimiter(now, Start::full), {}, {}});
 
   for (auto& [known_as, account] : accounts_) {
     const NodeId owner = state_.disk(account.vid, known_as)->owner;

@@ -136,19 +136,13 @@ struct Limits {
   std::uint64_t forwarded_bytes = 256u << 20;  // of all disks: what requests of other gateways' clients may hold
   Time trim_delay = seconds(2);                // see NodeOptions
   std::size_t remembered_writes = max_recent;  // likewise
+  Time idle_volume_lives = seconds(5), attached_volume_lives = seconds(600);  // see NodeLimits
 };
 
 struct Context {
   Context(NodeId self_id, Vid disk, BufferPool& buffers, const cluster::State& s, const cluster::Placement& p,
           const Limits& bounds, OpOwner& o)
-      : self(self_id),
-        vid(disk),
-        pool(buffers),
-        state(s),
-        placement(p.of(s, disk)),
-        limits(bounds),
-        owner(o),
-        zero_block(buffers.zeros(64u << 10)) {}
+      : self(self_id), vid(disk), pool(buffers), state(s), placement(p.of(s, disk)), limits(bounds), owner(o) {}
 
   peer::ObjectRequest make(peer::ObjectRequest::Op op, std::uint64_t id, Oid oid) const {
     peer::ObjectRequest request;
@@ -171,6 +165,7 @@ struct Context {
     for (const NodeId replica : replicas) member_set::add_sorted(dirty, replica);
   }
   Payload zeros(std::uint32_t length) const {
+    if (zero_block.empty()) zero_block = pool.zeros(64u << 10);
     Payload payload;
     for (std::uint32_t done = 0; done < length;) {
       const auto n = std::min<std::uint32_t>(length - done, static_cast<std::uint32_t>(zero_block.size()));
@@ -182,11 +177,14 @@ struct Context {
   // Who may hold the object by any epoch that still counts, and is in the write path.
   ActingSet members_to_ask(Oid oid) const {
     ActingSet members;
-    for (const auto& period : placement.periods())
+    for (const auto& period : placement.history(state, oid))
       for (const NodeId member : period.acting(oid, redundancy(oid).size()))
         if (takes_writes(member) && !member_set::contains(members, member)) members.push_back(member);
     return members;
   }
+  // Of all objects of the VDI.
+  std::span<const cluster::Placement::Period> history() const { return placement.history(state, ObjectRange::of(vid)); }
+  bool is_clean() const { return history().size() <= 1; }
   Redundancy redundancy(Oid oid) const { return oid.is_data() ? data_redundancy : other_redundancy; }
   ActingSet acting(Oid oid) const { return placement.acting(oid, redundancy(oid).size()); }
   bool is_up(NodeId member) const { return state.is_up(member); }
@@ -222,7 +220,7 @@ struct Context {
   std::vector<NodeId> full;               // members short of space, ordered
   std::vector<NodeId> told_without_room;  // in this generation, ordered
   boost::container::flat_map<NodeId, std::uint64_t> watermarks;  // by gateway; see IoRequest
-  Slice zero_block;
+  mutable Slice zero_block;
   // Of the input being handled:
   Time now = 0;
   std::vector<std::pair<NodeId, peer::ObjectRequest>>* requests = nullptr;

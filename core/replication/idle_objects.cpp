@@ -77,6 +77,11 @@ std::unique_ptr<Object> IdleObjects::take(Oid oid, Redundancy redundancy) {
   return object;
 }
 
+void IdleObjects::forget_nodes(const std::function<bool(NodeId)>& which) {
+  std::ranges::replace_if(nodes_, [&](NodeId node) { return node != 0 && which(node); }, NodeId{0});
+  if (nodes_.size() > 4 * limits::max_members) clear();
+}
+
 void IdleObjects::clear() { *this = IdleObjects(max_pages_, page_objects_); }
 
 }  // namespace sd::replication

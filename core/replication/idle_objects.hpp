@@ -4,9 +4,10 @@
 // over a large VDI an extra round trip to every replica. This table keeps the result of peering in 24 bytes, plus 4 for
 // each replica: 9 MB per TB with three copies. It omits Object::held, which only retried writes need.
 //
-// It is a cache and lives for one generation. An object that it drops is peered again.
+// It is a cache. An object that it drops is peered again.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <vector>
@@ -25,6 +26,8 @@ class IdleObjects {
   // Removes the object from the table and returns it, ready. Null if it is not there.
   std::unique_ptr<Object> take(Oid oid, Redundancy redundancy);
   void clear();
+  // The objects that have a replica on such a node are taken with 0 in its place from now on.
+  void forget_nodes(const std::function<bool(NodeId)>& which);
 
  private:
   struct Entry {

@@ -31,16 +31,27 @@ bool has_row_work(const Object& object) {
 
 }  // namespace
 
+// An object of an earlier generation with a later round is not kept, so that each generation has all rounds.
+bool ObjectLog::has_its_replicas(const Object& object) const {
+  return object.round == 0 && (object.acting == context_.acting(object.oid) || SD_BUG(keep_moved_objects));
+}
+
+std::unique_ptr<Object> ObjectLog::take_idle(Oid oid) {
+  auto idle = idle_.take(oid, context_.data_redundancy);
+  if (!idle || !idle_may_be_older_ || has_its_replicas(*idle)) return idle;
+  return nullptr;
+}
+
 Object* ObjectLog::find(Oid oid) {
   const auto at = objects_.lower_bound(oid);
   if (at != objects_.end() && at->first == oid) return at->second.get();
-  auto idle = idle_.take(oid, context_.data_redundancy);
+  auto idle = take_idle(oid);
   return idle ? objects_.emplace_hint(at, oid, std::move(idle))->second.get() : nullptr;
 }
 
 Object& ObjectLog::get(Oid oid) {
   auto& slot = objects_[oid];
-  if (!slot) slot = idle_.take(oid, context_.data_redundancy);
+  if (!slot) slot = take_idle(oid);
   if (!slot) {
     slot = std::make_unique<Object>();
     slot->oid = oid;
@@ -93,6 +104,27 @@ bool ObjectLog::forget(Oid oid) {
   reads_.unprepare(object);
   forgotten_round_ = std::max(forgotten_round_, std::min(object.round + 1, (1u << Version::round_bits) - 1));
   objects_.erase(oid);
+  return true;
+}
+
+std::uint32_t ObjectLog::last_round() const {
+  std::uint32_t round = forgotten_round_;
+  for (const auto& [oid, object] : objects_)
+    round = std::max(round, object->round + (object->round_used && !object->ready));
+  return std::min(round, (1u << Version::round_bits) - 1);
+}
+
+bool ObjectLog::rests() const {
+  return std::ranges::all_of(
+      objects_, [](const auto& each) { return !each.second->has_work() && each.second->doubts.retry_at == never; });
+}
+
+bool ObjectLog::give_up_on(Oid oid) {
+  Object* object = find(oid);
+  if (!object || !object->unpeered()) return false;
+  if (!object->doubts.waits && !object->doubts.told_lost && object->acting.size() >= object->redundancy.data)
+    return false;
+  if (!object->has_work() && !object->round_used) object->doubts.retry_at = never;
   return true;
 }
 
@@ -447,7 +479,7 @@ void ObjectLog::ready(Object& object) {
 
 // --- The cluster changed; time passed
 
-void ObjectLog::on_generation() {
+void ObjectLog::on_generation(std::uint64_t unchanged_since) {
   // Reads go back in line: the member that was asked may be gone. In the order they came, in front of what waits. Who
   // was late or failed in the generation before may be needed in this one; that holds for what waits in line, too.
   std::vector<std::uint64_t> reads;
@@ -457,12 +489,26 @@ void ObjectLog::on_generation() {
   });
   for (const std::uint64_t id : reads) reads_.put_back(id, *context_.ops.find(id));
   forgotten_round_ = 0;
-  idle_.clear();
+  const auto has_changed = [&](NodeId node) {
+    const cluster::Member* member = context_.state.member(node);
+    return !member || (member->changed_at > unchanged_since && !SD_BUG(keep_restarted_replicas));
+  };
+  idle_may_be_older_ = unchanged_since != 0;
+  if (idle_may_be_older_)
+    idle_.forget_nodes(has_changed);
+  else
+    idle_.clear();
   context_.shortfall.on_generation(context_);
   writes_.settling() = {};
   std::vector<Object*> busy;
   for (auto at = objects_.begin(); at != objects_.end();) {
     Object& object = *at->second;
+    if (unchanged_since != 0 && object.ready && object.forgettable() && has_its_replicas(object) &&
+        std::ranges::none_of(object.acting, has_changed)) {
+      SD_SOMETIMES(true, object_stays_ready);
+      ++at;
+      continue;
+    }
     end_peering(object);
     reads_.unprepare(object);
     object.ready = false;

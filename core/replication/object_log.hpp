@@ -5,11 +5,10 @@
 //   members hold it.
 // - A read comes from one member and waits behind overlapping writes under way, so nothing is shown that could still
 //   vanish.
-// - Each change of the owner or of the members begins a new generation. The first time an object is touched in a
-//   generation its members are asked (peering.hpp); until it is ready its operations wait.
+// - Each change of the owner or of the members begins a new generation. The first time an object is touched after a
+//   change of its own members, they are asked (peering.hpp); until it is ready its operations wait.
 //
-// States of an object: unpeered -> peering -> ready, and back to unpeered with every generation and after a member's
-// error.
+// States of an object: unpeered -> peering -> ready, and back to unpeered with such a change and after a member's error.
 //
 // Invariants (check_state):
 // - ready: every acting member holds `version` minus what is in `writes`, a run of consecutive versions that ends in
@@ -28,7 +27,9 @@ namespace sd::replication {
 
 class ObjectLog final : private Queues {
  public:
-  explicit ObjectLog(Context& context) : context_(context) {}
+  // `first_round`: see last_round.
+  explicit ObjectLog(Context& context, std::uint32_t first_round = 0)
+      : context_(context), forgotten_round_(first_round) {}
 
   Object* find(Oid oid) override;
   // Makes one that is unpeered, if there is none. It stays until trim() or the next generation.
@@ -42,6 +43,12 @@ class ObjectLog final : private Queues {
   bool forget(Oid oid);
   // The round in which an object begins that is not known here.
   std::uint32_t first_round() const { return forgotten_round_; }
+  // Another ObjectLog of this generation has to begin in this round.
+  std::uint32_t last_round() const;
+  // True if every object could be forgotten.
+  bool rests() const;
+  // True if peering has found that the object cannot be recovered now. It is then not tried again until it is touched.
+  bool give_up_on(Oid oid);
   // An operation of kind read, write, zero, recall or verify; it is finished through the context's owner.
   // A verification, of an erasure-coded object that is ready, says what it has found in op.misfits; unavailable: too
   // few strips can be read; any other error: not compared, or not put right.
@@ -55,8 +62,9 @@ class ObjectLog final : private Queues {
   // Makes the object redundant in this generation, if it is not and nothing stands against it.
   void touch(Object& object);
   void demote(Object& object) override;
-  // A new generation has begun.
-  void on_generation();
+  // A new generation has begun. Idle objects stay ready if their replicas have not changed since log index
+  // `unchanged_since`; with 0 none does.
+  void on_generation(std::uint64_t unchanged_since = 0);
   // The node was not the owner for a while, or no member: what it did before counts as an earlier owner's.
   void on_break() { earlier_ = {}; }
   // The node may serve again, or the floor on redundancy has changed.
@@ -76,6 +84,8 @@ class ObjectLog final : private Queues {
  private:
   using Reply = peer::ObjectReply;
 
+  std::unique_ptr<Object> take_idle(Oid oid);
+  bool has_its_replicas(const Object& object) const;
   void pump(Object& object) override;
   void pump_ready(Object& object);
   void pump_reads(Object& object);
@@ -100,6 +110,7 @@ class ObjectLog final : private Queues {
   // The newest round of an object that was forgotten in this generation: members refuse writes of earlier rounds, so
   // one that is met again begins there.
   std::uint32_t forgotten_round_ = 0;
+  bool idle_may_be_older_ = false;  // than this generation
   Time next_retry_ = never;
   EarlierWrites earlier_;
   Writes writes_{context_, *this};

@@ -53,6 +53,19 @@ bool Shortfall::contains(Oid oid) const {
   return std::ranges::any_of(replicas_, [&](const auto& each) { return each.second.has(oid); });
 }
 
+ObjectRange Shortfall::extent(ObjectRange range) const {
+  ObjectRange found;
+  for (const auto& [replica, backlog] : replicas_)
+    for (const auto bound : {data_from, index_from}) {
+      const auto end = backlog.words.upper_bound(bound(range.end).value / 64);
+      for (auto at = backlog.words.lower_bound(bound(range.begin).value / 64); at != end; ++at)
+        for (std::uint64_t bits = at->second; bits != 0; bits &= bits - 1)
+          if (const Oid oid{at->first * 64 + std::countr_zero(bits)}; range.contains(oid))
+            found.include(ObjectRange::of(oid));
+    }
+  return found;
+}
+
 void Shortfall::ask(Context& context, NodeId replica, Backlog& backlog) {
   context.ops.erase(backlog.question);
   Op op;

@@ -10,7 +10,7 @@
 #include <map>
 #include <vector>
 
-#include "core/base/ids.hpp"
+#include "core/base/object_range.hpp"
 #include "core/base/time.hpp"
 #include "core/peer/message.hpp"
 #include "core/ring/ring.hpp"
@@ -27,6 +27,7 @@ class Shortfall {
 
   bool empty() const { return replicas_.empty(); }
   bool contains(Oid oid) const;
+  ObjectRange extent(ObjectRange range) const;  // includes all that it has of the range
   // The most replicas that any object has lacked, in any generation.
   std::size_t most_lacking() const { return most_lacking_; }
 

@@ -33,7 +33,8 @@ void Unflushed::on_synced(std::uint64_t mark) {
 }
 
 void Unflushed::end_generation(std::uint64_t generation) {
-  if (!carries_any()) since_ = generation;
+  if (!carries_any()) since_ = through_ = generation;
+  if (!writes_.empty() || overflow_ != 0) through_ = std::max(through_, generation);
   for (const Write& write : writes_) carried_.insert(write.oid);
   carries_all_ = carries_all_ || overflow_ != 0 || carried_.size() > most_objects;
   if (carries_all_) carried_.clear();

@@ -34,6 +34,9 @@ class Unflushed {
   std::uint64_t carried_since() const { return since_; }  // no carried write is of an older generation
   std::optional<Oid> next_carried(Oid from) const;
   void clear_carried();
+  // No carried write is of a later generation. A new owner says which that can be.
+  std::uint64_t carried_through() const { return through_; }
+  void carry_all_through(std::uint64_t generation) { through_ = generation; }
 
  private:
   struct Write {
@@ -48,7 +51,7 @@ class Unflushed {
   std::map<std::uint64_t, std::uint64_t> entries_;  // the mark of each
   std::set<Oid> carried_;
   bool carries_all_ = true;
-  std::uint64_t since_ = 0;
+  std::uint64_t since_ = 0, through_ = UINT64_MAX;
 };
 
 }  // namespace sd::replication

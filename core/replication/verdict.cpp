@@ -58,7 +58,7 @@ bool covered(const Period& period, const Question& q, Version winner, bool super
     kept = kept || kept_since(period, answer) || (witness && !contains(period.restarted, answer.from));
   }
   if (SD_BUG(forget_incarnation) && answered > 0) kept = true;
-  if (answered == 0) return (blind + excluded > 0 && superseded) || (blind == 0 && excluded >= expected);
+  if (answered == 0) return (superseded && !SD_BUG(losses_add_up)) || (blind == 0 && excluded >= expected);
   const bool all = answered + blind + excluded >= expected;
   SD_SOMETIMES(!kept && !all && !superseded && q.patience_over, peering_patience_over);
   return kept || all || superseded || q.patience_over;
@@ -271,8 +271,9 @@ std::vector<std::uint8_t> assign_strips(const Question& q, Version winner) {
 std::vector<Period> periods_of(const cluster::State& state, const cluster::PoolPlacement& placement, Oid oid,
                                std::size_t copies) {
   std::vector<Period> periods;
-  periods.reserve(placement.periods().size());
-  for (const auto& past : placement.periods()) {
+  const auto history = placement.history(state, oid);
+  periods.reserve(history.size());
+  for (const auto& past : history) {
     Period& period = periods.emplace_back();
     period.log_index = past.record.log_index;
     period.forced = period.log_index < state.forced_at;

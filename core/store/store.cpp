@@ -343,11 +343,12 @@ void Store::call(Time now, StoreCall&& op, StoreEffects& effects) {
 }
 
 namespace {
-// Something is stored of the object, or is being changed.
-bool is_there(const store_detail::Entry& entry) {
+bool is_stored(const store_detail::Entry& entry) {
   const store_detail::Object* o = entry.object;
-  return !o || !o->loaded || o->exists || !o->pending.empty() || !o->queue.empty();
+  return !o || !o->loaded || o->exists || !o->pending.empty();
 }
+// Something is stored of the object, or is being changed.
+bool is_there(const store_detail::Entry& entry) { return is_stored(entry) || !entry.object->queue.empty(); }
 }  // namespace
 
 std::vector<std::uint8_t> Store::strips(Oid oid) const {
@@ -443,15 +444,15 @@ std::vector<ObjectKey> Store::keys() const {
   std::vector<ObjectKey> out;
   out.reserve(impl_->parts->cache.entries().size());
   for (const auto& [key, entry] : impl_->parts->cache.entries())
-    if (!entry.object || !entry.object->loaded || entry.object->exists || !entry.object->pending.empty())
-      out.push_back(key);
+    if (is_stored(entry)) out.push_back(key);
   return out;
 }
 
-std::vector<Oid> Store::objects() const {
+std::vector<Oid> Store::objects_from(Oid from, std::size_t most) const {
   std::vector<Oid> out;
-  for (const ObjectKey& key : keys())
-    if (out.empty() || out.back() != key.oid) out.push_back(key.oid);
+  const auto& entries = impl_->parts->cache.entries();
+  for (auto at = entries.lower_bound(ObjectKey{from, 0}); at != entries.end() && out.size() < most; ++at)
+    if (is_stored(at->second) && (out.empty() || out.back() != at->first.oid)) out.push_back(at->first.oid);
   return out;
 }
 

@@ -279,6 +279,7 @@ struct StoreCall {
   RecentWrites recent{};                   // end_sync
   Prepare mode{};                          // prepare
   bool uncached = false;                   // write
+  Oid until{};                             // list: not 0: the objects of all VDIs before this one
   bool keep_versions = false;              // the cluster's format level allows the store to write a version table
   // write, zero, prepare: on behalf of a trim, so it may use half of the reserve. A zero or prepare also frees each
   // block that it leaves all zeros.
@@ -392,8 +393,9 @@ class StoreCalls {
   // something else by now; no_space, io_error, unavailable, busy.
   void repair(Time now, std::uint64_t ticket, ObjectKey key, std::uint32_t block, Slice data, StoreEffects& effects);
 
-  // In ascending order, each once: of which something is stored, if only pending.
-  virtual std::vector<Oid> objects() const = 0;
+  // In ascending order, each once: of which something is stored, if only pending. At most `most`, from `from` on.
+  virtual std::vector<Oid> objects_from(Oid from, std::size_t most) const = 0;
+  std::vector<Oid> objects() const { return objects_from({}, SIZE_MAX); }  // for tools and checkers
   // Which strips of the object are stored, or are being changed; strip 0 is a copy.
   virtual std::vector<std::uint8_t> strips(Oid oid) const = 0;
   virtual bool holds(Oid oid) const = 0;  // there are some
@@ -451,7 +453,7 @@ class Store final : public DiskStore {
   static constexpr const char* not_needed = "it is not needed";  // as the reason: nothing is said of it
   void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t free_inodes = UINT64_MAX) override;
   std::uint64_t space_left() const override;
-  std::vector<Oid> objects() const override;
+  std::vector<Oid> objects_from(Oid from, std::size_t most) const override;
   std::vector<std::uint8_t> strips(Oid oid) const override;
   bool holds(Oid oid) const override;
   StoreStats stats() const override;

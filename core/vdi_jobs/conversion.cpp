@@ -396,7 +396,7 @@ void Conversion::copy_on(ConversionEffects& out) {
 
 // Not at the first attempt, and not while a node that may have a good copy is expected back.
 bool Conversion::may_give_up_blocks() const {
-  return complained_ && entry() && state_.epochs.size() == 1 &&
+  return complained_ && entry() && cluster::is_clean(state_, *entry()) &&
          std::ranges::all_of(state_.members, [&](const auto& each) {
            return each.second.takes_writes() || each.second.vnodes == 0 || (!each.second.up && !each.second.placed);
          });

@@ -13,6 +13,7 @@ namespace {
 constexpr std::uint64_t objects_at_once = 1024;
 constexpr std::size_t fills_at_once = 1;
 constexpr Time first_pause = seconds(1), longest_pause = seconds(300);
+constexpr Time pause_per_hidden_entry = seconds(1);  // bounds the fruitless passes of the whole cluster
 constexpr Time rest_per_work = 10;  // a pause is at least this many times as long as the pass before it
 constexpr Time repeat_reclaim_after = seconds(1);
 
@@ -95,7 +96,8 @@ void Reclaim::end_pass(Time now) {
 // Where something could be given back, more may follow soon.
 void Reclaim::rest(Time now) {
   stage_ = Stage::resting;
-  pause_ = dropped_ ? first_pause : std::min(pause_ * 2, longest_pause);
+  const Time longest = std::max(longest_pause, state_.hidden().size() * pause_per_hidden_entry);
+  pause_ = dropped_ ? first_pause : std::min(pause_ * 2, longest);
   next_ = now + std::max(pause_, (now - began_) * rest_per_work);
 }
 

@@ -105,8 +105,8 @@ void VdiJobs::forget_ended(Time now, GatewayEffects& out) {
 }
 
 Time VdiJobs::next_deadline(Time next_poll) const {
-  Time next = state_.hidden().empty() ? never : next_poll;
-  if (!unowned_conversions(state_).empty() || !state_.barriers.empty()) next = next_poll;
+  const bool polls = !state_.hidden().empty() || !state_.converting().empty() || !state_.barriers.empty();
+  Time next = polls ? next_poll : never;
   if (serving_)
     for (const auto& [entry, conversion] : conversions_) next = std::min(next, conversion->next_deadline());
   for (const auto& [vid, handover] : handovers_) next = std::min(next, handover.next_deadline());
@@ -129,8 +129,15 @@ void VdiJobs::tick(Time now, GatewayEffects& out) {
 void VdiJobs::poll(Time now, GatewayEffects& out) {
   pass_barriers(true, out);
   reclaim(now, out);
+  adopt_unfinished(now, out);
   for (const Vid vid : unowned_conversions(state_))
     if (serving_ && is_adopter(vid)) host_.ask_for_ownership(now, *state_.find(vid), out);
+}
+
+bool VdiJobs::needs_volume(Vid vid) const {
+  const cluster::Vdi* vdi = state_.find(vid);
+  return handovers_.contains(vid) || reclaiming_.contains(vid) || vdi->successor != 0 || vdi->predecessor != 0 ||
+         (vdi->frozen != 0 && (!vdi->sealed || vdi->unflushed));
 }
 
 std::string_view VdiJobs::check_state() const {

@@ -45,15 +45,16 @@ class VdiJobs {
   };
   static constexpr std::uint64_t errand_bit = 1ull << 63;  // of a volume's ticket: the reply goes to on_done()
 
-  // `volumes` and `serving` are the host's, which keeps them up to date.
+  // `volumes`, those of them that are `awake`, and `serving` are the host's, which keeps them up to date.
   VdiJobs(NodeId self, BufferPool& pool, const cluster::State& state, const cluster::Placement& placement, Host& host,
-          const Volumes& volumes, const bool& serving)
+          const Volumes& volumes, const std::vector<Volume*>& awake, const bool& serving)
       : self_(self),
         pool_(pool),
         state_(state),
         placement_(placement),
         host_(host),
         volumes_(volumes),
+        awake_(awake),
         serving_(serving) {}
 
   // A held request waits for Host::route_waiting(). `asked_by`: the entry that made it; 0: a client or another node.
@@ -81,13 +82,16 @@ class VdiJobs {
   bool hand_over(Time now, Vid vid, NodeId to, Time pause_limit, GatewayEffects& out);
   // The handover is proposed, so the next owner may be serving.
   bool is_released(Vid vid) const;
-  // Scans the VDIs that this node owns, and adopts its share of those whose owner is down; with `adopt`, also those
+  bool needs_volume(Vid vid) const;  // of an entry, even if that is idle
+  // From ranges_level on the leader orders the scans, and gets their results.
+  void on_scan_request(Time now, NodeId from, const peer::ScanRequest& request, GatewayEffects& out);
+  void drive_scans(Time now, GatewayEffects& out);  // every 100 ms
+  void report_scans(GatewayEffects& out);           // whenever all replies of the volumes are collected
+  // Below it: scans the VDIs that this node owns, and adopts its share of those whose owner is down; with `adopt`, also those
   // that no other node adopts. True when all owned ones are redundant in the current generation.
   bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out);
-  // Instead of that while all is redundant: see Volume.
-  void renew_baselines(Time now, std::size_t budget, GatewayEffects& out);
-  // Likewise.
-  void remove_trimmed(Time now, std::size_t budget, GatewayEffects& out);
+  // For the VDIs that are clean: renews baselines, and removes trimmed objects. See Volume.
+  void tidy(Time now, std::size_t budget, GatewayEffects& out);
   bool has_trimmed() const;
   // Deleted snapshots of this node's have nothing that could be given back, as far as is known.
   bool reclaimed() const;
@@ -104,6 +108,19 @@ class VdiJobs {
     std::uint64_t created_index = 0;  // of a conversion's entry
   };
 
+  struct Scan {
+    NodeId from = 0;
+    peer::ScanRequest request;
+    Time asked_at = 0;
+    bool begun = false;
+  };
+  using Scans = std::map<Vid, Scan>;
+
+  Scans::iterator end_scan(Scans::iterator scan);
+  void adopt_unfinished(Time now, GatewayEffects& out);
+  void adopt(Time now, const cluster::Vdi& vdi, GatewayEffects& out);
+  void scan_after_handovers(Time now, std::size_t budget, GatewayEffects& out);
+  void reclaim(Time now, Vid hidden, GatewayEffects& out);
   Conversion& conversion(Time now, const cluster::Vdi& disk);
   void carry(Time now, Conversion& conversion, GatewayEffects& out);
   bool is_adopter(Vid vid) const;
@@ -122,14 +139,20 @@ class VdiJobs {
   const cluster::Placement& placement_;
   Host& host_;
   const Volumes& volumes_;
+  const std::vector<Volume*>& awake_;
   const bool& serving_;
+  Scans scans_;
+  std::pair<std::uint64_t, Vid> next_handed_over_;  // in DiskLookup::handovers: no earlier one needs a scan
   Cuts cuts_;
+  std::vector<Vid> own_cuts_;  // the entries of this node that are unsealed or unflushed
   std::uint64_t passed_barrier_ = 0;
   std::map<Vid, Handover> handovers_;
   std::uint64_t last_handover_ = 0;
   Epoch recovered_epoch_ = 0;  // of the last call of `recover` ...
   Time recovering_since_ = 0;  // ... and when it was first called in that epoch
   std::map<Vid, Reclaim> reclaims_;
+  std::set<Vid> reclaiming_;  // those of them that do not rest
+  Vid next_hidden_ = 0;       // to be looked at
   // By the entry's id and created_index. A conversion stays until its requests end, and by then a later entry may have
   // the same id.
   std::map<std::pair<Vid, std::uint64_t>, std::unique_ptr<Conversion>> conversions_;

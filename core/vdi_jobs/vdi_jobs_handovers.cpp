@@ -37,8 +37,8 @@ bool VdiJobs::is_released(Vid vid) const {
 
 Handover::Progress VdiJobs::handover_progress(Time now, const Volume& source, Vid vid) const {
   if (!source.idle()) return {.checking = source.checking()};
-  // While the history is open, the next owner's recovery scan finishes any repair or commit that is interrupted.
-  const bool finished = source.next_deadline() == never || state_.epochs.size() > 1;
+  // Below ranges_level, the next owner's recovery scan finishes any repair or commit that is interrupted.
+  const bool finished = source.next_deadline() == never || (state_.level < ranges_level && state_.epochs.size() > 1);
   return {.drained = true, .at_rest = finished && !host_.may_outrun_replicas(now, vid)};
 }
 

@@ -9,6 +9,7 @@ namespace sd {
 namespace {
 // The node that should adopt a VDI may be of an older release, or unable to reach the leader.
 constexpr Time adopt_leftovers_after = seconds(3);
+constexpr std::size_t handovers_looked_at_once = 1024;
 }  // namespace
 
 // The first node on the ring that takes part in writes. This spreads VDIs over the storing nodes.
@@ -37,11 +38,6 @@ bool VdiJobs::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& 
   return complete;
 }
 
-void VdiJobs::renew_baselines(Time now, std::size_t budget, GatewayEffects& out) {
-  for (auto& [vid, volume] : volumes_) volume->renew_baseline(now, budget, out.volume);
-  host_.collect(now, out);
-}
-
 // Only the last owner knew which objects it had trimmed. A scan finds them, as it does after a failure.
 bool VdiJobs::needs_scan_after_handover(const cluster::Vdi& vdi) const {
   if (vdi.owner != self_ || vdi.deleting || vdi.handed_over != state_.generation(vdi.vid)) return false;
@@ -49,16 +45,34 @@ bool VdiJobs::needs_scan_after_handover(const cluster::Vdi& vdi) const {
   return known == volumes_.end() || !known->second->recovered();
 }
 
-void VdiJobs::remove_trimmed(Time now, std::size_t budget, GatewayEffects& out) {
-  for (const auto& [vid, vdi] : state_.vdis)
-    if (needs_scan_after_handover(vdi)) host_.volume(now, vid, out).recover(now, budget, out.volume);
-  for (auto& [vid, volume] : volumes_) volume->remove_trimmed(now, out.volume);
+// One VDI at a time, in the order in which they came.
+void VdiJobs::scan_after_handovers(Time now, std::size_t budget, GatewayEffects& out) {
+  const auto& handovers = state_.lookup.handovers;
+  auto at = handovers.lower_bound(next_handed_over_);
+  for (std::size_t looks = 0; at != handovers.end() && looks < handovers_looked_at_once; ++at, ++looks) {
+    const cluster::Vdi& vdi = *state_.find(at->second);
+    if (needs_scan_after_handover(vdi)) {
+      if (cluster::is_clean(state_, vdi) && !scans_.contains(vdi.vid))
+        host_.volume(now, vdi.vid, out).recover(now, budget, out.volume);
+      return;
+    }
+    next_handed_over_ = {at->first, at->second + 1};
+  }
+}
+
+void VdiJobs::tidy(Time now, std::size_t budget, GatewayEffects& out) {
+  scan_after_handovers(now, budget, out);
+  for (Volume* volume : awake_) {
+    if (!volume->is_clean()) continue;
+    volume->renew_baseline(now, budget, out.volume);
+    volume->remove_trimmed(now, out.volume);
+  }
   host_.collect(now, out);
 }
 
 bool VdiJobs::has_trimmed() const {
-  return std::ranges::any_of(volumes_, [](const auto& entry) { return entry.second->has_trimmed(); }) ||
-         std::ranges::any_of(state_.vdis, [&](const auto& entry) { return needs_scan_after_handover(entry.second); });
+  return std::ranges::any_of(awake_, &Volume::has_trimmed) ||
+         state_.lookup.handovers.lower_bound(next_handed_over_) != state_.lookup.handovers.end();
 }
 
 }  // namespace sd

@@ -45,6 +45,10 @@ void VdiJobs::pass_barriers(bool again, GatewayEffects& out) {
 }
 
 void VdiJobs::forget_cuts() {
+  own_cuts_.clear();
+  for (const std::set<Vid>* cuts : {&state_.unsealed(), &state_.unflushed()})
+    for (const Vid vid : *cuts)
+      if (state_.find(vid)->owner == self_) own_cuts_.push_back(vid);
   cuts_.keep([&](Vid vid) {
     const cluster::Vdi* vdi = state_.find(vid);
     return vdi && vdi->owner == self_ && (state_.unsealed().contains(vid) || state_.unflushed().contains(vid));
@@ -52,9 +56,10 @@ void VdiJobs::forget_cuts() {
 }
 
 void VdiJobs::advance_cuts(Time now, GatewayEffects& out) {
-  if (!serving_ || (state_.unsealed().empty() && state_.unflushed().empty())) return;
+  if (!serving_ || own_cuts_.empty()) return;
   bool released = false;
   const auto advance = [&](Vid vid) {
+    if (!state_.unsealed().contains(vid) && !state_.unflushed().contains(vid)) return;  // the log has just moved on
     const cluster::Vdi& vdi = *state_.find(vid);
     // One after the other: what is under way in the one before belongs to this one too.
     const cluster::Vdi* parent = state_.find(vdi.parent);
@@ -67,27 +72,42 @@ void VdiJobs::advance_cuts(Time now, GatewayEffects& out) {
     if (next.seal && !(next.overdue && vdi.sealed))
       out.proposals.push_back(cluster::SealVdi{vdi.disk(), next.overdue && state_.level >= tagged_level});
   };
-  for (const Vid vid : state_.unsealed()) advance(vid);
-  for (const Vid vid : state_.unflushed()) advance(vid);
+  for (const Vid vid : own_cuts_) advance(vid);
   if (released) host_.route_waiting(now, out);
 }
 
+// Each call looks at the passes that run, and at some more of the hidden entries.
 void VdiJobs::reclaim(Time now, GatewayEffects& out) {
-  const auto is_mine = [&](Vid vid) {
-    const cluster::Vdi* vdi = state_.hidden().contains(vid) ? state_.find(vid) : nullptr;
-    return vdi && vdi->sealed && vdi->owner == self_;
-  };
-  std::erase_if(reclaims_, [&](const auto& entry) { return !is_mine(entry.first); });
-  if (!serving_) return;
-  for (const Vid vid : state_.hidden()) {
-    if (!is_mine(vid) || handovers_.contains(vid)) continue;
-    // A copy that began before the snapshot was deleted adds blocks, which a pass must not overlook.
-    if (const auto at = volumes_.find(vid); at != volumes_.end() && at->second->copying()) continue;
-    Reclaim::Effects next;
-    Reclaim& job = reclaims_.try_emplace(vid, now, *state_.find(vid), state_, &pool_).first->second;
-    if (host_.all_have_passed(now, {vid, state_.find(vid)->frozen}, out)) job.tick(now, next);
-    carry(now, vid, next, out);
+  constexpr std::size_t most_looks = 256;
+  std::set<Vid> due = reclaiming_;
+  auto at = state_.hidden().lower_bound(next_hidden_);
+  for (std::size_t looks = 0; at != state_.hidden().end() && looks < most_looks; ++at, ++looks) due.insert(*at);
+  const Vid end = at == state_.hidden().end() ? max_vid + 1 : *at;
+  for (auto job = reclaims_.lower_bound(next_hidden_); job != reclaims_.end() && job->first < end; ++job)
+    due.insert(job->first);
+  next_hidden_ = end > max_vid ? 0 : end;
+  for (const Vid vid : due) reclaim(now, vid, out);
+}
+
+void VdiJobs::reclaim(Time now, Vid hidden, GatewayEffects& out) {
+  const cluster::Vdi* vdi = state_.hidden().contains(hidden) ? state_.find(hidden) : nullptr;
+  if (!vdi || !vdi->sealed || vdi->owner != self_) {
+    reclaims_.erase(hidden);
+    reclaiming_.erase(hidden);
+    if (vdi && vdi->owner != 0 && serving_) adopt(now, *vdi, out);
+    return;
   }
+  if (!serving_ || handovers_.contains(hidden)) return;
+  // A copy that began before the snapshot was deleted adds blocks, which a pass must not overlook.
+  if (const auto at = volumes_.find(hidden); at != volumes_.end() && at->second->copying()) return;
+  Reclaim::Effects next;
+  Reclaim& job = reclaims_.try_emplace(hidden, now, *vdi, state_, &pool_).first->second;
+  if (host_.all_have_passed(now, {hidden, vdi->frozen}, out)) job.tick(now, next);
+  if (job.rests())
+    reclaiming_.erase(hidden);
+  else
+    reclaiming_.insert(hidden);
+  carry(now, hidden, next, out);
 }
 
 void VdiJobs::carry(Time now, Vid hidden, Reclaim::Effects& from, GatewayEffects& out) {
@@ -113,7 +133,7 @@ void VdiJobs::on_reclaim_answer(Time now, Vid hidden, const IoDone& done, Gatewa
 }
 
 bool VdiJobs::reclaimed() const {
-  return std::ranges::all_of(reclaims_, [](const auto& entry) { return entry.second.rests(); });
+  return std::ranges::all_of(reclaiming_, [&](Vid vid) { return reclaims_.at(vid).rests(); });
 }
 
 }  // namespace sd

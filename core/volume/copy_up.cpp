@@ -30,7 +30,7 @@ bool is_deep(const replication::Context& context, const ObjectMap::Object& objec
 
 // In some epoch of the history. Clearing the object did not reach that replica.
 bool has_absent_replica(const replication::Context& context, std::uint32_t index) {
-  return std::ranges::any_of(context.placement.periods(), [&](const cluster::Placement::Period& period) {
+  return std::ranges::any_of(context.history(), [&](const cluster::Placement::Period& period) {
     const ActingSet acting = period.acting(Oid::data(context.vid, index), context.data_redundancy.size());
     return !std::ranges::all_of(acting, [&](NodeId member) { return context.takes_writes(member); });
   });

@@ -186,7 +186,7 @@ bool DiskCheck::compare(Checked& checked) {
   };
   if (copies.empty() || alike(copies.front()) == std::ssize(copies) || SD_BUG(check_compares_nothing)) return false;
   // While earlier epochs count, a member without its copy is a witness that the others' was acknowledged to nobody.
-  if (context_.placement.periods().size() > 1) {
+  if (context_.placement.history(context_.state, checked.oid).size() > 1) {
     ++checked.counts.misfits;
     context_.notice("check: the copies of object " + to_string(checked.oid) +
                     " differ, although all checksums are valid; check again when recovery has finished");

@@ -20,8 +20,11 @@ void FlushChecks::on_sync_reply(NodeId from, const peer::ObjectReply& reply) {
 
 // --- Which objects are exposed
 
+// So is the failed drive of a node that runs on, because it can be taken back.
 bool FlushChecks::is_awaited(const Period& period, NodeId member) const {
-  return !context_.takes_writes(member) && !period.given_up(member);
+  if (!context_.takes_writes(member)) return !period.given_up(member);
+  return context_.state.level >= ranges_level && is_steady(period, member) && !has_writes(period, member) &&
+         period.record.log_index >= context_.state.forced_at && !SD_BUG(flush_skips_failed_drive);
 }
 
 bool FlushChecks::is_steady(const Period& period, NodeId member) const {
@@ -37,7 +40,7 @@ bool FlushChecks::has_writes(const Period& period, NodeId member) const {
 }
 
 std::span<const FlushChecks::Period> FlushChecks::periods_since(std::uint64_t generation) const {
-  std::span periods(context_.placement.periods());
+  std::span periods = context_.history();
   while (periods.size() > 1 && periods[1].record.log_index <= generation) periods = periods.subspan(1);
   return periods;
 }
@@ -112,7 +115,8 @@ bool FlushChecks::on_synced(std::uint64_t id) {
   // The owner's own flushes are repeated if the generation changes.
   if (checked || io.internal || SD_BUG(flush_skips_absent)) return true;
   if (uncommitted && whole && context_.unflushed.carries_all()) {
-    if (context_.state.level >= listing_level) check.pending = std::make_unique<ReplicaLists>(context_, true);
+    if (context_.state.level >= listing_level)
+      check.pending = std::make_unique<ReplicaLists>(context_, ObjectRange::of(context_.vid), true);
   } else {
     check.commits = uncommitted && (whole || check.spans);
   }

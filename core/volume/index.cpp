@@ -159,7 +159,7 @@ void Index::write_entry(std::uint32_t index, std::uint64_t id) {
     return;
   }
   if (!first) return;
-  const bool history = context_.placement.periods().size() > 1 && !SD_BUG(keep_orphans);
+  const bool history = !context_.is_clean() && !SD_BUG(keep_orphans);
   if (history)
     clear(index);
   else

@@ -73,6 +73,8 @@ class Index final : private CopyUps::Host {
   // True if the object is being dropped: the operation is admitted again afterwards.
   bool holds_back(std::uint32_t index, std::uint64_t op);
   CopyUps& copies() { return copies_; }
+  const CopyUps& copies() const { return copies_; }
+  bool wants_pages() const { return !map_.unknown_pages().empty(); }
   // Entries of which nobody knows whether they were written, since that failed; or objects that should be filled.
   bool wants_entries() const { return copies_.any_uncertain() || copies_.any_deep(); }
   void enter_again();

@@ -42,7 +42,7 @@ Status LayerRequests::begin(std::uint64_t io, const IoRequest& request) {
 // A flush skips replicas that are down, so during recovery the owner may remember writes that no running replica has.
 // It then reads the index and the block maps again. False: a page is being read, perhaps since an earlier generation.
 bool LayerRequests::prepare_durable(std::uint32_t first, std::uint32_t count) {
-  if (context_.state.epochs.size() == 1) return true;
+  if (context_.is_clean()) return true;
   const std::uint32_t last_page = ObjectMap::page_of(first + count - 1);
   bool loaded = true;
   for (std::uint32_t page = ObjectMap::page_of(first); page <= last_page; ++page) loaded = index_.load(page) && loaded;

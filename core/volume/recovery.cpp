@@ -5,9 +5,37 @@
 
 namespace sd::volume_detail {
 
+namespace {
+constexpr Time scan_patience = seconds(3);  // without a step or a copy in flight
+}  // namespace
+
+void DiskRecovery::begin_order(const peer::ScanRequest& order) {
+  end_order();
+  order_ = order;
+  range_ = order.range;
+}
+
+void DiskRecovery::end_order() {
+  order_.reset();
+  range_ = ObjectRange::of(context_.vid);
+  sweep_ = Sweep();
+  waits_ = false;
+  on_generation();
+}
+
+std::optional<peer::ScanReply> DiskRecovery::result() const {
+  if (!order_ || !done()) return {};
+  peer::ScanReply reply = result_;
+  reply.id = order_->id;
+  reply.ended = true;
+  if (!SD_BUG(clean_while_short)) reply.left.include(context_.shortfall.extent(range_));
+  return reply;
+}
+
 void DiskRecovery::start(std::size_t budget, Time until) {
   budget_ = budget;
   until_ = until;
+  if (order_ && sweep_.generation() == context_.generation && is_stalled()) leave_the_rest();
   go_on();
 }
 
@@ -15,7 +43,11 @@ void DiskRecovery::begin_sweep() {
   sweep_ = Sweep(context_.generation);
   compares_lists_ = context_.state.level >= listing_level;
   lists_.reset();
-  next_index_object_ = 0;
+  const Position first = first_position(context_.vid), first_index = first_index_position(context_.vid);
+  sweep_.advance(std::min(range_.begin, first_index) - first);
+  next_index_object_ = std::max(range_.begin, first_index) - first_index;
+  result_ = {};
+  progress_at_ = context_.now;
   inventory_.reset();
   renew_at_ = never;
   context_.baseline.on_sweep_begun();
@@ -42,11 +74,12 @@ bool DiskRecovery::all_up() const {
 }
 
 bool DiskRecovery::lists_pending() const {
-  return context_.state.level >= listing_level && sweep_.generation() == context_.generation &&
+  return !order_ && context_.state.level >= listing_level && sweep_.generation() == context_.generation &&
          !(compares_lists_ && sweep_.done());
 }
 
 bool DiskRecovery::renews(Time now) {
+  if (order_) return false;
   if (sweep_.generation() == context_.generation && !sweep_.done()) return true;
   if (lists_pending()) {
     begin_sweep();
@@ -65,7 +98,8 @@ void DiskRecovery::on_request_ended(std::uint64_t io, bool ok) {
   sweep_.on_flushed(ok);
   lists_.reset();
   inventory_.reset();
-  if (done()) context_.unflushed.clear_carried();
+  if (done() && range_ == ObjectRange::of(context_.vid) && result_.left.empty()) context_.unflushed.clear_carried();
+  if (order_) return;
   if (!done() || !all_up()) return;
   const bool large = progress().found >= context_.limits.baseline_objects;
   context_.baseline.on_sweep_ended(large ? std::optional(context_.placement.current().ring) : std::nullopt);
@@ -92,13 +126,22 @@ bool DiskRecovery::skips(Oid oid, ReplicaLists::Finding finding) {
   return true;
 }
 
+bool DiskRecovery::defers(Oid oid) {
+  if (!order_ || order_->most_spare == peer::not_degraded) return false;
+  const peer::Spare spare = lists_->spare(oid);
+  if (spare <= order_->most_spare) return false;
+  result_.spare = std::exchange(result_.deferred, true) ? std::min(result_.spare, spare) : spare;
+  result_.left.include(ObjectRange::of(oid));
+  return true;
+}
+
 // False: the sweep waits.
 bool DiskRecovery::see_to(std::uint32_t index) {
   if (index_.drops(index)) return false;
   const Oid oid = Oid::data(context_.vid, index);
   if (lists_) {
     const auto finding = lists_->compare(oid);
-    if (!skips(oid, finding)) touch(oid, finding == ReplicaLists::Finding::outranked);
+    if (!skips(oid, finding) && !defers(oid)) touch(oid, finding == ReplicaLists::Finding::outranked);
     return true;
   }
   const ActingSet acting = context_.acting(oid);
@@ -124,6 +167,10 @@ void DiskRecovery::touch(Oid oid, bool outranked) {
     object.doubts.outranked = true;
     objects_.demote(object);
   }
+  // It may have stayed ready from an earlier generation, while a copy was damaged.
+  if (order_ && object.ready && !object.has_work() && object.version.log_index() < context_.generation &&
+      !context_.shortfall.contains(oid))
+    objects_.demote(object);
   if (is_ready(oid)) return;
   sweep_.open(oid);
   objects_.touch(object);
@@ -179,7 +226,9 @@ bool DiskRecovery::scan_listed_data(std::uint32_t index) {
 }
 
 void DiskRecovery::scan_listed_index(Oid oid) {
-  if (const Oid next = lists_->next(oid); next != oid || SD_BUG(scan_skips_index)) {
+  // The walk of the data objects has peered the unlisted ones, unless those are outside the range.
+  if (const Oid next = order_ && !lists_->exhaustive() ? oid : lists_->next(oid);
+      next != oid || SD_BUG(scan_skips_index)) {
     next_index_object_ += std::clamp<std::uint64_t>(next.value - oid.value, 1, UINT32_MAX);
     return;
   }
@@ -188,20 +237,62 @@ void DiskRecovery::scan_listed_index(Oid oid) {
   ++next_index_object_;
 }
 
-bool DiskRecovery::scanned() const {
+std::uint64_t DiskRecovery::data_end() const {
+  return std::min(context_.state.find(context_.vid)->objects(), range_.end - first_position(context_.vid));
+}
+
+std::uint64_t DiskRecovery::index_end() const {
   const std::uint64_t objects = context_.state.find(context_.vid)->objects();
-  return sweep_.next() >= objects &&
-         (!compares_lists_ || next_index_object_ * limits::index_entries_per_object >= objects);
+  const Position first = first_index_position(context_.vid);
+  return std::min((objects - 1) / limits::index_entries_per_object + 1, std::max(range_.end, first) - first);
+}
+
+bool DiskRecovery::scanned() const {
+  return sweep_.next() >= data_end() && (!compares_lists_ || next_index_object_ >= index_end());
+}
+
+void DiskRecovery::close_ended() {
+  sweep_.close_if([&](Oid oid) {
+    if (is_ready(oid)) return true;
+    if (!order_ || !objects_.give_up_on(oid)) return false;
+    result_.left.include(ObjectRange::of(oid));
+    return true;
+  });
+}
+
+// It waits for an index, or for objects whose peering keeps failing. Other ranges may be luckier.
+bool DiskRecovery::is_stalled() {
+  const SweepProgress now = progress();
+  bool copies = false;
+  context_.ops.each([&](std::uint64_t, const replication::Op& op) {
+    copies = copies || (op.kind == replication::Op::Kind::pull && op.object->doubts.retry_at == never);
+  });
+  const std::uint64_t steps = sweep_.next() + next_index_object_ + 2 * now.found - now.open;
+  if (std::exchange(progress_, steps) != steps || copies || (lists_ && lists_->op() != 0)) progress_at_ = context_.now;
+  return context_.now >= progress_at_ + scan_patience;
+}
+
+void DiskRecovery::leave_the_rest() {
+  sweep_.close_if([&](Oid oid) {
+    result_.left.include(ObjectRange::of(oid));
+    return true;
+  });
+  if (scanned()) return;
+  const Position next = sweep_.next() < data_end() ? first_position(context_.vid) + sweep_.next()
+                                                   : first_index_position(context_.vid) + next_index_object_;
+  result_.left.include({next, range_.end});
+  sweep_.advance(data_end() - std::min(sweep_.next(), data_end()));
+  next_index_object_ = index_end();
 }
 
 // Goes past one object, or past a range in which there is none. False: the scan waits.
 bool DiskRecovery::step() {
   const auto index = static_cast<std::uint32_t>(sweep_.next());
   if (!compares_lists_) return walk_index(index);
-  const Oid oid = sweep_.next() < context_.state.find(context_.vid)->objects()
+  const Oid oid = sweep_.next() < data_end()
                       ? Oid::data(context_.vid, index)
                       : Oid::index_object(context_.vid, static_cast<std::uint32_t>(next_index_object_));
-  if (!lists_) lists_ = std::make_unique<ReplicaLists>(context_);
+  if (!lists_) lists_ = std::make_unique<ReplicaLists>(context_, range_);
   waits_ = !lists_->cover(oid);
   if (waits_) return false;
   SD_SOMETIMES(!lists_->exhaustive(), scan_walks_index);
@@ -213,12 +304,12 @@ bool DiskRecovery::step() {
 void DiskRecovery::go_on() {
   waits_ = false;
   if (sweep_.generation() != context_.generation) begin_sweep();
-  sweep_.close_if([&](Oid oid) { return is_ready(oid); });
+  close_ended();
   for (std::size_t steps = 0; !scanned() && sweep_.open_objects() < budget_ && steps < 4096; ++steps)
     if (!step()) return;
-  // While clients use the disk the sweep keeps to the pace of `start`.
-  waits_ = sweep_.open_objects() >= budget_ && requests_.size() == 0;
-  if (!scanned() || sweep_.open_objects() > 0 || index_.copies().any_old_unnamed()) return;
+  // Without an order, the sweep keeps to the pace of `start` while clients use the disk.
+  waits_ = order_ ? sweep_.open_objects() > 0 : sweep_.open_objects() >= budget_ && requests_.size() == 0;
+  if (!scanned() || sweep_.open_objects() > 0 || (!order_ && index_.copies().any_old_unnamed())) return;
   const std::uint64_t request = requests_.insert_flush();
   sweep_.begin_flush(request);
   for (const auto& m : context_.placement.current().record.members) member_set::add_sorted(context_.dirty, m.id);

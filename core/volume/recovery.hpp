@@ -4,6 +4,9 @@
 // The scan goes through the objects that the nodes list, and peers only those whose replicas differ
 // (replica_lists.hpp). It walks the index only if so many nodes are down that an object could be on no list.
 //
+// From ranges_level on the leader orders scans of one range, and perhaps of its worst objects only. Such a scan passes
+// over the objects that it cannot or need not recover now, and reports where they are.
+//
 // Below listing_level it always walks the index. It then skips objects that the baseline knows to be complete, if their
 // replicas still have them (replication/baseline.hpp, inventory.hpp).
 #pragma once
@@ -32,6 +35,11 @@ class DiskRecovery {
   // Sees to `budget` objects at once. If it has to wait for the index or for members, it goes on by itself when they
   // have answered, but not after `until`.
   void start(std::size_t budget, Time until);
+  // The next `start` begins that scan; after `end_order`, one of the whole VDI.
+  void begin_order(const peer::ScanRequest& order);
+  void end_order();
+  bool has_order() const { return order_.has_value(); }
+  std::optional<peer::ScanReply> result() const;  // once it is done
   // A member has answered something.
   void on_reply();
   void on_generation();
@@ -54,6 +62,12 @@ class DiskRecovery {
  private:
   void go_on();
   bool scanned() const;
+  std::uint64_t data_end() const;
+  std::uint64_t index_end() const;
+  void close_ended();
+  bool is_stalled();
+  void leave_the_rest();
+  bool defers(Oid oid);
   bool step();
   bool walk_index(std::uint32_t index);
   bool scan_listed_data(std::uint32_t index);
@@ -72,6 +86,11 @@ class DiskRecovery {
   Requests& requests_;
   Flusher& flusher_;
   Sweep sweep_;
+  std::optional<peer::ScanRequest> order_;
+  ObjectRange range_ = ObjectRange::of(context_.vid);
+  peer::ScanReply result_;
+  Time progress_at_ = 0;
+  std::uint64_t progress_ = 0;  // changes with each step
   std::size_t budget_ = 0;
   bool waits_ = false;  // for an answer
   Time until_ = 0;

@@ -128,7 +128,7 @@ void Removals::end_stage(std::uint32_t index, Outcome outcome) {
 
 Removals::Outcome Removals::next_stage(std::uint32_t index, Attempt& attempt) {
   if (attempt.stage == Stage::dropping) return Outcome::keep;  // nothing is left to do
-  if (context_.placement.periods().size() > 1 || !context_.serving) return Outcome::later;
+  if (!context_.is_clean() || !context_.serving) return Outcome::later;
   if (!index_.map().loaded(ObjectMap::page_of(index))) return Outcome::later;
   // An attempt whose entry seemed to fail may have left the replicas behind.
   if (index_.is_trimmed(index)) return drop(index, attempt);

@@ -1,7 +1,6 @@
 #include "core/volume/replica_lists.hpp"
 
 #include <algorithm>
-#include <set>
 
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
@@ -11,18 +10,6 @@ namespace sd::volume_detail {
 
 // --- Fetching
 
-// Every replica that peering could ask; and storage nodes that are off the ring, because they are being drained or
-// may have left the pool. These may hold misplaced copies.
-ActingSet ReplicaLists::nodes_to_ask() const {
-  std::set<NodeId> nodes;
-  for (const auto& period : context_.placement.periods())
-    for (const cluster::RingMember& member : period.record.members)
-      if (member.up && context_.takes_writes(member.id)) nodes.insert(member.id);
-  for (const auto& [id, member] : context_.state.members)
-    if (!only_pending_ && member.vnodes > 0 && context_.takes_writes(id)) nodes.insert(id);
-  return {nodes.begin(), nodes.end()};
-}
-
 bool ReplicaLists::cover(Oid oid) {
   if (op_ != 0) return false;
   if (oid >= begin_ && oid < end_) return true;
@@ -31,7 +18,7 @@ bool ReplicaLists::cover(Oid oid) {
   copies_.clear();
   replication::Op op;
   op.kind = replication::Op::Kind::inventory;
-  op.waiting_for = nodes_to_ask();
+  op.waiting_for = replication::nodes_to_compare(context_.state, context_.placement, !only_pending_);
   if (op.waiting_for.empty()) {
     on_range_complete();
     return true;
@@ -70,34 +57,20 @@ void ReplicaLists::on_reply(NodeId from, const peer::ObjectReply& reply) {
 }
 
 void ReplicaLists::on_range_complete() {
-  const auto& periods = context_.placement.periods();
+  const auto periods = context_.placement.history(context_.state, range_);
   const std::uint64_t created = context_.state.find(context_.vid)->created_index;
   replicas_.clear();
   rings_.clear();
   exhaustive_[false] = exhaustive_[true] = true;
+  const std::size_t replicas = std::min(context_.data_redundancy.size(), context_.other_redundancy.size());
   for (std::size_t i = 0; i < periods.size(); ++i) {
     if (i == 0 || !same_shares(periods[i - 1].record, periods[i].record)) rings_.push_back(periods[i].ring);
     if (i + 1 == periods.size() || periods[i + 1].record.log_index <= created || SD_BUG(scan_without_coverage))
       continue;
     for (const bool late : {false, true})
-      exhaustive_[late] = exhaustive_[late] && covers_every_placement(periods[i], late);
+      exhaustive_[late] = exhaustive_[late] && replication::covers_every_placement(context_.state, periods[i],
+                                                                                   blind_through_, replicas, late);
   }
-}
-
-// The coverage rule of peering (verdict.hpp), for any object that the ring could place: all replicas of the epoch have
-// replied, or one that cannot have lost a write. The replicas of an object are in different zones.
-bool ReplicaLists::covers_every_placement(const cluster::Placement::Period& period, bool patience_over) const {
-  bool all_replied = true;
-  std::set<std::uint32_t> doubtful_zones;
-  for (const cluster::RingMember& member : period.record.members) {
-    const auto reply = blind_through_.find(member.id);
-    const bool replied = reply != blind_through_.end() && reply->second < period.record.log_index && !member.given_up;
-    all_replied = all_replied && (replied || !member.up);
-    const bool kept = patience_over || context_.state.is_up(member.id, member.incarnation);
-    if (!member.up || !replied || reply->second != 0 || !kept) doubtful_zones.insert(member.zone);
-  }
-  const std::size_t replicas = std::min(context_.data_redundancy.size(), context_.other_redundancy.size());
-  return all_replied || doubtful_zones.size() < std::min(replicas, period.ring.zones());
 }
 
 // --- Comparing
@@ -121,7 +94,7 @@ bool ReplicaLists::is_empty(Oid oid) {
 
 const ReplicaLists::Replicas& ReplicaLists::replicas_of(Oid oid) {
   const Redundancy redundancy = context_.redundancy(oid);
-  ActingSet key{NodeId{oid.is_data()} * 2 + patience_over()};
+  ActingSet key{NodeId{oid.is_data()} * 2 + patience_over(), context_.placement.history(context_.state, oid).size()};
   for (const Ring& ring : rings_) {
     const ActingSet places = ring.locate(oid, redundancy.size());
     key.insert(key.end(), places.begin(), places.end());
@@ -145,6 +118,20 @@ const ReplicaLists::Replicas& ReplicaLists::replicas_of(Oid oid) {
   }
   replicas.sufficient = replication::judge(question).outcome == replication::Verdict::Outcome::decided;
   return replicas;
+}
+
+peer::Spare ReplicaLists::spare(Oid oid) {
+  const Replicas& replicas = replicas_of(oid);
+  const Redundancy redundancy = context_.redundancy(oid);
+  Version newest;
+  std::size_t copies = 0;
+  for (const Copy& copy : std::ranges::equal_range(copies_, oid, {}, &Copy::oid)) {
+    if (!member_set::contains(replicas.asked, copy.node) || copy.version == Version{} || copy.version < newest)
+      continue;
+    copies = std::exchange(newest, copy.version) == copy.version ? copies + 1 : 1;
+  }
+  if (copies >= redundancy.size()) return peer::not_degraded;
+  return static_cast<peer::Spare>(copies - std::min<std::size_t>(copies, redundancy.data));
 }
 
 ReplicaLists::Finding ReplicaLists::compare(Oid oid) {

@@ -12,6 +12,7 @@
 
 #include "core/peer/listing.hpp"
 #include "core/replication/context.hpp"
+#include "core/replication/coverage.hpp"
 
 namespace sd::volume_detail {
 
@@ -24,8 +25,8 @@ class ReplicaLists {
   };
 
   // With `only_pending`, nodes may leave out other objects, so only `next` and `may_be_pending` have a meaning.
-  explicit ReplicaLists(replication::Context& context, bool only_pending = false)
-      : context_(context), only_pending_(only_pending) {}
+  ReplicaLists(replication::Context& context, ObjectRange range, bool only_pending = false)
+      : context_(context), range_(range), only_pending_(only_pending) {}
   ~ReplicaLists() { context_.ops.erase(op_); }
   ReplicaLists(const ReplicaLists&) = delete;
   ReplicaLists& operator=(const ReplicaLists&) = delete;
@@ -44,6 +45,7 @@ class ReplicaLists {
   // The first object from this one on that some node lists, or else the end of the range.
   Oid next(Oid oid) const;
   Finding compare(Oid oid);
+  peer::Spare spare(Oid oid);  // going by the copies that have the newest version
   bool may_be_pending(Oid oid) const;
   // No acting replica lists a copy or data strip of it that has any blocks.
   bool is_empty(Oid oid);
@@ -59,20 +61,19 @@ class ReplicaLists {
   };
 
   bool patience_over() const { return context_.now - context_.generation_since >= replication::absence_patience; }
-  ActingSet nodes_to_ask() const;
   void on_range_complete();
-  bool covers_every_placement(const cluster::Placement::Period& period, bool patience_over) const;
   const Replicas& replicas_of(Oid oid);
 
   replication::Context& context_;
+  const ObjectRange range_;  // has all objects that are asked about
   const bool only_pending_;
   std::uint64_t op_ = 0;  // 0: no request is in flight
   Oid begin_, end_;
-  std::vector<Copy> copies_;                       // ordered by object once all nodes have replied
-  std::map<NodeId, std::uint64_t> blind_through_;  // of each node that has replied
-  bool exhaustive_[2] = {};                        // before and after absence_patience
-  std::vector<Ring> rings_;                        // of the history, without repetitions
-  std::map<ActingSet, Replicas> replicas_;         // by kind of object and its places on `rings_`; for this range
+  std::vector<Copy> copies_;  // ordered by object once all nodes have replied
+  replication::Replied blind_through_;
+  bool exhaustive_[2] = {};                 // before and after absence_patience
+  std::vector<Ring> rings_;                 // of the history, without repetitions
+  std::map<ActingSet, Replicas> replicas_;  // by kind of object and its places on `rings_`; for this range
 };
 
 }  // namespace sd::volume_detail

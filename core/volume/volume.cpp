@@ -30,9 +30,10 @@ constexpr Time repeat_slow_after = seconds(3);  // ... one that may take long
 }  // namespace
 
 Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::State& state,
-               const cluster::Placement& placement, const replication::Limits& limits, BlockCache* cache)
+               const cluster::Placement& placement, const replication::Limits& limits, BlockCache* cache,
+               const VolumePast& past)
     : context_(self, vid, pool, state, placement, limits, *this),
-      objects_(context_),
+      objects_(context_, past.ended.generation == state.generation(vid) ? past.ended.round : 0),
       ancestors_(context_),
       index_(context_, objects_, ancestors_, *this),
       flushes_(context_),
@@ -47,12 +48,23 @@ Volume::Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::
   const auto* vdi = state.find(vid);
   SD_ASSERT(vdi && vdi->owner == self, "a volume is made for a disk that this node owns");
   context_.generation = state.generation(vid);
-  context_.generation_since = now;
+  context_.generation_since = past.generation_since.value_or(now);
+  context_.ops = SlotTable<Op>(past.last_op_use);
+  used_at_ = now;
   context_.data_redundancy = vdi->redundancy(Oid::data(vid, 0));
   if (context_.data_redundancy.coded()) context_.code.emplace(ec::policy_of(context_.data_redundancy));
   context_.other_redundancy = vdi->redundancy(Oid::inode(vid));
   context_.spare_replicas = cluster::spare_replicas(state, *vdi);
   power_.begin();
+  at_ranges_level_ = state.level >= ranges_level;
+  // An owner that goes away without a flush begins a period, so all was flushed if that is clean.
+  if (state.level >= ranges_level && past.ended.flushed) {
+    if (context_.is_clean()) {
+      context_.unflushed.clear_carried();
+      return;
+    }
+    context_.unflushed.carry_all_through(context_.placement.current().record.log_index - 1);
+  }
   // An earlier owner's writes may not have been flushed anywhere.
   for (const auto& period : context_.placement.periods())
     for (const auto& m : period.record.members) add_sorted(context_.dirty, m.id);
@@ -65,6 +77,7 @@ void Volume::enter(Time now, VolumeEffects& out, F&& work) {
   context_.requests = &out.requests;
   context_.notices = &out.notices;
   done_ = &out.done;
+  if (!std::exchange(awake_, true)) out.woken.push_back(context_.vid);
   ancestors_.begin_input(out.asked);
   work();
   if (flush_checks_.advance()) next_tick_ = std::min(next_tick_, now + milliseconds(1));
@@ -84,6 +97,7 @@ void Volume::submit(Time now, std::uint64_t ticket, IoRequest&& request, VolumeE
     out.done.push_back({ticket, Status::stale, {}});
     return;
   }
+  used_at_ = now;
   if (Slice cached = context_.serving ? cached_.find(request, context_.pool) : Slice{}; !cached.empty()) {
     out.done.push_back({ticket, Status::ok, {std::move(cached)}});
     return;
@@ -524,7 +538,7 @@ void Volume::give_up() {
   requests_.drop(Status::stale, *done_);
   recovery_.on_generation();
   flush_checks_.clear();
-  context_.ops = {};
+  context_.ops = SlotTable<Op>(context_.ops.last_use());
   objects_.clear();
   index_.clear();
   shared_reads_.clear();
@@ -536,42 +550,55 @@ void Volume::give_up() {
   check_.clear();
 }
 
+// Most log entries do not concern the volume, and let it sleep.
 void Volume::on_state(Time now, VolumeEffects& out) {
   if (!owner_) return;
+  const cluster::State& state = context_.state;
+  const auto* vdi = state.find(context_.vid);
+  if (!vdi || vdi->deleting || vdi->owner != context_.self) return enter(now, out, [&] { give_up(); });
+  ancestors_.on_state();
+  const bool broken = vdi->owner_since > context_.generation || !context_.is_up(context_.self);
+  if (broken) objects_.on_break();
+  if (context_.unflushed.carries_any() && state.level >= ranges_level &&
+      context_.history().front().record.log_index > context_.unflushed.carried_through())
+    context_.unflushed.clear_carried();
+  const std::uint64_t generation = state.generation(context_.vid);
+  const std::uint8_t spare = cluster::spare_replicas(state, *vdi);
+  const bool floor_lowered = spare < std::exchange(context_.spare_replicas, spare);
+  if (generation == context_.generation && !awake_ && !has_trimmed()) return;
   enter(now, out, [&] {
-    const auto* vdi = context_.state.find(context_.vid);
-    if (!vdi || vdi->deleting || vdi->owner != context_.self) {
-      give_up();
-      return;
-    }
-    ancestors_.on_state();
-    if (vdi->owner_since > context_.generation || !context_.is_up(context_.self)) objects_.on_break();
-    const std::uint64_t generation = context_.state.generation(context_.vid);
-    const std::uint8_t spare = cluster::spare_replicas(context_.state, *vdi);
-    const bool floor_lowered = spare < std::exchange(context_.spare_replicas, spare);
     if (generation == context_.generation) {
       if (floor_lowered) objects_.on_serving();
-      return;
+    } else if (power_.on_generation() || state.forced_at > context_.generation) {
+      give_up();  // after a forced recovery the stored index may be older than the one in memory
+    } else {
+      begin_generation(generation, std::exchange(at_ranges_level_, state.level >= ranges_level) && !broken &&
+                                       state.member(context_.self)->changed_at <= context_.generation);
     }
-    // After a forced recovery the stored index may be older than the one in memory.
-    if (power_.on_generation() || context_.state.forced_at > context_.generation)
-      give_up();
-    else
-      begin_generation(generation);
   });
 }
 
-void Volume::begin_generation(std::uint64_t generation) {
-  context_.unflushed.end_generation(context_.generation);
-  context_.generation = generation;
+// `unbroken`: this node has served the VDI all the time, and the log tells which replicas have changed.
+void Volume::begin_generation(std::uint64_t generation, bool unbroken) {
+  const std::uint64_t before = std::exchange(context_.generation, generation);
+  context_.unflushed.end_generation(before);
   context_.generation_since = context_.now;
-  cached_.forget();
+  // The cache stays right as long as no acknowledged write can be lost.
+  const auto keeps_all_writes = [&](Redundancy redundancy) {
+    return cluster::fewest_intact(context_.state, context_.history(), redundancy) >=
+           redundancy.data + context_.shortfall.most_lacking();
+  };
+  const bool concerned = context_.placement.current().record.log_index > before;
+  if (!unbroken || (concerned && cached_.enabled() &&
+                    (context_.is_clean() || !keeps_all_writes(context_.data_redundancy) ||
+                     !keeps_all_writes(context_.other_redundancy))))
+    cached_.forget();
   context_.told_without_room.clear();
   context_.told_below_floor = false;
   recovery_.on_generation();
   check_.on_generation();
   removals_.on_generation();
-  objects_.on_generation();
+  objects_.on_generation(unbroken ? before : 0);
   index_.on_generation();
   run_checks();
   for (const std::uint64_t io : flushes_.on_generation()) on_synced(io);
@@ -590,15 +617,30 @@ void Volume::set_serving(Time now, bool serving, VolumeEffects& out) {
   });
 }
 
-Time Volume::next_deadline() const {
-  const bool busy = context_.ops.size() > 0 || recovery_.open_objects() > 0 || !check_.idle() ||
-                    !flush_checks_.idle() || objects_.settling().wanted() || index_.wants_entries();
-  const Time next = next_tick_ == never ? 0 : next_tick_;
-  return busy ? next : std::max(next, context_.shortfall.next_deadline());
+bool Volume::is_busy() const {
+  return context_.ops.size() > 0 || recovery_.open_objects() > 0 || !check_.idle() || !flush_checks_.idle() ||
+         objects_.settling().wanted() || index_.wants_entries();
 }
 
-void Volume::tick(Time now, VolumeEffects& out) {
-  if (!owner_ || (next_tick_ != never && now < next_tick_)) return;
+bool Volume::rests() const {
+  return !is_busy() && requests_.size() == 0 && context_.shortfall.empty() && !has_trimmed() &&
+         context_.state.level >= listing_level && objects_.rests() && !index_.wants_pages();
+}
+
+bool Volume::prepare_to_end(Time now, VolumeEffects& out) {
+  if (awake_ || scans() || copying()) return false;
+  if (context_.dirty.empty() || SD_BUG(end_volume_unflushed)) return true;
+  enter(now, out, [&] { settle(); });
+  return false;
+}
+
+Time Volume::next_deadline() const {
+  const Time next = next_tick_ == never ? 0 : next_tick_;
+  return is_busy() ? next : std::max(next, context_.shortfall.next_deadline());
+}
+
+bool Volume::tick(Time now, VolumeEffects& out) {
+  if (!owner_ || (next_tick_ != never && now < next_tick_)) return true;
   next_tick_ = now + tick_interval;
   enter(now, out, [&] {
     repeat_operations();
@@ -609,6 +651,7 @@ void Volume::tick(Time now, VolumeEffects& out) {
     fill_one();
     run_checks();
   });
+  return awake_ = !rests();
 }
 
 // One for each tick: whoever uses the disk comes first.
@@ -679,6 +722,7 @@ void Volume::settle() { start_flush(requests_.insert_flush()); }
 bool Volume::recovered() const { return recovery_.done() && (context_.shortfall.empty() || SD_BUG(clean_while_short)); }
 
 void Volume::recover(Time now, std::size_t budget, VolumeEffects& out) {
+  used_at_ = now;
   if (!owner_ || recovery_.done() || recovery_.flushing()) return;
   enter(now, out, [&] { recovery_.start(budget, now + tick_interval); });
 }

@@ -42,6 +42,19 @@ struct VolumeEffects {
   std::vector<IoDone> done;
   std::vector<AncestorRequest> asked;  // answers go to on_ancestor()
   std::vector<std::string> notices;
+  std::vector<Vid> woken;  // these need ticks again
+};
+
+// What a volume leaves to the next one of its VDI at this node.
+struct EndedVolume {
+  std::uint64_t generation = 0;
+  std::uint32_t round = 0;  // see ObjectLog::last_round
+  bool flushed = true;      // all its writes are
+};
+struct VolumePast {
+  std::optional<Time> generation_since;  // if that is not now
+  std::uint32_t last_op_use = 0;         // late replies to earlier volumes have no higher one: see SlotTable
+  EndedVolume ended = {};
 };
 
 class Volume final : private replication::OpOwner,
@@ -52,7 +65,8 @@ class Volume final : private replication::OpOwner,
   // state and placement are the node's, kept up to date by it; the volume must be told of each change by on_state.
   // `cache`, if any, must outlive the volume.
   Volume(Time now, NodeId self, Vid vid, BufferPool& pool, const cluster::State& state,
-         const cluster::Placement& placement, const replication::Limits& limits = {}, BlockCache* cache = nullptr);
+         const cluster::Placement& placement, const replication::Limits& limits = {}, BlockCache* cache = nullptr,
+         const VolumePast& past = {});
 
   // The request must lie inside the disk. Zero lengths are answered at once.
   void submit(Time now, std::uint64_t ticket, IoRequest&& request, VolumeEffects& out);
@@ -69,11 +83,24 @@ class Volume final : private replication::OpOwner,
   void on_state(Time now, VolumeEffects& out);
   // False while the node holds no lease: reads wait, since another node may serve the disk by now.
   void set_serving(Time now, bool serving, VolumeEffects& out);
-  void tick(Time now, VolumeEffects& out);
+  // False: it has nothing to do, and needs no tick until VolumeEffects::woken names it.
+  bool tick(Time now, VolumeEffects& out);
   Time next_deadline() const;
+
+  Time used_at() const { return used_at_; }  // by a request or a scan
+  // True if nothing is lost with it. Otherwise it may have begun a flush, after which that can be so.
+  bool prepare_to_end(Time now, VolumeEffects& out);
+  EndedVolume ended() const { return {context_.generation, objects_.last_round(), owner_}; }
+  std::uint32_t last_op_use() const { return context_.ops.last_use(); }
 
   // Makes every object redundant in the current generation, `budget` at a time; then it is `recovered`.
   void recover(Time now, std::size_t budget, VolumeEffects& out);
+  // Until `end_scan`, `recover` sees to that range only.
+  void begin_scan(const peer::ScanRequest& order) { recovery_.begin_order(order); }
+  void end_scan() { recovery_.end_order(); }
+  bool scans() const { return recovery_.has_order(); }
+  std::optional<peer::ScanReply> scan_result() const { return recovery_.result(); }
+  bool may_name_old_objects() const { return index_.copies().any_old_unnamed(); }
   // While all members are up and all is redundant: now and then a sweep of what has changed, so that the next recovery
   // need not look at it.
   void renew_baseline(Time now, std::size_t budget, VolumeEffects& out) {
@@ -84,6 +111,7 @@ class Volume final : private replication::OpOwner,
   // Objects may have to be removed, or entered in the index.
   bool has_trimmed() const { return removals_.pending() || recovery_.lists_pending() || index_.wants_entries(); }
   bool recovered() const;
+  bool is_clean() const { return owner_ && context_.is_clean(); }
   SweepProgress sweep() const { return recovery_.progress(); }
   using CacheHits = volume_detail::CachedReads::Hits;
   CacheHits cache_hits() const { return cached_.hits(); }
@@ -130,7 +158,9 @@ class Volume final : private replication::OpOwner,
   void run_checks();
   void dispatch(replication::Op& op, NodeId from, peer::ObjectReply&& reply);
   void note_full(NodeId member, bool full);
-  void begin_generation(std::uint64_t generation);
+  void begin_generation(std::uint64_t generation, bool unbroken);
+  bool is_busy() const;
+  bool rests() const;
   void repeat_operations();
   void settle();
   void fill_one();
@@ -156,7 +186,9 @@ class Volume final : private replication::OpOwner,
   std::vector<std::uint32_t> copies_to_flush_;
   bool flushing_copies_ = false;
   bool filling_ = false;  // an object, in the background
-  Time next_tick_ = never;
+  bool awake_ = false;
+  bool at_ranges_level_ = false;  // since this generation began
+  Time next_tick_ = never, used_at_ = 0;
   std::vector<IoDone>* done_ = nullptr;  // of the input being handled
 };
 

@@ -17,8 +17,7 @@ bool is_needed(const replication::Context& context, const Io& io) {
   if (io.began_in == context.generation ? !context.shortfall.empty() : context.shortfall.most_lacking() > 0)
     return true;
   // A replica that has restarted may be without an entry of an earlier generation.
-  if (context.placement.periods().size() > 1 && context.unflushed.next_carried(Oid::index_object(context.vid, 0)))
-    return true;
+  if (context.unflushed.next_carried(Oid::index_object(context.vid, 0)) && !context.is_clean()) return true;
   return context.unflushed.has_entry(io.offset / limits::object_size,
                                      (io.offset + io.length - 1) / limits::object_size);
 }

@@ -61,6 +61,7 @@ class RecordWriter {
     ++next_;
   }
   void demand(bool) {}
+  std::uint32_t skip() { return next_++; }  // returns the number of the field that is left out
 
  private:
   template <typename T>

@@ -46,6 +46,8 @@ void Checkers::check_state(const NodeMachine& machine, Seen& seen) {
     world_.fail(Violation::Class::safety, machine.name() + " and node" + std::to_string(at->second.node) +
                                               " hold different cluster states at log index " +
                                               std::to_string(state.applied));
+  if (first && cluster::DiskLookup::of(state.vdis) != state.lookup)
+    world_.fail(Violation::Class::safety, "the lookup of " + machine.name() + " does not fit its VDI table");
   if (first && !world_.pools) check_write_path(state);
   if (world_.evil) world_.evil->check(machine);
 }

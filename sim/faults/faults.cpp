@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "core/cluster/placement.hpp"
 #include "sim/checkers/pool_checker.hpp"
 #include "sim/guests/guest.hpp"
 #include "sim/machines/node_machine.hpp"
@@ -532,6 +533,35 @@ static bool misses_a_disk(const World& world) {
   });
 }
 
+// While nodes are away or recovery runs, if the log shows all that has happened, and every object can lose one more copy.
+bool Faults::may_lose_drive_too() const {
+  const cluster::State* state = nullptr;
+  for (const auto& machine : world_.nodes)
+    if (machine->running() && (!state || machine->node()->state().applied > state->applied))
+      state = &machine->node()->state();
+  if (!state || state->level < ranges_level || world_.redundant() || any_active(bit(FaultClass::disk_loss)) ||
+      (world_.config.faults & (damaging_faults | bit(FaultClass::full) | bit(FaultClass::tight))) != 0)
+    return false;
+  auto up = std::ranges::count_if(state->members, [](const auto& each) { return each.second.up; });
+  for (const auto& machine : world_.nodes) {
+    if (!machine->running()) continue;
+    const NodeStatus status = machine->node()->status(machine->local_time());
+    const auto is_hit = [&](const Active& fault) {
+      return fault.used && (losses & bit(fault.kind)) != 0 &&
+             (fault.targets == 0 || (fault.targets >> machine->id() & 1));
+    };
+    if (status.misses_disk || machine->stopping() || std::ranges::any_of(active_, is_hit)) return false;
+    up -= state->is_up(status.id, status.incarnation);
+  }
+  const cluster::Placement placement(*state);
+  return up == 0 && std::ranges::all_of(state->kinds(), [&](const cluster::Vdi* kind) {
+           return std::ranges::all_of(std::array{Oid::data(0, 0), Oid::inode(0)}, [&](Oid oid) {
+             const Redundancy redundancy = kind->redundancy(oid);
+             return cluster::fewest_intact(*state, placement.of(kind->pool).periods(), redundancy) > redundancy.data;
+           });
+         });
+}
+
 void Faults::lose_disk() {
   const std::uint32_t node = any_node();
   const auto disk = static_cast<std::uint8_t>(1 + choose(world_.config.disks - 1));
@@ -658,7 +688,7 @@ bool Faults::apply(FaultClass kind) {
       wipe_one();
       return true;
     case FaultClass::disk_loss:
-      if (!may_forget() || any_active(bit(kind)) || misses_a_disk(world_)) return false;
+      if (!may_lose_drive_too() && (!may_forget() || any_active(bit(kind)) || misses_a_disk(world_))) return false;
       lose_disk();
       return true;
     case FaultClass::journal_rot:

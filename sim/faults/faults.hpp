@@ -53,6 +53,7 @@ class Faults {
   bool permits(bool survivable);
   bool may_lose();
   bool may_forget();
+  bool may_lose_drive_too() const;
   bool lose_zone();
   bool lose_rack();
   bool lose_domain(const std::string& name, std::uint32_t targets);

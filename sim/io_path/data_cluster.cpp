@@ -145,8 +145,10 @@ void DataCluster::note_request(const DataNode& from, NodeId to, const peer::Obje
 
 // Only a copy that belongs elsewhere is judged here. If a collector takes a needed object for an orphan, reads show it.
 void DataCluster::check_removal(const DataNode& from, const peer::ObjectRequest& request) {
-  if (from.state.epochs.size() > 1) error_ = "a collector removes a copy while recovery is in progress";
   const cluster::Vdi* vdi = state_.find(request.vid);
+  if (!vdi || !from.state.find(request.vid)) return;
+  if (!cluster::is_clean(from.state, vdi->pool, ObjectRange::of(request.oid)))
+    error_ = "a collector removes a copy while its recovery is in progress";
   if (vdi->deleting || vdi->hidden || vdi->predecessor != 0 || vdi->successor != 0) return;
   const std::size_t wanted = vdi->redundancy(request.oid).size();
   const ActingSet acting = from.placement.of(cluster::default_pool).acting(request.oid, wanted);

@@ -180,6 +180,17 @@ void DurabilityChecker::on_proposed(const cluster::State& state, const cluster::
     expect_durable(state, "MarkClean",
                    [&](const Write& write) { return is_old(write) && !state.find(write.oid.vid())->deleting; });
     std::erase_if(volatile_, is_old);
+  } else if (const auto* mark = command.get_if<cluster::MarkRangesClean>()) {
+    const auto is_old = [&](const Write& write) {
+      return write.generation < cluster::current_period(state, mark->pool) &&
+             std::ranges::any_of(mark->ranges, [&](ObjectRange range) { return range.contains(write.oid); });
+    };
+    std::erase_if(volatile_, [&](const Write& write) { return write.member_stopped && is_old(write); });
+    expect_durable(state, "MarkRangesClean", [&](const Write& write) {
+      const cluster::Vdi* vdi = state.find(write.oid.vid());
+      return is_old(write) && vdi && !vdi->deleting;
+    });
+    std::erase_if(volatile_, is_old);
   }
 }
 

@@ -10,7 +10,7 @@
 //   SealVdi                                all writes of the snapshot, and a sealed parent
 //   trimming or dropping an object of a    the writes and index entries with which its children first covered the
 //   deleted snapshot, ReleaseVdi           blocks that it holds there
-//   MarkClean                              all writes of earlier epochs
+//   MarkClean, MarkRangesClean             all writes of earlier epochs, to those ranges
 //
 // A flush skips members that have stopped. Their volatile writes count against a step until the object has been peered
 // again, except for SealVdi and MarkClean, which promise no more than a guest's flush does.

@@ -55,6 +55,7 @@ void StoredMember::stop(bool power) {
   fx_ = {};
   replies.clear();
   requests.clear();
+  digests.clear();
   if (power)
     disk_.power_loss();
   else
@@ -103,6 +104,10 @@ void StoredMember::on_reply(Time now, NodeId from, peer::ObjectReply&& reply) {
   replica_->on_reply(now, from, std::move(reply), fx_);
 }
 
+void StoredMember::on_digest_request(Time now, NodeId from, peer::DigestRequest&& request, bool member) {
+  replica_->on_digest_request(now, from, std::move(request), member, fx_);
+}
+
 void StoredMember::on_state(Time now, bool member) { replica_->on_state(now, member, fx_); }
 
 void StoredMember::tick(Time now) {
@@ -121,6 +126,7 @@ bool StoredMember::settle(Time now) {
   submit();
   std::ranges::move(fx_.replies, std::back_inserter(replies));
   std::ranges::move(fx_.requests, std::back_inserter(requests));
+  std::ranges::move(std::exchange(fx_.digests, {}), std::back_inserter(digests));
   fx_.replies.clear();
   fx_.requests.clear();
   replica_->set_full(disks_->space_left() < options_.store.reserve_bytes);

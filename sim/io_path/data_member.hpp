@@ -36,6 +36,7 @@ class StoredMember {
 
   void on_request(Time now, NodeId from, peer::ObjectRequest&& request, bool member);
   void on_reply(Time now, NodeId from, peer::ObjectReply&& reply);
+  void on_digest_request(Time now, NodeId from, peer::DigestRequest&& request, bool member);
   void on_state(Time now, bool member);
   void tick(Time now);
   // Moves what it has done to `replies` and `requests`. True if there is more to move.
@@ -62,6 +63,7 @@ class StoredMember {
 
   std::vector<std::pair<NodeId, peer::ObjectReply>> replies;
   std::vector<std::pair<NodeId, peer::ObjectRequest>> requests;
+  std::vector<std::pair<NodeId, peer::DigestReply>> digests;
 
  private:
   void submit();

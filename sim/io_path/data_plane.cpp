@@ -314,7 +314,13 @@ void DataPlane::on_proposal(const DataNode& from, cluster::CommandBody&& command
 
 void DataPlane::append(cluster::CommandBody&& body) {
   const std::uint64_t generation = state_.vdis.empty() ? 0 : state_.generation(state_.vdis.begin()->first);
+  const bool marks = body.is<cluster::MarkClean, cluster::MarkRangesClean>() && state_.epochs.size() > 1;
   commit(std::move(body));
+  // Who is part of a clean epoch holds everything, for good.
+  if (marks && state_.epochs.size() == 1)
+    std::erase_if(hurt_, [&](NodeId id) {
+      return state_.is_up(id, node(id).incarnation) && node(id).alive() && !node(id).member->may_lack_copies();
+    });
   if (!state_.vdis.empty() && state_.generation(state_.vdis.begin()->first) != generation) changed_at_ = now_;
 }
 
@@ -409,10 +415,6 @@ void DataPlane::mark_clean() {
   if (!may_mark_clean()) return;
   tell([&] { return "history ends before epoch " + std::to_string(state_.epoch()); });
   append(cluster::MarkClean{state_.epoch()});
-  // Who is part of it holds everything, for good.
-  std::erase_if(hurt_, [&](NodeId id) {
-    return state_.is_up(id, node(id).incarnation) && node(id).alive() && !node(id).member->may_lack_copies();
-  });
 }
 
 // --- Faults

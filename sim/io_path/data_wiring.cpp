@@ -10,9 +10,10 @@ std::string describe(const Version& version) {
 }
 
 std::string describe(const DataPacket& packet) {
-  constexpr std::string_view names[] = {
-      "write",   "zero", "read",   "query", "flush",   "pull",  "fetch_info", "fetch",         "remove",       "repair",
-      "collect", "lost", "settle", "list",  "exclude", "space", "in_flight",  "show_receipts", "keep_receipts"};
+  constexpr std::string_view names[] = {"write",   "zero",       "read",          "query",         "flush",
+                                        "pull",    "fetch_info", "fetch",         "remove",        "repair",
+                                        "collect", "lost",       "settle",        "list",          "exclude",
+                                        "space",   "in_flight",  "show_receipts", "keep_receipts", "unnamed"};
   std::string text = std::to_string(packet.from) + "->" + std::to_string(packet.to) + " ";
   if (const auto* request = std::get_if<peer::ObjectRequest>(&packet.message))
     return text + std::string(names[static_cast<std::size_t>(request->op)]) + " " + std::to_string(request->id) + " " +
@@ -28,7 +29,12 @@ std::string describe(const DataPacket& packet) {
            " origin " + std::to_string(asked->origin);
   if (const auto* answered = std::get_if<peer::GatewayReply>(&packet.message))
     return text + "answer " + std::to_string(answered->id) + " " + std::string(to_string(answered->status));
-  return text;
+  if (const auto* scan = std::get_if<peer::ScanRequest>(&packet.message))
+    return text + "scan " + std::to_string(scan->id) + " of VDI " + std::to_string(vid_at(scan->range.begin));
+  if (const auto* scanned = std::get_if<peer::ScanReply>(&packet.message))
+    return text + "scanned " + std::to_string(scanned->id) + (scanned->ended ? "" : " in part") +
+           (scanned->left.empty() ? "" : ", objects are left");
+  return text + "message " + std::to_string(packet.message.index());
 }
 
 bool DataWiring::take_effects(DataNode& at) {
@@ -43,6 +49,9 @@ bool DataWiring::take_effects(DataNode& at) {
     send(at, to, std::move(reply));
   }
   for (auto& [to, message] : std::exchange(at.fx.messages, {})) send(at, to, std::move(message));
+  for (auto& [to, reply] : std::exchange(at.member->digests, {})) send(at, to, std::move(reply));
+  for (auto& [to, message] : std::exchange(at.recovery_fx.messages, {})) send(at, to, std::move(message));
+  for (auto& mark : std::exchange(at.recovery_fx.marks, {})) on_proposal(at, std::move(mark));
   busy = busy || !at.fx.done.empty();
   for (const IoDone& done : std::exchange(at.fx.done, {})) on_done(done);
   for (auto& command : std::exchange(at.fx.proposals, {})) on_proposal(at, std::move(command));
@@ -74,6 +83,14 @@ void DataWiring::dispatch(DataPacket&& packet) {
     to.gateway->on_request(now_, from, std::move(*forwarded), to.fx);
   } else if (auto* answered = std::get_if<peer::GatewayReply>(&packet.message)) {
     to.gateway->on_reply(now_, from, std::move(*answered), to.fx);
+  } else if (auto* digest = std::get_if<peer::DigestRequest>(&packet.message)) {
+    to.member->on_digest_request(now_, from, std::move(*digest), to.in_cluster());
+  } else if (const auto* scan = std::get_if<peer::ScanRequest>(&packet.message)) {
+    to.gateway->on_scan_request(now_, from, *scan, to.fx);
+  } else if (const auto* digested = std::get_if<peer::DigestReply>(&packet.message)) {
+    if (to.coordinator) to.coordinator->on_digest(now_, from, *digested, to.recovery_fx);
+  } else if (const auto* scanned = std::get_if<peer::ScanReply>(&packet.message)) {
+    if (to.coordinator) to.coordinator->on_scan(now_, from, *scanned, to.recovery_fx);
   } else {
     to.gateway->on_retry_message(now_, from, packet.message, to.fx);
   }
@@ -84,7 +101,17 @@ bool DataWiring::tick(DataNode& at, std::size_t budget, bool adopt) {
   at.member->tick(now_);
   if (at.collector) at.collector->tick(now_, at.serving, at.collecting);
   const bool recovers = at.serving && at.state.epochs.size() > 1;
-  if (recovers && at.gateway->recover(now_, budget, adopt, at.fx)) at.clean = at.state.applied;
+  if (at.state.level < ranges_level) {
+    if (recovers && at.gateway->recover(now_, budget, adopt, at.fx)) at.clean = at.state.applied;
+    return recovers;
+  }
+  at.gateway->drive_scans(now_, at.fx);
+  at.gateway->end_idle_volumes(now_, [](Vid) { return false; }, at.fx);
+  if (!recovers || !adopt) return recovers;
+  if (!at.coordinator)
+    at.coordinator =
+        std::make_unique<recovery::Coordinator>(at.state, at.placement, recovery_limits_, ++coordinators_ << 40);
+  at.coordinator->tick(now_, at.recovery_fx);
   return recovers;
 }
 
@@ -105,6 +132,8 @@ void DataWiring::stop_process(DataNode& at, bool power) {
   at.serving = false;
   at.collector.reset();
   at.gateway.reset();
+  at.coordinator.reset();
+  at.recovery_fx = {};
   at.fx = {};
   at.member->stop(power);
   std::erase_if(packets_, [&](const DataPacket& p) { return p.to == at.id; });
@@ -141,6 +170,7 @@ cluster::Join DataWiring::join_of(const DataNode& at) const {
 }
 
 bool DataWiring::may_mark_clean() const {
+  if (state_.level >= ranges_level) return false;
   for (const auto& [vid, vdi] : state_.vdis)
     if (!vdi.deleting && vdi.owner != 0 && (!state_.is_up(vdi.owner) || node(vdi.owner).clean < state_.generation(vid)))
       return false;

@@ -3,6 +3,7 @@
 #pragma once
 #include "core/background/collector.hpp"
 #include "core/gateway/gateway.hpp"
+#include "core/recovery/coordinator.hpp"
 #include "sim/io_path/data_member.hpp"
 
 namespace sd::sim {
@@ -18,9 +19,11 @@ struct DataNode {
   cluster::Placement placement;
   std::unique_ptr<BlockCache> cache;  // optional
   std::unique_ptr<StoredMember> member;
-  std::unique_ptr<Gateway> gateway;      // null: the process has ended
-  std::unique_ptr<Collector> collector;  // optional
+  std::unique_ptr<Gateway> gateway;                    // null: the process has ended
+  std::unique_ptr<Collector> collector;                // optional
+  std::unique_ptr<recovery::Coordinator> coordinator;  // while it is the one that adopts
   GatewayEffects fx;
+  recovery::Effects recovery_fx;
   Collector::Requests collecting;
 
   bool alive() const { return gateway != nullptr; }
@@ -68,7 +71,7 @@ class DataWiring {
   // Applies the log to the node's state up to this entry, as far as there is one. False: nothing was new.
   bool apply_log(DataNode& at, std::uint64_t index);
   cluster::Join join_of(const DataNode& at) const;
-  bool may_mark_clean() const;
+  bool may_mark_clean() const;  // below ranges_level
 
   BufferPool& pool_;
   Time now_ = seconds(1);
@@ -77,6 +80,8 @@ class DataWiring {
   std::vector<std::unique_ptr<DataNode>> nodes_;
   std::vector<DataPacket> packets_;
   std::string last_notice_;
+  recovery::Limits recovery_limits_;
+  std::uint64_t coordinators_ = 0;
 };
 
 }  // namespace sd::sim

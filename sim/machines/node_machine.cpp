@@ -457,10 +457,12 @@ void NodeMachine::after_step(unsigned kind) {
   perform();
   settle_data_plane();
   if (!node_) return;
-  if (++steps_ % world_.config.check_every == 0) invariants_.check(*node_);
-  check_durability();
-  if (steps_ % check_extents_every == 0) check_extents();
-  world_.checkers->after_step(*this, steps_);
+  if (!world_.config.measures) {
+    if (++steps_ % world_.config.check_every == 0) invariants_.check(*node_);
+    check_durability();
+    if (steps_ % check_extents_every == 0) check_extents();
+    world_.checkers->after_step(*this, steps_);
+  }
   if (!node_->fatal().empty()) {
     world_.checkers->on_fatal(*this);
     ++options_.boot;  // see runtime/node/boot_mark.hpp

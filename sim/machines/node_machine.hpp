@@ -29,7 +29,9 @@ class NodeMachine final : public Host {
   ~NodeMachine() override;
 
   static constexpr std::uint16_t data_port = 7002;
-  static Endpoint address_of(MachineId id) { return Endpoint::v4(10, 0, 0, static_cast<std::uint8_t>(id + 1), 7000); }
+  static Endpoint address_of(MachineId id) {
+    return Endpoint::v4(10, 0, static_cast<std::uint8_t>((id + 1) >> 8), static_cast<std::uint8_t>(id + 1), 7000);
+  }
 
   void start();          // power and a new process; nothing if it runs
   void die(bool power);  // the process, and the machine's power with it

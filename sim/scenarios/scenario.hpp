@@ -201,6 +201,7 @@ class Scenario {
 #endif
   const std::string& trouble() const { return world_->what(); }
   World& world() { return *world_; }  // for others who take part in it
+  const World& world() const { return *world_; }
 
   // Ends all that goes wrong, starts every node, reads everything through every node, waits until every object has its
   // copies, and compares them. Empty if all is well. Nothing may be called afterwards.

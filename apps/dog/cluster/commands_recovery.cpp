@@ -14,6 +14,7 @@
 #include "apps/dog/output/table.hpp"
 #include "core/api/printable_text.hpp"
 #include "core/api/size_text.hpp"
+#include "core/cluster/time_text.hpp"
 
 namespace sd::dog {
 
@@ -67,6 +68,10 @@ json to_json(const NodeView& view) {
           {"scrubbed_objects", r.scrubbed_objects},
           {"scrubbed_bytes", r.scrubbed_bytes},
           {"scrub_left", r.scrub_left},
+          {"scrub_period_s", r.scrub_period_s},
+          {"scrub_age_s", r.scrub_age_s},
+          {"rate_adapts", r.rate_adapts},
+          {"rate_now", r.rate_adapts ? r.rate_now : r.rate_busy},
           {"unreadable_objects", r.unreadable_objects},
           {"rate_busy", r.rate_busy},
           {"rate_idle", r.rate_idle}};
@@ -76,14 +81,23 @@ struct Totals {
   std::uint64_t at = 0, end = 0, bytes = 0;
   bool sweeping = false, enabled = true;
   std::uint32_t epoch = 0, clean_epoch = 0;
+  std::optional<std::uint64_t> seconds_left;  // as the leader estimates it
+  json seconds_left_json() const { return seconds_left ? json(*seconds_left) : json(); }
 };
+
+std::string time_left_text(std::uint64_t seconds) {
+  if (seconds < 120) return fmt::format("{} s left", seconds);
+  if (seconds < 2 * 3600) return fmt::format("{} min left", seconds / 60);
+  return fmt::format("{} h left", seconds / 3600);
+}
 
 Totals add_up(const std::vector<NodeView>& views) {
   Totals t;
   for (const auto& view : views) {
     if (!view.report) continue;
     const auto& r = *view.report;
-    t.at += r.at - std::min(r.at, r.open);
+    t.at += r.seconds_left ? r.at : r.at - std::min(r.at, r.open);
+    if (r.seconds_left) t.seconds_left = r.seconds_left;
     t.end += r.end;
     t.bytes += r.pulled_bytes;
     t.sweeping = t.sweeping || r.sweeping;
@@ -105,8 +119,10 @@ std::string bar(const Totals& now, const Totals& before, double seconds) {
     text += fmt::format("  {}/s", format_size(static_cast<std::uint64_t>(
                                       static_cast<double>(now.bytes - std::min(now.bytes, before.bytes)) / seconds)));
     const double speed = static_cast<double>(now.at - std::min(now.at, before.at)) / seconds;
-    if (now.at < now.end && speed > 0)
-      text += fmt::format("  {:.0f} s left", static_cast<double>(now.end - now.at) / speed);
+    if (now.seconds_left)
+      text += "  " + time_left_text(*now.seconds_left);
+    else if (now.at < now.end && speed > 0)
+      text += "  " + time_left_text(static_cast<std::uint64_t>(static_cast<double>(now.end - now.at) / speed));
   }
   return text;
 }
@@ -140,14 +156,16 @@ void print_table(const Options& options, const NodeNames& names, const std::vect
                {state, !r.enabled ? Tone::warning
                        : clean    ? Tone::good
                                   : Tone::plain},
-               {clean ? "-" : fmt::format("{}/{}", r.at, r.end)},
+               {clean || r.end == 0 ? "-" : fmt::format("{}/{}", r.at, r.end)},
                {format_size(r.pulled_bytes)},
                {std::to_string(r.pulled_objects)},
                {std::to_string(r.repaired_blocks)},
                {std::to_string(r.lost_blocks), r.lost_blocks > 0 ? Tone::bad : Tone::plain},
                {std::to_string(r.removed + r.leftovers + r.orphans)},
                {format_size(r.scrubbed_bytes)},
-               {rate_text(r.busy ? r.rate_busy : r.rate_idle)}});
+               {rate_text(!r.busy         ? r.rate_idle
+                          : r.rate_adapts ? r.rate_now
+                                          : r.rate_busy)}});
   }
   fmt::print("{}", table.text());
 }
@@ -182,16 +200,21 @@ void show(const Options& options, Client& client, bool watch) {
   if (options.json && !watch) {
     json nodes = json::array();
     for (const auto& view : views) nodes.emplace_back(to_json(view))["name"] = client.names().as_json(view.address);
-    fmt::print(
-        "{}\n",
-        json({{"epoch", now.epoch}, {"clean_epoch", now.clean_epoch}, {"enabled", now.enabled}, {"nodes", nodes}})
-            .dump(2));
+    fmt::print("{}\n", json({{"epoch", now.epoch},
+                             {"clean_epoch", now.clean_epoch},
+                             {"enabled", now.enabled},
+                             {"seconds_left", now.seconds_left_json()},
+                             {"nodes", nodes}})
+                           .dump(2));
     return;
   }
   const auto print_line = [&](double seconds) {
-    fmt::print(
-        "{}\n",
-        json({{"swept", now.at}, {"to_sweep", now.end}, {"pulled_bytes", now.bytes}, {"seconds", seconds}}).dump());
+    fmt::print("{}\n", json({{"swept", now.at},
+                             {"to_sweep", now.end},
+                             {"pulled_bytes", now.bytes},
+                             {"seconds", seconds},
+                             {"seconds_left", now.seconds_left_json()}})
+                           .dump());
   };
   // Two looks tell the rate.
   bool more = now.epoch != now.clean_epoch;
@@ -216,20 +239,39 @@ void show(const Options& options, Client& client, bool watch) {
   if (now.epoch != 0) print_redundancy(options, client);
 }
 
-void print_throttle(const Options& options, std::uint64_t busy, std::uint64_t idle) {
+void print_throttle(const Options& options, const client::SetThrottle& limits) {
   if (options.json)
-    fmt::print("{}\n", json({{"rate_busy", busy}, {"rate_idle", idle}}).dump(2));
+    fmt::print("{}\n",
+               json({{"rate_busy", limits.busy}, {"rate_idle", limits.idle}, {"rate_adapts", limits.adapts}}).dump(2));
   else
-    fmt::print("Recovery limit for each node: {} while clients are active, {} while idle.\n", rate_text(busy),
-               rate_text(idle));
+    fmt::print("Recovery limit for each node: {}{} while clients are active, {} while idle.\n", rate_text(limits.busy),
+               limits.adapts ? " at first, then following their latency," : "", rate_text(limits.idle));
+}
+
+client::SetThrottle get_throttle(Client& client) {
+  const auto report = client.report<client::RecoveryReport>(client::NodeRecovery{});
+  return {report.rate_busy, report.rate_idle, report.rate_adapts};
 }
 
 void set_throttle(const Options& options, Client& client, const std::string& busy, const std::string& idle) {
-  const auto before = client.report<client::RecoveryReport>(client::NodeRecovery{});
-  const client::SetThrottle wanted{busy.empty() ? before.rate_busy : limit_argument("--busy", busy),
-                                   idle.empty() ? before.rate_idle : limit_argument("--idle", idle)};
+  client::SetThrottle wanted = get_throttle(client);
+  if (!busy.empty()) {
+    wanted.adapts = busy == "auto";
+    wanted.busy = wanted.adapts ? cluster::RecoveryRates::default_busy : limit_argument("--busy", busy);
+  }
+  if (!idle.empty()) wanted.idle = limit_argument("--idle", idle);
   if (!busy.empty() || !idle.empty()) client.call_until_done(wanted);
-  print_throttle(options, wanted.busy, wanted.idle);
+  print_throttle(options, wanted);
+}
+
+void scrub(const Options& options, Client& client, const std::string& period) {
+  if (!period.empty()) client.call_until_done(client::SetScrubPeriod{duration_argument(period)});
+  const auto period_s = client.report<client::RecoveryReport>(client::NodeRecovery{}).scrub_period_s;
+  if (period_s == 0) throw CommandError(exit_code::failed, "this node's release has no scrub period; upgrade it");
+  if (options.json)
+    fmt::print("{}\n", json({{"scrub_period_s", period_s}}).dump(2));
+  else
+    fmt::print("Each node reads all its data once in {}.\n", cluster::duration_text(period_s));
 }
 
 void switch_recovery(const Options& options, Client& client, bool enabled) {
@@ -257,22 +299,26 @@ void add_recovery_commands(CLI::App& app, const Options& options, Client& client
   auto* throttle = recovery->add_subcommand("set-throttle", "Set the recovery rate limit of each node");
   throttle->footer(examples({{"dog node recovery set-throttle", "show the limits"},
                              {"dog node recovery set-throttle --busy 16M --idle none", "set them for all nodes"}}));
-  throttle->add_option("--busy", *busy, "Bytes per second while clients are active, such as 32M, or none")
+  throttle->add_option("--busy", *busy, "Bytes per second while clients are active, such as 32M, none or auto")
       ->type_name("RATE");
   throttle->add_option("--idle", *idle, "Bytes per second while clients are idle, or none")->type_name("RATE");
   throttle->callback([&options, &client, busy, idle] { set_throttle(options, client, *busy, *idle); });
   auto* shown = recovery->add_subcommand("get-throttle", "Show the recovery rate limits");
   shown->footer(examples({{"dog node recovery get-throttle", "the limits are the same for every node"}}));
-  shown->callback([&] {
-    const auto now = client.report<client::RecoveryReport>(client::NodeRecovery{});
-    print_throttle(options, now.rate_busy, now.rate_idle);
-  });
+  shown->callback([&] { print_throttle(options, get_throttle(client)); });
   recovery->add_subcommand("info", "Same as `dog node recovery`")->group("")->callback([&options, &client, watch] {
     show(options, client, *watch);
   });
   recovery->callback([&options, &client, watch, recovery] {
     if (recovery->get_subcommands().empty()) show(options, client, *watch);
   });
+
+  auto period = std::make_shared<std::string>();
+  auto* scrubs = app.get_subcommand("cluster")->add_subcommand("scrub", "Show or set how often all data is verified");
+  scrubs->footer(
+      examples({{"dog cluster scrub", "show the period"}, {"dog cluster scrub --period 14d", "every two weeks"}}));
+  scrubs->add_option("--period", *period, "Time in which each node reads all its data, such as 7d")->type_name("TIME");
+  scrubs->callback([&options, &client, period] { scrub(options, client, *period); });
 
   auto* recover = app.get_subcommand("cluster")->get_subcommand("recover");
   auto* sub = recover->add_subcommand("enable", "Enable background recovery");

@@ -157,7 +157,7 @@ void DiskRequests::track(const cluster::Vdi& vdi, std::uint64_t object) {
   const cluster::Placement placement(call_.backend.state());
   ObjectPlaces places;
   places.oid = to_string(oid);
-  for (const auto& period : placement.of(vdi.pool).periods()) {
+  for (const auto& period : placement.of(vdi.pool).history(call_.backend.state(), oid)) {
     EpochPlaces& here = places.epochs.emplace_back();
     here.epoch = period.record.epoch;
     const ActingSet up = period.acting(oid, vdi.copies);

@@ -28,8 +28,9 @@ static VdiDetailsEntry details_of(const cluster::State& state, const cluster::Vd
 void ListRequests::add_status(VdiPage& page, bool by_name) {
   if (page.vdis.empty()) return;
   const cluster::State& state = call_.backend.state();
-  const auto weak = cluster::weak_vdis(state);
-  DegradedVdiPage health = degraded_page(state, page.vdis.front().vid, call_.backend.status().leader_id != 0);
+  const Vid first = page.vdis.front().vid, last = page.vdis.back().vid;
+  const auto weak = cluster::weak_vdis(state, first, last);
+  DegradedVdiPage health = degraded_page(state, first, call_.backend.status().leader_id != 0, last);
   page.causes = std::move(health.causes);
   page.current = health.current;
   page.recovering = health.recovering;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/cluster/lineage.hpp"
+
 namespace sd::client {
 
 void RecoveryRequests::on(EnableRecover&) { switch_recovery(true); }
@@ -26,7 +28,18 @@ void RecoveryRequests::on(GetRecovery&) {
   call_.done(Data{bincode::to_bytes(recovering)});
 }
 
-void RecoveryRequests::on(SetThrottle& request) { set_throttle({request.busy, request.idle}); }
+void RecoveryRequests::on(SetThrottle& request) {
+  if (!request.adapts) return set_throttle({request.busy, request.idle, true});
+  if (!call_.usable() || call_.refuses(cluster::level_objection(call_.backend.state(), ranges_level))) return;
+  set_throttle({.idle = request.idle});
+}
+
+void RecoveryRequests::on(SetScrubPeriod& request) {
+  if (!call_.usable() || call_.refuses(cluster::level_objection(call_.backend.state(), scrub_level))) return;
+  Waiting waiting;
+  waiting.what = "set the scrub period";
+  call_.propose(cluster::SetScrubPeriod{request.seconds}, std::move(waiting));
+}
 
 // The reference counts objects of 4 MB in an interval of milliseconds, whether clients work or not.
 void RecoveryRequests::on(SetRecovery& request) {
@@ -35,7 +48,7 @@ void RecoveryRequests::on(SetRecovery& request) {
       request.throttling
           ? std::max<std::uint64_t>(1, std::uint64_t{request.max_exec_count} * limits::object_size * 1000 / interval)
           : 0;
-  set_throttle({rate, rate});
+  set_throttle({rate, rate, true});
 }
 
 void RecoveryRequests::on(NodeRecovery&) {
@@ -70,6 +83,11 @@ void RecoveryRequests::on(NodeRecovery&) {
   report.unreadable_objects = r.unreadable_objects;
   report.rate_busy = r.rates.busy;
   report.rate_idle = r.rates.idle;
+  report.seconds_left = r.seconds_left;
+  report.rate_adapts = r.rates.adapts() && state.level >= ranges_level;
+  report.rate_now = r.rate_now;
+  report.scrub_period_s = r.scrub_period_s;
+  report.scrub_age_s = r.scrub_age_s;
   call_.report(report);
 }
 
@@ -84,6 +102,7 @@ void RecoveryRequests::set_throttle(cluster::RecoveryRates rates) {
   if (!call_.usable()) return;
   Waiting waiting;
   waiting.what = "set the recovery throttle";
+  rates.chosen = rates.chosen && call_.backend.state().level >= ranges_level;
   call_.propose(cluster::SetThrottle{rates}, std::move(waiting));
 }
 

@@ -13,6 +13,7 @@ class RecoveryRequests {
   void on(CompleteRecovery& request);
   void on(GetRecovery&);
   void on(SetThrottle& request);
+  void on(SetScrubPeriod& request);
   void on(SetRecovery& request);
   void on(NodeRecovery&);
 

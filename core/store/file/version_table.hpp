@@ -34,6 +34,7 @@ class VersionTable {
   // Replies with the stored objects of the VDI of `call.key`, from that key on: data objects, then index objects,
   // `call.length` of them at most, each with all its strips. A version is that of a complete object with nothing
   // pending, and is in the journal, whose batches are written up to `completed`. {0, 0}: only a query can tell.
+  // With `call.until`, the objects are those of any VDI up to that one.
   void list(const StoreCall& call, std::uint64_t completed);
   // The object leaves memory.
   void note(Object& o);
