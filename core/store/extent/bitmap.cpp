@@ -69,6 +69,17 @@ bool Bitmap::is_clear(Range range) const {
   return clear;
 }
 
+Range Bitmap::first_clear(Range range) const {
+  const auto skip = [&](std::uint64_t at, std::uint16_t flip) {
+    for (; at < range.end(); at += blocks_per_frame - at % blocks_per_frame)
+      if (const unsigned bits = (frame(at / blocks_per_frame) ^ flip) >> at % blocks_per_frame)
+        return std::min(at + std::countr_zero(bits), range.end());
+    return range.end();
+  };
+  const std::uint64_t first = skip(range.first, full_frame);
+  return {first, skip(first, 0) - first};
+}
+
 Ranges Bitmap::find(Range range, bool value) const {
   Ranges found;
   each_frame(range, [&](std::uint64_t index, std::uint16_t mask) {

@@ -44,6 +44,8 @@ class Bitmap {
   bool is_clear(Range range) const;  // false if it reaches beyond the end
   // The parts of `range` whose bits have this value.
   Ranges find(Range range, bool value) const;
+  // The first run of clear bits in `range`, cut off at its end. Empty if there is none.
+  Range first_clear(Range range) const;
 
   std::uint64_t blocks() const { return frames_ * blocks_per_frame; }
   std::uint64_t frames() const { return frames_; }

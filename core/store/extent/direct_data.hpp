@@ -7,7 +7,8 @@
 
 namespace sd::store_detail {
 
-inline constexpr std::uint32_t max_direct_payload_blocks = 2;
+// A payload takes 16 bytes for each block at most, so from here on it is much smaller than the data.
+inline constexpr std::uint32_t min_direct_blocks = 3;
 
 // Refers to the payload that it was made from.
 class DirectData {

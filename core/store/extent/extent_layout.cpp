@@ -140,10 +140,10 @@ Admission ExtentLayout::admit(const Object& o, const Op& op, std::size_t blocks)
 
 Slice ExtentLayout::write_direct(Object& o, const journal::Record& record, std::span<const Slice> data) {
   const std::uint32_t least =
-      std::clamp(context_.options.min_placed_bytes / block_size, max_direct_payload_blocks + 1, blocks_per_chunk);
+      std::clamp(context_.options.min_placed_bytes / block_size, min_direct_blocks, blocks_per_chunk);
   if (record.count < least || !record.may_be_direct() || !budget_.can_spare(record.count)) return {};
   const std::uint64_t previous = record.first > 0 ? find(o, record.first - 1, 1).first : extent::no_address;
-  const extent::Ranges ranges = area_.ledger.allocator().take_frames(
+  const extent::Ranges ranges = area_.ledger.allocator().take_large(
       previous == extent::no_address ? previous : previous + 1, record.first % blocks_per_chunk, record.count);
   if (ranges.empty()) return {};
   auto next = data.begin();

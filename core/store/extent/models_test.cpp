@@ -93,11 +93,10 @@ TEST(Allocator, HandsOutOnlyFreeBlocksAndFailsOnlyWithoutThem) {
                         how = random.below(3);
     const auto offset = static_cast<std::uint32_t>(random.below(blocks_per_frame));
     auto count = static_cast<std::uint32_t>(1 + random.below(how == 0 ? 60 : how == 1 ? 5 : 1));
-    const bool must_succeed =
-        how == 0 ? model.empty_frames() * blocks_per_frame >= offset + count : model.count('.') >= count;
+    const bool must_succeed = model.count('.') >= count;
     Ranges taken;
     if (how == 0)
-      taken = allocator.take_frames(goal, offset, count);
+      taken = allocator.take_large(goal, offset, count);
     else if (how == 1)
       taken = allocator.take_packed(count);
     else if (const std::uint64_t address = allocator.take_block(goal, offset, i % 2 == 0); address != no_address)
@@ -116,6 +115,30 @@ TEST(Allocator, HandsOutOnlyFreeBlocksAndFailsOnlyWithoutThem) {
     model.set(freed, '.');
   }
   EXPECT_GT(failures, 100);
+}
+
+TEST(Allocator, ALargeWriteTakesTheLongestFreeRuns) {
+  constexpr std::uint64_t group = blocks_per_group;
+  Allocator allocator{Bitmap(3 * group)};
+  allocator.take({0, 3 * group});
+  for (std::uint64_t at = 0; at < 3 * group; at += 50) allocator.give_back({at, 1});
+  EXPECT_EQ(allocator.take_large(no_address, 0, 2), (Ranges{{0, 1}, {50, 1}}));
+  for (const Range range : Ranges{{105, 6}, {group + 20, 10}, {2 * group + 40, 12}, {2 * group + 52, 8}})
+    allocator.give_back(range);
+  EXPECT_EQ(allocator.take_large(no_address, 0, 37),
+            (Ranges{{2 * group + 40, 20}, {group + 20, 10}, {105, 6}, {100, 1}}));
+}
+
+// After a start, every group may have a long run for all that the allocator knows.
+TEST(Allocator, TheSearchForLongRunsIsBoundedAndGoesOnWithTheNextWrite) {
+  constexpr std::uint64_t groups = 100, last = (groups - 1) * blocks_per_group;
+  Bitmap used(groups * blocks_per_group);
+  used.set({0, used.blocks()}, true);
+  for (std::uint64_t at = 0; at < last; at += 1024) used.set({at, 1}, false);
+  used.set({last + 1, 8}, false);
+  Allocator allocator(std::move(used));
+  EXPECT_EQ(allocator.take_large(no_address, 0, 8).size(), 8u);
+  EXPECT_EQ(allocator.take_large(no_address, 0, 8), (Ranges{{last + 1, 8}}));
 }
 
 TEST(ExtentMap, MatchesItsModel) {

@@ -18,6 +18,8 @@ struct DriveCounts {
 
 class CountingBench {
  public:
+  static constexpr std::uint32_t block = limits::block_size;
+
   explicit CountingBench(StoreOptions options) : options_(std::move(options)) { start(); }
 
   void start() {
@@ -41,6 +43,14 @@ class CountingBench {
     const std::uint64_t number = ticket();
     store_->prepare(now_, number, key, {1, prev.sequence + 1}, prev, Prepare::put, offset, length,
                     zeros_.part(0, length), fx_, {gateway, number});
+  }
+  void trim(ObjectKey key, std::uint32_t offset, std::uint32_t length) {
+    const Version prev = advance(key);
+    store_->zero(now_, ticket(), key, {1, prev.sequence + 1}, prev, offset, length, fx_);
+  }
+  void remove(ObjectKey key) {
+    versions_.erase(key);
+    store_->remove(now_, ticket(), key, fx_);
   }
   void settle(ObjectKey key) { store_->settle(now_, ticket(), key, versions_.at(key), false, fx_); }
   void read(ObjectKey key, std::uint32_t offset, std::uint32_t length) {
@@ -70,7 +80,6 @@ class CountingBench {
   DriveCounts counts;
 
  private:
-  static constexpr std::uint32_t block = limits::block_size;
   static constexpr std::uint64_t gateway = 0xfedcba9876543210;
 
   std::uint64_t ticket() {
