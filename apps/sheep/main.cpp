@@ -142,7 +142,8 @@ void define(sd::options::CommandLine& app, Arguments& a) {
              "store; new drives use the cluster's)")
       .one_of({"plain", "tree", "extent"});
   app.option("--store-size", a.store_mb,
-             "Size of a new extent store in a directory, in MiB (default: a quarter of the free space, at most 32 GiB)")
+             "Size of an extent store in a directory, in MiB; a smaller one grows to it (default for a new one: a "
+             "quarter of the free space, at most 32 GiB)")
       .range(int{sd::runtime::min_image_bytes >> 20}, int{sd::runtime::max_image_bytes >> 20})
       .unit(Unit::mebibytes);
   app.option("--store-memory", a.store_memory_mb,

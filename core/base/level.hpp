@@ -83,6 +83,8 @@ inline constexpr Level journal_marks_level = 5;
 inline constexpr Level purged_at_level = 5;
 // Log commands and snapshots of the cluster state are tagged records: docs/design/api.md.
 inline constexpr Level tagged_level = 5;
+// An extent store that grows can move its metadata log: docs/design/extent-store.md.
+inline constexpr Level moved_log_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -12,7 +12,7 @@ using Departure = FurtherDisks::Departure;
 
 namespace {
 
-StoreOptions store_options(const NodeOptions& options) {
+StoreOptions store_options(const NodeOptions& options, Level level) {
   StoreOptions s;
   s.journal_bytes = options.journal_bytes;
   s.apply_bytes = options.apply_bytes;
@@ -22,6 +22,7 @@ StoreOptions store_options(const NodeOptions& options) {
   s.min_placed_bytes = options.min_placed_bytes;
   s.meta_cache = static_cast<std::uint32_t>(options.meta_cache);
   s.memory_bytes = options.store_memory;
+  s.may_move_log = level >= moved_log_level;
   s.version_table_objects = options.baseline_objects;
   s.reserve_bytes = options.reserve_bytes / 4;  // the owner stops at the whole of it; see Replica::set_full
   s.remembered_writes = options.remembered_writes;
@@ -75,8 +76,8 @@ void Storage::on_noted(Effects& fx) {
 
 Disks& Storage::open(Time now, Effects& fx) {
   const auto used = std::ranges::count(further_.entries(), FurtherDisks::State::used, &FurtherDisks::Entry::state);
-  store_ = std::make_unique<Disks>(store_options(options_), 1 + static_cast<std::size_t>(used), pool_, random_.next(),
-                                   static_cast<std::uint8_t>(options_.loops - 1));
+  store_ = std::make_unique<Disks>(store_options(options_, identity_.level()), 1 + static_cast<std::size_t>(used),
+                                   pool_, random_.next(), static_cast<std::uint8_t>(options_.loops - 1));
   store_->add(now, 0, identity_.id(), store_fx_, identity_.had_log() ? Disks::Past::used : Disks::Past::unknown,
               options_.directory, spaces_[0].extents);
   store_->set_lost_writes(identity_.lost_writes());

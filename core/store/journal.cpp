@@ -16,6 +16,7 @@ namespace {
 constexpr std::uint64_t super_magic = 0x3452505553534453ull;   // "SDSSUPR4"
 constexpr std::uint64_t older_magic = 0x3352505553534453ull;   // the same, without Kind::place
 constexpr std::uint64_t extent_magic = 0x5852505553534453ull;  // "SDSSUPRX", with an ExtentRoot
+constexpr std::uint64_t moved_magic = 0x5952505553534453ull;   // "SDSSUPRY", and with its data_start
 constexpr std::uint64_t batch_magic = 0x31484354414253ull << 8 | 0x44;
 constexpr std::size_t fixed_bytes = 8 + 4 + 4 * 4 + 6 * 8 + 4;
 constexpr std::size_t record_bytes = 4 * 2 + 4 + 4 + 8 + 3 * 16;
@@ -25,7 +26,14 @@ constexpr std::uint8_t flag_pending = 2;
 constexpr std::uint8_t flag_direct = 4;
 constexpr std::size_t super_content = 8 + 4 + 4 + 6 * 8;
 constexpr std::size_t extent_super_content = super_content + 5 * 8 + 2 * 4 + 1;
-static_assert(extent_super_content <= limits::sector_size, "a superblock is written as a whole or not at all");
+constexpr std::size_t moved_super_content = extent_super_content + 8;
+static_assert(moved_super_content <= limits::sector_size, "a superblock is written as a whole or not at all");
+
+// 0 if the magic is unknown.
+std::size_t super_content_of(std::uint64_t magic) {
+  if (magic == super_magic || magic == older_magic) return super_content;
+  return magic == extent_magic ? extent_super_content : magic == moved_magic ? moved_super_content : 0;
+}
 
 void put_crc(std::span<std::byte> out) {
   std::string text;
@@ -71,7 +79,7 @@ void encode_super(const Super& super, std::span<std::byte, super_bytes> out) {
   std::string text;
   Writer w(text);
   const std::uint64_t before_tail = super.tail_sequence - 1;
-  w.u64(super.extents ? extent_magic : super_magic);
+  w.u64(!super.extents ? super_magic : super.extents->log_is_moved() ? moved_magic : extent_magic);
   w.u32(0);
   w.u32(static_cast<std::uint32_t>(std::max(super.placed_sequence, before_tail) - before_tail));
   w.u64(super.sequence);
@@ -86,6 +94,7 @@ void encode_super(const Super& super, std::span<std::byte, super_bytes> out) {
     w.u32(root->tail_crc);
     w.u32(root->head_crc);
     w.boolean(root->audit);
+    if (root->log_is_moved()) w.u64(root->data_start);
   }
   const std::size_t content = text.size();
   if (super.meta_files != 0) {
@@ -104,9 +113,8 @@ std::optional<Super> decode_super(std::span<const std::byte> bytes) {
     const auto at = bytes.subspan(place * std::size_t{super_bytes});
     Reader r(at);
     const std::uint64_t magic = r.u64();
-    if (magic != super_magic && magic != older_magic && magic != extent_magic) continue;
-    const std::size_t content = magic == extent_magic ? extent_super_content : super_content;
-    if (at.size() < content || r.u32() != crc32c(at.first(content).subspan(crc_offset + 4))) continue;
+    const std::size_t content = super_content_of(magic);
+    if (content == 0 || at.size() < content || r.u32() != crc32c(at.first(content).subspan(crc_offset + 4))) continue;
     const std::uint32_t placed = r.u32();
     Super s;
     s.sequence = r.u64();
@@ -115,8 +123,9 @@ std::optional<Super> decode_super(std::span<const std::byte> bytes) {
     s.tail_position = r.u64();
     s.tail_sequence = r.u64();
     s.tail_link = r.u64();
-    if (magic == extent_magic)
+    if (magic == extent_magic || magic == moved_magic)
       s.extents = ExtentRoot{r.u64(), r.u64(), r.u64(), r.u64(), r.u64(), r.u32(), r.u32(), r.boolean()};
+    if (magic == moved_magic) s.extents->data_start = r.u64();
     s.placed_sequence = s.tail_sequence - 1 + placed;
     if (r.failed() || s.sequence % 2 != place) continue;
     if (s.capacity == 0 || s.capacity % limits::block_size != 0 || s.capacity > 1ull << 40) continue;
@@ -132,8 +141,7 @@ bool has_other_version(std::span<const std::byte> bytes) {
     if (bytes.size() < (place + 1) * super_bytes) break;
     Reader r(bytes.subspan(place * super_bytes, super_bytes));
     const std::uint64_t magic = r.u64();
-    if ((magic & name) == (super_magic & name) && magic != super_magic && magic != older_magic && magic != extent_magic)
-      return true;
+    if ((magic & name) == (super_magic & name) && super_content_of(magic) == 0) return true;
   }
   return false;
 }

@@ -35,6 +35,15 @@ struct ExtentRoot {
   std::uint32_t tail_crc = 0;  // of the block before the tail
   std::uint32_t head_crc = 0;  // of the block before the head
   bool audit = false;          // some blocks may have lost their owner
+  // 0: the file has both copies of the log, then the data area. Else the data area starts at this block, and the log
+  // has moved behind it (from moved_log_level on).
+  std::uint64_t data_start = 0;
+
+  bool log_is_moved() const { return data_start != 0; }
+  // In blocks of the file.
+  std::uint64_t first_data_block() const { return log_is_moved() ? data_start : 2 * log_blocks; }
+  std::uint64_t first_log_block() const { return log_is_moved() ? data_start + data_blocks : 0; }
+  std::uint64_t end_block() const { return data_start + data_blocks + 2 * log_blocks; }
 };
 
 struct Super {

@@ -30,7 +30,7 @@ class Layout {
 
   // --- Opening
 
-  // Reads what replay builds on. For a new store it fills in `super` instead.
+  // Reads what replay builds on. For a new store it fills in `super` instead. May change `super` until opened().
   virtual void open(journal::Super& /*super*/, bool /*is_new*/) {}
   virtual bool opened() const { return true; }
   // Before replay, for each direct record in the journal.

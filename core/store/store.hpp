@@ -98,8 +98,9 @@ struct StoreOptions {
   std::uint64_t probe_bytes = 16u << 20;  // behind the journal's end are searched for a sign that it ended by damage
   // write the whole journal at creation, so that it can hardly run out of space later
   bool preallocate_journal = true;
-  // Not 0: an extent store in a file of this size, at least min_extent_bytes. An existing store keeps its size.
+  // Not 0: an extent store in a file of this size, at least min_extent_bytes. An existing store grows to it.
   std::uint64_t extent_bytes = 0;
+  bool may_move_log = false;  // to grow: the format level is at least moved_log_level
   // Of an extent store: 1/2 for loaded objects, in place of `meta_cache`; 1/3 for the read cache; 1/6 for deltas.
   std::uint64_t memory_bytes = 192u << 20;
   // What the store does if it finds, as it opens, that flushed updates are lost. `halt`: it sets StoreStats::halted and

@@ -155,6 +155,7 @@ class CrashRun {
     return error_;
   }
   testing::MemoryDisk& disk() { return bench_.disk; }
+  bool grows = false;  // the drive of an extent store, at each crash
   StoreStats totals;
   std::uint64_t failed_syncs = 0, refusals = 0, stray_writes = 0, lost_objects = 0;
 
@@ -677,6 +678,15 @@ class CrashRun {
     }
   }
 
+  // A little at first, which leaves the log in its place.
+  void enlarge_drive() {
+    StoreOptions& options = bench_.options();
+    const bool small = options.extent_bytes < 16u << 20;
+    options.extent_bytes += !small ? 2u << 20 : random_.below(2) == 0 ? 20u << 20 : random_.below(64) * block;
+    options.may_move_log = true;
+    bench_.disk.enlarge({FileKind::extents}, options.extent_bytes);
+  }
+
   void crash(bool power) {
     totals += bench_.store->stats();
     waiting_.clear();
@@ -685,6 +695,7 @@ class CrashRun {
     if (bench_.store->failed()) bench_.notices.clear();
     bench_.opening_latency = bench_.ticket % 3 * milliseconds(100);
     bench_.crash(power);
+    if (grows) enlarge_drive();
     while (random_.below(4) == 0) {
       bench_.start(random_.below(40));
       power = random_.below(2) == 0;
@@ -898,6 +909,19 @@ TEST_P(AnyStoreCrash, LostAndMisdirectedWritesNeverYieldWrongData) {
   EXPECT_GT(seen.stray_writes, 2 * seeds);
   EXPECT_GT(seen.store.damaged_blocks, seeds / 2);
   EXPECT_LT(seen.lost_objects, seeds) << "the model checks nearly all objects";
+}
+
+// It is full at first, so that writes need the new space.
+TEST(StoreCrash, AGrowingExtentStoreKeepsItsPromises) {
+  std::uint64_t moved = 0;
+  const std::uint64_t seeds = number_of_seeds() / 6;
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    CrashRun run(seed, options_for(seed, StoreKind::extent), Hazard::full);
+    run.grows = true;
+    ASSERT_EQ(run.run(5, 500).value_or(""), "") << "seed " << seed;
+    moved += journal::decode_super(run.disk().view({FileKind::journal}))->extents->log_is_moved();
+  }
+  EXPECT_GT(moved, seeds / 2);
 }
 
 TEST(StoreCrash, ANearlyFullExtentStoreKeepsItsPromises) {

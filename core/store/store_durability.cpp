@@ -143,7 +143,7 @@ void StoreDurability::on_batch(Drive& drive, const DiskOp& op, WriteLedger::Stam
               record.kind == journal::Kind::end_sync ? written_from(op, at) : std::span<const std::byte>{});
     if (!record.direct || !record.names_new_data()) continue;
     const store_detail::DirectData data(record, written_from(op, at));
-    const std::uint64_t area = 2 * drive.log_blocks();
+    const std::uint64_t area = drive.roots[0].first_data_block();
     for (const extent::Range range : data.ranges())
       direct.push_back({(area + range.first) * limits::block_size, (area + range.end()) * limits::block_size});
   }
@@ -181,9 +181,12 @@ void StoreDurability::on_extents(Drive& drive, const DiskOp& op) {
   const Tag tag = store_detail::kind_of_tag(op.tag);
   if (op.length == 0 || tag == Tag::log || tag == Tag::check) return;  // a sync, or the store is opening
   const extent::Range range{op.offset / limits::block_size, op.length / limits::block_size};
-  if (const std::uint64_t size = drive.log_blocks(); range.first < 2 * size) {
+  const std::uint64_t size = drive.roots[0].log_blocks, in_log = range.first - drive.roots[0].first_log_block();
+  require(op.kind == DiskOp::Kind::read || drive.roots[0].end_block() == drive.roots[1].end_block(),
+          "a store that has grown is used before both superblocks say so");
+  if (in_log < 2 * size) {
     for (const journal::ExtentRoot& root : drive.roots) {
-      const std::uint64_t from_tail = (range.first + size - root.log_tail % size) % size;
+      const std::uint64_t from_tail = (in_log + size - root.log_tail % size) % size;
       require(root.log_head == root.log_tail ||
                   (from_tail >= root.log_head - root.log_tail && from_tail + range.count <= size),
               "the log is overwritten while a superblock needs it");

@@ -73,7 +73,6 @@ class StoreDurability {
     std::array<journal::ExtentRoot, 2> roots{};  // as last written to each superblock
     extent::RangeSet in_use;  // blocks of the extent file that were read or written since the last checkpoint
 
-    std::uint64_t log_blocks() const { return roots[0].log_blocks; }
     FileId file(FileKind kind, ObjectKey key = {}) const { return {kind, key.strip, key.oid.value, number}; }
   };
 

@@ -20,10 +20,17 @@ bool gets_extents(const std::string& directory, const DriveOptions& options) {
          (options.layout == StoreLayout::extent && !has_identity(directory));
 }
 
-std::expected<void, std::string> repair_label(ExtentImage& image, const Log& log) {
+// Repairs the label, and lets it name the space that the image has gained.
+std::expected<void, std::string> update_label(ExtentImage& image, const Log& log) {
   const auto written = image.write_label(image.label());
   if (!written) return std::unexpected(written.error());
   if (*written > 0) log.warning(fmt::format("one copy of the label of {} was damaged and is repaired", image.path()));
+  const std::uint64_t before = image.label().image_bytes();
+  const auto grown = image.grow();
+  if (!grown) return std::unexpected(grown.error());
+  if (*grown)
+    log.info(
+        fmt::format("{} has grown from {} to {} MiB", image.path(), before >> 20, image.label().image_bytes() >> 20));
   return {};
 }
 
@@ -72,7 +79,7 @@ std::expected<std::shared_ptr<ExtentImage>, std::string> open_store(const std::s
     return std::unexpected("an extent store holds its own journal: start without --journal");
   auto image = open_extent_directory(directory, options, log);
   if (image)
-    if (auto ok = repair_label(**image, log); !ok) return std::unexpected(ok.error());
+    if (auto ok = update_label(**image, log); !ok) return std::unexpected(ok.error());
   return image;
 }
 
@@ -81,7 +88,7 @@ std::expected<Drive, std::string> open_data_drive(const std::string& path, const
   if (names_device(path)) {
     auto drive = open_extent_device(path, options, log);
     if (drive)
-      if (auto ok = repair_label(*drive->image, log); !ok) return std::unexpected(ok.error());
+      if (auto ok = update_label(*drive->image, log); !ok) return std::unexpected(ok.error());
     return drive;
   }
   auto directory = DataDirectory::open(path, "", log, options.timeout);

@@ -16,7 +16,7 @@ namespace sd::runtime {
 
 struct DriveOptions {
   std::optional<StoreLayout> layout = {};    // of a directory; nothing: its own, or the cluster's
-  std::uint64_t image_bytes = 0;             // of a new extent store in a directory; 0: by the free space
+  std::uint64_t image_bytes = 0;             // of an extent store in a directory; 0: its own, or by the free space
   std::uint64_t journal_bytes = 256u << 20;  // of a new extent store
   std::string disk_key = {};                 // the key file; empty: no encryption
   enum class Occasion : std::uint8_t { first_start, restart, plug } occasion = Occasion::restart;

@@ -32,17 +32,33 @@ std::expected<void, std::string> sync_entries(const std::string& directory) {
   return {};
 }
 
+std::expected<void, std::string> check_free_space(const std::string& directory, std::uint64_t bytes,
+                                                  std::uint64_t allocated) {
+  const auto space = usable_space(directory);
+  if (space && space->total > 0 && !space->limited_by_inodes && space->free < bytes - allocated + kept_beside_image)
+    return std::unexpected(fmt::format("{} has {} MiB free, too little for an extent store of {} MiB (--store-size)",
+                                       directory, space->free >> 20, bytes >> 20));
+  return {};
+}
+
+// Extends the file from `from` to `bytes`.
+std::expected<void, std::string> allocate(int fd, const std::string& path, std::uint64_t from, std::uint64_t bytes,
+                                          const Log& log) {
+  while (::fallocate(fd, 0, static_cast<off_t>(from), static_cast<off_t>(bytes - from)) != 0) {
+    if (errno == EINTR) continue;
+    if (errno != EOPNOTSUPP || ::ftruncate(fd, static_cast<off_t>(bytes)) != 0) return failed_to("allocate", path);
+    log.warning(fmt::format("the file system of {} cannot preallocate: the store fails if it fills up", path));
+    break;
+  }
+  return {};
+}
+
 std::expected<void, std::string> build_image(const std::string& path, std::uint64_t bytes, std::uint64_t journal_bytes,
                                              const Log& log) {
   OpenFile file;
   file.fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (file.fd < 0) return failed_to("create", path);
-  while (::fallocate(file.fd, 0, 0, static_cast<off_t>(bytes)) != 0) {
-    if (errno == EINTR) continue;
-    if (errno != EOPNOTSUPP || ::ftruncate(file.fd, static_cast<off_t>(bytes)) != 0) return failed_to("allocate", path);
-    log.warning(fmt::format("the file system of {} cannot preallocate: the store fails if it fills up", path));
-    break;
-  }
+  if (auto ok = allocate(file.fd, path, 0, bytes, log); !ok) return ok;
   const auto image = ExtentImage::open(path, ExtentImage::Access::write);
   if (!image) return std::unexpected(image.error());
   return (*image)->format(journal_bytes, "");
@@ -53,10 +69,7 @@ std::expected<void, std::string> create_image(const std::string& directory, cons
   const std::string path = image_path(directory), draft = path + ".new";
   ::unlink(draft.c_str());
   const std::uint64_t bytes = new_image_size(directory, options);
-  if (const auto space = usable_space(directory);
-      space && space->total > 0 && !space->limited_by_inodes && space->free < bytes + kept_beside_image)
-    return std::unexpected(fmt::format("{} has {} MiB free, too little for an extent store of {} MiB (--store-size)",
-                                       directory, space->free >> 20, bytes >> 20));
+  if (auto ok = check_free_space(directory, bytes, 0); !ok) return ok;
   auto built = build_image(draft, bytes, options.journal_bytes, log);
   if (built && ::rename(draft.c_str(), path.c_str()) != 0) built = failed_to("create", path);
   if (built)
@@ -64,6 +77,22 @@ std::expected<void, std::string> create_image(const std::string& directory, cons
   else
     ::unlink(draft.c_str());
   return built;
+}
+
+// To `wanted` bytes, or to the size that the file has if that is more. Without the space for it, the file is cut back
+// to what its label names, and the store goes on.
+std::expected<void, std::string> resize_image(const ExtentImage& image, const std::string& directory,
+                                              std::uint64_t wanted, const Log& log) {
+  const std::uint64_t used = image.label().image_bytes(), bytes = std::max(wanted, image.size());
+  if (wanted != 0 && wanted < used)
+    log.info(fmt::format("{} keeps its size of {} MiB: an extent store cannot shrink", image.path(), used >> 20));
+  if (bytes < used + region_unit) return {};
+  auto ok = check_free_space(directory, bytes, image.size());
+  if (ok) ok = allocate(image.fd(), image.path(), used, bytes, log);
+  if (ok) return {};
+  log.warning(fmt::format("{} cannot grow: {}", image.path(), ok.error()));
+  if (::ftruncate(image.fd(), static_cast<off_t>(used)) != 0) return failed_to("truncate", image.path());
+  return {};
 }
 
 // The image is durable before the mark is, and the mark before the store is used.
@@ -100,8 +129,7 @@ std::expected<std::shared_ptr<ExtentImage>, std::string> open_extent_directory(c
   if (!image) return image;
   if (auto ok = (*image)->load(); !ok) return std::unexpected(ok.error());
   if (auto ok = mark_directory(directory); !ok) return std::unexpected(ok.error());
-  if (options.image_bytes != 0 && options.image_bytes != (*image)->size())
-    log.info(fmt::format("{} keeps its size of {} MiB: --store-size is for new stores", path, (*image)->size() >> 20));
+  if (auto ok = resize_image(**image, directory, options.image_bytes, log); !ok) return std::unexpected(ok.error());
   if (!(*image)->is_direct()) log.info(fmt::format("{} uses the page cache: its file system has no O_DIRECT", path));
   return image;
 }

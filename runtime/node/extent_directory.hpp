@@ -7,7 +7,7 @@
 
 namespace sd::runtime {
 
-// Creates the image unless the directory has had one.
+// Creates the image unless the directory has had one, and extends its file if the options ask for more.
 std::expected<std::shared_ptr<ExtentImage>, std::string> open_extent_directory(const std::string& directory,
                                                                                const DriveOptions& options,
                                                                                const Log& log);

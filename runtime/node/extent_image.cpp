@@ -109,6 +109,12 @@ std::expected<void, std::string> ExtentImage::commit() {
   return {};
 }
 
+// All that follows the file `extents`.
+Region ExtentImage::tail_of(const ExtentLabel& label) const {
+  const std::uint64_t start = label.image_bytes() - image_tail_bytes;
+  return {start, std::min(size() - start, image_tail_bytes + region_unit) / alignment_ * alignment_};
+}
+
 bool ExtentImage::is_blank(FileKind kind) const {
   const auto bytes = read({label_.region(kind)->offset, std::uint64_t{2} * limits::block_size});
   return bytes && bytes->find_first_not_of('\0') == std::string::npos;
@@ -163,15 +169,24 @@ std::expected<void, std::string> ExtentImage::format(std::uint64_t journal_bytes
   for (const std::uint64_t offset : extent_label_offsets)
     if (auto ok = write({offset, extent_label_bytes}); !ok) return ok;
   if (auto ok = commit(); !ok) return ok;
-  const std::uint64_t tail = label.image_bytes() - image_tail_bytes;
   for (const Region range : {Region{0, label.region(FileKind::journal)->offset + zeroed_start_bytes},
-                             Region{label.region(FileKind::extents)->offset, zeroed_start_bytes},
-                             Region{tail, (bytes - tail) / alignment_ * alignment_}})
+                             Region{label.region(FileKind::extents)->offset, zeroed_start_bytes}, tail_of(label)})
     if (auto ok = write(range); !ok) return ok;
   if (auto ok = commit(); !ok) return ok;
   if (auto ok = write_label(label); !ok) return std::unexpected(ok.error());
   if (device_) ::ioctl(fd(), BLKRRPART);  // drops old partitions, if this user may
   return {};
+}
+
+std::expected<bool, std::string> ExtentImage::grow() {
+  if (size() < label_.image_bytes() || size() > max_image_bytes) return false;
+  ExtentLabel label = label_;
+  label.sizes.extent_bytes += (size() - label.image_bytes()) / region_unit * region_unit;
+  if (label.image_bytes() == label_.image_bytes()) return false;
+  if (auto ok = write(tail_of(label)); !ok) return std::unexpected(ok.error());
+  if (auto ok = commit(); !ok) return std::unexpected(ok.error());
+  if (auto ok = write_label(label); !ok) return std::unexpected(ok.error());
+  return true;
 }
 
 int ExtentImage::sync() {

@@ -33,6 +33,9 @@ class ExtentImage {
   std::expected<void, std::string> format(std::uint64_t journal_bytes, std::string wrapped_key);
   // Writes and syncs, one at a time, the copies that differ from `label`. Returns how many did.
   std::expected<unsigned, std::string> write_label(const ExtentLabel& label);
+  // Gives the file `extents` the space that the image has gained. Returns false if there is none. After a crash each
+  // label is the old one or the new one.
+  std::expected<bool, std::string> grow();
   // In multiples of 4096, and not decrypted. Short at the end of the image; nothing after an error.
   std::optional<std::string> read(Region range) const;
   // The start of this file was never written.
@@ -61,6 +64,7 @@ class ExtentImage {
   int claim(Access access);
   std::expected<void, std::string> write(Region range, std::string_view start = {});
   std::expected<void, std::string> commit();
+  Region tail_of(const ExtentLabel& label) const;
 
   std::string path_;
   OpenFile file_;

@@ -89,12 +89,44 @@ TEST_F(ExtentDirectory, KeepsItsStoreWhateverTheOptionsSay) {
   ASSERT_EQ(open(), "");
   const std::uint64_t id = drive_.image->label().id;
   EXPECT_FALSE(ExtentImage::open(image_path(path_), ExtentImage::Access::read)) << "it is locked";
-  for (const DriveOptions& other : {DriveOptions{}, {StoreLayout::tree}, {StoreLayout::extent, 1u << 30}}) {
+  for (const DriveOptions& other : {DriveOptions{}, {StoreLayout::tree}, {StoreLayout::extent, 2 * min_image_bytes}}) {
     options_ = other;
     ASSERT_EQ(open(), "");
     ASSERT_TRUE(drive_.image);
     EXPECT_EQ(drive_.image->label().id, id);
   }
+}
+
+TEST_F(ExtentDirectory, GrowsToALargerSizeIfThereIsSpaceAndNeverShrinks) {
+  ASSERT_EQ(open(), "");
+  const ExtentDrive before = drive_.image->label().sizes;
+  for (const std::uint64_t bytes : {2 * min_image_bytes, min_image_bytes, max_image_bytes, std::uint64_t{0}}) {
+    options_.image_bytes = bytes;
+    ASSERT_EQ(open(), "");
+    EXPECT_EQ(drive_.image->size(), 2 * min_image_bytes);
+    EXPECT_EQ(drive_.image->label().sizes.journal_bytes, before.journal_bytes);
+    EXPECT_EQ(drive_.image->label().sizes.extent_bytes, before.extent_bytes + min_image_bytes);
+  }
+  struct stat status{};
+  ASSERT_EQ(::fstat(drive_.image->fd(), &status), 0);
+  EXPECT_GE(static_cast<std::uint64_t>(status.st_blocks) * 512, 2 * min_image_bytes);
+}
+
+TEST_F(ExtentDirectory, AnInterruptedGrowthIsCompletedAndClearsTheNewEnd) {
+  ASSERT_EQ(open(), "");
+  const std::string old_label = encode_label(drive_.image->label());
+  constexpr std::uint64_t bytes = min_image_bytes + 3 * region_unit + block;
+  fs::resize_file(image_path(path_), bytes);
+  damage(bytes - block);
+  for (const int new_labels : {2, 1, 0}) {
+    ASSERT_EQ(open(), "");
+    for (const std::uint64_t offset : std::span(extent_label_offsets).subspan(new_labels))
+      std::fstream(image_path(path_)).seekp(static_cast<std::streamoff>(offset)) << old_label;
+    ASSERT_EQ(open(), "");
+    for (const std::uint64_t offset : extent_label_offsets)
+      EXPECT_EQ(decode_label(*drive_.image->read({offset, extent_label_bytes})).value().image_bytes(), bytes - block);
+  }
+  EXPECT_TRUE(drive_.image->read({bytes - image_tail_bytes, image_tail_bytes}) == std::string(image_tail_bytes, '\0'));
 }
 
 TEST_F(ExtentDirectory, AFileStoreIsNeitherConvertedNorWiped) {

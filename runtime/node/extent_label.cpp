@@ -15,7 +15,6 @@ constexpr std::string_view label_magic = "SDEXTENT";
 constexpr std::uint32_t label_version = 1;
 constexpr std::size_t label_checked_from = label_magic.size() + 4;
 constexpr std::size_t max_wrapped_key = 400;  // so that a label changes within one sector
-constexpr std::uint64_t region_unit = 1u << 20;
 constexpr Region identity_region{image_head_bytes + (64u << 10), 8u << 10};
 constexpr Region trial_region{image_head_bytes + (128u << 10), 64u << 10};
 constexpr std::uint64_t journal_offset = image_head_bytes + region_unit;

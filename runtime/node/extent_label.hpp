@@ -13,6 +13,7 @@ namespace sd::runtime {
 // No guest data is stored this near to the ends of an image, where blkid and udev look for signatures.
 inline constexpr std::uint64_t image_head_bytes = 5u << 20, image_tail_bytes = 2u << 20;
 inline constexpr std::uint64_t min_image_bytes = 128u << 20, max_image_bytes = 1ull << 50;
+inline constexpr std::uint64_t region_unit = 1u << 20;  // the sizes in a label are multiples of it
 inline constexpr std::size_t extent_label_bytes = 4096;
 inline constexpr std::uint64_t extent_label_offsets[] = {0, image_head_bytes};
 

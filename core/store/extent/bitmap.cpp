@@ -6,8 +6,12 @@
 
 namespace sd::extent {
 
-Bitmap::Bitmap(std::uint64_t blocks)
-    : frames_(blocks / blocks_per_frame), groups_((blocks + blocks_per_group - 1) / blocks_per_group) {}
+Bitmap::Bitmap(std::uint64_t blocks) { grow(blocks); }
+
+void Bitmap::grow(std::uint64_t blocks) {
+  frames_ = blocks / blocks_per_frame;
+  groups_.resize((blocks + blocks_per_group - 1) / blocks_per_group);
+}
 
 Bitmap Bitmap::copy() const {
   Bitmap other;

@@ -31,6 +31,7 @@ class Bitmap {
   // `blocks` is a multiple of blocks_per_frame. All bits start clear.
   explicit Bitmap(std::uint64_t blocks = 0);
   Bitmap copy() const;
+  void grow(std::uint64_t blocks);  // to this size, with clear bits
 
   void set(Range range, bool value);
   void set_group(std::uint64_t group, const GroupBits& bits);  // ignores frames beyond the end
@@ -70,7 +71,7 @@ class Bitmap {
   };
   void set_frame(std::uint64_t index, std::uint16_t bits);
 
-  std::uint64_t frames_;
+  std::uint64_t frames_ = 0;
   std::vector<Group> groups_;
   std::uint64_t used_ = 0, used_frames_ = 0, used_groups_ = 0;
 };

@@ -183,15 +183,13 @@ TEST_P(ExtentAgeing, RandomLargeOverwritesStayCheap) {
   EXPECT_EQ(check_space(t.store()), "");
 }
 
-INSTANTIATE_TEST_SUITE_P(Patterns, ExtentAgeing,
-                         ::testing::Values(Ageing{"thin_writes", thin_writes, 2},
-                                           Ageing{"sequential_after_thin", sequential_after_thin, 40},
-                                           Ageing{"mixed_sizes", mixed_sizes, 16},
-                                           Ageing{"small_trims", small_trims, 32},
-                                           Ageing{"mixed_trims", mixed_trims, 8},
-                                           Ageing{"deleted_objects", deleted_objects, 24},
-                                           Ageing{"snapshots", snapshots, 2}),
-                         ::testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(
+    Patterns, ExtentAgeing,
+    ::testing::Values(Ageing{"thin_writes", thin_writes, 2}, Ageing{"sequential_after_thin", sequential_after_thin, 40},
+                      Ageing{"mixed_sizes", mixed_sizes, 16}, Ageing{"small_trims", small_trims, 32},
+                      Ageing{"mixed_trims", mixed_trims, 8}, Ageing{"deleted_objects", deleted_objects, 24},
+                      Ageing{"snapshots", snapshots, 2}),
+    ::testing::PrintToStringParamName());
 
 TEST(ExtentRoomyStore, AVdiThatSmallWritesFilledIsReadInFewPieces) {
   for (const std::uint32_t percent : {25, 50}) {

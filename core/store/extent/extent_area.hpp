@@ -10,12 +10,17 @@ namespace sd::store_detail {
 
 inline constexpr FileId extent_file{FileKind::extents, 0, 0};
 inline constexpr std::uint64_t min_log_blocks = 64;
+inline constexpr std::uint64_t max_data_per_log_block = 512;  // in blocks; the log must hold their bitmap
 inline constexpr std::size_t max_write_slices = 64;
+
+inline std::uint64_t whole_frames(std::uint64_t blocks) { return blocks - blocks % extent::blocks_per_frame; }
+inline std::uint64_t extent_file_blocks(std::uint64_t bytes) {
+  return std::min(bytes / limits::block_size, extent::max_blocks);
+}
 
 // The sizes of the areas in a new file.
 inline journal::ExtentRoot extent_geometry(std::uint64_t file_bytes) {
-  const std::uint64_t blocks = std::min(file_bytes / limits::block_size, extent::max_blocks);
-  const auto whole_frames = [](std::uint64_t count) { return count - count % extent::blocks_per_frame; };
+  const std::uint64_t blocks = extent_file_blocks(file_bytes);
   const std::uint64_t log =
       std::max(min_log_blocks, whole_frames(blocks / 256 + std::min<std::uint64_t>(blocks / 64, 32768)));
   return {.log_blocks = log, .data_blocks = whole_frames(blocks - 2 * log)};
@@ -29,10 +34,10 @@ struct ExtentArea {
   std::uint64_t objects_with_base = 0;
 
   std::uint64_t log_offset(unsigned copy, std::uint64_t position) const {
-    return (copy * root.log_blocks + position % root.log_blocks) * limits::block_size;
+    return (root.first_log_block() + copy * root.log_blocks + position % root.log_blocks) * limits::block_size;
   }
   std::uint64_t data_offset(std::uint64_t address) const {
-    return (2 * root.log_blocks + address) * limits::block_size;
+    return (root.first_data_block() + address) * limits::block_size;
   }
   // Blocks that only metadata and trims may take.
   std::uint64_t margin() const { return std::clamp<std::uint64_t>(root.data_blocks / 64, 32, 16384); }

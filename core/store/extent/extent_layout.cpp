@@ -40,9 +40,11 @@ class ExtentCheckpoint final : public Checkpoint {
 };
 
 bool fits(const journal::ExtentRoot& root, std::uint64_t file_bytes) {
-  const std::uint64_t blocks = std::min(file_bytes / block_size, extent::max_blocks);
-  return root.log_blocks >= std::max(min_log_blocks, root.data_blocks / 512) && root.log_blocks < blocks / 2 &&
-         root.data_blocks >= min_log_blocks && root.data_blocks <= blocks - 2 * root.log_blocks &&
+  const std::uint64_t blocks = extent_file_blocks(file_bytes);
+  return root.log_blocks >= std::max(min_log_blocks, root.data_blocks / max_data_per_log_block) &&
+         root.log_blocks < blocks / 2 && root.data_blocks >= min_log_blocks &&
+         root.data_blocks <= blocks - 2 * root.log_blocks &&
+         root.data_start <= blocks - 2 * root.log_blocks - root.data_blocks &&
          root.data_blocks % extent::blocks_per_frame == 0 && root.log_tail <= root.log_head &&
          root.log_head - root.log_tail <= root.log_blocks && root.log_head < UINT64_MAX / 2;
 }
@@ -83,7 +85,18 @@ void ExtentLayout::open(journal::Super& super, bool is_new) {
       (!is_new && !journal_fits(super, context_.options.journal_bytes)))
     return context_.fail("cannot open the extent store: its superblock does not match the size of the drive");
   area_.root = *super.extents;
+  opening_root_ = &*super.extents;
   reader_.start(is_new);
+}
+
+void ExtentLayout::go_on_opening(const DiskDone& done) {
+  if (reader_.done()) {
+    growth_.on_disk(done);
+  } else {
+    reader_.on_disk(done);
+    if (reader_.done()) growth_.start();
+  }
+  if (opened()) *std::exchange(opening_root_, nullptr) = area_.root;
 }
 
 void ExtentLayout::reserve(const DirectData& data) {
@@ -273,7 +286,7 @@ void ExtentLayout::start_discards() {
 
 void ExtentLayout::on_disk(Tag tag, std::uint32_t low, DiskDone&& done) {
   if (tag == Tag::direct) return direct_.on_written(low, done.status);
-  if (tag == Tag::log) return reader_.on_disk(done);
+  if (tag == Tag::log) return go_on_opening(done);
   area_.ledger.end_discard(*std::exchange(discards_[low], std::nullopt));  // a failed discard does no harm
   start_discards();
 }

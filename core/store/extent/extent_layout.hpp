@@ -3,6 +3,7 @@
 #include <array>
 
 #include "core/store/extent/direct_writes.hpp"
+#include "core/store/extent/extent_growth.hpp"
 #include "core/store/extent/extent_log_reader.hpp"
 #include "core/store/extent/extent_upkeep.hpp"
 #include "core/store/extent/extent_write_back.hpp"
@@ -19,7 +20,7 @@ class ExtentLayout final : public Layout {
   static void divide_memory(StoreOptions& options);
 
   void open(journal::Super& super, bool is_new) override;
-  bool opened() const override { return reader_.done(); }
+  bool opened() const override { return growth_.done(); }
   void reserve(const DirectData& data) override;
   bool covers(const Object&, std::uint64_t sequence) const override { return sequence <= area_.root.through; }
   void end_replay() override;
@@ -62,6 +63,7 @@ class ExtentLayout final : public Layout {
   std::string_view check_space() const override;
 
  private:
+  void go_on_opening(const DiskDone& done);
   extent::Ranges pending_ranges() const;
   std::uint64_t take_block(const extent::ExtentMap& extents, std::uint32_t block);
   void start_discards();
@@ -73,6 +75,8 @@ class ExtentLayout final : public Layout {
   ExtentArea area_;
   ExtentLog log_{context_, area_, cache_};
   ExtentLogReader reader_{context_, area_, cache_};
+  ExtentGrowth growth_{context_, area_, log_};
+  journal::ExtentRoot* opening_root_ = nullptr;  // in the superblock that was passed to open()
   ExtentMetadata metadata_{context_, area_, cache_, log_};
   ExtentBudget budget_;
   ExtentUpkeep upkeep_;

@@ -45,6 +45,13 @@ class MemoryDisk {
     }
   }
 
+  // Adds garbage to a file of an extent store.
+  void enlarge(FileId id, std::uint64_t bytes) {
+    Inode& inode = *live_.at(id);
+    inode.live.resize(bytes, static_cast<std::byte>(garbage()));
+    inode.synced.insert(inode.synced.end(), inode.live.begin() + std::ssize(inode.synced), inode.live.end());
+  }
+
   void submit(DiskOp op) {
     for (const auto& other : in_flight_)
       SD_ASSERT(allow_overlap || !overlap(op, other.op), "operations in flight do not overlap");

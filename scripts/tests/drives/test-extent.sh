@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Operating the extent store on real processes: options, mixed stores, conversion, crashes, repair, the tools and, where this user may
-# create loop devices, block devices.
+# Operating the extent store on real processes: options, mixed stores, conversion, growth, crashes, repair, the tools and, where
+# this user may create loop devices, block devices.
 #
 #   scripts/tests/drives/test-extent.sh [--old DIR] [--keep] [--preset NAME]
 #     --old DIR   programs of a release without the extent store, which must refuse it
@@ -82,6 +82,12 @@ check "the nodes start without options, or with the wrong store" eval 'start_nod
 check "they say that nothing was converted" eval 'grep "keeps its extent store" "$(node_log 1)" && grep "keeps its plain store" "$(node_log 2)"'
 check "nothing is lost" eval 'wait_healthy 0 && reads_back 1 && oracle verify'
 
+phase "Growth"
+check "node 0 restarts with a larger size" eval 'stop_node 0 && start_node 0 --store extent --store-size 600M'
+check "md info shows it" drive_soon 0 "$(node_dir 0)" "500 << 20 < size < 600 << 20"
+check "a size that does not fit only warns" eval 'stop_node 0 && start_node 0 --store extent --store-size 1000T && grep "cannot grow" "$(node_log 0)"'
+check "nothing is lost" eval 'wait_healthy 0 && reads_back 0 && oracle verify'
+
 phase "Repair"
 check "a block rots" wait_until 60 "the block to be in place" rot_extent "$(node_image 1)" "$work/block"
 check_exit 0 '"repaired_blocks": 1' "a check repairs it" dog_on 0 --json vdi check data
@@ -129,6 +135,19 @@ check_exit 0 ' whole ' "the new one works" "$SD_BIN/storedump" --disk-key "$work
 dd if=/dev/zero of="$large" bs=1M count=1 conv=fsync status=none
 check "it restarts without its first label, and still with --wipe" start_node 0 "${on_device[@]}" --disk-key "$work/new-key" --loops 3
 check "nothing is lost" eval 'wait_healthy 0 && reads_back 0 && oracle verify'
+
+phase "The device changes its size"
+resize_large() { truncate -s "$1" "$work/large.device" && losetup --set-capacity "$large"; }
+kill_node 0
+resize_large 4G
+check "the node starts on a larger one" start_node 0 "${on_device[@]}" --disk-key "$work/new-key"
+check "md info shows all of it" drive_soon 0 "$large" "size > 3800 << 20"
+check "nothing is lost" eval 'wait_healthy 0 && reads_back 0 && oracle verify && write_some'
+kill_node 0
+resize_large 4095M
+check_exit 2 'has shrunk' "a smaller one is refused" "$SD_BIN/storedump" --disk-key "$work/new-key" "$large"
+resize_large 4G
+check "with its size back, it works again" eval 'start_node 0 "${on_device[@]}" --disk-key "$work/new-key" && wait_healthy 0 && oracle verify'
 
 phase "Plugging a device with 512-byte sectors"
 mkfs.ext4 -qF "$small" >/dev/null
