@@ -191,6 +191,17 @@ INSTANTIATE_TEST_SUITE_P(
                       Ageing{"snapshots", snapshots, 2}),
     ::testing::PrintToStringParamName());
 
+// They take the free space faster than checkpoints return what they release.
+TEST(ExtentBusyStore, QueuedLargeOverwritesAreWrittenOnce) {
+  AgedStore t;
+  const std::uint32_t objects = t.fill(85) / object_blocks;
+  t.checkpoint();
+  t.counts = {};
+  for (std::uint32_t i = 0; i < store_mb; ++i) t.write(Oid::data(1, i % objects), i / objects % 4 * mb, mb);
+  t.checkpoint();
+  EXPECT_LE(t.counts.written_bytes / store_mb, mb * 105 / 100);
+}
+
 TEST(ExtentRoomyStore, AVdiThatSmallWritesFilledIsReadInFewPieces) {
   for (const std::uint32_t percent : {25, 50}) {
     AgedStore t;

@@ -34,6 +34,12 @@ bool ExtentBudget::has_now(std::uint64_t blocks) const {
   return area_.ledger.free_blocks() >= blocks + bases + pending_blocks();
 }
 
+// A large update would be written twice now. It waits only if that frees enough for many, or a nearly full store would
+// need a checkpoint for each.
+bool ExtentBudget::should_wait_for_space(std::uint64_t blocks) const {
+  return blocks >= blocks_per_chunk && !can_spare(blocks) && area_.ledger.soon_free_blocks() >= blocks + area_.margin();
+}
+
 Admission ExtentBudget::admit(const Object& o, const Op& op, std::size_t blocks) {
   extent::Ledger& ledger = area_.ledger;
   if (ledger.changes() >= max_owner_changes) return Admission::after_checkpoint;
@@ -41,6 +47,8 @@ Admission ExtentBudget::admit(const Object& o, const Op& op, std::size_t blocks)
   const bool creates = !o.exists && o.pending.empty();
   if (creates && cache_.entries().size() > log_.max_objects()) return Admission::no_space;
   if (can_spare(blocks + first_base_blocks())) return Admission::ok;
+  if (should_wait_for_space(blocks)) ledger.skip_discards();
+  if (should_wait_for_space(blocks)) return Admission::after_checkpoint;
 
   const std::uint64_t unmapped = std::min<std::uint64_t>(blocks, unmapped_blocks(o.extents.map, op));
   const bool grows = unmapped > 0 || creates;

@@ -27,6 +27,7 @@ class ExtentBudget {
   // One for each object without a base, so that overwrites of a full store can still write one.
   std::uint64_t first_base_blocks() const { return cache_.entries().size() - area_.objects_with_base; }
   bool has_now(std::uint64_t blocks) const;
+  bool should_wait_for_space(std::uint64_t blocks) const;
 
   ExtentArea& area_;
   const ObjectCache& cache_;
