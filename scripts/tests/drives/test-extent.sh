@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Operating the extent store on real processes: options, mixed stores, conversion, growth, crashes, repair, the tools and, where
-# this user may create loop devices, block devices.
+# Operating the extent store on real processes: options, mixed stores, conversion, growth, crashes, repair, the tools
+# and, where this user may create loop devices, block devices.
 #
 #   scripts/tests/drives/test-extent.sh [--old DIR] [--keep] [--preset NAME]
 #     --old DIR   programs of a release without the extent store, which must refuse it
