@@ -6,8 +6,12 @@
 
 namespace sd::extent {
 
-Bitmap::Bitmap(std::uint64_t blocks)
-    : frames_(blocks / blocks_per_frame), groups_((blocks + blocks_per_group - 1) / blocks_per_group) {}
+Bitmap::Bitmap(std::uint64_t blocks) { grow(blocks); }
+
+void Bitmap::grow(std::uint64_t blocks) {
+  frames_ = blocks / blocks_per_frame;
+  groups_.resize((blocks + blocks_per_group - 1) / blocks_per_group);
+}
 
 Bitmap Bitmap::copy() const {
   Bitmap other;
@@ -67,6 +71,17 @@ bool Bitmap::is_clear(Range range) const {
   bool clear = true;
   each_frame(range, [&](std::uint64_t index, std::uint16_t mask) { clear = clear && (frame(index) & mask) == 0; });
   return clear;
+}
+
+Range Bitmap::first_clear(Range range) const {
+  const auto skip = [&](std::uint64_t at, std::uint16_t flip) {
+    for (; at < range.end(); at += blocks_per_frame - at % blocks_per_frame)
+      if (const unsigned bits = (frame(at / blocks_per_frame) ^ flip) >> at % blocks_per_frame)
+        return std::min(at + std::countr_zero(bits), range.end());
+    return range.end();
+  };
+  const std::uint64_t first = skip(range.first, full_frame);
+  return {first, skip(first, 0) - first};
 }
 
 Ranges Bitmap::find(Range range, bool value) const {

@@ -31,6 +31,7 @@ class Bitmap {
   // `blocks` is a multiple of blocks_per_frame. All bits start clear.
   explicit Bitmap(std::uint64_t blocks = 0);
   Bitmap copy() const;
+  void grow(std::uint64_t blocks);  // to this size, with clear bits
 
   void set(Range range, bool value);
   void set_group(std::uint64_t group, const GroupBits& bits);  // ignores frames beyond the end
@@ -44,6 +45,8 @@ class Bitmap {
   bool is_clear(Range range) const;  // false if it reaches beyond the end
   // The parts of `range` whose bits have this value.
   Ranges find(Range range, bool value) const;
+  // The first run of clear bits in `range`, cut off at its end. Empty if there is none.
+  Range first_clear(Range range) const;
 
   std::uint64_t blocks() const { return frames_ * blocks_per_frame; }
   std::uint64_t frames() const { return frames_; }
@@ -68,7 +71,7 @@ class Bitmap {
   };
   void set_frame(std::uint64_t index, std::uint16_t bits);
 
-  std::uint64_t frames_;
+  std::uint64_t frames_ = 0;
   std::vector<Group> groups_;
   std::uint64_t used_ = 0, used_frames_ = 0, used_groups_ = 0;
 };
