@@ -69,6 +69,7 @@ enum class Site : std::uint8_t {
   journal_rot,
   block_rot,
   long_run,
+  cancels,
   count
 };
 

@@ -15,6 +15,7 @@
 #include "sim/guests/guest.hpp"
 #include "sim/machines/node_machine.hpp"
 #include "sim/operators/admin.hpp"
+#include "sim/operators/canceller.hpp"
 #include "sim/operators/ha_manager.hpp"
 #include "sim/operators/operator.hpp"
 #include "sim/operators/pool_operator.hpp"
@@ -201,6 +202,7 @@ World::World(Decisions& source, const Config& drawn, TraceSink* sink, bool remem
   if (config.persists) endurance = std::make_unique<Endurance>(*this);
   if (config.pools) pools = std::make_unique<PoolChecker>(*this);
   if (config.pools && !config.scripted) pool_operator = std::make_unique<PoolOperator>(*this);
+  if (op || pool_operator) canceller = std::make_unique<Canceller>(*this);
   faults = std::make_unique<Faults>(*this);
 }
 
@@ -354,6 +356,7 @@ void World::on_phase() {
   if (limit_checker && phase_ != Phase::setup) limit_checker->poll();
   if (upgrade && phase_ != Phase::setup) upgrade->poll();
   if (pool_operator && phase_ != Phase::setup) pool_operator->poll();
+  if (canceller && phase_ == Phase::chaos) canceller->poll();
   if (evil && phase_ == Phase::chaos) evil->poll();
   // The operator's work needs a majority and all data. After more losses than the plan allows it may never end.
   const bool work_excused = now >= phase_limit_ && faults->exceeded_plan();

@@ -39,6 +39,7 @@ class Checkers;
 class LimitChecker;
 class PoolChecker;
 class PoolOperator;
+class Canceller;
 
 // Told what happens, for people. Absent in most runs, and then nothing is formatted.
 class TraceSink : public MessageSink {
@@ -159,6 +160,7 @@ class World {
   std::unique_ptr<Endurance> endurance;         // if a fault persists
   std::unique_ptr<PoolChecker> pools;           // with Config::pools
   std::unique_ptr<PoolOperator> pool_operator;  // likewise, unless the run is scripted
+  std::unique_ptr<Canceller> canceller;
   std::shared_ptr<LimitChecker> limit_checker;  // with Config::io_limits
   std::unique_ptr<Faults> faults;
   std::unique_ptr<Checkers> checkers;

@@ -165,7 +165,7 @@ Capacity Cluster::capacity(const std::string& pool_name) {
         std::ranges::count(entry->nodes, node.entry.id, &client::PoolNode::id) == 0)
       continue;
     if (const auto detail = report_of<client::NodeReport>(node.entry.address, client::NodeDetail{}))
-      spaces[node.entry.id] = {detail->full ? 0 : detail->space_free, detail->space_total};
+      spaces[node.entry.id] = client::node_space(*detail);
   }
   capacity_ = {.writable = client::pool_space(*entry, spaces, redundancy_of(entry->copies, entry->policy)).writable};
   for (const client::VdiEntry& vdi : *vdis) capacity_.used += space_.of(vdi).used;

@@ -92,6 +92,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::body_freed_after_unknown_commit, SimBug::stale_access_key, SimBug::nfs_verifier_kept,
     SimBug::exclusion_looks_interrupted, SimBug::displace_without_receipt, SimBug::discard_before_retry,
     SimBug::write_over_open_trim, SimBug::forget_earlier_trims, SimBug::retry_at_idle_object, SimBug::no_detours,
+    SimBug::cancel_drops_moved, SimBug::cancel_forgets_writes, SimBug::move_across_cancel,
     SimBug::convert_lost_to_zeros, SimBug::clear_before_index_flush, SimBug::read_across_merge,
     SimBug::deleted_is_unwritten, SimBug::overwrite_current_copy, SimBug::ignore_journal_marks,
     SimBug::service_runs_old_requests, SimBug::restore_keeps_ids, SimBug::flush_unconfirmed, SimBug::damage_is_leftover,

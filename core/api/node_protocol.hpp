@@ -134,6 +134,7 @@ struct NodeReport {
   bool has_data_plane = false;  // see NodeStatus, as for all below
   std::uint32_t data_plane_nodes = 0;
   std::uint64_t cache_size = 0, cache_used = 0, cache_hit = 0, cache_missed = 0;
+  std::uint64_t space_reserved = 0, space_for_guests = 0;
   static void fields(auto& s, auto&& f) {
     f(s.id, s.incarnation, s.address, s.zone, s.vnodes, s.open, s.member, s.has_lease, s.serving, s.leader, s.leader_id,
       s.term, s.commit_index, s.applied_index, s.last_index, s.epoch, s.objects, s.journal_used, s.dirty_bytes,
@@ -141,6 +142,10 @@ struct NodeReport {
       s.read_bytes, s.write_bytes, s.buffers, s.trouble, s.witness, s.voter, s.waits_for, s.nbd_port, s.full,
       s.disk_silent_ms, s.unreadable_objects, s.has_data_plane, s.data_plane_nodes, s.cache_size, s.cache_used,
       s.cache_hit, s.cache_missed);
+  }
+  static void tagged_fields(auto& s, auto& f) {
+    f.at(60)(s.space_reserved);
+    f.at(61)(s.space_for_guests);
   }
 };
 // Not a field of NodeReport: released monitors reject a NodeReport that has grown.

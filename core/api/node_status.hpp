@@ -65,6 +65,7 @@ struct NodeStatus {
   bool serving = false;  // formatted, member, lease, not shut down
   bool leader = false;
   bool voter = false;
+  std::vector<NodeId> voters;
   NodeId leader_id = 0;
   std::uint64_t term = 0, commit_index = 0, applied_index = 0, last_index = 0;
   std::uint64_t objects = 0, journal_used = 0, dirty_bytes = 0;
@@ -74,7 +75,9 @@ struct NodeStatus {
   bool recovery_paused = false;   // its free space is reserved for client writes
   std::vector<NodeId> cut_links;  // members that it reaches only through a third node
   RecoveryStatus recovery;
-  std::uint64_t space_free = 0, space_total = 0;
+  std::uint64_t space_free = 0, space_total = 0;  // without drives that are drained
+  // The last free bytes, which guests cannot write, and which recovery and moves do not take.
+  std::uint64_t space_reserved = 0, space_for_guests = 0;
   std::vector<ReplicaLatency> replicas;
   Time all_remote_slow = 0;    // see LatencyWatch
   Time disk_silent_for = 0;    // 0: the disk answers

@@ -61,8 +61,13 @@ struct VdiAlterCopy {
   std::uint8_t policy = 0;  // as in VdiCreate
   // To move to. If the VDI is there already, it fetches what it shares from other pools.
   std::optional<std::string> pool = {};
+  // Cancels the running conversion instead. So does a request for the pool and redundancy that the VDI is leaving.
+  bool cancel = false;
   static void fields(auto& s, auto&& f) { f(s.name, s.copies, s.policy); }
-  static void tagged_fields(auto& s, auto& f) { f.at(4)(s.pool); }
+  static void tagged_fields(auto& s, auto& f) {
+    f.at(4)(s.pool);
+    f.at(5)(s.cancel);
+  }
 };
 
 // -> Vdi: the disk as it is, as NAME@TAG. VdiEntry::ready tells when it is complete.
@@ -198,11 +203,15 @@ struct VdiEntry {
   // that have had its name. Older nodes say 0 of a disk.
   std::uint64_t taken = 0;
   VdiStatus status = {};
+  bool returning = false;  // the change was cancelled, and `moved` shrinks
   static void fields(auto& s, auto&& f) {
     f(s.vid, s.name, s.size, s.copies, s.policy, s.owner, s.owner_address, s.deleting, s.next_copies, s.next_policy,
       s.moved, s.objects, s.snapshot, s.ready, s.lock, s.lock_address, s.lock_client, s.taken);
   }
-  static void tagged_fields(auto& s, auto& f) { f.at(19)(s.status); }
+  static void tagged_fields(auto& s, auto& f) {
+    f.at(19)(s.status);
+    f.at(24)(s.returning);
+  }
 };
 struct PinEntry {
   std::string vdi, node;  // its name, and the address of the node

@@ -81,6 +81,8 @@ inline constexpr Level one_node_per_address_level = 5;
 inline constexpr Level journal_marks_level = 5;
 // A report of purged VDIs names its log index, so it cannot count for a later VDI with the same number.
 inline constexpr Level purged_at_level = 5;
+// A conversion can be cancelled (cluster::Vdi::returning), and spares the guests' reserve (ObjectReply::nearly_full).
+inline constexpr Level cancel_level = 5;
 // Log commands and snapshots of the cluster state are tagged records: docs/design/api.md.
 inline constexpr Level tagged_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.

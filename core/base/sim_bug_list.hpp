@@ -249,6 +249,9 @@
   X(rack_ignored, "copies are spread over nodes, whatever the failure domain of the pool")                            \
   X(rack_voters_by_zone, "voters are not spread over the failure domains of pools")                                   \
   X(pool_ignores_class, "a pool uses nodes of every class")                                                           \
+  X(cancel_drops_moved, "a cancelled conversion ends without returning the data that has moved")                      \
+  X(cancel_forgets_writes, "a retried write to a returned object is not looked up at the successor")                  \
+  X(move_across_cancel, "a step of a conversion counts although the conversion was cancelled since")                  \
   X(pool_move_stays, "a VDI that is moved is rewritten in its old pool")                                              \
   X(pool_lost_at_snapshot, "after a snapshot the VDI continues in the default pool")                                  \
   X(pool_forgets_old_layout, "a change of a pool's nodes is also applied to past epochs")                             \

@@ -144,17 +144,24 @@ struct AlterVdi {
   std::uint8_t copies = 0;
   std::uint8_t policy = 0;               // of an erasure code; then `copies` is not looked at
   std::optional<std::string> pool = {};  // to move to; unless a redundancy is named, it gets that pool's
+  bool cancel = false;                   // the running conversion instead: see Vdi::returning
   static void fields(auto& c, auto& f) { f(c.disk, c.copies, c.policy); }
-  static void tagged_fields(auto& s, auto& f) { f.at(4)(s.pool); }
+  static void tagged_fields(auto& s, auto& f) {
+    f.at(4)(s.pool);
+    f.at(5)(s.cancel);
+  }
 };
 // The owner's: data objects [from, to) are at the successor, durably, and writes to them wait for the outcome.
 // `generation`: in which that is so. `finish`: all are, and the successor is the disk now.
+// After a cancel, objects [to, from) are back at the disk, and `finish` deletes the successor.
 struct MoveOn {
   DiskId disk;
   std::uint64_t generation = 0;
   std::uint64_t from = 0, to = 0;
   bool finish = false;
+  std::uint64_t cancelled = 0;  // Vdi::cancelled as the owner knew it
   static void fields(auto& c, auto& f) { f(c.disk, c.generation, c.from, c.to, c.finish); }
+  static void tagged_fields(auto& s, auto& f) { f.at(6)(s.cancelled); }
 };
 // What new disks get.
 struct AlterDefault {

@@ -38,7 +38,7 @@ Objection manifest_objection(const Mirror& mirror, const MirrorManifest& manifes
 // A copy keeps its pool and redundancy. A new one gets the original's where the target has them, or else the defaults.
 std::expected<Vdi, Status> redundancy_of_copy(const State& state, const MirroredVdi& original) {
   const Vdi* copy = state.find(original.name);
-  if (copy && copy->successor != 0) copy = state.find(copy->successor);
+  if (copy) copy = &final_entry(state, *copy);
   const Pool* named = find_pool(state, original.pool.text);
   const PoolId pool = copy ? copy->pool : named ? named->id : default_pool;
   const auto wanted = copy ? redundancy_for(state, copy->copies, copy->policy, pool)
@@ -91,7 +91,8 @@ Objection switch_objection(const State& state, const Mirror& mirror, const Mirro
 }
 
 bool was_converted_since(const State& state, const Vdi& copy, const Vdi& base) {
-  return copy.successor != 0 || !is_stored_alike(copy, base) || shared_pool(state, copy) != shared_pool(state, base) ||
+  return &final_entry(state, copy) != &copy || !is_stored_alike(copy, base) ||
+         shared_pool(state, copy) != shared_pool(state, base) ||
          effective_redundancy(state, copy) != effective_redundancy(state, base);
 }
 

@@ -42,6 +42,7 @@ void begin_deleting(State& state, Vdi& vdi) {
   state.lookup.remove(vdi);
   vdi.deleting = true;
   vdi.predecessor = 0;
+  vdi.returning = false;
   if (const auto successor = state.vdis.find(std::exchange(vdi.successor, 0)); successor != state.vdis.end())
     begin_deleting(state, successor->second);
   // Hidden ones that were there for this one alone.
@@ -140,10 +141,36 @@ Result perform(State& state, std::uint64_t index, const TakeOwnership& take) {
 
 // --- Another redundancy or pool
 
+static Result cancel_conversion(State& state, std::uint64_t index, Vdi& vdi) {
+  if (state.level < cancel_level) return {Status::not_supported};
+  if (vdi.successor == 0) return {Status::invalid};
+  if (std::exchange(vdi.returning, true)) return {};
+  if (SD_BUG(cancel_drops_moved)) vdi.moved = 0;
+  vdi.most_moved = vdi.moved;
+  vdi.cancelled = state.vdis.at(vdi.successor).moved_all = index;
+  return {};
+}
+
+static Result move_back(State& state, std::uint64_t index, Vdi& vdi, const MoveOn& move) {
+  if (move.from != vdi.moved || move.to > move.from) return {Status::stale};
+  Vdi& successor = state.vdis.at(vdi.successor);
+  if (move.to < move.from) successor.moved_all = index;
+  vdi.moved = move.to;
+  if (!move.finish || vdi.moved > 0) return {};
+  if (std::exchange(vdi.most_moved, 0) > 0) vdi.moved_all = successor.moved_all;
+  vdi.returning = false;
+  vdi.successor = 0;
+  state.lookup.converting.erase(vdi.vid);
+  begin_deleting(state, successor);
+  return {Status::ok, successor.vid};
+}
+
 Result perform(State& state, std::uint64_t index, const AlterVdi& alter, const Pool* pool) {
   Vdi* vdi = entry_of(state, alter.disk);
   if (!vdi || !vdi->is_disk()) return {Status::not_found};
+  if (alter.cancel) return cancel_conversion(state, index, *vdi);
   if (alter.copies == 0 && alter.policy == 0 && !pool) return {Status::invalid};
+  if (vdi->returning) return {Status::busy};
   const Vdi wanted = conversion_target(state, *vdi, alter, pool);
   auto successor = redundancy_for(state, wanted.copies, wanted.policy, wanted.pool);
   if (!successor) return {successor.error()};
@@ -186,6 +213,8 @@ Result perform(State& state, std::uint64_t index, const MoveOn& move) {
   Vdi* vdi = entry_of(state, move.disk);
   if (!vdi || !vdi->is_disk() || vdi->successor == 0) return {Status::not_found};
   if (move.generation != state.generation(vdi->vid) && !SD_BUG(move_in_any_generation)) return {Status::stale};
+  if (move.cancelled != vdi->cancelled && !SD_BUG(move_across_cancel)) return {Status::stale};
+  if (vdi->returning) return move_back(state, index, *vdi, move);
   if (move.from != vdi->moved || move.to < move.from || move.to > vdi->objects()) return {Status::stale};
   Vdi& successor = state.vdis.at(vdi->successor);
   if (move.to > move.from) successor.moved_all = index;

@@ -4,6 +4,7 @@
 
 #include "core/base/sim_bug.hpp"
 #include "core/cluster/perform.hpp"
+#include "core/cluster/redundancy.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::cluster {
@@ -106,7 +107,7 @@ Vdi& add_clone(State& state, std::uint64_t index, Vdi& source, const std::string
 
 Vdi& roll_back(State& state, std::uint64_t index, Vdi& vdi, const Vdi& snapshot) {
   hand_on_notes(state, vdi.known_as, state.identity(index));  // who may use the disk stays so
-  const Vdi& wanted = vdi.successor != 0 ? state.vdis.at(vdi.successor) : vdi;
+  const Vdi& wanted = final_entry(state, vdi);
   begin_deleting(state, vdi);
   Vdi& child = add_child(state, index, snapshot, vdi.name);
   if (auto attached = state.attachments.extract(vdi.known_as)) {

@@ -159,6 +159,10 @@ struct Vdi {
   Vid predecessor = 0;          // of the successor, until it is the disk
   std::uint64_t moved = 0;      // of the disk: data objects before this one are the successor's
   std::uint64_t moved_all = 0;  // of a disk that was a successor: log index since which it holds all data
+  // A cancelled conversion returns the moved data from the back, and in the end the successor is deleted.
+  bool returning = false;
+  std::uint64_t most_moved = 0;  // while returning: `moved` at the time of the cancel
+  std::uint64_t cancelled = 0;   // log index of the last cancel; it stays, to fence MoveOn
   // State::identity when the VDI or snapshot was made. Connected clients know it by this number.
   std::uint64_t known_as = 0;
   DiskLock lock;
@@ -209,7 +213,12 @@ struct Vdi {
     if (f.level >= protection_level) f(v.created_s, v.is_protected, v.read_only);
     if (f.level >= pools_level) f(v.pool, v.charged);
   }
-  static void tagged_fields(auto& v, auto& f) { f.at(40)(v.unflushed); }
+  static void tagged_fields(auto& v, auto& f) {
+    f.at(40)(v.unflushed);
+    f.at(44)(v.returning);
+    f.at(45)(v.cancelled);
+    f.at(46)(v.most_moved);
+  }
 };
 
 // A note about a disk; the state does not look at its value.

@@ -41,7 +41,7 @@ std::map<Vid, Redundancy> weak_vdis(const State& state) {
 }
 
 Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter, const Pool* pool) {
-  const Vdi& newest = vdi.successor != 0 ? state.vdis.at(vdi.successor) : vdi;
+  const Vdi& newest = final_entry(state, vdi);
   Vdi target;
   target.pool = pool ? pool->id : newest.pool;
   const Redundancy usual = target.pool == newest.pool ? requested_redundancy(newest)

@@ -18,6 +18,10 @@ Redundancy effective_redundancy(const State& state, const Vdi& vdi);
 // All VDIs and snapshots whose effective redundancy is below the requested one. Visits each entry once.
 std::map<Vid, Redundancy> weak_vdis(const State& state);
 
+// The entry that is the VDI when its conversion, if any, has ended.
+inline const Vdi& final_entry(const State& state, const Vdi& vdi) {
+  return vdi.successor != 0 && !vdi.returning ? state.vdis.at(vdi.successor) : vdi;
+}
 // An entry with nothing but the pool and redundancy that the command asks for. `pool` may be null.
 Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter, const Pool* pool);
 // Why the VDI cannot go to the pool of that target now; nothing if it stays in its own.

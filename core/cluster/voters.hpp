@@ -5,6 +5,8 @@
 // - An odd number, at most five, is wanted: as many as there are fit members. Two members both vote, so that neither
 //   disk holds the log alone.
 // - Voters are spread over zones: the zone with the fewest is served first.
+// - Where the zones leave a choice, no pool gets half of the votes (voter_pools.hpp). If one must, it is the one whose
+//   outage stops the fewest other nodes.
 // - A voter that is to go (down for long, drained, or too many in its zone) keeps its vote until its successor has one,
 //   if that makes no more than five. Of three with one down, two would be left that need each other: if one of these
 //   died then, only itself could help, and not the one that was down first.
@@ -14,8 +16,10 @@
 //
 // A pure function; the caller makes one change at a time, and asks again when it has been committed.
 #pragma once
+#include <algorithm>
 #include <optional>
 #include <span>
+#include <vector>
 
 #include "core/base/ids.hpp"
 
@@ -34,6 +38,12 @@ struct VoterCandidate {
   bool leads = false;     // never put out
 };
 
+struct PoolStake {
+  std::vector<NodeId> nodes;   // of a pool, ordered
+  std::size_t bystanders = 0;  // nodes of the pools that have none of these
+  bool has(NodeId node) const { return std::ranges::binary_search(nodes, node); }
+};
+
 struct VoterChange {
   NodeId id = 0;
   bool promote = false;  // a learner becomes a voter; else a voter becomes a learner
@@ -41,9 +51,12 @@ struct VoterChange {
 };
 
 // `members`: all that hold the log, ordered by id.
-std::optional<VoterChange> next_voter_change(std::span<const VoterCandidate> members, std::size_t most = most_voters);
+std::optional<VoterChange> next_voter_change(std::span<const VoterCandidate> members, std::size_t most = most_voters,
+                                             std::span<const PoolStake> pools = {});
 
 // Three, if five voters would put a majority into one zone and three would not; else most_voters.
 std::size_t voters_that_survive_a_zone(std::span<const VoterCandidate> members);
+// Likewise for pools.
+std::size_t voters_that_survive_a_pool(std::span<const VoterCandidate> members, std::span<const PoolStake> pools);
 
 }  // namespace sd::cluster

@@ -15,6 +15,7 @@ namespace voters_test {
 class Voters : public ::testing::Test {
  protected:
   std::vector<VoterCandidate> members;
+  std::vector<PoolStake> pools;
 
   void make(const std::string& kinds, const std::string& zones = {}) {
     members.clear();
@@ -40,7 +41,7 @@ class Voters : public ::testing::Test {
   // one.
   std::string settle(std::size_t most = most_voters) {
     for (int steps = 0; steps < 40; ++steps) {
-      const auto change = next_voter_change(members, most);
+      const auto change = next_voter_change(members, most, pools);
       if (!change) return kinds();
       auto& m = members[change->id - 1];
       EXPECT_NE(m.voter, change->promote) << kinds();
@@ -68,6 +69,31 @@ TEST_F(Voters, AnOddNumberUpToFiveAndTwoIfThereAreTwo) {
     make(before);
     EXPECT_EQ(settle(), after);
   }
+}
+
+TEST_F(Voters, NoPoolKeepsAMajorityThatItNeedNotHave) {
+  make("VVVVVLL");
+  pools = {{{1, 2, 3}, 3}, {{4, 5, 6}, 3}};
+  EXPECT_EQ(settle(), "VLVVVLV");
+  make("VVVVVLL");
+  pools = {{{1, 2, 3}, 4}, {{4, 5, 6, 7}, 3}};
+  EXPECT_EQ(settle(), "VLVVVVL") << "one must, and the outage of the larger one stops fewer nodes";
+  make("VVVVVL", "aabbcc");
+  pools = {{{1, 2, 5}, 1}};
+  EXPECT_EQ(settle(), "VLVVVV");
+  make("VVVVVL", "aabbca");
+  EXPECT_EQ(settle(), "VLVVVV") << "within a zone";
+  make("VVVVVL", "aabbcb");
+  EXPECT_EQ(settle(), "VVVVVL") << "zones come first";
+}
+
+TEST_F(Voters, AreThreeIfOnlyThatSurvivesEachPool) {
+  make("VVVVVL");
+  pools = {{{1, 2, 3, 4}, 1}, {{5}, 4}};
+  ASSERT_EQ(voters_that_survive_a_pool(members, pools), 3u);
+  EXPECT_EQ(settle(3), "VLLLVV");
+  pools = {{{1, 2, 3, 4}, 2}, {{5, 6}, 4}};
+  EXPECT_EQ(voters_that_survive_a_pool(members, pools), 5u) << "no number does";
 }
 
 TEST_F(Voters, AVoterThatIsDownKeepsItsVoteForAWhile) {

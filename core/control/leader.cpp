@@ -6,6 +6,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/cluster/domains.hpp"
+#include "core/cluster/voter_pools.hpp"
 #include "core/control/lease.hpp"
 #include "core/peer/introduction.hpp"
 
@@ -312,7 +313,10 @@ void Leader::manage_voters(Time now) {
     for (cluster::VoterCandidate& each : candidates) each.zone = domains[each.id];
     most = cluster::voters_that_survive_a_zone(candidates);
   }
-  const auto change = cluster::next_voter_change(candidates, most);
+  std::vector<cluster::PoolStake> pools;
+  for (auto& [id, stake] : cluster::pool_stakes(context_.state)) pools.push_back(std::move(stake));
+  most = std::min(most, cluster::voters_that_survive_a_pool(candidates, pools));
+  const auto change = cluster::next_voter_change(candidates, most, pools);
   if (!change) return;
   raft::Config next = config;
   auto& from = change->promote ? next.learners : next.voters;

@@ -18,10 +18,11 @@ void DiskRing::lay_out() {
     ring_ = Ring(std::vector<RingNode>{{all.front().id, all.front().number, 1}});
     return;
   }
-  std::uint64_t largest = 0;
-  for (const Disk& disk : all) largest = std::max(largest, disk.weighed);
   std::vector<RingNode> places;
   for (const bool also_emptied : {false, true}) {
+    std::uint64_t largest = 0;
+    for (const Disk& disk : all)
+      if (!disk.emptying || also_emptied) largest = std::max(largest, disk.weighed);
     for (const Disk& disk : all) {
       if (!disk.used || (disk.emptying && !also_emptied)) continue;
       const auto vnodes = largest == 0

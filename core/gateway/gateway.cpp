@@ -255,7 +255,7 @@ void Gateway::serve_here(Time now, std::uint64_t id, const cluster::Vdi& vdi, Ga
     finish(now, id, Status::ok, {pool_.copy_of(std::string(block_map_bytes, '\xff'))}, out);
     return;
   }
-  p.conversion = vdi.created_index;
+  p.conversion = state_.find(vdi.successor)->created_index;
   jobs_.submit_to_conversion(now, vdi, id, std::move(copy), out);
 }
 

@@ -8,6 +8,7 @@
 #include "core/base/size_format.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/quota.hpp"
+#include "core/cluster/voter_pools.hpp"
 #include "core/services/nfs/label.hpp"
 
 namespace sd::client {
@@ -83,6 +84,21 @@ void majority(const State& state, const Pool& pool, Findings& findings) {
                       {"pool", pool.name}});
 }
 
+void votes(const State& state, const NodeStatus& status, Findings& findings) {
+  for (const auto& [id, stake] : cluster::pool_stakes(state)) {
+    const auto held = static_cast<std::size_t>(
+        std::ranges::count_if(status.voters, [&pool = stake](NodeId voter) { return pool.has(voter); }));
+    if (held == 0 || 2 * held < status.voters.size()) continue;
+    findings.push_back({Severity::note,
+                        "POOL_HOLDS_VOTES",
+                        "the nodes of pool " + in_quotes(state.pools.at(id).name) + " hold " + std::to_string(held) +
+                            " of " + std::to_string(status.voters.size()) +
+                            " votes, so its outage stops the other pools too; add a witness (`shepherd --witness`) "
+                            "in a failure domain of its own",
+                        {}});
+  }
+}
+
 void quota(const Pool& pool, std::uint64_t provisioned, Findings& findings) {
   if (pool.quota == 0 || provisioned < pool.quota - pool.quota / 10) return;
   findings.push_back({provisioned > pool.quota ? Severity::warning : Severity::note,
@@ -155,6 +171,7 @@ void add_pool_findings(const cluster::State& state, const NodeStatus& status, st
   if (!state.formatted || state.level < pools_level) return;
   pool_checks::own_labels(state, status, findings);
   pool_checks::unused_nodes(state, findings);
+  pool_checks::votes(state, status, findings);
   cluster::PoolBytes provisioned = cluster::provisioned_bytes(state);
   for (const auto& [id, pool] : state.pools) {
     pool_checks::nodes_of(state, pool, findings);

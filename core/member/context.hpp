@@ -147,6 +147,7 @@ struct Context {
   Reply reply_to(const Request& request, Status status, const std::optional<ObjectInfo>& info) const {
     Reply reply = reply_to(request, status);
     reply.full = full;
+    reply.nearly_full = nearly_full;
     reply.needs_room = reserve.needs_room();
     reply.offset = request.offset;
     if (!info) return reply;
@@ -170,7 +171,7 @@ struct Context {
   Disks& store;
   const cluster::State& state;
   const cluster::Placement& placement;
-  bool full = false;  // this member is short of space
+  bool full = false, nearly_full = false;  // see ObjectReply
   Reserve reserve{store};
   Throttle throttle;
   ReplicaStats stats;

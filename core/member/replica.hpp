@@ -46,6 +46,7 @@ class Replica {
   void tick(Time now, ReplicaEffects& out);
   Time next_deadline() const;
   void set_full(bool full) { context_.full = full; }
+  void set_nearly_full(bool nearly_full) { context_.nearly_full = nearly_full; }
   // Pulls leave so many bytes free.
   void keep_free(std::uint64_t bytes) { context_.reserve.keep_free(bytes); }
   const member_detail::Reserve& reserve() const { return context_.reserve; }

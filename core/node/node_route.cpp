@@ -202,7 +202,9 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
   }
   if (control.running() && control.raft().durable_index() > 0) identity.note_log(pool, fx.disk);
   identity.note_level(control.state().level, pool, fx.disk);
-  replica->set_full(store->space_left() < options.reserve_bytes);
+  const std::uint64_t space_left = store->space_left();
+  replica->set_full(space_left < options.reserve_bytes);
+  replica->set_nearly_full(space_left < storage.keep_free());
   peers.flush_outbox(now, fx);
   advance_stop(now);
   if (storage.end_step(phase >= Phase::running, fx)) due.housekeeping = std::min(due.housekeeping, now);

@@ -79,6 +79,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   s.serving = control.may_serve(now);
   s.leader = raft.is_leader();
   s.voter = raft.config().is_voter(s.id);
+  s.voters.assign(raft.config().voters.begin(), raft.config().voters.end());
   s.leader_id = raft.leader();
   s.term = raft.term();
   s.commit_index = raft.commit_index();

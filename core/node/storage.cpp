@@ -437,16 +437,26 @@ std::vector<DiskStatus> Storage::list() const {
 
 void Storage::describe(NodeStatus& s) const {
   s.disks = list();
-  const bool without_first =
-      options_.disks_only && std::ranges::count(s.disks, DiskStatus::State::used, &DiskStatus::state) > 0;
+  const bool has_used = std::ranges::count(s.disks, DiskStatus::State::used, &DiskStatus::state) > 0;
+  std::uint64_t to_move = 0;  // from drives that are being drained to the others
   for (const auto& [number, space] : spaces_) {
     const FurtherDisks::Entry* disk = further_.find(number);
     if (space.total == 0 || (number != 0 && (!disk || disk->state != FurtherDisks::State::used))) continue;
-    if (number == 0 && without_first) continue;
     const auto listed = std::ranges::find(s.disks, number, &DiskStatus::number);
-    s.space_free += listed == s.disks.end() ? space.free : listed->free;
-    s.space_total += listed == s.disks.end() ? space.total : listed->total;
+    const bool is_listed = listed != s.disks.end();
+    const std::uint64_t free = is_listed ? listed->free : space.free, total = is_listed ? listed->total : space.total;
+    const bool drained = disk ? disk->use != DiskUse::filled
+                              : options_.disks_only || (is_listed && listed->state == DiskStatus::State::emptying);
+    if (drained && has_used) {
+      if (is_listed) to_move += std::min(listed->objects * limits::object_size, total - std::min(total, free));
+    } else if (total > 0) {
+      s.space_free += free;
+      s.space_total += total;
+      s.space_reserved += options_.reserve_bytes;
+      s.space_for_guests += kept_for_guests(total, options_.reserve_bytes);
+    }
   }
+  s.space_free -= std::min(s.space_free, to_move);
   s.recovery_paused = store_ && store_->space_left() < keep_free_;
   s.disk_silent_for = watch_.silent_for();
 }

@@ -303,6 +303,7 @@ struct ObjectReply {
   enum class Cause : std::uint8_t { unknown, interrupted, damage } cause = Cause::unknown;
   bool needs_room = false;    // this replica lacks objects that it has no space for
   bool journal_full = false;  // see StoreDone
+  bool nearly_full = false;   // the rest of its space is kept for the writes of guests
   ReceiptFlags receipts;
   Payload payload;
 
@@ -326,6 +327,7 @@ struct ObjectReply {
     if (f.level >= reserve_level) f(m.needs_room, m.journal_full);
     if (f.level >= causes_level) f.choice(m.cause, Cause::damage);
     if (f.level >= retries_level) f(m.receipts);
+    if (f.level >= cancel_level) f(m.nearly_full);
   }
 };
 

@@ -57,4 +57,25 @@ ActingSet Ring::locate(Oid oid, std::size_t copies) const {
   return result;
 }
 
+// Goes round backwards. The members of an arc are those of the next arc, with the arc's own point in front: it displaces
+// the member of its zone, or else the last one. The first lap only finds the members of the last arc.
+std::map<NodeId, std::uint64_t> Ring::shares(std::size_t copies) const {
+  std::map<NodeId, std::uint64_t> shares;
+  if (!points_ || copies == 0) return shares;
+  const std::vector<Point>& points = *points_;
+  std::vector<std::pair<std::uint32_t, std::uint64_t*>> members;  // zone and share
+  for (const bool counts : {false, true})
+    for (std::size_t i = points.size(); i-- > 0;) {
+      auto at = std::ranges::find(members, points[i].zone, [](const auto& member) { return member.first; });
+      if (at == members.end()) at = members.size() < copies ? members.emplace(at) : at - 1;
+      *at = {points[i].zone, &shares[points[i].id]};
+      std::rotate(members.begin(), at, at + 1);
+      if (!counts) continue;
+      const std::uint64_t end = points[i].hash >> 32;
+      const std::uint64_t arc = i > 0 ? end - (points[i - 1].hash >> 32) : whole + end - (points.back().hash >> 32);
+      for (const auto& [zone, share] : members) *share += arc;
+    }
+  return shares;
+}
+
 }  // namespace sd

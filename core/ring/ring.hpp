@@ -8,6 +8,7 @@
 // Point and object hashes are the original Sheepdog's (FNV-1a, hashed twice); node seeds hash the member's identity.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <span>
 #include <vector>
@@ -40,6 +41,9 @@ class Ring {
   // The members that hold `oid`, the first being the one to read from by preference: at most `copies`, fewer when there
   // are fewer zones.
   ActingSet locate(Oid oid, std::size_t copies) const;
+  // For each member, the part of the circle whose objects it holds, out of `whole`. Takes one pass over the points.
+  static constexpr std::uint64_t whole = std::uint64_t{1} << 32;
+  std::map<NodeId, std::uint64_t> shares(std::size_t copies) const;
   bool empty() const { return !points_; }
   std::size_t zones() const { return zones_; }
 

@@ -1,25 +1,45 @@
 #include "core/space/pool_space.hpp"
 
+#include <algorithm>
+
 #include "core/cluster/domains.hpp"
 #include "core/space/writable_space.hpp"
 
 namespace sd::client {
 
+static std::uint64_t less_or_zero(std::uint64_t bytes, std::uint64_t less) { return bytes - std::min(bytes, less); }
+
+NodeSpace node_space(const NodeReport& node) {
+  return {node.full ? 0 : std::min(node.space_free, node.space_total), node.space_total, node.space_reserved,
+          node.space_for_guests};
+}
+
+std::vector<RingNode> ring_nodes(const PoolEntry& pool, const NodeSpaces& nodes) {
+  cluster::DomainNumbers number;
+  std::vector<RingNode> ring;
+  for (const PoolNode& node : pool.nodes)
+    if (nodes.contains(node.id) && node.has_share && node.vnodes > 0)
+      ring.push_back({node.id, number(node.domain), node.vnodes});
+  return ring;
+}
+
 PoolSpace pool_space(const PoolEntry& pool, const NodeSpaces& nodes, Redundancy redundancy) {
   PoolSpace space;
-  cluster::DomainNumbers number;
-  std::vector<NodeRoom> now, empty;
-  for (const PoolNode& node : pool.nodes) {
-    const auto found = nodes.find(node.id);
-    if (found == nodes.end() || !node.has_share || node.vnodes == 0) continue;
-    space.raw_free += found->second.free;
-    space.raw_total += found->second.total;
-    now.push_back({number(node.domain), node.vnodes, found->second.free});
-    empty.push_back({number(node.domain), node.vnodes, found->second.total});
+  const std::vector<RingNode> ring = ring_nodes(pool, nodes);
+  for (const RingNode& node : ring) {
+    space.raw_free += nodes.at(node.id).free;
+    space.raw_total += nodes.at(node.id).total;
   }
-  space.writable = writable_space(now, redundancy);
-  space.capacity = writable_space(empty, redundancy);
+  const Spread spread(ring, redundancy);
+  space.writable = spread.writable([&](NodeId id) { return less_or_zero(nodes.at(id).free, nodes.at(id).reserved); });
+  space.movable = spread.writable([&](NodeId id) { return less_or_zero(nodes.at(id).free, nodes.at(id).for_guests); });
+  space.capacity = spread.writable([&](NodeId id) { return less_or_zero(nodes.at(id).total, nodes.at(id).reserved); });
   return space;
+}
+
+void claim_space(const PoolEntry& pool, NodeSpaces& nodes, Redundancy redundancy, std::uint64_t bytes) {
+  const Spread spread(ring_nodes(pool, nodes), redundancy);
+  for (auto& [id, node] : nodes) node.free = less_or_zero(node.free, spread.stored_on(id, bytes));
 }
 
 PoolEntry default_pool_of(const ClusterReport& cluster) {

@@ -1,19 +1,28 @@
 // How much guests can still write. The sum of what is free says too much: writes fail when the first node is full.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <span>
 
 #include "core/base/redundancy.hpp"
+#include "core/ring/ring.hpp"
 
 namespace sd::client {
 
-struct NodeRoom {
-  std::uint32_t zone = 0;
-  std::uint16_t vnodes = 0;  // above 0
-  std::uint64_t free = 0;    // bytes
-};
+// How data of one redundancy spreads over the nodes of a ring. These are expected values: the fewer objects a node has,
+// the more it deviates by chance.
+class Spread {
+ public:
+  Spread(std::span<const RingNode> nodes, Redundancy redundancy);
 
-// Bytes, an estimate. It takes nodes to fill by their vnodes, and a zone to get at most one part of an object.
-std::uint64_t writable_space(std::span<const NodeRoom> nodes, Redundancy redundancy);
+  // What the node stores of so many bytes of data.
+  std::uint64_t stored_on(NodeId node, std::uint64_t bytes) const;
+  // The bytes of data with which the first node has used up its `room`. 0 if there are too few failure domains.
+  std::uint64_t writable(const std::function<std::uint64_t(NodeId)>& room) const;
+
+ private:
+  std::map<NodeId, std::uint64_t> shares_;  // see Ring::shares
+  std::uint64_t whole_;                     // the share of a node that would store every byte
+};
 
 }  // namespace sd::client

@@ -8,6 +8,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/cluster/degradation.hpp"
+#include "core/cluster/redundancy.hpp"
 
 namespace sd {
 
@@ -49,6 +50,13 @@ std::vector<std::uint64_t> set_bits(const Payload& payload, std::size_t most = S
   return found;
 }
 
+std::string why_blocked(const cluster::State& state, const cluster::Vdi& vdi, Status status) {
+  if (status == Status::unavailable) return cluster::why_unavailable(state, vdi);
+  if (status != Status::no_space) return std::string(to_string(status));
+  return std::string("a node has no space left beyond the reserve for client writes; add or free space") +
+         (vdi.returning ? "" : ", or run `dog vdi move NAME --cancel`");
+}
+
 }  // namespace
 
 Conversion::Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, const cluster::State& state)
@@ -57,8 +65,10 @@ Conversion::Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, con
       disk_(disk.vid),
       successor_(disk.successor),
       known_as_(disk.known_as),
-      created_index_(disk.created_index),
-      smallest_hole_(state.vdis.at(disk.successor).policy == 0 ? limits::block_size : limits::chunk_size),
+      created_index_(state.vdis.at(disk.successor).created_index),
+      returning_(disk.returning),
+      most_moved_(disk.most_moved),
+      cancelled_(disk.cancelled),
       since_(now),
       // Requests that an earlier owner was asked come again within this time, while the disk still has what they are
       // about.
@@ -69,8 +79,8 @@ Conversion::Conversion(Time now, const cluster::Vdi& disk, BufferPool& pool, con
       window_end_(disk.moved) {}
 
 const cluster::Vdi* Conversion::entry() const {
-  const cluster::Vdi* vdi = state_.find(disk_);
-  return vdi && vdi->created_index == created_index_ && vdi->successor == successor_ ? vdi : nullptr;
+  const cluster::Vdi* next = state_.find(successor_);
+  return next && next->created_index == created_index_ && next->predecessor == disk_ ? state_.find(disk_) : nullptr;
 }
 
 // --- Requests of clients
@@ -148,41 +158,38 @@ void Conversion::split(std::uint64_t id, IoRequest&& request, bool repeated, Con
     part.last = check ? part.first + std::max<std::uint64_t>(piece.length, 1) - 1
                       : object_of(piece.offset + std::max<std::uint64_t>(piece.length, 1) - 1);
     part.writes = writes;
-    part.repeated = repeated;
+    part.unsure_of_disk = part.unsure_of_successor = writes && repeated;
     place(std::move(part), std::move(piece), out);
   }
 }
 
 // To whom its objects belong; or it waits until that is clear.
 void Conversion::place(Part&& part, IoRequest&& request, ConversionEffects& out) {
-  if (part.first >= moved_) {
-    part.at_disk = true;
-    if (part.writes && holds(part.first) && !SD_BUG(write_while_moving)) {
-      SD_SOMETIMES(true, write_held_for_move);
-      held_.push_back({std::move(part), std::move(request)});
-      return;
-    }
-  } else {
-    part.at_disk = false;
-    if (part.writes && part.repeated && !SD_BUG(forget_before_move)) {
-      SD_SOMETIMES(true, write_recalled);
-      IoRequest question = request;
-      question.kind = IoRequest::Kind::recall;
-      question.payload.clear();
-      question.fua = false;
-      part.purpose = For::recall;
-      part.at_disk = true;
-      part.again = std::move(request);
-      send(std::move(part), std::move(question), out);
-      return;
-    }
+  part.at_disk = part.first >= moved_;
+  if (part.at_disk ? part.unsure_of_successor && part.first < most_moved_ && !SD_BUG(cancel_forgets_writes)
+                   : part.unsure_of_disk && !SD_BUG(forget_before_move)) {
+    SD_SOMETIMES(true, write_recalled);
+    IoRequest question = request;
+    question.kind = IoRequest::Kind::recall;
+    question.payload.clear();
+    question.fua = false;
+    part.purpose = For::recall;
+    part.at_disk = !part.at_disk;
+    part.again = std::move(request);
+    return send(std::move(part), std::move(question), out);
+  }
+  if (part.writes && holds(part.first) && !SD_BUG(write_while_moving)) {
+    SD_SOMETIMES(true, write_held_for_move);
+    held_.push_back({std::move(part), std::move(request)});
+    return;
   }
   send(std::move(part), std::move(request), out);
 }
 
 void Conversion::send(Part&& part, IoRequest&& request, ConversionEffects& out) {
   request.vid = part.at_disk ? disk_ : successor_;
-  out.submissions.push_back({parts_.insert(std::move(part)), std::move(request)});
+  const bool is_copy = part.purpose == For::store;
+  out.submissions.push_back({parts_.insert(std::move(part)), std::move(request), is_copy});
 }
 
 void Conversion::answer(std::uint64_t id, std::uint32_t position, Status status, Payload&& payload,
@@ -221,11 +228,12 @@ void Conversion::on_done(Time now, std::uint64_t id, IoDone&& done, ConversionEf
   switch (part->purpose) {
     case For::client: answer(part->request, part->position, done.status, std::move(done.payload), out); break;
     case For::recall:
+      if (over_ && returning_) done.status = Status::stale;  // the disk may be frozen or converted again by now
       if (done.status == Status::not_found) {
         IoRequest request = std::move(part->again);
         part->purpose = For::client;
-        part->at_disk = false;
-        send(std::move(*part), std::move(request), out);
+        (part->at_disk ? part->unsure_of_disk : part->unsure_of_successor) = false;
+        place(std::move(*part), std::move(request), out);
         return;
       }
       answer(part->request, part->position, done.status, {}, out);
@@ -249,21 +257,29 @@ void Conversion::give_up(ConversionEffects& out) {
 
 // --- The window
 
-bool Conversion::busy_at_disk(std::uint64_t first, std::uint64_t last, bool writes_only) const {
+bool Conversion::busy_at(bool target, std::uint64_t first, std::uint64_t last, bool writes_only) const {
   bool busy = false;
   parts_.each([&](std::uint64_t, const Part& part) {
-    const bool client = part.purpose == For::client && part.at_disk && (part.writes || !writes_only);
+    const bool client = part.purpose == For::client && is_at_target(part) == target && (part.writes || !writes_only);
     busy = busy || (client && part.first <= last && part.last >= first);
   });
   return busy;
 }
 
+// On the way back the target may still have reads and trims from the time when it was the source.
+bool Conversion::is_drained() const {
+  const std::uint64_t first = first_of(window()), last = first + window() - 1;
+  if (busy_at(false, first, last, true)) return false;
+  if (!returning_) return true;
+  bool trims = false;
+  parts_.each([&](std::uint64_t, const Part& part) { trims |= part.purpose == For::trim && is_at_target(part); });
+  return !trims && !busy_at(true, first, last, false);
+}
+
 // Something of the window is under way.
 bool Conversion::works() const {
   bool works = false;
-  parts_.each([&](std::uint64_t, const Part& part) {
-    works = works || (part.purpose != For::client && part.purpose != For::recall && part.purpose != For::trim);
-  });
+  parts_.each([&](std::uint64_t, const Part& part) { works = works || is_of_window(part); });
   return works;
 }
 
@@ -272,13 +288,13 @@ void Conversion::enter(Time now, Stage stage) {
   since_ = now;
 }
 
-void Conversion::internal(For purpose, bool to_successor, IoRequest::Kind kind, std::uint64_t index,
-                          std::uint64_t offset, std::uint64_t length, Payload&& payload, ConversionEffects& out) {
+void Conversion::internal(For purpose, bool to_target, IoRequest::Kind kind, std::uint64_t index, std::uint64_t offset,
+                          std::uint64_t length, Payload&& payload, ConversionEffects& out) {
   Part part;
   part.purpose = purpose;
   part.first = part.last = index;
   part.offset = offset;
-  part.at_disk = !to_successor;
+  part.at_disk = to_target == returning_;
   IoRequest request;
   request.kind = kind;
   request.created_index = known_as_;
@@ -291,19 +307,21 @@ void Conversion::internal(For purpose, bool to_successor, IoRequest::Kind kind, 
 // A few objects that exist, and all between them that do not. As slow as recovery.
 void Conversion::scout(Time now, ConversionEffects& out) {
   window_began_ = now;
-  scouted_ = std::min(entry()->objects() - moved_, most_looked_at);
+  scouted_ = std::min(left(), most_looked_at);
   failed_ = Status::ok;
   enter(now, Stage::scouting);
-  // The successor first: that only loads its index, which would otherwise happen while writes are held.
-  internal(For::scout, true, IoRequest::Kind::map, moved_, 0, scouted_, {}, out);
+  // The target first: that only loads its index, which would otherwise happen while writes are held.
+  internal(For::scout, true, IoRequest::Kind::map, first_of(scouted_), 0, scouted_, {}, out);
 }
 
 void Conversion::begin_window(Time now, const Payload& map) {
-  const auto existing = set_bits(map, window_objects_ + 1);
-  const std::uint64_t count = existing.size() > window_objects_ ? existing.back() : scouted_;
+  const auto existing = set_bits(map, returning_ ? SIZE_MAX : window_objects_ + 1);
+  std::uint64_t count = scouted_;
+  if (existing.size() > window_objects_)
+    count = returning_ ? scouted_ - 1 - existing[existing.size() - 1 - window_objects_] : existing.back();
   throttle_.take(now, std::min(existing.size(), window_objects_) * limits::object_size, state_.recovery_rates);
   window_began_ = now;
-  window_end_ = moved_ + count;
+  window_end_ = returning_ ? moved_ - count : moved_ + count;
   size_ = entry()->size;
   generation_ = state_.generation(disk_);
   told_ = looked_ = false;
@@ -321,10 +339,10 @@ void Conversion::advance(Time now, ConversionEffects& out) {
     if (!works()) window_failed(now, failed_, out);
     return;
   }
-  if (stage_ == Stage::draining && !busy_at_disk(moved_, window_end_ - 1, true)) {
+  if (stage_ == Stage::draining && is_drained()) {
     enter(now, Stage::looking);
-    for (const bool successor : {false, true})
-      internal(For::look, successor, IoRequest::Kind::map, moved_, 0, window(), {}, out);
+    for (const bool target : {false, true})
+      internal(For::look, target, IoRequest::Kind::map, first_of(window()), 0, window(), {}, out);
   }
   if (stage_ == Stage::copying) copy_on(out);
   if (stage_ == Stage::copying && !works()) {
@@ -341,14 +359,14 @@ void Conversion::advance(Time now, ConversionEffects& out) {
 }
 
 void Conversion::on_work_done(Time now, const Part& part, IoDone&& done, ConversionEffects& out) {
-  if (part.purpose == For::trim) return;  // what stays is removed with the disk
+  if (part.purpose == For::trim) return;  // what stays is removed with the source, or as garbage
   const auto copy = std::ranges::find(copies_, part.first, &Copy::index);
   if (copy != copies_.end() && part.purpose == For::lossy) {
     done.status = copy->lossy->on_done(part.offset, done.status, done.payload);
     --copy->lossy_left;
   } else if (copy != copies_.end() && part.purpose == For::fetch && done.status == Status::damaged &&
              may_give_up_blocks()) {
-    const Redundancy target = state_.find(successor_)->redundancy(Oid::data(successor_, 0));
+    const Redundancy target = requested_redundancy(*state_.find(returning_ ? disk_ : successor_));
     if (!copy->lossy) copy->lossy = std::make_unique<LossyCopy>(pool_, static_cast<std::uint32_t>(copy->end), target);
     copy->next = copy->end;
     done.status = Status::ok;
@@ -360,21 +378,22 @@ void Conversion::on_work_done(Time now, const Part& part, IoDone&& done, Convers
   }
   if (failed_ != Status::ok) return;
   if (part.purpose == For::scout) {
-    if (part.at_disk) return begin_window(now, done.payload);
-    return internal(For::scout, false, IoRequest::Kind::map, moved_, 0, scouted_, {}, out);
+    if (!is_at_target(part)) return begin_window(now, done.payload);
+    return internal(For::scout, false, IoRequest::Kind::map, first_of(scouted_), 0, scouted_, {}, out);
   }
   if (part.purpose == For::look) {
     for (const std::uint64_t position : set_bits(done.payload)) {
-      const std::uint64_t index = moved_ + position;
+      const std::uint64_t index = first_of(window()) + position;
       auto at = std::ranges::lower_bound(copies_, index, {}, &Copy::index);
       if (at == copies_.end() || at->index != index) at = copies_.insert(at, Copy{index});
-      (part.at_disk ? at->exists : at->garbage) = true;
+      (is_at_target(part) ? at->garbage : at->exists) = true;
     }
     if (std::exchange(looked_, true)) enter(now, Stage::copying);
     return;
   }
   if (part.purpose == For::flush || copy == copies_.end()) return;
   if (part.purpose == For::fetch && !copy->lossy) store(*copy, part, done.payload, out);
+  if (part.purpose == For::remove) copy->clearing = false;
   --copy->left;
 }
 
@@ -383,7 +402,7 @@ void Conversion::copy_on(ConversionEffects& out) {
   for (Copy& copy : copies_) {
     if (active >= std::min<std::uint64_t>(copies_at_once, window_objects_)) return;
     if (!copy.begun) begin_copy(copy, out);
-    while (copy.next < copy.end && copy.left < pieces_at_once) {
+    while (!copy.clearing && copy.next < copy.end && copy.left < pieces_at_once) {
       const std::uint64_t length = std::min<std::uint64_t>(piece_size, copy.end - copy.next);
       ++copy.left;
       internal(For::fetch, false, IoRequest::Kind::read, copy.index, copy.next, length, {}, out);
@@ -408,7 +427,7 @@ void Conversion::copy_lossy(Copy& copy, ConversionEffects& out) {
     part.purpose = For::lossy;
     part.first = part.last = copy.index;
     part.offset = request->offset;
-    part.at_disk = request->kind == IoRequest::Kind::read;
+    part.at_disk = (request->kind == IoRequest::Kind::read) != returning_;
     if (request->kind == IoRequest::Kind::lose)
       out.notices.push_back("VDI " + entry()->name + ": object " + std::to_string(copy.index) +
                             " is converted without its lost blocks: " + std::to_string(copy.lossy->lost_blocks()));
@@ -420,20 +439,24 @@ void Conversion::copy_lossy(Copy& copy, ConversionEffects& out) {
   }
 }
 
-// The successor's writes to one object take effect in the order in which they are asked for.
+// The successor's writes to one object take effect in the order in which they are asked for. The disk may share data,
+// and then a trim can take longer than a later write.
 void Conversion::begin_copy(Copy& copy, ConversionEffects& out) {
   copy.begun = true;
   if (copy.garbage && !SD_BUG(move_over_garbage)) {
     ++copy.left;
+    copy.clearing = returning_;
     internal(For::remove, true, IoRequest::Kind::zero, copy.index, 0, limits::object_size, {}, out);
   }
   if (copy.exists) copy.end = std::min<std::uint64_t>(limits::object_size, size_ - copy.index * limits::object_size);
 }
 
-// What is all zeros stays a hole.
+// What is all zeros stays a hole, unless it is small: small writes to an erasure-coded object each read their stripe.
 void Conversion::store(Copy& copy, const Part& part, const Payload& payload, ConversionEffects& out) {
   const Slice data = joined(payload, pool_);
-  for (const Run& run : runs_of_data(data.bytes(), smallest_hole_, piece_size)) {
+  const cluster::Vdi* target = state_.find(returning_ ? disk_ : successor_);
+  const std::size_t smallest_hole = target && target->policy != 0 ? limits::chunk_size : limits::block_size;
+  for (const Run& run : runs_of_data(data.bytes(), smallest_hole, piece_size)) {
     Payload piece;
     piece.push_back(data.part(run.offset, run.length));
     ++copy.left;
@@ -452,16 +475,16 @@ void Conversion::propose(Time now, ConversionEffects& out) {
   move.from = moved_;
   move.to = window_end_;
   move.finish = stage_ == Stage::finishing;
+  move.cancelled = cancelled_;
   out.proposals.push_back(move);
 }
 
 void Conversion::window_failed(Time now, Status status, ConversionEffects& out) {
   SD_SOMETIMES(true, move_given_up);
   if (!std::exchange(complained_, true))
-    out.notices.push_back(
-        "VDI " + entry()->name + ": conversion to the new redundancy is blocked at object " + std::to_string(moved_) +
-        " of " + std::to_string(entry()->objects()) + ": " +
-        (status == Status::unavailable ? cluster::why_unavailable(state_, *entry()) : std::string(to_string(status))));
+    out.notices.push_back("VDI " + entry()->name + ": conversion to the new redundancy is blocked at object " +
+                          std::to_string(moved_) + " of " + std::to_string(entry()->objects()) + ": " +
+                          why_blocked(state_, *entry(), status));
   window_end_ = moved_;
   failed_ = Status::ok;
   window_objects_ = std::max<std::uint64_t>(window_objects_ / 2, 1);
@@ -481,10 +504,13 @@ void Conversion::on_state(Time now, ConversionEffects& out) {
     if (stage_ == Stage::resting && next_ == throttle_.free_at()) next_ = now;
     throttle_ = {};
   }
-  if (vdi->moved == moved_) return;
+  if (vdi->returning != returning_)
+    turn_back(*vdi);
+  else if (vdi->moved == moved_)
+    return;
   next_ = std::max(now, throttle_.free_at());
   for (const Copy& copy : copies_)
-    if (copy.exists && copy.index < vdi->moved) untrimmed_.push_back(copy.index);
+    if (copy.exists && (copy.index < vdi->moved) != returning_) untrimmed_.push_back(copy.index);
   copies_.clear();
   moved_ = vdi->moved;
   window_end_ = moved_;
@@ -497,10 +523,26 @@ void Conversion::on_state(Time now, ConversionEffects& out) {
   trim(out);
 }
 
+// The log refuses the present window now, so it can be dropped at any stage. What it still writes to the successor
+// lies beyond Vdi::moved, and is never read.
+void Conversion::turn_back(const cluster::Vdi& vdi) {
+  std::vector<std::uint64_t> of_window;
+  parts_.each([&](std::uint64_t id, const Part& part) {
+    if (is_of_window(part)) of_window.push_back(id);
+  });
+  for (const std::uint64_t id : of_window) parts_.erase(id);
+  copies_.clear();
+  untrimmed_.clear();
+  throttle_ = {};
+  returning_ = true;
+  most_moved_ = vdi.most_moved;
+  cancelled_ = vdi.cancelled;
+}
+
 // A read that is still under way must not see it.
 void Conversion::trim(ConversionEffects& out) {
   std::erase_if(untrimmed_, [&](std::uint64_t index) {
-    if (busy_at_disk(index, index, false)) return false;
+    if (busy_at(false, index, index, false)) return false;
     internal(For::trim, false, IoRequest::Kind::zero, index, 0, limits::object_size, {}, out);
     return true;
   });
@@ -516,12 +558,11 @@ void Conversion::linger_until(Time at) {
 }
 
 void Conversion::tick(Time now, ConversionEffects& out) {
-  const cluster::Vdi* vdi = over_ ? nullptr : entry();
-  if (!vdi) return;
+  if (over_ || !entry()) return;
   switch (stage_) {
     case Stage::resting:
       if (now < next_ || works()) return;
-      if (moved_ < vdi->objects())
+      if (left() > 0)
         scout(now, out);
       else
         enter(now, Stage::lingering);
@@ -539,7 +580,7 @@ void Conversion::tick(Time now, ConversionEffects& out) {
       if (now >= next_) propose(now, out);
       return;
     case Stage::lingering:
-      if (moved_ < vdi->objects()) {  // it has grown
+      if (left() > 0) {  // it has grown
         enter(now, Stage::resting);
         return;
       }
@@ -548,7 +589,7 @@ void Conversion::tick(Time now, ConversionEffects& out) {
       propose(now, out);
       return;
     case Stage::finishing:
-      if (moved_ < vdi->objects()) {
+      if (left() > 0) {
         enter(now, Stage::resting);
         next_ = now;
       } else if (now >= next_) {
@@ -575,7 +616,7 @@ Time Conversion::next_deadline() const {
 }
 
 std::string_view Conversion::check_state() const {
-  if (window_end_ < moved_) return "a window begins where the last one ended";
+  if (returning_ ? window_end_ > moved_ : window_end_ < moved_) return "a window begins where the last one ended";
   if (!held_.empty() && window_end_ == moved_ && !over_) return "writes are held for a window";
   for (const Held& held : held_)
     if (!holds(held.part.first) || !holds(held.part.last)) return "a write that is held lies within the window";

@@ -16,6 +16,10 @@
 // writes it contains. So a write that was sent to an earlier owner and comes again is looked up there first (*recall*):
 // the successor cannot know that its data include it. When all has moved the disk stays for a while, for that reason;
 // then the successor takes its place.
+//
+// After a cancel (Vdi::returning) the same steps run the other way: the successor is the source, the disk the target,
+// and the window lies just before Vdi::moved. An object that has been at both entries has records at both, so a retry
+// is first recalled at the one that does not hold the object. In the end the successor lingers, and is deleted.
 #pragma once
 #include <cstdint>
 #include <deque>
@@ -38,6 +42,7 @@ struct ConversionEffects {
   struct Submission {
     std::uint64_t part = 0;  // comes back in on_done()
     IoRequest request;       // of the disk or the successor
+    bool is_copy = false;    // a write of copied data, which has to spare the guests' reserve
   };
   std::vector<Submission> submissions;
   std::vector<IoDone> done;                     // of requests, by their tickets
@@ -67,6 +72,7 @@ class Conversion {
   void linger_until(Time at);
 
   Vid disk() const { return disk_; }
+  // Of the successor, which tells this conversion from all others of the disk.
   std::uint64_t created_index() const { return created_index_; }
   std::uint64_t known_as() const { return known_as_; }
   // It is over, and nothing waits for it.
@@ -105,8 +111,8 @@ class Conversion {
     std::uint64_t offset = 0;           // fetch, lossy: within the object
     bool at_disk = false;
     bool writes = false;
-    bool repeated = false;
-    IoRequest again;  // recall: what to do if it was not carried out
+    bool unsure_of_disk = false, unsure_of_successor = false;  // a retry that this entry may have carried out
+    IoRequest again;                                           // recall: what to do if it was not carried out
   };
   struct Held {
     Part part;
@@ -114,9 +120,10 @@ class Conversion {
   };
   struct Copy {  // of one object of the window
     std::uint64_t index = 0;
-    bool exists = false;   // the disk has it
-    bool garbage = false;  // the successor has something under its name
+    bool exists = false;   // the source has it
+    bool garbage = false;  // the target has something under its name
     bool begun = false;
+    bool clearing = false;                  // the copy waits for the removal of that garbage
     std::uint32_t left = 0;                 // parts in flight
     std::uint64_t next = 0, end = 0;        // bytes that are still to be fetched
     std::unique_ptr<LossyCopy> lossy = {};  // takes over when a block is lost
@@ -125,7 +132,7 @@ class Conversion {
 
   const cluster::Vdi* entry() const;
   void send(Part&& part, IoRequest&& request, ConversionEffects& out);
-  void internal(For purpose, bool to_successor, IoRequest::Kind kind, std::uint64_t index, std::uint64_t offset,
+  void internal(For purpose, bool to_target, IoRequest::Kind kind, std::uint64_t index, std::uint64_t offset,
                 std::uint64_t length, Payload&& payload, ConversionEffects& out);
   void split(std::uint64_t id, IoRequest&& request, bool repeated, ConversionEffects& out);
   void place(Part&& part, IoRequest&& request, ConversionEffects& out);
@@ -134,9 +141,17 @@ class Conversion {
   Payload merged_map(Request& request) const;
   void release(ConversionEffects& out);
 
-  bool holds(std::uint64_t index) const { return index >= moved_ && index < window_end_; }
-  std::uint64_t window() const { return window_end_ - moved_; }
-  bool busy_at_disk(std::uint64_t first, std::uint64_t last, bool writes_only) const;
+  static bool is_of_window(const Part& part) {
+    return part.purpose != For::client && part.purpose != For::recall && part.purpose != For::trim;
+  }
+  bool is_at_target(const Part& part) const { return part.at_disk == returning_; }
+  // The source's objects: how many are left, and the first of the next `count`.
+  std::uint64_t left() const { return returning_ ? moved_ : entry()->objects() - moved_; }
+  std::uint64_t first_of(std::uint64_t count) const { return returning_ ? moved_ - count : moved_; }
+  std::uint64_t window() const { return returning_ ? moved_ - window_end_ : window_end_ - moved_; }
+  bool holds(std::uint64_t index) const { return index >= first_of(window()) && index < first_of(window()) + window(); }
+  bool busy_at(bool target, std::uint64_t first, std::uint64_t last, bool writes_only) const;
+  bool is_drained() const;
   bool works() const;
   void advance(Time now, ConversionEffects& out);
   void enter(Time now, Stage stage);
@@ -150,13 +165,15 @@ class Conversion {
   void begin_copy(Copy& copy, ConversionEffects& out);
   void propose(Time now, ConversionEffects& out);
   void window_failed(Time now, Status status, ConversionEffects& out);
+  void turn_back(const cluster::Vdi& vdi);
   void trim(ConversionEffects& out);
 
   BufferPool& pool_;
   const cluster::State& state_;
   Vid disk_, successor_;
   std::uint64_t known_as_, created_index_;
-  std::size_t smallest_hole_;  // that is kept; small writes to an erasure-coded object would each read their stripe
+  bool returning_;  // these three as in cluster::Vdi
+  std::uint64_t most_moved_, cancelled_;
   SlotTable<Request> requests_;
   SlotTable<Part> parts_;
   std::deque<Held> held_;
@@ -173,7 +190,7 @@ class Conversion {
   Time patience_;
   std::uint64_t scouted_ = 0;     // objects that were looked at before the window began
   std::uint64_t moved_ = 0;       // as the log says
-  std::uint64_t window_end_ = 0;  // equal to moved_: there is no window
+  std::uint64_t window_end_ = 0;  // what moved_ is to become; equal to it: there is no window
   std::uint64_t size_ = 0;        // of the disk when the window began
   std::uint64_t generation_ = 0;  // likewise
   std::vector<Copy> copies_;
@@ -181,7 +198,7 @@ class Conversion {
   Status failed_ = Status::ok;  // of a part of the window: given up when nothing of it is under way any more
   bool told_ = false;           // the log may have been told of the window
   bool complained_ = false;
-  std::vector<std::uint64_t> untrimmed_;  // moved, and their data still at the disk
+  std::vector<std::uint64_t> untrimmed_;  // moved, and their data still at the source
   bool over_ = false;
 };
 

@@ -118,8 +118,10 @@ struct FakeVolume {
 
 class ConversionRun {
  public:
-  explicit ConversionRun(std::uint64_t seed) : random_(seed), state_(cluster::testing::some_members(2)) {
+  explicit ConversionRun(std::uint64_t seed, bool cancels = false)
+      : random_(seed), cancels_(cancels), state_(cluster::testing::some_members(2)) {
     apply(cluster::Format{1, 1, true});
+    if (cancels) state_.level = cancel_level;
     cluster::CreateVdi create;
     create.name = "a";
     create.size = objects_ * limits::object_size;
@@ -136,6 +138,7 @@ class ConversionRun {
     for (std::size_t steps = 0; error_.empty() && !finished(); ++steps) {
       if (steps > 200'000) return "the disk never has its new redundancy";
       step(steps < 3000);
+      if (cancels_ && steps < 3000) cancel_or_convert_again();
     }
     if (error_.empty()) settle();
     return error_;
@@ -158,7 +161,9 @@ class ConversionRun {
 
   std::uint64_t below(std::uint64_t bound) { return random_.next() % bound; }
   void apply(cluster::CommandBody body) { state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)}); }
-  bool finished() const { return state_.find(disk_)->deleting && writes_.empty() && reads_.empty() && late_.empty(); }
+  bool finished() const {
+    return state_.find(disk_)->successor == 0 && writes_.empty() && reads_.empty() && late_.empty();
+  }
   FakeVolume& volume(bool successor) { return successor ? next_ : old_; }
 
   void begin() { conversion_ = std::make_unique<Conversion>(now_, *state_.find(disk_), pool_, state_); }
@@ -228,7 +233,11 @@ class ConversionRun {
     for (IoDone& done : std::exchange(fx_.done, {})) on_done(done);
   }
   void on_done(const IoDone& done) {
-    if (done.status != Status::ok) {
+    if (const auto write = writes_.find(done.ticket);
+        done.status == Status::stale && write != writes_.end() && write->second.repeated) {
+      // A gateway would send it to the remaining entry.
+      old_.carry_out(write->second.request, pool_);
+    } else if (done.status != Status::ok) {
       error_ = "a request fails: " + std::string(to_string(done.status));
       return;
     }
@@ -295,8 +304,12 @@ class ConversionRun {
   void lose_unflushed_copies() {
     const cluster::Vdi* disk = state_.find(disk_);
     if (!disk || disk->successor == 0) return;
-    FakeVolume& v = volume(true);
+    FakeVolume& v = volume(!disk->returning);
     const std::uint64_t first = disk->moved * blocks_per_object;
+    if (disk->returning) {
+      v.content.erase(v.content.begin(), v.content.lower_bound(first));
+      return v.content.insert(v.durable.begin(), v.durable.lower_bound(first));
+    }
     v.content.erase(v.content.lower_bound(first), v.content.end());
     v.content.insert(v.durable.lower_bound(first), v.durable.end());
   }
@@ -344,6 +357,20 @@ class ConversionRun {
     }
   }
 
+  // Proposals of the cancelled conversion may still be on their way when the next one begins.
+  void cancel_or_convert_again() {
+    const cluster::Vdi& disk = *state_.find(disk_);
+    if (disk.successor != 0 && below(disk.moved > 0 ? 100 : 1000) == 0) {
+      apply(cluster::AlterVdi{.disk = disk.disk(), .cancel = true});
+      conversion_->on_state(now_, fx_);
+      take_effects();
+    } else if (!disk.deleting && conversion_->over()) {
+      next_ = {};
+      apply(cluster::AlterVdi{disk.disk(), 2, 0});
+      begin();
+    }
+  }
+
   void step(bool trouble) {
     // Otherwise hardly any window would reach the log before a fault or a timeout.
     const bool spared = spares_copies_ && !conversion_->rests() && proposals_.empty() && below(16) != 0;
@@ -388,16 +415,18 @@ class ConversionRun {
     take_effects();
     if (error_.empty()) error_ = conversion_->check_state();
   }
-  // All of it is at the successor now.
+  // All of it is at the entry that remains.
   void settle() {
+    const Content& content = volume(state_.find(disk_)->deleting).content;
     for (const auto& [at, known] : blocks_) {
-      const auto found = next_.content.find(at);
-      if (error_.empty()) saw(at, found == next_.content.end() ? 0 : found->second);
+      const auto found = content.find(at);
+      if (error_.empty()) saw(at, found == content.end() ? 0 : found->second);
     }
   }
 
   static constexpr std::uint64_t objects_ = 12;
   Random random_;
+  const bool cancels_;
   const bool spares_copies_ = below(2) == 0;
   Time now_ = seconds(100);
   BufferPool pool_;
@@ -460,6 +489,10 @@ TEST(Conversion, KeepsWhatTheClientWasTold) {
   const std::uint64_t first = one ? std::strtoull(one, nullptr, 10) : 1;
   for (std::uint64_t seed = first; seed < (one ? first + 1 : first + runs); ++seed)
     ASSERT_EQ(ConversionRun(seed).run(), "") << "seed " << seed;
+}
+
+TEST(Conversion, KeepsWhatTheClientWasToldWhenItIsCancelled) {
+  for (std::uint64_t seed = 1; seed <= runs; ++seed) ASSERT_EQ(ConversionRun(seed, true).run(), "") << "seed " << seed;
 }
 
 // Whether a bug is found does not depend on sanitizers, and looking for it takes them minutes.

@@ -19,7 +19,7 @@ std::vector<Vid> unowned_conversions(const cluster::State& state) {
 }  // namespace
 
 Conversion& VdiJobs::conversion(Time now, const cluster::Vdi& disk) {
-  auto& slot = conversions_[{disk.vid, disk.created_index}];
+  auto& slot = conversions_[{disk.vid, state_.find(disk.successor)->created_index}];
   if (!slot) slot = std::make_unique<Conversion>(now, disk, pool_, state_);
   return *slot;
 }
@@ -44,9 +44,10 @@ void VdiJobs::carry(Time now, Conversion& conversion, GatewayEffects& out) {
   conversion_fx_.notices.clear();
   for (auto& submission : submissions) {
     const Vid vid = submission.request.vid;
-    const std::uint64_t ticket =
-        errands_.insert({conversion.disk(), submission.part, Errand::For::conversion, conversion.created_index()}) |
-        errand_bit;
+    Errand errand{conversion.disk(), submission.part, Errand::For::conversion, conversion.created_index()};
+    if (submission.is_copy)
+      errand.copy = Oid::data(vid, static_cast<std::uint32_t>(submission.request.offset / limits::object_size));
+    const std::uint64_t ticket = errands_.insert(std::move(errand)) | errand_bit;
     const auto* vdi = state_.find(vid);
     if (vdi && !vdi->deleting && vdi->owner == self_)
       host_.volume(now, vid, out).submit(now, ticket, std::move(submission.request), out.volume);
@@ -94,6 +95,7 @@ void VdiJobs::on_done(Time now, IoDone&& done, GatewayEffects& out) {
   } else if (errand->purpose == Errand::For::reclaim) {
     host_.queue_for_reclaim(errand->disk, {errand->part, done.status, {}});
   } else if (const auto at = conversions_.find({errand->disk, errand->created_index}); at != conversions_.end()) {
+    if (done.status == Status::ok && takes_reserve(*errand)) done.status = Status::no_space;
     at->second->on_done(now, errand->part, std::move(done), conversion_fx_);
     carry(now, *at->second, out);
   }

@@ -101,11 +101,13 @@ class VdiJobs {
     Vid disk = 0;
     std::uint64_t part = 0;
     For purpose = For::conversion;
-    std::uint64_t created_index = 0;  // of a conversion's entry
+    std::uint64_t created_index = 0;  // Conversion::created_index
+    Oid copy = {};                    // the object to which a conversion writes copied data
   };
 
   Conversion& conversion(Time now, const cluster::Vdi& disk);
   void carry(Time now, Conversion& conversion, GatewayEffects& out);
+  bool takes_reserve(const Errand& errand) const;
   bool is_adopter(Vid vid) const;
   void forget_cuts();
   void flush_for(Time now, Errand errand, GatewayEffects& out);
@@ -130,8 +132,8 @@ class VdiJobs {
   Epoch recovered_epoch_ = 0;  // of the last call of `recover` ...
   Time recovering_since_ = 0;  // ... and when it was first called in that epoch
   std::map<Vid, Reclaim> reclaims_;
-  // By the entry's id and created_index. A conversion stays until its requests end, and by then a later entry may have
-  // the same id.
+  // By the entry's id and Conversion::created_index. A conversion stays until its requests end, and by then a later
+  // one may have the same id.
   std::map<std::pair<Vid, std::uint64_t>, std::unique_ptr<Conversion>> conversions_;
   SlotTable<Errand> errands_;
   ConversionEffects conversion_fx_;

@@ -385,7 +385,7 @@ void Volume::on_synced(std::uint64_t io) {
 void Volume::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, VolumeEffects& out) {
   Op* op = context_.ops.find(reply.id);
   const bool from_gateway = op && (op->kind == Op::Kind::removal || op->kind == Op::Kind::receipts);
-  if (!from_gateway) note_full(from, reply.full);
+  if (!from_gateway) note_full(from, reply);
   if (!op || !contains(op->waiting_for, from)) return;
   enter(now, out, [&] {
     dispatch(*op, from, std::move(reply));
@@ -394,11 +394,15 @@ void Volume::on_reply(Time now, NodeId from, peer::ObjectReply&& reply, VolumeEf
   });
 }
 
-void Volume::note_full(NodeId member, bool full) {
-  if (full)
+void Volume::note_full(NodeId member, const peer::ObjectReply& reply) {
+  if (reply.full)
     add_sorted(context_.full, member);
   else
     take(context_.full, member);
+  if (reply.nearly_full)
+    add_sorted(nearly_full_, member);
+  else
+    take(nearly_full_, member);
 }
 
 void Volume::dispatch(Op& op, NodeId from, peer::ObjectReply&& reply) {

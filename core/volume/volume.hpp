@@ -84,6 +84,7 @@ class Volume final : private replication::OpOwner,
   // Objects may have to be removed, or entered in the index.
   bool has_trimmed() const { return removals_.pending() || recovery_.lists_pending() || index_.wants_entries(); }
   bool recovered() const;
+  const std::vector<NodeId>& nearly_full() const { return nearly_full_; }  // ordered; by their last replies
   SweepProgress sweep() const { return recovery_.progress(); }
   using CacheHits = volume_detail::CachedReads::Hits;
   CacheHits cache_hits() const { return cached_.hits(); }
@@ -129,7 +130,7 @@ class Volume final : private replication::OpOwner,
   bool worth_keeping(const volume_detail::Io& io);
   void run_checks();
   void dispatch(replication::Op& op, NodeId from, peer::ObjectReply&& reply);
-  void note_full(NodeId member, bool full);
+  void note_full(NodeId member, const peer::ObjectReply& reply);
   void begin_generation(std::uint64_t generation);
   void repeat_operations();
   void settle();
@@ -154,6 +155,7 @@ class Volume final : private replication::OpOwner,
   volume_detail::Removals removals_;
   volume_detail::CachedReads cached_;
   std::vector<std::uint32_t> copies_to_flush_;
+  std::vector<NodeId> nearly_full_;
   bool flushing_copies_ = false;
   bool filling_ = false;  // an object, in the background
   Time next_tick_ = never;

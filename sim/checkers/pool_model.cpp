@@ -11,6 +11,7 @@ namespace sd::sim {
 namespace {
 
 Vid newest_entry(const cluster::Vdi& vdi) { return vdi.successor != 0 ? vdi.successor : vdi.vid; }
+Vid last_entry(const cluster::Vdi& vdi) { return vdi.returning ? vdi.vid : newest_entry(vdi); }
 
 void set_if_given(std::string& value, const std::string& given) {
   if (!given.empty()) value = given;
@@ -36,7 +37,8 @@ void PoolModel::follow(const Transition& change) {
     pools.at("default").redundancy = redundancy_of(format->copies, format->policy);
   if (const auto* set = change.did<cluster::SetPool>()) set_pool(*set);
   if (const auto* remove = change.did<cluster::DeletePool>()) pools.erase(remove->name);
-  if (const auto* alter = change.did<cluster::AlterVdi>()) convert(change, *alter, alter->pool.value_or(""));
+  if (const auto* alter = change.did<cluster::AlterVdi>(); alter && !alter->cancel)
+    convert(change, *alter, alter->pool.value_or(""));
   for (const auto& [vid, vdi] : change.after.vdis)
     if (!vdi.deleting && !entries.contains(vid)) entries.emplace(vid, new_entry(change, vdi));
   std::erase_if(entries, [&](const auto& each) { return change.after.vdis.at(each.first).deleting; });
@@ -99,7 +101,7 @@ PoolModel::Entry PoolModel::new_entry(const Transition& change, const cluster::V
     return entries.at(cluster::find_target(change.before, id)->vid);
   };
   // A VDI continues where it was after a snapshot, a clone or a rollback.
-  if (const cluster::Vdi* former = change.before.find(vdi.name)) return entries.at(newest_entry(*former));
+  if (const cluster::Vdi* former = change.before.find(vdi.name)) return entries.at(last_entry(*former));
   if (const auto* create = change.did<cluster::CreateVdi>())
     return in_pool({}, create->pool.value_or("default"), create->copies, create->policy);
   if (const auto* clone = change.did<cluster::CloneVdi>())

@@ -1,6 +1,7 @@
 // Pools are independent of each other when nodes fail, are slow or fill up, and VDIs move between them.
 #include <gtest/gtest.h>
 
+#include "core/health/cluster_check.hpp"
 #include "sim/scenarios/scenario.hpp"
 #include "sim/with_bug_test.hpp"
 
@@ -73,6 +74,31 @@ void expect_an_outage_stays_in_its_pool(std::uint32_t data_strips) {
 
 TEST(Pools, AnOutageStaysInItsPoolWithCopies) { expect_an_outage_stays_in_its_pool(1); }
 TEST(Pools, AnOutageStaysInItsPoolWithStrips) { expect_an_outage_stays_in_its_pool(2); }
+
+// Nodes 0 to 2 join first, so they have votes before there are pools.
+TEST(Pools, ShareTheVotesOrTheCheckSaysThatTheyCannot) {
+  for (const std::uint32_t witnesses : {0u, 1u}) {
+    Scenario s({.nodes = 7 + witnesses,
+                .copies = 2,
+                .gateways = witnesses,
+                .witnesses = witnesses,
+                .labels = "ssd/r0 ssd/r1 ssd/r2 hdd/r0 hdd/r1 hdd/r2 hdd/r3 -"});
+    ASSERT_EQ(s.order(client::PoolSet{"default", false, "hdd"}), "");
+    ASSERT_EQ(s.order(client::PoolSet{"fast", true, "ssd"}), "");
+    ASSERT_TRUE(s.write_all(3, 4));
+    s.run(seconds(20));
+    std::string said;
+    for (const client::Finding& finding : client::check_cluster(s.state(3), s.status(3)).findings)
+      if (finding.code == "POOL_HOLDS_VOTES") said += finding.text;
+    if (witnesses == 0)
+      EXPECT_TRUE(said.contains("pool 'default' hold 3 of 5 votes")) << said;
+    else
+      EXPECT_EQ(said, "");
+    s.cut_power({0, 1, 2});
+    s.run(seconds(10));
+    EXPECT_TRUE(s.write_all(3, 4)) << s.troubles();
+  }
+}
 
 TEST(Pools, AnotherClassForAPoolThatIsDownWaitsForItsData) {
   TwoPools s;

@@ -8,6 +8,7 @@
 
 #include "apps/dog/cluster/health.hpp"
 #include "apps/dog/cluster/pools.hpp"
+#include "apps/dog/cluster/reweight.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/output/progress.hpp"
 #include "apps/dog/output/table.hpp"
@@ -238,6 +239,7 @@ std::vector<Checked> check_pool(Client& client, const std::string& pool) {
 // With a pool, it leaves out what concerns only other pools or their nodes and drives.
 client::CheckReport findings_for(const Options& options, Client& client, const std::string& name) {
   auto report = ask_for_findings(options, client);
+  add_balance_findings(options, client, report);
   if (name.empty()) return report;
   const auto cluster = cluster_report(client);
   if (cluster.leader == 0) return report;
@@ -248,7 +250,7 @@ client::CheckReport findings_for(const Options& options, Client& client, const s
   std::erase_if(report.findings, [&](const client::Finding& finding) {
     if (!finding.node.empty())
       return !relevant.contains(finding.node) &&
-             (finding.code.starts_with("NODE_") || finding.code.starts_with("DISK_"));
+             (finding.code.starts_with("NODE_") || finding.code.starts_with("DISK_") || finding.code == "UNBALANCED");
     return !finding.subject.pool().empty() && finding.subject.pool() != name && finding.code != "CATALOG_DOMAIN";
   });
   return report;

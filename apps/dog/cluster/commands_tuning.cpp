@@ -6,9 +6,9 @@
 #include <limits>
 #include <memory>
 #include <nlohmann/json.hpp>
-#include <set>
 
 #include "apps/dog/cluster/pools.hpp"
+#include "apps/dog/cluster/reweight.hpp"
 #include "apps/dog/commands.hpp"
 #include "apps/dog/output/table.hpp"
 
@@ -81,7 +81,6 @@ void list_levels(const Options& options) {
 
 // --- Weights
 
-constexpr unsigned usual_vnodes = 128;  // of a node that says nothing else
 constexpr unsigned most_vnodes = 1024;  // more cost time, and make nothing more even
 
 void set_vnodes(const Options& options, Client& client, unsigned vnodes, const std::string& name) {
@@ -94,72 +93,6 @@ void set_vnodes(const Options& options, Client& client, unsigned vnodes, const s
   else
     fmt::print("{} now has {}, overriding its --vnodes option. Data is being rebalanced; see `dog node recovery`.\n",
                client.names().text(node), counted(vnodes, "vnode", "vnodes"));
-}
-
-// The nodes against which those of `pool` are weighed: also those of all pools that overlap it, directly or not.
-std::set<NodeId> weighed_together(const std::vector<client::PoolEntry>& pools, const client::PoolEntry& pool) {
-  std::set<NodeId> nodes;
-  const auto is_in = [&](const client::PoolNode& node) { return nodes.contains(node.id); };
-  for (std::size_t before = SIZE_MAX; before != nodes.size();) {
-    before = nodes.size();
-    for (const client::PoolEntry& other : pools)
-      if (other.id == pool.id || std::ranges::any_of(other.nodes, is_in))
-        for (const client::PoolNode& node : other.nodes) nodes.insert(node.id);
-  }
-  return nodes;
-}
-
-// By the sizes of their drives. Nodes that are weighed together get the usual number on average.
-void reweight(const Options& options, Client& client, const std::string& only, bool dry_run) {
-  const auto pools = pools_of(client);
-  std::map<NodeId, std::uint8_t> group;  // the first pool with which a node is weighed
-  for (const auto& pool : only.empty() ? pools : std::vector{pool_named(client, only)})
-    for (const NodeId id : weighed_together(pools, pool)) group.emplace(id, pool.id);
-  auto report = cluster_report(client);
-  std::erase_if(report.nodes, [&](const auto& node) { return !group.contains(node.id); });
-  const auto answers = ask_all_nodes<client::NodeReport>(options, report, client::NodeDetail{});
-  std::map<std::uint8_t, double> total, count;  // by group
-  for (const auto& answer : answers) {
-    if (!answer.report || answer.report->space_total == 0)
-      throw CommandError(exit_code::failed, fmt::format("node {} does not report its capacity; nothing was changed",
-                                                        client.names().text(answer.node)));
-    ++count[group[answer.node.id]];
-    total[group[answer.node.id]] += static_cast<double>(answer.report->space_total);
-  }
-  for (const auto& node : report.nodes)
-    if (!node.up && node.vnodes > 0 && node.placed)
-      throw CommandError(
-          exit_code::failed,
-          fmt::format("node {} is down, so its capacity is unknown; nothing was changed", client.names().text(node)));
-  client::SetNodeWeights wanted;
-  json out = json::array();
-  using Align = Table::Align;
-  Table table({{"NODE"}, {"SIZE", Align::right}, {"VNODES", Align::right}, {"BEFORE", Align::right}});
-  for (const auto& [node, detail] : answers) {
-    const double share = static_cast<double>(detail->space_total) * count[group[node.id]] / total[group[node.id]];
-    const auto vnodes =
-        static_cast<std::uint16_t>(std::clamp(share * usual_vnodes + 0.5, 1.0, static_cast<double>(most_vnodes)));
-    if (vnodes != node.vnodes) wanted.weights.push_back({node.id, vnodes});
-    out.push_back({{"address", node.address},
-                   {"name", client.names().as_json(node)},
-                   {"size", detail->space_total},
-                   {"vnodes", vnodes},
-                   {"vnodes_before", node.vnodes}});
-    table.add({{client.names().text(node)},
-               size_cell(detail->space_total),
-               {std::to_string(vnodes)},
-               {std::to_string(node.vnodes)}});
-  }
-  if (!dry_run && !wanted.weights.empty()) client.call(wanted);
-  if (options.json) {
-    fmt::print("{}\n", out.dump(2));
-    return;
-  }
-  print(options, table);
-  if (!options.output.empty()) return;
-  fmt::print("{}\n", wanted.weights.empty() ? "The weights already match the capacities; nothing to do."
-                     : dry_run              ? "Nothing was changed."
-                                            : "Data is being rebalanced; see `dog node recovery`.");
 }
 
 }  // namespace
@@ -203,7 +136,7 @@ void add_tuning_commands(CLI::App& app, const Options& options, Client& client) 
 
   auto dry_run = std::make_shared<bool>(false);
   sub = app.get_subcommand("cluster")->add_subcommand("reweight",
-                                                      "Set the weights of all nodes in proportion to their capacity");
+                                                      "Set the weights of all nodes so that they fill evenly");
   sub->footer(examples({{"dog cluster reweight --dry-run", "show the new weights"},
                         {"dog cluster reweight", "rebalance until all nodes are about equally full"}}));
   sub->add_flag("-n,--dry-run", *dry_run, "Show the new weights, and change nothing");

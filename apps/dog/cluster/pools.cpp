@@ -53,14 +53,10 @@ std::string domains_text(const client::PoolEntry& pool, std::size_t count) {
   return cluster::domains_text({.domain = pool.domain}, count);
 }
 
-client::NodeSpace space_of(const client::NodeReport& node) {
-  return {node.full ? 0 : std::min(node.space_free, node.space_total), node.space_total};
-}
-
 client::NodeSpaces node_spaces(const Options& options, const client::ClusterReport& cluster) {
   client::NodeSpaces spaces;
   for (const auto& [node, report] : ask_all_nodes<client::NodeReport>(options, cluster, client::NodeDetail{}))
-    if (report) spaces[node.id] = space_of(*report);
+    if (report) spaces[node.id] = client::node_space(*report);
   return spaces;
 }
 

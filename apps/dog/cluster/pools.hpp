@@ -25,7 +25,6 @@ bool has_node(const client::PoolEntry& pool, NodeId node);
 std::size_t domains_up(const client::PoolEntry& pool, NodeId without = 0);
 std::string domains_text(const client::PoolEntry& pool, std::size_t count);  // "3 racks"
 
-client::NodeSpace space_of(const client::NodeReport& node);
 client::NodeSpaces node_spaces(const Options& options, const client::ClusterReport& cluster);
 
 }  // namespace sd::dog

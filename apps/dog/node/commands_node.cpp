@@ -350,7 +350,7 @@ void df(const Options& options, Client& client) {
     size += n.space_total;
     free += left;
     nodes.push_back({{"address", node.address}, {"size", n.space_total}, {"free", left}, {"full", n.full}});
-    spaces[node.id] = space_of(n);
+    spaces[node.id] = client::node_space(n);
     space.describe(nodes.back(), node.id);
     client.names().add_to(nodes.back(), node.id);
     add(client.names().text(node), n.space_total, left, n.full, space.stored_on(node.id));

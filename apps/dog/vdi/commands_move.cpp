@@ -21,7 +21,7 @@ namespace {
 struct MoveArguments : PoolMove {
   std::string node, policy;
   unsigned copies = 0;
-  bool automatic = false;
+  bool automatic = false, cancel = false;
 };
 
 void print_move_json(const client::VdiEntry& vdi, const json& pinned_to) {
@@ -53,6 +53,7 @@ const client::NodeEntry& find_new_owner(const Options& options, Client& client, 
 }
 
 void move_vdi(const Options& options, Client& client, const MoveArguments& arguments) {
+  if (arguments.cancel) return cancel_conversion(options, client, arguments.name, !arguments.no_wait);
   if (!arguments.pool.empty()) return move_data(options, client, arguments);
   if (arguments.automatic) return unpin_vdi(options, client, arguments.name);
   if (arguments.node.empty())
@@ -89,6 +90,7 @@ void add_move_command(CLI::App& vdi, const Options& options, Client& client) {
       add_vdi_command(vdi, "move", "Move a VDI to another pool, or choose the node that serves it", arguments->name);
   command->footer(
       examples({{"dog vdi move vm1 --pool fast", "move its data, also while it is in use"},
+                {"dog vdi move vm1 --cancel", "stop a running move or conversion, and move the data back"},
                 {"dog vdi move vm1 node2", "pin it to that node, wherever its client is attached; no data moves"},
                 {"dog vdi move vm1 --auto", "remove the pin: the VDI follows its client again"}}));
   auto* node = command->add_option("node", arguments->node, "Name, address or ID of the node")->type_name("NODE");
@@ -97,6 +99,9 @@ void add_move_command(CLI::App& vdi, const Options& options, Client& client) {
   command->add_flag("--wait")->description("Wait until the move is complete (default)")->excludes("--no-wait");
   auto* pool =
       add_pool_option(command, arguments->pool, "Pool to move the data to")->excludes(node)->excludes("--auto");
+  command->add_flag("--cancel", arguments->cancel, "Cancel the running move or conversion")
+      ->excludes(node, pool)
+      ->excludes("--auto");
   add_redundancy_options(command, arguments->copies, arguments->policy, "; default: the new pool's");
   add_min_copies_option(command, arguments->min_copies, "the cluster's minimum");
   command->add_flag("--force", arguments->force, "Start even if the pool seems to lack free space");

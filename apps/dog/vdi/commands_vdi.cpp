@@ -73,17 +73,18 @@ json as_json(const client::VdiEntry& vdi) {
     out["changing"] = {{"copies", vdi.next_copies},
                        {"policy", policy_json(vdi.next_policy)},
                        {"moved", vdi.moved},
-                       {"objects", vdi.objects}};
+                       {"objects", vdi.objects},
+                       {"cancelled", vdi.returning}};
   return out;
 }
 
-// "3 copies", "1 copy (requested: 4:2)", or "3 copies -> 4:2 (40 %)".
+// "3 copies", "1 copy (requested: 4:2)", or "3 copies -> 4:2 (40 %)"; after a cancel the arrow points back.
 std::string redundancy_text(const client::VdiEntry& vdi) {
   const std::string now = to_string(effective(vdi));
   if (!is_changing(vdi))
     return vdi.status.weak ? fmt::format("{} (requested: {})", now, to_string(requested(vdi))) : now;
-  return fmt::format("{} -> {} ({} %)", now, to_string(redundancy_of(vdi.next_copies, vdi.next_policy)),
-                     percent_moved(vdi));
+  return fmt::format("{} {} {} ({} %)", now, vdi.returning ? "<-" : "->",
+                     to_string(redundancy_of(vdi.next_copies, vdi.next_policy)), percent_moved(vdi));
 }
 
 Table::Cell redundancy_cell(const client::VdiEntry& vdi) {
@@ -180,10 +181,8 @@ void alter_copy(const Options& options, Client& client, const VdiArguments& argu
     if (!arguments.min_copies)
       throw CommandError(exit_code::usage,
                          "specify the new redundancy: --copies N or --copy-policy D:P, or --min-copies N");
-    const auto vdi = find_vdi(client, arguments.name);
-    expect_min_copies(
-        client, arguments.min_copies,
-        is_changing(vdi) ? RedundancyWish{vdi.next_copies, vdi.next_policy} : RedundancyWish{vdi.copies, vdi.policy});
+    const Redundancy last = final_redundancy(find_vdi(client, arguments.name));
+    expect_min_copies(client, arguments.min_copies, {last.size(), last.policy()});
     set_min_copies(client, arguments.name, *arguments.min_copies);
     return print_min_copies(options, client, arguments.name);
   }

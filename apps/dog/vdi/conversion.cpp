@@ -13,30 +13,54 @@
 #include "apps/dog/protection/protection.hpp"
 #include "apps/dog/vdi/min_copies.hpp"
 #include "core/api/size_text.hpp"
+#include "core/base/shell_command.hpp"
 
 namespace sd::dog {
 
 namespace {
 
-// A move cannot be cancelled, so one that does not fit would fill the pool.
+constexpr auto stall_notice_after = std::chrono::seconds(60);
+
+// Objects that the conversion has yet to look at.
+std::uint64_t objects_left(const client::VdiEntry& vdi) { return vdi.returning ? vdi.moved : vdi.objects - vdi.moved; }
+
+const std::string& final_pool(const client::VdiEntry& vdi) {
+  const auto& details = vdi.status.details;
+  return details.next_pool.empty() || vdi.returning ? details.pool : details.next_pool;
+}
+
+// Takes from `spaces` what the running conversions may still write. Returns how many there are.
+std::size_t claim_for_conversions(const Options& options, Client& client, client::NodeSpaces& spaces) {
+  auto vdis = list_vdis(client).vdis;
+  std::erase_if(vdis, [](const auto& vdi) { return !is_changing(vdi); });
+  if (vdis.empty()) return 0;
+  const auto pools = pools_of(client);
+  const auto account = used_space(options, client, vdis);
+  for (const client::VdiEntry& vdi : vdis) {
+    const auto pool = std::ranges::find(pools, final_pool(vdi), &client::PoolEntry::name);
+    const std::uint64_t bytes =
+        std::min(account.with_ancestors(vdi).value_or(vdi.size), objects_left(vdi) * limits::object_size);
+    if (pool != pools.end()) client::claim_space(*pool, spaces, final_redundancy(vdi), bytes);
+  }
+  return vdis.size();
+}
+
+// A move that does not fit would pause half-way.
 void expect_space_for_move(const Options& options, Client& client, const client::VdiEntry& vdi,
                            const client::PoolEntry& pool, Redundancy redundancy) {
   if (domains_up(pool) < redundancy.data) return;  // the node refuses that, and says why
-  const auto space = client::pool_space(pool, node_spaces(options, cluster_report(client)), redundancy);
-  if (vdi.size <= space.writable) return;
+  client::NodeSpaces spaces = node_spaces(options, cluster_report(client));
+  const std::size_t running = claim_for_conversions(options, client, spaces);
+  const std::uint64_t movable = client::pool_space(pool, spaces, redundancy).movable;
+  if (vdi.size <= movable) return;
   const std::uint64_t needed = used_space(options, client, {&vdi, 1}).with_ancestors(vdi).value_or(vdi.size);
-  if (needed <= space.writable) return;
+  if (needed <= movable) return;
   throw CommandError(
       exit_code::full,
-      fmt::format(
-          "VDI '{}' holds up to {}, and the nodes of pool '{}' that reply have space for about {} with {}. Add or "
-          "free space, choose less redundancy, or pass --force",
-          vdi.name, client::format_size(needed), pool.name, client::format_size(space.writable),
-          to_string(redundancy)));
-}
-
-Redundancy final_redundancy(const client::VdiEntry& vdi) {
-  return is_changing(vdi) ? redundancy_of(vdi.next_copies, vdi.next_policy) : redundancy_of(vdi.copies, vdi.policy);
+      fmt::format("VDI '{}' holds up to {}, and the nodes of pool '{}' that reply have space for about {} with {}, "
+                  "besides the reserve for client writes{}. Add or free space, choose less redundancy, or pass --force",
+                  vdi.name, client::format_size(needed), pool.name, client::format_size(movable), to_string(redundancy),
+                  running == 0 ? "" : " and " + counted(running, "running conversion", "running conversions")));
 }
 
 }  // namespace
@@ -48,13 +72,27 @@ client::VdiEntry follow_conversion(const Options& options, Client& client, const
   auto vdi = look();
   warn_if_degraded(options, client, vdi);
   if (!wait || !is_changing(vdi)) return vdi;
-  Progress progress("Moving", vdi.objects * limits::object_size);
-  for (std::uint64_t moved = 0; is_changing(vdi); vdi = look()) {
-    if (vdi.moved > moved) progress.add((vdi.moved - moved) * limits::object_size);
-    moved = std::max(moved, vdi.moved);
+  Progress progress(vdi.returning ? "Moving back" : "Moving", objects_left(vdi) * limits::object_size);
+  using Clock = std::chrono::steady_clock;
+  auto stalls_at = Clock::now() + stall_notice_after;
+  for (std::uint64_t left = objects_left(vdi); is_changing(vdi); vdi = look()) {
+    if (objects_left(vdi) != left) stalls_at = Clock::now() + stall_notice_after;
+    if (objects_left(vdi) < left) progress.add((left - objects_left(vdi)) * limits::object_size);
+    left = objects_left(vdi);
+    if (Clock::now() >= stalls_at) {
+      stalls_at = Clock::time_point::max();
+      fmt::print(stderr, "warning: no progress for a minute; see `dog cluster check` and `dog cluster df`{}\n",
+                 vdi.returning ? "" : ", or run `" + shell_command("dog vdi move", {name}, {"--cancel"}) + "`");
+    }
     std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
   return vdi;
+}
+
+void cancel_conversion(const Options& options, Client& client, const std::string& name, bool wait) {
+  client.call(client::VdiAlterCopy{.name = name, .cancel = true});
+  const client::VdiEntry vdi = follow_conversion(options, client, name, wait);
+  print_pool_move(options, client, vdi, details_of(client, name).pool);
 }
 
 client::VdiEntry move_to_pool(const Options& options, Client& client, const PoolMove& move) {
@@ -63,7 +101,9 @@ client::VdiEntry move_to_pool(const Options& options, Client& client, const Pool
   const client::PoolEntry pool = pool_named(client, move.pool);
   const auto details = details_of(client, move.name);
   const bool arrives = details.pool != pool.name && details.next_pool != pool.name;
+  const bool goes_back = details.pool == pool.name && !details.next_pool.empty();
   const Redundancy wanted = move.wish.copies + move.wish.policy != 0 ? redundancy_of(move.wish.copies, move.wish.policy)
+                            : goes_back                              ? redundancy_of(before.copies, before.policy)
                             : arrives                                ? usual_redundancy(pool)
                                                                      : final_redundancy(before);
   const RedundancyWish wish{wanted.size(), wanted.policy()};
@@ -72,7 +112,7 @@ client::VdiEntry move_to_pool(const Options& options, Client& client, const Pool
     expect_space_for_move(options, client, before, pool, wanted);
   client.call(client::VdiAlterCopy{move.name, wish.copies, wish.policy, move.pool});
   if (move.min_copies) set_min_copies(client, move.name, *move.min_copies);
-  if (wanted.parity < final_redundancy(before).parity && !options.json)
+  if (wanted.parity < final_redundancy(before).parity && !goes_back && !options.json)
     fmt::print(stderr, "warning: with {} instead of {}, the VDI tolerates fewer failures\n", to_string(wanted),
                to_string(final_redundancy(before)));
   client::VdiEntry vdi = follow_conversion(options, client, move.name, !move.no_wait);
@@ -89,8 +129,11 @@ void print_pool_move(const Options& options, Client& client, const client::VdiEn
     if (each.name.starts_with(vdi.name + "@") && each.status.details.pool != pool) left.push_back(each.name);
   const Redundancy redundancy = final_redundancy(vdi);
   std::string text =
-      fmt::format("VDI '{}' is {} pool '{}', with {}.{}", vdi.name, is_changing(vdi) ? "moving to" : "in", pool,
-                  to_string(redundancy), is_changing(vdi) ? " `dog vdi list` shows the progress." : "");
+      fmt::format("VDI '{}' is {} pool '{}', with {}.{}", vdi.name,
+                  vdi.returning      ? "moving back to"
+                  : is_changing(vdi) ? "moving to"
+                                     : "in",
+                  pool, to_string(redundancy), is_changing(vdi) ? " `dog vdi list` shows the progress." : "");
   if (!left.empty())
     text += fmt::format(" Snapshots are not moved: {} in another pool until deleted.",
                         counted(left.size(), "stays", "stay"));

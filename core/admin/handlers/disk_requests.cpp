@@ -89,6 +89,7 @@ void DiskRequests::on(VdiAlterCopy& request) {
                       "a snapshot stays in its pool; to copy it, use `dog vdi clone --pool` and `dog vdi flatten`");
   const cluster::Vdi* vdi = call_.changeable(request.name);
   if (!vdi) return;
+  if (request.cancel) return cancel_conversion(*vdi);
   if (!request.pool) return alter(*vdi, request.copies, request.policy);
   if (is_s3_data_vdi(vdi->name))
     return call_.fail(SdError::invalid_parms,
@@ -100,7 +101,13 @@ void DiskRequests::on(VdiAlterCopy& request) {
 void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy,
                          const cluster::Pool* named_pool) {
   const cluster::State& state = call_.backend.state();
+  const cluster::Vdi* next = vdi.successor != 0 ? state.find(vdi.successor) : nullptr;
+  const bool names_redundancy = copies != 0 || policy != 0;
   const cluster::Vdi target = conversion_target(state, vdi, {{}, copies, policy}, named_pool);
+  if (next && target.pool == vdi.pool &&
+      (names_redundancy ? is_stored_alike(target, vdi) && (vdi.returning || !is_stored_alike(target, *next))
+                        : named_pool && (vdi.returning || next->pool != vdi.pool)))
+    return cancel_conversion(vdi);  // it asks for what the VDI is leaving
   const cluster::Pool& pool = state.pools.at(target.pool);
   if (named_pool) {
     copies = target.copies;
@@ -108,12 +115,17 @@ void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint
   }
   const std::string problem = redundancy_problem(copies, policy, state, pool);
   if (!problem.empty()) return call_.fail(SdError::invalid_parms, problem);
-  if (vdi.successor != 0) {
-    if (const cluster::Vdi& next = *state.find(vdi.successor); !is_stored_alike(target, next))
+  if (vdi.returning)
+    return call_.fail(SdError::again, "VDI " + quoted(vdi.name) +
+                                          " is returning from a cancelled conversion; wait until that has finished "
+                                          "(`dog vdi list` shows the progress)");
+  if (next) {
+    if (!is_stored_alike(target, *next))
       return call_.fail(SdError::again, "VDI " + quoted(vdi.name) + " is being converted to " +
-                                            to_string(requested_redundancy(next)) +
-                                            in_pool_text(state, state.pools.at(next.pool)) +
-                                            "; wait until that has finished (`dog vdi list` shows the progress)");
+                                            to_string(requested_redundancy(*next)) +
+                                            in_pool_text(state, state.pools.at(next->pool)) +
+                                            "; wait until that has finished (`dog vdi list` shows the progress), or "
+                                            "cancel it with `dog vdi move NAME --cancel`");
   } else if (const std::string away = too_few_up(state, pool, policy); !away.empty()) {
     return call_.fail(SdError::halt, away);
   } else if (const std::string why = cannot_raise(state, vdi, redundancy_of(copies, policy)); !why.empty()) {
@@ -124,6 +136,18 @@ void DiskRequests::alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint
   Waiting waiting;
   waiting.what = (named_pool ? "move VDI " : "change the redundancy of VDI ") + quoted(vdi.name);
   propose_in_pool(call_, named_pool, cluster::AlterVdi{call_.target(vdi), copies, policy}, std::move(waiting));
+}
+
+void DiskRequests::cancel_conversion(const cluster::Vdi& vdi) {
+  if (vdi.successor == 0)
+    return call_.fail(SdError::invalid_parms, "VDI " + quoted(vdi.name) + " has no move or conversion to cancel");
+  if (call_.backend.state().level < cancel_level)
+    return call_.fail(SdError::no_support,
+                      "cancelling a conversion needs format level 5: upgrade all nodes, then run `dog upgrade "
+                      "finalize`");
+  Waiting waiting;
+  waiting.what = "cancel the conversion of VDI " + quoted(vdi.name);
+  call_.propose(cluster::AlterVdi{.disk = call_.target(vdi), .cancel = true}, std::move(waiting));
 }
 
 void DiskRequests::on(LockVdi& request) {

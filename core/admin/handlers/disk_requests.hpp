@@ -28,6 +28,7 @@ class DiskRequests {
               const cluster::Pool* named_pool = nullptr);
   void alter(const cluster::Vdi& vdi, std::uint8_t copies, std::uint8_t policy,
              const cluster::Pool* named_pool = nullptr);
+  void cancel_conversion(const cluster::Vdi& vdi);
   void track(const cluster::Vdi& vdi, std::uint64_t object);
   bool named_well(const std::string& name);
   bool sized_well(std::uint64_t size);

@@ -58,6 +58,7 @@ void ListRequests::on(VdiList& request) {
       entry.next_copies = next->copies;
       entry.next_policy = next->policy;
       entry.moved = vdi.moved;
+      entry.returning = vdi.returning;
       entry.objects = vdi.objects();
     }
     entry.snapshot = vdi.frozen != 0;

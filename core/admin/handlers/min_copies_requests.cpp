@@ -11,7 +11,7 @@ namespace {
 
 // The entry whose redundancy a floor refers to: during a conversion the new one. For the cluster, a new VDI.
 cluster::Vdi floor_subject(const cluster::State& state, const cluster::Vdi* vdi) {
-  if (vdi) return vdi->successor != 0 ? *state.find(vdi->successor) : *vdi;
+  if (vdi) return final_entry(state, *vdi);
   cluster::Vdi fresh;
   fresh.copies = state.copies;
   fresh.policy = state.policy;

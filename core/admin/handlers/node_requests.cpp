@@ -47,6 +47,8 @@ void NodeRequests::on(NodeDetail&) {
   report.dirty_bytes = s.dirty_bytes;
   report.space_free = s.space_free;
   report.space_total = s.space_total;
+  report.space_reserved = s.space_reserved;
+  report.space_for_guests = s.space_for_guests;
   report.nbd_connections = s.nbd_connections;
   report.client_connections = s.client_connections;
   report.peer_links = s.peer_links;

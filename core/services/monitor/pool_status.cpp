@@ -11,9 +11,7 @@ std::vector<PoolStatus> pool_statuses(const Look& look) {
   if (!look.pools) return all;
   client::NodeSpaces spaces;
   for (const Look::Node& node : look.nodes)
-    if (const auto& report = node.report)
-      spaces[node.entry.id] = {report->full ? 0 : std::min(report->space_free, report->space_total),
-                               report->space_total};
+    if (node.report) spaces[node.entry.id] = client::node_space(*node.report);
   for (const client::PoolEntry& pool : *look.pools) {
     std::set<std::string_view> domains, up;
     std::size_t counted = 0;

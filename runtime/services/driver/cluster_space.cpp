@@ -10,7 +10,7 @@ namespace {
 constexpr int survey_timeout_ms = 1000;
 constexpr Time survey_wait = milliseconds(200), survey_poll = milliseconds(2),
                survey_pause_per_node = milliseconds(100);
-constexpr std::uint64_t node_reserve = 64u << 20;  // the default of `reserve_bytes`: a node with less refuses writes
+constexpr std::uint64_t node_reserve = 64u << 20;  // of an older node, which does not report it
 
 std::optional<std::uint64_t> limit_in(const client::PoolEntry& pool, std::uint64_t charged) {
   if (pool.quota == 0) return std::nullopt;
@@ -36,8 +36,8 @@ void NodeCluster::survey_space(Fiber& fiber) {
       return other.report<client::NodeReport>(client::NodeDetail{});
     });
     if (report && report->space_total > 0) {
-      const std::uint64_t free = report->full ? 0 : report->space_free - std::min(report->space_free, node_reserve);
-      found[node.id] = {free, report->space_total};
+      client::NodeSpace& space = found[node.id] = client::node_space(*report);
+      if (space.reserved == 0) space.reserved = node_reserve;
     } else if (const auto known = survey_.nodes.find(node.id); known != survey_.nodes.end()) {
       found.insert(*known);
     }
@@ -59,6 +59,7 @@ Cluster::Result<std::vector<Cluster::Space>> NodeCluster::space(Fiber& fiber, co
   const auto report = pool_report(fiber);
   if (!report) return std::unexpected(report.error());
   std::vector<Space> spaces;
+  std::map<std::tuple<std::uint8_t, std::uint8_t, std::uint8_t>, client::PoolSpace> known;  // each costs a ring
   for (const std::string& name : vdis) {
     const auto vdi = find_vdi(fiber, name);
     if (!vdi) return std::unexpected(vdi.error());
@@ -66,8 +67,9 @@ Cluster::Result<std::vector<Cluster::Space>> NodeCluster::space(Fiber& fiber, co
     if (!details) return std::unexpected(details.error());
     const auto pool = std::ranges::find(report->pools, details->pool, &client::PoolEntry::name);
     if (pool == report->pools.end()) return std::unexpected(Failure{.text = "the pools have changed"});
-    const auto found = client::pool_space(*pool, survey_.nodes, redundancy_of(vdi->copies, vdi->policy));
-    spaces.push_back({found.capacity, found.writable, limit_in(*pool, details->charged)});
+    const auto [found, is_new] = known.try_emplace({pool->id, vdi->copies, vdi->policy});
+    if (is_new) found->second = client::pool_space(*pool, survey_.nodes, redundancy_of(vdi->copies, vdi->policy));
+    spaces.push_back({found->second.capacity, found->second.writable, limit_in(*pool, details->charged)});
   }
   return spaces;
 }

@@ -184,7 +184,7 @@ phase "A small pool"
 rm -r "$(node_dir 8)"
 start_node 8 --class nvme --store extent --store-size 256M && d cluster wait --nodes 9 || exit 1
 check "it has one node" d pool create tiny --class nvme --failure-domain node -c 1
-check "which is not weighed against other pools" holds 'length == 9 and all(.vnodes == 128)' cluster reweight --dry-run
+check "which is not weighed against other pools" holds 'length == 9 and min_by(.size).vnodes == 128' cluster reweight --dry-run
 check "a VDI holds more than fits" d vdi import <(yes | head -c 256M) big --size 256M -c 1
 check_exit 4 'have space for about.*--force' "it is not moved there" d vdi move big --pool tiny
 check_exit 0 'tolerates fewer failures' "a smaller one is, with a warning" d vdi move cold --pool tiny

@@ -223,7 +223,7 @@ said = json.load(open('$work/repaired'))
 assert len(said['disks']) == 2 and all(disk['good'] for disk in said['disks'])
 assert any('damaged in every copy' in finding['text'] for finding in said['findings_before'])
 # Nodes have been killed so often by now that one may count as flapping. The drive is this machine's.
-assert {(f['code'], f['severity']) for f in said['findings']} <= {('NODE_FLAPPING', 'note'), ('DISK_FILLING', 'note')}, said['findings']"
+assert {(f['code'], f['severity']) for f in said['findings']} <= {('NODE_FLAPPING', 'note'), ('DISK_FILLING', 'note'), ('UNBALANCED', 'note')}, said['findings']"
 }
 check "with that a repair finds everything good" repairs_all "$node"
 check "all of it is there" all_is_there 0 1 2 3
