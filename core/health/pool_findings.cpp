@@ -84,6 +84,7 @@ void majority(const State& state, const Pool& pool, Findings& findings) {
                       {"pool", pool.name}});
 }
 
+// It concerns the other pools. The name has no quotes, or released programs would take it for the subject.
 void votes(const State& state, const NodeStatus& status, Findings& findings) {
   for (const auto& [id, stake] : cluster::pool_stakes(state)) {
     const auto held = static_cast<std::size_t>(
@@ -91,8 +92,8 @@ void votes(const State& state, const NodeStatus& status, Findings& findings) {
     if (held == 0 || 2 * held < status.voters.size()) continue;
     findings.push_back({Severity::note,
                         "POOL_HOLDS_VOTES",
-                        "the nodes of pool " + in_quotes(state.pools.at(id).name) + " hold " + std::to_string(held) +
-                            " of " + std::to_string(status.voters.size()) +
+                        "the nodes of pool " + state.pools.at(id).name + " hold " + std::to_string(held) + " of " +
+                            std::to_string(status.voters.size()) +
                             " votes, so its outage stops the other pools too; add a witness (`shepherd --witness`) "
                             "in a failure domain of its own",
                         {}});

@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <map>
+#include <ranges>
 #include <set>
 
 #include "core/base/limits.hpp"
@@ -149,6 +150,7 @@ class ConversionRun {
     IoRequest request;
     std::uint64_t block = 0, mark = 0;
     bool repeated = false;
+    std::uint64_t first_index = 0;
   };
   // What may be read there: values that were written since it was last known to be durable, or one of them once seen.
   struct Known {
@@ -189,6 +191,7 @@ class ConversionRun {
     const bool zero = blocks_[at].late.empty() && below(3) == 0;
     Write write;
     write.block = at;
+    write.first_index = state_.applied;
     write.mark = zero ? 0 : number;
     write.request.kind = zero ? IoRequest::Kind::zero : IoRequest::Kind::write;
     write.request.offset = at * block;
@@ -318,6 +321,7 @@ class ConversionRun {
     if (state_.find(disk_)->successor == 0) return;
     cluster::Member member = *state_.member(id);
     const Incarnation before = member.incarnation++;
+    member.newest = state_.level;
     apply(cluster::Join{member, before});
     if (id != 1) {
       lose_unflushed_copies();
@@ -357,6 +361,13 @@ class ConversionRun {
     }
   }
 
+  // Of docs/design/retries.md.
+  bool horizon_has_passed() const {
+    const auto is_old = [since = conversion_->lingers_since().value_or(0)](const Write& w) {
+      return w.first_index < since;
+    };
+    return std::ranges::none_of(late_, is_old) && std::ranges::none_of(writes_ | std::views::values, is_old);
+  }
   // Proposals of the cancelled conversion may still be on their way when the next one begins.
   void cancel_or_convert_again() {
     const cluster::Vdi& disk = *state_.find(disk_);
@@ -386,7 +397,10 @@ class ConversionRun {
       case 3:
         if (trouble && below(4) == 0) submit_flush();
         break;
-      case 4: conversion_->tick(now_, fx_); break;
+      case 4:
+        if (cancels_ && !horizon_has_passed()) conversion_->linger_until(now_ + milliseconds(250));
+        conversion_->tick(now_, fx_);
+        break;
       case 5:
         if (below(4) != 0 || proposals_.empty()) break;
         hear_from_log();
@@ -466,7 +480,7 @@ TEST(Conversion, TrimsWhatHasMovedOnlyAfterTheLastReadOfIt) {
   const Time now = seconds(2);
   conversion.tick(now, out);
   while (!out.submissions.empty())
-    for (const auto& [part, request] : std::exchange(out.submissions, {}))
+    for (const auto& [part, request, is_copy] : std::exchange(out.submissions, {}))
       conversion.on_done(now, part, (request.vid == conversion.disk() ? source : successor).carry_out(request, pool),
                          out);
   ASSERT_EQ(out.proposals.size(), 1u);

@@ -91,7 +91,7 @@ TEST(Pools, ShareTheVotesOrTheCheckSaysThatTheyCannot) {
     for (const client::Finding& finding : client::check_cluster(s.state(3), s.status(3)).findings)
       if (finding.code == "POOL_HOLDS_VOTES") said += finding.text;
     if (witnesses == 0)
-      EXPECT_TRUE(said.contains("pool 'default' hold 3 of 5 votes")) << said;
+      EXPECT_TRUE(said.contains("pool default hold 3 of 5 votes")) << said;
     else
       EXPECT_EQ(said, "");
     s.cut_power({0, 1, 2});
