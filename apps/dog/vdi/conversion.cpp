@@ -73,7 +73,6 @@ client::VdiEntry follow_conversion(const Options& options, Client& client, const
   warn_if_degraded(options, client, vdi);
   if (!wait || !is_changing(vdi)) return vdi;
   Progress progress(vdi.returning ? "Moving back" : "Moving", objects_left(vdi) * limits::object_size);
-  using Clock = std::chrono::steady_clock;
   auto stalls_at = Clock::now() + stall_notice_after;
   for (std::uint64_t left = objects_left(vdi); is_changing(vdi); vdi = look()) {
     if (objects_left(vdi) != left) stalls_at = Clock::now() + stall_notice_after;

@@ -81,8 +81,8 @@ def test_a_move_counts_running_ones_spares_the_reserve_and_can_be_cancelled(clus
     wait_until("the move to pause", lambda: "beyond the reserve" in node.log.read_text())
     connect(node, "guest").pwrite(b"g" * 8 * MB, 0)
     client = connect(node, "large")
-    client.pwrite(b"new", 0)
+    client.pwrite(b"n" * 4096, 0)
     assert node.dog("vdi", "move", "large", "--cancel")["pool"] == "default"
-    assert client.pread(MB, 0) == b"new" + bytes([1]) * (MB - 3)
+    assert client.pread(MB, 0) == b"n" * 4096 + bytes([1]) * (MB - 4096)
     assert all(client.pread(MB, index * MB) == bytes([index + 1]) * MB for index in range(1, 160))
     node.dog("vdi", "snapshot", "large", "-s", "after")
