@@ -57,8 +57,8 @@ ActingSet Ring::locate(Oid oid, std::size_t copies) const {
   return result;
 }
 
-// Goes round backwards. The members of an arc are those of the next arc, with the arc's own point in front: it displaces
-// the member of its zone, or else the last one. The first lap only finds the members of the last arc.
+// Goes round backwards. The members of an arc are those of the next arc, with the arc's own point in front, which
+// displaces the member of its zone or else the last one. The first lap only finds the members of the last arc.
 std::map<NodeId, std::uint64_t> Ring::shares(std::size_t copies) const {
   std::map<NodeId, std::uint64_t> shares;
   if (!points_ || copies == 0) return shares;

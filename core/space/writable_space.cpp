@@ -1,6 +1,9 @@
 #include "core/space/writable_space.hpp"
 
 #include <algorithm>
+#include <cmath>
+
+#include "core/base/limits.hpp"
 
 namespace sd::client {
 
@@ -19,11 +22,29 @@ std::uint64_t Spread::stored_on(NodeId node, std::uint64_t bytes) const {
   return share == shares_.end() ? 0 : scaled_bytes(bytes, share->second, whole_);
 }
 
-std::uint64_t Spread::writable(const std::function<std::uint64_t(NodeId)>& room) const {
-  std::uint64_t least = shares_.empty() ? 0 : UINT64_MAX;
+// Each object falls on a node with the probability of its share, so their number is about normally distributed.
+double Spread::chance_to_fit(std::uint64_t bytes, const Room& room) const {
+  const double objects = double(bytes) / limits::object_size,
+               part = double(Ring::whole) / double(whole_) * limits::object_size;
+  double chance = 1;
+  for (const auto& [node, share] : shares_) {
+    const double p = double(share) / Ring::whole, variance = objects * p * (1 - p);
+    if (variance > 0) chance *= std::erfc((objects * p - double(room(node)) / part) / std::sqrt(2 * variance)) / 2;
+  }
+  return chance;
+}
+
+std::uint64_t Spread::writable(const Room& room) const {
+  std::uint64_t most = shares_.empty() ? 0 : UINT64_MAX;  // if every node got exactly its share
   for (const auto& [node, share] : shares_)
-    if (share > 0) least = std::min(least, scaled_bytes(room(node), whole_, share));
-  return least;
+    if (share > 0) most = std::min(most, scaled_bytes(room(node), whole_, share));
+  // Of several nodes that are about to be full, one gets more than its share. So this looks for the median.
+  std::uint64_t least = most / 2;
+  while (most - least > limits::object_size) {
+    const std::uint64_t middle = least + (most - least) / 2;
+    (chance_to_fit(middle, room) >= 0.5 ? least : most) = middle;
+  }
+  return most;
 }
 
 }  // namespace sd::client

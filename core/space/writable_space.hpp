@@ -9,18 +9,22 @@
 
 namespace sd::client {
 
-// How data of one redundancy spreads over the nodes of a ring. These are expected values: the fewer objects a node has,
-// the more it deviates by chance.
+// How data of one redundancy spreads over the nodes of a ring. The fewer objects a node has, the more it deviates from
+// these figures by chance.
 class Spread {
  public:
+  using Room = std::function<std::uint64_t(NodeId)>;  // bytes
+
   Spread(std::span<const RingNode> nodes, Redundancy redundancy);
 
   // What the node stores of so many bytes of data.
   std::uint64_t stored_on(NodeId node, std::uint64_t bytes) const;
   // The bytes of data with which the first node has used up its `room`. 0 if there are too few failure domains.
-  std::uint64_t writable(const std::function<std::uint64_t(NodeId)>& room) const;
+  std::uint64_t writable(const Room& room) const;
 
  private:
+  double chance_to_fit(std::uint64_t bytes, const Room& room) const;
+
   std::map<NodeId, std::uint64_t> shares_;  // see Ring::shares
   std::uint64_t whole_;                     // the share of a node that would store every byte
 };

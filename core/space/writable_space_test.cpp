@@ -36,6 +36,19 @@ TEST(WritableSpace, IsWhatTheRingTakesUntilANodeIsFull) {
     }
 }
 
+TEST(WritableSpace, AllowsForChanceOnManySmallNodes) {
+  std::vector<RingNode> nodes;
+  for (std::uint32_t id = 1; id <= 20; ++id) nodes.push_back({id, id, 4000});
+  const Ring ring(nodes);
+  std::uint32_t sum = 0;
+  for (Vid vid = 1; vid <= 20; ++vid) {
+    std::map<NodeId, int> used;
+    for (std::uint32_t i = 0; ++used[ring.locate(Oid::data(vid, i), 1).front()] <= 100; ++i) ++sum;
+  }
+  const auto room = [](NodeId) { return 100 * std::uint64_t{limits::object_size}; };
+  EXPECT_NEAR(double(Spread(nodes, Redundancy::copies(1)).writable(room) / limits::object_size), sum / 20, sum / 400);
+}
+
 TEST(PoolSpace, LeavesOutReservesAndClaims) {
   PoolEntry pool{.nodes = {{1, "a", 8, true, true}, {2, "b", 8, true, true}}};
   NodeSpaces nodes{{1, {900, 1000, 50, 100}}, {2, {800, 2000, 50, 100}}};
