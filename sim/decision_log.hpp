@@ -70,6 +70,7 @@ enum class Site : std::uint8_t {
   block_rot,
   long_run,
   ranges,
+  cancels,
   count
 };
 

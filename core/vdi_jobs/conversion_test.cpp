@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <map>
+#include <ranges>
 #include <set>
 
 #include "core/base/limits.hpp"
@@ -118,8 +119,10 @@ struct FakeVolume {
 
 class ConversionRun {
  public:
-  explicit ConversionRun(std::uint64_t seed) : random_(seed), state_(cluster::testing::some_members(2)) {
+  explicit ConversionRun(std::uint64_t seed, bool cancels = false)
+      : random_(seed), cancels_(cancels), state_(cluster::testing::some_members(2)) {
     apply(cluster::Format{1, 1, true});
+    if (cancels) state_.level = cancel_level;
     cluster::CreateVdi create;
     create.name = "a";
     create.size = objects_ * limits::object_size;
@@ -136,6 +139,7 @@ class ConversionRun {
     for (std::size_t steps = 0; error_.empty() && !finished(); ++steps) {
       if (steps > 200'000) return "the disk never has its new redundancy";
       step(steps < 3000);
+      if (cancels_ && steps < 3000) cancel_or_convert_again();
     }
     if (error_.empty()) settle();
     return error_;
@@ -146,6 +150,7 @@ class ConversionRun {
     IoRequest request;
     std::uint64_t block = 0, mark = 0;
     bool repeated = false;
+    std::uint64_t first_index = 0;
   };
   // What may be read there: values that were written since it was last known to be durable, or one of them once seen.
   struct Known {
@@ -158,7 +163,9 @@ class ConversionRun {
 
   std::uint64_t below(std::uint64_t bound) { return random_.next() % bound; }
   void apply(cluster::CommandBody body) { state_.apply(state_.applied + 1, {0, 0, 0, std::move(body)}); }
-  bool finished() const { return state_.find(disk_)->deleting && writes_.empty() && reads_.empty() && late_.empty(); }
+  bool finished() const {
+    return state_.find(disk_)->successor == 0 && writes_.empty() && reads_.empty() && late_.empty();
+  }
   FakeVolume& volume(bool successor) { return successor ? next_ : old_; }
 
   void begin() { conversion_ = std::make_unique<Conversion>(now_, *state_.find(disk_), pool_, state_); }
@@ -184,6 +191,7 @@ class ConversionRun {
     const bool zero = blocks_[at].late.empty() && below(3) == 0;
     Write write;
     write.block = at;
+    write.first_index = state_.applied;
     write.mark = zero ? 0 : number;
     write.request.kind = zero ? IoRequest::Kind::zero : IoRequest::Kind::write;
     write.request.offset = at * block;
@@ -228,7 +236,11 @@ class ConversionRun {
     for (IoDone& done : std::exchange(fx_.done, {})) on_done(done);
   }
   void on_done(const IoDone& done) {
-    if (done.status != Status::ok) {
+    if (const auto write = writes_.find(done.ticket);
+        done.status == Status::stale && write != writes_.end() && write->second.repeated) {
+      // A gateway would send it to the remaining entry.
+      old_.carry_out(write->second.request, pool_);
+    } else if (done.status != Status::ok) {
       error_ = "a request fails: " + std::string(to_string(done.status));
       return;
     }
@@ -295,8 +307,12 @@ class ConversionRun {
   void lose_unflushed_copies() {
     const cluster::Vdi* disk = state_.find(disk_);
     if (!disk || disk->successor == 0) return;
-    FakeVolume& v = volume(true);
+    FakeVolume& v = volume(!disk->returning);
     const std::uint64_t first = disk->moved * blocks_per_object;
+    if (disk->returning) {
+      v.content.erase(v.content.begin(), v.content.lower_bound(first));
+      return v.content.insert(v.durable.begin(), v.durable.lower_bound(first));
+    }
     v.content.erase(v.content.lower_bound(first), v.content.end());
     v.content.insert(v.durable.lower_bound(first), v.durable.end());
   }
@@ -305,6 +321,7 @@ class ConversionRun {
     if (state_.find(disk_)->successor == 0) return;
     cluster::Member member = *state_.member(id);
     const Incarnation before = member.incarnation++;
+    member.newest = state_.level;
     apply(cluster::Join{member, before});
     if (id != 1) {
       lose_unflushed_copies();
@@ -344,6 +361,27 @@ class ConversionRun {
     }
   }
 
+  // Of docs/design/retries.md.
+  bool horizon_has_passed() const {
+    const auto is_old = [since = conversion_->lingers_since().value_or(0)](const Write& w) {
+      return w.first_index < since;
+    };
+    return std::ranges::none_of(late_, is_old) && std::ranges::none_of(writes_ | std::views::values, is_old);
+  }
+  // Proposals of the cancelled conversion may still be on their way when the next one begins.
+  void cancel_or_convert_again() {
+    const cluster::Vdi& disk = *state_.find(disk_);
+    if (disk.successor != 0 && below(disk.moved > 0 ? 100 : 1000) == 0) {
+      apply(cluster::AlterVdi{.disk = disk.disk(), .cancel = true});
+      conversion_->on_state(now_, fx_);
+      take_effects();
+    } else if (!disk.deleting && conversion_->over()) {
+      next_ = {};
+      apply(cluster::AlterVdi{disk.disk(), 2, 0});
+      begin();
+    }
+  }
+
   void step(bool trouble) {
     // Otherwise hardly any window would reach the log before a fault or a timeout.
     const bool spared = spares_copies_ && !conversion_->rests() && proposals_.empty() && below(16) != 0;
@@ -359,7 +397,10 @@ class ConversionRun {
       case 3:
         if (trouble && below(4) == 0) submit_flush();
         break;
-      case 4: conversion_->tick(now_, fx_); break;
+      case 4:
+        if (cancels_ && !horizon_has_passed()) conversion_->linger_until(now_ + milliseconds(250));
+        conversion_->tick(now_, fx_);
+        break;
       case 5:
         if (below(4) != 0 || proposals_.empty()) break;
         hear_from_log();
@@ -388,16 +429,18 @@ class ConversionRun {
     take_effects();
     if (error_.empty()) error_ = conversion_->check_state();
   }
-  // All of it is at the successor now.
+  // All of it is at the entry that remains.
   void settle() {
+    const Content& content = volume(state_.find(disk_)->deleting).content;
     for (const auto& [at, known] : blocks_) {
-      const auto found = next_.content.find(at);
-      if (error_.empty()) saw(at, found == next_.content.end() ? 0 : found->second);
+      const auto found = content.find(at);
+      if (error_.empty()) saw(at, found == content.end() ? 0 : found->second);
     }
   }
 
   static constexpr std::uint64_t objects_ = 12;
   Random random_;
+  const bool cancels_;
   const bool spares_copies_ = below(2) == 0;
   Time now_ = seconds(100);
   BufferPool pool_;
@@ -437,7 +480,7 @@ TEST(Conversion, TrimsWhatHasMovedOnlyAfterTheLastReadOfIt) {
   const Time now = seconds(2);
   conversion.tick(now, out);
   while (!out.submissions.empty())
-    for (const auto& [part, request] : std::exchange(out.submissions, {}))
+    for (const auto& [part, request, is_copy] : std::exchange(out.submissions, {}))
       conversion.on_done(now, part, (request.vid == conversion.disk() ? source : successor).carry_out(request, pool),
                          out);
   ASSERT_EQ(out.proposals.size(), 1u);
@@ -460,6 +503,10 @@ TEST(Conversion, KeepsWhatTheClientWasTold) {
   const std::uint64_t first = one ? std::strtoull(one, nullptr, 10) : 1;
   for (std::uint64_t seed = first; seed < (one ? first + 1 : first + runs); ++seed)
     ASSERT_EQ(ConversionRun(seed).run(), "") << "seed " << seed;
+}
+
+TEST(Conversion, KeepsWhatTheClientWasToldWhenItIsCancelled) {
+  for (std::uint64_t seed = 1; seed <= runs; ++seed) ASSERT_EQ(ConversionRun(seed, true).run(), "") << "seed " << seed;
 }
 
 // Whether a bug is found does not depend on sanitizers, and looking for it takes them minutes.

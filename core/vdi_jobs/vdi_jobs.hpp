@@ -105,7 +105,8 @@ class VdiJobs {
     Vid disk = 0;
     std::uint64_t part = 0;
     For purpose = For::conversion;
-    std::uint64_t created_index = 0;  // of a conversion's entry
+    std::uint64_t created_index = 0;  // Conversion::created_index
+    Oid copy = {};                    // the object to which a conversion writes copied data
   };
 
   struct Scan {
@@ -123,6 +124,7 @@ class VdiJobs {
   void reclaim(Time now, Vid hidden, GatewayEffects& out);
   Conversion& conversion(Time now, const cluster::Vdi& disk);
   void carry(Time now, Conversion& conversion, GatewayEffects& out);
+  bool takes_reserve(const Errand& errand) const;
   bool is_adopter(Vid vid) const;
   void forget_cuts();
   void flush_for(Time now, Errand errand, GatewayEffects& out);
@@ -153,8 +155,8 @@ class VdiJobs {
   std::map<Vid, Reclaim> reclaims_;
   std::set<Vid> reclaiming_;  // those of them that do not rest
   Vid next_hidden_ = 0;       // to be looked at
-  // By the entry's id and created_index. A conversion stays until its requests end, and by then a later entry may have
-  // the same id.
+  // By the entry's id and Conversion::created_index. A conversion stays until its requests end, and by then a later
+  // one may have the same id.
   std::map<std::pair<Vid, std::uint64_t>, std::unique_ptr<Conversion>> conversions_;
   SlotTable<Errand> errands_;
   ConversionEffects conversion_fx_;

@@ -112,6 +112,7 @@ class Volume final : private replication::OpOwner,
   bool has_trimmed() const { return removals_.pending() || recovery_.lists_pending() || index_.wants_entries(); }
   bool recovered() const;
   bool is_clean() const { return owner_ && context_.is_clean(); }
+  const std::vector<NodeId>& nearly_full() const { return nearly_full_; }  // ordered; by their last replies
   SweepProgress sweep() const { return recovery_.progress(); }
   using CacheHits = volume_detail::CachedReads::Hits;
   CacheHits cache_hits() const { return cached_.hits(); }
@@ -157,10 +158,10 @@ class Volume final : private replication::OpOwner,
   bool worth_keeping(const volume_detail::Io& io);
   void run_checks();
   void dispatch(replication::Op& op, NodeId from, peer::ObjectReply&& reply);
-  void note_full(NodeId member, bool full);
   void begin_generation(std::uint64_t generation, bool unbroken);
   bool is_busy() const;
   bool rests() const;
+  void note_full(NodeId member, const peer::ObjectReply& reply);
   void repeat_operations();
   void settle();
   void fill_one();
@@ -184,6 +185,7 @@ class Volume final : private replication::OpOwner,
   volume_detail::Removals removals_;
   volume_detail::CachedReads cached_;
   std::vector<std::uint32_t> copies_to_flush_;
+  std::vector<NodeId> nearly_full_;
   bool flushing_copies_ = false;
   bool filling_ = false;  // an object, in the background
   bool awake_ = false;
