@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/cluster/name_prefix.hpp"
 #include "core/services/nfs/label.hpp"
 
 namespace sd::client {
@@ -49,11 +50,11 @@ std::string required_vdi(std::string_view name) {
 
 std::vector<std::string> orphaned_vdis(const cluster::State& state) {
   std::vector<std::string> orphans;
-  for (const auto& [vid, vdi] : state.vdis) {
-    if (!is_internal_name(vdi.name) || (!vdi.is_disk() && !vdi.is_snapshot())) continue;
-    const std::string required = required_vdi(vdi.full_name());
-    if (!required.empty() && !state.find(std::string_view(required))) orphans.push_back(vdi.full_name());
-  }
+  for (const auto* names : {&state.live_disks(), &state.snapshots()})
+    for (const auto& [name, vid] : cluster::names_with_prefix(*names, ".")) {
+      const std::string required = is_internal_name(state.find(vid)->name) ? required_vdi(name) : "";
+      if (!required.empty() && !state.find(std::string_view(required))) orphans.push_back(name);
+    }
   std::ranges::sort(orphans);
   return orphans;
 }

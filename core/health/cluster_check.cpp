@@ -206,14 +206,17 @@ void Check::write_floor() {
   if (state_.epochs.empty()) return;
   std::map<std::pair<cluster::PoolId, std::uint8_t>, std::size_t> writers;  // by pool and the number of replicas
   std::map<cluster::PoolId, NameList> waiting;
-  for (const auto& [name, vid] : state_.live_disks()) {
-    const cluster::Vdi& vdi = *state_.find(vid);
-    if (cluster::spare_replicas(state_, vdi) == 0) continue;
-    const auto [known, first] = writers.try_emplace({vdi.pool, vdi.copies});
-    if (first) known->second = cluster::fewest_writers(pool_view(state_.epochs.back(), vdi.pool), vdi.copies);
-    if (const std::size_t floor = cluster::min_replicas(state_, vdi); known->second < floor)
-      waiting[vdi.pool].add("'" + name + "' (" + std::to_string(known->second) + " of " + std::to_string(floor) + ")");
-  }
+  const auto waits = [&](const cluster::Vdi* vdi) {
+    if (cluster::spare_replicas(state_, *vdi) == 0) return false;
+    const auto [known, first] = writers.try_emplace({vdi->pool, vdi->copies});
+    if (first) known->second = cluster::fewest_writers(pool_view(state_.epochs.back(), vdi->pool), vdi->copies);
+    return known->second < cluster::min_replicas(state_, *vdi);
+  };
+  if (std::ranges::none_of(state_.kinds(), waits)) return;
+  for (const auto& [name, vid] : state_.live_disks())
+    if (const cluster::Vdi* vdi = state_.find(vid); waits(vdi))
+      waiting[vdi->pool].add("'" + name + "' (" + std::to_string(writers[{vdi->pool, vdi->copies}]) + " of " +
+                             std::to_string(cluster::min_replicas(state_, *vdi)) + ")");
   for (const auto& [pool, vdis] : waiting)
     add(pool, Severity::error, "BELOW_MIN_COPIES",
         "writes wait" + in_pool_text(state_, state_.pools.at(pool)) +

@@ -7,6 +7,7 @@
 #include "core/base/name_list.hpp"
 #include "core/base/size_format.hpp"
 #include "core/cluster/domains.hpp"
+#include "core/cluster/name_prefix.hpp"
 #include "core/cluster/quota.hpp"
 #include "core/cluster/voter_pools.hpp"
 #include "core/services/nfs/label.hpp"
@@ -112,6 +113,7 @@ void quota(const Pool& pool, std::uint64_t provisioned, Findings& findings) {
 }
 
 void shared_data(const State& state, Findings& findings) {
+  if (state.pools.size() == 1) return;
   std::map<cluster::PoolId, NameList> sharing;
   for (const auto& [name, vid] : state.live_disks()) {
     const cluster::Vdi& vdi = *state.find(vid);
@@ -143,10 +145,9 @@ static bool keeps_apart(const cluster::State& state, const cluster::Pool& pool, 
 static void check_catalog_domain(const cluster::State& state, const std::string& service, std::string_view prefix,
                                  std::vector<Finding>& findings) {
   std::set<cluster::PoolId> of_data, of_metadata;
-  for (const auto& [name, vid] : state.live_disks())
-    if (name.starts_with(prefix))
-      (is_s3_data_vdi(name) || name.starts_with(nfs::data_disk_of("")) ? of_data : of_metadata)
-          .insert(state.find(vid)->pool);
+  for (const auto& [name, vid] : cluster::names_with_prefix(state.live_disks(), prefix))
+    (is_s3_data_vdi(name) || name.starts_with(nfs::data_disk_of("")) ? of_data : of_metadata)
+        .insert(state.find(vid)->pool);
   for (const cluster::PoolId data_id : of_data)
     for (const cluster::PoolId metadata_id : of_metadata) {
       const cluster::Pool &data = state.pools.at(data_id), &metadata = state.pools.at(metadata_id);
@@ -173,7 +174,8 @@ void add_pool_findings(const cluster::State& state, const NodeStatus& status, st
   pool_checks::own_labels(state, status, findings);
   pool_checks::unused_nodes(state, findings);
   pool_checks::votes(state, status, findings);
-  cluster::PoolBytes provisioned = cluster::provisioned_bytes(state);
+  const bool has_quotas = std::ranges::any_of(state.pools, [](const auto& each) { return each.second.quota != 0; });
+  cluster::PoolBytes provisioned = has_quotas ? cluster::provisioned_bytes(state) : cluster::PoolBytes{};
   for (const auto& [id, pool] : state.pools) {
     pool_checks::nodes_of(state, pool, findings);
     pool_checks::majority(state, pool, findings);

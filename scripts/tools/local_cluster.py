@@ -32,9 +32,9 @@ class Node:
         self.log, self.nbd_socket = directory.with_suffix(".log"), directory.with_suffix(".sock")
         self.process: subprocess.Popen[bytes] | None = None
 
-    def start(self) -> None:
-        """Returns when the node accepts connections."""
-        command = [BINARIES / "sheep", "-b", HOST, "-p", self.port, "--nbd", "--nbd-port", self.nbd_port,
+    def start(self, runner: Sequence[str] = ()) -> None:
+        """Returns when the node accepts connections. `runner` is a command that runs sheep, such as a profiler."""
+        command = [*runner, BINARIES / "sheep", "-b", HOST, "-p", self.port, "--nbd", "--nbd-port", self.nbd_port,
                    "--nbd-socket", self.nbd_socket, *self.options, self.directory]
         if "--nfs" in self.options:
             command = [*WITHOUT_RPCBIND, *command]
