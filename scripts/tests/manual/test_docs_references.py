@@ -39,6 +39,7 @@ def wrong_check_codes(root):
     code = r"[A-Z]{4,}|[A-Z]+(?:_[A-Z]+)+"
     reported = {name for path in files for name in re.findall(f'"({code})"', path.read_text())}
     reported |= set(re.findall(r'"(SERVICE_[A-Z]+)"', (root / "apps/dog/services/commands_catalog.cpp").read_text()))
+    reported |= set(re.findall(f'note, "({code})"', (root / "apps/dog/cluster/reweight.cpp").read_text()))
     listed = {text for _, text in page.spans() if re.fullmatch(code, text)}
     yield from (f"{page.name}: the check code {name} is missing" for name in sorted(reported - listed))
     yield from (f"{page.name}: {source} has no code {name}" for name in sorted(listed - reported))
