@@ -87,6 +87,11 @@ bool try_data_plane(const SimBugInfo& bug, RecordedSeeds& recorded) {
 // the debug build run them.
 // clang-format off
 constexpr SimBug of_scenarios[] = {
+    SimBug::owner_loss_concerns_no_pool, SimBug::clean_in_later_epoch, SimBug::history_of_other_range,
+    SimBug::digest_skips_flush, SimBug::survey_without_coverage, SimBug::recover_in_any_order,
+    SimBug::old_ranges_starve, SimBug::losses_add_up, SimBug::keep_idle_volumes, SimBug::collect_without_owner,
+    SimBug::failed_drive_stops_node, SimBug::flush_skips_failed_drive,
+    SimBug::scrub_starts_over,
     SimBug::stale_holder_replies, SimBug::holder_skips_lease_wait, SimBug::extent_reused_under_reader,
     SimBug::extent_reused_before_trim_is_durable, SimBug::row_commits_before_data,
     SimBug::body_freed_after_unknown_commit, SimBug::stale_access_key, SimBug::nfs_verifier_kept,

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/sim_bug_list.hpp"
+
 namespace sd {
 namespace scrub_test {
 
@@ -68,6 +70,16 @@ TEST(Scrub, TheNextProcessContinuesThePassAndKeepsItsSchedule) {
   EXPECT_EQ(second.next(seconds(539), node(), stored, all), std::nullopt);
   EXPECT_EQ(second.next(seconds(540), node(), stored, all), a);
 }
+
+#ifdef SD_SIM_BUGS
+TEST(Scrub, BeginningAgainIsNoticed) {
+  Scrub scrub(1000);
+  scrub.resume({.next = b.value, .passed = 1});
+  planted_bug = SimBug::scrub_starts_over;
+  EXPECT_NE(scrub.next(seconds(1), node(), stored, all), b);
+  planted_bug = SimBug::count;
+}
+#endif
 
 TEST(Scrub, LeavesOutDisksThatAreGoneAndObjectsThatAreNeverAnswered) {
   Scrub scrub(1000);

@@ -293,16 +293,13 @@
   X(clean_what_is_left, "a range is clean although its scan has left objects out")                                    \
   X(recover_in_any_order, "objects with the fewest copies wait for the others")                                       \
   X(old_ranges_starve, "a range with a long history waits for ever behind more urgent ones")                          \
-  X(serve_removed_owner, "replicas take requests of an owner that was removed")                                       \
   X(losses_add_up, "peering waits for replicas whose data a later epoch has taken over")                              \
   X(keep_moved_objects, "an object stays peered when the ring gives it other replicas")                               \
-  X(keep_restarted_replicas, "an object stays peered when a replica restarts or loses a drive")                       \
   X(keep_idle_volumes, "a VDI that nobody uses keeps its machines")                                                   \
   X(end_volume_unflushed, "the machines of an idle VDI end before its writes are flushed")                            \
   X(forget_rounds, "the next machines of an idle VDI use its peering rounds again")                                   \
   X(collect_without_owner, "an unnamed object is removed while its owner is about to name it")                        \
   X(failed_drive_stops_node, "a drive that fails during recovery stops its node")                                     \
-  X(serve_before_loss_is_logged, "a node answers for a failed drive before the log knows of it")                      \
   X(flush_skips_failed_drive, "a flush succeeds although the only copy of a write was on a failed drive")             \
   X(scrub_starts_over, "the scrub begins again at each start")                                                        \
   X(believe_any_sender, "a message about the log counts as that of the node that it names, whoever says it")

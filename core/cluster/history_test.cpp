@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/random.hpp"
+#include "core/base/sim_bug_list.hpp"
 #include "core/cluster/log_test.hpp"
 #include "core/cluster/placement.hpp"
 #include "core/cluster/state_encoder.hpp"
@@ -65,6 +66,12 @@ TEST_F(History, AMarkOfAnEarlierEpochIsRefused) {
   run(Drain{4, true});
   expect_refused(MarkRangesClean{epoch, default_pool, {ObjectRange::all()}}, Status::stale);
   expect_refused(MarkRangesClean{state.epoch(), 9, {ObjectRange::all()}}, Status::stale);
+#ifdef SD_SIM_BUGS
+  planted_bug = SimBug::clean_in_later_epoch;
+  run(MarkRangesClean{epoch, default_pool, {ObjectRange::all()}});
+  planted_bug = SimBug::count;
+  EXPECT_TRUE(is_clean(state, default_pool));
+#endif
 }
 
 TEST_F(History, TheOldestEpochsGoWhenTheirLastRangeIsClean) {

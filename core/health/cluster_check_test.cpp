@@ -61,6 +61,17 @@ class Advice : public ::testing::Test {
   const std::string drain_now = "permanently lost, run `dog node drain " + id_text(3) + "`";
 };
 
+TEST_F(Advice, AScrubThatOutlastsItsPeriodIsOverdue) {
+  NodeStatus status = backend.status();
+  status.recovery.scrub_period_s = status.recovery.scrub_age_s = 3600;
+  const auto overdue = [&] {
+    return std::ranges::count(check_cluster(backend.state(), status).findings, "SCRUB_OVERDUE", &Finding::code);
+  };
+  EXPECT_EQ(overdue(), 0);
+  ++status.recovery.scrub_age_s;
+  EXPECT_EQ(overdue(), 1);
+}
+
 TEST_F(Advice, AsksForAnotherZoneBeforeADrainThatWouldBeRefused) {
   backend.apply(cluster::Remove{3, 1, false});
   EXPECT_THAT(text_of("NODE_DOWN"), ::testing::HasSubstr("first start a storage node in 1 more zone"));

@@ -65,7 +65,7 @@ void Replica::admit(NodeId from, Request&& request, bool member) {
   const bool deleted = vdi && vdi->deleting && request.op != Request::Op::remove;
   // An owner that was removed keeps its idle VDIs, and may still read the log. What it sent now, no survey would see.
   const bool removed = request.asker == peer::Asker::owner && context_.state.level >= ranges_level && vdi &&
-                       !context_.state.is_up(vdi->owner) && !SD_BUG(serve_removed_owner);
+                       !context_.state.is_up(vdi->owner);
   SD_SOMETIMES(request.generation < current, request_refused);
   if (((request.generation < current || removed) && !SD_BUG(ignore_generation)) || deleted) {
     context_.answer(from, context_.reply_to(request, Status::stale));

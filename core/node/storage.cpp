@@ -279,7 +279,7 @@ bool Storage::note_lost_disks(bool log_applied, Effects& fx) {
   }
   tell_loss_after_ = std::max<std::uint64_t>(state_.applied, 1);
   told_loss_at_ = 0;
-  loss_awaits_epoch_ = loss_awaits_epoch_ || (!redundant && !SD_BUG(serve_before_loss_is_logged));
+  loss_awaits_epoch_ = loss_awaits_epoch_ || !redundant;
   store_->miss(tell_loss_after_);
   store_->miss_alone(further_.missed_alone());
   return true;

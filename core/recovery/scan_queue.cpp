@@ -133,6 +133,9 @@ void ScanQueue::on_reply(Time now, NodeId from, const peer::ScanReply& reply, st
   task.part.range = left;
   SD_SOMETIMES(reply.deferred, scan_defers);
   if (reply.deferred && reply.spare > task.most_spare) {
+    const std::uint64_t passed = task.failures == 0 ? std::min(reply.found, task.part.copies - 1) : 0;
+    work_.done += passed;
+    task.part.copies -= passed;
     task.turn = task.most_spare = reply.spare;
     count(task, true);
     return enqueue(task);

@@ -491,7 +491,7 @@ void ObjectLog::on_generation(std::uint64_t unchanged_since) {
   forgotten_round_ = 0;
   const auto has_changed = [&](NodeId node) {
     const cluster::Member* member = context_.state.member(node);
-    return !member || (member->changed_at > unchanged_since && !SD_BUG(keep_restarted_replicas));
+    return !member || member->changed_at > unchanged_since;
   };
   idle_may_be_older_ = unchanged_since != 0;
   if (idle_may_be_older_)

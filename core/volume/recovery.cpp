@@ -7,6 +7,11 @@ namespace sd::volume_detail {
 
 namespace {
 constexpr Time scan_patience = seconds(3);  // without a step or a copy in flight
+
+// Nothing has written it in this generation.
+bool has_stayed_ready(const replication::Object& object, std::uint64_t generation) {
+  return object.ready && !object.has_work() && object.version.log_index() < generation;
+}
 }  // namespace
 
 void DiskRecovery::begin_order(const peer::ScanRequest& order) {
@@ -28,6 +33,7 @@ std::optional<peer::ScanReply> DiskRecovery::result() const {
   peer::ScanReply reply = result_;
   reply.id = order_->id;
   reply.ended = true;
+  reply.found = progress().found;
   if (!SD_BUG(clean_while_short)) reply.left.include(context_.shortfall.extent(range_));
   return reply;
 }
@@ -121,13 +127,15 @@ bool DiskRecovery::is_ready(Oid oid) {
 bool DiskRecovery::skips(Oid oid, ReplicaLists::Finding finding) {
   if (finding != ReplicaLists::Finding::equal) return false;
   if (oid.is_data() && lists_->is_empty(oid)) context_.owner.found_empty(oid);
-  if (objects_.find(oid)) return false;
+  if (const replication::Object* object = objects_.find(oid); object && !has_stayed_ready(*object, context_.generation))
+    return false;
   sweep_.found();
   return true;
 }
 
 bool DiskRecovery::defers(Oid oid) {
-  if (!order_ || order_->most_spare == peer::not_degraded) return false;
+  if (!order_ || order_->most_spare == peer::not_degraded || lists_->compare(oid) == ReplicaLists::Finding::equal)
+    return false;
   const peer::Spare spare = lists_->spare(oid);
   if (spare <= order_->most_spare) return false;
   result_.spare = std::exchange(result_.deferred, true) ? std::min(result_.spare, spare) : spare;
@@ -168,8 +176,7 @@ void DiskRecovery::touch(Oid oid, bool outranked) {
     objects_.demote(object);
   }
   // It may have stayed ready from an earlier generation, while a copy was damaged.
-  if (order_ && object.ready && !object.has_work() && object.version.log_index() < context_.generation &&
-      !context_.shortfall.contains(oid))
+  if (order_ && has_stayed_ready(object, context_.generation) && !context_.shortfall.contains(oid))
     objects_.demote(object);
   if (is_ready(oid)) return;
   sweep_.open(oid);

@@ -39,6 +39,7 @@ Shape shape_of(const Size& size) {
           .spares = 1,
           .tune = [](Config& config) {
             config.measures = true;
+            config.crowds_drives = false;
             config.guests_per_vdi = 0;
           }};
 }

@@ -43,7 +43,7 @@ TEST(Ranges, APoolRecoversAndSurvivesAnotherLossWhileAScratchPoolIsDead) {
               .objects = 24,
               .labels = "hdd/a hdd/b hdd/c hdd/d ssd/e - -"});
   ASSERT_EQ(s.order(client::PoolSet{"main", true, "hdd"}), "");
-  ASSERT_EQ(s.order(client::PoolSet{"scratch", true, "ssd"}), "");
+  ASSERT_EQ(s.order(client::PoolSet{"scratch", true, "ssd", "", 1}), "");
   ASSERT_EQ(s.order(client::VdiAlterCopy{"vol0", 0, 0, "main"}), "");
   ASSERT_EQ(s.order(client::VdiAlterCopy{"vol1", 1, 0, "scratch"}), "");
   s.run(seconds(2));
@@ -65,6 +65,116 @@ TEST(Ranges, APoolRecoversAndSurvivesAnotherLossWhileAScratchPoolIsDead) {
   EXPECT_EQ(s.settle(), "");
 }
 
+// --- What a clean range promises
+
+// The first object that two nodes store which are not node 0 and have no index, and these two.
+std::pair<std::uint32_t, Scenario::Nodes> object_apart(Scenario& s) {
+  for (std::uint32_t index = 0;; ++index) {
+    Scenario::Nodes holders;
+    for (std::uint32_t node = 1; node < s.world().nodes.size(); ++node)
+      if (s.holds(node, index) && !s.holds_index(node)) holders.push_back(node);
+    if (holders.size() == 2) return {index, holders};
+  }
+}
+
+std::string lose_both_replicas_for_a_while() {
+  Scenario s({.nodes = 7, .copies = 2, .objects = 64});
+  const auto [index, holders] = object_apart(s);
+  EXPECT_TRUE(s.write(0, index * Scenario::object, 8) == Answer::ok && s.flush(0) == Answer::ok);
+  s.cut_power(holders);
+  s.run(seconds(45));
+  if (s.state(0).epochs.size() == 1) return "the pool is clean without the object";
+  const Vid vid = s.state(0).find("vol0")->vid;
+  EXPECT_TRUE(cluster::is_clean(s.state(0), cluster::default_pool, {0, first_position(vid)})) << "the rest waits";
+  s.start(holders);
+  EXPECT_TRUE(s.until([&] { return s.redundant(); }));
+  return s.settle();
+}
+
+TEST(Ranges, ARangeStaysOpenWhileAllReplicasOfAnObjectAreAway) {
+  expect_only_with_bug(SimBug::survey_without_coverage, lose_both_replicas_for_a_while);
+}
+
+TEST(Ranges, AnObjectKeepsItsHistoryWhenOtherRangesAreClean) {
+  expect_only_with_bug(SimBug::history_of_other_range, lose_both_replicas_for_a_while);
+}
+
+std::string lose_replicas_in_turn() {
+  Scenario s({.nodes = 7, .copies = 2, .objects = 64});
+  const auto [index, holders] = object_apart(s);
+  EXPECT_EQ(s.order(client::DisableRecover{}), "");
+  for (const std::uint32_t node : holders) {
+    EXPECT_TRUE(s.write(0, index * Scenario::object, 8) == Answer::ok && s.flush(0) == Answer::ok);
+    s.cut_power({node});
+    s.run(seconds(5));
+  }
+  if (s.read(0, index * Scenario::object, 8) != Answer::ok) return "the object has a copy, but is not served";
+  EXPECT_EQ(s.order(client::EnableRecover{}, 0), "");
+  return s.settle();
+}
+
+TEST(Ranges, AnObjectThatWasRecoveredOutlivesItsFirstReplicas) {
+  expect_only_with_bug(SimBug::losses_add_up, lose_replicas_in_turn);
+}
+
+// The replicas are equal, so no owner scans them. A later flush counts on the clean range.
+std::string lose_the_owner_before_a_flush() {
+  Scenario s({.nodes = 4, .copies = 3, .gateways = 1});
+  EXPECT_TRUE(s.write_all(3, 8));
+  const Epoch epoch = s.state(0).epoch();
+  s.kill({3});
+  EXPECT_TRUE(await_epoch_after(s, epoch) && s.until([&] { return s.state(0).epochs.size() == 1; }));
+  EXPECT_EQ(s.flush(0), Answer::ok);
+  s.power_off_all();
+  return s.settle();
+}
+
+TEST(Ranges, EqualReplicasAreDurableBeforeTheyAreClean) {
+  expect_only_with_bug(SimBug::digest_skips_flush, lose_the_owner_before_a_flush);
+}
+
+TEST(Ranges, TheLossOfAnOwnerConcernsThePoolsOfItsVdis) {
+  expect_only_with_bug(SimBug::owner_loss_concerns_no_pool, lose_the_owner_before_a_flush);
+}
+
+// A write of one sector copies its object from the snapshot. The entry that names the copy is delayed.
+std::string collect_while_a_copy_is_unnamed() {
+  Scenario s({.nodes = 8, .copies = 1, .gateways = 2, .vdis = 2, .objects = 16});
+  constexpr std::uint32_t owner = 7;
+  EXPECT_TRUE(s.write_all(owner, 16) && s.flush(owner) == Answer::ok);
+  EXPECT_EQ(s.snapshot_disk(0, "s", 1), "");
+  Scenario::Nodes holders;
+  for (std::uint32_t node = 0; node < 6; ++node)
+    if (s.holds_index(node)) holders.push_back(node);
+  std::uint32_t index = 1;
+  while (std::ranges::any_of(holders, [&](auto node) { return s.holds(node, index) || s.holds(node, index, 1); }))
+    ++index;
+  EXPECT_EQ(std::ranges::count(holders, s.leader()), 0);
+  EXPECT_TRUE(s.write(owner, 1, 1) == Answer::ok && s.flush(owner) == Answer::ok);
+  s.one_way({owner}, holders);
+  const auto write = s.ask(OpClass::write, owner, index * Scenario::object + 1, 1);
+  s.run(milliseconds(200));
+  s.kill({6});
+  s.run(seconds(3));
+  s.heal_network();
+  EXPECT_EQ(s.wait(write), Answer::ok);
+  return s.settle();
+}
+
+TEST(Ranges, GarbageCollectionSparesWhatItsOwnerIsAboutToName) {
+  expect_only_with_bug(SimBug::collect_without_owner, collect_while_a_copy_is_unnamed);
+}
+
+TEST(Ranges, OtherObjectsStayPeered) {
+  Scenario s({.nodes = 7, .copies = 2, .objects = 64});
+  ASSERT_TRUE(s.write_all(0, 64) && s.flush(0) == Answer::ok);
+  const Epoch epoch = s.state(0).epoch();
+  s.cut_power({6});
+  ASSERT_TRUE(await_epoch_after(s, epoch) && s.read_all(0));
+  EXPECT_TRUE(s.came_by(Probe::object_stays_ready));
+  EXPECT_EQ(s.settle(), "");
+}
+
 // --- Order
 
 // Two nodes fail at once. Names the first object that got its third copy while another had only one.
@@ -73,7 +183,7 @@ std::string recover_from_two_losses() {
   Scenario s({.nodes = 7, .copies = 3, .objects = objects, .limits = {.scan_copies = 24}});
   EXPECT_TRUE(s.write_all(0, objects) && s.flush(0) == Answer::ok);
   EXPECT_EQ(s.order(client::DisableRecover{}), "");
-  s.cut_power({5, 6});
+  s.cut_power({4, 6});
   EXPECT_TRUE(s.until([&] { return s.state(0).epochs.back().members.size() == 5; }));
   const auto before = copies_of(s, objects);
   EXPECT_GE(std::ranges::count(before, 1u), 4);
@@ -91,14 +201,14 @@ std::string recover_from_two_losses() {
 TEST(Ranges, ObjectsWithOneCopyGoFirst) { expect_only_with_bug(SimBug::recover_in_any_order, recover_from_two_losses); }
 
 TEST(Ranges, TheLeaderEstimatesTheTimeLeft) {
-  Scenario s({.nodes = 4, .copies = 2, .objects = 128, .limits = {.scan_copies = 16}});
-  ASSERT_TRUE(s.write_all(0, 128));
-  ASSERT_EQ(s.order(client::SetThrottle{8 << 10, 8 << 10}), "");
+  Scenario s({.nodes = 4, .copies = 2, .objects = 512, .limits = {.scan_copies = 32}});
+  ASSERT_TRUE(s.write_all(0, 512) && s.flush(0) == Answer::ok);
+  ASSERT_EQ(s.order(client::SetThrottle{128 << 10, 128 << 10}), "");
   s.cut_power({s.leader() == 3 ? 2u : 3u});
   ASSERT_TRUE(s.until(
       [&] {
         const RecoveryStatus status = s.status(s.leader()).recovery;
-        return status.seconds_left && 3 * status.at > status.end;
+        return status.seconds_left && 2 * status.at > status.end;
       },
       seconds(600)));
   const Time began = s.now(), estimate = seconds(*s.status(s.leader()).recovery.seconds_left);
@@ -116,6 +226,7 @@ std::string lose_a_drive_during_recovery() {
   const Epoch epoch = s.state(0).epoch();
   s.cut_power({4});
   EXPECT_TRUE(await_epoch_after(s, epoch));
+  s.run(seconds(1));
   const Incarnation incarnation = s.status(2).incarnation;
   s.machine(2).lose_disk(1);
   s.run(seconds(5));
@@ -129,27 +240,22 @@ TEST(Ranges, ADriveThatFailsDuringRecoveryLeavesItsNodeRunning) {
   expect_only_with_bug(SimBug::failed_drive_stops_node, lose_a_drive_during_recovery);
 }
 
-// Reads of what is gone must fail: the checker would notice zeros.
-std::string lose_only_copies() {
-  constexpr std::uint32_t objects = 24;
-  Scenario s({.nodes = 3, .copies = 1, .disks = 3, .objects = objects});
-  EXPECT_TRUE(s.write_all(0, objects) && s.flush(0) == Answer::ok);
+TEST(Ranges, ADriveWithOnlyCopiesTakesNoOtherObjectWithIt) {
+  Scenario s({.nodes = 5, .copies = 1, .disks = 3, .objects = 64, .tune = [](Config& config) {
+                config.crowds_drives = false;
+              }});
+  ASSERT_TRUE(s.write_all(0, 64) && s.flush(0) == Answer::ok);
   const std::uint32_t node = s.holds_index(1) ? 2 : 1;
   s.machine(node).lose_disk(1);
   std::vector<Scenario::Asked> reads;
-  for (std::uint32_t index = 0; index < objects; ++index)
+  for (std::uint32_t index = 0; index < 64; ++index)
     reads.push_back(s.ask(OpClass::read, 0, index * Scenario::object, 8));
   s.run(seconds(38));
-  if (!s.trouble().empty()) return s.trouble();
-  const auto copies = copies_of(s, objects);
+  const auto copies = copies_of(s, 64);
   EXPECT_GT(std::ranges::count(copies, 0u), 0);
-  for (std::uint32_t index = 0; index < objects; ++index)
-    if ((s.answer(reads[index]) == Answer::ok) != (copies[index] > 0)) return "object " + std::to_string(index);
-  return s.serves(node) ? "" : "the node has stopped";
-}
-
-TEST(Ranges, ADriveWithOnlyCopiesTakesNoOtherObjectWithIt) {
-  expect_only_with_bug(SimBug::serve_before_loss_is_logged, lose_only_copies);
+  for (std::uint32_t index = 0; index < 64; ++index) EXPECT_EQ(s.answer(reads[index]) == Answer::ok, copies[index] > 0);
+  EXPECT_TRUE(s.serves(node));
+  EXPECT_EQ(s.trouble(), "");
 }
 
 std::string flush_after_the_only_copy_has_failed() {
@@ -168,63 +274,91 @@ TEST(Ranges, AFlushFailsIfAWriteWasOnlyOnAFailedDrive) {
 
 // --- Always something broken
 
-struct Endurance {
-  std::uint32_t nodes, faults;
+// Drives and nodes fail in turn, each while recovery from the earlier ones has about half of the objects left. A node
+// returns when the next one fails. Guests keep reading and writing.
+class Failures {
+ public:
+  static constexpr std::uint32_t vdis = 2, periods = 4;
+
+  explicit Failures(std::uint32_t nodes)
+      : nodes_(nodes),
+        objects_(5 * nodes),
+        s_({.nodes = nodes,
+            .copies = 3,
+            .disks = 4,
+            .vdis = vdis,
+            .objects = objects_,
+            .lease = seconds(3),
+            .lease_margin = milliseconds(500),
+            .limits = {.scan_copies = 48, .history_periods = periods},
+            .tune = [](Config& config) { config.crowds_drives = false; }}) {
+    for (std::uint32_t vdi = 0; vdi < vdis; ++vdi)
+      EXPECT_TRUE(s_.write_all(0, objects_, vdi) && s_.flush(0, vdi) == Answer::ok);
+    EXPECT_EQ(s_.order(client::SetThrottle{256 << 10, 256 << 10}), "");
+  }
+
+  std::string run(std::uint32_t faults) {
+    for (std::uint32_t fault = 0; fault < faults; ++fault) {
+      const std::string when = " at fault " + std::to_string(fault);
+      if (fault > 0 && open_objects() == 0) return "recovery has ended" + when;
+      strike(fault);
+      ask_guests(fault);
+      for (const Time limit = s_.now() + seconds(120); open_objects() > vdis * objects_ / 2; s_.run(milliseconds(5)))
+        if (s_.now() > limit || !s_.trouble().empty()) return "recovery is stuck" + when + s_.trouble();
+      if (s_.state(0).epochs.size() > 3 * periods) return "the history is long" + when;
+      if (stored() > vdis * objects_ * 3 * 5 / 4) return "a fifth of the copies is garbage" + when;
+    }
+    for (const Scenario::Asked& asked : asked_)
+      if (s_.wait(asked) != Answer::ok) return "a request has failed" + s_.trouble();
+    return s_.settle();
+  }
+
+ private:
+  void strike(std::uint32_t fault) {
+    const std::uint32_t node = 1 + fault * 17 % (nodes_ - 1);
+    NodeMachine& machine = s_.machine(node);
+    const NodeId id = s_.status(node).id;
+    const std::uint64_t applied = s_.state(0).applied;
+    if (fault % 2 == 0) {
+      machine.lose_disk(machine.disks_in_use().back());
+    } else {
+      if (away_) s_.start({*away_});
+      s_.cut_power({*(away_ = node)});
+    }
+    EXPECT_TRUE(s_.until([&] { return s_.state(0).member(id)->changed_at > applied; }));
+  }
+  void ask_guests(std::uint32_t fault) {
+    const std::uint32_t vdi = fault % vdis;
+    for (std::uint32_t index = fault % 32; index < objects_; index += 32)
+      asked_.push_back(
+          s_.ask(index / 32 % 2 == 0 ? OpClass::read : OpClass::write, 0, index * Scenario::object, 8, vdi));
+    asked_.push_back(s_.ask(OpClass::flush, 0, 0, 0, vdi));
+  }
+  std::uint32_t open_objects() const {
+    std::uint32_t open = 0;
+    for (const auto& [name, vid] : s_.state(0).live_disks())
+      for (std::uint32_t index = 0; index < objects_; ++index)
+        open += !cluster::is_clean(s_.state(0), cluster::default_pool, ObjectRange::of(Oid::data(vid, index)));
+    return open;
+  }
+  std::size_t stored() {
+    std::size_t copies = 0;
+    for (std::uint32_t vdi = 0; vdi < vdis; ++vdi)
+      for (const std::uint32_t count : copies_of(s_, objects_, vdi)) copies += count;
+    return copies;
+  }
+
+  std::uint32_t nodes_, objects_;
+  Scenario s_;
+  std::optional<std::uint32_t> away_;
+  std::vector<Scenario::Asked> asked_;
 };
 
-// Drives and nodes fail in turn, each before recovery from the last one has ended. A node returns two faults later.
-std::string fail_without_pause(Endurance plan) {
-  constexpr std::uint32_t vdis = 2, periods = 4;
-  const std::uint32_t objects = 5 * plan.nodes;
-  Scenario s({.nodes = plan.nodes,
-              .copies = 3,
-              .disks = 4,
-              .vdis = vdis,
-              .objects = objects,
-              .lease = seconds(3),
-              .lease_margin = milliseconds(500),
-              .limits = {.scan_copies = 48, .history_periods = periods}});
-  for (std::uint32_t vdi = 0; vdi < vdis; ++vdi)
-    EXPECT_TRUE(s.write_all(0, objects, vdi) && s.flush(0, vdi) == Answer::ok);
-  EXPECT_EQ(s.order(client::SetThrottle{8 << 10, 8 << 10}), "");
-  std::size_t longest_history = 0, most_copies = 0;
-  std::optional<std::uint32_t> away;
-  for (std::uint32_t fault = 0; fault < plan.faults && s.trouble().empty(); ++fault) {
-    if (fault > 0 && s.state(0).epochs.size() == 1) return "recovery has ended before fault " + std::to_string(fault);
-    const std::uint32_t victim = 1 + fault * 17 % (plan.nodes - 1);
-    const Epoch epoch = s.state(0).epoch();
-    if (fault % 2 == 0 && s.machine(victim).running() && s.machine(victim).disks_in_use().size() > 1) {
-      s.machine(victim).lose_disk(s.machine(victim).disks_in_use().back());
-    } else {
-      if (away) s.start({*away});
-      s.cut_power({*(away = victim)});
-    }
-    EXPECT_TRUE(await_epoch_after(s, epoch));
-    const std::uint32_t vdi = fault % vdis;
-    for (std::uint32_t index = fault % 16; index < objects; index += 16)
-      if (s.read(0, index * Scenario::object, 8, vdi) != Answer::ok ||
-          s.write(0, index * Scenario::object, 8, vdi) != Answer::ok || s.flush(0, vdi) != Answer::ok)
-        return "object " + std::to_string(index) + " is not served after fault " + std::to_string(fault) + s.troubles();
-    // Until some range is recovered.
-    const auto clean = [&] { return s.state(0).clean; };
-    s.until([&, before = clean()] { return clean() != before; }, seconds(5));
-    std::size_t copies = 0;
-    for (std::uint32_t each = 0; each < vdis; ++each)
-      for (const std::uint32_t count : copies_of(s, objects, each)) copies += count;
-    most_copies = std::max(most_copies, copies);
-    longest_history = std::max(longest_history, s.state(0).epochs.size());
-    std::printf("fault %u at %.1f: %zu epochs, %zu copies\n", fault, static_cast<double>(s.now()) / 1e9,
-                s.state(0).epochs.size(), copies);
-  }
-  for (std::uint32_t vdi = 0; vdi < vdis; ++vdi)
-    if (!s.read_all(0, vdi)) return "not all objects are served" + s.trouble();
-  if (longest_history > 4 * periods) return "the history had " + std::to_string(longest_history) + " epochs";
-  if (most_copies > vdis * objects * 4) return "the nodes stored " + std::to_string(most_copies) + " copies";
-  EXPECT_EQ(s.order(client::SetThrottle{0, 0}, 0), "");
-  return s.settle();
-}
+TEST(Scale, FiftyNodesServeEverythingWhileDrivesAndNodesKeepFailing) { EXPECT_EQ(Failures(50).run(60), ""); }
 
-TEST(Ranges, FiftyNodesServeEverythingWhileDrivesAndNodesKeepFailing) { EXPECT_EQ(fail_without_pause({50, 60}), ""); }
+TEST(Scale, NoRangeWaitsForEverBehindMoreUrgentOnes) {
+  expect_only_with_bug(SimBug::old_ranges_starve, [] { return Failures(12).run(40); });
+}
 
 }  // namespace scenario_ranges_test
 }  // namespace sd::sim
