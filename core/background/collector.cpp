@@ -50,8 +50,10 @@ bool Collector::is_due(Time now) const {
 void Collector::begin(Time now) {
   running_ = true;
   if (!all_pages_at_) all_pages_at_ = now;
-  if (now - *all_pages_at_ >= std::max(pass_every, objects_seen_ * pass_time_per_object)) wants_all_pages_ = true;
-  reads_all_pages_ = wants_all_pages_ || state_.level < ranges_level;
+  const bool periodic = now - *all_pages_at_ >= std::max(pass_every, objects_seen_ * pass_time_per_object);
+  wants_all_pages_ = wants_all_pages_ || periodic;
+  // Passes follow each other closely during recovery.
+  reads_all_pages_ = state_.level < ranges_level || periodic || (wants_all_pages_ && state_.epochs.size() == 1);
   if (reads_all_pages_) all_pages_at_ = now;
   if (state_.epochs.size() == 1) wants_all_pages_ = false;
   pages_left_ = pages_per_pass;

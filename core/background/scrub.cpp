@@ -10,6 +10,7 @@ namespace sd {
 namespace {
 constexpr Time patience = seconds(60);  // an answer may be lost with a generation; the next pass comes by again
 constexpr Time most_scrub_credit = milliseconds(200);  // makes up for the time between two calls
+constexpr Time least_object_time = milliseconds(100);  // a nearly empty object still takes its seeks
 constexpr Time longest_save_pause = seconds(600);
 constexpr std::size_t scrub_looks = 64;
 }  // namespace
@@ -58,7 +59,8 @@ void Scrub::on_read(Status status, std::uint64_t bytes_read) {
   if (!under_way_) return;
   under_way_.reset();
   if (status == Status::ok || status == Status::damaged) ++objects_;
-  next_at_ += std::min(object_time_, (bytes_read - bytes_before_) * seconds(1) / least_rate_);
+  next_at_ +=
+      std::min(object_time_, std::max(least_object_time, (bytes_read - bytes_before_) * seconds(1) / least_rate_));
 }
 
 std::optional<cluster::ScrubPosition> Scrub::to_save(Time now, bool stopping) {

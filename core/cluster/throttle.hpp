@@ -30,7 +30,8 @@ class Throttle {
     ++served_;
   }
   std::uint64_t busy_rate(const cluster::RecoveryRates& rates) const {
-    return !adaptive_ || !rates.adapts() ? rates.busy : measures_usual() ? least_rate : adapted_;
+    if (!adaptive_ || !rates.adapts()) return rates.busy;
+    return std::min(measures_usual() ? least_rate : adapted_, rates.idle != 0 ? rates.idle : most_rate);
   }
   void allow_adapting(bool allowed) { adaptive_ = allowed; }
   bool busy(Time now) const {

@@ -60,6 +60,8 @@ TEST(Throttle, FollowsWhatClientsLeave) {
   }
 }
 
+TEST(Throttle, NeverExceedsTheRateForAnIdleNode) { EXPECT_LE(mean_rate({.idle = 50u << 20}, 400u << 20), 51u << 20); }
+
 TEST(Throttle, AChosenRateStays) {
   constexpr std::uint64_t rate = cluster::RecoveryRates::default_busy;
   EXPECT_NEAR(static_cast<double>(mean_rate({rate, 0, true}, 400u << 20)), rate, 0.05 * rate);

@@ -227,20 +227,28 @@ void Check::write_floor() {
 void Check::recovery() {
   if (!state_.formatted) return;
   const bool open = state_.epochs.size() > 1;
-  const std::string degraded = open ? degraded_until_recovered(state_) : "";
   if (state_.recovery_off)
     add(Severity::warning, "RECOVERY_OFF",
         std::string("recovery is disabled: lost copies are not rebuilt") +
-            (open ? ", and recovery is needed now" : "") + "; run `dog cluster recover enable`" + degraded);
+            (open ? ", and recovery is needed now" : "") + "; run `dog cluster recover enable`" +
+            (open ? degraded_until_recovered(state_) : ""));
   const auto slow = [](std::uint64_t rate) { return rate != 0 && rate < slow_recovery; };
   if (slow(state_.recovery_rates.busy) || slow(state_.recovery_rates.idle))
     add(Severity::warning, "RECOVERY_SLOW",
         "recovery is limited to less than 1 MB/s; raise the limit with `dog node recovery set-throttle --busy RATE "
         "--idle RATE`");
-  if (open && !state_.recovery_off)
+  if (!open || state_.recovery_off) return;
+  const auto since = [&](Epoch epoch) {
+    return " since epoch " + std::to_string(epoch) + " (current epoch: " + std::to_string(state_.epoch()) +
+           "); see `dog node recovery`";
+  };
+  if (state_.level < ranges_level)
     add(Severity::warning, "RECOVERING",
-        "recovery is in progress since epoch " + std::to_string(state_.epochs.front().epoch) +
-            " (current epoch: " + std::to_string(state_.epoch()) + "); see `dog node recovery`" + degraded);
+        "recovery is in progress" + since(state_.epochs.front().epoch) + degraded_until_recovered(state_));
+  for (const auto& [pool, ranges] : state_.clean)
+    add(pool, Severity::warning, "RECOVERING",
+        "recovery is in progress" + in_pool_text(state_, state_.pools.at(pool)) +
+            since(cluster::history_of(state_, pool).front().epoch) + degraded_until_recovered(state_, pool));
 }
 
 // Of a node with several disks. While another has room, one that is full stops no guest.

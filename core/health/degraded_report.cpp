@@ -86,11 +86,12 @@ std::vector<Finding> degradation_findings(const cluster::State& state) {
   return findings;
 }
 
-std::string degraded_until_recovered(const cluster::State& state) {
+std::string degraded_until_recovered(const cluster::State& state, std::optional<cluster::PoolId> pool) {
   const auto lasting = cluster::degraded_vdis(state, Horizon::after_recovery);
   DegradedGroup group;
   for (const auto& [vid, shortfall] : cluster::degraded_vdis(state, Horizon::now))
-    if (const auto at = lasting.find(vid); at == lasting.end() || at->second != shortfall)
+    if (const auto at = lasting.find(vid);
+        (at == lasting.end() || at->second != shortfall) && (!pool || state.vdis.at(vid).pool == pool))
       group.add(state.vdis.at(vid), shortfall);
   return group.empty() ? "" : ". Degraded until recovered, at worst: " + group.names().text();
 }

@@ -11,7 +11,7 @@ namespace sd::client {
 // FEW_COPIES and DEGRADED, if VDIs stay degraded after recovery.
 std::vector<Finding> degradation_findings(const cluster::State& state);
 // A sentence that names the VDIs whose copies recovery has yet to restore; empty if there are none.
-std::string degraded_until_recovered(const cluster::State& state);
+std::string degraded_until_recovered(const cluster::State& state, std::optional<cluster::PoolId> pool = {});
 // The reply to DegradedVdis.
 DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader,
                               Vid last_vid = max_vid);

@@ -26,6 +26,12 @@ bool includes(const ActingSet& all, const ActingSet& some) {
   return std::ranges::all_of(some, [&](NodeId node) { return has(all, node); });
 }
 
+Position next_of_pool(const cluster::State& state, cluster::PoolId pool, Vid from) {
+  const auto at = std::find_if(state.vdis.lower_bound(from), state.vdis.end(),
+                               [&](const auto& each) { return each.second.pool == pool; });
+  return at == state.vdis.end() ? end_position : first_position(at->first);
+}
+
 }  // namespace digest_rules
 
 void add_to_digest(const Context& context, const cluster::Vdi& vdi, const peer::Listed& copy,
@@ -97,6 +103,12 @@ void Digests::step(Walk& walk) {
     while (walk.range < ranges.size() && walk.next >= bound(walk.stage, ranges[walk.range].end)) ++walk.range;
     if (walk.range < ranges.size()) {
       walk.next = std::max(walk.next, bound(walk.stage, ranges[walk.range].begin));
+      const Oid of_pool =
+          bound(walk.stage, digest_rules::next_of_pool(context_.state, walk.request.pool, walk.next.vid()));
+      if (walk.next < of_pool) {
+        walk.next = of_pool;
+        continue;
+      }
       return start_page(context_, walk.number, walk.next, bound(walk.stage, ranges.back().end), server_.first_writes());
     }
     walk.stage = walk.stage == Stage::data ? Stage::index : Stage::flush;

@@ -117,7 +117,10 @@ void Replica::answer_space(NodeId from, const Request& request) {
 
 bool Replica::wants_new_epoch(Time now) {
   if (context_.reserve.missing() == 0 || now < next_epoch_request_) return false;
-  const bool wanted = context_.reserve.misses_clean_object(context_.state);
+  // An epoch opens all ranges again, so a recovery is interrupted only rarely.
+  constexpr Time between_interruptions = seconds(600);
+  const bool wanted =
+      context_.reserve.misses_clean_object(context_.state, now < next_epoch_request_ + between_interruptions);
   if (wanted) next_epoch_request_ = now + seconds(1);
   return wanted;
 }

@@ -13,11 +13,13 @@ static bool is_clean_object(const cluster::State& state, Oid oid) {
 }
 
 // A bounded part of the table at each call.
-bool Reserve::misses_clean_object(const cluster::State& state) {
+bool Reserve::misses_clean_object(const cluster::State& state, bool in_clean_pool) {
   constexpr std::size_t most_looks = 1024;
   auto at = missing_.lower_bound(next_look_);
   for (std::size_t looks = 0; at != missing_.end() && looks < most_looks; ++at, ++looks)
-    if (is_clean_object(state, at->first)) return true;
+    if (is_clean_object(state, at->first) &&
+        (!in_clean_pool || cluster::is_clean(state, state.find(at->first.vid())->pool)))
+      return true;
   next_look_ = at == missing_.end() ? Oid{} : at->first;
   return false;
 }

@@ -41,7 +41,7 @@ class Reserve {
   bool fences(const peer::ObjectRequest& request) const;
   std::size_t missing() const { return missing_.size(); }
   // Whether some of them count as clean, so that no recovery would copy them.
-  bool misses_clean_object(const cluster::State& state);
+  bool misses_clean_object(const cluster::State& state, bool in_clean_pool);
   // The first `most` VDIs that have missing objects.
   std::vector<Vid> vdis(std::size_t most) const;
   // Objects are missing, and there is still no space for them.

@@ -40,7 +40,7 @@ void SurplusScan::tick(Context& context) {
     report.generation = context.state.generation(vdi.vid);
     report.oid = oid;
     report.version.generation = Version::generation_of(vdi.created_index, 0);  // any version says "in the way"
-    context.out->requests.emplace_back(vdi.owner, std::move(report));
+    context.out->requests.emplace_back(context.state.is_up(vdi.owner) ? vdi.owner : context.self, std::move(report));
   }
 }
 

@@ -20,8 +20,10 @@ void add_range(std::map<Position, Position>& ranges, ObjectRange range) {
 // False while there is nothing to do.
 bool Coordinator::follow_log() {
   const bool works = state_.level >= ranges_level && !state_.recovery_off && placement_.is_current(state_);
-  if (std::exchange(epoch_, state_.epoch()) != state_.epoch() || !works) pools_.clear();
-  std::erase_if(pools_, [&](const auto& each) { return !state_.clean.contains(each.first); });
+  std::erase_if(pools_, [&](const auto& each) {
+    return !works || !state_.clean.contains(each.first) ||
+           each.second.period != cluster::current_period(state_, each.first);
+  });
   return works;
 }
 
@@ -65,13 +67,16 @@ void Coordinator::propose(Time now, cluster::PoolId id, Pool& pool, Effects& out
   if (!std::exchange(pool.has_news, false) && now < pool.marked_at + mark_again_after) return;
   pool.marked_at = now;
   cluster::MarkRangesClean mark{state_.epoch(), id, {}};
-  for (auto at = pool.clean.begin(); at != pool.clean.end() && mark.ranges.size() < mark.max_ranges;) {
+  const std::size_t before = pool.clean.size();
+  auto at = pool.clean.lower_bound(pool.next_mark);
+  while (at != pool.clean.end() && mark.ranges.size() < mark.max_ranges) {
     const ObjectRange range{at->first, at->second};
     const bool logged = cluster::is_clean(state_, id, range);
     if (!logged) mark.ranges.push_back(range);
     at = logged ? pool.clean.erase(at) : std::next(at);
   }
-  pool.has_news = mark.ranges.size() == mark.max_ranges;
+  pool.next_mark = at == pool.clean.end() ? 0 : at->first;
+  pool.has_news = pool.next_mark != 0 && pool.clean.size() < before;
   if (!mark.ranges.empty()) out.marks.push_back(std::move(mark));
 }
 

@@ -1,7 +1,7 @@
 // The leader's part in recovery: docs/design/recovery.md. For each pool that is not clean it runs a survey, has the
 // differing ranges scanned, and proposes the marks for what has become clean. Pools do not wait for each other.
 //
-// It keeps nothing that the log does not have: a new epoch or a new leader begins with the ranges that are still open.
+// It keeps nothing that the log does not have: a new period or a new leader begins with the ranges that are still open.
 #pragma once
 #include <map>
 #include <optional>
@@ -34,11 +34,14 @@ class Coordinator {
     Pool(Time now, Coordinator& of, cluster::PoolId id)
         : survey(now, of.state_, id, of.placement_.of(id), of.limits_, of.last_id_),
           scans(of.state_, of.placement_.of(id), of.limits_, of.last_id_),
+          period(cluster::current_period(of.state_, id)),
           began(now) {}
     Survey survey;
     ScanQueue scans;
+    std::uint64_t period;
     Time began;
     std::map<Position, Position> clean;  // ranges that the log does not show as clean yet; none are adjacent
+    Position next_mark = 0;              // the log refuses some marks while it has too many ranges, so all take turns
     bool has_news = false;
     Time marked_at = 0;
   };
@@ -51,7 +54,6 @@ class Coordinator {
   const cluster::Placement& placement_;
   const Limits limits_;
   std::uint64_t last_id_;
-  Epoch epoch_ = 0;
   std::map<cluster::PoolId, Pool> pools_;
   Survey::Findings found_;  // empty between calls
 };

@@ -125,7 +125,10 @@ void ScanQueue::on_reply(Time now, NodeId from, const peer::ScanReply& reply, st
   count(task, false);
   const ObjectRange all = task.part.range, left = reply.left.within(all);
   if (left.empty() || SD_BUG(clean_what_is_left)) {
-    if (task.failures == 0) work_.done += task.part.copies;
+    if (task.failures == 0)
+      work_.done += task.part.copies;
+    else
+      next_retry_ = now;  // the others may be as lucky
     return clean.push_back(all);
   }
   clean.push_back({all.begin, left.begin});

@@ -15,7 +15,7 @@ namespace sd::recovery {
 
 class ScanQueue {
  public:
-  // For the current epoch. Its requests are numbered by `last_id`.
+  // For the current period. Its requests are numbered by `last_id`.
   ScanQueue(const cluster::State& state, const cluster::PoolPlacement& placement, const Limits& limits,
             std::uint64_t& last_id)
       : state_(state), placement_(placement), limits_(limits), last_id_(last_id) {}
@@ -38,7 +38,8 @@ class ScanQueue {
     Part part;                 // its copies are counted as objects
     peer::Spare most_spare = 0;
     unsigned failures = 0;  // not 0: it stands aside
-    auto key() const { return std::tuple(failures > 0, turn, period, part.range.begin); }
+    // It stays urgent for longer than peering waits for absent nodes.
+    auto key() const { return std::tuple(failures > 12, turn, period, part.range.begin); }
     friend bool operator<(const Task& a, const Task& b) { return a.key() < b.key(); }
   };
   struct Scan {

@@ -27,8 +27,10 @@ Survey::Survey(Time now, const cluster::State& state, cluster::PoolId pool, cons
 void Survey::advance(Time now, Findings& found, Effects& out) {
   if (asked_.empty()) {
     begin_round(found);
-    if (waiting_for_.empty()) return end_round(now, found);
+  } else if (request_.epoch != state_.epoch()) {
+    prepare_request();
   }
+  if (waiting_for_.empty()) return end_round(now, found);
   if (now < ask_at_) return;
   ask_at_ = now + pause_;
   pause_ = std::min(2 * pause_, longest_survey_pause);
@@ -45,8 +47,15 @@ void Survey::begin_round(Findings& found) {
     else
       divide_vdi(part);
   }
+  prepare_request();
+}
+
+void Survey::prepare_request() {
   request_ = {++last_id_, state_.epoch(), state_.applied, pool_, {}};
-  for (const Part& part : asked_) request_.ranges.push_back(part.range);
+  for (Part& part : asked_) {
+    request_.ranges.push_back(part.range);
+    part.copies = 0;
+  }
   sums_.assign(asked_.size(), {});
   waiting_for_ = asked_.empty() ? ActingSet{} : replication::nodes_to_compare(state_, placement_, true);
   replied_.clear();

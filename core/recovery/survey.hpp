@@ -18,7 +18,7 @@ class Survey {
     std::vector<Part> differing;  // each with its VDI
   };
 
-  // For the current epoch. Its requests are numbered by `last_id`.
+  // For the current period. Its requests are numbered by `last_id`.
   Survey(Time now, const cluster::State& state, cluster::PoolId pool, const cluster::PoolPlacement& placement,
          const Limits& limits, std::uint64_t& last_id);
 
@@ -29,6 +29,7 @@ class Survey {
 
  private:
   void begin_round(Findings& found);
+  void prepare_request();
   void divide(const Part& part, Findings& found);
   void divide_vdi(const Part& part);
   void end_round(Time now, Findings& found);

@@ -186,7 +186,9 @@ void Reclaim::on_answer(Time now, std::uint64_t number, Status status, const Pay
   }
   if (!waiting_.empty()) return;
   // A flush passes over members that have gone, and what only they held of an heir's index may be lost.
-  if (stage_ == Stage::flushing && (state_.epochs.size() > 1 || state_.generation(vid_) != generation_))
+  const auto is_clean = [&](Vid vid) { return cluster::is_clean(state_, *state_.find(vid)); };
+  if (stage_ == Stage::flushing && (!entry() || !is_clean(vid_) || !std::ranges::all_of(state_.heirs(vid_), is_clean) ||
+                                    state_.generation(vid_) != generation_))
     failed_ = dropped_ = true;
   if (failed_) {
     shared_ = true;  // perhaps

@@ -6,7 +6,7 @@
 namespace sd {
 
 namespace {
-constexpr std::size_t max_range_scans = 4;
+constexpr std::size_t max_range_scans = 2 * cluster::max_pools;
 constexpr std::size_t objects_of_all_scans = 32, objects_of_one_scan = 16;  // being peered at once
 constexpr Time range_scan_kept = seconds(5);                                // after the leader has last asked for it
 }  // namespace
@@ -52,7 +52,8 @@ void VdiJobs::drive_scans(Time now, GatewayEffects& out) {
     }
     Volume& volume = host_.volume(now, vid, out);
     if (!std::exchange(scan.begun, true) || !volume.scans()) volume.begin_scan(scan.request);
-    volume.recover(now, std::min(objects_of_one_scan, objects_of_all_scans / scans_.size()), out.volume);
+    volume.recover(now, std::clamp<std::size_t>(objects_of_all_scans / scans_.size(), 1, objects_of_one_scan),
+                   out.volume);
   }
 }
 

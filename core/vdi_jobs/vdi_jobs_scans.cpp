@@ -40,7 +40,9 @@ bool VdiJobs::recover(Time now, std::size_t budget, bool adopt, GatewayEffects& 
 
 // Only the last owner knew which objects it had trimmed. A scan finds them, as it does after a failure.
 bool VdiJobs::needs_scan_after_handover(const cluster::Vdi& vdi) const {
-  if (vdi.owner != self_ || vdi.deleting || vdi.handed_over != state_.generation(vdi.vid)) return false;
+  if (vdi.owner != self_ || vdi.deleting ||
+      vdi.handed_over < std::max(vdi.owner_index, cluster::current_period(state_, vdi.pool)))
+    return false;
   const auto known = volumes_.find(vdi.vid);
   return known == volumes_.end() || !known->second->recovered();
 }

@@ -31,9 +31,14 @@ bool ReplicaLists::cover(Oid oid) {
 void ReplicaLists::ask() {
   replication::Op& op = *context_.ops.find(op_);
   op.sent = context_.now;
+  // Twice a node's share of what is left of the range.
+  const std::uint64_t left = range_.end - std::min(range_.end, position_of(begin_));
+  const std::size_t nodes = std::max<std::size_t>(context_.placement.current().record.members.size(), 1);
+  const std::uint64_t share = 2 * left * context_.redundancy(begin_).size() / nodes + 16;
   for (const NodeId node : op.waiting_for) {
     auto request = context_.make(peer::ObjectRequest::Op::list, op_, begin_);
-    request.length = static_cast<std::uint32_t>(std::clamp<std::size_t>(context_.limits.objects, 1, peer::max_listed));
+    request.length = static_cast<std::uint32_t>(
+        std::clamp<std::size_t>(std::min(share, context_.limits.objects), 1, peer::max_listed));
     request.incomplete = only_pending_;
     context_.send(node, std::move(request));
   }

@@ -18,7 +18,7 @@ import ports  # noqa: E402
 from local_cluster import Cluster, Node  # noqa: E402
 
 BLOCK, REQUESTS, VDIS_PER_CUT = 4096, 3000, 64
-UNTIL_IDLE_S = 12  # longer than a VDI keeps its machines
+UNTIL_IDLE_S = 20  # longer than a VDI keeps its machines
 
 
 def pid_of(node: Node) -> int:

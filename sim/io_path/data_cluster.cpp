@@ -160,6 +160,7 @@ void DataCluster::check_removal(const DataNode& from, const peer::ObjectRequest&
 
 void DataCluster::send(DataNode& from, NodeId to, peer::Message&& message) {
   if (const auto* request = std::get_if<peer::ObjectRequest>(&message)) note_request(from, to, *request);
+  if (std::holds_alternative<peer::DigestReply>(message)) durability_.on_digest(from.state, from.id);
   if (to == from.id) return local_.push_back({from.id, to, std::move(message)});
   if (!runs(to)) return;
   const Time delay = random_.below(150) == 0 ? random_.below(milliseconds(2500)) : 0;

@@ -108,6 +108,12 @@ void DurabilityChecker::on_reply(NodeId member, const peer::ObjectReply& reply) 
   });
 }
 
+void DurabilityChecker::on_digest(const cluster::State& state, NodeId member) {
+  std::erase_if(volatile_, [&](const Write& write) {
+    return !write.member_stopped && write.member == member && write.generation < state.epochs.back().log_index;
+  });
+}
+
 void DurabilityChecker::on_stopped(NodeId member) {
   for (Write& write : volatile_) write.member_stopped = write.member_stopped || write.member == member;
 }

@@ -36,6 +36,8 @@ class DurabilityChecker {
   void on_sent(const cluster::State& state, NodeId member, const peer::ObjectRequest& request);
   void on_arrived(NodeId member, const peer::ObjectRequest& request);
   void on_reply(NodeId member, const peer::ObjectReply& reply);
+  // The member has sent a digest, for which it has flushed the writes of earlier epochs.
+  void on_digest(const cluster::State& state, NodeId member);
   void on_stopped(NodeId member);
   void on_proposed(const cluster::State& state, const cluster::CommandBody& command);
   // A guest trims these pieces whole. Their index entry then needs no copy.

@@ -14,7 +14,7 @@ namespace sd::sim {
 namespace measuring {
 
 constexpr Time patience = seconds(3600);
-constexpr Time until_idle = seconds(12);  // longer than a VDI keeps its machines
+constexpr Time until_idle = seconds(30);  // longer than a VDI keeps its machines
 constexpr std::uint64_t sector = 512;
 
 Time cpu_time() {
@@ -36,6 +36,7 @@ Shape shape_of(const Size& size) {
           .lease = seconds(3),
           .lease_margin = milliseconds(500),
           .large_stores = true,
+          .follow_delay = NodeOptions{}.follow_delay,
           .spares = 1,
           .tune = [](Config& config) {
             config.measures = true;

@@ -41,6 +41,8 @@ Config config_of(const Shape& shape) {
   config.follow_delay = shape.follow_delay;
   if (shape.old_level) config.upgrade = Config::Upgrade::back;
   config.limits = shape.limits;
+  // With that delay no node reports its clients in time, and all guests would count as detached.
+  if (shape.follow_delay == Config{}.follow_delay) config.limits.idle_ms = config.limits.attached_idle_ms;
   config.pools = !shape.labels.empty();
   config.detours = shape.detours;
   config.spares = shape.spares;

@@ -130,6 +130,7 @@ TEST(Absence, AThinVdiCostsWhatExists) {
 }
 
 TEST(Absence, RewritesNothingWithStripsSeveralDrivesOrShortLists) {
+  EXPECT_EQ(changes(idle_absence({.release = 4}, 8, End::kill)), "");
   EXPECT_EQ(changes(idle_absence({.copies = 2, .data_strips = 2, .objects = 16}, 16, End::power)), "");
   // Simulated nodes keep moving objects between their drives, and an object that is being moved is peered.
   EXPECT_LE(idle_absence({.disks = 2, .objects = 16, .loops = 2}, 16, End::kill).copied, 3u);
@@ -267,7 +268,7 @@ TEST(Absence, AMisplacedUnacknowledgedWriteIsCollected) { EXPECT_EQ(return_with_
 
 #ifdef SD_SIM_BUGS
 TEST(Absence, PlantedBugsAreCaught) {
-  EXPECT_NE(with_bug(SimBug::scan_rewrites, [] { return changes(idle_absence({}, 8, End::kill)); }), "");
+  EXPECT_NE(with_bug(SimBug::scan_rewrites, [] { return changes(idle_absence({.release = 4}, 8, End::kill)); }), "");
   EXPECT_EQ(
       with_bug(SimBug::scan_ignores_versions, [] { return std::to_string(absence_with_two_writes({}, End::kill)); }),
       "0");

@@ -160,8 +160,8 @@ void pile_up(Cluster& c, std::uint32_t first) {
 }
 
 // The most VDIs at one node.
-unsigned adopted_by_one_node() {
-  Cluster c({.nodes = 6, .gateways = 1, .vdis = 24, .objects = 1}, seconds(3600));
+unsigned adopted_by_one_node(Level level) {
+  Cluster c({.nodes = 6, .gateways = 1, .vdis = 24, .objects = 1, .release = level}, seconds(10));
   const std::uint32_t first = c.s.leader() == 0 ? 1 : 0;
   pile_up(c, first);
   c.s.kill({first});
@@ -171,7 +171,9 @@ unsigned adopted_by_one_node() {
   return std::ranges::max(loads);
 }
 
-TEST(Owners, TheVdisOfANodeThatIsDownAreSpread) { EXPECT_LE(adopted_by_one_node(), 12u); }
+TEST(Owners, TheVdisOfANodeThatIsDownAreSpread) {
+  for (const Level level : {Level{4}, newest_level}) EXPECT_LE(adopted_by_one_node(level), 12u);
+}
 
 TEST(Owners, APileOfUnusedVdisIsSpreadOverTheNodesThatStoreData) {
   Cluster c({.nodes = 6, .copies = 2, .gateways = 2, .witnesses = 1, .vdis = 12, .objects = 1});
@@ -332,7 +334,7 @@ TEST(Owners, PlantedBugsAreCaught) {
   EXPECT_PRED2(says, with_bug(SimBug::hand_over_undrained, replica_hangs), "two nodes serve");
   EXPECT_PRED2(says, with_bug(SimBug::drain_for_ever, replica_hangs), "the guest waits");
   EXPECT_EQ(with_bug(SimBug::retry_at_snapshots_owner, request_is_lost_before_a_snapshot), "the write hangs");
-  EXPECT_EQ(with_bug(SimBug::adopt_at_leader, [] { return std::to_string(adopted_by_one_node()); }), "24");
+  EXPECT_EQ(with_bug(SimBug::adopt_at_leader, [] { return std::to_string(adopted_by_one_node(4)); }), "24");
   EXPECT_NE(with_bug(SimBug::follow_at_once, [] { return std::to_string(moves_with_visitors()); }), "1");
 }
 #endif

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "core/cluster/history.hpp"
+#include "core/health/cluster_check.hpp"
 #include "sim/scenarios/scenario.hpp"
 #include "sim/with_bug_test.hpp"
 
@@ -60,8 +61,18 @@ TEST(Ranges, APoolRecoversAndSurvivesAnotherLossWhileAScratchPoolIsDead) {
     EXPECT_TRUE(s.until([&] { return cluster::is_clean(s.state(0), main); })) << s.troubles();
   }
   EXPECT_FALSE(cluster::is_clean(s.state(0), scratch));
+  std::string recovering;
+  for (const client::Finding& finding : client::check_cluster(s.state(0), s.status(0)).findings)
+    if (finding.code == "RECOVERING") recovering += finding.subject.name;
+  EXPECT_EQ(recovering, "scratch");
   EXPECT_TRUE(s.read_all(1)) << s.troubles();
   EXPECT_LE(s.state(0).epochs.size(), 3u);
+
+  const Vid frozen = s.state(0).find("vol0")->vid;
+  ASSERT_EQ(s.order(client::VdiSnapshot{"vol0", "s"}, 0), "");
+  ASSERT_TRUE(s.write_all(0, 24) && s.flush(0) == Answer::ok);
+  ASSERT_EQ(s.delete_disk("vol0@s", 0), "");
+  EXPECT_TRUE(s.until([&] { return s.objects_on(0, frozen) == 0; }, seconds(120))) << "the snapshot is not reclaimed";
   EXPECT_EQ(s.settle(), "");
 }
 

@@ -150,7 +150,7 @@ TEST(TrimmedObject, CostsFewSyncsAndNoRecovery) {
   s.stop({2});
   s.start({2});
   ASSERT_TRUE(s.until([&] { return s.redundant(); }));
-  EXPECT_EQ(s.status(s.owner()).recovery.found, 1u) << "only the index";
+  EXPECT_EQ(s.status(s.owner()).recovery.found, 0u) << "no range differs";
   EXPECT_EQ(files_of(s, vid_of(s)), 0u);
 }
 
