@@ -37,6 +37,7 @@ Shape shape_of(const Size& size) {
           .lease_margin = milliseconds(500),
           .large_stores = true,
           .follow_delay = NodeOptions{}.follow_delay,
+          .limits = {.attached_idle_ms = 20'000},  // some nodes have a read cache
           .spares = 1,
           .tune = [](Config& config) {
             config.measures = true;

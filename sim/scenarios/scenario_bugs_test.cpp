@@ -468,7 +468,7 @@ TEST(PlantedBugs, AReadOfACopyThatItsDiskLetGrowOld) {
 // Nobody asks for the objects, and no epoch changes: only the scrub comes by.
 TEST(PlantedBugs, MetadataThatRotAtOneMember) {
   expect_caught(SimBug::lost_copy_untold, [] {
-    Scenario s({.nodes = 3, .copies = 3, .objects = 200});
+    Scenario s({.nodes = 3, .copies = 3, .objects = 200, .limits = {.attached_idle_ms = 7'200'000}});
     EXPECT_TRUE(s.write_all(0, 200));
     s.run(seconds(12));  // until a checkpoint
     const std::uint32_t other = (s.owner() + 1) % 3;
