@@ -40,12 +40,14 @@ bool measure_size(const Size& size) {
 }  // namespace
 
 int measure_scale(std::uint32_t most) {
+  constexpr std::uint32_t design_nodes = 100;
   const Size base{.nodes = 3};
   bool ok = measure_size(base);
-  for (const auto dimension : {&Size::nodes, &Size::vdis, &Size::snapshots, &Size::objects})
+  for (const auto dimension : {&Size::vdis, &Size::snapshots, &Size::objects, &Size::nodes})
     for (std::uint32_t factor = 10; factor <= most; factor *= 10) {
       Size size = base;
       size.*dimension *= factor;
+      if (size.nodes > design_nodes) ok = measure_size({.nodes = design_nodes}) && ok;
       ok = measure_size(size) && ok;
     }
   return ok ? 0 : 1;

@@ -20,7 +20,7 @@ start() {
     1) options+=(--disk "$(drive 1)" --loops 1) ;;
     2) options+=(--disk "$(drive 2)" --loops 2 --disk-key "$work/drive.key") ;;
   esac
-  start_node "$1" "${options[@]}"
+  start_node "$1" "${options[@]}" "${@:2}"
 }
 drive_field() {
   dog_on "$1" --json node md info | "$SD_PYTHON" -c "import json, sys; print(json.load(sys.stdin)[-1]['$2'])"
@@ -31,7 +31,7 @@ await_drive() { wait_until 30 "the drive of node $1 to be $2" drive_is "$1" "$2"
 # Keeps the old drive as $work/old.
 exchange_drive() { rm -rf "$work/old" && mv "$(drive "$1")" "$work/old" && mkdir "$(drive "$1")"; }
 restart_with_empty_drive() { stop_node "$1" && exchange_drive "$1" && start "$1" && await_drive "$1" refused; }
-restart_with_old_drive() { rm -rf "$(drive "$1")" && mv "$work/old" "$(drive "$1")" && start "$1"; }
+restart_with_old_drive() { rm -rf "$(drive "$1")" && mv "$work/old" "$(drive "$1")" && start "$@"; }
 checksums() { find "$1/obj" "$1/meta" "$1/journal" -type f -exec cksum {} + | sort; }
 findings() { dog_on 0 cluster check; true; }
 finds() { findings | grep -Eq -- "$1"; }
@@ -101,12 +101,11 @@ check "it is written" dog_on 0 vdi write single <"$work/data"
 check "the cluster is healthy" wait_healthy 0
 check "node 1 keeps all its objects on the drive" dog_on 1 node md drain "$(node_dir 1)" --wait
 check "the drive is exchanged" exchange_drive 1
-check "the node stops rather than continue without it" wait_until 30 "node 1 to stop" node_dead 1
-start 1 2>/dev/null
-check "it does not start with the empty drive" \
-  wait_until 30 "the refusal" grep -q -- 'only copy.*--forget-missing-disks' "$(node_log 1)"
-check "it exits" wait_until 30 "node 1 to stop" node_dead 1
-check "it starts with the old drive" restart_with_old_drive 1
+check "the node goes on without it" await_drive 1 gone
+check "other VDIs are served" cmp <(dog_on 1 vdi read data) "$work/data"
+check "the advice is to take it back" wait_until 30 "that advice" finds '--take-back-disks'
+check "the node restarts with the empty drive" eval "stop_node 1 && start 1 && await_drive 1 refused"
+check "it starts with the old drive" eval "stop_node 1 && restart_with_old_drive 1 --take-back-disks"
 check "the cluster becomes healthy" wait_healthy 0
 check "the single copy is intact" cmp <(dog_on 0 vdi read single) "$work/data"
 summary

@@ -123,7 +123,7 @@ phase "What commands say"
 check "the cluster runs" json 0 'cluster info' "d['code'] == 'RUNNING' and d['nodes_up'] == 3 and d['recovery_enabled'] and d['trouble'] is None"
 check "nodes have details, whichever is asked" json 0 "node info $SD_BIND:$(node_port 2)" "d['address'].endswith(':$(node_port 2)') and d['nbd_port'] == $(node_nbd_port 2)"
 check "space is counted" json 0 'cluster df' "d['size'] > 0 and len(d['nodes']) == 3"
-check "three copies fill every node" json 0 'cluster df' "0 <= min(n['free'] for n in d['nodes']) - d['writable'] < 4096"
+check "three copies fill every node, but for its reserve" json 0 'cluster df' "64 << 20 <= min(n['free'] for n in d['nodes']) - d['writable'] < 65 << 20"
 check "recovery that is switched off is told" eval "dog_on 0 cluster recover disable && dog_on 0 cluster info | grep 'Recovery: *disabled'"
 check_exit 6 'recovery is disabled' "and no good health" dog_on 1 cluster check
 check "with a code" eval "[[ \$(dog_on 1 --json cluster check) == *RECOVERY_OFF* ]]"
