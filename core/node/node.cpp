@@ -240,6 +240,8 @@ void Node::Impl::stop(Time now, Effects& fx) {
   log(fx, LogLine::Level::info, "stopping");
   phase = Phase::leaving;
   due.leave = now + seconds(2);
+  last_scrub_mark = chores->scrub_mark(now, true);
+  if (last_scrub_mark) control.propose_untracked(now, *last_scrub_mark);
   fronts.locks.stop(now);
   fronts.nbd.stop(now, fx);
   fronts.guests.stop(now, fx);
@@ -257,14 +259,21 @@ void Node::Impl::begin_flush(Time now) {
   replica->on_request(now, identity.id(), std::move(request), true, replica_fx);
 }
 
+// If the cluster stops with this node, nobody else commits the mark.
+bool Node::Impl::awaits_scrub_mark() const {
+  const auto& logged = control.state().scrubs;
+  const auto at = logged.find(identity.id());
+  return last_scrub_mark && !control.others_can_go_on() &&
+         (at == logged.end() || at->second != last_scrub_mark->position);
+}
+
 void Node::Impl::advance_stop(Time now) {
   if (phase == Phase::running && now >= control.exit_at()) begin_flush(now);
   if (phase == Phase::leaving && due.leave != never) {
     // Leaving ends the unnamed locks that are not reserved by then, and hides which holders disconnected in order.
-    if (now < due.leave && control.is_member() && !fronts.locks.settled()) return;
+    if (now < due.leave && control.is_member() && (!fronts.locks.settled() || awaits_scrub_mark())) return;
     due.leave = never;
     if (auto marks = storage.new_marks(now, true)) control.propose_untracked(now, std::move(*marks));
-    if (auto mark = chores->scrub_mark(now, true)) control.propose_untracked(now, *mark);
     control.leave();
     due.next_phase = now + seconds(3);
   }

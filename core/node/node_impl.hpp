@@ -159,6 +159,7 @@ struct Node::Impl final : Peers::Sink {
   Time next_deadline() const;
   void stop(Time now, Effects& fx);
   void begin_flush(Time now);
+  bool awaits_scrub_mark() const;
   void advance_stop(Time now);
   [[gnu::cold]] void fail(std::string reason, Effects& fx);
   [[gnu::cold]] void log(StreamEffects& fx, LogLine::Level level, std::string text) {
@@ -261,6 +262,7 @@ struct Node::Impl final : Peers::Sink {
   Time removed_at = 0;           // see Tenure
   cluster::Evacuate evacuation;  // the last one that this node proposed
   Due due;
+  std::optional<cluster::MarkScrub> last_scrub_mark;  // proposed when the node was told to stop
   Seen seen;
   std::set<StreamId> proved;  // whose other end has proved who it is
   std::vector<std::string> key_findings;

@@ -46,7 +46,11 @@ while True:
 }
 all_at_their_guests() { vdis_are "[d['vm%d' % i]['owner'] for i in range(4)] == '$(for i in $(all_nodes); do address "$i"; done | xargs)'.split()"; }
 write_through() { echo data | dog_on "$1" vdi write "$2"; }
-restart() { stop_node "$1" && wait_until 30 "vm$1 to be adopted" vdis_are "'$(address "$1")' not in loads" && start_node "$1" && wait_healthy 0; }
+# An idle VDI keeps its owner until a request needs another.
+restart() {
+  stop_node "$1" && served_by "vm$1" "$1" && dog_on 0 vdi read "vm$1" 0 4096 >/dev/null && served_by "vm$1" 0 &&
+    start_node "$1" && wait_healthy 0
+}
 
 check "the cluster starts" start_cluster || exit 1
 check "the cluster is formatted" format_cluster 3 || exit 1
