@@ -175,7 +175,8 @@ struct Config {
   // Nodes that start anew may be the next release, and somebody raises the cluster's level as soon as that is possible,
   // or before; or (back) they may be the release before again, and nobody does.
   enum class Upgrade : std::uint8_t { none, ahead, back } upgrade = Upgrade::none;
-  Level old_release() const { return pools ? Level{pools_level - 1} : first_level; }
+  Level upgrade_from = 0;  // 0: the first level, or with pools the one before them
+  Level old_release() const { return upgrade_from != 0 ? upgrade_from : pools ? Level{pools_level - 1} : first_level; }
   bool pools = false;             // nodes have labels, and an operator works with pools (pool_operator.hpp)
   std::uint32_t pool_nodes = 0;   // with `pools`: storage nodes in addition to `nodes`
   std::uint32_t spares = 0;       // of the nodes: the last ones are absent until a script starts them

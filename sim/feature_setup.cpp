@@ -99,6 +99,7 @@ void erasure_code(FeatureDraw& d) {
 
 void upgrade(FeatureDraw& d) {
   d.config.upgrade = d.below(Site::upgrade, 3) == 0 ? Config::Upgrade::back : Config::Upgrade::ahead;
+  if (d.below(Site::ranges, 2) == 0) d.config.upgrade_from = ranges_level - 1;
 }
 
 // Small stores reuse their space soon, and little memory turns deltas into bases.

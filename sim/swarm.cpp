@@ -314,6 +314,9 @@ bool apply_override(Config& config, std::string_view word) {
   } else if (key == "upgrade" && n <= 2) {
     if (n != 0) remove_excluded(*find_feature(key), config);
     config.upgrade = is_allowed(*find_feature(key), config) ? static_cast<Config::Upgrade>(n) : Config::Upgrade::none;
+    config.upgrade_from = 0;
+  } else if (key == "upgrade_from" && n < newest_level) {
+    config.upgrade_from = static_cast<Level>(n);
   } else if (key == "loops" && n >= 1 && n <= 256) {
     config.loops = n;
   } else if (key == "min_copies" && n <= limits::max_copies) {
@@ -378,6 +381,8 @@ std::string shape_text(const Config& config) {
   text += "faults=" + names_of(config.faults, fault_names) + " ";
   // Before the flags: after break_plan=1 this word has no effect.
   if (config.upgrade != Config::Upgrade::none) add(text, "upgrade", static_cast<std::uint64_t>(config.upgrade));
+  if (config.upgrade != Config::Upgrade::none && config.upgrade_from != 0)
+    add(text, "upgrade_from", config.upgrade_from);
   for (const Feature& feature : features())
     if (feature.flag && feature.in(config)) add(text, feature.name, 1);
   if (config.network.late_resume) add(text, "late_resume", 1);

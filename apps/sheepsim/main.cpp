@@ -378,7 +378,7 @@ int main(int argc, char** argv) {
       "overrides", options.overrides,
       "key=value: nodes, gateways, copies, zones, vdis, guests, ops, depth, regions, chaos_ms, gap_ms, length_ms, "
       "final_power, check_every, data_strips, disks, loops, disk_loss, cache_file, baselines, snapshots, datagrams, "
-      "extents, upgrade, pools; faults=a,b or none; mix=a,b");
+      "extents, upgrade, upgrade_from, pools; faults=a,b or none; mix=a,b");
   if (const auto code = app.parse(argc, argv, 1)) return *code;
   if (options.protection && (!options.overrides.empty() || pairs || do_shrink || keep || !soak_time.empty() ||
                              !replay_file.empty() || !decisions_to_write.empty() || !decisions_to_replay.empty())) {

@@ -8,6 +8,15 @@ namespace sd {
 namespace purge_test {
 
 const auto idle = [](Vid) { return false; };
+const std::vector<Oid> no_objects;
+
+Purge::Stored store_of(const std::vector<Oid>& objects) {
+  return [&objects](Oid from, std::size_t most) {
+    std::vector<Oid> found(std::ranges::lower_bound(objects, from), objects.end());
+    found.resize(std::min(found.size(), most));
+    return found;
+  };
+}
 
 cluster::State with_disk(bool deleted) {
   cluster::State state;
@@ -27,7 +36,7 @@ TEST(Purge, RemovesTheObjectsOfDeletedDisksAndOfNoOthers) {
   const auto state = with_disk(true);
   const Vid vid = state.vdis.begin()->first;
   std::vector<Oid> objects{Oid::data(vid, 0), Oid::data(vid, 1), Oid::data(vid + 1, 0)};
-  const auto stored = [&] { return objects; };
+  const auto stored = store_of(objects);
   Purge purge;
   std::vector<peer::ObjectRequest> out;
   purge.tick(state, stored, idle, out);
@@ -55,7 +64,7 @@ TEST(Purge, StartsOverWhenTheNumberIsReusedAndDeletedBetweenTwoTicks) {
   const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };
   const Vid vid = state.vdis.begin()->first;
   std::vector<Oid> objects;
-  const auto stored = [&] { return objects; };
+  const auto stored = store_of(objects);
   Purge purge;
   std::vector<peer::ObjectRequest> out;
   purge.tick(state, stored, idle, out);
@@ -69,7 +78,7 @@ TEST(Purge, StartsOverWhenTheNumberIsReusedAndDeletedBetweenTwoTicks) {
   EXPECT_EQ(out.size(), 1u);
 }
 
-TEST(Purge, OfManyDisksTakesSomeAtATimeAndListsTheStoreOnceForAll) {
+TEST(Purge, OfManyDisksTakesSomeAtATime) {
   auto state = with_disk(true);
   const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };
   for (std::size_t i = 0; i < 2 * Purge::disks_per_tick; ++i) {
@@ -79,8 +88,7 @@ TEST(Purge, OfManyDisksTakesSomeAtATimeAndListsTheStoreOnceForAll) {
   }
   Purge purge;
   std::vector<peer::ObjectRequest> out;
-  std::size_t listings = 0;
-  const auto stored = [&] { return ++listings, std::vector<Oid>{}; };
+  const auto stored = store_of(no_objects);
   for (int round = 0; round < 3; ++round) {
     for (int tick = 0; tick < 3; ++tick) purge.tick(state, stored, idle, out);
     const std::vector<Vid> done = purge.done_disks(SIZE_MAX);
@@ -89,7 +97,6 @@ TEST(Purge, OfManyDisksTakesSomeAtATimeAndListsTheStoreOnceForAll) {
     for (const Vid vid : done) apply(cluster::PurgeVdi{state.find(vid)->disk()});
   }
   EXPECT_TRUE(state.vdis.empty());
-  EXPECT_LE(listings, 9u);
 }
 
 #ifdef SD_SIM_BUGS
@@ -99,7 +106,7 @@ TEST(Purge, ThePlantedBugEndsItUnderAWrite) {
     planted_bug = bug;
     Purge purge;
     std::vector<peer::ObjectRequest> out;
-    purge.tick(state, [] { return std::vector<Oid>{}; }, [](Vid) { return true; }, out);
+    purge.tick(state, store_of(no_objects), [](Vid) { return true; }, out);
     EXPECT_EQ(purge.done(state.vdis.begin()->first), bug == SimBug::purge_once);
   }
 }
@@ -111,7 +118,7 @@ TEST(Purge, LooksAgainUntilNothingIsThereAndNothingIsOnItsWay) {
   const Vid vid = state.vdis.begin()->first;
   std::vector<Oid> objects;
   bool busy = true;
-  const auto stored = [&] { return objects; };
+  const auto stored = store_of(objects);
   const auto works = [&](Vid) { return busy; };
   Purge purge;
   std::vector<peer::ObjectRequest> out;
@@ -133,10 +140,11 @@ TEST(Purge, LooksAgainUntilNothingIsThereAndNothingIsOnItsWay) {
 TEST(Purge, HasOnlySoManyUnderWay) {
   const auto state = with_disk(true);
   const Vid vid = state.vdis.begin()->first;
-  const auto stored = [&] {
-    std::vector<Oid> oids;
-    for (std::uint32_t i = 0; i < 100; ++i) oids.push_back(Oid::data(vid, i));
-    return oids;
+  std::vector<Oid> objects;
+  for (std::uint32_t i = 0; i < 4 * Purge::at_once; ++i) objects.push_back(Oid::data(vid, i));
+  const auto stored = [&](Oid from, std::size_t most) {
+    EXPECT_LE(most, Purge::at_once);
+    return store_of(objects)(from, most);
   };
   Purge purge;
   std::vector<peer::ObjectRequest> out;
@@ -150,7 +158,7 @@ TEST(Purge, HasOnlySoManyUnderWay) {
 TEST(Purge, ForgetsADiskThatIsGoneOrLives) {
   const auto deleted = with_disk(true);
   const Vid vid = deleted.vdis.begin()->first;
-  const auto nothing = [] { return std::vector<Oid>{}; };
+  const auto nothing = store_of(no_objects);
   Purge purge;
   std::vector<peer::ObjectRequest> out;
   purge.tick(deleted, nothing, idle, out);

@@ -127,7 +127,7 @@ TEST_F(TrashCan, RandomCommandsKeepTheStateConsistent) {
     const DiskLookup lookup = state.lookup;
     restart();
     ASSERT_TRUE(lookup.live == state.lookup.live && lookup.snapshots == state.lookup.snapshots &&
-                lookup.converted == state.lookup.converted && lookup.children == state.lookup.children)
+                lookup.known == state.lookup.known && lookup.children == state.lookup.children)
         << step;
     std::set<std::uint64_t> identities;
     for (const auto& [vid, each] : state.vdis)

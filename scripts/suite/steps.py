@@ -36,6 +36,7 @@ FEATURES = (
     ("fencing on vhost-user", "upgrade=0 holders=1 vhost=1", 30, 2000),
     ("pools", "pools=1 rack_loss=1 relabel=1", 50, 4000),
     ("upgrades", "upgrade=1", 30, 2000),
+    ("upgrades from level 4", "upgrade=1 upgrade_from=4", 30, 2000),
     ("damaged journals, old levels", "faults=journal_rot,kill upgrade=2 chaos_ms=50000", 30, 1000),
     ("a node that lies", "faults=evil", 30, 2000))
 
@@ -114,6 +115,8 @@ def seeds(jobs: int, long: bool) -> Iterator[Step]:
         yield step(f"seeds, {name}", f"{SERVICESIM} {name}", 5000 if long else 500)
         yield step(f"{name} determinism", f"{SERVICESIM} {name} --check-determinism", 10)
         yield step(f"{name} planted bugs", f"{SERVICESIM} {name} --bugs --recorded sim/seeds/{name}-bugs.txt", 1000)
+    if long:
+        yield Step("sim scale costs", f"{SIM} --scale-costs 10", Load.ONE_CPU, ("build sim",))
     yield Step("sim replay", f"{SIM} --replay sim/regressions/request-for-the-former-node-at-an-address.txt",
                Load.ONE_CPU, ("build sim",))
     yield Step("sim nfs, commit beside a refused write", f"{SERVICESIM} nfs --seed 2751", Load.ONE_CPU, ("build sim",))

@@ -38,7 +38,7 @@ std::uint64_t most_stored_bytes(const Config& config) {
 ExtentDrive NodeMachine::draw_store(std::uint8_t number) {
   const Config& config = world_.config;
   const bool old_release = options_.levels.newest == config.old_release() || config.upgrade == Config::Upgrade::back;
-  if (!config.extents || old_release || options_.vnodes == 0) return {};
+  if (!config.extents || (old_release && config.old_release() < pools_level) || options_.vnodes == 0) return {};
   const bool first_of_cluster = id_ == 0 && number == 0;
   if (!first_of_cluster && !world_.decisions.chance(Site::extents, config.extent_percent, 100)) return {};
   const std::uint64_t bytes = std::max(most_stored_bytes(config) + config.extent_spare_bytes, min_extent_bytes);

@@ -8,6 +8,7 @@
 #include "core/compat/report.hpp"
 #include "core/node/metrics.hpp"
 #include "sim/operators/admin.hpp"
+#include "sim/scenarios/scenario.hpp"
 
 namespace sd::sim {
 
@@ -50,7 +51,8 @@ std::string name_of(std::uint32_t vdi) { return "idle" + std::to_string(vdi); }
 
 }  // namespace measuring
 
-MeasuredCluster::MeasuredCluster(const Size& size) : size_(size), scenario_(measuring::shape_of(size)) {
+MeasuredCluster::MeasuredCluster(const Size& size)
+    : size_(size), scenario_(std::make_unique<Scenario>(measuring::shape_of(size))) {
   order(client::GraceTime{600'000}, 0);
   const std::uint64_t before = measuring::heap_bytes();
   populate();
@@ -59,8 +61,12 @@ MeasuredCluster::MeasuredCluster(const Size& size) : size_(size), scenario_(meas
   memory_ = measuring::heap_bytes() - std::min(before, measuring::heap_bytes());
 }
 
+MeasuredCluster::~MeasuredCluster() = default;
+
+std::string MeasuredCluster::trouble() const { return trouble_.empty() ? scenario_->trouble() : trouble_; }
+
 void MeasuredCluster::populate() {
-  for (std::uint32_t object = 0; object < size_.objects; ++object) write("vol0", object, 0);
+  for (std::uint32_t index = 0; index < size_.objects; ++index) write("vol0", index, 0);
   for (std::uint32_t vdi = 0; vdi < size_.vdis; ++vdi) {
     const std::uint32_t node = vdi % size_.nodes;
     client::VdiCreate create;
@@ -68,7 +74,7 @@ void MeasuredCluster::populate() {
     create.size = std::uint64_t{100} << 30;
     order(create, node);
     order(client::VdiRead{create.name, 0, measuring::sector}, node);
-    for (std::uint32_t object = 0; object < size_.vdi_objects; ++object) write(create.name, object, node);
+    for (std::uint32_t index = 0; index < size_.vdi_objects; ++index) write(create.name, index, node);
     for (std::uint32_t tag = 0; tag < size_.snapshots; ++tag)
       order(client::VdiSnapshot{create.name, "s" + std::to_string(tag)}, node);
   }
@@ -76,7 +82,7 @@ void MeasuredCluster::populate() {
 
 void MeasuredCluster::order(const client::SdRequest& request, std::uint32_t node) {
   if (!trouble().empty()) return;
-  Admin& admin = *scenario_.world().admin;
+  Admin& admin = *scenario_->world().admin;
   admin.order(request, node);
   run_until([&] { return admin.done(); });
   if (!trouble().empty()) return;
@@ -84,9 +90,9 @@ void MeasuredCluster::order(const client::SdRequest& request, std::uint32_t node
   if (std::holds_alternative<client::Error>(admin.reply()->result)) trouble_ = "a request has failed";
 }
 
-void MeasuredCluster::write(const std::string& vdi, std::uint32_t object, std::uint32_t node) {
-  const Slice data = scenario_.world().pool.copy_of(std::string(measuring::sector, 'x'));
-  order(client::VdiWrite{vdi, std::uint64_t{object} * limits::object_size, true, {data}}, node);
+void MeasuredCluster::write(const std::string& vdi, std::uint32_t index, std::uint32_t node) {
+  const Slice data = scenario_->world().pool.copy_of(std::string(measuring::sector, 'x'));
+  order(client::VdiWrite{vdi, std::uint64_t{index} * limits::object_size, true, {data}}, node);
 }
 
 Time MeasuredCluster::timed(const std::function<void()>& step) {
@@ -98,21 +104,21 @@ Time MeasuredCluster::timed(const std::function<void()>& step) {
 }
 
 void MeasuredCluster::run_until(const std::function<bool()>& condition) {
-  const Time limit = scenario_.now() + measuring::patience;
+  const Time limit = scenario_->now() + measuring::patience;
   while (trouble().empty() && !condition()) {
-    if (scenario_.now() >= limit) trouble_ = "the cluster does not come to rest" + scenario_.troubles();
-    ended_.cpu += timed([&] { scenario_.world().step(); });
+    if (scenario_->now() >= limit) trouble_ = "the cluster does not come to rest" + scenario_->troubles();
+    ended_.cpu += timed([&] { scenario_->world().step(); });
   }
 }
 
 void MeasuredCluster::come_to_rest() {
-  Time look_at = scenario_.now() + milliseconds(200);
+  Time look_at = scenario_->now() + milliseconds(200);
   run_until([&] {
-    if (scenario_.now() < look_at) return false;
-    look_at = scenario_.now() + milliseconds(100);
-    const cluster::State& state = scenario_.state(0);
-    if (!scenario_.redundant() || !state.lookup.deleting.empty() || !state.unsealed().empty()) return false;
-    return std::ranges::all_of(scenario_.world().nodes, [](const auto& machine) {
+    if (scenario_->now() < look_at) return false;
+    look_at = scenario_->now() + milliseconds(100);
+    const cluster::State& state = scenario_->state(0);
+    if (!scenario_->redundant() || !state.lookup.deleting.empty() || !state.unsealed().empty()) return false;
+    return std::ranges::all_of(scenario_->world().nodes, [](const auto& machine) {
       return !machine->running() || machine->node()->status(machine->local_time()).recovery.collected;
     });
   });
@@ -121,16 +127,16 @@ void MeasuredCluster::come_to_rest() {
 Costs MeasuredCluster::totals() const {
   Costs all = ended_;
   for (std::uint32_t node = 0; node <= size_.nodes; ++node) {
-    const NodeMachine& machine = scenario_.machine(node);
+    const NodeMachine& machine = scenario_->machine(node);
     all.syncs += machine.disk.stats().syncs;
     if (!machine.running()) continue;
     const peer::SentMessages sent = NodeInvariants::sent(*machine.node());
     all.messages += sent.all;
     all.recovery_messages += sent.of_owners + sent.of_recovery;
   }
-  all.bytes = scenario_.world().network.stats().bytes;
-  all.log_entries = scenario_.state(0).applied;
-  all.took = scenario_.now();
+  all.bytes = scenario_->world().network.stats().bytes;
+  all.log_entries = scenario_->state(0).applied;
+  all.took = scenario_->now();
   return all;
 }
 
@@ -150,8 +156,8 @@ Costs MeasuredCluster::measure(const std::function<void()>& event) {
 }
 
 Costs MeasuredCluster::idle(Time length) {
-  const Time end = scenario_.now() + length;
-  return measure([&] { run_until([&] { return scenario_.now() >= end; }); });
+  const Time end = scenario_->now() + length;
+  return measure([&] { run_until([&] { return scenario_->now() >= end; }); });
 }
 
 Costs MeasuredCluster::request() {
@@ -162,8 +168,8 @@ Costs MeasuredCluster::request() {
 
 // The node stays away until the others have recovered without it.
 Costs MeasuredCluster::restart() {
-  const std::uint32_t node = scenario_.leader() == 1 ? 2 : 1;
-  NodeMachine& machine = scenario_.machine(node);
+  const std::uint32_t node = scenario_->leader() == 1 ? 2 : 1;
+  NodeMachine& machine = scenario_->machine(node);
   return measure([&] {
     peer::SentMessages sent;
     machine.stop();
@@ -173,7 +179,7 @@ Costs MeasuredCluster::restart() {
     });
     ended_.messages += sent.all;
     ended_.recovery_messages += sent.of_owners + sent.of_recovery;
-    run_until([&] { return scenario_.state(0).epochs.size() == 1; });
+    run_until([&] { return scenario_->state(0).epochs.size() == 1; });
     machine.start();
     come_to_rest();
   });
@@ -181,16 +187,16 @@ Costs MeasuredCluster::restart() {
 
 Costs MeasuredCluster::lose_drive() {
   return measure([&] {
-    const Epoch before = scenario_.state(0).epoch();
-    scenario_.machine(1).lose_disk(1);
-    run_until([&] { return scenario_.state(0).epoch() != before; });
+    const Epoch before = scenario_->state(0).epoch();
+    scenario_->machine(1).lose_disk(1);
+    run_until([&] { return scenario_->state(0).epoch() != before; });
     come_to_rest();
   });
 }
 
 Costs MeasuredCluster::add_node() {
   return measure([&] {
-    scenario_.machine(size_.nodes).start();
+    scenario_->machine(size_.nodes).start();
     come_to_rest();
   });
 }
@@ -211,7 +217,7 @@ Costs MeasuredCluster::list_vdis() {
     do {
       order(list, 0);
       const auto* data =
-          trouble().empty() ? std::get_if<client::Data>(&scenario_.world().admin->reply()->result) : nullptr;
+          trouble().empty() ? std::get_if<client::Data>(&scenario_->world().admin->reply()->result) : nullptr;
       const auto page = data ? client::report_from<client::VdiPage>(*data) : std::nullopt;
       list.first_vid = page ? page->next_vid : 0;
     } while (list.first_vid != 0);
@@ -219,13 +225,13 @@ Costs MeasuredCluster::list_vdis() {
 }
 
 Costs MeasuredCluster::scrape_metrics() {
-  const NodeMachine& machine = scenario_.machine(0);
+  const NodeMachine& machine = scenario_->machine(0);
   return measure([&] { ended_.cpu += timed([&] { machine.node()->metrics(machine.local_time()); }); });
 }
 
 std::uint64_t MeasuredCluster::volumes() const {
   std::uint64_t count = 0;
-  for (const auto& machine : scenario_.world().nodes)
+  for (const auto& machine : scenario_->world().nodes)
     if (machine->running()) count += NodeInvariants::volumes(*machine->node());
   return count;
 }

@@ -1,12 +1,15 @@
 // A simulated cluster of a given size, and what events cost it. Objects have one sector each, and no checker runs.
 #pragma once
 #include <functional>
-#include <optional>
+#include <memory>
 #include <string>
 
-#include "sim/scenarios/scenario.hpp"
+#include "core/api/protocol.hpp"
+#include "core/base/time.hpp"
 
 namespace sd::sim {
+
+class Scenario;
 
 struct Size {
   std::uint32_t nodes = 5;      // with two data drives each; one more can join
@@ -28,6 +31,7 @@ struct Costs {
 class MeasuredCluster {
  public:
   explicit MeasuredCluster(const Size& size);
+  ~MeasuredCluster();
 
   // Each waits until the cluster is at rest again.
   Costs idle(Time length);
@@ -41,12 +45,12 @@ class MeasuredCluster {
 
   std::uint64_t memory_per_node() const { return memory_ / size_.nodes; }  // that the VDIs and objects have added
   std::uint64_t volumes() const;                                           // machines of VDIs, on all nodes
-  std::string trouble() const { return trouble_.empty() ? scenario_.trouble() : trouble_; }  // empty: all went well
+  std::string trouble() const;                                             // empty: all went well
 
  private:
   void populate();
   void order(const client::SdRequest& request, std::uint32_t node);
-  void write(const std::string& vdi, std::uint32_t object, std::uint32_t node);
+  void write(const std::string& vdi, std::uint32_t index, std::uint32_t node);
   void run_until(const std::function<bool()>& condition);
   void come_to_rest();
   Costs totals() const;
@@ -54,7 +58,7 @@ class MeasuredCluster {
   Time timed(const std::function<void()>& step);
 
   Size size_;
-  Scenario scenario_;
+  std::unique_ptr<Scenario> scenario_;
   std::string trouble_;
   Costs ended_;  // of processes that are over
   Time longest_step_ = 0;
