@@ -3,12 +3,19 @@
 #include <fmt/format.h>
 
 #include <cstdio>
+#include <ctime>
 
 #include "sim/scale/measured_cluster.hpp"
 
 namespace sd::sim {
 
 namespace {
+
+Time thread_cpu_time() {
+  timespec now{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  return seconds(static_cast<std::uint64_t>(now.tv_sec)) + static_cast<Time>(now.tv_nsec);
+}
 
 void print_costs(std::string_view event, const Costs& costs) {
   constexpr double ms = 1e6;
@@ -19,7 +26,7 @@ void print_costs(std::string_view event, const Costs& costs) {
 }
 
 bool measure_size(const Size& size) {
-  MeasuredCluster cluster(size);
+  MeasuredCluster cluster(size, thread_cpu_time);
   fmt::print("\n{} nodes, {} VDIs with {} snapshots each, {} objects more: {} KB of memory per node, {} machines\n\n",
              size.nodes, size.vdis, size.snapshots, size.objects, cluster.memory_per_node() >> 10, cluster.volumes());
   fmt::print("| event | messages | of recovery or I/O | KB | syncs | log entries | CPU, ms | longest step, ms | s |\n");

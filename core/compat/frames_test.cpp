@@ -79,7 +79,9 @@ void for_each_request(BufferPool& pool, auto&& f) {
     Fill fill;
     T::fields(request, [&](auto&... field) { (fill(field), ...); });
     if constexpr (carries_data<T>) request.data = {pool.copy_of("some "), pool.copy_of("data")};
-    if constexpr (!std::is_same_v<T, Unsupported>) f(SdRequest(std::move(request)));
+    // Requests that no release has had exist only in tagged form.
+    if constexpr (!std::is_same_v<T, Unsupported> && !std::is_same_v<T, SetScrubPeriod>)
+      f(SdRequest(std::move(request)));
   });
 }
 
@@ -148,7 +150,8 @@ TEST(ClientProtocol, EveryRequestComesBackAsItWas) {
     EXPECT_EQ(decoded->request.index(), request.index());
     EXPECT_EQ(encode_request(decoded->header, decoded->request), body);
   });
-  EXPECT_EQ(count, SdRequest::count - 1);
+  EXPECT_EQ(count, SdRequest::count - 2);
+  EXPECT_FALSE(has_positional_form(SetScrubPeriod{1}));
 }
 
 TEST(ClientProtocol, NoRequestSurvivesBeingCutOrExtended) {

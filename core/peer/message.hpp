@@ -209,7 +209,7 @@ struct ObjectRequest {
     // From retries_level on, likewise to a gateway, about the changes whose numbers are in `have`. Reply: `receipts`.
     show_receipts,
     keep_receipts,  // they are durably applied to this object
-    // From ranges_level on, from a collector to the owner. Reply: ok if no object of an earlier generation can still get
+    // From ranges_level on, by a collector to the owner. Reply: ok if no object of an earlier generation can still get
     // its index entry, else busy
     unnamed,
   };

@@ -8,7 +8,7 @@
 // - Each change of the owner or of the members begins a new generation. The first time an object is touched after a
 //   change of its own members, they are asked (peering.hpp); until it is ready its operations wait.
 //
-// States of an object: unpeered -> peering -> ready, and back to unpeered with such a change and after a member's error.
+// States of an object: unpeered -> peering -> ready, and back to unpeered with such a change or a member's error.
 //
 // Invariants (check_state):
 // - ready: every acting member holds `version` minus what is in `writes`, a run of consecutive versions that ends in

@@ -87,7 +87,7 @@ class VdiJobs {
   void on_scan_request(Time now, NodeId from, const peer::ScanRequest& request, GatewayEffects& out);
   void drive_scans(Time now, GatewayEffects& out);  // every 100 ms
   void report_scans(GatewayEffects& out);           // whenever all replies of the volumes are collected
-  // Below it: scans the VDIs that this node owns, and adopts its share of those whose owner is down; with `adopt`, also those
+  // Below it: scans this node's VDIs, and adopts its share of those whose owner is down; with `adopt`, also those
   // that no other node adopts. True when all owned ones are redundant in the current generation.
   bool recover(Time now, std::size_t budget, bool adopt, GatewayEffects& out);
   // For the VDIs that are clean: renews baselines, and removes trimmed objects. See Volume.

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """What idle VDIs cost one node: its memory, and the instructions for a request to another VDI. Needs valgrind."""
 import argparse
-import contextlib
 import re
 import signal
 import subprocess
@@ -77,8 +76,7 @@ def count_instructions(cluster: Cluster, node: Node) -> tuple[int, int]:
 def measure(vdis: int, snapshots: int) -> None:
     with tempfile.TemporaryDirectory(prefix="sheepdog-") as directory, ports.reserve() as reserved:
         cluster = Cluster(Path(directory), reserved)
-        with contextlib.ExitStack() as cleanup:
-            cleanup.callback(lambda: [node.kill() for node in cluster.nodes])
+        try:
             (node,) = cluster.start(1, "--journal-size", "32", "--poll-us", "0")
             node.dog("vdi", "create", "guest", "4M")
             before = resident_kb(node)
@@ -86,6 +84,9 @@ def measure(vdis: int, snapshots: int) -> None:
             time.sleep(UNTIL_IDLE_S)
             grown = resident_kb(node) - before
             read, write = count_instructions(cluster, node)
+        finally:
+            for each in cluster.nodes:
+                each.kill()
     print(f"| {vdis} | {grown} | {grown * 1024 // (vdis * (snapshots + 1))} | {read} | {write} |", flush=True)
 
 

@@ -533,7 +533,7 @@ static bool misses_a_disk(const World& world) {
   });
 }
 
-// While nodes are away or recovery runs, if the log shows all that has happened, and every object can lose one more copy.
+// While nodes are away or recovery runs, if the log shows every fault, and every object can lose one more copy.
 bool Faults::may_lose_drive_too() const {
   const cluster::State* state = nullptr;
   for (const auto& machine : world_.nodes)

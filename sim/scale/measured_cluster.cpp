@@ -3,7 +3,6 @@
 #include <malloc.h>
 
 #include <algorithm>
-#include <ctime>
 
 #include "core/compat/report.hpp"
 #include "core/node/metrics.hpp"
@@ -17,12 +16,6 @@ namespace measuring {
 constexpr Time patience = seconds(3600);
 constexpr Time until_idle = seconds(30);  // longer than a VDI keeps its machines
 constexpr std::uint64_t sector = 512;
-
-Time cpu_time() {
-  timespec now{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-  return seconds(static_cast<std::uint64_t>(now.tv_sec)) + static_cast<Time>(now.tv_nsec);
-}
 
 std::uint64_t heap_bytes() {
   const struct mallinfo2 heap = mallinfo2();
@@ -51,8 +44,8 @@ std::string name_of(std::uint32_t vdi) { return "idle" + std::to_string(vdi); }
 
 }  // namespace measuring
 
-MeasuredCluster::MeasuredCluster(const Size& size)
-    : size_(size), scenario_(std::make_unique<Scenario>(measuring::shape_of(size))) {
+MeasuredCluster::MeasuredCluster(const Size& size, Clock cpu_time)
+    : size_(size), cpu_time_(cpu_time), scenario_(std::make_unique<Scenario>(measuring::shape_of(size))) {
   order(client::GraceTime{600'000}, 0);
   const std::uint64_t before = measuring::heap_bytes();
   populate();
@@ -96,9 +89,9 @@ void MeasuredCluster::write(const std::string& vdi, std::uint32_t index, std::ui
 }
 
 Time MeasuredCluster::timed(const std::function<void()>& step) {
-  const Time began = measuring::cpu_time();
+  const Time began = cpu_time_();
   step();
-  const Time taken = measuring::cpu_time() - began;
+  const Time taken = cpu_time_() - began;
   longest_step_ = std::max(longest_step_, taken);
   return taken;
 }

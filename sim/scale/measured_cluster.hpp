@@ -30,7 +30,8 @@ struct Costs {
 
 class MeasuredCluster {
  public:
-  explicit MeasuredCluster(const Size& size);
+  using Clock = Time (*)();
+  explicit MeasuredCluster(const Size& size, Clock cpu_time = [] { return Time{0}; });
   ~MeasuredCluster();
 
   // Each waits until the cluster is at rest again.
@@ -58,6 +59,7 @@ class MeasuredCluster {
   Time timed(const std::function<void()>& step);
 
   Size size_;
+  Clock cpu_time_;
   std::unique_ptr<Scenario> scenario_;
   std::string trouble_;
   Costs ended_;  // of processes that are over
