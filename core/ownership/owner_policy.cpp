@@ -154,7 +154,7 @@ void OwnerPolicy::follow_pins(Time now, const Start& start, Effects& out) {
   for (std::size_t looks = 0; at != state_.pins.end() && looks < pins_per_round; ++at, ++looks) {
     const cluster::Vdi* vdi = state_.known(at->first);
     const NodeId to = vdi ? pinned_node(*vdi) : 0;
-    if (to == self_ && !state_.is_up(vdi->owner)) out.take.push_back(vdi->vid);
+    if (vdi && to == self_ && !state_.is_up(vdi->owner)) out.take.push_back(vdi->vid);
     if (to == 0 || to == self_ || vdi->owner != self_) continue;
     Owned& owned = owned_of(*vdi);
     const std::uint64_t index = at->second.index;

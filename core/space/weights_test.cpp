@@ -35,7 +35,7 @@ struct Cluster {
     std::uint64_t capacity = 0, most = 0;
     for (const PoolNode& node : pool.nodes) capacity += spaces.at(node.id).total >> 40;
     for (const auto& [id, count] : counts)
-      most = std::max(most, 100 * count * capacity / (spaces.at(id).total >> 40) / objects / pool.copies);
+      most = std::max(most, 100 * count * capacity / (spaces.at(id).total >> 40) / std::max(objects, 1u) / pool.copies);
     return most;
   }
 
