@@ -82,7 +82,7 @@ void define(sd::options::CommandLine& app, Arguments& a) {
                    : "start without --wipe first: the refusal of the device gives the ID";
       });
   app.flag("--forget-missing-disks", a.forget_disks,
-           "Start even if a missing drive may hold the only copy of some data; that data is then lost");
+           "Below level 5: start even if a missing drive may hold the only copy of some data, and lose that data");
   app.flag("--take-back-disks", a.take_back_disks,
            "Use drives again that the node has dropped, if the cluster still lacks their data");
   app.flag("--existing", a.existing,

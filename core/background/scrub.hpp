@@ -31,7 +31,7 @@ class Scrub {
 
   // Before the first `next`.
   void resume(const cluster::ScrubPosition& position) { position_ = saved_ = position; }
-  // The object that is to be read now, if any; its answer is awaited from then on. `wanted`: false for objects of disks
+  // The object that is to be read now, if any; its reply is awaited from then on. `wanted`: false for objects of VDIs
   // that are gone.
   std::optional<Oid> next(Time now, const Circumstances& node, const Stored& stored,
                           const std::function<bool(Oid)>& wanted);

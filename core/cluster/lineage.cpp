@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/sim_bug.hpp"
+#include "core/cluster/name_prefix.hpp"
 #include "core/cluster/vdi_name.hpp"
 
 namespace sd::cluster {
@@ -70,11 +71,8 @@ Objection no_such_group(const std::string& name) {
 }
 
 std::vector<Vid> snapshots_of(const State& state, const std::string& name) {
-  const std::string prefix = name + "@";
-  const auto& all = state.snapshots();
   std::vector<Vid> found;
-  for (auto at = all.lower_bound(prefix); at != all.end() && at->first.starts_with(prefix); ++at)
-    found.push_back(at->second);
+  for (const auto& [full_name, vid] : names_with_prefix(state.snapshots(), name + "@")) found.push_back(vid);
   return found;
 }
 

@@ -6,7 +6,7 @@
 namespace sd::volume_detail {
 
 namespace {
-constexpr Time scan_patience = seconds(3);  // without a step or a copy in flight
+constexpr Time scan_timeout = seconds(3);  // without a step or a copy in flight
 
 // Nothing has written it in this generation.
 bool has_stayed_ready(const replication::Object& object, std::uint64_t generation) {
@@ -276,7 +276,7 @@ bool DiskRecovery::is_stalled() {
   });
   const std::uint64_t steps = sweep_.next() + next_index_object_ + 2 * now.found - now.open;
   if (std::exchange(progress_, steps) != steps || copies || (lists_ && lists_->op() != 0)) progress_at_ = context_.now;
-  return context_.now >= progress_at_ + scan_patience;
+  return context_.now >= progress_at_ + scan_timeout;
 }
 
 void DiskRecovery::leave_the_rest() {

@@ -24,7 +24,7 @@ struct Costs {
   std::uint64_t messages = 0;           // between nodes
   std::uint64_t recovery_messages = 0;  // of those: surveys, scans, proposals, and what owners and replicas say
   std::uint64_t bytes = 0, syncs = 0, log_entries = 0;
-  Time cpu = 0, longest_step = 0;  // processor time, with the simulator's own share
+  Time cpu = 0, longest_step = 0;  // CPU time, with the simulator's own share
   Time took = 0;                   // simulated
 };
 

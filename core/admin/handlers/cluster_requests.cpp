@@ -7,6 +7,7 @@
 #include "core/base/program_version.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/drain.hpp"
+#include "core/cluster/name_prefix.hpp"
 #include "core/cluster/vdi_name.hpp"
 #include "core/health/cluster_check.hpp"
 #include "core/health/degraded_report.hpp"
@@ -98,11 +99,12 @@ void ClusterRequests::on(ClusterStatus&) {
   report.policy = state.policy;
   report.epoch = state.epoch();
   report.clean_epoch = state.epochs.empty() ? 0 : state.epochs.front().epoch;
-  for (const auto& [vid, vdi] : state.vdis) {
-    if (!vdi.is_disk() || cluster::is_reserved_name(vdi.name)) continue;
-    ++report.vdis;
-    // Those of the system are as large as a disk can be, and hold little.
-    if (!vdi.name.starts_with('.')) report.vdi_bytes += vdi.size;
+  report.vdis = static_cast<decltype(report.vdis)>(state.live_disks().size());
+  report.vdi_bytes = state.lookup.live_bytes;
+  // The system's own VDIs are as large as a VDI can be, and hold little.
+  for (const auto& [name, vid] : cluster::names_with_prefix(state.live_disks(), ".")) {
+    report.vdis -= cluster::is_reserved_name(name);
+    report.vdi_bytes -= state.find(vid)->size;
   }
   report.node = status.id;
   report.leader = status.leader_id;
