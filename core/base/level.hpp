@@ -91,6 +91,8 @@ inline constexpr Level ranges_level = 5;
 inline constexpr Level scrub_level = 5;
 // An extent store that grows can move its metadata log: docs/design/extent-store.md.
 inline constexpr Level moved_log_level = 5;
+// Control messages pass between the parts of a large frame: core/peer/link.hpp.
+inline constexpr Level parts_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -43,6 +43,7 @@
   X(forget_silently, "a write that comes late is carried out though nobody remembers if it was before")               \
   X(collect_unread,                                                                                                   \
     "a member removes a copy that belongs elsewhere although what was lost of it there has not been looked for here") \
+  X(collect_ignores_ring, "garbage collection skips most objects although the ring has changed")                      \
   X(collect_nothing, "a member keeps what it stores in vain")                                                         \
   X(scrub_nothing, "the scrub finds nothing")                                                                         \
   X(delta_keeps_all, "the source of a copy takes every block that the other holds for an equal one")                  \
@@ -77,6 +78,7 @@
   X(extent_early_commit, "a direct write is acknowledged before its data is written")                                 \
   X(extent_leak, "the extents that a direct write replaces are not released")                                         \
   X(extent_lost_delta, "a checkpoint leaves a metadata delta out of the log")                                         \
+  X(extent_grows_early, "a running extent store uses new space before the superblocks name it")                       \
   X(extent_unsynced_log, "a superblock names log blocks and data that are not synced")                                \
   X(extent_unreserved, "replay allocates blocks that a later direct record names")                                    \
   X(extent_stale_cache, "the read cache keeps a block that is overwritten")                                           \
@@ -107,6 +109,7 @@
   X(newer_means_done, "a write under way counts as carried out once anything newer was written down")                 \
   X(keep_abandoned, "a gateway goes on asking for what a client wanted that is gone")                                 \
   X(carry_out_late, "an owner carries out what was sent to it when it owned the disk an earlier time")                \
+  X(frames_sent_whole, "leases and the cluster log wait until a large frame has been sent")                           \
   X(beats_behind_bulk, "leases and the cluster log wait behind the data that is queued for a node")                   \
   X(settle_too_much, "a store settles more pending updates than it was told to")                                      \
   X(dropped_comes_back, "a pending update that was dropped is pending again after a start")                           \

@@ -20,7 +20,7 @@ namespace sd {
 // Leases and elections must not depend on how much data waits for a slow path. So messages of two classes share the
 // connection:
 // - control (the cluster log, leases, joining, incarnations) goes straight to `queue`, behind what is committed there:
-//   the rest of one frame and some `ahead` more, which is a fraction of a second on any path worth the name;
+//   at most three times `ahead`, because larger frames are committed in parts (below parts_level, a whole frame);
 // - bulk (whatever may carry payload: requests for objects and of gateways, and their answers) waits in `bulk` while
 //   `queue` holds enough.
 // The order within each class is kept, a Hello is first, and bulk never overtakes control. Control may overtake bulk.
@@ -33,9 +33,13 @@ struct OutLink {
   explicit OutLink(BufferPool& pool) : queue(pool), bulk(pool) {}
   State state = State::idle;
   StreamId stream = 0;
-  OutQueue queue;                  // the driver's: leaves next
-  OutQueue bulk;                   // whole frames ...
-  std::deque<std::size_t> frames;  // ... of these sizes
+  struct Frame {
+    std::size_t left = 0;  // bytes in `bulk`
+    Level parts = 0;       // the level of its parts; 0: it is sent whole
+  };
+  OutQueue queue;  // the driver's: leaves next
+  OutQueue bulk;   // the bytes of `frames`
+  std::deque<Frame> frames;
 
   std::size_t waiting() const { return queue.size() + bulk.size(); }
   void clear() {
@@ -44,7 +48,8 @@ struct OutLink {
     frames.clear();
   }
   // One frame. Bulk is committed only while the queue holds less than `ahead`.
-  void put(std::string_view encoded, const Payload* payload, bool is_bulk, std::size_t ahead);
+  void put(std::string_view encoded, const Payload* payload, bool is_bulk, std::size_t ahead,
+           Level level = first_level);
   // Commits more bulk; before the driver looks at the queue.
   void fill(std::size_t ahead);
 

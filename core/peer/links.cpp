@@ -74,7 +74,7 @@ void Links::send(Time now, const Endpoint& to, const peer::Message& message) {
   if (full) return;
   encoded_.clear();
   peer::encode(message, encoded_, transport_.level());
-  link->put(encoded_, payload, bulk, ahead_);
+  link->put(encoded_, payload, bulk, ahead_, transport_.level());
   if (link->state == OutLink::State::up) transport_.has_output(link->stream);
 }
 

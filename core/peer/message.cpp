@@ -61,6 +61,17 @@ void encode(const Message& message, std::string& out, Level level) {
   std::memcpy(out.data() + start + frame_header_size - 4, &fixed_crc, 4);
 }
 
+std::array<std::byte, frame_header_size> part_header(std::size_t size, Level level) {
+  std::array<std::byte, frame_header_size> header{};
+  const auto put = [&](std::size_t at, std::uint32_t value) { std::memcpy(header.data() + at, &value, 4); };
+  put(0, frame_magic);
+  header[4] = std::byte{level};
+  header[5] = std::byte{part_type};
+  put(12, static_cast<std::uint32_t>(size));
+  put(frame_header_size - 4, crc32c(header.data(), frame_header_size - 4));
+  return header;
+}
+
 std::string_view to_string(FrameError error) {
   switch (error) {
     case FrameError::bad_magic: return "not the Sheepdog peer protocol";

@@ -14,10 +14,14 @@
 // releases can tell each other why they do not fit: its `level` is that of the sender's cluster, and `oldest` and
 // `newest` say what the sender can do.
 //
+// From parts_level on, a large frame travels in parts, so that control messages can pass it. A part is a fixed header
+// of type 255 whose payload is the next bytes of that frame. Its own payload CRC is 0: the frame inside has one.
+//
 // A connection carries frames one way: each node dials every node it has something to say to, and its first frame is a
 // Hello. Messages may be lost (with a connection) or repeated (by a sender that got no answer); every receiver copes
 // with both.
 #pragma once
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -477,6 +481,8 @@ using Message =
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 
+inline constexpr std::uint8_t part_type = 255;
+
 // What may go over the data plane: requests for objects and of gateways, and their answers. Control does not.
 bool is_about_objects(const Message& message);
 
@@ -485,6 +491,9 @@ const Payload* payload_of(const Message& message);
 
 // Appends the frame header and message header to `out`; the payload is to follow.
 void encode(const Message& message, std::string& out, Level level = first_level);
+
+// The fixed header that precedes `size` bytes of a larger frame.
+std::array<std::byte, frame_header_size> part_header(std::size_t size, Level level);
 
 // The fixed header of a frame, checked for magic, checksum, level and bounds.
 struct FrameHeader {

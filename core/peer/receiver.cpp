@@ -30,10 +30,41 @@ std::optional<FrameError> Receiver::decode_staged_header(FrameHeader& out) const
   if (auto bad = decode_frame_header({staging_.data() + begin_, frame_header_size}, out, can_)) return bad;
   if (!introduced_ && (out.type != hello_type || out.payload_size != 0 || out.header_size > max_hello_size))
     return FrameError::not_introduced;
+  if (out.type == part_type && (is_for_parts_ || out.level < parts_level || out.header_size != 0))
+    return FrameError::malformed;
+  return {};
+}
+
+void Receiver::begin_part() {
+  part_left_ = frame_.payload_size;
+  if (parts_) return;
+  parts_ = std::make_unique<Receiver>(pool_, can_);
+  parts_->introduced_ = parts_->is_for_parts_ = true;
+}
+
+std::span<std::byte> Receiver::part_buffer() {
+  const auto to = parts_->buffer();
+  return to.first(std::min(to.size(), part_left_));
+}
+
+// Hands over what is staged of the current part.
+std::optional<Message> Receiver::next_of_parts() {
+  while (parts_) {
+    if (auto message = parts_->next()) return message;
+    error_ = parts_->error_;
+    if (error_ || part_left_ == 0 || staged() == 0) break;
+    const auto to = part_buffer();
+    const std::size_t n = std::min(to.size(), staged());
+    std::memcpy(to.data(), staging_.data() + begin_, n);
+    begin_ += n;
+    part_left_ -= n;
+    parts_->received(n);
+  }
   return {};
 }
 
 std::span<std::byte> Receiver::buffer() {
+  if (receives_part()) return part_buffer();
   if (in_payload_ && payload_filled_ < payload_.size())
     return {payload_.mutable_data() + payload_filled_, payload_.size() - payload_filled_};
   if (staging_.empty() || begin_ == end_ || end_ == staging_.size()) {
@@ -43,10 +74,17 @@ std::span<std::byte> Receiver::buffer() {
       wanted = frame_header_size + peek.header_size;
     make_room(std::max(wanted, staged() + 1));
   }
-  return {staging_.mutable_data() + end_, staging_.size() - end_};
+  // Between parts, read the header alone: the bytes after it can then go straight to their payload.
+  const bool between_parts = staged() == 0 && skip_left_ == 0 && parts_ && parts_->in_payload_;
+  return {staging_.mutable_data() + end_, between_parts ? frame_header_size : staging_.size() - end_};
 }
 
 void Receiver::received(std::size_t n) {
+  if (receives_part()) {
+    part_left_ -= n;
+    parts_->received(n);
+    return;
+  }
   if (in_payload_ && payload_filled_ < payload_.size())
     payload_filled_ += n;
   else
@@ -74,7 +112,8 @@ bool Receiver::skip() {
 std::optional<Message> Receiver::parse() {
   if (error_) return {};
   while (!in_payload_) {
-    if (!skip() || staged() < frame_header_size) return {};
+    if (auto message = next_of_parts()) return message;
+    if (error_ || !skip() || staged() < frame_header_size) return {};
     if (auto bad = decode_staged_header(frame_)) {
       error_ = bad;
       return {};
@@ -82,6 +121,10 @@ std::optional<Message> Receiver::parse() {
     if (staged() < frame_header_size + frame_.header_size) return {};
     header_.assign(reinterpret_cast<const char*>(staging_.data() + begin_ + frame_header_size), frame_.header_size);
     begin_ += frame_header_size + frame_.header_size;
+    if (frame_.type == part_type) {
+      begin_part();
+      continue;
+    }
     if (frame_.payload_size > 0 && !pool_.has_room(frame_.payload_size)) {
       skip_left_ = frame_.payload_size;
       ++dropped_;

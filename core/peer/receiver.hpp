@@ -7,10 +7,13 @@
 // The first frame must be a Hello: a stranger costs a small staging buffer, whatever lengths it claims. Between frames
 // there is none at all.
 //
+// The parts of a large frame go to a second receiver, which sees them as one stream.
+//
 // A payload for which the pool has no room is dropped with its message, as a link drops what does not fit into its
 // queue: whoever sent it asks again. To stop reading instead would keep heartbeats, and the answers that would free
 // memory, from coming in.
 #pragma once
+#include <memory>
 #include <optional>
 #include <span>
 
@@ -29,7 +32,8 @@ class Receiver {
   // The next whole message. nullopt: none yet, or `error()` says why there never will be.
   std::optional<Message> next();
   const std::optional<FrameError>& error() const { return error_; }
-  std::uint64_t dropped() const { return dropped_; }  // messages, for lack of memory
+  // Messages, for lack of memory.
+  std::uint64_t dropped() const { return dropped_ + (parts_ ? parts_->dropped_ : 0); }
 
  private:
   static constexpr std::size_t staging_size = 64u << 10, strangers_staging_size = 1u << 10;
@@ -46,8 +50,15 @@ class Receiver {
   std::uint64_t dropped_ = 0;
   std::optional<FrameError> error_;
   bool introduced_ = false;  // a Hello came
+  std::unique_ptr<Receiver> parts_;
+  std::size_t part_left_ = 0;  // bytes that are yet to go to parts_
+  bool is_for_parts_ = false;  // parts do not nest
 
   std::size_t staged() const { return end_ - begin_; }
+  bool receives_part() const { return part_left_ > 0 && staged() == 0; }
+  std::span<std::byte> part_buffer();
+  void begin_part();
+  std::optional<Message> next_of_parts();
   void make_room(std::size_t wanted);
   std::optional<FrameError> decode_staged_header(FrameHeader& out) const;
   std::optional<Message> parse();

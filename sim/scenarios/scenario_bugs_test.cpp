@@ -820,6 +820,19 @@ TEST(PlantedBugs, HeartbeatsBehindData) {
   });
 }
 
+// One write takes several leases to cross a link.
+TEST(PlantedBugs, HeartbeatsBehindOneLargeFrame) {
+  expect_caught(SimBug::frames_sent_whole, [] {
+    Scenario s({.nodes = 3, .copies = 3});
+    const std::uint32_t owner = (s.leader() + 1) % 3;
+    EXPECT_TRUE(s.write_all(owner, 1));
+    s.narrow_links(owner, 1000);
+    s.ask(OpClass::write, owner, 0, Scenario::object);
+    const bool silent = s.until([&] { return s.serving() < 3; }, seconds(6));
+    return silent ? "a node lost its lease behind one frame" : s.settle();
+  });
+}
+
 #endif
 
 }  // namespace scenario_bugs_test
