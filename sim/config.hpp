@@ -197,6 +197,7 @@ struct Config {
   std::uint32_t meta_cache = 64;
   std::uint32_t remembered_writes = max_recent;
   NodeLimits limits;
+  bool drives_grow = false;   // those with an extent store, at random
   bool crowds_drives = true;  // of a node with several, some report at random that they are nearly full
   bool measures = false;      // of a script: no checker runs, because their cost grows with the cluster
   std::size_t send_ahead = 128u << 10;

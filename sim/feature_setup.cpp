@@ -108,6 +108,7 @@ void extent_sizes(FeatureDraw& d) {
   d.config.extent_percent = d.below(Site::extents, 2) == 0 ? 100 : 50;
   d.config.extent_spare_bytes = spare_mb[d.below(Site::extents, std::size(spare_mb))] << 20;
   d.config.store_memory = std::uint64_t{1024} << 2 * d.below(Site::extents, 8);
+  d.config.drives_grow = d.below(Site::extents, 3) == 0;
 }
 
 // Enough for two classes that can each hold a VDI. A single node has faults that no larger cluster survives.

@@ -201,6 +201,10 @@ void Disks::flush_batch(Time now, StoreEffects& out) {
     if (disk.local) disk.local->flush_batch(now, out);
 }
 
+void Disks::grow(std::uint8_t number, std::uint64_t extent_bytes, bool may_move_log) {
+  if (Disk* disk = disks_.find(number)) disk->store->grow(extent_bytes, may_move_log);
+}
+
 void Disks::set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t keep_free,
                       std::uint64_t free_inodes) {
   Disk* disk = disks_.find(number);

@@ -97,7 +97,8 @@ class Disks final : public StoreCalls {
   // `keep_free`: bytes that no move from another disk takes.
   void set_space(std::uint8_t number, std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t keep_free = 0,
                  std::uint64_t free_inodes = UINT64_MAX);
-  std::uint64_t space_left() const;  // on the disk with most room
+  void grow(std::uint8_t number, std::uint64_t extent_bytes, bool may_move_log);  // see DiskStore
+  std::uint64_t space_left() const;                                               // on the disk with most room
 
   // --- Moving objects from disk to disk
 

@@ -26,13 +26,17 @@ struct LoopOrder {
   struct Space {
     std::uint64_t free = 0, total = 0, inodes = 0;
   };
+  struct Grow {
+    std::uint64_t extent_bytes = 0;
+    bool may_move_log = false;
+  };
   struct StartCensus {};
   struct AcceptLoss {};
   struct Close {};  // the last one; nothing is answered any more
 
   std::uint8_t loop = 0;  // from 1
   std::uint8_t disk = 0;
-  std::variant<Close, Open, Call, GiveUpSync, Space, StartCensus, AcceptLoss> what;
+  std::variant<Close, Open, Call, GiveUpSync, Space, Grow, StartCensus, AcceptLoss> what;
 };
 
 // A store as it was at one moment.

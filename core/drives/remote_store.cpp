@@ -38,6 +38,10 @@ void RemoteStore::set_space(std::uint64_t free_bytes, std::uint64_t total_bytes,
   if (!failed()) order(LoopOrder::Space{free_bytes, total_bytes, free_inodes});
 }
 
+void RemoteStore::grow(std::uint64_t extent_bytes, bool may_move_log) {
+  if (!failed()) order(LoopOrder::Grow{extent_bytes, may_move_log});
+}
+
 void RemoteStore::start_census(Time, StoreEffects&) {
   if (ready() && view_.stats.uncounted > 0) order(LoopOrder::StartCensus{});
 }

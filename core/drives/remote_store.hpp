@@ -31,6 +31,7 @@ class RemoteStore final : public DiskStore {
   void give_up_sync(ObjectKey key) override;
   void give_up(Time now, std::string why, StoreEffects& effects) override;
   void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t free_inodes) override;
+  void grow(std::uint64_t extent_bytes, bool may_move_log) override;
   std::uint64_t space_left() const override { return view_.space_left; }
   std::vector<Oid> objects_from(Oid from, std::size_t most) const override;
   std::vector<std::uint8_t> strips(Oid oid) const override;

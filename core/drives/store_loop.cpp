@@ -19,6 +19,8 @@ void StoreLoop::on_order(Time now, LoopOrder&& order, Effects& out) {
   } else if (const auto* space = std::get_if<LoopOrder::Space>(&order.what)) {
     disk.store.set_space(space->free, space->total, space->inodes);
     disk.news = true;
+  } else if (const auto* grow = std::get_if<LoopOrder::Grow>(&order.what)) {
+    disk.store.grow(grow->extent_bytes, grow->may_move_log);
   } else if (std::holds_alternative<LoopOrder::StartCensus>(order.what)) {
     disk.store.start_census(now, effects_);
   } else if (std::holds_alternative<LoopOrder::AcceptLoss>(order.what)) {

@@ -203,7 +203,7 @@ class Node {
   void on_disk(Time now, DiskDone&& done, Effects& effects);
   void on_reports(Time now, std::span<LoopReport> reports, Effects& effects);
   // This drive has an extent store. Say it before the start, or before on_attached. The store counts its own space, so
-  // pass the drive's size to set_space as both `free_bytes` and `total_bytes`.
+  // pass the drive's size to set_space as both `free_bytes` and `total_bytes`. Say it again when the drive has grown.
   void use_extents(std::uint8_t disk, ExtentDrive sizes);
   void set_store_name(std::uint8_t disk, std::string_view name);  // for DiskStatus::store
   // of the file system that holds this disk; say it every second or so

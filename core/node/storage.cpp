@@ -111,7 +111,9 @@ void Storage::set_space(std::uint8_t disk, std::uint64_t free, std::uint64_t tot
 void Storage::pass_on_space(std::uint8_t disk) {
   const Space& space = spaces_[disk];
   const std::uint64_t keep_free = kept_for_guests(space.total, options_.reserve_bytes);
-  if (store_) store_->set_space(disk, space.free, space.total, keep_free, space.inodes);
+  if (!store_) return;
+  if (space.has_extents()) store_->grow(disk, space.extents.extent_bytes, identity_.level() >= moved_log_level);
+  store_->set_space(disk, space.free, space.total, keep_free, space.inodes);
 }
 
 FurtherDisks::Entry Storage::entry_of(std::uint8_t number, std::string path, std::string trouble) {

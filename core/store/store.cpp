@@ -309,7 +309,13 @@ void Store::set_space(std::uint64_t free_bytes, std::uint64_t, std::uint64_t fre
   // what is not in files yet
   const Parts& parts = *impl_->parts;
   impl_->context.space = {free_bytes, parts.changes.bytes() + parts.pending.bytes(), free_inodes,
-                          parts.cache.files_to_create()};
+                          impl_->context.has_extents() ? 0 : parts.cache.files_to_create()};
+}
+void Store::grow(std::uint64_t extent_bytes, bool may_move_log) {
+  StoreOptions& options = impl_->context.options;
+  SD_ASSERT(options.extent_bytes > 0 && extent_bytes >= options.extent_bytes, "only an extent store grows");
+  options.extent_bytes = extent_bytes;
+  options.may_move_log = may_move_log;
 }
 std::uint64_t Store::space_left() const { return impl_->parts->operations.space_left(); }
 

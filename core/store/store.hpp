@@ -412,6 +412,8 @@ class DiskStore : public StoreCalls {
   // It fails, as if the disk did: everything that waits is answered io_error.
   virtual void give_up(Time now, std::string why, StoreEffects& effects) = 0;
   virtual void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t free_inodes) = 0;
+  // Sets these two of StoreOptions. An extent store takes the space with its next checkpoint.
+  virtual void grow(std::uint64_t extent_bytes, bool may_move_log) = 0;
   // What was last said to be free, less what the updates taken since then will need; at most space_for_inodes.
   virtual std::uint64_t space_left() const = 0;
   virtual StoreStats stats() const = 0;
@@ -453,6 +455,7 @@ class Store final : public DiskStore {
   void give_up(Time now, std::string why, StoreEffects& effects) override;
   static constexpr const char* not_needed = "it is not needed";  // as the reason: nothing is said of it
   void set_space(std::uint64_t free_bytes, std::uint64_t total_bytes, std::uint64_t free_inodes = UINT64_MAX) override;
+  void grow(std::uint64_t extent_bytes, bool may_move_log) override;
   std::uint64_t space_left() const override;
   std::vector<Oid> objects_from(Oid from, std::size_t most) const override;
   std::vector<std::uint8_t> strips(Oid oid) const override;

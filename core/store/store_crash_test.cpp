@@ -128,6 +128,7 @@ class CrashRun {
       if (failing_syncs_) fail_a_sync();
       if (hazard_ == Hazard::stray_writes) misdirect_a_write();
       for (std::uint64_t i = 0; i < length && !error_ && !bench_.store->failed(); ++i) {
+        if (grows && i == length / 2 && incarnation % 2 == 1) enlarge_drive();
         if (random_.below(3) == 0 && waiting_.size() < 24)
           operation();
         else if (random_.below(40) == 0)
@@ -155,7 +156,7 @@ class CrashRun {
     return error_;
   }
   testing::MemoryDisk& disk() { return bench_.disk; }
-  bool grows = false;  // the drive of an extent store, at each crash
+  bool grows = false;  // the drive of an extent store, at each crash and in between
   StoreStats totals;
   std::uint64_t failed_syncs = 0, refusals = 0, stray_writes = 0, lost_objects = 0;
 
@@ -685,6 +686,7 @@ class CrashRun {
     options.extent_bytes += !small ? 2u << 20 : random_.below(2) == 0 ? 20u << 20 : random_.below(64) * block;
     options.may_move_log = true;
     bench_.disk.enlarge({FileKind::extents}, options.extent_bytes);
+    if (bench_.store) bench_.store->grow(options.extent_bytes, true);
   }
 
   void crash(bool power) {

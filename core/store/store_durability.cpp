@@ -181,10 +181,11 @@ void StoreDurability::on_extents(Drive& drive, const DiskOp& op) {
   const Tag tag = store_detail::kind_of_tag(op.tag);
   if (op.length == 0 || tag == Tag::log || tag == Tag::check) return;  // a sync, or the store is opening
   const extent::Range range{op.offset / limits::block_size, op.length / limits::block_size};
-  const std::uint64_t size = drive.roots[0].log_blocks, in_log = range.first - drive.roots[0].first_log_block();
-  require(op.kind == DiskOp::Kind::read || drive.roots[0].end_block() == drive.roots[1].end_block(),
-          "a store that has grown is used before both superblocks say so");
-  if (in_log < 2 * size) {
+  const journal::ExtentRoot& older = *std::ranges::min_element(drive.roots, {}, &journal::ExtentRoot::end_block);
+  const bool agree = drive.roots[0].end_block() == drive.roots[1].end_block();
+  if (agree && tag == Tag::job && range.first >= older.end_block()) return;  // the log is moving
+  const std::uint64_t size = older.log_blocks, in_log = range.first - older.first_log_block();
+  if (agree && tag == Tag::job && in_log < 2 * size) {
     for (const journal::ExtentRoot& root : drive.roots) {
       const std::uint64_t from_tail = (in_log + size - root.log_tail % size) % size;
       require(root.log_head == root.log_tail ||
@@ -193,6 +194,9 @@ void StoreDurability::on_extents(Drive& drive, const DiskOp& op) {
     }
     return;
   }
+  require(op.kind == DiskOp::Kind::read ||
+              (range.first >= older.first_data_block() && range.end() <= older.first_data_block() + older.data_blocks),
+          "a store that has grown is used before both superblocks say so");
   require(op.kind == DiskOp::Kind::read || tag == Tag::apply || drive.in_use.within(range).empty(),
           "an extent is reused before a checkpoint covers its release");
   if (op.kind != DiskOp::Kind::punch) drive.in_use.add(range);

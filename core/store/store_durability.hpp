@@ -16,7 +16,8 @@
 //
 //   a superblock                       the log, the bases and the blocks written in place are durable
 //   a write to the log                 neither superblock needs the blocks that it replaces
-//   a write to new space, a discard    no object has used these blocks since the last checkpoint
+//   a write to new space, a discard    no object has used these blocks since the last checkpoint, and both
+//                                      superblocks have them in the data area
 //
 // Not checked: that the drive does what it reports. Lying syncs and lost writes are left to the model checkers.
 #pragma once

@@ -24,7 +24,7 @@ void DiskDriver::begin_in_image(DiskTask* task, std::vector<DiskDone>& done) {
   task->fd = task->image->fd();
   if (op.kind == Kind::sync_directory || (op.kind == Kind::remove && op.file.kind == FileKind::trial))
     return finish(task, 0, done);
-  const auto region = task->image->label().region(op.file.kind);
+  const auto region = task->image->region(op.file.kind);
   if (!region) return finish(task, op.kind == Kind::list ? 0 : ENOENT, done);
   if (op.kind == Kind::sync) {
     task->call = DiskTask::Call::sync_image;

@@ -25,6 +25,12 @@ std::expected<void, std::string> update_label(ExtentImage& image, const Log& log
   const auto written = image.write_label(image.label());
   if (!written) return std::unexpected(written.error());
   if (*written > 0) log.warning(fmt::format("one copy of the label of {} was damaged and is repaired", image.path()));
+  return take_new_space(image, log);
+}
+
+}  // namespace
+
+std::expected<void, std::string> take_new_space(ExtentImage& image, const Log& log) {
   const std::uint64_t before = image.label().image_bytes();
   const auto grown = image.grow();
   if (!grown) return std::unexpected(grown.error());
@@ -33,8 +39,6 @@ std::expected<void, std::string> update_label(ExtentImage& image, const Log& log
         fmt::format("{} has grown from {} to {} MiB", image.path(), before >> 20, image.label().image_bytes() >> 20));
   return {};
 }
-
-}  // namespace
 
 bool names_device(const std::string& path) {
   std::error_code error;

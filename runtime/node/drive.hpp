@@ -50,4 +50,7 @@ std::expected<std::shared_ptr<ExtentImage>, std::string> open_store(const std::s
 // The size of the extent image that the drive has or would get. Nothing for a file store.
 std::optional<std::uint64_t> image_size_of(const std::string& path, const DriveOptions& options);
 
+// Lets the label name the space that the image has gained, if any.
+std::expected<void, std::string> take_new_space(ExtentImage& image, const Log& log);
+
 }  // namespace sd::runtime

@@ -78,6 +78,16 @@ std::uint64_t ExtentImage::size() const {
   return ::fstat(fd(), &status) == 0 ? static_cast<std::uint64_t>(status.st_size) : 0;
 }
 
+void ExtentImage::set_label(ExtentLabel label) {
+  label_ = std::move(label);
+  journal_bytes_ = label_.sizes.journal_bytes;
+  extent_bytes_ = label_.sizes.extent_bytes;
+}
+
+std::optional<Region> ExtentImage::region(FileKind kind) const {
+  return ExtentLabel{0, {journal_bytes_, extent_bytes_}, {}}.region(kind);
+}
+
 bool ExtentImage::is_gone() const {
   if (size() < label_.image_bytes()) return true;
   struct stat opened{}, named{};
@@ -140,7 +150,7 @@ std::expected<void, std::string> ExtentImage::load() {
   if (size() < found->image_bytes())
     return std::unexpected(
         fmt::format("{} has shrunk to {} bytes, and its extent store needs {}", path_, size(), found->image_bytes()));
-  label_ = std::move(*found);
+  set_label(std::move(*found));
   return {};
 }
 
@@ -153,7 +163,7 @@ std::expected<unsigned, std::string> ExtentImage::write_label(const ExtentLabel&
     if (auto ok = commit(); !ok) return std::unexpected(ok.error());
     ++written;
   }
-  label_ = label;
+  set_label(label);
   return written;
 }
 

@@ -1,7 +1,8 @@
 // A block device or a preallocated file that holds an extent store: one descriptor, opened exclusively and, where the
 // file system allows it, with O_DIRECT. The kernel keeps the claim until the last write of a killed process has ended.
 //
-// Calls block. Errors that are strings are sentences for the user. After the setup any thread may use the image.
+// Calls block. Errors that are strings are sentences for the user. After the setup any thread may use the image, but
+// only one may use the label or let it grow.
 #pragma once
 #include <atomic>
 #include <chrono>
@@ -45,6 +46,7 @@ class ExtentImage {
 
   const std::string& path() const { return path_; }
   const ExtentLabel& label() const { return label_; }
+  std::optional<Region> region(FileKind kind) const;  // as the label has it, for any thread
   int fd() const { return file_.fd; }
   std::uint64_t size() const;
   bool is_device() const { return device_; }
@@ -62,6 +64,7 @@ class ExtentImage {
 
  private:
   int claim(Access access);
+  void set_label(ExtentLabel label);
   std::expected<void, std::string> write(Region range, std::string_view start = {});
   std::expected<void, std::string> commit();
   Region tail_of(const ExtentLabel& label) const;
@@ -69,6 +72,7 @@ class ExtentImage {
   std::string path_;
   OpenFile file_;
   ExtentLabel label_;
+  std::atomic<std::uint64_t> journal_bytes_{0}, extent_bytes_{0};  // of label_
   bool device_ = false, direct_ = false;
   std::size_t alignment_ = 1;
   std::atomic<bool> discards_{false};

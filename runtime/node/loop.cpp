@@ -67,6 +67,8 @@ struct OpenDisk {
   std::shared_ptr<ExtentImage> image;
   std::unique_ptr<DiskDriver> driver;
   asio::posix::stream_descriptor event;
+  std::uint64_t device_bytes = 0;  // that the label was last adjusted to
+  Time grow_after = 0;
   bool armed = false;
   bool short_of_inodes = false;           // as the log said last
   std::unique_ptr<DiskDriver> for_store;  // until a store loop takes it
@@ -129,6 +131,7 @@ struct Loop::Impl {
   void watch_space();
   void watch_signals();
   void watch_harmless_signals();
+  void follow_device_size(std::uint8_t number, OpenDisk& disk);
   void update_space();
   void watch_joining();
   void watch_keys();
@@ -533,10 +536,25 @@ void Loop::Impl::arm_disks() {
   }
 }
 
+// A file grows only at the start, because its new space must be allocated first.
+void Loop::Impl::follow_device_size(std::uint8_t number, OpenDisk& disk) {
+  const std::uint64_t size = disk.image->size();
+  // The new label is written on this thread, which must not wait for a slow drive.
+  const Time oldest = std::max(static_cast<Time>(disk.driver->oldest().count()), disk.of_store.oldest);
+  if (disk.device_bytes == size || oldest > milliseconds(100) || steady_now() < disk.grow_after) return;
+  if (const auto ok = take_new_space(*disk.image, log); !ok) {
+    disk.grow_after = steady_now() + seconds(600);
+    return log.warning(ok.error());
+  }
+  disk.device_bytes = size;
+  node.use_extents(number, disk.image->label().sizes);
+}
+
 void Loop::Impl::update_space() {
   std::vector<std::uint8_t> dead;  // nobody may write there for hours, so nothing else would tell
   for (const auto& [number, each] : disks) {
     if (number == cache_file.disk) continue;
+    if (each->image && each->image->is_device()) follow_device_size(number, *each);
     const auto space = each->space();
     if (!space || (each->directory && each->directory->was_replaced())) {
       if (number == 0 && each->image) log.error(each->image->path() + " was deleted, replaced or truncated");

@@ -80,6 +80,7 @@ class SimDisk {
   // Chooses the store of a new drive, and creates the files of an extent store.
   void format(std::uint8_t disk, ExtentDrive sizes);
   bool is_formatted(std::uint8_t disk) const { return drives_.contains(disk); }
+  void enlarge(std::uint8_t disk, std::uint64_t extent_bytes);
   ExtentDrive extents(std::uint8_t disk) const;
 
   // Everything that was on it is gone. The machine must be off.

@@ -22,6 +22,12 @@ void SimDisk::format(std::uint8_t disk, ExtentDrive sizes) {
     journal.pages[number].current = zero_page();
 }
 
+void SimDisk::enlarge(std::uint8_t disk, std::uint64_t extent_bytes) {
+  drives_.at(disk).extent_bytes = extent_bytes;
+  File& file = file_for_write({FileKind::extents, 0, 0, disk});
+  file.size = file.durable_size = extent_bytes;
+}
+
 ExtentDrive SimDisk::extents(std::uint8_t disk) const {
   const auto at = drives_.find(disk);
   return at == drives_.end() ? ExtentDrive{} : at->second;

@@ -82,6 +82,7 @@ class NodeMachine final : public Host {
   void on_datagram(const Event& event);
   void on_loop(const Event& event);
   void tell_space();
+  void enlarge_drive(std::uint8_t number, std::uint32_t percent);  // if it has an extent store
 
   bool running() const { return node_ != nullptr; }
   const Node* node() const { return node_.get(); }

@@ -78,6 +78,13 @@ void NodeMachine::report_space(std::uint8_t number, bool crowded) {
   node_->set_space(std::min(free, crowded ? total / 100 : total), total, number);
 }
 
+void NodeMachine::enlarge_drive(std::uint8_t number, std::uint32_t percent) {
+  const std::uint64_t bytes = disk.extents(number).extent_bytes;
+  if (bytes == 0) return;
+  disk.enlarge(number, bytes + bytes / limits::block_size * percent / 100 * limits::block_size);
+  if (node_) open_drive(number);
+}
+
 void NodeMachine::tell_space() {
   if (!node_) return;
   if (!unconfirmed_plugs_.empty())
@@ -91,6 +98,9 @@ void NodeMachine::tell_space() {
                          world_.decisions.choose(Site::disks, 4) == 0 &&
                          roomy > 1;  // if all were, the node would go without copies
     roomy -= crowded;
+    if (world_.config.drives_grow && now() < seconds(60) && !world_.healed() && number < drives() &&
+        world_.decisions.chance(Site::extents, 1, 32))
+      enlarge_drive(static_cast<std::uint8_t>(number), world_.decisions.chance(Site::extents, 1, 2) ? 10 : 60);
     report_space(static_cast<std::uint8_t>(number), crowded);
   }
   node_->set_disk_delay(local(now()), disk.oldest(now()), effects_);

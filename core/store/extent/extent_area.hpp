@@ -40,7 +40,7 @@ struct ExtentArea {
     return (root.first_data_block() + address) * limits::block_size;
   }
   // Blocks that only metadata and trims may take.
-  std::uint64_t margin() const { return std::clamp<std::uint64_t>(root.data_blocks / 64, 32, 16384); }
+  std::uint64_t margin() const { return std::clamp<std::uint64_t>(ledger.used().blocks() / 64, 32, 16384); }
 };
 
 inline DiskOp extent_write(std::uint64_t tag, std::uint64_t offset, Slice data) {

@@ -21,31 +21,44 @@ journal::ExtentRoot grown_geometry(journal::ExtentRoot root, std::uint64_t file_
   return root;
 }
 
-void ExtentGrowth::start() {
+bool ExtentGrowth::change_root(std::vector<DiskOp>& writes) {
   const StoreOptions& options = context_.options;
+  applied_ = {options.extent_bytes, options.may_move_log};
   const journal::ExtentRoot before = area_.root;
   area_.root = grown_geometry(before, options.extent_bytes, options.may_move_log);
   if (const std::uint64_t mb = (extent_file_blocks(options.extent_bytes) - area_.root.end_block()) * block_size >> 20)
     context_.notice("the extent store leaves " + std::to_string(mb) + " MiB unused: its metadata log cannot move " +
                     (options.may_move_log ? "until the drive grows further" : "below format level 5"));
-  if (area_.root.data_blocks > before.data_blocks) {
-    extent::Bitmap owned = area_.ledger.used().copy();
-    owned.grow(area_.root.data_blocks);
-    area_.ledger = extent::Ledger(std::move(owned));
-  }
-  done_ = area_.root.first_log_block() == before.first_log_block();
-  if (!done_) move_log();
-}
-
-void ExtentGrowth::move_log() {
   journal::ExtentRoot& root = area_.root;
+  if (root.first_log_block() == before.first_log_block()) return false;
   // A file that starts with zeros passes for a new one if its superblocks are lost.
-  if (root.log_head == 0) writes_.push_back(extent_write(0, 0, context_.pool.copy_of(std::string(block_size, '\xff'))));
+  if (root.log_head == 0 && !before.log_is_moved())
+    writes.push_back(extent_write(0, 0, context_.pool.copy_of(std::string(block_size, '\xff'))));
   root.log_tail = root.log_head;
   root.tail_crc = root.head_crc;
   log_.rewrite();
+  return true;
+}
+
+void ExtentGrowth::use_new_space() {
+  if (area_.root.data_blocks > area_.ledger.used().blocks()) area_.ledger.grow(area_.root.data_blocks);
+}
+
+void ExtentGrowth::start() {
+  done_ = !change_root(writes_);
+  use_new_space();
+  if (done_) return;
   log_.commit(writes_);
   if (!context_.failed()) write_next();
+}
+
+bool ExtentGrowth::wants_checkpoint() const {
+  return applied_ != std::pair(context_.options.extent_bytes, context_.options.may_move_log);
+}
+
+void ExtentGrowth::begin_checkpoint(std::vector<DiskOp>& writes) {
+  if (wants_checkpoint()) change_root(writes);
+  if (SD_BUG(extent_grows_early)) use_new_space();
 }
 
 void ExtentGrowth::write_next() {

@@ -1,5 +1,4 @@
-// Lets an extent store take the space that its file has gained, as it opens. See "Growth" in
-// docs/design/extent-store.md.
+// Lets an extent store take the space that its file has gained. See "Growth" in docs/design/extent-store.md.
 #pragma once
 #include "core/store/extent/extent_log.hpp"
 
@@ -18,8 +17,15 @@ class ExtentGrowth {
   void on_disk(const DiskDone& done);  // with Tag::log
   bool done() const { return done_; }
 
+  // A running store grows with a checkpoint. Call begin_checkpoint before the log's commit.
+  bool wants_checkpoint() const;
+  void begin_checkpoint(std::vector<DiskOp>& writes);
+  void end_checkpoint() { use_new_space(); }
+
  private:
-  void move_log();
+  // True if the log moves. Its next commit then writes the whole state to the new place.
+  bool change_root(std::vector<DiskOp>& writes);
+  void use_new_space();
   void write_next();
 
   Context& context_;
@@ -27,6 +33,7 @@ class ExtentGrowth {
   ExtentLog& log_;
   std::vector<DiskOp> writes_;
   bool done_ = false;
+  std::pair<std::uint64_t, bool> applied_;  // the options from which the root was last derived
 };
 
 }  // namespace sd::store_detail

@@ -137,6 +137,53 @@ TEST(ExtentGrowth, ACrashAtAnyStepLosesNothing) {
     for (const bool power : {false, true}) EXPECT_EQ(grow_with_crashes(may_move_log, power), "");
 }
 
+void enlarge_running(ExtentBench& t, std::uint64_t bytes, bool may_move_log) {
+  t.disk.enlarge(t.extents, bytes);
+  t.options().extent_bytes = bytes;
+  t.options().may_move_log = may_move_log;
+  t.store->grow(bytes, may_move_log);
+  t.store->tick(t.now, t.fx);
+  t.collect();
+}
+
+// A full store grows twice, and writes go on meanwhile. Interrupts each growth after every number of attempts.
+std::string grow_while_running(bool may_move_log) {
+  for (std::uint32_t attempts = 0; attempts < 24; ++attempts) {
+    ExtentBench t;
+    std::uint32_t object = 0;
+    while (t.put(object, 0, 20) == Status::ok) ++object;
+    for (const std::uint32_t size : {24, 27}) {
+      enlarge_running(t, size * mb, may_move_log);
+      for (std::uint32_t i = 0; i < attempts; ++i) {
+        t.put(++object, 0, 20);
+        if (t.disk.in_flight() > 0) t.step();
+      }
+      if (attempts % 2 == 1 && size == 24) continue;
+      if (std::string error = t.verify_after_power_loss(); !error.empty()) return error;
+    }
+  }
+  return "";
+}
+
+TEST(ExtentGrowth, ARunningStoreGrowsWithoutLoss) {
+  for (const bool may_move_log : {false, true}) EXPECT_EQ(grow_while_running(may_move_log), "");
+}
+
+TEST(ExtentGrowth, AFullStoreTakesWritesAgainWithoutARestart) {
+  ExtentBench t;
+  std::uint32_t object = 0;
+  while (t.put(object, 0, 20) == Status::ok) ++object;
+  enlarge_running(t, 24 * mb, false);
+  t.drain();
+  EXPECT_FALSE(t.root().log_is_moved());
+  EXPECT_EQ(t.put(object, 0, 20), Status::ok);
+  enlarge_running(t, 48 * mb, true);
+  t.drain();
+  EXPECT_TRUE(t.root().log_is_moved());
+  for (std::uint32_t i = 0; i < 400; ++i) ASSERT_EQ(t.put(++object, 0, 20), Status::ok);
+  EXPECT_EQ(t.verify_after_power_loss(), "");
+}
+
 // The other one must not name the old log, whose blocks hold data by now.
 TEST(ExtentGrowth, EitherSuperblockOpensTheGrownStore) {
   for (const std::uint64_t place : {0, 1}) {
@@ -155,6 +202,13 @@ TEST(ExtentGrowth, EitherSuperblockOpensTheGrownStore) {
 }
 
 #ifdef SD_SIM_BUGS
+TEST(ExtentGrowth, SpaceThatIsUsedTooEarlyIsFound) {
+  planted_bug = SimBug::extent_grows_early;
+  const std::string error = grow_while_running(true);
+  planted_bug = SimBug::count;
+  EXPECT_NE(error, "");
+}
+
 TEST(ExtentGrowth, ALogThatMovesWithoutASyncIsFound) {
   ExtentBench t;
   use(t, 0);

@@ -260,6 +260,7 @@ std::unique_ptr<Checkpoint> ExtentLayout::begin_checkpoint(std::uint64_t through
   }
   if (leaks) upkeep_.start_audit();
   for (const extent::OwnerChange& change : area_.ledger.begin_checkpoint()) log_.add(change);
+  growth_.begin_checkpoint(writes);
   log_.commit(writes);
   area_.root.through = through;
   journal_.set_extent_root(area_.root);
@@ -270,6 +271,7 @@ std::unique_ptr<Checkpoint> ExtentLayout::begin_checkpoint(std::uint64_t through
 
 void ExtentLayout::end_checkpoint() {
   area_.ledger.end_checkpoint();
+  growth_.end_checkpoint();
   budget_.set_checkpointed(0);
   start_discards();
   upkeep_.start_compaction();
@@ -299,7 +301,7 @@ std::uint64_t ExtentLayout::space_left() const {
 
 void ExtentLayout::describe(StoreStats& stats) const {
   if (!opened()) return;
-  stats.total_bytes = (area_.root.data_blocks - area_.margin()) * block_size;
+  stats.total_bytes = (area_.ledger.used().blocks() - area_.margin()) * block_size;
   stats.free_bytes = space_left();
   stats.delta_bytes = area_.delta_bytes;
   stats.dirty_bytes += direct_.bytes();

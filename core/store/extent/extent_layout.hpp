@@ -56,8 +56,10 @@ class ExtentLayout final : public Layout {
   void end_checkpoint() override;
 
   void on_disk(Tag tag, std::uint32_t low, DiskDone&& done) override;
-  void tick() override { checkpoint_due_ = upkeep_.tick() || checkpoint_due_; }
-  Time next_deadline() const override { return upkeep_.next_deadline(); }
+  void tick() override { checkpoint_due_ = upkeep_.tick() || growth_.wants_checkpoint() || checkpoint_due_; }
+  Time next_deadline() const override {
+    return growth_.wants_checkpoint() && !checkpoint_due_ ? context_.now : upkeep_.next_deadline();
+  }
   std::uint64_t space_left() const override;
   void describe(StoreStats& stats) const override;
   std::string_view check_space() const override;

@@ -18,6 +18,13 @@ void Ledger::note(Range range, bool owned) {
     changes_.push_back({range, owned});
 }
 
+void Ledger::grow(std::uint64_t blocks) {
+  Bitmap larger = used().copy();
+  larger.grow(blocks);
+  allocator_ = Allocator(std::move(larger));
+  if (unclaimed_) unclaimed_->grow(blocks);
+}
+
 void Ledger::own(Range range) {
   if (replaying_) allocator_.take(range);
   held_[reserved].remove(range);

@@ -22,6 +22,8 @@ class Ledger {
   Ledger() = default;
   explicit Ledger(Bitmap owned) : allocator_(std::move(owned)) {}
 
+  void grow(std::uint64_t blocks);  // to this size, with free blocks
+
   // Pass what it hands out to reserve or own.
   Allocator& allocator() { return allocator_; }
   void reserve(Range range) { held_[reserved].add(range); }

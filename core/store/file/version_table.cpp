@@ -54,7 +54,7 @@ void VersionTable::list(const StoreCall& call, std::uint64_t completed) {
       if ((listed.empty() || listed.back().key.oid != key.oid) && objects++ == call.length) return;
       Version version;
       if (o && o->queue.empty() && o->last_sequence <= completed) version = committed_version(*o);
-      if (!o && large()) version = entry.version;
+      if (!o && (large() || context_.has_extents())) version = entry.version;
       if (!o && large() && !entry.version_noted && deadline_ == never)
         deadline_ = context_.now + context_.options.checkpoint_delay;
       listed.push_back({key, version, o ? is_without_blocks(*o) : entry.empty});

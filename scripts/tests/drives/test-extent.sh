@@ -138,6 +138,9 @@ check "nothing is lost" eval 'wait_healthy 0 && reads_back 0 && oracle verify'
 
 phase "The device changes its size"
 resize_large() { truncate -s "$1" "$work/large.device" && losetup --set-capacity "$large"; }
+resize_large 3G
+check "the running node takes the new space" drive_soon 0 "$large" "size > 2800 << 20"
+check "nothing is lost" eval 'write_some && reads_back 0 && oracle verify'
 kill_node 0
 resize_large 4G
 check "the node starts on a larger one" start_node 0 "${on_device[@]}" --disk-key "$work/new-key"
