@@ -38,7 +38,11 @@ bool VdiJobs::is_released(Vid vid) const {
 Handover::Progress VdiJobs::handover_progress(Time now, const Volume& source, Vid vid) const {
   if (!source.idle()) return {.checking = source.checking()};
   // Below ranges_level, the next owner's recovery scan finishes any repair or commit that is interrupted.
-  const bool finished = source.next_deadline() == never || (state_.level < ranges_level && state_.epochs.size() > 1);
+  // From then on it at least finds the copies that wait for space, whose ranges are not clean.
+  const bool scan_follows = state_.level < ranges_level
+                                ? state_.epochs.size() > 1
+                                : !source.is_busy() && !cluster::is_clean(state_, *state_.find(vid));
+  const bool finished = source.next_deadline() == never || scan_follows;
   return {.drained = true, .at_rest = finished && !host_.may_outrun_replicas(now, vid)};
 }
 

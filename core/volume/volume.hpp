@@ -120,6 +120,7 @@ class Volume final : private replication::OpOwner,
   // False: the volume is to be replaced by another one, if this node still owns the disk.
   bool usable() const { return owner_; }
   bool idle() const { return requests_.size() == 0; }
+  bool is_busy() const;  // with anything but copies that wait for space
   bool checking() const { return !check_.idle(); }
   std::size_t under_way() const { return requests_.size(); }
   bool changing() const { return requests_.changing(); }  // writes and trims are under way
@@ -129,8 +130,14 @@ class Volume final : private replication::OpOwner,
   std::string_view check_state() const { return objects_.check_state(); }
 
  private:
-  template <typename F>
-  void enter(Time now, VolumeEffects& out, F&& work);
+  // Every input: remember the time and the outbox, and do the work.
+  void enter(Time now, VolumeEffects& out, const auto& work) {
+    begin_input(now, out);
+    work();
+    end_input(now);
+  }
+  void begin_input(Time now, VolumeEffects& out);
+  void end_input(Time now);
   // What others tell the volume.
   void finish(std::uint64_t op, Status status, Payload&& payload) override;
   void restored(Oid oid) override { check_.on_restored(oid); }
@@ -159,7 +166,6 @@ class Volume final : private replication::OpOwner,
   void run_checks();
   void dispatch(replication::Op& op, NodeId from, peer::ObjectReply&& reply);
   void begin_generation(std::uint64_t generation, bool unbroken);
-  bool is_busy() const;
   bool rests() const;
   void note_full(NodeId member, const peer::ObjectReply& reply);
   void repeat_operations();

@@ -79,6 +79,20 @@ void restart_each(Scenario& s) {
   }
 }
 
+TEST(Reserve, APinTakesEffectWhileCopiesWaitForSpace) {
+  Scenario s(
+      {.nodes = 4, .copies = 3, .objects = objects, .tune = [](Config& config) { config.follow_delay = seconds(10); }});
+  ASSERT_EQ(lose_a_node(s, 512, false), "");
+  ASSERT_TRUE(use_all(s, 0, objects));
+  const std::uint32_t other = (s.owner() + 1) % 3;
+  ASSERT_EQ(s.order(client::VdiSet{"vol0", {.pin = s.status(other).id}}, 0), "");
+  EXPECT_TRUE(s.until([&] { return s.owner() == other; }, seconds(5)));
+  EXPECT_FALSE(s.until([&] { return is_clean(s); }, seconds(10)));
+  for (const std::uint32_t node : {0u, 1u, 2u}) s.empty_disk(node);
+  EXPECT_TRUE(s.until([&] { return is_clean(s); }, seconds(60)));
+  EXPECT_EQ(s.settle(), "");
+}
+
 void degrade_and_recover(const Shape& shape, std::uint32_t sectors) {
   Scenario s(shape);
   ASSERT_EQ(lose_a_node(s, sectors, false), "");

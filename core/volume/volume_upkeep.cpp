@@ -1,0 +1,224 @@
+// What a volume does apart from requests: it follows the cluster state, retries, recovers, and ends when it is idle.
+#include <algorithm>
+
+#include "core/base/limits.hpp"
+#include "core/base/sim_bug.hpp"
+#include "core/cluster/min_copies.hpp"
+#include "core/volume/volume.hpp"
+
+namespace sd {
+
+using replication::Op;
+using volume_detail::Io;
+
+namespace {
+
+constexpr Time tick_interval = milliseconds(250);
+constexpr Time repeat_after = seconds(1);       // a request without an answer is sent again
+constexpr Time repeat_slow_after = seconds(3);  // ... one that may take long
+
+}  // namespace
+
+// --- Changes of the cluster state
+
+void Volume::give_up() {
+  owner_ = false;
+  requests_.drop(Status::stale, *done_);
+  recovery_.on_generation();
+  flush_checks_.clear();
+  context_.ops = SlotTable<Op>(context_.ops.last_use());
+  objects_.clear();
+  index_.clear();
+  shared_reads_.clear();
+  removals_.clear();
+  ancestors_.clear();
+  copies_to_flush_.clear();
+  flushing_copies_ = false;
+  flushes_.clear();
+  check_.clear();
+}
+
+// Most log entries do not concern the volume, and let it sleep.
+void Volume::on_state(Time now, VolumeEffects& out) {
+  if (!owner_) return;
+  const cluster::State& state = context_.state;
+  const auto* vdi = state.find(context_.vid);
+  if (!vdi || vdi->deleting || vdi->owner != context_.self) return enter(now, out, [&] { give_up(); });
+  ancestors_.on_state();
+  const bool broken = vdi->owner_since > context_.generation || !context_.is_up(context_.self);
+  if (broken) objects_.on_break();
+  if (context_.unflushed.carries_any() && state.level >= ranges_level &&
+      context_.history().front().record.log_index > context_.unflushed.carried_through())
+    context_.unflushed.clear_carried();
+  const std::uint64_t generation = state.generation(context_.vid);
+  const std::uint8_t spare = cluster::spare_replicas(state, *vdi);
+  const bool floor_lowered = spare < std::exchange(context_.spare_replicas, spare);
+  if (generation == context_.generation && !awake_ && !has_trimmed()) return;
+  enter(now, out, [&] {
+    if (generation == context_.generation) {
+      if (floor_lowered) objects_.on_serving();
+    } else if (power_.on_generation() || state.forced_at > context_.generation) {
+      give_up();  // after a forced recovery the stored index may be older than the one in memory
+    } else {
+      begin_generation(generation, std::exchange(at_ranges_level_, state.level >= ranges_level) && !broken &&
+                                       state.member(context_.self)->changed_at <= context_.generation);
+    }
+  });
+}
+
+// `unbroken`: this node has served the VDI all the time, and the log tells which replicas have changed.
+void Volume::begin_generation(std::uint64_t generation, bool unbroken) {
+  const std::uint64_t before = std::exchange(context_.generation, generation);
+  context_.unflushed.end_generation(before);
+  context_.generation_since = context_.now;
+  // The cache stays right as long as no acknowledged write can be lost.
+  const auto keeps_all_writes = [&](Redundancy redundancy) {
+    return cluster::fewest_intact(context_.state, context_.history(), redundancy) >=
+           redundancy.data + context_.shortfall.most_lacking();
+  };
+  const bool concerned = context_.placement.current().record.log_index > before;
+  if (!unbroken || (concerned && cached_.enabled() &&
+                    (context_.is_clean() || !keeps_all_writes(context_.data_redundancy) ||
+                     !keeps_all_writes(context_.other_redundancy))))
+    cached_.forget();
+  context_.told_without_room.clear();
+  context_.told_below_floor = false;
+  recovery_.on_generation();
+  check_.on_generation();
+  removals_.on_generation();
+  objects_.on_generation(unbroken ? before : 0);
+  index_.on_generation();
+  run_checks();
+  for (const std::uint64_t io : flushes_.on_generation()) on_synced(io);
+}
+
+void Volume::set_serving(Time now, bool serving, VolumeEffects& out) {
+  if (serving == context_.serving) return;
+  context_.serving = serving;
+  if (!serving) {
+    cached_.forget();
+    return;
+  }
+  enter(now, out, [&] {
+    index_.on_serving();
+    objects_.on_serving();
+  });
+}
+
+// --- Ticks and idling
+
+bool Volume::is_busy() const {
+  return context_.ops.size() > 0 || recovery_.open_objects() > 0 || !check_.idle() || !flush_checks_.idle() ||
+         objects_.settling().wanted() || index_.wants_entries();
+}
+
+bool Volume::rests() const {
+  return !is_busy() && requests_.size() == 0 && context_.shortfall.empty() && !has_trimmed() &&
+         context_.state.level >= listing_level && objects_.rests() && !index_.wants_pages();
+}
+
+bool Volume::prepare_to_end(Time now, VolumeEffects& out) {
+  if (awake_ || scans() || copying()) return false;
+  if (context_.dirty.empty() || SD_BUG(end_volume_unflushed)) return true;
+  enter(now, out, [&] { settle(); });
+  return false;
+}
+
+Time Volume::next_deadline() const {
+  const Time next = next_tick_ == never ? 0 : next_tick_;
+  return is_busy() ? next : std::max(next, context_.shortfall.next_deadline());
+}
+
+bool Volume::tick(Time now, VolumeEffects& out) {
+  if (!owner_ || (next_tick_ != never && now < next_tick_)) return true;
+  next_tick_ = now + tick_interval;
+  enter(now, out, [&] {
+    repeat_operations();
+    objects_.tick();
+    if (objects_.settling().wanted()) settle();
+    index_.load_wanted();
+    index_.enter_again();
+    fill_one();
+    run_checks();
+  });
+  return awake_ = !rests();
+}
+
+// One for each tick: whoever uses the disk comes first.
+void Volume::fill_one() {
+  const auto index = filling_ ? std::nullopt : index_.copies().take_deep();
+  if (!index) return;
+  filling_ = true;
+  admit_internal(IoRequest::Kind::fill, Op::Kind::fill, *index);
+}
+
+// Of a whole data object, and for nobody.
+void Volume::admit_internal(IoRequest::Kind request, Op::Kind kind, std::uint32_t index) {
+  Io io;
+  io.kind = request;
+  io.internal = true;
+  io.parts_left = 1;
+  Op op;
+  op.kind = kind;
+  op.cause.io = requests_.insert(std::move(io));
+  op.cause.entry = index;
+  op.length = limits::object_size;
+  admit(context_.ops.insert(std::move(op)));
+}
+
+// What has no answer is asked again. Writes: see ObjectLog::tick.
+void Volume::repeat_operations() {
+  std::vector<std::uint64_t> late_reads, late_receipts;
+  context_.ops.each([&](std::uint64_t id, Op& op) {
+    if (op.waiting_for.empty()) return;
+    const Time age = context_.now - op.sent;
+    if (age < (op.kind == Op::Kind::flush ? repeat_slow_after : repeat_after)) return;
+    switch (op.kind) {
+      case Op::Kind::read:
+      case Op::Kind::write:
+      case Op::Kind::zero:
+      case Op::Kind::verify:
+        // A large read over a slow path takes longer than others: it would never end if it were always begun anew.
+        if ((op.kind == Op::Kind::read || op.reads_old_data()) && age >= repeat_after << std::min(op.repeats, 4u)) {
+          ++op.repeats;
+          late_reads.push_back(id);
+        }
+        return;
+      case Op::Kind::query:
+      case Op::Kind::establish: op.object->peering->repeat(op); return;
+      case Op::Kind::settle: objects_.writes().repeat_settling(op); return;
+      case Op::Kind::room: op.object->room.repeat(context_, op); return;
+      case Op::Kind::flush: flushes_.send(id, op); return;
+      case Op::Kind::inventory:
+        if (auto* lists = flush_checks_.lists_of(id)) return lists->ask();
+        return recovery_.repeat_inventory();
+      case Op::Kind::clear: index_.repeat_clear(id, op); return;
+      case Op::Kind::check: check_.repeat(id, op); return;
+      case Op::Kind::removal: removals_.repeat(op); return;
+      case Op::Kind::receipts: late_receipts.push_back(id); return;
+      default: return;
+    }
+  });
+  for (const std::uint64_t id : late_reads) objects_.reads().retry(id);
+  for (const std::uint64_t id : late_receipts)
+    if (const Op* op = context_.ops.find(id)) objects_.repeat_receipts(*op->object);
+}
+
+// Strips are settled by a flush: one of its own, if no client asks for any.
+void Volume::settle() { start_flush(requests_.insert_flush()); }
+
+// --- Recovery
+
+bool Volume::recovered() const { return recovery_.done() && (context_.shortfall.empty() || SD_BUG(clean_while_short)); }
+
+void Volume::recover(Time now, std::size_t budget, VolumeEffects& out) {
+  used_at_ = now;
+  if (!owner_ || recovery_.done() || recovery_.flushing()) return;
+  enter(now, out, [&] { recovery_.start(budget, now + tick_interval); });
+}
+
+void Volume::remove_trimmed(Time now, VolumeEffects& out) {
+  if (removals_.pending()) enter(now, out, [&] { removals_.allow(); });
+}
+
+}  // namespace sd
