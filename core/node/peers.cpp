@@ -85,6 +85,7 @@ void Peers::on_closed(Time now, StreamId stream, StreamEffects& fx) {
 void Peers::drop(StreamId stream, StreamEffects& fx) {
   fx.close.push_back(stream);
   end_key(stream, fx);
+  std::erase_if(data_planes_, [&](const auto& entry) { return entry.second.said_on == stream; });
   in_.erase(stream);
   streams_.erase(stream);
 }
@@ -254,6 +255,13 @@ bool Peers::introduce(Time now, StreamId stream, InLink& in, const peer::Hello* 
   const peer::Welcome answer = peer::welcome(self, hello, why);
   if (answer == peer::Welcome::yes) {
     book.introduced(hello->node, hello->incarnation, hello->earlier, hello->address);
+    // After a power cut, nothing else ends the connections of its earlier processes soon.
+    for (auto at = in_.begin(); at != in_.end();) {
+      const auto& [other, link] = *at++;
+      if (link.hello && link.hello->node == hello->node && link.hello->incarnation != hello->incarnation &&
+          std::ranges::count(hello->earlier, link.hello->incarnation) > 0)
+        drop(other, fx);
+    }
     in.hello = *hello;
     return true;
   }

@@ -28,6 +28,18 @@ void churn(std::uint32_t nodes, std::uint32_t rounds) {
               static_cast<unsigned long long>(s.steps()));
 }
 
+// A power cut leaves the other nodes a connection that nothing ends. They admit only so many.
+TEST(Scale, ANodeRejoinsAfterAnyNumberOfPowerCuts) {
+  Scenario s({.nodes = 3});
+  const std::uint32_t node = (s.leader() + 1) % 3;
+  for (std::uint32_t cut = 0; cut < 150; ++cut) {
+    s.cut_power({node});
+    s.run(2 * s.lease_end());
+    s.start({node});
+    ASSERT_TRUE(s.until([&] { return s.serves(node); })) << "after cut " << cut;
+  }
+}
+
 TEST(Scale, TenNodesWithChurn) { churn(10, 5); }
 // Twenty seconds of processor time, ten times that under a sanitizer.
 #if defined(SD_SANITIZES_ADDRESS) || defined(SD_SANITIZES_THREAD)
