@@ -50,13 +50,14 @@ int measure_scale(std::uint32_t most) {
   constexpr std::uint32_t design_nodes = 100;
   const Size base{.nodes = 3};
   bool ok = measure_size(base);
-  for (const auto dimension : {&Size::vdis, &Size::snapshots, &Size::objects, &Size::nodes})
-    for (std::uint32_t factor = 10; factor <= most; factor *= 10) {
+  for (std::uint32_t factor = 10; factor <= most; factor *= 10) {
+    if (base.nodes * factor > design_nodes) ok = measure_size({.nodes = design_nodes}) && ok;
+    for (const auto dimension : {&Size::vdis, &Size::snapshots, &Size::objects, &Size::nodes}) {
       Size size = base;
       size.*dimension *= factor;
-      if (size.nodes > design_nodes) ok = measure_size({.nodes = design_nodes}) && ok;
       ok = measure_size(size) && ok;
     }
+  }
   return ok ? 0 : 1;
 }
 

@@ -64,6 +64,7 @@ struct Call {
   cluster::DiskId target(const cluster::Vdi& vdi) const { return cluster::target_of(backend.state(), vdi); }
   bool own() const { return header.proto_ver >= own_version; }
   BufferPool& pool() { return service.pool_; }
+  const VdiTally& tally() const { return service.tallies_.latest(); }  // current for ClusterCheck and PoolList
   VdiLocks& locks() { return service.locks_; }
   // True if the connection is older than the last removal of this node. It is closed then, after an error.
   bool refuses_obsolete();

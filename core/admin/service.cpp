@@ -17,6 +17,8 @@ namespace sd::client {
 
 namespace {
 constexpr Time look_interval = seconds(1);
+constexpr Time tally_pause = milliseconds(2);  // between steps, for guests
+
 }  // namespace
 
 void Service::open(StreamId stream) {
@@ -133,7 +135,10 @@ bool Service::turn_away(StreamId stream, Open& open, const std::optional<Session
 
 void Service::go_on(StreamId stream, Open& open, Session::Request&& request, Backend& backend,
                     ServiceEffects& effects) {
-  if (const std::size_t bytes = answer_size(request.request, backend.state()); bytes > 0) {
+  if (request.request.is<ClusterCheck, PoolList>() && !tallies_.reaches(backend.state(), backend.state().applied)) {
+    open.doubtful.emplace(std::move(request), &backend, 0, backend.state().applied);
+    ++doubtful_;
+  } else if (const std::size_t bytes = answer_size(request.request, backend.state()); bytes > 0) {
     open.parked.emplace(std::move(request), &backend);
     budget_.want(stream, bytes);
   } else {
@@ -142,15 +147,23 @@ void Service::go_on(StreamId stream, Open& open, Session::Request&& request, Bac
 }
 
 void Service::look_again(Time now, ServiceEffects& effects) {
+  if (now >= next_deadline()) {
+    tallies_.step();
+    next_tally_step_ = now + tally_pause;
+  }
   if (doubtful_ == 0) return;
   for (auto& [stream, open] : sessions_) {
     if (!open.doubtful || open.closing) continue;
     Doubtful& waiting = *open.doubtful;
-    if (now < waiting.since + doubt_patience && !waiting.backend->is_current(waiting.since)) continue;
+    if (waiting.tally_index ? !tallies_.reaches(waiting.backend->state(), *waiting.tally_index)
+                            : now < waiting.since + doubt_patience && !waiting.backend->is_current(waiting.since))
+      continue;
     Doubtful ended = std::move(waiting);
     open.doubtful.reset();
     --doubtful_;
-    if (ended.backend->is_current(ended.since) || only_asks(ended.request.request))
+    if (ended.tally_index)
+      begin(stream, ended.request, *ended.backend, effects);
+    else if (ended.backend->is_current(ended.since) || only_asks(ended.request.request))
       go_on(stream, open, std::move(ended.request), *ended.backend, effects);
     else
       fail(stream, ended.request.slot, SdError::again,

@@ -59,7 +59,8 @@ class Service {
   OutQueue* output(StreamId stream);                          // nullptr if not open
   void on_drained(StreamId stream, ServiceEffects& effects);  // its output, all of it
   // Some request waits for what the node knows: look again whenever that may have changed.
-  bool waits() const { return doubtful_ > 0; }
+  bool waits() const { return doubtful_ > 0 || tallies_.wants_step(); }
+  Time next_deadline() const { return tallies_.wants_step() ? next_tally_step_ : never; }  // for look_again
   void look_again(Time now, ServiceEffects& effects);
   // The open connections can change nothing any more: see core/base/tenure.hpp.
   void on_removed();
@@ -70,6 +71,7 @@ class Service {
   void on_proposed(std::uint64_t ticket, const cluster::Result& result, Backend& backend, ServiceEffects& effects);
   void on_io(std::uint64_t ticket, Status status, Payload data, Backend& backend, ServiceEffects& effects);
 
+  VdiTallies& tallies() { return tallies_; }
   OpenVdis& open_vdis() { return open_vdis_; }
   std::size_t sessions() const { return sessions_.size(); }
   bool has(StreamId stream) const { return sessions_.contains(stream); }
@@ -86,6 +88,7 @@ class Service {
     Session::Request request;
     Backend* backend = nullptr;
     Time since = 0;
+    std::optional<std::uint64_t> tally_index = {};  // it waits for the tally of this log index instead
   };
   struct Open {
     explicit Open(BufferPool& pool) : session(pool) {}
@@ -124,6 +127,8 @@ class Service {
   std::map<std::uint64_t, Waiting> proposals_, ios_;
   std::map<std::uint64_t, std::size_t> abandoned_ios_;  // of sessions that are gone: what they hold until they end
   VdiLocks locks_;
+  VdiTallies tallies_;
+  Time next_tally_step_ = 0;
   OpenVdis open_vdis_;
   MemoryBudget budget_;
   bool full_ = false;      // the budget was used up when somebody wanted to begin a frame

@@ -7,12 +7,12 @@
 
 #include "core/api/protocol.hpp"
 #include "core/cluster/state.hpp"
+#include "core/cluster/vdi_name.hpp"
 #include "core/services/host/names.hpp"
 
 namespace sd::client {
 
-// Listings leave these out: internal VDIs, and the temporary VDIs and snapshots of dog.
-inline bool is_hidden_name(std::string_view name) { return name.starts_with('.') || name.contains("@."); }
+using cluster::is_hidden_name;
 bool is_internal_name(std::string_view name);
 bool is_save_vdi(std::string_view name);  // made by `dog catalog save`
 

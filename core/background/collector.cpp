@@ -31,6 +31,11 @@ std::uint64_t Collector::stamp() const {
   return state_.epochs.size() == 1 ? 2 * state_.epochs.back().log_index : 2 * state_.applied + 1;
 }
 
+std::pair<std::uint64_t, std::uint64_t> Collector::layout_stamp() const {
+  const cluster::Member* self = state_.member(self_);
+  return {SD_BUG(collect_ignores_ring) ? 0 : placement_.ring_changes(), self ? self->changed_at : 0};
+}
+
 void Collector::watch_power() {
   if (std::exchange(watched_stamp_, state_.history_index) == state_.history_index) return;
   for (const cluster::Vdi* kind : state_.kinds())
@@ -60,7 +65,10 @@ void Collector::begin(Time now) {
   pass_stamp_ = stamp();
   next_ = {};
   page_ = {};
-  stats_.kept = objects_seen_ = 0;
+  pass_layout_ = state_.epochs.size() == 1 ? std::optional(layout_stamp()) : std::nullopt;
+  stats_.kept = 0;
+  is_short_ = !reads_all_pages_ && !again_ && done_layout_ == layout_stamp();
+  if (!is_short_) objects_seen_ = 0;
   again_ = false;
 }
 
@@ -74,6 +82,7 @@ void Collector::tick(Time now, bool may, Requests& out) {
     candidates_.clear();
     page_ = {};
     pass_stamp_ = 0;
+    pass_layout_.reset();
     wants_all_pages_ = wants_all_pages_ || (reads_all_pages_ && state_.level >= ranges_level);
     running_ = state_.level >= ranges_level;  // a large node would never get to its last objects
   }
@@ -89,16 +98,18 @@ void Collector::advance(Time now, Requests& out) {
   constexpr std::size_t at_once = 64;
   for (std::size_t looks = 0;; looks += at_once) {
     if (looks >= looks_per_tick || candidates_.size() >= max_candidates) return;
+    if (is_short_ && pages_left_ == 0 && looks > 0) break;
     const std::vector<Oid> objects = store_.objects_from(next_, at_once);
     if (objects.empty()) break;
     for (const Oid oid : objects) {
       if (candidates_.size() >= max_candidates || !look_at(now, oid, out)) return;
       next_ = {oid.value + 1};
-      ++objects_seen_;
+      objects_seen_ += !is_short_;
     }
   }
   if (!candidates_.empty()) return;
   running_ = false;
+  if (!is_short_) done_layout_ = again_ || stats_.kept > 0 ? std::nullopt : pass_layout_;
   done_stamp_ = pass_stamp_;
   pass_done_at_ = now;
 }

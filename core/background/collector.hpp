@@ -16,10 +16,12 @@
 // older one is about to get its entry. An entry may also have been
 // cleared a moment ago, so the index is flushed before an orphan goes.
 //
-// One pass looks at every object once; there is one whenever objects have become clean, another soon if a copy had to be
-// kept because its members did not have it just then, and now and then one more. Finding unnamed objects takes the pages
-// of the index, so from ranges_level on a pass reads only a few of them, unless it is one of the periodic ones or all
-// copies of some index may have lost writes.
+// One pass looks at every object once; there is one whenever objects have become clean, another soon if a copy had to
+// be kept because its members did not have it just then, and now and then one more. Finding unnamed objects takes the
+// pages of the index, so from ranges_level on a pass reads only a few of them, unless it is one of the periodic ones or
+// all copies of some index may have lost writes.
+// Only a change of a ring, or an absence of this node, leaves copies that belong elsewhere or to a deleted VDI. Without
+// one since the last complete pass, a pass ends after those few pages.
 #pragma once
 #include <map>
 #include <optional>
@@ -87,6 +89,8 @@ class Collector {
 
   // Changes whenever objects may have become clean.
   std::uint64_t stamp() const;
+  // Changes whenever this node may have got copies that belong elsewhere, or has missed a deletion.
+  std::pair<std::uint64_t, std::uint64_t> layout_stamp() const;
   void watch_power();
   bool is_due(Time now) const;
   void begin(Time now);
@@ -113,9 +117,12 @@ class Collector {
   const cluster::State& state_;
   const cluster::Placement& placement_;
   bool running_ = false;
+  bool is_short_ = false;          // this pass ends when it has read its pages
   bool again_ = false;             // something could not be judged in the last pass
   std::uint64_t epoch_index_ = 0;  // in the log; of the objects that are being looked at
   std::uint64_t pass_stamp_ = 0, done_stamp_ = 0, watched_stamp_ = 0;
+  // The layout_stamp of this pass, if all has been clean since it began; and of the last such pass that kept nothing.
+  std::optional<std::pair<std::uint64_t, std::uint64_t>> pass_layout_, done_layout_;
   Time pass_done_at_ = 0;
   std::optional<Time> all_pages_at_;  // when a pass last read all of them, or the first pass began
   bool wants_all_pages_ = false, reads_all_pages_ = false;

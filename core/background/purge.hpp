@@ -20,8 +20,8 @@ class Purge {
  public:
   // The node's objects from this one on, in ascending order; at most so many.
   using Stored = std::function<std::vector<Oid>(Oid, std::size_t)>;
-  // `busy`: the node still works on something that was asked of the disk before it was deleted, which may store an object
-  // yet. The requests, at most `at_once` of a VDI in flight, have no id yet.
+  // `busy`: the node still works on something that was asked of the disk before it was deleted, which may store an
+  // object yet. The requests, at most `at_once` of a VDI in flight, have no id yet.
   void tick(const cluster::State& state, const Stored& stored, const std::function<bool(Vid)>& busy,
             std::vector<peer::ObjectRequest>& out);
   void on_removed(Vid vid);

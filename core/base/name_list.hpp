@@ -7,8 +7,10 @@ namespace sd {
 
 class NameList {
  public:
+  static constexpr std::size_t usual_most = 6;
+  NameList() : NameList(usual_most) {}
   // Shows at most `most` names, and no further one once the text has `max_bytes`.
-  explicit NameList(std::size_t most = 6, std::size_t max_bytes = 1024) : most_(most), max_bytes_(max_bytes) {}
+  explicit NameList(std::size_t most, std::size_t max_bytes = 1024) : most_(most), max_bytes_(max_bytes) {}
 
   void add(const std::string& name) {
     ++count_;
@@ -16,6 +18,7 @@ class NameList {
     last_separator_ = text_.size();
     text_ += (++shown_ > 1 ? ", " : "") + name;
   }
+  void add_unnamed(std::size_t count) { count_ += count; }  // after all names
   std::size_t count() const { return count_; }
   std::string text() const {
     if (count_ > shown_) return text_ + " and " + std::to_string(count_ - shown_) + " more";

@@ -84,6 +84,40 @@ std::optional<Shortfall> worse_shortfall(const std::optional<Shortfall>& a, cons
   return b->available - b->wanted.data < a->available - a->wanted.data ? b : a;
 }
 
+class Shortfalls {
+ public:
+  Shortfalls(const State& state, Horizon horizon)
+      : state_(state), horizon_(horizon), awaits_nodes_(!state.missing().empty()), ancestors_(state, std::nullopt) {}
+
+  bool are_possible() {
+    return std::ranges::any_of(state_.kinds(), [&](const Vdi* entry) { return since(*entry, 0).has_value(); });
+  }
+  std::optional<Shortfall> operator()(const Vdi& vdi) {
+    // An entry that never had an owner holds no data for its children.
+    const auto pass_on = [&](const Vdi& entry, const std::optional<Shortfall>& shared) {
+      return entry.owner != 0 ? worse_shortfall(own(entry), shared) : shared;
+    };
+    const std::optional<Shortfall> worst = worse_shortfall(own(vdi), ancestors_.inherited_by(vdi, pass_on));
+    const Vdi* successor = state_.find(vdi.successor);
+    return successor ? worse_shortfall(worst, own(*successor)) : worst;
+  }
+
+ private:
+  std::optional<Shortfall> since(const Vdi& entry, std::uint64_t index) {
+    return counters_.try_emplace(entry.pool, state_, entry.pool, horizon_, awaits_nodes_)
+        .first->second.of(entry, index);
+  }
+  std::optional<Shortfall> own(const Vdi& entry) {
+    return since(entry, std::max(entry.created_index, clean_period(state_, entry.pool, ObjectRange::of(entry.vid))));
+  }
+
+  const State& state_;
+  Horizon horizon_;
+  bool awaits_nodes_;
+  std::map<PoolId, CopyCounter> counters_;
+  AncestorFold<std::optional<Shortfall>> ancestors_;
+};
+
 // --- Why
 
 constexpr std::size_t named_per_cause = 4, bytes_per_cause = 160;
@@ -185,32 +219,14 @@ std::string to_string(const Shortfall& shortfall) {
   return std::to_string(shortfall.available) + " of " + std::to_string(shortfall.wanted.size()) + unit;
 }
 
-std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first, Vid last) {
-  std::map<Vid, Shortfall> degraded;
-  if (!state.formatted || state.epochs.empty()) return degraded;
-  const bool awaits_nodes = !state.missing().empty();
-  std::map<PoolId, CopyCounter> counters;
-  const auto since = [&](const Vdi& entry, std::uint64_t index) {
-    return counters.try_emplace(entry.pool, state, entry.pool, horizon, awaits_nodes).first->second.of(entry, index);
-  };
-  const auto own = [&](const Vdi& entry) {
-    return since(entry, std::max(entry.created_index, clean_period(state, entry.pool, ObjectRange::of(entry.vid))));
-  };
-  if (std::ranges::none_of(state.kinds(), [&](const Vdi* entry) { return since(*entry, 0).has_value(); }))
-    return degraded;
-  AncestorFold<std::optional<Shortfall>> ancestors(state, std::nullopt);
-  // An entry that never had an owner holds no data for its children.
-  const auto pass_on = [&](const Vdi& entry, const std::optional<Shortfall>& shared) {
-    return entry.owner != 0 ? worse_shortfall(own(entry), shared) : shared;
-  };
-  for (auto at = state.vdis.lower_bound(first); at != state.vdis.end() && at->first <= last; ++at) {
-    const Vdi& vdi = at->second;
-    if (!vdi.is_disk() && !vdi.is_snapshot()) continue;
-    std::optional<Shortfall> worst = worse_shortfall(own(vdi), ancestors.inherited_by(vdi, pass_on));
-    if (const Vdi* successor = state.find(vdi.successor)) worst = worse_shortfall(worst, own(*successor));
-    if (worst) degraded.emplace_hint(degraded.end(), vdi.vid, *worst);
-  }
-  return degraded;
+ShortfallFinder shortfall_finder(const State& state, Horizon horizon) {
+  if (!state.formatted || state.epochs.empty()) return {};
+  Shortfalls shortfalls(state, horizon);
+  return shortfalls.are_possible() ? ShortfallFinder(std::move(shortfalls)) : nullptr;
+}
+
+std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first, Vid last, std::size_t most) {
+  return find_entries(state, shortfall_finder(state, horizon), first, last, most);
 }
 
 std::size_t usable_zones(const State& state, const Pool& pool) {

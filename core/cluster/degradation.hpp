@@ -6,7 +6,9 @@
 // The cluster state does not say which objects exist. A count is therefore that of the worst-placed object that a VDI
 // could have: exact if the VDI needs every zone, otherwise a lower bound.
 #pragma once
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,9 +29,13 @@ enum class Horizon : std::uint8_t {
   after_recovery,  // what the current ring allows
   now,             // also counts the copies that recovery may not have restored yet
 };
-// All degraded VDIs and snapshots. The data of their ancestors and of a conversion in progress counts as theirs. Visits
-// only the entries from `first` to `last` and their ancestors, each once.
-std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first = 0, Vid last = max_vid);
+// Says whether a VDI or snapshot is degraded. The data of its ancestors and of a conversion in progress counts as its
+// own. A finder visits each ancestor once. It is empty if no entry can be degraded.
+using ShortfallFinder = std::function<std::optional<Shortfall>(const Vdi&)>;
+ShortfallFinder shortfall_finder(const State& state, Horizon horizon);
+// Those from `first` to `last`, at most `most` of them.
+std::map<Vid, Shortfall> degraded_vdis(const State& state, Horizon horizon, Vid first = 0, Vid last = max_vid,
+                                       std::size_t most = SIZE_MAX);
 
 // Failure domains with a storage node that is running and is not being drained.
 std::size_t usable_zones(const State& state, const Pool& pool);

@@ -29,6 +29,12 @@ struct DiskLookup {
   std::set<std::pair<std::uint32_t, Vid>> kinds;      // by pool, redundancy and floor: see State::kinds
   std::set<std::pair<std::uint64_t, Vid>> handovers;  // by Vdi::handed_over
   std::uint64_t live_bytes = 0;                       // the sizes of the disks
+  struct PoolSums {
+    std::uint32_t vdis = 0, snapshots = 0;  // without those that listings hide
+    __uint128_t counted_bytes = 0;          // see quota.hpp
+    friend bool operator==(const PoolSums&, const PoolSums&) = default;
+  };
+  std::map<PoolId, PoolSums> pools;  // none is all zero
   friend bool operator==(const DiskLookup&, const DiskLookup&) = default;
 };
 

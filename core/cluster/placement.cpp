@@ -41,6 +41,7 @@ void Placement::follow_pool(const State& state, PoolId pool) {
     // Both lists are in order. A snapshot may bring other epochs under the same numbers.
     while (old != before.end() && old + 1 != before.end() && old->record.epoch < period.record.epoch) ++old;
     period.ring = old != before.end() && same_shares(old->record, period.record) ? old->ring : ring_for(period.record);
+    if (before.empty() || !same_shares(before.back().record, period.record)) ++ring_changes_;
     periods.push_back(std::move(period));
   }
 }

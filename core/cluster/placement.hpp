@@ -77,6 +77,9 @@ class Placement {
   // Whether it has followed the epochs and pools of `state`.
   bool is_current(const State& state) const;
 
+  // Grows while the history of some pool has different rings. A member that goes down or returns keeps its place.
+  std::uint64_t ring_changes() const { return ring_changes_; }
+
   bool is_slow(NodeId id) const { return of(default_pool).is_slow(id); }
   void set_slow(const std::vector<NodeId>& members) {
     for (PoolPlacement& pool : pools_) pool.slow_ = members;
@@ -87,7 +90,7 @@ class Placement {
   Ring ring_for(const EpochRecord& record) const;
 
   std::array<PoolPlacement, max_pools> pools_;
-  std::uint64_t pools_index_ = 0, history_index_ = 0, epoch_index_ = 0;
+  std::uint64_t pools_index_ = 0, history_index_ = 0, epoch_index_ = 0, ring_changes_ = 0;
   std::size_t epochs_ = 0;
 };
 

@@ -177,6 +177,11 @@ TEST_F(Pools, APoolIsInUseWhileAnotherSharesItsData) {
   EXPECT_EQ(run(DeletePool{"fast"}), Status::ok);
 }
 
+TEST_F(Pools, TheProvisionedBytesDoNotOverflow) {
+  for (int i = 0; i < 1025; ++i) ASSERT_EQ(run(fast_vdi("v" + std::to_string(i), limits::max_vdi_size)), Status::ok);
+  EXPECT_EQ(provisioned_bytes(state)[vdi("v0").pool], UINT64_MAX);
+}
+
 TEST_F(Pools, EveryWayIntoAPoolRespectsItsQuota) {
   run(SetPool{.name = "fast", .quota = 3 * unit});
   run(fast_vdi("gone"));

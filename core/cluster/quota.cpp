@@ -32,8 +32,16 @@ std::uint64_t counted_bytes(const Vdi& vdi, std::string_view name) {
 
 PoolBytes provisioned_bytes(const State& state) {
   PoolBytes sums;
-  for (const auto& [vid, vdi] : state.vdis)
-    if (vdi.is_disk()) add_to_its_pools(state, vdi, counted_bytes(vdi, vdi.name), sums);
+  const auto add = [&](PoolId pool, __uint128_t bytes) {
+    sums[pool] = static_cast<std::uint64_t>(std::min<__uint128_t>(sums[pool] + bytes, UINT64_MAX));
+  };
+  for (const auto& [pool, each] : state.lookup.pools)
+    if (each.counted_bytes != 0) add(pool, each.counted_bytes);
+  for (const Vid vid : state.converting()) {
+    const Vdi& vdi = state.vdis.at(vid);
+    if (const PoolId next = state.vdis.at(vdi.successor).pool; next != vdi.pool)
+      add(next, counted_bytes(vdi, vdi.name));
+  }
   return sums;
 }
 

@@ -26,23 +26,22 @@ Redundancy effective_redundancy(const State& state, const Vdi& vdi) {
   return weakest;
 }
 
-std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first, Vid last) {
+WeaknessFinder weakness_finder(const State& state) {
   constexpr Redundancy no_data{1, UINT8_MAX};
   const std::vector<const Vdi*> kinds = state.kinds();
   const auto parity = [](const Vdi* vdi) { return requested_redundancy(*vdi).parity; };
   if (std::ranges::adjacent_find(kinds, std::ranges::not_equal_to(), parity) == kinds.end()) return {};
-  AncestorFold<Redundancy> ancestors(state, no_data);
-  const auto pass_on = [](const Vdi& entry, Redundancy shared) {
-    return may_hold_data(entry) ? weaker_of(requested_redundancy(entry), shared) : shared;
-  };
-  std::map<Vid, Redundancy> weak;
-  for (auto at = state.vdis.lower_bound(first); at != state.vdis.end() && at->first <= last; ++at) {
-    const Vdi& vdi = at->second;
-    if (vdi.deleting || vdi.hidden) continue;
+  return [ancestors = AncestorFold<Redundancy>(state, no_data)](const Vdi& vdi) mutable {
+    const auto pass_on = [](const Vdi& entry, Redundancy shared) {
+      return may_hold_data(entry) ? weaker_of(requested_redundancy(entry), shared) : shared;
+    };
     const Redundancy weakest = weaker_of(requested_redundancy(vdi), ancestors.inherited_by(vdi, pass_on));
-    if (weakest != requested_redundancy(vdi)) weak.emplace(vdi.vid, weakest);
-  }
-  return weak;
+    return weakest != requested_redundancy(vdi) ? std::optional(weakest) : std::nullopt;
+  };
+}
+
+std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first, Vid last, std::size_t most) {
+  return find_entries(state, weakness_finder(state), first, last, most);
 }
 
 Vdi conversion_target(const State& state, const Vdi& vdi, const AlterVdi& alter, const Pool* pool) {

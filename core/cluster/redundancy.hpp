@@ -4,7 +4,9 @@
 // Only a VDI's owner knows which objects are still shared. So every ancestor that was ever in use counts, even if the
 // VDI has overwritten all of it.
 #pragma once
+#include <functional>
 #include <map>
+#include <optional>
 
 #include "core/cluster/state.hpp"
 
@@ -15,8 +17,12 @@ inline Redundancy requested_redundancy(const Vdi& vdi) { return redundancy_of(vd
 // Of the VDI and its ancestors, the redundancy that survives the fewest failures; on a tie, the nearest one's.
 Redundancy effective_redundancy(const State& state, const Vdi& vdi);
 
-// All VDIs and snapshots whose effective redundancy is below the requested one. Visits each entry once.
-std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first = 0, Vid last = max_vid);
+// Gives an entry's effective redundancy if that is below the requested one. A finder visits each ancestor once. It is
+// empty if no entry can be weak.
+using WeaknessFinder = std::function<std::optional<Redundancy>(const Vdi&)>;
+WeaknessFinder weakness_finder(const State& state);
+// The weak VDIs and snapshots from `first` to `last`, at most `most` of them.
+std::map<Vid, Redundancy> weak_vdis(const State& state, Vid first = 0, Vid last = max_vid, std::size_t most = SIZE_MAX);
 
 // The entry that is the VDI when its conversion, if any, has ended.
 inline const Vdi& final_entry(const State& state, const Vdi& vdi) {

@@ -44,8 +44,11 @@ Result State::apply(std::uint64_t index, const Command& command) {
 
 std::uint64_t State::generation(Vid vid) const {
   const Vdi* vdi = find(vid);
-  if (!vdi || vdi->owner == 0 || epochs.empty()) return 0;
-  return std::max(vdi->owner_index, epochs.back().log_index);
+  return vdi ? generation_of(*vdi) : 0;
+}
+
+std::uint64_t State::generation_of(const Vdi& vdi) const {
+  return vdi.owner == 0 || epochs.empty() ? 0 : std::max(vdi.owner_index, epochs.back().log_index);
 }
 
 const Vdi* State::find(Vid vid) const {

@@ -100,6 +100,7 @@ class State {
   // The fencing number of a VDI: the log index from which its current owner and acting sets are in force. 0 if nobody
   // owns it.
   std::uint64_t generation(Vid vid) const;
+  std::uint64_t generation_of(const Vdi& vdi) const;
   const Vdi* find(Vid vid) const;
   const Vdi* find(std::string_view name) const;                                              // a disk, or NAME@TAG
   const std::map<std::string, Vid, std::less<>>& live_disks() const { return lookup.live; }  // by name

@@ -15,4 +15,7 @@ inline bool valid_name(std::string_view name) { return name_problem(name).empty(
 // Of a VDI that the cluster keeps for itself: an item of the trash, or a mirror's partial transfer.
 inline bool is_reserved_name(std::string_view name) { return name.contains('/'); }
 
+// Listings leave these out: internal VDIs, and the temporary VDIs and snapshots of dog.
+inline bool is_hidden_name(std::string_view name) { return name.starts_with('.') || name.contains("@."); }
+
 }  // namespace sd::cluster

@@ -32,6 +32,8 @@ class ClientFront final : public Front {
   // The I/O that a request of the client port stands for.
   static IoRequest io_of(client::IoRequest&& request);
   bool waits() const { return service_.waits(); }  // somebody does, for what the node knows
+  Time next_deadline() const { return service_.next_deadline(); }
+  client::VdiTallies& tallies() { return service_.tallies(); }
   std::size_t connections() const { return service_.sessions(); }
   client::OpenVdis& open_vdis() { return service_.open_vdis(); }
   void check_invariants() const { service_.check_invariants(); }

@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "core/base/assert.hpp"
+#include "core/base/erase_some.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/gateway/sharing_rules.hpp"
@@ -556,7 +557,7 @@ void Gateway::on_state(Time now, GatewayEffects& out) {
     const auto* vdi = state_.find(entry.first);
     return !vdi || vdi->owner == self_;
   });
-  std::erase_if(settled_locks_, [&](const auto& entry) {
+  erase_some_if(settled_locks_, next_checked_.settled_lock, [&](const auto& entry) {
     const auto* vdi = state_.find(entry.first);
     return !vdi || vdi->owner != self_;
   });

@@ -172,6 +172,7 @@ class Gateway final : private VdiJobs::Host {
   void on_trims(Time now, NodeId from, const peer::TrimsReply& reply, GatewayEffects& out);
   void on_left_volume(const Pending& pending);
   bool may_outrun_replicas(Time now, Vid vid) const override;
+  TrimOrder* trim_order(std::uint64_t known_as);  // up to date with the state; null if there is none
   void forget_retries();
 
   NodeId self_;
@@ -203,7 +204,13 @@ class Gateway final : private VdiJobs::Host {
   // Of disks that were locked at some time: the lock before which no change is under way at this owner any more.
   std::map<Vid, std::uint64_t> settled_locks_;
   OpenChanges open_changes_;
-  std::map<std::uint64_t, TrimOrder> trim_orders_;  // by Vdi::known_as
+  std::map<std::uint64_t, TrimOrder> trim_orders_;  // by Vdi::known_as; see trim_order()
+  std::set<std::uint64_t> open_trim_orders_;        // includes those that are not quiet
+  // See erase_some_if. An obsolete entry of these maps does no harm.
+  struct {
+    Vid settled_lock = 0, ended_volume = 0;
+    std::uint64_t trim_order = 0;
+  } next_checked_;
   std::map<std::pair<Vid, std::uint64_t>, Horizon> horizons_;
   bool reroute_ = false;                     // a request that waits for one of those may be able to start
   std::uint64_t followed_ = state_.applied;  // as of the last on_state()

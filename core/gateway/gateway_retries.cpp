@@ -2,6 +2,7 @@
 // clients' changes, and what it waits for as an owner.
 #include <algorithm>
 
+#include "core/base/erase_some.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/gateway/gateway.hpp"
 
@@ -85,12 +86,22 @@ bool Gateway::all_have_passed(Time now, const peer::HorizonQuery& horizon, Gatew
   return unheard.empty();
 }
 
+TrimOrder* Gateway::trim_order(std::uint64_t known_as) {
+  const auto at = trim_orders_.find(known_as);
+  if (at == trim_orders_.end()) return nullptr;
+  if (at->second.has_seen(state_) || at->second.on_state(state_)) return &at->second;
+  trim_orders_.erase(at);
+  return nullptr;
+}
+
 TrimOrder::Verdict Gateway::order_with_trims(Time now, const IoRequest& change, const cluster::Vdi& vdi, bool retried,
                                              GatewayEffects& out) {
   if (state_.level < retries_level) return TrimOrder::Verdict::start;
-  TrimOrder& order = trim_orders_.try_emplace(vdi.known_as, state_, vdi).first->second;
+  TrimOrder* known = trim_order(vdi.known_as);
+  TrimOrder& order = known ? *known : trim_orders_.try_emplace(vdi.known_as, state_, vdi).first->second;
   TrimOrder::Queries queries{next_number_};
   TrimOrder::Verdict verdict = order.judge(now, change, retried, queries);
+  if (!order.is_quiet()) open_trim_orders_.insert(vdi.known_as);
   if (verdict == TrimOrder::Verdict::start && change.is_trim()) {
     // The volume could apply such a write after the trim.
     pending_.each([&](std::uint64_t, Pending& other) {
@@ -114,20 +125,21 @@ TrimOrder::Verdict Gateway::order_with_trims(Time now, const IoRequest& change, 
 }
 
 void Gateway::on_trims(Time now, NodeId from, const peer::TrimsReply& reply, GatewayEffects& out) {
-  const auto order = trim_orders_.find(reply.known_as);
+  TrimOrder* order = trim_order(reply.known_as);
   const cluster::Vdi* vdi = state_.disk(reply.vid, reply.known_as);
-  if (order == trim_orders_.end() || !vdi || vdi->owner != self_ || !state_.is_up(from)) return;
-  order->second.on_reply(from, reply);
+  if (!order || !vdi || vdi->owner != self_ || !state_.is_up(from)) return;
+  order->on_reply(from, reply);
+  if (!order->is_quiet()) open_trim_orders_.insert(reply.known_as);
   volume(now, vdi->vid, out).raise_watermark({from, reply.watermark});
   reroute_ = true;
 }
 
 void Gateway::on_left_volume(const Pending& p) {
   reroute_ = reroute_ || p.awaited;
-  const auto order = p.request.is_trim() ? trim_orders_.find(p.request.created_index) : trim_orders_.end();
-  if (order == trim_orders_.end()) return;
-  order->second.set_running(p.request.origin, false);
-  if (!state_.is_up(p.request.origin.gateway)) order->second.on_state(state_);
+  TrimOrder* order = p.request.is_trim() ? trim_order(p.request.created_index) : nullptr;
+  if (!order) return;
+  order->set_running(p.request.origin, false);
+  if (!state_.is_up(p.request.origin.gateway)) order->on_state(state_);
   reroute_ = true;
 }
 
@@ -138,8 +150,11 @@ bool Gateway::may_outrun_replicas(Time now, Vid vid) const {
 
 void Gateway::forget_retries() {
   open_changes_.forget_idle();
-  for (auto at = trim_orders_.begin(); at != trim_orders_.end();)
-    at = at->second.on_state(state_) ? std::next(at) : trim_orders_.erase(at);
+  std::erase_if(open_trim_orders_, [&](std::uint64_t known_as) {
+    const TrimOrder* order = trim_order(known_as);
+    return !order || order->is_quiet();
+  });
+  erase_some_if(trim_orders_, next_checked_.trim_order, [&](auto& entry) { return !entry.second.on_state(state_); });
   std::erase_if(horizons_, [&](const auto& entry) {
     const cluster::Vdi* vdi = state_.find(entry.first.first);
     return !vdi || vdi->owner != self_;

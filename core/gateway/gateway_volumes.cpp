@@ -2,6 +2,7 @@
 // work, and from ranges_level on ends when nobody has used it for a while.
 #include <algorithm>
 
+#include "core/base/erase_some.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/gateway/gateway.hpp"
@@ -37,7 +38,7 @@ Gateway::Volumes::iterator Gateway::end_volume(Volumes::iterator at) {
 }
 
 void Gateway::end_unusable_volumes() {
-  std::erase_if(ended_volumes_, [&](const auto& each) {
+  erase_some_if(ended_volumes_, next_checked_.ended_volume, [&](const auto& each) {
     const cluster::Vdi* vdi = state_.find(each.first);
     return !vdi || vdi->owner != self_ ||
            (each.second.flushed && each.second.generation != state_.generation(vdi->vid));

@@ -13,13 +13,14 @@ constexpr std::ptrdiff_t trims_before_query = 2 * peer::TrimsReply::max_trims, m
 }  // namespace
 
 TrimOrder::TrimOrder(const cluster::State& state, const cluster::Vdi& vdi)
-    : vid_(vdi.vid), known_as_(vdi.known_as), owner_since_(vdi.owner_since) {
+    : vid_(vdi.vid), known_as_(vdi.known_as), owner_since_(vdi.owner_since), seen_(state.applied) {
   for (const auto& [id, member] : state.members)
     if (member.up && !SD_BUG(forget_earlier_trims)) unheard_.push_back(id);
 }
 
 // A gateway drops its requests before it joins again.
 bool TrimOrder::on_state(const cluster::State& state) {
+  seen_ = state.applied;
   std::erase_if(unheard_, [&](NodeId id) { return !state.is_up(id); });
   std::erase_if(trims_, [&](const Trim& trim) { return trim.running == 0 && !state.is_up(trim.gateway); });
   for (auto at = sessions_.begin(); at != sessions_.end();)

@@ -21,8 +21,10 @@ class TrimOrder {
 
   // Any member that is up may have sent a trim to an earlier owner.
   TrimOrder(const cluster::State& state, const cluster::Vdi& vdi);
-  // False if the VDI is gone or has changed its owner.
+  // False if the VDI is gone or has changed its owner. A quiet order needs only the last state before it is used.
   bool on_state(const cluster::State& state);
+  bool has_seen(const cluster::State& state) const { return seen_ == state.applied; }
+  bool is_quiet() const { return unheard_.empty() && trims_.empty(); }
 
   // Of a write or trim. A trim that may start holds back later writes from now on.
   Verdict judge(Time now, const IoRequest& change, bool retried, Queries& queries);
@@ -49,7 +51,7 @@ class TrimOrder {
   Trim* find(const Origin& origin);
 
   Vid vid_;
-  std::uint64_t known_as_, owner_since_;
+  std::uint64_t known_as_, owner_since_, seen_;
   std::vector<NodeId> unheard_;
   std::vector<Trim> trims_;
   boost::container::flat_map<NodeId, Session> sessions_;

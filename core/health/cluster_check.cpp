@@ -9,7 +9,6 @@
 #include "core/base/name_list.hpp"
 #include "core/cluster/domains.hpp"
 #include "core/cluster/drain.hpp"
-#include "core/cluster/min_copies.hpp"
 #include "core/cluster/redundancy.hpp"
 #include "core/health/degraded_report.hpp"
 #include "core/health/drive_findings.hpp"
@@ -42,8 +41,8 @@ std::string open_ports(const std::string& node, std::size_t more) {
 
 class Check {
  public:
-  Check(const cluster::State& state, const NodeStatus& status, std::span<const NodeId> gone)
-      : state_(state), status_(status), gone_(gone) {
+  Check(const cluster::State& state, const NodeStatus& status, std::span<const NodeId> gone, const VdiTally& tally)
+      : state_(state), status_(status), gone_(gone), tally_(tally) {
     const cluster::Member* self = state.member(status.id);
     self_ = self ? to_string(self->address) : "that was queried";
     name_ = self ? node_text(*self) : self_;
@@ -77,6 +76,7 @@ class Check {
   const cluster::State& state_;
   const NodeStatus& status_;
   std::span<const NodeId> gone_;
+  const VdiTally& tally_;
   std::string self_, name_;  // its address, and how messages name it
   CheckReport report_;
 };
@@ -149,7 +149,7 @@ void Check::protection() {
 
 void Check::members() {
   add_slow_findings(state_, status_, report_.findings);
-  add_pool_findings(state_, status_, report_.findings);
+  add_pool_findings(state_, status_, tally_, report_.findings);
   std::size_t count = 0;
   for (const auto& [id, member] : state_.members)
     if (!member.up && ++count <= max_named) down(member);
@@ -177,51 +177,32 @@ void Check::members() {
 
 // A snapshot's redundancy cannot be changed. So a weak snapshot is only a note: it must not keep the cluster unhealthy.
 void Check::redundancy() {
-  for (Finding& finding : degradation_findings(state_)) {
+  for (Finding& finding : degradation_findings(state_, tally_)) {
     if (status_.leader_id == 0) finding.text = "when this node last had a leader: " + finding.text;
     report_.findings.push_back(std::move(finding));
   }
   const char* finalize = state_.level < shared_redundancy_level ? "run `dog upgrade finalize`, then " : "";
-  std::map<cluster::PoolId, NameList> weak_vdis, weak_snapshots;
-  for (const auto& [vid, effective] : cluster::weak_vdis(state_)) {
-    const cluster::Vdi& vdi = *state_.find(vid);
-    (vdi.is_disk() ? weak_vdis : weak_snapshots)[vdi.pool].add("'" + vdi.full_name() + "' (" + to_string(effective) +
-                                                               " instead of " +
-                                                               to_string(cluster::requested_redundancy(vdi)) + ")");
-  }
-  for (const auto& [pool, vdis] : weak_vdis)
-    add(pool, Severity::warning, "WEAK_VDI",
-        counted(vdis.count(), "VDI shares", "VDIs share") + " data that has less redundancy than requested" +
-            in_pool_text(state_, state_.pools.at(pool)) + ": " + vdis.text() + "; " + finalize +
-            "run `dog vdi alter-copy NAME` with the requested --copies or --copy-policy");
-  for (const auto& [pool, snapshots] : weak_snapshots)
-    add(pool, Severity::note, "WEAK_SNAPSHOT",
-        counted(snapshots.count(), "snapshot shares", "snapshots share") +
-            " data that has less redundancy than requested" + in_pool_text(state_, state_.pools.at(pool)) + ": " +
-            snapshots.text() + "; to protect its contents, " + finalize +
-            "clone it and run `dog vdi alter-copy` on the clone");
+  for (const auto& [pool, record] : state_.pools)
+    if (const NameList& vdis = tally_.of(pool).weak_vdis; vdis.count() > 0)
+      add(pool, Severity::warning, "WEAK_VDI",
+          counted(vdis.count(), "VDI shares", "VDIs share") + " data that has less redundancy than requested" +
+              in_pool_text(state_, record) + ": " + vdis.text() + "; " + finalize +
+              "run `dog vdi alter-copy NAME` with the requested --copies or --copy-policy");
+  for (const auto& [pool, record] : state_.pools)
+    if (const NameList& snapshots = tally_.of(pool).weak_snapshots; snapshots.count() > 0)
+      add(pool, Severity::note, "WEAK_SNAPSHOT",
+          counted(snapshots.count(), "snapshot shares", "snapshots share") +
+              " data that has less redundancy than requested" + in_pool_text(state_, record) + ": " + snapshots.text() +
+              "; to protect its contents, " + finalize + "clone it and run `dog vdi alter-copy` on the clone");
 }
 
 void Check::write_floor() {
-  if (state_.epochs.empty()) return;
-  std::map<std::pair<cluster::PoolId, std::uint8_t>, std::size_t> writers;  // by pool and the number of replicas
-  std::map<cluster::PoolId, NameList> waiting;
-  const auto waits = [&](const cluster::Vdi* vdi) {
-    if (cluster::spare_replicas(state_, *vdi) == 0) return false;
-    const auto [known, first] = writers.try_emplace({vdi->pool, vdi->copies});
-    if (first) known->second = cluster::fewest_writers(pool_view(state_.epochs.back(), vdi->pool), vdi->copies);
-    return known->second < cluster::min_replicas(state_, *vdi);
-  };
-  if (std::ranges::none_of(state_.kinds(), waits)) return;
-  for (const auto& [name, vid] : state_.live_disks())
-    if (const cluster::Vdi* vdi = state_.find(vid); waits(vdi))
-      waiting[vdi->pool].add("'" + name + "' (" + std::to_string(writers[{vdi->pool, vdi->copies}]) + " of " +
-                             std::to_string(cluster::min_replicas(state_, *vdi)) + ")");
-  for (const auto& [pool, vdis] : waiting)
-    add(pool, Severity::error, "BELOW_MIN_COPIES",
-        "writes wait" + in_pool_text(state_, state_.pools.at(pool)) +
-            ", because fewer replicas are available than --min-copies requires: " + vdis.text() +
-            "; bring the nodes back, or accept the risk with `dog vdi alter-copy NAME --min-copies N`");
+  for (const auto& [pool, record] : state_.pools)
+    if (const NameList& vdis = tally_.of(pool).below_floor; vdis.count() > 0)
+      add(pool, Severity::error, "BELOW_MIN_COPIES",
+          "writes wait" + in_pool_text(state_, record) +
+              ", because fewer replicas are available than --min-copies requires: " + vdis.text() +
+              "; bring the nodes back, or accept the risk with `dog vdi alter-copy NAME --min-copies N`");
 }
 
 void Check::recovery() {
@@ -231,7 +212,7 @@ void Check::recovery() {
     add(Severity::warning, "RECOVERY_OFF",
         std::string("recovery is disabled: lost copies are not rebuilt") +
             (open ? ", and recovery is needed now" : "") + "; run `dog cluster recover enable`" +
-            (open ? degraded_until_recovered(state_) : ""));
+            (open ? degraded_until_recovered(tally_.until_recovered) : ""));
   const auto slow = [](std::uint64_t rate) { return rate != 0 && rate < slow_recovery; };
   if (slow(state_.recovery_rates.busy) || slow(state_.recovery_rates.idle))
     add(Severity::warning, "RECOVERY_SLOW",
@@ -244,11 +225,13 @@ void Check::recovery() {
   };
   if (state_.level < ranges_level)
     add(Severity::warning, "RECOVERING",
-        "recovery is in progress" + since(state_.epochs.front().epoch) + degraded_until_recovered(state_));
+        "recovery is in progress" + since(state_.epochs.front().epoch) +
+            degraded_until_recovered(tally_.until_recovered));
   for (const auto& [pool, ranges] : state_.clean)
     add(pool, Severity::warning, "RECOVERING",
         "recovery is in progress" + in_pool_text(state_, state_.pools.at(pool)) +
-            since(cluster::history_of(state_, pool).front().epoch) + degraded_until_recovered(state_, pool));
+            since(cluster::history_of(state_, pool).front().epoch) +
+            degraded_until_recovered(tally_.of(pool).until_recovered));
 }
 
 // Of a node with several disks. While another has room, one that is full stops no guest.
@@ -381,8 +364,9 @@ CheckReport Check::sorted() const {
 
 }  // namespace
 
-CheckReport check_cluster(const cluster::State& state, const NodeStatus& status, std::span<const NodeId> gone) {
-  Check check(state, status, gone);
+CheckReport check_cluster(const cluster::State& state, const NodeStatus& status, std::span<const NodeId> gone,
+                          const VdiTally& tally) {
+  Check check(state, status, gone, tally);
   check.service();
   check.members();
   check.redundancy();

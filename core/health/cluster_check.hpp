@@ -7,11 +7,17 @@
 #include "core/api/node_status.hpp"
 #include "core/api/protocol.hpp"
 #include "core/cluster/state.hpp"
+#include "core/health/vdi_tally.hpp"
 
 namespace sd::client {
 
 // What is wrong with the cluster as this node sees it; the gravest first. `gone`: nodes where nobody listens any more.
-CheckReport check_cluster(const cluster::State& state, const NodeStatus& status, std::span<const NodeId> gone = {});
+CheckReport check_cluster(const cluster::State& state, const NodeStatus& status, std::span<const NodeId> gone,
+                          const VdiTally& tally);
+inline CheckReport check_cluster(const cluster::State& state, const NodeStatus& status,
+                                 std::span<const NodeId> gone = {}) {
+  return check_cluster(state, status, gone, tally_at_once(state));
+}
 
 // What a node has answered to ClusterCheck.
 struct NodeFindings {

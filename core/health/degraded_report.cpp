@@ -13,41 +13,14 @@ namespace {
 
 using cluster::Horizon;
 
-// VDIs for one finding, those that survive the fewest further failures first.
-class DegradedGroup {
- public:
-  void add(const cluster::Vdi& vdi, const cluster::Shortfall& shortfall) {
-    vdis_.emplace_back(&vdi, shortfall);
-    if (shortfall.wanted.size() > widest_.size()) widest_ = shortfall.wanted;
-  }
-  bool empty() const { return vdis_.empty(); }
-  Redundancy widest() const { return widest_; }
-  NameList names() {
-    std::ranges::stable_sort(vdis_, {}, [](const auto& each) {
-      return std::pair(each.second.available - each.second.wanted.data,
-                       !each.first->is_disk() || cluster::is_in_trash(each.first->name));
-    });
-    NameList list;
-    for (const auto& [vdi, shortfall] : vdis_) list.add("'" + vdi->full_name() + "' (" + to_string(shortfall) + ")");
-    return list;
-  }
-
- private:
-  std::vector<std::pair<const cluster::Vdi*, cluster::Shortfall>> vdis_;
-  Redundancy widest_;
-};
-
-void add_pool_degradation(const cluster::State& state, const cluster::Pool& pool,
-                          const std::map<Vid, cluster::Shortfall>& degraded, std::vector<Finding>& findings) {
+void add_pool_degradation(const cluster::State& state, const cluster::Pool& pool, const PoolTally& tally,
+                          std::vector<Finding>& findings) {
   const std::size_t zones = cluster::usable_zones(state, pool);
-  DegradedGroup every_object, some_objects, elsewhere;
-  for (const auto& [vid, shortfall] : degraded)
-    if (shortfall.pool == pool.id)
-      (shortfall.wanted.size() > zones ? every_object : some_objects).add(state.vdis.at(vid), shortfall);
-    else if (state.vdis.at(vid).pool == pool.id)
-      elsewhere.add(state.vdis.at(vid), shortfall);
+  const DegradedGroup &every_object = tally.every_object, &some_objects = tally.some_objects,
+                      &elsewhere = tally.in_other_pool;
   const auto cause = [&](const DegradedGroup& group) {
-    return ". Cause: " + explain(causes_of_degradation(state, pool, group.widest(), Horizon::after_recovery));
+    const auto causes = causes_of_degradation(state, pool, group.widest(), Horizon::after_recovery);
+    return causes.empty() ? "" : ". Cause: " + explain(causes);  // it may have ended since the tally
   };
   if (!every_object.empty()) {
     const NameList names = every_object.names();
@@ -79,20 +52,13 @@ void add_pool_degradation(const cluster::State& state, const cluster::Pool& pool
 
 }  // namespace
 
-std::vector<Finding> degradation_findings(const cluster::State& state) {
+std::vector<Finding> degradation_findings(const cluster::State& state, const VdiTally& tally) {
   std::vector<Finding> findings;
-  const auto degraded = cluster::degraded_vdis(state, Horizon::after_recovery);
-  for (const auto& [id, pool] : state.pools) add_pool_degradation(state, pool, degraded, findings);
+  for (const auto& [id, pool] : state.pools) add_pool_degradation(state, pool, tally.of(id), findings);
   return findings;
 }
 
-std::string degraded_until_recovered(const cluster::State& state, std::optional<cluster::PoolId> pool) {
-  const auto lasting = cluster::degraded_vdis(state, Horizon::after_recovery);
-  DegradedGroup group;
-  for (const auto& [vid, shortfall] : cluster::degraded_vdis(state, Horizon::now))
-    if (const auto at = lasting.find(vid);
-        (at == lasting.end() || at->second != shortfall) && (!pool || state.vdis.at(vid).pool == pool))
-      group.add(state.vdis.at(vid), shortfall);
+std::string degraded_until_recovered(const DegradedGroup& group) {
   return group.empty() ? "" : ". Degraded until recovered, at worst: " + group.names().text();
 }
 
@@ -100,7 +66,7 @@ DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_v
   DegradedVdiPage page;
   page.current = has_leader;
   page.recovering = state.formatted && state.epochs.size() > 1;
-  const auto degraded = cluster::degraded_vdis(state, Horizon::now, first_vid, last_vid);
+  const auto degraded = cluster::degraded_vdis(state, Horizon::now, first_vid, last_vid, max_listed_vdis + 1);
   std::map<std::tuple<cluster::PoolId, std::uint8_t, std::uint8_t>, std::uint32_t> cause_of;  // by pool and redundancy
   auto at = degraded.lower_bound(first_vid);
   for (; at != degraded.end() && page.vdis.size() < max_listed_vdis; ++at) {

@@ -5,13 +5,14 @@
 
 #include "core/api/protocol.hpp"
 #include "core/cluster/degradation.hpp"
+#include "core/health/vdi_tally.hpp"
 
 namespace sd::client {
 
 // FEW_COPIES and DEGRADED, if VDIs stay degraded after recovery.
-std::vector<Finding> degradation_findings(const cluster::State& state);
+std::vector<Finding> degradation_findings(const cluster::State& state, const VdiTally& tally);
 // A sentence that names the VDIs whose copies recovery has yet to restore; empty if there are none.
-std::string degraded_until_recovered(const cluster::State& state, std::optional<cluster::PoolId> pool = {});
+std::string degraded_until_recovered(const DegradedGroup& group);
 // The reply to DegradedVdis.
 DegradedVdiPage degraded_page(const cluster::State& state, std::uint32_t first_vid, bool has_leader,
                               Vid last_vid = max_vid);

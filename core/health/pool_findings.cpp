@@ -112,22 +112,15 @@ void quota(const Pool& pool, std::uint64_t provisioned, Findings& findings) {
                       {"pool", pool.name}});
 }
 
-void shared_data(const State& state, Findings& findings) {
-  if (state.pools.size() == 1) return;
-  std::map<cluster::PoolId, NameList> sharing;
-  for (const auto& [name, vid] : state.live_disks()) {
-    const cluster::Vdi& vdi = *state.find(vid);
-    if (const Pool* other = shared_pool(state, vdi); other && vdi.successor == 0 && !cluster::is_in_trash(name))
-      sharing[vdi.pool].add(in_quotes(name) + " (" + other->name + ")");
-  }
-  for (const auto& [id, vdis] : sharing)
-    findings.push_back({Severity::note,
-                        "SHARES_OTHER_POOL",
-                        "in pool " + in_quotes(state.pools.at(id).name) + ", " +
-                            vdis.counted("VDI depends", "VDIs depend") + " on data in another pool: " + vdis.text() +
-                            "; `dog vdi flatten NAME` copies it",
-                        {},
-                        {"pool", state.pools.at(id).name}});
+void shared_data(const State& state, const VdiTally& tally, Findings& findings) {
+  for (const auto& [id, pool] : state.pools)
+    if (const NameList& vdis = tally.of(id).shares_other_pool; vdis.count() > 0)
+      findings.push_back({Severity::note,
+                          "SHARES_OTHER_POOL",
+                          "in pool " + in_quotes(pool.name) + ", " + vdis.counted("VDI depends", "VDIs depend") +
+                              " on data in another pool: " + vdis.text() + "; `dog vdi flatten NAME` copies it",
+                          {},
+                          {"pool", pool.name}});
 }
 
 // Whether the pool never puts two copies in one domain of that kind.
@@ -169,19 +162,19 @@ FindingSubject pool_subject(const cluster::State& state, cluster::PoolId pool) {
   return state.pools.size() == 1 ? FindingSubject{} : FindingSubject{"pool", state.pools.at(pool).name};
 }
 
-void add_pool_findings(const cluster::State& state, const NodeStatus& status, std::vector<Finding>& findings) {
+void add_pool_findings(const cluster::State& state, const NodeStatus& status, const VdiTally& tally,
+                       std::vector<Finding>& findings) {
   if (!state.formatted || state.level < pools_level) return;
   pool_checks::own_labels(state, status, findings);
   pool_checks::unused_nodes(state, findings);
   pool_checks::votes(state, status, findings);
-  const bool has_quotas = std::ranges::any_of(state.pools, [](const auto& each) { return each.second.quota != 0; });
-  cluster::PoolBytes provisioned = has_quotas ? cluster::provisioned_bytes(state) : cluster::PoolBytes{};
+  cluster::PoolBytes provisioned = cluster::provisioned_bytes(state);
   for (const auto& [id, pool] : state.pools) {
     pool_checks::nodes_of(state, pool, findings);
     pool_checks::majority(state, pool, findings);
     pool_checks::quota(pool, provisioned[id], findings);
   }
-  pool_checks::shared_data(state, findings);
+  pool_checks::shared_data(state, tally, findings);
   pool_checks::check_catalog_domain(state, "s3", services::s3_prefix, findings);
   pool_checks::check_catalog_domain(state, "nfs", nfs::disk_prefix, findings);
 }

@@ -43,7 +43,7 @@ void add_to_digest(const Context& context, const cluster::Vdi& vdi, const peer::
   ActingSet asked, acting;
   bool only_shrank = true;
   for (const cluster::Placement::Period& period : history) {
-    acting = period.acting(copy.oid, redundancy.size());
+    acting = &period == &history.front() ? first : period.acting(copy.oid, redundancy.size());
     only_shrank = only_shrank && includes(first, acting);
     for (const NodeId node : acting)
       if (const cluster::Member* member = context.state.member(node);
@@ -56,12 +56,12 @@ void add_to_digest(const Context& context, const cluster::Vdi& vdi, const peer::
   const bool emptied = copy.empty && copy.oid.is_data() && (copy.strip == 0 || copy.strip > redundancy.data);
   // A copy that peering does not ask for may be newer than the others. One of a deleted VDI is older than this VDI.
   if (place == asked.size() || copy.version.log_index() < vdi.created_index || acting.size() < redundancy.data ||
-      emptied || context.blind_through(ObjectRange::of(copy.oid), true) != 0) {
+      emptied || context.blind_through(vdi.pool, ObjectRange::of(copy.oid), true) != 0) {
     digest.doubtful = true;
     return;
   }
   // The owner has peered an object before it writes it, and sees to the writes that are in flight.
-  const bool current = copy.version.log_index() >= context.state.generation(vdi.vid);
+  const bool current = copy.version.log_index() >= context.state.generation_of(vdi);
   const Version version = current || SD_BUG(digest_ignores_versions) ? of_this_generation : copy.version;
   digest.sum += term(copy.oid, version, place) - term(copy.oid, version, (place + 1) % asked.size());
   // Acting replicas need different strips. Those of a clean period have them.
@@ -132,10 +132,11 @@ void Digests::on_listed(const ListJob& list) {
   if (list.status != Status::ok) return;
   const std::vector<ObjectRange>& ranges = walk->request.ranges;
   const std::uint64_t period = cluster::current_period(context_.state, walk->request.pool);
+  const cluster::Vdi* vdi = nullptr;
   for (const peer::Listed& copy : list.listing.objects) {
     while (walk->range < ranges.size() && position_of(copy.oid) >= ranges[walk->range].end) ++walk->range;
     if (walk->range == ranges.size() || !ranges[walk->range].contains(copy.oid)) continue;
-    const cluster::Vdi* vdi = context_.state.find(copy.oid.vid());
+    if (!vdi || vdi->vid != copy.oid.vid()) vdi = context_.state.find(copy.oid.vid());
     if (vdi && vdi->pool == walk->request.pool && cluster::predates(*vdi, period))
       add_to_digest(context_, *vdi, copy, walk->reply.ranges[walk->range]);
   }

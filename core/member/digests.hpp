@@ -1,8 +1,8 @@
 // Replies to peer::DigestRequest: one number for each range, from which the leader can tell whether all replicas agree.
 //
 // The replicas that peering would ask about an object stand in a circle. Each adds a hash of its version and its place,
-// and subtracts a hash of its version and the next place. The terms cancel exactly if all have the same version, or none
-// has the object. So nodes need not compare in pairs, and the reply does not grow with the objects.
+// and subtracts a hash of its version and the next place. The terms cancel exactly if all have the same version, or
+// none has the object. So nodes need not compare in pairs, and the reply does not grow with the objects.
 //
 // The objects come from the lister, a page at a time, and so are fenced as lists are.
 #pragma once

@@ -13,7 +13,8 @@ void Chores::tick(Time now, std::uint64_t wall_s, bool member, bool serving) {
   wall_s_ = wall_s;
   if (member) purge_deleted(now);
   collector_.tick(now, serving && !node_.state.recovery_off, requests_);
-  // Data can be newer than the checksums that a damaged journal has left. Recovery replaces both, and a whole pass follows.
+  // Data can be newer than the checksums that a damaged journal has left. Recovery replaces both, and a whole pass
+  // follows.
   const bool lost_writes = node_.store.lost_writes() != 0;
   if (member && !std::exchange(has_resumed_, true) && !lost_writes && node_.state.scrubs.contains(node_.self))
     scrub_.resume(node_.state.scrubs.at(node_.self));

@@ -1,5 +1,7 @@
 #include "core/node/io_counters.hpp"
 
+#include "core/base/erase_some.hpp"
+
 namespace sd {
 
 void IoCounters::on_request(const front::Ticket& ticket, const IoRequest& io) {
@@ -68,7 +70,7 @@ void IoCounters::describe(NodeStatus& s) const {
 }
 
 void IoCounters::forget_deleted(const cluster::State& state) {
-  std::erase_if(disks_, [&](const auto& entry) { return !state.disk(entry.second.vid, entry.first); });
+  erase_some_if(disks_, next_checked_, [&](const auto& entry) { return !state.disk(entry.second.vid, entry.first); });
 }
 
 }  // namespace sd

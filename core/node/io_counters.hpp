@@ -11,7 +11,7 @@ class IoCounters {
  public:
   void on_request(const front::Ticket& ticket, const IoRequest& io);
   void on_answer(Time now, const front::Ticket& ticket, Status status);
-  void forget_deleted(const cluster::State& state);
+  void forget_deleted(const cluster::State& state);  // some of them; after each change of the state
 
   void describe(NodeStatus& status) const;  // fills in the sums
   const NodeMetrics::Requests& latencies() const { return latencies_; }
@@ -25,6 +25,7 @@ class IoCounters {
   std::uint64_t reads_ = 0, writes_ = 0, flushes_ = 0, read_bytes_ = 0, write_bytes_ = 0;
   NodeMetrics::Requests latencies_;
   std::map<std::uint64_t, Disk> disks_;  // by cluster::Vdi::known_as
+  std::uint64_t next_checked_ = 0;
 };
 
 }  // namespace sd

@@ -152,8 +152,9 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
 
 Time Node::Impl::next_deadline() const {
   if (phase < Phase::opening || phase == Phase::stopped) return never;
-  Time next = std::min({control.next_deadline(), store->next_deadline(), replica->next_deadline(),
-                        gateway->next_deadline(), permits->next_deadline(), due.housekeeping});
+  Time next =
+      std::min({control.next_deadline(), store->next_deadline(), replica->next_deadline(), gateway->next_deadline(),
+                permits->next_deadline(), fronts.clients.next_deadline(), due.housekeeping});
   if (serving) next = std::min(next, control.lease().until());
   return std::min({next, control.exit_at(), due.next_phase});
 }
@@ -172,7 +173,6 @@ void Node::Impl::tick(Time now, Effects& fx) {
   if (now < due.housekeeping) return;
   due.housekeeping = now + housekeeping;
   if (std::exchange(told_to_stop, false)) stop(now, fx);
-  fronts.counters.forget_deleted(control.state());
   tell_missing_leader(now, fx);
   close_strangers(now, fx);
   control.tick(now);

@@ -213,7 +213,8 @@ struct Node::Impl final : Peers::Sink {
   NodeStatus status_at(Time now) const;
   std::string trouble_at(Time now) const;
   RecoveryStatus recovery_at(Time now) const;
-  NodeMetrics metrics_at(Time now) const;
+  NodeMetrics metrics_at(Time now);
+  Time scrape_expected_until = 0;
 
   // --- What it is
   NodeOptions options;

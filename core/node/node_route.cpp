@@ -86,6 +86,7 @@ void Node::Impl::state_changed(Time now, Effects& fx) {
   refresh(now, fx);
   gateway->on_state(now, gateway_fx);
   follow_limits(now);
+  fronts.counters.forget_deleted(state);
   if (control.is_member()) storage.check_marks(now, fx);
   replica->on_state(now, control.is_member(), replica_fx);
   control.on_state_seen();

@@ -109,7 +109,7 @@ NodeStatus Node::Impl::status_at(Time now) const {
   return s;
 }
 
-NodeMetrics Node::Impl::metrics_at(Time now) const {
+NodeMetrics Node::Impl::metrics_at(Time now) {
   NodeMetrics m;
   m.status = status_at(now);
   m.address = to_string(options.address);
@@ -126,7 +126,11 @@ NodeMetrics Node::Impl::metrics_at(Time now) const {
   m.disk_bytes = cluster.lookup.live_bytes;
   for (const auto& [id, member] : cluster.members) m.members_sidelined += member.sidelined;
   for (const ReplicaLatency& each : m.status.replicas) m.replicas.emplace_back(control.name_of(each.id), each);
-  m.findings = client::check_cluster(cluster, m.status, control.gone_members());
+  // With a large table, regular scrapes get the tally that the previous one has started. Others wait for a new one.
+  client::VdiTallies& tallies = fronts.clients.tallies();
+  const bool is_regular = now < std::exchange(scrape_expected_until, now + seconds(120));
+  while (!tallies.reaches(cluster, cluster.applied) && !is_regular) tallies.step();
+  m.findings = client::check_cluster(cluster, m.status, control.gone_members(), tallies.latest());
   for (const auto& [name, mirror] : cluster.mirrors.by_name)
     m.mirrors.push_back(client::mirror_status(cluster, mirror, fronts.wall_s()));
   for (const auto& [name, schedule] : cluster.schedules)

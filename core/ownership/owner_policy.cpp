@@ -10,7 +10,7 @@ namespace sd {
 namespace {
 
 constexpr std::size_t max_tracked_users = 4;  // of one VDI; others are ignored
-constexpr std::size_t entries_per_round = 4096, pins_per_round = 1024, adoptions_per_round = 256;
+constexpr std::size_t entries_per_round = 1024, pins_per_round = 1024, adoptions_per_round = 256;
 constexpr std::size_t moves_tried_per_round = 64;
 constexpr Time first_pause_limit = seconds(1);
 
@@ -99,15 +99,15 @@ void OwnerPolicy::forget_unused(Time now) {
   std::erase_if(owned_, [](const auto& entry) { return entry.second.vid == 0; });
 }
 
-// Goes on through the VDI table, and returns the entries of this node that it has passed.
+// Goes on through the VDI table, and returns the entries of this node that it has passed, snapshots first.
 std::vector<Vid> OwnerPolicy::survey(Effects& out) {
-  std::vector<Vid> own;
+  std::vector<Vid> own, own_disks;
   auto at = state_.vdis.lower_bound(next_vid_);
   for (std::size_t looks = 0; at != state_.vdis.end() && looks < entries_per_round; ++at, ++looks) {
     const cluster::Vdi& vdi = at->second;
     if (vdi.deleting || vdi.predecessor != 0 || vdi.owner == 0) continue;
     ++counting_[vdi.owner];
-    if (vdi.owner == self_) own.push_back(vdi.vid);
+    if (vdi.owner == self_) (vdi.frozen != 0 ? own : own_disks).push_back(vdi.vid);
     const cluster::Member* owner = state_.member(vdi.owner);
     if (state_.level >= ranges_level && (!owner || (!owner->up && !owner->placed)) &&
         out.take.size() < adoptions_per_round && cluster::adopter_of(state_, vdi.vid) == self_)
@@ -115,6 +115,7 @@ std::vector<Vid> OwnerPolicy::survey(Effects& out) {
   }
   next_vid_ = at == state_.vdis.end() ? 0 : at->first;
   if (next_vid_ == 0) loads_ = std::exchange(counting_, {});
+  own.insert(own.end(), own_disks.begin(), own_disks.end());
   return own;
 }
 

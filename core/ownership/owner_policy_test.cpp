@@ -48,4 +48,26 @@ TEST(OwnerPolicy, ASidelinedOwnerFollowsIrregularReports) {
   }
 }
 
+TEST(OwnerPolicy, SnapshotsAreGivenAwayBeforeVdis) {
+  cluster::State state = state_with_a_vdi();
+  const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };
+  for (char tag = 'a'; tag < 'm'; ++tag) {
+    apply(cluster::SnapshotVdi{state.find("a")->disk(), {tag}});
+    apply(cluster::CreateVdi{{'v', tag}, 1u << 30, 2});
+    apply(cluster::TakeOwnership{state.find(std::string{'v', tag})->vid, 1, 1, 0});
+    for (auto& [vid, vdi] : state.vdis) state.lookup.change(vdi, [&] { vdi.sealed = vdi.frozen != 0; });
+  }
+  ASSERT_EQ(state.snapshots().size(), 12u);
+  state.clean.clear();
+  OwnerPolicy policy(1, state, seconds(10));
+  std::vector<bool> is_snapshot;
+  for (unsigned second = 0; second < 30 && is_snapshot.empty(); ++second)
+    policy.run_round(seconds(second), {}, [&](const OwnerPolicy::Move& move) {
+      is_snapshot.push_back(move.vdi.is_snapshot());
+      return true;
+    });
+  ASSERT_GT(is_snapshot.size(), 6u);
+  EXPECT_EQ(is_snapshot, std::vector<bool>(is_snapshot.size(), true));
+}
+
 }  // namespace sd::owner_policy_test

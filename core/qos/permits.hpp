@@ -2,6 +2,8 @@
 //
 // Only an owner with a lease grants, and it starts with empty buckets, because it does not know what its predecessor
 // has granted. The buckets are full if there was no such predecessor: the limit is new, or the VDI never had an owner.
+//
+// After a change of the state, VDIs with waiting requests are checked at once, and the others in bounded steps.
 #pragma once
 #include <functional>
 #include <map>
@@ -39,8 +41,12 @@ class Permits {
     std::vector<Waiter> waiters;              // at most one for each member
     std::map<NodeId, std::uint64_t> granted;  // the last id, so that a retry is not charged
     Time due = never;
+    std::uint64_t owner_since = 0;  // of the VDI, when this node was last seen to own it; 0: not seen
   };
 
+  // Creates, updates or removes the account. Null if the VDI has no limit.
+  Account* refresh(Time now, std::uint64_t known_as);
+  void refresh_some(Time now, std::size_t most);
   void grant(Time now, std::uint64_t known_as, Account& account, Effects& out);
 
   NodeId self_;
@@ -48,6 +54,10 @@ class Permits {
   std::function<bool(Vid)> is_released_;
   std::map<std::uint64_t, Account> accounts_;  // of all limited VDIs, by known_as
   std::set<std::pair<Time, std::uint64_t>> due_;
+  std::set<std::uint64_t> waiting_;  // accounts with waiters
+  bool serving_ = false;
+  std::uint64_t next_ = 0;  // to refresh
+  unsigned laps_ = 0;       // how often next_ has yet to reach the end
 };
 
 }  // namespace sd::qos

@@ -31,6 +31,7 @@ std::string_view to_string(Problem problem) {
 }
 
 FieldCursor::FieldCursor(std::string_view message, Decoding& decoding) : decoding_(decoding) {
+  fields_.reserve(std::min<std::size_t>(message.size() / 2, 24));  // a field takes two bytes or more
   try {
     for (protozero::pbf_reader in(message.data(), message.size()); in.next() && count_field();) {
       if (in.wire_type() == protozero::pbf_wire_type::varint) {

@@ -139,8 +139,8 @@ class RecordReader {
     for (const Field& each : cursor_.take(next_++, max)) {
       V value;
       get(&each, value);
-      V& place = entries[value.*key];
-      place = std::move(value);
+      const K name = value.*key;
+      entries.insert_or_assign(entries.end(), name, std::move(value));
     }
   }
   void demand(bool holds) { decoding_.require(holds, Problem::out_of_range); }

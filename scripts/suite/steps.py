@@ -117,6 +117,8 @@ def seeds(jobs: int, long: bool) -> Iterator[Step]:
         yield step(f"{name} planted bugs", f"{SERVICESIM} {name} --bugs --recorded sim/seeds/{name}-bugs.txt", 1000)
     if long:
         yield Step("sim scale costs", f"{SIM} --scale-costs 10", Load.ONE_CPU, ("build sim",))
+        yield Step("sim, hundreds of failures", "build/sim/bin/sim_test --gtest_also_run_disabled_tests "
+                   "--gtest_filter='*FiftyNodesOutlast*'", Load.ONE_CPU, ("build sim",))
     yield Step("sim replay", f"{SIM} --replay sim/regressions/request-for-the-former-node-at-an-address.txt",
                Load.ONE_CPU, ("build sim",))
     yield Step("sim nfs, commit beside a refused write", f"{SERVICESIM} nfs --seed 2751", Load.ONE_CPU, ("build sim",))

@@ -70,6 +70,8 @@ void MeasuredCluster::populate() {
     for (std::uint32_t index = 0; index < size_.vdi_objects; ++index) write(create.name, index, node);
     for (std::uint32_t tag = 0; tag < size_.snapshots; ++tag)
       order(client::VdiSnapshot{create.name, "s" + std::to_string(tag)}, node);
+    // Otherwise thousands would be in use at once, and each of those sees every log entry.
+    if (size_.vdis > 1000) idle(milliseconds(100));
   }
 }
 

@@ -176,6 +176,24 @@ TEST(Ranges, GarbageCollectionSparesWhatItsOwnerIsAboutToName) {
   expect_only_with_bug(SimBug::collect_without_owner, collect_while_a_copy_is_unnamed);
 }
 
+// Each VDI has its own page of the index, so a short pass of the collector would see only some of them.
+std::string add_a_node_to_many_vdis() {
+  constexpr std::uint32_t vdis = 96;
+  Scenario s({.nodes = 3, .copies = 2, .vdis = vdis, .objects = 1, .spares = 1});
+  for (std::uint32_t vdi = 0; vdi < vdis; ++vdi) EXPECT_TRUE(s.write_all(0, 1, vdi) && s.flush(0, vdi) == Answer::ok);
+  const Epoch epoch = s.state(0).epoch();
+  s.start({2});
+  EXPECT_TRUE(await_epoch_after(s, epoch) && s.until([&] { return s.redundant(); }));
+  s.run(seconds(20));
+  for (std::uint32_t vdi = 0; vdi < vdis; ++vdi)
+    if (copies_of(s, 1, vdi).front() != 2) return "a copy that belongs elsewhere has stayed";
+  return s.settle();
+}
+
+TEST(Ranges, GarbageCollectionLooksAtAllObjectsAfterAChangeOfTheRing) {
+  expect_only_with_bug(SimBug::collect_ignores_ring, add_a_node_to_many_vdis);
+}
+
 TEST(Ranges, OtherObjectsStayPeered) {
   Scenario s({.nodes = 7, .copies = 2, .objects = 64});
   ASSERT_TRUE(s.write_all(0, 64) && s.flush(0) == Answer::ok);
@@ -366,6 +384,9 @@ class Failures {
 };
 
 TEST(Scale, FiftyNodesServeEverythingWhileDrivesAndNodesKeepFailing) { EXPECT_EQ(Failures(50).run(60), ""); }
+
+// Until each node has lost two or three of its four drives. For `scripts/test.sh --long`.
+TEST(Scale, DISABLED_FiftyNodesOutlastHundredsOfFailures) { EXPECT_EQ(Failures(50).run(240), ""); }
 
 TEST(Scale, NoRangeWaitsForEverBehindMoreUrgentOnes) {
   expect_only_with_bug(SimBug::old_ranges_starve, [] { return Failures(12).run(40); });

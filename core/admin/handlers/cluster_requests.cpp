@@ -125,7 +125,8 @@ void ClusterRequests::on(ClusterStatus&) {
 }
 
 void ClusterRequests::on(ClusterCheck&) {
-  call_.report(check_cluster(call_.backend.state(), call_.backend.status(), call_.backend.gone_members()));
+  call_.report(
+      check_cluster(call_.backend.state(), call_.backend.status(), call_.backend.gone_members(), call_.tally()));
 }
 
 void ClusterRequests::on(UpgradeStatus&) {

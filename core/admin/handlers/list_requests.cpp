@@ -140,7 +140,7 @@ void ListRequests::on(VdiPins& request) {
 void ListRequests::on(WeakVdis& request) {
   const cluster::State& state = call_.backend.state();
   if (!state.formatted && !call_.usable()) return;
-  const auto weak = cluster::weak_vdis(state);
+  const auto weak = cluster::weak_vdis(state, request.first_vid, max_vid, max_listed_vdis + 1);
   WeakVdiPage page;
   auto at = weak.lower_bound(request.first_vid);
   for (; at != weak.end() && page.vdis.size() < max_listed_vdis; ++at)

@@ -39,11 +39,11 @@ void PoolRequests::on(PoolList&) {
         entry.nodes.push_back({node, std::move(domain), member.vnodes, member.up, member.has_share()});
   }
   for (const auto& [id, bytes] : cluster::provisioned_bytes(state)) entries.at(id).provisioned = bytes;
-  for (const auto& [name, vid] : state.live_disks()) entries.at(state.find(vid)->pool).vdis += !is_hidden_name(name);
-  for (const auto& [name, vid] : state.snapshots())
-    entries.at(state.find(vid)->pool).snapshots += !is_hidden_name(name);
-  for (const auto& [vid, shortfall] : cluster::degraded_vdis(state, cluster::Horizon::now))
-    ++entries.at(state.find(vid)->pool).degraded;
+  for (const auto& [id, sums] : state.lookup.pools) {
+    entries.at(id).vdis = sums.vdis;
+    entries.at(id).snapshots = sums.snapshots;
+  }
+  for (auto& [id, entry] : entries) entry.degraded = call_.tally().of(id).degraded_now;
   PoolReport report;
   for (auto& [id, entry] : entries) report.pools.push_back(std::move(entry));
   call_.report(report);
