@@ -92,6 +92,7 @@ constexpr SimBug of_scenarios[] = {
     SimBug::old_ranges_starve, SimBug::losses_add_up, SimBug::keep_idle_volumes, SimBug::collect_without_owner,
     SimBug::failed_drive_stops_node, SimBug::flush_skips_failed_drive,
     SimBug::scrub_starts_over, SimBug::frames_sent_whole, SimBug::extent_grows_early, SimBug::collect_ignores_ring,
+    SimBug::end_volume_unflushed,
     SimBug::stale_holder_replies, SimBug::holder_skips_lease_wait, SimBug::extent_reused_under_reader,
     SimBug::extent_reused_before_trim_is_durable, SimBug::row_commits_before_data,
     SimBug::body_freed_after_unknown_commit, SimBug::stale_access_key, SimBug::nfs_verifier_kept,

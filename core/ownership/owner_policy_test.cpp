@@ -55,7 +55,8 @@ TEST(OwnerPolicy, SnapshotsAreGivenAwayBeforeVdis) {
     apply(cluster::SnapshotVdi{state.find("a")->disk(), {tag}});
     apply(cluster::CreateVdi{{'v', tag}, 1u << 30, 2});
     apply(cluster::TakeOwnership{state.find(std::string{'v', tag})->vid, 1, 1, 0});
-    for (auto& [vid, vdi] : state.vdis) state.lookup.change(vdi, [&] { vdi.sealed = vdi.frozen != 0; });
+    cluster::Vdi& snapshot = state.vdis.at(state.find(std::string{'a', '@', tag})->vid);
+    state.lookup.change(snapshot, [&] { snapshot.sealed = true; });
   }
   ASSERT_EQ(state.snapshots().size(), 12u);
   state.clean.clear();

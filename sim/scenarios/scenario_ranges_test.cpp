@@ -204,6 +204,24 @@ TEST(Ranges, OtherObjectsStayPeered) {
   EXPECT_EQ(s.settle(), "");
 }
 
+// The next machines of the VDI do not know which replicas have unflushed writes.
+std::string flush_after_idling() {
+  Scenario s({.nodes = 4, .copies = 2, .limits = {.attached_idle_ms = 100}});
+  EXPECT_TRUE(s.write_all(0, 8) && s.flush(0) == Answer::ok);
+  s.run(seconds(10));
+  for (std::uint32_t node = 0; node < 4; ++node) s.delay_syncs(node, true);
+  EXPECT_TRUE(s.write_all(0, 8));
+  s.run(seconds(1));
+  for (std::uint32_t node = 0; node < 4; ++node) s.delay_syncs(node, false);
+  EXPECT_EQ(s.flush(0), Answer::ok);
+  s.power_off_all();
+  return s.settle();
+}
+
+TEST(Ranges, AnIdleVdiIsFlushedBeforeItsMachinesEnd) {
+  expect_only_with_bug(SimBug::end_volume_unflushed, flush_after_idling);
+}
+
 // --- Order
 
 // Two nodes fail at once. Names the first object that got its third copy while another had only one.
