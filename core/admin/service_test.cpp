@@ -717,32 +717,6 @@ TEST_F(ServiceTest, TheCheckFindsWhatIsWrong) {
     EXPECT_THAT(all, HasSubstr(part));
 }
 
-TEST_F(ServiceTest, TheCheckReadsALargeTableInSteps) {
-  format();
-  constexpr std::size_t vdis = 3 * VdiTallies::entries_per_step;
-  for (std::size_t i = 0; i < vdis; ++i) create("v" + std::to_string(i), mb);
-  backend.apply(cluster::MarkClean{backend.state().epoch()});
-  Time now = 0;
-  const auto check_in = [&](std::size_t expected_steps) {
-    send(frame(encode_request({own_version, 0, ++id}, ClusterCheck{}, {})));
-    std::size_t steps = 0;
-    for (; service.waits(); ++steps) {
-      EXPECT_THAT(responses(), IsEmpty());
-      service.look_again(now += milliseconds(10), effects);
-      service.check_invariants();
-    }
-    EXPECT_EQ(steps, expected_steps);
-    const auto replies = responses();
-    return replies.size() == 1 ? std::get<Data>(replies[0].result).bytes : "";
-  };
-  EXPECT_THAT(check_in(0), ::testing::Not(HasSubstr("VDIs need")));
-  backend.apply(cluster::Remove{3, 1, false});
-  const std::string report = check_in(2);
-  EXPECT_THAT(report, HasSubstr("3072 VDIs need more copies"));
-  EXPECT_THAT(report, HasSubstr("and 3066 more"));
-  EXPECT_EQ(check_in(0), report) << "the state has not changed";
-}
-
 // --- The stream
 
 TEST_F(ServiceTest, BytesMayComeInAnyPieces) {

@@ -178,15 +178,16 @@ TEST(Ranges, GarbageCollectionSparesWhatItsOwnerIsAboutToName) {
 
 // Each VDI has its own page of the index, so a short pass of the collector would see only some of them.
 std::string add_a_node_to_many_vdis() {
-  constexpr std::uint32_t vdis = 96;
-  Scenario s({.nodes = 3, .copies = 2, .vdis = vdis, .objects = 1, .spares = 1});
-  for (std::uint32_t vdi = 0; vdi < vdis; ++vdi) EXPECT_TRUE(s.write_all(0, 1, vdi) && s.flush(0, vdi) == Answer::ok);
+  constexpr std::uint32_t vdis = 80, objects = 4;
+  Scenario s({.nodes = 3, .copies = 2, .vdis = vdis, .objects = objects, .spares = 1});
+  for (std::uint32_t vdi = 0; vdi < vdis; ++vdi)
+    EXPECT_TRUE(s.write_all(0, objects, vdi) && s.flush(0, vdi) == Answer::ok);
   const Epoch epoch = s.state(0).epoch();
   s.start({2});
   EXPECT_TRUE(await_epoch_after(s, epoch) && s.until([&] { return s.redundant(); }));
   s.run(seconds(20));
   for (std::uint32_t vdi = 0; vdi < vdis; ++vdi)
-    if (copies_of(s, 1, vdi).front() != 2) return "a copy that belongs elsewhere has stayed";
+    if (std::ranges::max(copies_of(s, objects, vdi)) != 2) return "a copy that belongs elsewhere has stayed";
   return s.settle();
 }
 
