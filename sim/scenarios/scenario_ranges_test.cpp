@@ -176,18 +176,24 @@ TEST(Ranges, GarbageCollectionSparesWhatItsOwnerIsAboutToName) {
   expect_only_with_bug(SimBug::collect_without_owner, collect_while_a_copy_is_unnamed);
 }
 
-// Each VDI has its own page of the index, so a short pass of the collector would see only some of them.
+// Only the last VDI has copies that must move, and a short pass of the collector would end before it.
 std::string add_a_node_to_many_vdis() {
   constexpr std::uint32_t vdis = 80, objects = 4;
   Scenario s({.nodes = 3, .copies = 2, .vdis = vdis, .objects = objects, .spares = 1});
-  for (std::uint32_t vdi = 0; vdi < vdis; ++vdi)
-    EXPECT_TRUE(s.write_all(0, objects, vdi) && s.flush(0, vdi) == Answer::ok);
+  const auto fill = [&](std::uint32_t vdi) { return s.write_all(0, objects, vdi) && s.flush(0, vdi) == Answer::ok; };
+  const auto vid_of = [&](std::uint32_t vdi) { return s.state(0).find("vol" + std::to_string(vdi))->vid; };
+  std::uint32_t last = 0;
+  for (std::uint32_t vdi = 1; vdi < vdis; ++vdi) last = vid_of(vdi) > vid_of(last) ? vdi : last;
+  EXPECT_TRUE(fill(last));
+  EXPECT_EQ(s.order(client::DisableRecover{}, 0), "");
   const Epoch epoch = s.state(0).epoch();
   s.start({2});
-  EXPECT_TRUE(await_epoch_after(s, epoch) && s.until([&] { return s.redundant(); }));
+  EXPECT_TRUE(await_epoch_after(s, epoch));
+  for (std::uint32_t vdi = 0; vdi < vdis; ++vdi) EXPECT_TRUE(vdi == last || fill(vdi));
+  EXPECT_EQ(s.order(client::EnableRecover{}, 0), "");
+  EXPECT_TRUE(s.until([&] { return s.redundant(); }));
   s.run(seconds(20));
-  for (std::uint32_t vdi = 0; vdi < vdis; ++vdi)
-    if (std::ranges::max(copies_of(s, objects, vdi)) != 2) return "a copy that belongs elsewhere has stayed";
+  if (std::ranges::max(copies_of(s, objects, last)) != 2) return "a copy that belongs elsewhere has stayed";
   return s.settle();
 }
 
