@@ -14,7 +14,7 @@ using volume_detail::Io;
 namespace {
 
 constexpr Time tick_interval = milliseconds(250);
-constexpr Time repeat_after = seconds(1);       // a request without an answer is sent again
+constexpr Time repeat_after = seconds(1);       // a request without a reply is retried
 constexpr Time repeat_slow_after = seconds(3);  // ... one that may take long
 
 }  // namespace
@@ -144,7 +144,7 @@ bool Volume::tick(Time now, VolumeEffects& out) {
   return awake_ = !rests();
 }
 
-// One for each tick: whoever uses the disk comes first.
+// One object for each tick, so that clients of the VDI come first.
 void Volume::fill_one() {
   const auto index = filling_ ? std::nullopt : index_.copies().take_deep();
   if (!index) return;
@@ -152,7 +152,7 @@ void Volume::fill_one() {
   admit_internal(IoRequest::Kind::fill, Op::Kind::fill, *index);
 }
 
-// Of a whole data object, and for nobody.
+// Starts an operation on a whole data object, without a client request.
 void Volume::admit_internal(IoRequest::Kind request, Op::Kind kind, std::uint32_t index) {
   Io io;
   io.kind = request;
@@ -166,7 +166,7 @@ void Volume::admit_internal(IoRequest::Kind request, Op::Kind kind, std::uint32_
   admit(context_.ops.insert(std::move(op)));
 }
 
-// What has no answer is asked again. Writes: see ObjectLog::tick.
+// Retries requests that have no reply. For writes, see ObjectLog::tick.
 void Volume::repeat_operations() {
   std::vector<std::uint64_t> late_reads, late_receipts;
   context_.ops.each([&](std::uint64_t id, Op& op) {
@@ -178,7 +178,7 @@ void Volume::repeat_operations() {
       case Op::Kind::write:
       case Op::Kind::zero:
       case Op::Kind::verify:
-        // A large read over a slow path takes longer than others: it would never end if it were always begun anew.
+        // The timeout doubles with each retry, so that a large read on a slow link can finish.
         if ((op.kind == Op::Kind::read || op.reads_old_data()) && age >= repeat_after << std::min(op.repeats, 4u)) {
           ++op.repeats;
           late_reads.push_back(id);
@@ -204,7 +204,7 @@ void Volume::repeat_operations() {
     if (const Op* op = context_.ops.find(id)) objects_.repeat_receipts(*op->object);
 }
 
-// Strips are settled by a flush: one of its own, if no client asks for any.
+// A flush commits pending strips. The volume starts one itself if no client does.
 void Volume::settle() { start_flush(requests_.insert_flush()); }
 
 // --- Recovery

@@ -410,7 +410,8 @@ class Failures {
 
 TEST(Scale, FiftyNodesServeEverythingWhileDrivesAndNodesKeepFailing) { EXPECT_EQ(Failures(50).run(60), ""); }
 
-// Until each node has lost two or three of its four drives. For `scripts/test.sh --long`.
+// Until each node has lost two or three of its four drives. Disabled because it takes three CPU minutes:
+// `scripts/test.sh --long` runs it.
 TEST(Scale, DISABLED_FiftyNodesOutlastHundredsOfFailures) { EXPECT_EQ(Failures(50).run(240), ""); }
 
 TEST(Scale, NoRangeWaitsForEverBehindMoreUrgentOnes) {
