@@ -358,9 +358,14 @@ void Opening::check(const journal::Record& record) {
   const std::uint64_t tag = make_tag(Tag::check, 0);
   const FileId file = context_.layout->data_file(record.key);
   if (!check_.synced && !context_.has_extents()) return context_.evict(file, tag, SD_BUG(cached_placed));
-  const extent::Range range = checked_data().find(check_.block, record.count);
+  const extent::Range range = checked_range();
   context_.disk(DiskOp::Kind::read, file, tag, context_.layout->offset_of(range.first),
                 static_cast<std::uint32_t>(range.count * block_size));
+}
+
+extent::Range Opening::checked_range() const {
+  const std::uint32_t count = found_.batch.records[check_.record].count;
+  return checked_data().find(check_.block, check_.by_blocks ? 1 : count);
 }
 
 DirectData Opening::checked_data() const {
@@ -376,9 +381,17 @@ void Opening::on_check(DiskDone&& done) {
   }
   const journal::Record& record = found_.batch.records[check_.record];
   const DirectData wanted = checked_data();
-  const auto count = static_cast<std::uint32_t>(wanted.find(check_.block, record.count).count);
-  // What cannot be read is damage, and is found again by who reads it.
-  bool there = done.status == Status::io_error || done.data.size() == std::size_t{count} * block_size;
+  const auto count = static_cast<std::uint32_t>(checked_range().count);
+  // A record that is wrongly accepted replaces good blocks, so every readable block must be compared. An unreadable one
+  // may belong to a flushed write: it counts as damaged.
+  const bool unreadable = done.status == Status::io_error;
+  if (unreadable && ++check_.failed_reads < max_reads) return;
+  check_.failed_reads = 0;
+  if (unreadable && count > 1) {
+    check_.by_blocks = true;
+    return;
+  }
+  bool there = unreadable || done.data.size() == std::size_t{count} * block_size;
   for (std::size_t at = 0; there && at < done.data.size(); at += block_size)
     there = crc32c(done.data.bytes().subspan(at, block_size)) ==
             wanted.checksum(check_.block + static_cast<std::uint32_t>(at / block_size));
@@ -388,7 +401,7 @@ void Opening::on_check(DiskDone&& done) {
     check_.block = 0;
     check_.any = true;
     check_.payload_at += std::size_t{record.crc_count} * block_size;
-    check_.synced = false;
+    check_.synced = check_.by_blocks = false;
     ++check_.record;
     return;
   }

@@ -90,6 +90,8 @@ class Opening {
     std::size_t payload_at = 0;
     bool in_flight = false;
     std::uint32_t block = 0;  // of the record
+    unsigned failed_reads = 0;
+    bool by_blocks = false;  // a larger read has failed
     bool synced = false;
     bool any = false;  // the data of some record were checked
   };
@@ -117,6 +119,7 @@ class Opening {
   bool reserve_direct_data();
   bool each_direct_data(auto&& accept) const;
   DirectData checked_data() const;
+  extent::Range checked_range() const;
   void begin_format();
   void format_step();
   void format_next(DiskOp&& op);

@@ -163,6 +163,33 @@ TEST_P(ExtentDamage, WithoutBothCopiesOfALogBlockTheStoreDoesNotOpen) {
   expect_refusal("metadata log");
 }
 
+// The record of an unflushed direct write has survived a power loss, but its data have not.
+TEST(ExtentOpening, ReadErrorsDoNotMakeReplayAcceptAWriteWithoutItsData) {
+  for (const bool bad_block : {false, true}) {
+    ExtentBench b(3u << 20);
+    b.put(0, 0, 20);
+    b.drain();
+    const std::string flushed = b.text(b.read(b.oid(0), 0, 20 * b.block));
+    std::optional<std::uint64_t> lost_at;
+    b.disk.misdirect = [&](DiskOp& op) {
+      if (op.file != b.extents || op.length != 20 * b.block) return;
+      lost_at = op.offset;
+      op.slices.clear();
+    };
+    b.put(0, 0, 20);
+    while (b.disk.in_flight() > 0) b.step();
+    ASSERT_TRUE(lost_at);
+    unsigned errors = 0;
+    b.disk.inject = [&](const DiskOp& op) {
+      const bool fails = op.kind == DiskOp::Kind::read && op.file == b.extents && op.offset == *lost_at;
+      return fails && (++errors == 1 || bad_block) ? Status::io_error : Status::ok;
+    };
+    b.restart(false);
+    EXPECT_GT(errors, 0u);
+    EXPECT_TRUE(b.text(b.read(b.oid(0), 0, 20 * b.block)) == flushed) << bad_block;
+  }
+}
+
 TEST(ExtentOpening, AZeroedJournalIsNotTakenForANewDrive) {
   ExtentBench t;
   t.put(0, 0, 1);
