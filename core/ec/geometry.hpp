@@ -29,6 +29,11 @@ class Geometry {
   constexpr std::uint32_t stripe() const { return layout_.stripe_size(); }
   constexpr std::uint32_t strip_size() const { return layout_.strip_size(); }
 
+  // Whether a range of the object consists of whole stripes, perhaps followed by the object's short last one.
+  constexpr bool is_aligned(std::uint32_t offset, std::uint32_t length) const {
+    return offset % stripe() == 0 && length >= stripe() &&
+           (length % stripe() == 0 || offset + length == limits::object_size);
+  }
   // The parts of a range of the object, one for each strip that it touches, by strip.
   std::vector<StripRange> ranges(std::uint32_t offset, std::uint32_t length) const {
     std::vector<StripRange> ranges;

@@ -8,6 +8,7 @@
 #include "core/base/sim_bug.hpp"
 #include "core/base/sim_probe.hpp"
 #include "core/gateway/sharing_rules.hpp"
+#include "core/gateway/trim_parts.hpp"
 #include "core/volume/check.hpp"
 #include "core/volume/object_map.hpp"
 
@@ -59,6 +60,33 @@ Gateway::Gateway(NodeId self, Incarnation incarnation, BufferPool& pool, const c
       next_number_(starts_of(incarnation) << 40 | 1) {}
 
 void Gateway::submit(Time now, std::uint64_t ticket, IoRequest&& request, GatewayEffects& out) {
+  const cluster::Vdi* vdi = request.is_trim() ? state_.disk(request.vid, request.created_index) : nullptr;
+  const TrimParts parts =
+      vdi && request.offset + request.length <= vdi->size
+          ? split_trim(vdi->redundancy(Oid::data(vdi->vid, 0)), vdi->parent != 0, request.offset, request.length)
+          : TrimParts{};
+  if (parts.empty()) return submit_part(now, ticket, std::move(request), out);
+  split_trims_[ticket].parts_left = parts.size();
+  for (const TrimPart& part : parts) {
+    IoRequest trim = request;
+    trim.offset = part.offset;
+    trim.length = part.length;
+    submit_part(now, ticket, std::move(trim), out);
+  }
+}
+
+// False if other parts of the client's request are still in flight. Otherwise `status` becomes that of all parts.
+bool Gateway::is_last_part(std::uint64_t ticket, Status& status) {
+  const auto split = split_trims_.find(ticket);
+  if (split == split_trims_.end()) return true;
+  if (split->second.status == Status::ok) split->second.status = status;
+  if (--split->second.parts_left > 0) return false;
+  status = split->second.status;
+  split_trims_.erase(split);
+  return true;
+}
+
+void Gateway::submit_part(Time now, std::uint64_t ticket, IoRequest&& request, GatewayEffects& out) {
   Pending pending;
   pending.ticket = ticket;
   pending.request = std::move(request);
@@ -379,7 +407,7 @@ void Gateway::finish(Time, std::uint64_t id, Status status, Payload&& payload, G
   if (p.asker != 0) {
     ancestor_answers_.push_back({p.asker, p.asking_volume, {p.ticket, status, std::move(payload)}});
   } else if (p.from == 0) {
-    out.done.push_back({p.ticket, status, std::move(payload)});
+    if (is_last_part(p.ticket, status)) out.done.push_back({p.ticket, status, std::move(payload)});
   } else {
     const Oid object = Oid::data(p.request.vid, static_cast<std::uint32_t>(p.request.offset / limits::object_size));
     forwarders_[p.from].on_answer(p.from_id, status, p.request.is_change(), p.interrupted, object);

@@ -138,6 +138,13 @@ class Gateway final : private VdiJobs::Host {
     IoDone done;  // `ticket`: the question's number
   };
 
+  struct SplitTrim {
+    std::size_t parts_left = 0;
+    Status status = Status::ok;
+  };
+
+  void submit_part(Time now, std::uint64_t ticket, IoRequest&& request, GatewayEffects& out);
+  bool is_last_part(std::uint64_t ticket, Status& status);
   void route(Time now, std::uint64_t id, GatewayEffects& out);
   void forward(Time now, std::uint64_t id, Pending& pending, NodeId owner, GatewayEffects& out);
   void finish(Time now, std::uint64_t id, Status status, Payload&& payload, GatewayEffects& out);
@@ -197,6 +204,7 @@ class Gateway final : private VdiJobs::Host {
   SlotTable<Pending> pending_;
   std::set<std::uint64_t> waiting_;                   // pending ids, by id
   std::map<std::uint64_t, std::uint64_t> forwarded_;  // number -> pending id
+  std::map<std::uint64_t, SplitTrim> split_trims_;    // by ticket: see trim_parts.hpp
   std::uint64_t next_number_;
   std::map<NodeId, Forwarder> forwarders_;
   std::uint64_t forwarded_bytes_ = 0;  // that their requests hold here

@@ -19,11 +19,17 @@ constexpr Time room_patience = seconds(1);  // with members that have no room fo
 // An erasure code leaves no member room for more writes than this that are not settled.
 constexpr std::uint64_t most_unsettled = peer::max_pending - 2;
 
+// Such a zero frees the same range of every strip, and needs no payload.
+bool frees_stripes(const Object& object, const Op& op) {
+  return op.kind == Op::Kind::zero && ec::Geometry(object.redundancy).is_aligned(op.offset, op.length);
+}
+
 }  // namespace
 
 void Writes::start(Object& object, std::uint64_t id) {
   Op& op = *context_.ops.find(id);
-  if (op.coded && op.coded->fragments.empty()) coded::make_fragments(context_, object, op);
+  if (op.coded && op.coded->fragments.empty() && needs_fragments(object, op))
+    coded::make_fragments(context_, object, op);
   op.previous = object.version;
   op.version = {Version::generation_of(context_.generation, object.round), object.version.sequence + 1};
   object.round_used = true;
@@ -35,6 +41,10 @@ void Writes::start(Object& object, std::uint64_t id) {
   op.repeats = 0;
   if (object.redundancy.coded()) note_unsettled(op);
   for (const NodeId member : object.acting) send(object, id, op, member);
+}
+
+bool Writes::needs_fragments(const Object& object, const Op& op) const {
+  return op.coded && (context_.state.level < layers_level || !frees_stripes(object, op));
 }
 
 void Writes::note_unsettled(const Op& op) {
@@ -67,16 +77,10 @@ void Writes::send(const Object& object, std::uint64_t id, const Op& op, NodeId m
 void Writes::fill_fragment(const Object& object, const Op& op, NodeId member, Request& request) const {
   request.strip = object.strip_of(member);
   request.settled = object.settled;
-  if (!op.coded) {  // all of it becomes zeros
-    request.offset = 0;
-    request.length = ec::Geometry(object.redundancy).strip_size();
-    return;
-  }
-  if (const ec::Geometry geometry(object.redundancy);
-      op.kind == Op::Kind::zero && context_.state.level >= layers_level && op.offset % geometry.stripe() == 0 &&
-      op.length % geometry.stripe() == 0) {  // whole stripes are freed
+  if (!needs_fragments(object, op)) {
+    const ec::Geometry geometry(object.redundancy);
     request.offset = op.offset / object.redundancy.data;
-    request.length = op.length / object.redundancy.data;
+    request.length = (op.length + geometry.stripe() - 1) / geometry.stripe() * geometry.unit();
     return;
   }
   const CodedIo::Fragment& fragment = op.coded->fragments[request.strip - 1u];
@@ -195,7 +199,7 @@ void Writes::repeat(const Object& object) {
 std::uint64_t Writes::window_bytes(const Object& object, const Op& op) {
   if (op.kind == Op::Kind::verify) return 0;
   return limits::block_size +
-         (is_whole_zero(op) ? 0 : std::max(op.length / object.redundancy.data, limits::block_size));
+         (frees_stripes(object, op) ? 0 : std::max(op.length / object.redundancy.data, limits::block_size));
 }
 
 std::uint64_t Writes::window_bytes(const Object& object) const {

@@ -51,6 +51,7 @@ class Writes {
   static std::uint64_t window_bytes(const Object& object, const Op& op);
   void fill_window();
   void on_no_room(Object& object);
+  bool needs_fragments(const Object& object, const Op& op) const;
   void note_unsettled(const Op& op);
   void send(const Object& object, std::uint64_t id, const Op& op, NodeId member);
   void fill_fragment(const Object& object, const Op& op, NodeId member, Request& request) const;

@@ -83,5 +83,16 @@ TEST(WriteCost, AWholeStripeReadsNothing) {
   expect_payload(cost, writes * (16 + 8 + 8) * block);
 }
 
+TEST(WriteCost, ATrimSendsOnlyItsPartialStripes) {
+  for (const std::uint32_t strips : {2U, 3U})
+    for (const std::uint32_t end : {8190U, 8192U, 9000U}) {
+      Scenario s({.nodes = 4, .copies = 2, .data_strips = strips});
+      for (const std::uint64_t first : {0, 4000, 8100, 8900}) ASSERT_EQ(s.write(0, first, 160), Scenario::Answer::ok);
+      const Cost cost = cost_of(s, [&] { EXPECT_EQ(s.trim(1, 9, end - 9), Scenario::Answer::ok); });
+      EXPECT_LT(cost.bytes, 64 * block) << strips << " " << end;
+      EXPECT_EQ(s.settle(), "");
+    }
+}
+
 }  // namespace scenario_write_cost_test
 }  // namespace sd::sim
