@@ -23,7 +23,9 @@ Permits::Account* Permits::refresh(Time now, std::uint64_t known_as) {
   if (at == accounts_.end()) {
     const cluster::Vdi* vdi = is_limited ? state_.known(known_as) : nullptr;
     if (!vdi) return nullptr;
-    at = accounts_.try_emplace(known_as, Account{vdi->vid, RateLimiter(now, Start::full), {}, {}}).first;
+    // The limit is newer than the last lap. If the ownership is too, the last owner may have granted the burst.
+    const Start start = vdi->owner != 0 && vdi->owner_since > last_lap_ ? Start::empty : Start::full;
+    at = accounts_.try_emplace(known_as, Account{vdi->vid, RateLimiter(now, start), {}, {}}).first;
   }
   Account& account = at->second;
   const cluster::Vdi& vdi = *state_.disk(account.vid, known_as);
@@ -46,12 +48,15 @@ void Permits::refresh_some(Time now, std::size_t most) {
     return at == map.end() ? UINT64_MAX : at->first;
   };
   for (; laps_ > 0 && most > 0; --most) {
+    if (next_ == 0) this_lap_ = state_.applied;
     const std::uint64_t known_as = std::min(first_of(accounts_), first_of(state_.io_limits));
     next_ = known_as + 1;
-    if (known_as == UINT64_MAX)
+    if (known_as == UINT64_MAX) {
       --laps_;
-    else
+      last_lap_ = this_lap_;
+    } else {
       refresh(now, known_as);
+    }
   }
 }
 

@@ -56,8 +56,9 @@ class Permits {
   std::set<std::pair<Time, std::uint64_t>> due_;
   std::set<std::uint64_t> waiting_;  // accounts with waiters
   bool serving_ = false;
-  std::uint64_t next_ = 0;  // to refresh
-  unsigned laps_ = 0;       // how often next_ has yet to reach the end
+  std::uint64_t next_ = 0;                     // to refresh
+  std::uint64_t this_lap_ = 0, last_lap_ = 0;  // the log index at the start of each
+  unsigned laps_ = 0;                          // how often next_ has yet to reach the end
 };
 
 }  // namespace sd::qos
