@@ -321,7 +321,7 @@ int run(const std::string& program, const Arguments& a, std::expected<runtime::L
   if (auto ok = runtime::check_identity(directory->path(), directory->journal_path()); !ok)
     return cannot_start(ok.error());
   options->drives.disk_key = a.disk_key;
-  if (!runtime::has_identity(directory->path()))
+  if (!runtime::has_identity(directory->path()) && !options->node.rebuild_directory)
     options->drives.occasion = runtime::DriveOptions::Occasion::first_start;
   if (auto ok = open_disks(a.disks, directory->path(), *log, *options); !ok) return cannot_start(ok.error());
 

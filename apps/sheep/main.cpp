@@ -39,7 +39,8 @@ struct Arguments : sd::daemon::Arguments {
   sd::daemon::ServiceOptions services;
   sd::daemon::DataPlane data_plane;
   bool gateway = false, direct = false, cache = false, has_seed = false, existing = false, forget_disks = false,
-       take_back_disks = false, next_release = false, disks_only = false, no_fair_shares = false;
+       take_back_disks = false, next_release = false, disks_only = false, no_fair_shares = false,
+       rebuild_directory = false;
 };
 
 // See sd::NodeOptions::boot. Linux draws one; where there is none, each start counts as one of the machine.
@@ -85,6 +86,8 @@ void define(sd::options::CommandLine& app, Arguments& a) {
            "Below level 5: start even if a missing drive may hold the only copy of some data, and lose that data");
   app.flag("--take-back-disks", a.take_back_disks,
            "Use drives again that the node has dropped, if the cluster still lacks their data");
+  app.flag("--rebuild-directory", a.rebuild_directory,
+           "If DIR is empty, continue as the node that the data drives belong to, which has lost its data directory");
   app.flag("--existing", a.existing,
            "Refuse to start unless DIR already holds a node; guards against a drive that is not mounted");
   app.option("-b,--bind-addr", a.bind_address,
@@ -182,6 +185,8 @@ void check(const sd::options::CommandLine& app, const Arguments& a) {
                     "--disks-only --disk {0} /var/lib/sheepdog/sheep",
                     a.directory));
   if (a.disks_only && a.disks.empty()) throw sd::options::Misuse("--disks-only", "cannot be used without --disk");
+  if (a.rebuild_directory && (a.disks.empty() || a.seeds.empty()))
+    throw sd::options::Misuse("--rebuild-directory", "needs the node's data drives (--disk) and another node (--seed)");
   if (a.store_mb != 0 && a.store != "extent" && sd::runtime::layout_of(a.directory) != sd::runtime::StoreLayout::extent)
     throw sd::options::Misuse("--store-size", "cannot be used without --store extent");
   if (a.gateway && app.given("--class"))
@@ -273,7 +278,7 @@ std::uint16_t loops_of(const Arguments& a) {
 }
 
 std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) {
-  if (a.existing)
+  if (a.existing && !a.rebuild_directory)
     if (auto ok = sd::runtime::check_existing(a.directory, a.journal); !ok) return std::unexpected(ok.error());
   const auto client = sd::daemon::listen_address(a.bind_address, a.port);
   if (!client) return std::unexpected(client.error());
@@ -301,6 +306,7 @@ std::expected<sd::runtime::LoopOptions, std::string> loop_options(Arguments& a) 
   o->node.vnodes_by_size = !a.gateway && a.vnodes == "auto";
   o->node.forget_disks = a.forget_disks;
   o->node.take_back_disks = a.take_back_disks;
+  o->node.rebuild_directory = a.rebuild_directory;
   o->node.disk_patience = sd::seconds(a.disk_timeout_s);
   o->node.default_copies = static_cast<std::uint8_t>(a.copies);
   o->node.journal_bytes = a.journal_mb << 20;

@@ -93,6 +93,8 @@ inline constexpr Level scrub_level = 5;
 inline constexpr Level moved_log_level = 5;
 // Control messages pass between the parts of a large frame: core/peer/link.hpp.
 inline constexpr Level parts_level = 5;
+// A member can return without its cluster log: docs/design/lost-state.md.
+inline constexpr Level rebuild_level = 5;
 // Levels 1 to 4 are released and frozen. New formats go into this one until it is released.
 inline constexpr Level newest_level = 5;  // that this release can do
 // Stands in for the next release as long as there is none, so that upgrades can be tried: see NodeOptions::levels. It

@@ -29,6 +29,8 @@
   X(repair_unchecked, "a damaged block is replaced by what another member has there, whatever it is")                 \
   X(collect_early, "a member removes a copy that belongs elsewhere before it is there")                               \
   X(raft_learner_counts, "a leader counts a learner's copy as a voter's")                                             \
+  X(rebuilt_node_votes, "a node with a rebuilt data directory votes and campaigns before it has caught up")           \
+  X(trust_inherited_drives, "a node with a rebuilt data directory assumes that its drives have lost nothing")         \
   X(accept_lost_log, "a member goes on although its disk has lost what it acknowledged to the leader")                \
   X(leave_alone, "a node leaves the cluster though the others are no majority without it")                            \
   X(raft_config_early, "a leader changes the voters before the change before is committed, or anything of its term")  \

@@ -57,11 +57,14 @@ struct Context {
   cluster::State state = {};
   AddressBook book = {};
   Stage stage = Stage::opening;
+  raft::Index written_off_at = 0;  // peer::LogWrittenOff::committed
   Effects fx = {};
 
   NodeId self() const { return identity.id(); }
   // Up in the cluster state, in this incarnation.
   bool is_member() const { return state.is_up(identity.id(), identity.incarnation()); }
+  // The node has lost its log, and with it its votes. It ignores Raft until it gets peer::LogWrittenOff.
+  bool awaits_write_off() const { return identity.has_lost_log() && written_off_at == 0; }
   void send(NodeId to, peer::Message&& message) { outbox.messages.emplace_back(to, std::move(message)); }
   [[gnu::cold]] void log(LogLine::Level level, std::string text) { fx.log.push_back({level, std::move(text)}); }
 

@@ -30,6 +30,7 @@ void ControlPlane::open(Time now, BufferPool& pool, std::uint64_t random_seed) {
     return cluster::State::decode(bytes, can).has_value();
   };
   context_.raft = std::make_unique<raft::Raft>(r, pool, random_seed);
+  context_.raft->abstain(context_.identity.has_lost_log() && !SD_BUG(rebuilt_node_votes));
   context_.raft->open(now, context_.fx.raft);
 }
 
@@ -45,6 +46,10 @@ void ControlPlane::run(Time now, Random& random) {
   missed_at_ = now + 2 * context_.options.lease;
   raft::Raft& raft = *context_.raft;
   context_.book.read_log(raft);
+  if (context_.awaits_write_off())
+    return context_.log(LogLine::Level::warning,
+                        "the data directory is rebuilt from the drives' labels; this node joins if the seeds' "
+                        "cluster knows it, is at level 5 or above, and has a majority without it");
   if (!raft.empty() || !(context_.options.local_only || context_.options.seeds.empty())) return;
   std::uint64_t group = 0;
   while (group == 0) group = random.next();
@@ -170,6 +175,10 @@ void ControlPlane::on_raft(Time now, NodeId from, const peer::RaftFrame& frame) 
   // A node that waits to be let in learns from the first leader that contacts it which cluster it is.
   // (Not from a candidate: it may ask at an address where another node used to be, for a group that is no more.)
   const bool leads = message->type == raft::Message::Type::append || message->type == raft::Message::Type::snapshot;
+  if (context_.awaits_write_off()) {
+    if (leads) context_.send(from, peer::LogLost{context_.identity.incarnation()});
+    return;
+  }
   if (leads && context_.raft->group() == 0 && !context_.options.local_only && !context_.options.seeds.empty())
     context_.raft->adopt_group(message->group);
   context_.raft->on_message(now, std::move(*message), context_.fx.raft);
@@ -178,6 +187,7 @@ void ControlPlane::on_raft(Time now, NodeId from, const peer::RaftFrame& frame) 
 // --- Steps
 
 void ControlPlane::tick(Time now) {
+  if (!context_.identity.has_lost_log()) context_.raft->abstain(false);
   ask_for_lease(now);
   leader_.note_election(now);
   if (const auto wanted = joining_.ask(now)) on_join_request(now, *wanted);
@@ -282,6 +292,24 @@ void ControlPlane::on_join_request(Time now, peer::JoinRequest request) {
   context_.send(raft.leader(), std::move(request));
 }
 
+void ControlPlane::on_log_lost(Time now, NodeId from, const peer::LogLost& request) {
+  if (running()) leader_.on_log_lost(now, from, request.incarnation);
+}
+
+void ControlPlane::on_log_written_off(Time now, const peer::LogWrittenOff& reply) {
+  if (!running() || !context_.awaits_write_off() || reply.incarnation != context_.identity.incarnation()) return;
+  if (reply.group == 0 || reply.term == 0 || (group() != 0 && group() != reply.group)) return;
+  context_.written_off_at = reply.committed;
+  context_.raft->resume(now, reply.group, reply.term, context_.fx.raft);
+}
+
+bool ControlPlane::has_log() const {
+  if (!running()) return false;
+  const raft::Raft& raft = *context_.raft;
+  if (!context_.identity.has_lost_log()) return raft.durable_index() > 0;
+  return !context_.awaits_write_off() && std::min(raft.durable_index(), raft.commit_index()) >= context_.written_off_at;
+}
+
 // The leader, unless it is a witness.
 bool ControlPlane::adopts() const {
   const auto* leader = context_.state.member(context_.raft->leader());
@@ -325,7 +353,8 @@ void ControlPlane::on_propose(Time now, NodeId from, peer::Propose&& proposal) {
 // --- Going on without a majority
 
 std::string ControlPlane::force_new_configuration(Time now, Random& random) {
-  if (context_.stage != Stage::running || context_.raft->empty()) return "this node is not part of a cluster";
+  if (context_.stage != Stage::running || context_.raft->empty() || context_.identity.has_lost_log())
+    return "this node is not part of a cluster";
   if (context_.raft->leader() != 0) return "the cluster has a leader, so its majority is not lost";
   if (now < leader_.followed_since() + context_.options.lease || lease_.holds(now))
     return "the leader was reachable a moment ago; wait a few seconds and retry";

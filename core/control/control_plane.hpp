@@ -61,6 +61,8 @@ class ControlPlane {
 
   void on_raft(Time now, NodeId from, const peer::RaftFrame& frame);
   void on_join_request(Time now, peer::JoinRequest request);
+  void on_log_lost(Time now, NodeId from, const peer::LogLost& request);
+  void on_log_written_off(Time now, const peer::LogWrittenOff& reply);
   void on_lease_request(Time now, NodeId from, peer::LeaseRequest&& request);
   void on_lease_grant(Time now, NodeId from, const peer::LeaseGrant& grant);
   void on_propose(Time now, NodeId from, peer::Propose&& proposal);
@@ -92,6 +94,7 @@ class ControlPlane {
   std::optional<Endpoint> address_of(NodeId node) const { return context_.book.address_of(context_.state, node); }
   std::string name_of(NodeId node) const { return context_.name_of(node); }
   std::uint64_t group() const { return opened() ? context_.raft->group() : 0; }
+  bool has_log() const;  // durably; after a loss, with all that this node may have acknowledged before
   bool is_member() const { return context_.is_member(); }
   const Lease& lease() const { return lease_; }
   // The state holds all that was decided before `since`.

@@ -17,8 +17,8 @@ namespace {
 
 // The identity file: two slots of one block. Each change is written to one and then to the other, so a torn write or a
 // damaged block leaves one that is current. Little-endian: magic, level, the starts since a store lost writes (0 if
-// none did), size without the CRC; node id, incarnation, how often it was written since that began, whether there was
-// a cluster log, whether some virtual disk has but one copy, number of earlier incarnations, these (newest first),
+// none did), size without the CRC; node id, incarnation, how often it was written since that began, the LogState,
+// whether some virtual disk has but one copy, number of earlier incarnations, these (newest first),
 // number of further disks, these (id, stamp, whether it is lost); from lost_disk_level on, whether the first disk is
 // emptied, and the rest of each DiskRecord; from former_drives_level on, DrivePaths, unless the node never had a
 // data drive; CRC-32C of what stands before. The first eight bytes and the CRC are the same at every level.
@@ -33,7 +33,8 @@ struct Stored {
   NodeId id = 0;
   Incarnation incarnation = 0;
   std::uint32_t notes = 0;
-  bool had_log = false, has_only_copies = false, first_is_emptied = false;
+  LogState log = LogState::none;
+  bool has_only_copies = false, first_is_emptied = false;
   std::vector<Incarnation> earlier;
   std::vector<DiskRecord> disks;
   std::vector<FormerDrive> former_drives;
@@ -60,7 +61,7 @@ std::optional<Stored> decode(std::span<const std::byte> slot) {
   stored.id = r.u64();
   stored.incarnation = r.u64();
   stored.notes = r.u32();
-  stored.had_log = r.boolean();
+  stored.log = static_cast<LogState>(r.u8());
   stored.has_only_copies = r.boolean();
   for (auto n = r.count(max_kept_incarnations); n > 0 && !r.failed(); --n) stored.earlier.push_back(r.u64());
   for (auto n = r.count(max_disk_records); n > 0 && !r.failed(); --n) {
@@ -82,7 +83,7 @@ std::optional<Stored> decode(std::span<const std::byte> slot) {
     stored.former_drives = std::move(paths.former);
     for (std::size_t i = 0; i < stored.disks.size(); ++i) stored.disks[i].path = std::move(paths.used[i]);
   }
-  if (r.failed() || stored.id == 0) return {};
+  if (r.failed() || stored.id == 0 || stored.log > LogState::lost) return {};
   return stored;
 }
 
@@ -93,7 +94,9 @@ std::optional<Stored> newest(std::span<const std::byte> file) {
     auto slot = decode(file.subspan(at, limits::block_size));
     if (!slot) continue;
     slot->slot = at == 0 ? 0 : 1;
-    const auto age = [](const Stored& s) { return std::tuple(starts_of(s.incarnation), s.notes, s.had_log); };
+    const auto age = [](const Stored& s) {
+      return std::tuple(starts_of(s.incarnation), s.notes, s.log == LogState::stored);
+    };
     if (!best || age(*slot) > age(*best)) best = std::move(slot);
   }
   return best;
@@ -112,6 +115,21 @@ std::string why_unreadable(std::span<const std::byte> file, const Levels& can) {
   return {};
 }
 
+// The old identity may have recorded failed drives and lost writes, so this one assumes the worst. Its list of
+// incarnations is full, which stands for any older ones: see Identity::has_been.
+Stored inherit(const Heritage& heritage) {
+  Stored stored;
+  stored.level = first_level;
+  stored.id = heritage.id;
+  stored.incarnation = heritage.last;
+  stored.log = LogState::lost;
+  stored.earlier.assign(max_kept_incarnations, heritage.last);
+  stored.disks = heritage.drives;
+  stored.disks.push_back({.id = heritage.id, .stamp = heritage.last, .lost = true});
+  stored.slot = 1;
+  return stored;
+}
+
 DiskOp operation(DiskOp::Kind kind, Step step) {
   DiskOp op;
   op.kind = kind;
@@ -123,7 +141,8 @@ DiskOp operation(DiskOp::Kind kind, Step step) {
 }  // namespace
 
 // The newest slot must be durable before the other one is overwritten.
-void Identity::start(std::vector<DiskOp>& disk) {
+void Identity::start(std::vector<DiskOp>& disk, std::optional<Heritage> heritage) {
+  heritage_ = std::move(heritage);
   disk.push_back(sync_and_evict({FileKind::identity, 0, 0}, disk_tag | evicted));
   if (SD_BUG(cached_identity)) disk.back().uncached = false;
 }
@@ -139,7 +158,7 @@ Slice Identity::encoded(BufferPool& pool) const {
   w.u64(id_);
   w.u64(incarnation_);
   w.u32(notes_);
-  w.boolean(had_log_);
+  w.u8(static_cast<std::uint8_t>(log_));
   w.boolean(has_only_copies_);
   w.u32(static_cast<std::uint32_t>(earlier_.size()));
   for (const Incarnation incarnation : earlier_) w.u64(incarnation);
@@ -206,6 +225,11 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
           "last started" +
           rejoin_advice());
   }
+  if (!best && heritage_) {
+    if (!heritage_->refusal.empty()) return fail(heritage_->refusal);
+    best = inherit(*heritage_);
+    if (!SD_BUG(trust_inherited_drives)) starts_since_loss_ = 1;
+  }
   id_ = best ? best->id : only_;
   if (only_ != 0 && id_ != only_)
     return fail("the certificate of this node is for " + id_text(only_) + ", but its data directory belongs to node " +
@@ -214,7 +238,7 @@ void Identity::on_read(const DiskDone& done, BufferPool& pool, Random& random, s
   while (id_ == 0) id_ = random.next();
   if (best) {
     level_ = best->level;
-    had_log_ = best->had_log;
+    log_ = best->log;
     has_only_copies_ = best->has_only_copies;
     first_is_emptied_ = best->first_is_emptied;
     disks_ = std::move(best->disks);
@@ -265,8 +289,8 @@ void Identity::fail(std::string reason) {
 }
 
 void Identity::note_log(BufferPool& pool, std::vector<DiskOp>& disk) {
-  if (had_log_ || progress_ != Progress::ready) return;
-  had_log_ = true;
+  if (had_log() || progress_ != Progress::ready) return;
+  log_ = LogState::stored;
   note(pool, disk);
 }
 

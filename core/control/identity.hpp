@@ -51,6 +51,17 @@ static_assert(4 + 4 + 8 + 8 + 4 + 1 + 1 + 4 + 8 * max_kept_incarnations + 4 + 19
                   min_drive_paths_size(max_former_drives, max_disk_records) + 4 <=
               limits::block_size);
 
+// What the data drives tell about a node that has lost its data directory.
+struct Heritage {
+  NodeId id = 0;
+  Incarnation last = 0;
+  std::vector<DiskRecord> drives = {};
+  std::string refusal = {};  // not empty: they tell nothing
+};
+
+// `lost`: with the data directory, and the node has not caught up since.
+enum class LogState : std::uint8_t { none, stored, lost };
+
 class Identity {
  public:
   static constexpr std::uint64_t disk_tag = 0x03ull << 56;  // of its disk operations
@@ -62,7 +73,8 @@ class Identity {
   explicit Identity(std::uint64_t drawn, NodeId only = 0, const Levels& can = {})
       : drawn_(drawn), only_(only), can_(can) {}
 
-  void start(std::vector<DiskOp>& disk);
+  // `heritage` is used only if there is no identity file.
+  void start(std::vector<DiskOp>& disk, std::optional<Heritage> heritage = {});
   // `random` gives a new node its id.
   void on_disk(DiskDone&& done, BufferPool& pool, Random& random, std::vector<DiskOp>& disk);
   Progress progress() const { return progress_; }
@@ -76,7 +88,8 @@ class Identity {
   // Those that an introduction names: the newest, and the one that was asked for.
   std::vector<Incarnation> shown(Incarnation asked_for = 0) const;
   // Whether this node has had a durable cluster log, in this incarnation or before.
-  bool had_log() const { return had_log_; }
+  bool had_log() const { return log_ == LogState::stored; }
+  bool has_lost_log() const { return log_ == LogState::lost; }
   // It has one now. Writes that down, once; nothing waits for it.
   void note_log(BufferPool& pool, std::vector<DiskOp>& disk);
   const std::vector<DiskRecord>& disks() const { return disks_; }
@@ -116,6 +129,7 @@ class Identity {
   std::uint64_t drawn_;
   NodeId only_;
   Levels can_;
+  std::optional<Heritage> heritage_;
   Progress progress_ = Progress::reading;
   std::string reason_;
   NodeId id_ = 0;
@@ -123,7 +137,7 @@ class Identity {
   std::vector<Incarnation> earlier_;  // of this disk, newest first, as many as the file keeps
   Incarnation asked_for_ = 0;
   Level level_ = first_level;
-  bool had_log_ = false;
+  LogState log_ = LogState::none;
   bool has_only_copies_ = false;
   bool first_is_emptied_ = false;
   std::vector<DiskRecord> disks_;

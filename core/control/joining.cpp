@@ -31,6 +31,8 @@ peer::JoinRequest Joining::request() const {
 
 std::optional<peer::JoinRequest> Joining::ask(Time now) {
   if (context_.stage != Stage::running || now - asked_ < join_interval) return {};
+  // A member can be promoted, so it must first be certain to vote again, also after a restart.
+  if (context_.written_off_at != 0 && (context_.identity.has_lost_log() || context_.identity.noting())) return {};
   if (context_.raft->leader() != 0 || led_at_ == 0) led_at_ = now;
   watch_leader(now);
   if (context_.is_member()) {

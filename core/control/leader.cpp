@@ -177,6 +177,18 @@ void Leader::on_join_request(Time now, const peer::JoinRequest& request) {
   context_.propose(now, cluster::Join{member, known ? known->incarnation : 0});
 }
 
+// Only a leader that is certain to be the current one may reply. See docs/design/lost-state.md.
+void Leader::on_log_lost(Time now, NodeId node, Incarnation incarnation) {
+  raft::Raft& raft = *context_.raft;
+  const cluster::Member* member = context_.state.member(node);  // a wrong seed may have led it to this cluster
+  if (!leads() || context_.state.level < rebuild_level || !member || member->up) return;
+  if (applied_term_ != raft.term() || raft.config_index() > raft.commit_index()) return;
+  if (raft.config().is_voter(node)) return change_vote(now, node, false);
+  if (raft.quorum_contact(now) + context_.options.election_timeout_min / 2 <= now) return;
+  raft.write_off(node);
+  context_.send(node, peer::LogWrittenOff{incarnation, raft.group(), raft.term(), raft.commit_index()});
+}
+
 // Anybody may ask. Who is let in makes room for the next; who never comes goes after a while.
 void Leader::add_learner(Time now, NodeId node) {
   const raft::Config& config = context_.raft->config();
@@ -316,13 +328,16 @@ void Leader::manage_voters(Time now) {
   std::vector<cluster::PoolStake> pools;
   for (auto& [id, stake] : cluster::pool_stakes(context_.state)) pools.push_back(std::move(stake));
   most = std::min(most, cluster::voters_that_survive_a_pool(candidates, pools));
-  const auto change = cluster::next_voter_change(candidates, most, pools);
-  if (!change) return;
-  raft::Config next = config;
-  auto& from = change->promote ? next.learners : next.voters;
-  auto& to = change->promote ? next.voters : next.learners;
-  std::erase(from, change->id);
-  to.insert(std::ranges::lower_bound(to, change->id), change->id);
+  if (const auto change = cluster::next_voter_change(candidates, most, pools))
+    change_vote(now, change->id, change->promote);
+}
+
+void Leader::change_vote(Time now, NodeId node, bool promote) {
+  raft::Config next = context_.raft->config();
+  auto& from = promote ? next.learners : next.voters;
+  auto& to = promote ? next.voters : next.learners;
+  std::erase(from, node);
+  to.insert(std::ranges::lower_bound(to, node), node);
   context_.raft->propose_config(now, std::move(next), context_.fx.raft);
 }
 

@@ -29,6 +29,7 @@ class Leader {
   Time followed_since() const { return followed_.since; }
 
   void on_join_request(Time now, const peer::JoinRequest& request);
+  void on_log_lost(Time now, NodeId node, Incarnation incarnation);
   void on_cut_link(Time now, NodeId via);
   void on_lease_request(Time now, NodeId from, peer::LeaseRequest&& request);
   // A member says that it leaves. False: without it and those whose removal is on its way no majority of the voters
@@ -47,6 +48,7 @@ class Leader {
   bool hears_majority(Time now) const;
   void add_learner(Time now, NodeId node);
   void erase_learner(Time now, NodeId node);
+  void change_vote(Time now, NodeId node, bool promote);
   bool hand_over(Time now);
   void step_down_if_too_slow(Time now, NodeId refused, Incarnation incarnation);
   cluster::VoterCandidate candidate(Time now, NodeId node, bool voter) const;

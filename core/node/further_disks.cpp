@@ -1,47 +1,20 @@
 #include "core/node/further_disks.hpp"
 
 #include <algorithm>
-#include <cstring>
 #include <optional>
 #include <utility>
 
-#include "core/base/codec.hpp"
-#include "core/base/crc32c.hpp"
 #include "core/base/shell_command.hpp"
 #include "core/base/sim_bug.hpp"
 #include "core/health/drive_findings.hpp"
+#include "core/node/drive_label.hpp"
 
 namespace sd {
 
 namespace {
 
-// A label: one sector, so that it is written whole or not at all. Little-endian: magic, version, node, disk,
-// incarnation that uses it, the one that did before, whether it may hold objects, CRC-32C of what stands before it.
-// Once the drive has a store, the next block has a spare copy, which counts only if the label is damaged.
-constexpr std::uint32_t label_version = 1;
 enum Step : std::uint64_t { read, written, spare_written, synced, linked };
 constexpr std::uint8_t max_tries = 3;  // a disk may read the next time what it could not
-
-struct Label {
-  NodeId node = 0;
-  std::uint64_t id = 0;
-  Incarnation stamp = 0, previous = 0;
-  bool used = false;
-};
-
-std::optional<Label> decode(std::span<const std::byte> bytes) {
-  Reader r(bytes);
-  Label label;
-  if (r.u32() != control::disk_label_magic || r.u32() != label_version) return {};
-  label.node = r.u64();
-  label.id = r.u64();
-  label.stamp = r.u64();
-  label.previous = r.u64();
-  label.used = r.boolean();
-  const std::size_t size = bytes.size() - r.remaining();
-  if (r.u32() != crc32c(bytes.first(size)) || r.failed() || label.id == 0) return {};
-  return label;
-}
 
 std::uint32_t short_drive_id(std::uint64_t id) { return static_cast<std::uint32_t>(id); }
 
@@ -119,13 +92,15 @@ void FurtherDisks::judge(Entry& entry, const DiskDone& done) {
     while (entry.id == 0);
   };
   if (std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; })) return make_new();
-  const auto label = decode(bytes);
+  const auto label = DriveLabel::decode(bytes);
   const std::string reuse = entry.has_extents ? "run `dog node md plug --wipe`" : "empty it and run `dog node md plug`";
   if (!label)
     return refuse(entry, "it has no valid drive label and may be a node's data directory: choose another directory");
   if (label->node != identity_.id())
     return refuse(entry, "it belongs to node " + id_text(label->node) +
-                             ". To reuse it here, wait until `dog cluster check` reports no other problem, then " +
+                             ". If that node has lost its data directory, start with an empty one and "
+                             "--rebuild-directory. To reuse the drive here instead, wait until `dog cluster check` "
+                             "reports no other problem, then " +
                              reuse);
   const auto same = [&](const Entry& other) {
     return &other != &entry && other.id == label->id && other.state < State::refused;
@@ -188,22 +163,12 @@ void FurtherDisks::judge_missing() {
 }
 
 void FurtherDisks::write_label(const Entry& entry, bool spare, std::vector<DiskOp>& disk) {
-  std::string bytes;
-  Writer w(bytes);
-  w.u32(control::disk_label_magic);
-  w.u32(label_version);
-  w.u64(identity_.id());
-  w.u64(entry.id);
-  w.u64(identity_.incarnation());
-  w.u64(entry.previous);
-  w.boolean(entry.store != Entry::Store::none);
-  w.u32(crc32c(bytes.data(), bytes.size()));
-  Slice block = pool_.zeros(limits::block_size);
-  std::memcpy(block.mutable_data(), bytes.data(), bytes.size());
+  const DriveLabel label{identity_.id(), entry.id, identity_.incarnation(), entry.previous,
+                         entry.store != Entry::Store::none};
   DiskOp op = operation(DiskOp::Kind::write, entry.number, spare ? spare_written : written);
   op.offset = spare ? limits::block_size : 0;
   op.length = limits::block_size;
-  op.slices.push_back(std::move(block));
+  op.slices.push_back(label.encode(pool_));
   disk.push_back(std::move(op));
 }
 
@@ -232,7 +197,7 @@ void FurtherDisks::advance(std::vector<DiskOp>& disk) {
 
 void FurtherDisks::on_read(Entry& entry, DiskDone&& done, std::vector<DiskOp>& disk) {
   if (done.status == Status::io_error && ++entry.tries < max_tries) return read_label(entry, disk);
-  const bool valid = decode(done.data.bytes()).has_value();
+  const bool valid = DriveLabel::decode(done.data.bytes()).has_value();
   if (!valid && !entry.invalid_label && done.status != Status::not_found) {
     entry.invalid_label = std::move(done);
     entry.tries = 0;

@@ -70,6 +70,11 @@ Node::Impl::Impl(NodeOptions options_, BufferPool& pool_, std::uint64_t seed)
 
 // --- Start
 
+void Node::Impl::start_identity(Effects& fx) {
+  if (label_survey.is_done())
+    identity.start(fx.disk, options.rebuild_directory ? std::optional(label_survey.result()) : std::nullopt);
+}
+
 void Node::Impl::on_identity_disk(Time now, DiskDone&& done, Effects& fx) {
   identity.on_disk(std::move(done), pool, rng, fx.disk);
   if (identity.progress() == control::Identity::Progress::failed) fail(identity.reason(), fx);
@@ -111,6 +116,9 @@ void Node::Impl::open_machines(Time now, Effects& fx) {
   chores.emplace(Chores::Parts{identity.id(), state, placement, *store, *replica, replica_fx, purge, pool},
                  options.scrub_rate, options.scrub_every);
   control.open(now, pool, log_seed);
+  if (options.rebuild_directory && identity.had_log())
+    log(fx, LogLine::Level::warning,
+        "the data directory is complete: remove --rebuild-directory, which would also rebuild an unmounted one");
   log(fx, LogLine::Level::info,
       "node " + id_text(identity.id()) + ", incarnation " + std::to_string(starts_of(identity.incarnation())) +
           ", at " + to_string(options.address));
@@ -134,6 +142,9 @@ void Node::Impl::on_disk(Time now, DiskDone&& done, Effects& fx) {
   const std::uint64_t owner = done.tag & 0xffull << 56;
   if (owner == control::Identity::disk_tag) {
     on_identity_disk(now, std::move(done), fx);
+  } else if (owner == LabelSurvey::disk_tag) {
+    label_survey.on_disk(done, fx.disk);
+    start_identity(fx);
   } else if (owner == raft::tag_space) {
     control.on_disk(now, std::move(done));
   } else if (owner == FurtherDisks::disk_tag) {
@@ -291,7 +302,8 @@ Node::~Node() = default;
 
 void Node::start(Time now, Effects& effects) {
   impl_->now_ = now;
-  impl_->identity.start(effects.disk);
+  if (impl_->options.rebuild_directory) impl_->label_survey.start(effects.disk);
+  impl_->start_identity(effects);
 }
 
 void Node::tick(Time now, Effects& effects) {

@@ -122,6 +122,7 @@ struct NodeOptions {
   bool disks_only = false;         // the data directory is kept drained
   bool forget_disks = false;       // one that is missing may have held the only copy of something: so be it
   bool take_back_disks = false;    // those that the node has gone on without, if the cluster still misses them
+  bool rebuild_directory = false;  // if it holds no node, take the identity from the labels of `disks`
   std::uint16_t loops = 1;         // 1 to 256: the node's own, and those that its stores are dealt out to
   Endpoint address;                // advertised client endpoint; the peer port is one above
   // Where this node takes datagrams; port 0: nowhere. With nodes that do so too it speaks about objects on sessions
@@ -173,7 +174,7 @@ struct NodeOptions {
   Time census_delay = seconds(60);  // from the start to the census, unless a client needs it earlier
   std::uint64_t baseline_objects = 4096;
   Time baseline_every = seconds(600);  // from a change to the sweep that makes it part of the baseline
-  // A VDI moves to a node that has been its only user for this long: see OwnerPolicy. The same on all nodes.
+  // A client that has left keeps a VDI at its node for up to this long: see OwnerPolicy. The same on all nodes.
   Time follow_delay = seconds(10);
   bool fair_shares = true;       // this node's clients with deep queues yield to quiet ones
   Time trim_delay = seconds(2);  // an emptied object is removed between one and two such periods after its last trim

@@ -113,6 +113,7 @@ std::uint64_t Node::Impl::Fronts::submit(const front::Ticket& ticket, IoRequest&
   mine.began = node_.now_;
   mine.disk = io.created_index;
   counters.on_request(mine, io);
+  if (ticket.front && (io.kind == IoRequest::Kind::read || io.is_change())) node_.report_first_use(io);
   const std::uint64_t number = tickets_.insert(std::move(mine));
   node_.admit(node_.now_, number, std::move(io));
   return number;

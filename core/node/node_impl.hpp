@@ -24,6 +24,7 @@
 #include "core/node/chores.hpp"
 #include "core/node/drive_trial.hpp"
 #include "core/node/io_counters.hpp"
+#include "core/node/label_survey.hpp"
 #include "core/node/latency_watch.hpp"
 #include "core/node/node.hpp"
 #include "core/node/peers.hpp"
@@ -147,6 +148,7 @@ struct Node::Impl final : Peers::Sink {
   };
 
   // --- node.cpp
+  void start_identity(Effects& fx);
   void on_identity_disk(Time now, DiskDone&& done, Effects& fx);
   void open_machines(Time now, Effects& fx);
   void on_noted(Time now, Effects& fx);
@@ -187,7 +189,9 @@ struct Node::Impl final : Peers::Sink {
 
   // --- node_owners.cpp
   void move_vdis(Time now, Effects& fx);
-  void on_vdis_in_use(Time now, NodeId from, const peer::VdisInUse& report);
+  void on_vdis_in_use(Time now, NodeId from, const peer::VdisInUse& report, StreamEffects& fx);
+  void report_first_use(const IoRequest& io);
+  OwnerPolicy::Start starter_of_moves(Time now, StreamEffects& fx);
 
   // --- node_recovery.cpp
   void direct_recovery(Time now);
@@ -233,6 +237,7 @@ struct Node::Impl final : Peers::Sink {
   std::uint64_t replica_requests = 0;
 
   // --- Machines
+  LabelSurvey label_survey{options.disks};
   control::Identity identity;
   Purge purge;
   peer::Outbox outbox;

@@ -206,7 +206,7 @@ void Node::Impl::hand_out(Time now, Effects& fx) {
     for (auto& text : *notices) log(fx, LogLine::Level::warning, std::move(text));
     notices->clear();
   }
-  if (control.running() && control.raft().durable_index() > 0) identity.note_log(pool, fx.disk);
+  if (control.has_log()) identity.note_log(pool, fx.disk);
   identity.note_level(control.state().level, pool, fx.disk);
   const std::uint64_t space_left = store->space_left();
   replica->set_full(space_left < options.reserve_bytes);
@@ -233,6 +233,10 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
   } else if (auto* join = std::get_if<peer::JoinRequest>(&message)) {
     // One asks for itself, or says that it passes something on.
     if (join->id == node || join->relayed) control.on_join_request(now, std::move(*join));
+  } else if (auto* lost = std::get_if<peer::LogLost>(&message)) {
+    control.on_log_lost(now, node, *lost);
+  } else if (auto* written_off = std::get_if<peer::LogWrittenOff>(&message)) {
+    control.on_log_written_off(now, *written_off);
   } else if (auto* lease = std::get_if<peer::LeaseRequest>(&message)) {
     control.on_lease_request(now, node, std::move(*lease));
   } else if (auto* grant = std::get_if<peer::LeaseGrant>(&message)) {
@@ -254,7 +258,7 @@ void Node::Impl::on_message(Time now, const peer::Hello& from, peer::Message&& m
   } else if (auto* answered = std::get_if<peer::GatewayReply>(&message)) {
     gateway->on_reply(now, node, std::move(*answered), gateway_fx);
   } else if (auto* in_use = std::get_if<peer::VdisInUse>(&message)) {
-    on_vdis_in_use(now, node, *in_use);
+    on_vdis_in_use(now, node, *in_use, fx);
   } else if (auto* trial = std::get_if<peer::TrialRequest>(&message)) {
     if (phase == Phase::running && control.state().level >= sideline_level)
       drive_trial.on_request(now, node, std::move(*trial), storage.list(), replica_fx.store.disk);

@@ -12,6 +12,7 @@ namespace {
 constexpr std::size_t max_tracked_users = 4;  // of one VDI; others are ignored
 constexpr std::size_t entries_per_round = 1024, pins_per_round = 1024, adoptions_per_round = 256;
 constexpr std::size_t moves_tried_per_round = 64;
+constexpr std::uint64_t rounds_before_following = 3;  // after a start: the node's own clients may still reconnect
 constexpr Time first_pause_limit = seconds(1);
 
 // The margin keeps one VDI that follows a client from causing a move in the other direction.
@@ -42,17 +43,22 @@ OwnerPolicy::Effects OwnerPolicy::run_round(Time now, std::span<const Vid> attac
   const std::vector<Vid> own = survey(out);
   report_use(now, attached, out);
   follow_pins(now, start, out);
-  follow_users(now, start);
+  for (const bool snapshots : {false, true})  // VDIs first: only a few moves run at a time
+    for (auto& [key, owned] : owned_)
+      if (key.second == snapshots) follow_users(now, owned, start);
   // After a restart, VDIs return to their clients before the others are balanced around them.
   if (now - epoch_seen_ >= 2 * delay_) rebalance(now, own, start);
   return out;
 }
 
-void OwnerPolicy::on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as) {
+void OwnerPolicy::on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as, const Start& start) {
   if (!is_recent(now, next_round_)) return;  // see run_round
   const cluster::Vdi* vdi = state_.disk(vid, known_as);
-  if (!vdi || vdi->owner != self_) return;
-  Owned& owned = owned_of(*vdi);
+  if (vdi && vdi->owner == self_) follow_users(now, note_use(now, node, *vdi), start);
+}
+
+OwnerPolicy::Owned& OwnerPolicy::note_use(Time now, NodeId node, const cluster::Vdi& vdi) {
+  Owned& owned = owned_of(vdi);
   owned.last_used = now;
   std::vector<User>& users = owned.users;
   const auto user = std::ranges::find(users, node, &User::node);
@@ -60,6 +66,7 @@ void OwnerPolicy::on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as)
     *user = {node, is_recent(now, user->seen) ? user->since : now, now};
   else if (users.size() < max_tracked_users)
     users.push_back({node, now, now});
+  return owned;
 }
 
 // 0 if there is no pin, or its node is sidelined or cannot take the VDI now.
@@ -99,15 +106,15 @@ void OwnerPolicy::forget_unused(Time now) {
   std::erase_if(owned_, [](const auto& entry) { return entry.second.vid == 0; });
 }
 
-// Goes on through the VDI table, and returns the entries of this node that it has passed, snapshots first.
+// Goes on through the VDI table, and returns the entries of this node that it has passed.
 std::vector<Vid> OwnerPolicy::survey(Effects& out) {
-  std::vector<Vid> own, own_disks;
+  std::vector<Vid> own;
   auto at = state_.vdis.lower_bound(next_vid_);
   for (std::size_t looks = 0; at != state_.vdis.end() && looks < entries_per_round; ++at, ++looks) {
     const cluster::Vdi& vdi = at->second;
     if (vdi.deleting || vdi.predecessor != 0 || vdi.owner == 0) continue;
     ++counting_[vdi.owner];
-    if (vdi.owner == self_) (vdi.frozen != 0 ? own : own_disks).push_back(vdi.vid);
+    if (vdi.owner == self_) own.push_back(vdi.vid);
     const cluster::Member* owner = state_.member(vdi.owner);
     if (state_.level >= ranges_level && (!owner || (!owner->up && !owner->placed)) &&
         out.take.size() < adoptions_per_round && cluster::adopter_of(state_, vdi.vid) == self_)
@@ -115,17 +122,19 @@ std::vector<Vid> OwnerPolicy::survey(Effects& out) {
   }
   next_vid_ = at == state_.vdis.end() ? 0 : at->first;
   if (next_vid_ == 0) loads_ = std::exchange(counting_, {});
-  own.insert(own.end(), own_disks.begin(), own_disks.end());
   return own;
 }
 
 // The owner of a VDI that is in use reads from the VDI's ancestors, and so uses them.
 void OwnerPolicy::report_use(Time now, std::span<const Vid> attached, Effects& out) {
-  std::set<Vid> reported;
+  // Some clients have requests but no attachment.
+  for (const Vid vid : std::exchange(reported_, {}))
+    if (const cluster::Vdi* vdi = state_.find(vid); vdi && vdi->owner == self_ && vdi->is_disk())
+      note_use(now, self_, *vdi);
   const auto report = [&](const cluster::Vdi& vdi) {
-    if (!reported.insert(vdi.vid).second) return;
+    if (!reported_.insert(vdi.vid).second) return;
     if (vdi.owner == self_)
-      on_use(now, self_, vdi.vid, vdi.known_as);
+      note_use(now, self_, vdi);
     else if (const cluster::Member* owner = state_.member(vdi.owner); owner && owner->up)
       out.in_use[vdi.owner].emplace_back(vdi.vid, vdi.known_as);
   };
@@ -170,25 +179,18 @@ void OwnerPolicy::follow_pins(Time now, const Start& start, Effects& out) {
   next_pin_ = at == state_.pins.end() ? 0 : at->first;
 }
 
-void OwnerPolicy::follow_users(Time now, const Start& start) {
-  for (const bool snapshots : {false, true})  // VDIs first: only a few moves run at a time
-    for (auto& [key, owned] : owned_) {
-      // A move during recovery would restart the scan of that VDI.
-      if (key.second != snapshots || owned.users.empty() || !cluster::is_clean(state_, *state_.find(owned.vid)))
-        continue;
-      // Of several users, the first is as good as any. Each is better than an owner that is none of them.
-      const bool used_here = std::ranges::find(owned.users, self_, &User::node) != owned.users.end();
-      const User& user = SD_BUG(follow_at_once) ? owned.users.back() : owned.users.front();
-      const auto has_stayed = [&](const User& each) {
-        return is_recent(now, each.seen) && each.seen - each.since >= delay_;
-      };
-      // A sidelined owner does not wait: its link may delay reports so unevenly that no user seems to stay.
-      const bool steady =
-          !used_here && (state_.member(self_)->sidelined || std::ranges::all_of(owned.users, has_stayed));
-      if ((steady || SD_BUG(follow_at_once)) && user.node != self_ && cluster::accepts_vdis(state_, user.node) &&
-          pinned_node(*state_.find(owned.vid)) == 0)
-        attempt(now, owned, user.node, "that node uses it, and this one does not", start);
-    }
+void OwnerPolicy::follow_users(Time now, Owned& owned, const Start& start) {
+  const cluster::Vdi& vdi = *state_.find(owned.vid);
+  // A move during recovery would restart the scan of that VDI.
+  if (owned.users.empty() || rounds_ < rounds_before_following || !cluster::is_clean(state_, vdi)) return;
+  const bool used_here = reported_.contains(vdi.vid) || std::ranges::count(owned.users, self_, &User::node) > 0;
+  // Of several users, the first is as good as any. Each is better than an owner that is none of them.
+  const User& user = SD_BUG(follow_at_once) ? owned.users.back() : owned.users.front();
+  // A sidelined owner does not wait: its link may delay reports so that no user seems to be present.
+  const bool present = is_recent(now, user.seen) || state_.member(self_)->sidelined;
+  if (((present && !used_here) || SD_BUG(follow_at_once)) && user.node != self_ &&
+      cluster::accepts_vdis(state_, user.node) && pinned_node(vdi) == 0)
+    attempt(now, owned, user.node, "that node uses it, and this one does not", start);
 }
 
 void OwnerPolicy::rebalance(Time now, std::span<const Vid> candidates, const Start& start) {

@@ -1,8 +1,8 @@
 // Decides where the VDIs that this node owns should be. See docs/design/ownership.md.
 //
-// In each round a node reports the VDIs that it uses to their owners. An owner moves a VDI
+// A node reports a VDI to its owner at a client's first request, and then in each round. An owner moves a VDI
 // 1. to the node that an operator has pinned it to; or else
-// 2. to a node that uses it, once all its users have been other nodes for `delay`; or else
+// 2. to a node that uses it, if the owner has no user itself. One that has left counts for up to `delay`; or else
 // 3. if nobody has used it for twice `delay` and the owner has too many VDIs, to the storing node with the fewest.
 //
 // From ranges_level on, the VDIs of a node that is down stay with it until somebody needs them, or its grace time ends.
@@ -14,6 +14,7 @@
 #include <map>
 #include <span>
 #include <string_view>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -44,7 +45,9 @@ class OwnerPolicy {
   bool due(Time now) const { return now >= next_round_; }
   // `attached`: the VDIs and snapshots that clients have open at this node. Looks at a bounded part of the VDI table.
   Effects run_round(Time now, std::span<const Vid> attached, const Start& start);
-  void on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as);
+  // A client of this node has a request for the VDI. True if that is news, which its owner is to be told at once.
+  bool on_request(Vid vid) { return reported_.insert(vid).second; }
+  void on_use(Time now, NodeId node, Vid vid, std::uint64_t known_as, const Start& start);
   bool is_used(const cluster::Vdi& vdi) const;  // an entry of this node, by some node's clients
 
  private:
@@ -76,7 +79,8 @@ class OwnerPolicy {
   void report_use(Time now, std::span<const Vid> attached, Effects& out);
   bool attempt(Time now, Owned& owned, NodeId to, std::string_view reason, const Start& start);
   void follow_pins(Time now, const Start& start, Effects& out);
-  void follow_users(Time now, const Start& start);
+  Owned& note_use(Time now, NodeId node, const cluster::Vdi& vdi);
+  void follow_users(Time now, Owned& owned, const Start& start);
   void rebalance(Time now, std::span<const Vid> candidates, const Start& start);
 
   NodeId self_;
@@ -87,6 +91,7 @@ class OwnerPolicy {
   Epoch epoch_ = 0;
   Time epoch_seen_ = 0;
   std::map<Key, Owned> owned_;                          // those that were used or tried to be moved lately
+  std::unordered_set<Vid> reported_;                    // used here in the last round or since
   std::deque<std::pair<Time, std::uint64_t>> applied_;  // the log index of each recent round
   Vid next_vid_ = 0;                                    // of the survey
   Loads counting_, loads_;                              // in this pass of the survey, and as of the last one

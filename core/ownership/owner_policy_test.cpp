@@ -6,7 +6,7 @@
 
 namespace sd::owner_policy_test {
 
-// Node 1 owns a VDI that node 2 uses, and serves for only 6 s at a time.
+// Node 1 owns a VDI that node 2 uses.
 cluster::State state_with_a_vdi() {
   cluster::State state = cluster::testing::some_members(2);
   const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };
@@ -16,59 +16,60 @@ cluster::State state_with_a_vdi() {
   return state;
 }
 
-TEST(OwnerPolicy, AnOwnerThatKeepsLosingItsLeaseStillHandsOver) {
-  const cluster::State state = state_with_a_vdi();
+struct Owner {
+  explicit Owner(bool sidelined = false) { state.members.at(1).sidelined = sidelined; }
+  void round(unsigned second) { policy.run_round(seconds(second), {}, start); }
+  void report(Time now) { policy.on_use(now, 2, vdi.vid, vdi.known_as, start); }
+
+  cluster::State state = state_with_a_vdi();
   const cluster::Vdi& vdi = *state.find("a");
-  OwnerPolicy policy(1, state, seconds(10));
-  std::vector<Time> pauses;
-  for (unsigned second = 0; second < 36; ++second) {
-    if (second % 12 >= 6) continue;
-    policy.on_use(seconds(second), 2, vdi.vid, vdi.known_as);
-    policy.run_round(seconds(second), {}, [&](const OwnerPolicy::Move& move) {
-      EXPECT_GE(second, 16u) << "only the time in service counts";
-      pauses.push_back(move.pause_limit);
-      return true;
-    });
+  OwnerPolicy policy{1, state, seconds(10)};
+  std::vector<Time> pauses;  // of the moves that were started
+  bool can_move = true;
+  const OwnerPolicy::Start start = [this](const OwnerPolicy::Move& move) {
+    if (can_move) pauses.push_back(move.pause_limit);
+    return can_move;
+  };
+};
+
+TEST(OwnerPolicy, AnUnusedVdiMovesAtTheFirstReport) {
+  Owner owner;
+  for (unsigned second = 0; second < 5; ++second) owner.round(second);
+  owner.report(milliseconds(4100));
+  EXPECT_EQ(owner.pauses.size(), 1u);
+}
+
+TEST(OwnerPolicy, ALocalRequestKeepsTheVdiWithoutAnAttachment) {
+  Owner owner;
+  for (unsigned second = 0; second < 5; ++second) owner.round(second);
+  EXPECT_TRUE(owner.policy.on_request(owner.vdi.vid));
+  EXPECT_FALSE(owner.policy.on_request(owner.vdi.vid));
+  owner.report(milliseconds(4100));
+  for (unsigned second = 5; second < 8; ++second) owner.round(second);
+  EXPECT_EQ(owner.pauses.size(), 0u);
+}
+
+TEST(OwnerPolicy, AnOwnerThatKeepsLosingItsLeaseStillHandsOver) {
+  Owner owner;
+  for (unsigned second = 0; second < 18; ++second) {
+    if (second % 12 >= 6) continue;  // it serves for only 6 s at a time
+    owner.report(seconds(second));
+    owner.round(second);
   }
-  EXPECT_EQ(pauses, (std::vector<Time>{seconds(1), seconds(2)}));
+  EXPECT_EQ(owner.pauses, (std::vector<Time>{seconds(1), seconds(2)}));
 }
 
 TEST(OwnerPolicy, ASidelinedOwnerFollowsIrregularReports) {
   for (const bool sidelined : {false, true}) {
-    cluster::State state = state_with_a_vdi();
-    state.members.at(1).sidelined = sidelined;
-    const cluster::Vdi& vdi = *state.find("a");
-    OwnerPolicy policy(1, state, seconds(10));
-    bool moved = false;
-    for (unsigned second = 0; second < 60; ++second) {
-      if (second % 5 == 0) policy.on_use(seconds(second), 2, vdi.vid, vdi.known_as);
-      policy.run_round(seconds(second), {}, [&](const OwnerPolicy::Move&) { return moved = true; });
+    Owner owner(sidelined);
+    owner.can_move = false;
+    for (unsigned second = 0; second < 15; ++second) {
+      if (second <= 10) owner.report(seconds(second));
+      owner.can_move = second == 14;
+      owner.round(second);
     }
-    EXPECT_EQ(moved, sidelined);
+    EXPECT_EQ(owner.pauses.size(), sidelined);
   }
-}
-
-TEST(OwnerPolicy, SnapshotsAreGivenAwayBeforeVdis) {
-  cluster::State state = state_with_a_vdi();
-  const auto apply = [&](cluster::CommandBody body) { state.apply(state.applied + 1, {0, 1, 0, std::move(body)}); };
-  for (char tag = 'a'; tag < 'm'; ++tag) {
-    apply(cluster::SnapshotVdi{state.find("a")->disk(), {tag}});
-    apply(cluster::CreateVdi{{'v', tag}, 1u << 30, 2});
-    apply(cluster::TakeOwnership{state.find(std::string{'v', tag})->vid, 1, 1, 0});
-    cluster::Vdi& snapshot = state.vdis.at(state.find(std::string{'a', '@', tag})->vid);
-    state.lookup.change(snapshot, [&] { snapshot.sealed = true; });
-  }
-  ASSERT_EQ(state.snapshots().size(), 12u);
-  state.clean.clear();
-  OwnerPolicy policy(1, state, seconds(10));
-  std::vector<bool> is_snapshot;
-  for (unsigned second = 0; second < 30 && is_snapshot.empty(); ++second)
-    policy.run_round(seconds(second), {}, [&](const OwnerPolicy::Move& move) {
-      is_snapshot.push_back(move.vdi.is_snapshot());
-      return true;
-    });
-  ASSERT_GT(is_snapshot.size(), 6u);
-  EXPECT_EQ(is_snapshot, std::vector<bool>(is_snapshot.size(), true));
 }
 
 }  // namespace sd::owner_policy_test

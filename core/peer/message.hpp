@@ -117,6 +117,21 @@ struct KnownIncarnation {
   static void fields(auto& m, auto& f) { f(m.to, m.incarnation); }
 };
 
+// To a leader, from a member that has lost its cluster log and ignores Raft until it gets the reply.
+struct LogLost {
+  Incarnation incarnation = 0;
+
+  static void fields(auto& m, auto& f) { f(m.incarnation); }
+};
+
+// The reply: the member is no voter, and the leader of this term counts on nothing that it acknowledged.
+struct LogWrittenOff {
+  Incarnation incarnation = 0;  // as in the request
+  std::uint64_t group = 0, term = 0, committed = 0;
+
+  static void fields(auto& m, auto& f) { f(m.incarnation, m.group, m.term, m.committed); }
+};
+
 // Renews the sender's lease; `sent` is the sender's clock and comes back in the grant. Reports on the way: all disks
 // that the sender owned as of log index `recovered` are redundant in the epoch of then, and it holds no object any more
 // of the deleted disks `purged` (at most max_purged of them).
@@ -477,7 +492,7 @@ using Message =
     std::variant<Hello, RaftFrame, JoinRequest, LeaseRequest, LeaseGrant, Propose, ObjectRequest, ObjectReply,
                  GatewayRequest, GatewayReply, KnownIncarnation, DataAddress, VdisInUse, TrialRequest, TrialReply,
                  PermitRequest, PermitReply, QuietVdis, TrimsQuery, TrimsReply, HorizonQuery, HorizonPassed, Ping,
-                 Relayed, DigestRequest, DigestReply, ScanRequest, ScanReply>;
+                 Relayed, DigestRequest, DigestReply, ScanRequest, ScanReply, LogLost, LogWrittenOff>;
 inline constexpr std::uint8_t hello_type = 0;  // its index
 static_assert(std::is_same_v<std::variant_alternative_t<hello_type, Message>, Hello>);
 

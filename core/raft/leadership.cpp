@@ -96,6 +96,11 @@ void Leadership::on_appended(const Entry& e) {
   if (e.kind == Entry::Kind::config) follow_members();
 }
 
+void Leadership::reset(NodeId peer) {
+  peers_.erase(peer);
+  follow_members();
+}
+
 void Leadership::on_committed(Index before, Index commit) {
   for (Index i = before + 1; i <= commit; ++i)
     uncommitted_bytes_ -= std::min(uncommitted_bytes_, state_.entry(i).data.size());

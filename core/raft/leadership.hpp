@@ -44,6 +44,7 @@ class Leadership {
 
   // An entry was appended to this node's own log.
   void on_appended(const Entry& e);
+  void reset(NodeId peer);
   // Everything after `before`, through `commit`, has been committed.
   void on_committed(Index before, Index commit);
   // True if the member has told how far its log matches and appends may go on; see send_what_is_due.

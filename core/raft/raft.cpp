@@ -48,6 +48,12 @@ void Raft::bootstrap(Time now, Effects& out) {
   finish(now, out);
 }
 
+void Raft::resume(Time now, std::uint64_t group, Term term, Effects& out) {
+  state_.adopt_group(group);
+  if (term > state_.term()) become_follower(now, term, 0);
+  finish(now, out);
+}
+
 // --- Inputs ---
 
 void Raft::on_disk(Time now, DiskDone&& done, Effects& out) {
@@ -68,6 +74,7 @@ void Raft::on_message(Time now, Message&& m, Effects& out) {
   if (!ready() || group() == 0 || m.group != group() || m.from == 0 || m.from == options_.id || m.term == 0) return;
   if (const auto why = why_refused(m, *this); !why.empty()) return refuse_message(m.from, why);
   using Type = Message::Type;
+  if (abstains_ && (m.type == Type::pre_vote || m.type == Type::vote)) return;
   if (m.type == Type::pre_vote) {
     on_pre_vote(now, m, out);
   } else if (m.type == Type::vote && hears_leader(now) && !(m.reject && !leadership_ && m.term == term() + 1)) {
@@ -188,6 +195,7 @@ void Raft::on_election_timeout(Time now, Effects& out) {
 
 void Raft::campaign(Time now, bool pre, Effects& out, bool take_over) {
   leader_ = 0;
+  if (abstains_) return timer_.reset(now);
   candidacy_.emplace(pre, take_over);
   if (!pre) enter_term(term() + 1, options_.id);
   timer_.reset(now, pre);  // votes have to be stored first

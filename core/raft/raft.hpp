@@ -62,6 +62,10 @@ class Raft {
   void bootstrap(Time now, Effects& out);
   // A node without a group learns which one it belongs to; ignored once it has one.
   void adopt_group(std::uint64_t group) { state_.adopt_group(group); }
+  // For a node that has lost its log. While it abstains, it neither votes nor campaigns.
+  void abstain(bool on) { abstains_ = on; }
+  // Likewise: it follows no leader of an earlier term from now on.
+  void resume(Time now, std::uint64_t group, Term term, Effects& out);
   std::uint64_t group() const { return state_.group(); }
 
   // Ignores completions that are not its own.
@@ -85,6 +89,8 @@ class Raft {
   bool hand_over(Time now, NodeId to, Effects& out);
   // Leader: steps down without a successor, as it does when it has lost its majority.
   void step_down(Time now);
+  // Leader: the log of this peer, which is no voter, is empty again.
+  void write_off(NodeId peer) { leadership_->reset(peer); }
   // The caller knows that the process of the leader of this term is gone: nothing has to wait for its lease. Ignored if
   // `leader` does not lead.
   void leader_gone(Time now, NodeId leader);
@@ -182,6 +188,7 @@ class Raft {
   Options options_;
   PersistentState state_;
   ElectionTimer timer_;
+  bool abstains_ = false;
   NodeId leader_ = 0;
   Index commit_ = 0;
   Index applied_ = 0;

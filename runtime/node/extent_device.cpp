@@ -76,7 +76,8 @@ std::expected<bool, std::string> examine_device(ExtentImage& image, Occasion occ
   }
   if (occasion == Occasion::first_start)
     return std::unexpected(image.path() +
-                           " holds the store of another node, unless this node's data directory is not mounted");
+                           " holds the store of another node, unless this node's data directory is not mounted or lost "
+                           "(--rebuild-directory)");
   return true;
 }
 

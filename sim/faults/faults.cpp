@@ -521,8 +521,14 @@ void Faults::wipe_one() {
   const std::uint32_t node = any_node();
   NodeMachine& machine = *world_.nodes[node];
   world_.trace("faults", "node " + std::to_string(node) + " loses power, and its disk");
+  const bool keeps_drives = machine.running() && machine.node()->state().level >= rebuild_level &&
+                            machine.drives() > 1 && machine.disks_in_use().size() == machine.drives() &&
+                            machine.unconfirmed_plugs().empty() && world_.decisions.choose(Site::disks, 4) != 0;
   machine.die(true);
-  machine.wipe();
+  if (keeps_drives)
+    machine.lose_directory();
+  else
+    machine.wipe();
   wiped_ = true;
   keep(FaultClass::wipe, 1u << node, 0, milliseconds(60) + any_length());
 }

@@ -673,6 +673,13 @@ void SimDisk::wipe() {
   graves_.clear();
 }
 
+void SimDisk::wipe(std::uint8_t disk) {
+  durability.disable();
+  fail_disk(disk);
+  failed_disks_.erase(disk);
+  drives_.erase(disk);
+}
+
 void SimDisk::power_lost() {
   kill_in_flight();
   durability.power_lost();

@@ -85,6 +85,7 @@ class SimDisk {
 
   // Everything that was on it is gone. The machine must be off.
   void wipe();
+  void wipe(std::uint8_t disk);  // likewise, after `power_lost`
   // One of the machine's disks (FileId::disk) is gone for good; whatever is asked of it fails.
   void fail_disk(std::uint8_t disk);
   bool has_failed(std::uint8_t disk) const { return failed_disks_.contains(disk); }

@@ -163,9 +163,21 @@ void NodeMachine::stop() {
 void NodeMachine::wipe() {
   world_.trace(name_, "gets a new disk");
   disk.wipe();
+  options_.rebuild_directory = false;
   // The operator gives the replacement the labels that the cluster has for this node.
   if (world_.pool_operator) options_.labels.given = world_.pools->model().machines[id_].labels;
-  // Whoever founded the cluster has to find it now.
+  give_seeds();
+}
+
+void NodeMachine::lose_directory() {
+  world_.trace(name_, "gets a new data directory");
+  disk.wipe(0);
+  options_.rebuild_directory = true;
+  give_seeds();
+}
+
+// Whoever founded the cluster has to find it now.
+void NodeMachine::give_seeds() {
   if (options_.seeds.empty())
     for (const auto& other : world_.nodes)
       if (other->id() != id_) options_.seeds.push_back(address_of(other->id()));

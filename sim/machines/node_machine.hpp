@@ -45,7 +45,8 @@ class NodeMachine final : public Host {
   void jump_clock(Time ahead);
   void set_wall_clock(Time since_1970);  // without this call the node has none
   Time wall_clock() const { return wall_offset_ + now(); }
-  void wipe();  // a new disk; the process must not run
+  void wipe();            // a new disk; the process must not run
+  void lose_directory();  // only drive 0 is new, and the operator has the node rebuilt from the others
   void lose_disk(std::uint8_t disk);
   // FileId::disk of those that its process uses, or did last.
   std::vector<std::uint8_t> disks_in_use() const;
@@ -117,6 +118,7 @@ class NodeMachine final : public Host {
 
  private:
   void closed(StreamId stream, bool in_order);
+  void give_seeds();
   Time now() const;
   Time local(Time true_time) const;
   Time true_time(Time local_deadline) const;

@@ -69,6 +69,7 @@ TEST(Owners, AVdiFollowsItsOnlyClientWithAShortPauseAndWithoutRecovery) {
     Cluster c(shape);
     const std::uint32_t target = shape.nodes - 1;
     ASSERT_TRUE(c.s.write_all(0, 4));
+    c.s.run(2 * delay);
     c.guest(0).pin(target);
     const Epoch epoch = c.s.state(0).epoch();
     const Time began = c.s.now();
@@ -79,13 +80,25 @@ TEST(Owners, AVdiFollowsItsOnlyClientWithAShortPauseAndWithoutRecovery) {
       worst = std::max(worst, c.s.now() - asked);
       ASSERT_EQ(c.s.state(0).epoch(), epoch);
       ASSERT_FALSE(c.s.status(target).recovery.sweeping);
-      if (c.s.now() < began + delay * 9 / 10) c.s.run(milliseconds(50));
+      c.s.run(milliseconds(10));
     }
     EXPECT_EQ(c.s.owner(), target);
-    EXPECT_GE(c.s.now(), began + delay);
+    EXPECT_GE(c.s.now(), began + delay) << "the last user still counts";
     EXPECT_LT(worst, milliseconds(100));
     EXPECT_EQ(c.s.settle(), "");
   }
+}
+
+TEST(Owners, AnUnusedVdiMovesToItsFirstClientAtOnce) {
+  Cluster c({}, seconds(10));
+  ASSERT_TRUE(c.s.write_all(0, 4));
+  c.detach(0);
+  c.s.run(seconds(10));
+  ASSERT_EQ(c.s.owner(), 0u);
+  ASSERT_EQ(c.s.write(1, 0, 8), Answer::ok);
+  c.s.run(milliseconds(50));
+  EXPECT_EQ(c.s.owner(), 1u);
+  EXPECT_TRUE(c.s.read_all(1));
 }
 
 // Short visits, a reboot of the guest and a live migration. Only the migration may move the VDI.
@@ -101,14 +114,12 @@ unsigned moves_with_visitors() {
   c.attach(0);
   c.detach(1);
   moves += c.moves_during(2 * delay);
-  c.detach(0);
   for (std::uint32_t visit = 0; visit < 4; ++visit) {
     c.attach(1 + visit % 2);
     moves += c.moves_during(delay / 2);
     c.detach(1 + visit % 2);
     moves += c.moves_during(delay / 2);
   }
-  c.attach(0);
   c.attach(2);
   moves += c.moves_during(3 * delay);
   c.detach(0);
@@ -295,6 +306,7 @@ std::string request_is_lost_before_a_snapshot() {
   const auto write = c.s.ask(OpClass::write, gateway, 0, 8);
   c.s.run(milliseconds(200));
   EXPECT_EQ(c.s.order(client::VdiSnapshot{"vol0", "s"}, leader), "");
+  c.s.run(seconds(12));  // as a former user, the old owner then keeps the snapshot for 13 s
   EXPECT_EQ(c.s.order(client::VdiSet{"vol0", {.pin = c.s.status(leader).id}}, leader), "");
   return c.s.wait(write, seconds(5)) == Answer::ok ? c.s.settle() : "the write hangs";
 }
