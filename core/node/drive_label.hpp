@@ -1,6 +1,6 @@
 // The label of a data drive. It takes one sector, so it is written whole or not at all. Little-endian: magic, version,
-// the fields below, CRC-32C. Once the drive has a store, the next block has a spare copy, which counts only if the label
-// is damaged.
+// the fields below, CRC-32C. Once the drive has a store, the next block has a spare copy, which counts only if the
+// label is damaged.
 #pragma once
 #include <optional>
 #include <span>

@@ -9,12 +9,12 @@
 //
 // Nothing here affects safety: reports may be lost, late or wrong.
 #pragma once
+#include <boost/container/flat_set.hpp>
 #include <deque>
 #include <functional>
 #include <map>
 #include <span>
 #include <string_view>
-#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -91,7 +91,7 @@ class OwnerPolicy {
   Epoch epoch_ = 0;
   Time epoch_seen_ = 0;
   std::map<Key, Owned> owned_;                          // those that were used or tried to be moved lately
-  std::unordered_set<Vid> reported_;                    // used here in the last round or since
+  boost::container::flat_set<Vid> reported_;            // used here in the last round or since
   std::deque<std::pair<Time, std::uint64_t>> applied_;  // the log index of each recent round
   Vid next_vid_ = 0;                                    // of the survey
   Loads counting_, loads_;                              // in this pass of the survey, and as of the last one

@@ -92,6 +92,19 @@ void PoolOperator::relabel(MachineId node) {
   world_.nodes[node]->set_labels(labels);
 }
 
+bool PoolOperator::renames_refused(MachineId node) {
+  NodeMachine& machine = *world_.nodes[node];
+  LabelOptions labels = machine.options().labels;
+  const cluster::State& known = machine.node()->state();
+  const auto has_name = [&](const auto& each) { return each.second.labels.name == labels.given.name; };
+  if (!machine.node()->fatal().contains("belongs to the node at") || known.member(machine.standing().id) ||
+      std::ranges::none_of(known.members, has_name))
+    return false;
+  labels.given.name = "n" + std::to_string(++names_);
+  machine.set_labels(labels);
+  return true;
+}
+
 void PoolOperator::create_pool(const std::string& name, const std::string& node_class) {
   cluster::SetPool set{.name = name, .create = true, .node_class = node_class};
   if (choose(8) != 0) set.domain = any_domain();

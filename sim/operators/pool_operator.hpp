@@ -22,6 +22,8 @@ class PoolOperator {
   explicit PoolOperator(World& world);  // labels the nodes, before they start
   void poll();                          // every 20 ms or so, once the cluster is ready
   void relabel(MachineId node);         // from its next start on
+  // True if the node has stopped because it is no member and its name is taken. It then gets another, as advised.
+  bool renames_refused(MachineId node);
   std::string any_pool();
 
  private:
