@@ -60,6 +60,7 @@ ChunkReader::Step ChunkReader::next(std::string_view& in) {
       case State::trailer: {
         if (!take_line(in)) break;
         if (line_.empty()) {
+          if (!last_trailer_.empty() && !trailers_.has(last_trailer_) && ++empty_lines_ <= max_trailers) break;
           state_ = State::done;
           return Step::done;
         }

@@ -25,6 +25,8 @@ class ChunkReader {
     error,  // this is no such body
   };
   Step next(std::string_view& in);
+  // Empty lines do not end the trailers before this one has come. Some clients send one before their signature.
+  void expect_trailer(std::string_view name) { last_trailer_ = name; }
 
   std::uint64_t size() const { return size_; }  // of the chunk; the last one has 0
   std::string_view extension() const { return extension_; }
@@ -42,7 +44,8 @@ class ChunkReader {
   }
 
   State state_ = State::line;
-  std::string line_, extension_;
+  std::string line_, extension_, last_trailer_;
+  std::size_t empty_lines_ = 0;
   bool line_done_ = false;
   std::uint64_t size_ = 0, left_ = 0;
   std::string_view bytes_;

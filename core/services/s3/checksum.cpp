@@ -58,4 +58,8 @@ std::string combined_checksum(Algorithm algorithm, bool composite, const std::ve
   return http::to_base64(all.finish()) + "-" + std::to_string(parts.size());
 }
 
+bool matches_combined(std::string_view sent, std::string_view combined) {
+  return !combined.empty() && (sent == combined || sent == combined.substr(0, combined.find('-')));
+}
+
 }  // namespace sd::s3

@@ -33,5 +33,10 @@ struct PartChecksum {
 // Of a multipart object: of the whole object from those of its parts (CRCs only), or of their checksums, followed by
 // "-N" (`composite`). Empty if a part has none.
 std::string combined_checksum(http::Algorithm algorithm, bool composite, const std::vector<PartChecksum>& parts);
+// Clients send a composite checksum with or without its "-N".
+bool matches_combined(std::string_view sent, std::string_view combined);
+
+// Among an object's headers: its parts have no checksums in the object's algorithm.
+inline constexpr std::string_view whole_checksum_header = "x-sheep-whole-checksum";
 
 }  // namespace sd::s3

@@ -64,17 +64,21 @@ std::optional<Error> check_tags(const Tags& tags, std::size_t most) {
   return std::nullopt;
 }
 
-std::expected<Tags, Error> parse_tagging(std::string_view xml, std::size_t most) {
-  pugi::xml_document document;
-  const auto root = parse_xml(document, xml, "Tagging");
-  if (!root || !root.child("TagSet")) return failure("MalformedXML");
+static std::expected<Tags, Error> tags_below(const pugi::xml_node& list, std::size_t most) {
   Tags tags;
-  for (const auto& tag : root.child("TagSet").children("Tag")) {
+  for (const auto& tag : list.children("Tag")) {
     if (tags.size() > most) break;
     tags.emplace_back(text_of(tag, "Key"), text_of(tag, "Value"));
   }
   if (auto error = check_tags(tags, most)) return std::unexpected(*error);
   return tags;
+}
+
+std::expected<Tags, Error> parse_tagging(std::string_view xml, std::size_t most) {
+  pugi::xml_document document;
+  const auto root = parse_xml(document, xml, "Tagging");
+  if (!root || !root.child("TagSet")) return failure("MalformedXML");
+  return tags_below(root.child("TagSet"), most);
 }
 
 std::string render_tagging(const Tags& tags) {
@@ -129,7 +133,8 @@ std::expected<std::vector<PartClaim>, Error> parse_complete(std::string_view xml
     if (!parts.empty() && *number == parts.back().number) parts.pop_back();
     PartClaim part{static_cast<std::uint32_t>(*number), without_quotes(text_of(node, "ETag")), {}};
     for (const auto& child : node.children())
-      if (const std::string_view name = child.name(); name.starts_with("Checksum")) part.checksum = child.text().get();
+      if (const std::string_view name = child.name(); name.starts_with("Checksum") && !child.text().empty())
+        part.checksums.emplace_back(name.substr(8), child.text().get());
     parts.push_back(std::move(part));
   }
   if (parts.empty()) return failure("MalformedXML", "An upload must have at least one part");
@@ -145,12 +150,16 @@ std::expected<bool, Error> parse_versioning(std::string_view xml) {
   return status == "Enabled";
 }
 
-std::expected<std::string, Error> parse_create_bucket(std::string_view xml) {
-  if (http::trim(xml).empty()) return std::string();
+std::expected<BucketConfiguration, Error> parse_create_bucket(std::string_view xml) {
+  if (http::trim(xml).empty()) return BucketConfiguration();
   pugi::xml_document document;
   const auto root = parse_xml(document, xml, "CreateBucketConfiguration");
   if (!root) return failure("MalformedXML");
-  return text_of(root, "LocationConstraint");
+  if (root.child("Location") || root.child("Bucket"))
+    return failure("NotImplemented", "Directory buckets are not supported");
+  auto tags = tags_below(root.child("Tags"), max_bucket_tags);
+  if (!tags) return std::unexpected(tags.error());
+  return BucketConfiguration{text_of(root, "LocationConstraint"), std::move(*tags)};
 }
 
 std::expected<PublicAccessBlock, Error> parse_public_access_block(std::string_view xml) {

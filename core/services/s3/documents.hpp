@@ -56,15 +56,19 @@ std::expected<DeleteList, Error> parse_delete(std::string_view xml);
 
 struct PartClaim {
   std::uint32_t number = 0;
-  std::string etag;      // without quotes
-  std::string checksum;  // base64; empty: not said
+  std::string etag;                                            // without quotes
+  std::vector<std::pair<std::string, std::string>> checksums;  // the name of the algorithm, and base64
 };
 std::expected<std::vector<PartClaim>, Error> parse_complete(std::string_view xml);
 
 // "Enabled" or "Suspended".
 std::expected<bool, Error> parse_versioning(std::string_view xml);
-// The location that a new bucket is to have; empty: any.
-std::expected<std::string, Error> parse_create_bucket(std::string_view xml);
+struct BucketConfiguration {
+  std::string location;  // empty: any
+  Tags tags;
+};
+inline constexpr std::size_t max_bucket_tags = 50;
+std::expected<BucketConfiguration, Error> parse_create_bucket(std::string_view xml);
 
 struct PublicAccessBlock {
   bool block_acls = false, ignore_acls = false, block_policy = false, restrict_buckets = false;

@@ -159,9 +159,11 @@ std::expected<Salvaged, std::string> Salvage::run() {
   if (db_.failed())
     return std::unexpected(db_.failure_text().empty() ? std::string(to_string(db_.failure())) : db_.failure_text());
   for (const auto& [entry, writer, losses] : trees_)
-    if (entry.type == "table" && losses.pages + losses.rows > 0)
+    if (entry.type == "table" && losses.pages + losses.rows > 0) {
+      result_.damaged_tables.push_back(entry.name);
       result_.losses.push_back(fmt::format("table {}: damaged pages: {}; damaged rows on other pages: {}", entry.name,
                                            losses.pages, losses.rows));
+    }
   return std::move(result_);
 }
 

@@ -11,6 +11,7 @@ namespace sd::catalog {
 struct Salvaged {
   std::uint64_t rows = 0;
   std::vector<std::string> losses;  // sentences
+  std::vector<std::string> damaged_tables;
 };
 
 // Only reads `from`. `to` must be all zeros. A device failure other than damage is an error, never a loss.

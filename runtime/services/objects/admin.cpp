@@ -221,7 +221,7 @@ json administrate(Fiber& fiber, ObjectStore& store, const json& request) {
                                                                  {"key-remove", remove_key}};
   const std::string what = text_of(request, "do");
   if (what == "check") return check_catalog(fiber, store, request);
-  if (what == "repair") return repair_catalog(fiber, store);
+  if (what == "repair") return repair_catalog(fiber, store, request);
   if (what == "contents") return store.run(fiber, bucket_names);
   if (what == "bucket-info" || what == "bucket-limit" || what == "bucket-remove")
     return one_bucket(fiber, store, what, request);

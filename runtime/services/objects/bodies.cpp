@@ -100,7 +100,11 @@ void Bodies::add(Fiber& fiber, std::uint64_t number, const std::string& setting,
                               has_mark, std::move(usage)});
 }
 
-bool Bodies::use_disk(Fiber& fiber, const std::string& setting) {
+bool Bodies::use_disk(Fiber& fiber, const std::string& setting, bool is_new) {
+  // Under a new number, all its slots would count as free.
+  if (!is_new && store_.env().cluster().has_vdi(fiber, data_vdi_name(store_.id(), setting)).value_or(true) &&
+      store_.run(fiber, [&](catalog::Database& db) { return store::may_hold_unknown_bodies(db, setting); }))
+    return false;
   if (std::ranges::any_of(disks_, [&](const auto& disk) { return disk.second.setting == setting; })) return true;
   if (!attaching_.insert(setting).second) return false;
   auto vdi = attach(fiber, setting);

@@ -73,7 +73,7 @@ class Bodies {
   // If damage hid which slots are in use and has ended, stops; the next holder then reclaims the unused ones.
   void restart_if_repaired(Fiber& fiber);
   // Prepares for buckets with this "disk" setting, which names a VDI of the wanted redundancy.
-  bool use_disk(Fiber& fiber, const std::string& setting);
+  bool use_disk(Fiber& fiber, const std::string& setting, bool is_new = false);
   // Likewise for a setting from choose_pool(), which it completes. Hold lock_disks() until the bucket has its row.
   std::string use_pool_disk(Fiber& fiber, const std::string& wish);
   [[nodiscard]] auto lock_disks(Fiber& fiber) { return disks_mutex_.lock(fiber); }

@@ -62,7 +62,7 @@ std::string Bodies::use_pool_disk(Fiber& fiber, const std::string& wish) {
   const std::string stamp = store_.run(fiber, [&](catalog::Database& db) { return store::disk_stamp(db, fresh); });
   std::string setting = wish + store_.env().random_text(8) + stamp;
   if (const auto made = create(fiber, setting); !made) throw Unavailable(made.error().status, made.error().text);
-  if (!use_disk(fiber, setting)) throw Unavailable(Status::unavailable);
+  if (!use_disk(fiber, setting, true)) throw Unavailable(Status::unavailable);
   return setting;
 }
 

@@ -6,7 +6,8 @@ namespace sd::http {
 
 // One step of bounded length. The reply has a "cursor" for the next request unless the check is complete.
 services::Json check_catalog(Fiber& fiber, ObjectStore& store, const services::Json& request);
-// After a salvage: deletes the objects whose rows are incomplete, and corrects counts and placements.
-services::Json repair_catalog(Fiber& fiber, ObjectStore& store);
+// After a salvage: deletes the objects whose rows are incomplete, and corrects counts and placements. The
+// request may list "damaged_tables".
+services::Json repair_catalog(Fiber& fiber, ObjectStore& store, const services::Json& request);
 
 }  // namespace sd::http

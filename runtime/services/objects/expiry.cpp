@@ -17,7 +17,12 @@ void Expiry::step(Fiber& fiber) {
     for (const auto& [id, object] : store::expired_objects(db, now, expired_at_once)) {
       Bucket bucket;
       bucket.id = id;
-      (void)store::delete_object(db, bucket, object.key, object.version, {}, {}, now, freed);
+      const auto newest = store::find_object(db, id, object.key);
+      const bool was_current = newest && newest->version == object.version;
+      if (!store::delete_object(db, bucket, object.key, object.version, {}, {}, now, freed)) continue;
+      // An older version must not take its place.
+      if (const auto older = store::find_object(db, id, object.key); was_current && older && !older->delete_marker)
+        store::add_delete_marker(db, id, *older, object.owner, now);
     }
     return store::lifecycle_changes(db);
   });

@@ -1,4 +1,5 @@
 #include "runtime/services/objects/check.hpp"
+#include "runtime/services/objects/lost_disks.hpp"
 #include "runtime/services/objects/procedures.hpp"
 #include "runtime/services/objects/store_rows.hpp"
 
@@ -66,9 +67,29 @@ void recount(Database& db, store::FreedList& freed, Losses& losses) {
       store::flag_delete_marker);
 }
 
+// Which rows were lost is unknown, so every bucket is named.
+void report_lost_settings(Database& db, Losses& losses) {
+  for (const Bucket& listed : store::list_buckets(db, "", "", "", SIZE_MAX)) {
+    const Bucket bucket = store::find_bucket(db, listed.name).value_or(listed);
+    std::string lacks;
+    for (const auto& [name, title] : {std::pair{"object-lock", "object lock"},
+                                      {"policy", "policy"},
+                                      {"publicAccessBlock", "public access block"},
+                                      {"ownershipControls", "ownership controls"},
+                                      {"lifecycle", "lifecycle rules"},
+                                      {"cors", "CORS rules"},
+                                      {"tagging", "tags"}})
+      if (!bucket.setting(name) && (name != std::string_view("object-lock") || bucket.versioning == Versioning::on))
+        lacks += (lacks.empty() ? "" : ", ") + std::string(title);
+    if (!lacks.empty())
+      losses.add(bucket.name, "these settings are off and may have been lost, so set them again: " + lacks);
+  }
+}
+
 }  // namespace
 
-Json repair_catalog(Fiber& fiber, ObjectStore& store) {
+Json repair_catalog(Fiber& fiber, ObjectStore& store, const Json& request) {
+  const Json tables = request.value("damaged_tables", Json::array());
   Losses losses;
   store::FreedList freed;
   std::vector<Bucket> buckets = store.run(fiber, [&](Database& db) {
@@ -77,9 +98,12 @@ Json repair_catalog(Fiber& fiber, ObjectStore& store) {
                  "this new bucket of the account " + lost.owner + " has the objects of a bucket whose name was lost");
     delete_incomplete_objects(db, losses);
     recount(db, freed, losses);
+    if (std::ranges::count(tables, Json("settings")) > 0) report_lost_settings(db, losses);
     return store::list_buckets(db, "", "", "", SIZE_MAX);
   });
-  store.free(freed);
+  store.free(freed);  // first: attaching a VDI frees its unused slots by itself
+  for (const std::string& bucket : restore_data_disks(fiber, store))
+    losses.add(bucket, "the VDI with its data is unknown, so its larger objects cannot be read");
   store.forget();
   for (Bucket& bucket : buckets) {
     bucket.catalog = store.id();

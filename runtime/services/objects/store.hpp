@@ -105,6 +105,8 @@ struct Deleted {
 Result<Deleted> delete_object(Database& db, const Bucket& bucket, std::string_view key,
                               std::optional<std::int64_t> version, const s3::DeleteConditions& conditions,
                               std::string_view owner, Moment now, FreedList& freed, s3::Bypass bypass = s3::Bypass::no);
+// Hides `newest` and keeps it, also while versioning is suspended.
+void add_delete_marker(Database& db, std::int64_t bucket, const Object& newest, std::string_view owner, Moment now);
 // `object` must have been read in this transaction, here and in update_object. A lock cancels Object::expires.
 std::optional<Error> set_lock(Database& db, std::int64_t bucket, Object object, const s3::ObjectLock& lock,
                               s3::Bypass bypass, Moment now);

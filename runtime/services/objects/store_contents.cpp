@@ -108,7 +108,12 @@ std::map<std::uint64_t, std::string> data_disks(Database& db) {
 }
 
 std::optional<std::uint64_t> add_disk(Database& db, const std::string& name) {
-  db.run("INSERT OR IGNORE INTO disks (name) VALUES (?)", name);
+  // After a salvage, pieces may have a number whose row is lost.
+  if (!db.query("SELECT 1 FROM disks WHERE name = ?", name).next())
+    db.run(
+        "INSERT INTO disks VALUES (1 + max((SELECT coalesce(max(number), 0) FROM disks),"
+        " (SELECT coalesce(max(slot), 0) / ? FROM pieces)), ?)",
+        slots_of_disk, name);
   auto row = db.query("SELECT number FROM disks WHERE name = ?", name);
   if (row.next() && static_cast<std::uint64_t>(row.integer(0)) < max_data_disks) return row.integer(0);
   db.give_up(Status::invalid);
@@ -123,13 +128,20 @@ bool is_own_disk(Database& db, const std::string& name) {
   return stamp.next() && name.ends_with(stamp.text(0));
 }
 
+bool may_hold_unknown_bodies(Database& db, const std::string& name) {
+  return !db.query("SELECT 1 FROM disks WHERE name = ?", name).next() &&
+         db.query("SELECT 1 FROM pieces WHERE slot / ? NOT IN (SELECT number FROM disks UNION SELECT 0)", slots_of_disk)
+             .next();
+}
+
 bool is_disk_used(Database& db, const std::string& name) {
-  // After a salvage, bodies may have lost their bucket's setting.
+  // After a salvage, bodies may have lost their bucket's setting, or the row of their VDI.
   return db.query("SELECT 1 FROM settings JOIN buckets ON id = bucket WHERE settings.name = 'disk' AND value = ?", name)
              .next() ||
          db.query("SELECT 1 FROM disks CROSS JOIN pieces WHERE name = ? AND slot / ? = disks.number", name,
                   slots_of_disk)
-             .next();
+             .next() ||
+         may_hold_unknown_bodies(db, name);
 }
 
 void remove_disk(Database& db, const std::string& name) {

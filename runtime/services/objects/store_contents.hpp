@@ -16,7 +16,9 @@ std::map<std::uint64_t, std::string> data_disks(Database& db);
 std::optional<std::uint64_t> add_disk(Database& db, const std::string& name);
 // The text with which this catalog ends the names of its pool data VDIs. It becomes `fresh` at the first call.
 std::string disk_stamp(Database& db, const std::string& fresh);
-bool is_own_disk(Database& db, const std::string& name);   // it has a row, or the stamp
+bool is_own_disk(Database& db, const std::string& name);  // it has a row, or the stamp
+// After a salvage: the VDI has no row, and neither has that of some bodies.
+bool may_hold_unknown_bodies(Database& db, const std::string& name);
 bool is_disk_used(Database& db, const std::string& name);  // by a bucket or a body
 void remove_disk(Database& db, const std::string& name);   // always writes
 // The bytes of objects and unfinished uploads, by Bucket::disk().

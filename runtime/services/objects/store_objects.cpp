@@ -214,6 +214,16 @@ Result<Deleted> delete_object(Database& db, const Bucket& bucket, std::string_vi
   return result;
 }
 
+void add_delete_marker(Database& db, std::int64_t bucket, const Object& newest, std::string_view owner, Moment now) {
+  Object marker;
+  marker.key = newest.key;
+  marker.version = next_version(newest, now);
+  marker.modified = now;
+  marker.delete_marker = true;
+  marker.owner = owner;
+  insert_version(db, bucket, marker);
+}
+
 std::optional<Error> set_lock(Database& db, std::int64_t bucket, Object object, const s3::ObjectLock& lock,
                               s3::Bypass bypass, Moment now) {
   if (auto error = s3::check_change(object.lock.retention, lock.retention, bypass, now)) return error;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "runtime/backup/interruption.hpp"
 #include "runtime/services/catalog/salvage.hpp"
@@ -16,7 +17,8 @@ namespace {
 
 std::string rebuilt_vdi(const Service& service, CatalogId id) { return ".salvage" + service.catalog_vdi(id); }
 
-void rebuild(const Service& service, CatalogId id, SalvageResult& result) {
+// Returns the tables that have lost rows.
+std::vector<std::string> rebuild(const Service& service, CatalogId id, SalvageResult& result) {
   const std::string vdi = service.catalog_vdi(id), target = rebuilt_vdi(service, id);
   const client::VdiEntry source = backup::find_vdi(service.cluster, saved_vdi(service, result.save, vdi));
   delete_if_present(service.cluster, target);
@@ -30,6 +32,7 @@ void rebuild(const Service& service, CatalogId id, SalvageResult& result) {
   take_reserve(service.cluster, target);
   result.rows += salvaged->rows;
   for (const std::string& loss : salvaged->losses) result.losses.push_back({id, vdi, loss});
+  return salvaged->damaged_tables;
 }
 
 std::string unused_save_name(const Service& service) {
@@ -49,8 +52,9 @@ SalvageResult salvage(const Service& service, std::optional<CatalogId> only) {
   const backup::Interruptible interruptible;
   SalvageResult result;
   std::vector<CatalogId> catalogs;
+  std::map<CatalogId, std::vector<std::string>> damaged_tables;
   const auto rebuild_all = [&] {
-    for (const CatalogId id : catalogs) rebuild(service, id, result);
+    for (const CatalogId id : catalogs) damaged_tables[id] = rebuild(service, id, result);
   };
   const auto discard_all = [&] {
     for (const CatalogId id : catalogs) delete_if_present(service.cluster, rebuilt_vdi(service, id));
@@ -71,7 +75,7 @@ SalvageResult salvage(const Service& service, std::optional<CatalogId> only) {
   // Catalogs refer to each other, so all are repaired.
   for (const CatalogId id : service.catalogs()) {
     try {
-      add_problems(id, service.ask_until_done(id, "repair"), result.losses);
+      add_problems(id, service.ask_until_done(id, "repair", {{"damaged_tables", damaged_tables[id]}}), result.losses);
     } catch (const CommandError& error) {
       result.unrepaired.push_back({id, service.catalog_vdi(id), error.what()});
     }

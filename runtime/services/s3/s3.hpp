@@ -150,6 +150,10 @@ class S3 {
   std::uint32_t part_number() const;
   void store_part(const Upload& upload, const Part& part, const ObjectStore::Incoming& incoming);
   void list_parts();
+  std::string checksum_of(Algorithm algorithm, const std::vector<Extent>& extents);  // base64
+  std::string read_checksums(Algorithm algorithm, const std::vector<Part>& parts,
+                             std::vector<s3::PartChecksum>& checksums);
+  void complete_checksum(std::optional<Algorithm> declared, const std::vector<Part>& parts, Headers& stored);
   void complete_upload();
   void abort_upload();
   Upload need_upload(const Bucket& bucket);

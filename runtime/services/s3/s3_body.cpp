@@ -45,6 +45,7 @@ S3Body::S3Body(Exchange& exchange, const Headers& headers, const s3::Claim& clai
     if (decoded && !length_) throw Error{"InvalidArgument", "x-amz-decoded-content-length is not a number"};
     if (hash.starts_with("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")) signatures_.emplace(claim, secret);
     signed_trailers_ = hash == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER";
+    if (signed_trailers_) chunks_.expect_trailer("x-amz-trailer-signature");
     buffer_.resize(chunk_buffer);
   }
   if (const auto md5 = headers.find("content-md5")) {

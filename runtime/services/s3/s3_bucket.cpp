@@ -16,6 +16,10 @@ using s3::Permission;
 
 namespace {
 
+// It concerns only transitions, which are refused. But Terraform waits until it is returned.
+constexpr const char* transition_size_header = "x-amz-transition-default-minimum-object-size";
+constexpr std::string_view usual_transition_size = "all_storage_classes_128K";
+
 // Removes the pool from a constraint REGION:POOL, and returns it. A cluster with only one pool accepts any constraint.
 std::string take_pool(Fiber& fiber, services::Host& host, std::string& location) {
   const std::size_t colon = location.find(':');
@@ -56,16 +60,16 @@ void S3::list_buckets() {
 void S3::create_bucket() {
   if (user_.account.empty() || !user_.owner) throw Error{"AccessDenied", {}};
   if (!s3::is_bucket_name(bucket_name_)) throw Error{"InvalidBucketName", {}};
-  auto location = s3::parse_create_bucket(document_);
-  if (!location) throw location.error();
+  auto [location, tags] = value_or_throw(s3::parse_create_bucket(document_));
   Bucket bucket;
   bucket.name = bucket_name_;
   bucket.owner = user_.account;
   bucket.created = store_->now();
   bucket.acl = acl_of_request(bucket, user_.account, false);
-  const std::string pool = take_pool(exchange_, store_->host(), *location);
+  const std::string pool = take_pool(exchange_, store_->host(), location);
   choose_pool(bucket, {pool});
-  if (!location->empty()) bucket.settings["location"] = *location;
+  if (!location.empty()) bucket.settings["location"] = location;
+  if (!tags.empty()) bucket.settings["tagging"] = s3::render_tagging(tags);
   if (const auto rule = request_.headers.find("x-amz-object-ownership")) {
     if (!s3::is_ownership(*rule)) throw Error{"InvalidArgument", "The object ownership setting is not valid"};
     bucket.settings["ownershipControls"] =
@@ -88,6 +92,8 @@ void S3::create_bucket() {
     throw Error{"BucketAlreadyExists", {}};
   if (outcome == Creation::exists && locked == "true" && !made.setting("object-lock"))
     throw Error{"BucketAlreadyOwnedByYou", "You already own a bucket with this name, and it has no object lock"};
+  if (!tags.empty() && (!made.setting("tagging") || *made.setting("tagging") != bucket.settings["tagging"]))
+    throw Error{"BucketAlreadyOwnedByYou", "You already own a bucket with this name, and it has other tags"};
   if (!pool.empty() && pool != pool_of(made))
     throw Error{"BucketAlreadyOwnedByYou", "You already own a bucket with this name, in the pool " + pool_of(made)};
   answer(200, {{"location", "/" + bucket_name_}});
@@ -132,21 +138,33 @@ void S3::get_setting(const s3::Route& route) {
   const std::string* value = bucket_->setting(std::string(route.subresource));
   if (!value) throw Error{route.if_unset, {}};
   if (route.subresource == "policy") return answer(200, {{"content-type", "application/json"}}, *value);
-  answer_xml(*value);
+  Headers headers;
+  if (const std::string* size = bucket_->setting(transition_size_header); route.subresource == "lifecycle")
+    headers.set(transition_size_header, size ? std::string_view(*size) : usual_transition_size);
+  answer_xml(*value, 200, std::move(headers));
 }
 
 void S3::change_setting(const s3::Route& route) {
   need_bucket_owner(need_bucket(), route.action);
   const std::string name(route.subresource);
   const auto value = route.method == "PUT" ? std::optional(checked_setting(name)) : std::nullopt;
+  Headers headers;
+  std::optional<std::string> transition_size;
+  if (name == "lifecycle" && value) {
+    transition_size = request_.headers.find(transition_size_header).value_or(usual_transition_size);
+    if (transition_size != usual_transition_size && transition_size != "varies_by_storage_class")
+      throw Error{"InvalidArgument", "x-amz-transition-default-minimum-object-size is not valid"};
+    headers.set(transition_size_header, *transition_size);
+  }
   change_bucket([&](catalog::Database& db, const Bucket& bucket) -> std::optional<Error> {
+    if (name == "lifecycle") store::set_setting(db, bucket.id, transition_size_header, transition_size);
     if (name == "object-lock" && bucket.versioning != Versioning::on)
       return Error{"InvalidBucketState", "Enable versioning before object lock"};
     store::set_setting(db, bucket.id, name, value);
     if (name == "lifecycle" && value) store::count_lifecycle_change(db);
     return std::nullopt;
   });
-  answer(!value || name == "policy" || name == "tagging" ? 204 : 200);
+  answer(!value || name == "policy" || name == "tagging" ? 204 : 200, std::move(headers));
 }
 
 std::string S3::checked_setting(std::string_view name) {
@@ -159,7 +177,7 @@ std::string S3::checked_setting(std::string_view name) {
     return s3::render(value_or_throw(s3::parse_lock_configuration(document_)));
   }
   if (name == "cors") return s3::render_cors(value_or_throw(s3::parse_cors(document_)));
-  if (name == "tagging") return s3::render_tagging(value_or_throw(s3::parse_tagging(document_, 50)));
+  if (name == "tagging") return s3::render_tagging(value_or_throw(s3::parse_tagging(document_, s3::max_bucket_tags)));
   if (name == "publicAccessBlock") return s3::render(value_or_throw(s3::parse_public_access_block(document_)));
   if (name == "policy") {
     const s3::Policy policy = value_or_throw(s3::Policy::parse(document_, bucket_name_));

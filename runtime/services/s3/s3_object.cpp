@@ -174,19 +174,35 @@ void S3::copy_object() {
   const bool replaces = equal_ignoring_case(directive, "REPLACE");
   if (!directive.empty() && !replaces && !equal_ignoring_case(directive, "COPY"))
     throw Error{"InvalidArgument", "x-amz-metadata-directive must be COPY or REPLACE"};
-  if (source.bucket->name == bucket.name && from.key == key_ && from.latest && !replaces &&
+  const auto named = request_.headers.find("x-amz-checksum-algorithm");
+  const auto algorithm = s3::algorithm_of_name(named.value_or(""));
+  if (named && !algorithm) throw Error{"InvalidArgument", "The checksum algorithm is not supported"};
+  if (source.bucket->name == bucket.name && from.key == key_ && from.latest && !replaces && !algorithm &&
       !request_.headers.has("x-amz-storage-class") && !request_.headers.has("x-amz-website-redirect-location"))
     throw Error{"InvalidRequest", "An object can be copied to itself only to change its metadata"};
   // The stored body is the manifest, which means the same only with its headers, and in the same account.
-  if (is_static_manifest(from) && (replaces || source.bucket->owner != bucket.owner))
+  if (is_static_manifest(from) && (replaces || algorithm || source.bucket->owner != bucket.owner))
     throw Error{"NotImplemented", "The source is a Swift large object; copy it with Swift"};
   Object object;
   object.key = key_;
   object.lock = lock;
   object.headers = replaces ? headers_to_store(request_.headers) : from.headers;
-  if (replaces)
-    for (const auto& [name, value] : from.headers)
-      if (is_checksum(name)) object.headers.set(name, value);
+  // These are no metadata, so the directive does not apply.
+  for (const char* name : {"x-amz-storage-class", "x-amz-website-redirect-location"})
+    if (const auto value = request_.headers.find(name))
+      object.headers.set(name, headers_to_store({{name, std::string(*value)}}).get(name));
+  for (const auto& [name, value] : from.headers) {
+    if (!is_checksum(name) && name != s3::whole_checksum_header) continue;
+    if (algorithm)
+      object.headers.remove(name);
+    else
+      object.headers.set(name, value);
+  }
+  if (algorithm) {
+    object.headers.set(s3::header_of(*algorithm), checksum_of(*algorithm, source.found.extents));
+    object.headers.set("x-amz-checksum-type", "FULL_OBJECT");
+    if (from.parts > 0) object.headers.set(s3::whole_checksum_header, "1");
+  }
   object.acl = acl_of_request(bucket, user_.id.empty() ? bucket.owner : user_.account, true);
   object.tags = new_tags ? tags : from.tags;
   const Moment now = store_->now();
@@ -195,6 +211,9 @@ void S3::copy_object() {
   if (source.bucket->versioning != Versioning::off) headers.set("x-amz-copy-source-version-id", from.version_text());
   s3::XmlWriter out("CopyObjectResult");
   out.text("ETag", "\"" + from.etag + "\"").text("LastModified", iso_date(now));
+  for (const auto& [name, value] : headers)
+    if (const auto one = s3::algorithm_of_header(name)) out.text("Checksum" + std::string(s3::name_of(*one)), value);
+  if (const auto type = headers.find("x-amz-checksum-type")) out.text("ChecksumType", *type);
   answer_xml(out.finish(), 200, std::move(headers));
 }
 
@@ -287,7 +306,7 @@ void S3::get_object() {
   for (const auto& [name, value] : object.headers)
     if (!name.starts_with("x-sheep-") && (!is_checksum(name) || (with_checksums && !found.ranges)))
       headers.set(name, value);
-  if (with_checksums && found.part && !found.part->checksum.empty())
+  if (with_checksums && found.part && !found.part->checksum.empty() && !object.headers.has(s3::whole_checksum_header))
     for (const auto& [name, value] : object.headers) {
       if (name == "x-amz-checksum-type") headers.set(name, value);
       if (s3::algorithm_of_header(name)) headers.set(name, found.part->checksum);
@@ -373,7 +392,7 @@ void S3::get_attributes() {
     if (!parts.empty()) out.number("NextPartNumberMarker", parts.back().number);
     for (const Part& part : parts) {
       out.open("Part").number("PartNumber", part.number).number("Size", part.size);
-      if (algorithm && !part.checksum.empty())
+      if (algorithm && !part.checksum.empty() && !object.headers.has(s3::whole_checksum_header))
         out.text("Checksum" + std::string(s3::name_of(*algorithm)), part.checksum);
       out.close();
     }

@@ -93,21 +93,28 @@ void S3::put_part() {
   need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write});
   const std::uint32_t number = part_number();
   const Upload upload = need_upload(bucket);
-  auto checksum = s3::checksum_wish(request_.headers);
-  // A part without the upload's checksum gets one here.
-  if (const auto algorithm = algorithm_of(upload); algorithm && !checksum) checksum = {*algorithm, {}};
+  const auto checksum = s3::checksum_wish(request_.headers);
+  // A part is stored with a checksum in the upload's algorithm, whichever the client has sent.
+  std::optional<Digest> own;
+  if (const auto algorithm = algorithm_of(upload); algorithm && (!checksum || checksum->algorithm != *algorithm))
+    own.emplace(*algorithm);
   S3Body body = open_upload(checksum);
-  const auto incoming = store_->bodies().receive(
-      exchange_, bucket, [&](std::span<std::byte> to) { return body.read(to); }, body.length());
+  const auto read = [&](std::span<std::byte> to) {
+    const std::size_t size = body.read(to);
+    if (own) own->update(to.first(size));
+    return size;
+  };
+  const auto incoming = store_->bodies().receive(exchange_, bucket, read, body.length());
   const S3Body::Summary summary = body.finish();
   Part part{.number = number,
             .size = incoming.body.size,
             .etag = summary.md5,
-            .checksum = summary.checksum,
+            .checksum = own ? to_base64(own->finish()) : summary.checksum,
             .modified = store_->now()};
   store_part(upload, part, incoming);
   Headers headers{{"etag", "\"" + part.etag + "\""}};
   if (!summary.checksum.empty()) headers.set(s3::header_of(checksum->algorithm), summary.checksum);
+  if (own) headers.set(s3::header_of(own->algorithm()), part.checksum);
   answer(200, std::move(headers));
 }
 
@@ -150,6 +157,7 @@ void S3::copy_part() {
   store_part(upload, part, incoming);
   s3::XmlWriter out("CopyPartResult");
   out.text("ETag", "\"" + part.etag + "\"").text("LastModified", iso_date(part.modified));
+  if (algorithm) out.text("Checksum" + std::string(s3::name_of(*algorithm)), part.checksum);
   Headers headers;
   if (source.bucket->versioning != Versioning::off) headers.set("x-amz-copy-source-version-id", from.version_text());
   answer_xml(out.finish(), 200, std::move(headers));
@@ -186,6 +194,81 @@ void S3::list_parts() {
   answer_xml(out.finish(), 200, abort_headers(bucket, upload));
 }
 
+std::string S3::checksum_of(Algorithm algorithm, const std::vector<Extent>& extents) {
+  Digest digest(algorithm);
+  store_->read(exchange_, extents, [&](std::span<const std::byte> bytes) { digest.update(bytes); });
+  return to_base64(digest.finish());
+}
+
+// Returns the checksum of the whole, and replaces those of the parts.
+std::string S3::read_checksums(Algorithm algorithm, const std::vector<Part>& parts,
+                               std::vector<s3::PartChecksum>& checksums) {
+  constexpr std::uint64_t max_bytes = 8ull << 30;  // clients wait about a minute for the reply
+  std::uint64_t size = 0;
+  for (const Part& part : parts) size += part.size;
+  if (size > max_bytes)
+    throw Error{"BadDigest",
+                "The checksum does not follow from those of the parts; name its algorithm when the upload begins"};
+  Digest whole(algorithm), own(algorithm);
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    Object body;
+    body.content = parts[i].content;
+    body.size = parts[i].size;
+    body.etag = parts[i].etag;
+    const auto pin = store_->bodies().pin(body.content);
+    auto extents =
+        store_->run(exchange_, [&](catalog::Database& db) { return store::find_extents(db, body, {0, body.size}); });
+    if (!extents) throw Error{"InvalidPart", {}};
+    store_->read(exchange_, std::move(*extents), [&](std::span<const std::byte> bytes) {
+      own.update(bytes);
+      whole.update(bytes);
+    });
+    checksums[i].value = to_base64(own.finish());
+  }
+  return to_base64(whole.finish());
+}
+
+// Verifies the checksum of a completion, and stores that of the upload's algorithm, or else the one that was sent.
+void S3::complete_checksum(std::optional<Algorithm> declared, const std::vector<Part>& parts, Headers& stored) {
+  auto sent = s3::checksum_wish(request_.headers);
+  if (sent && sent->value.empty()) sent.reset();
+  const std::string_view type = request_.headers.get(type_header);
+  std::vector<s3::PartChecksum> checksums;
+  checksums.reserve(parts.size());
+  for (const Part& part : parts) checksums.push_back({part.checksum, part.size});
+  if (declared) {
+    if (!type.empty() && type != stored.get(type_header))
+      throw Error{"BadDigest", "The checksum type differs from that of the upload"};
+    const std::string combined = s3::combined_checksum(*declared, stored.get(type_header) == "COMPOSITE", checksums);
+    if (!combined.empty()) stored.set(s3::header_of(*declared), combined);
+    if (sent && sent->algorithm == *declared && !s3::matches_combined(sent->value, combined))
+      throw Error{"BadDigest", {}};
+  }
+  if (!sent || sent->algorithm == declared) return;
+
+  // The algorithms of the parts' checksums are not recorded. If these do not give the result, the parts are read.
+  const Algorithm algorithm = sent->algorithm;
+  std::string full, composite;
+  const auto is_full = [&] { return type != "COMPOSITE" && sent->value == full; };
+  const auto matches = [&] {
+    return is_full() || (type != "FULL_OBJECT" && s3::matches_combined(sent->value, composite));
+  };
+  const std::size_t length = to_base64(digest(algorithm, "")).size();
+  if (!declared && std::ranges::all_of(parts, [&](const Part& part) { return part.checksum.size() == length; })) {
+    if (algorithm >= Algorithm::crc32) full = s3::combined_checksum(algorithm, false, checksums);
+    composite = s3::combined_checksum(algorithm, true, checksums);
+  }
+  if (!matches()) {
+    full = read_checksums(algorithm, parts, checksums);
+    composite = s3::combined_checksum(algorithm, true, checksums);
+  }
+  if (!matches()) throw Error{"BadDigest", {}};
+  if (declared) return;
+  stored.set(s3::header_of(algorithm), is_full() ? full : composite);
+  stored.set(type_header, is_full() ? "FULL_OBJECT" : "COMPOSITE");
+  stored.set(s3::whole_checksum_header, "1");
+}
+
 void S3::complete_upload() {
   const Bucket& bucket = need_bucket();
   need(bucket, key_, {.action = "s3:PutObject", .permission = Permission::write});
@@ -207,39 +290,40 @@ void S3::complete_upload() {
       s.done = std::move(object);
     return s;
   });
-  const auto answer_done = [&](const std::string& etag, Headers headers) {
+  const auto answer_done = [&](const Object& object) {
+    Headers headers;
+    for (const auto& [name, value] : object.headers)
+      if (name.starts_with("x-amz-checksum-")) headers.set(name, value);
     s3::XmlWriter out("CompleteMultipartUploadResult");
     out.text("Location", request_.base_url() + request_.path);
-    out.text("Bucket", bucket.name).text("Key", key_).text("ETag", "\"" + etag + "\"");
+    out.text("Bucket", bucket.name).text("Key", key_).text("ETag", "\"" + object.etag + "\"");
     for (const auto& [name, value] : headers)
       if (const auto algorithm = s3::algorithm_of_header(name))
         out.text("Checksum" + std::string(s3::name_of(*algorithm)), value);
     if (const auto type = headers.find(type_header)) out.text("ChecksumType", *type);
+    if (bucket.versioning == Versioning::on) headers.set("x-amz-version-id", object.version_text());
+    add_expiration(headers, object);
     answer_xml(out.finish(), 200, std::move(headers));
   };
-  const auto checksums_of = [](const Object& object) {
-    Headers headers;
-    for (const auto& [name, value] : object.headers)
-      if (name.starts_with("x-amz-checksum-")) headers.set(name, value);
-    return headers;
-  };
-  if (state.done) return answer_done(state.done->etag, checksums_of(*state.done));
+  if (state.done) return answer_done(*state.done);
   if (!state.upload) throw Error{"NoSuchUpload", {}};
 
   const auto algorithm = algorithm_of(*state.upload);
   Object object;
   std::vector<std::uint32_t> numbers;
-  std::vector<s3::PartChecksum> checksums;
+  std::vector<Part> parts;
   Digest etags(Algorithm::md5);
   for (const s3::PartClaim& claim : *claims) {
     const auto part = std::ranges::find(state.parts, claim.number, &Part::number);
     if (part == state.parts.end() || part->etag != claim.etag) throw Error{"InvalidPart", {}};
-    if (!claim.checksum.empty() && !part->checksum.empty() && claim.checksum != part->checksum)
-      throw Error{"InvalidPart", "The checksum of a part does not match"};
+    for (const auto& [name, value] : claim.checksums)
+      if (!part->checksum.empty() && value != part->checksum &&
+          (!algorithm || s3::algorithm_of_name(name) == algorithm))
+        throw Error{"InvalidPart", "The checksum of a part does not match"};
     if (&claim != &claims->back() && part->size < s3::least_part) throw Error{"EntityTooSmall", {}};
     object.size += part->size;
     numbers.push_back(claim.number);
-    checksums.push_back({part->checksum, part->size});
+    parts.push_back(*part);
     etags.update(from_hex(part->etag));
   }
   if (const auto size = request_.headers.find("x-amz-mp-object-size"); size && parse_number(*size) != object.size)
@@ -252,13 +336,7 @@ void S3::complete_upload() {
   s3::set_lock_headers(object.headers, {});
   object.acl = state.upload->acl;
   object.tags = state.upload->tags;
-  if (algorithm) {
-    const std::string header = s3::header_of(*algorithm);
-    const std::string combined =
-        s3::combined_checksum(*algorithm, object.headers.get(type_header) == "COMPOSITE", checksums);
-    if (const auto wanted = request_.headers.find(header); wanted && *wanted != combined) throw Error{"BadDigest", {}};
-    if (!combined.empty()) object.headers.set(header, combined);
-  }
+  complete_checksum(algorithm, parts, object.headers);
   object.owner = state.upload->owner;
   store::FreedList freed;
   const auto conditions = write_conditions();
@@ -269,10 +347,7 @@ void S3::complete_upload() {
   });
   if (!stored) throw stored.error();
   store_->free(freed);
-  Headers headers = checksums_of(*stored);
-  if (bucket.versioning == Versioning::on) headers.set("x-amz-version-id", stored->version_text());
-  add_expiration(headers, *stored);
-  answer_done(stored->etag, std::move(headers));
+  answer_done(*stored);
 }
 
 void S3::abort_upload() {
